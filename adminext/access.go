@@ -124,7 +124,7 @@ func findStoredToken(db *state.DB, bearer string) (token *resource.Token, err er
 	hash := resource.HashKey(bearer)
 	err = db.View(func(r *state.Reader) error {
 		// Each token claims the hash of its text as a unique value, outside any namespace.
-		record, found, err := r.Claimant("token", "", hex.EncodeToString(hash[:]))
+		record, found, err := r.ClaimOwner("token", "", hex.EncodeToString(hash[:]))
 		if err != nil || !found {
 			return err
 		}

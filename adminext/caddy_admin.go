@@ -43,7 +43,7 @@ func (a *Admin) Routes() []caddy.AdminRoute {
 		a.once.Do(func() {
 			a.closing = context.Background()
 			if server, ok := r.Context().Value(http.ServerContextKey).(*http.Server); ok {
-				a.closing = drain.Closing(a.closing, server)
+				a.closing = drain.ShutdownContext(a.closing, server)
 			}
 		})
 

@@ -35,7 +35,7 @@ func (h *Handler) serveUntil(closing context.Context, viaSite bool, w http.Respo
 		grace = tailGrace
 	}
 
-	r, release := drain.Limit(closing, w, r, grace, shouldInterrupt)
+	r, release := drain.CancelOnShutdown(closing, w, r, grace, shouldInterrupt)
 	defer release()
 	h.ServeHTTP(w, r)
 

@@ -74,11 +74,11 @@ func (s *Site) Provision(ctx caddy.Context) error {
 			return fmt.Errorf("token: %w", err)
 		}
 		// Remove any spaces, quotes and byte-order mark around the token, as bearerToken does for requests.
-		token = text.Word(token)
+		token = text.CleanCredential(token)
 		if token == "" || strings.ContainsAny(token, " \t\r\n") {
 			return errors.New("a token must not be empty or contain spaces")
 		}
-		if resource.Unexpanded(token) {
+		if resource.IsUnexpandedReference(token) {
 			ctx.Logger().Warn("token " + resource.UnexpandedProblem)
 		}
 		s.tokenHashes = append(s.tokenHashes, sha256.Sum256([]byte(token)))
@@ -88,7 +88,7 @@ func (s *Site) Provision(ctx caddy.Context) error {
 	server, hasServer := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	s.closing = ctx
 	if hasServer {
-		s.closing = drain.Closing(ctx, server)
+		s.closing = drain.ShutdownContext(ctx, server)
 	}
 
 	if !s.requiresCredentials() {
@@ -207,7 +207,7 @@ func bearerToken(r *http.Request) string {
 	if !strings.EqualFold(scheme, "Bearer") {
 		return ""
 	}
-	return text.Word(token)
+	return text.CleanCredential(token)
 }
 
 // isStaticToken reports, in constant time, whether token is one of the static tokens.

@@ -61,7 +61,7 @@ func serveUpstreams(w http.ResponseWriter, r *http.Request, caddyHandler caddy.A
 		return err
 	}
 	// Caddy's proxies know DGate's services only by one dummy address, which is not a real upstream.
-	list = slices.DeleteFunc(list, func(up upstreamStatus) bool { return up.Address == upstream.Placeholder })
+	list = slices.DeleteFunc(list, func(up upstreamStatus) bool { return up.Address == upstream.PlaceholderAddress })
 
 	// Add the counters to the addresses that Caddy has listed, and then append the other addresses.
 	ofServices := serviceUpstreams()

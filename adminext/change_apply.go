@@ -26,7 +26,7 @@ func apply(c *call) (*reply, error) {
 
 	body, warnings, err := c.applyOrPlan(changes, dryRun)
 	if err != nil {
-		return nil, batch.Locate(err, changes)
+		return nil, batch.AddOperationIndexes(err, changes)
 	}
 	return c.replyWithWarnings(http.StatusOK, body, warnings), nil
 }
@@ -34,7 +34,7 @@ func apply(c *call) (*reply, error) {
 // readBatch decodes the operations in the request body. If they deploy a project, it marks the context of c.r as a
 // deployment.
 func (c *call) readBatch() ([]change.Change, error) {
-	data, err := readBodyUpTo(batch.MaxBody, batch.Hint, c.w, c.r)
+	data, err := readBodyUpTo(batch.MaxBody, batch.TooLargeHint, c.w, c.r)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func (c *call) planChanges(changes []change.Change) (body adminapi.Applied, warn
 	planWithoutApplying, err := c.plan(changes)
 	if err == nil && change.IsUnattended(c.r.Context()) {
 		// Mark the warnings that the live configuration has too, and that the changes therefore do not cause.
-		err = change.MarkOld(c.db, changes, planWithoutApplying.Warnings, c.plan)
+		err = change.MarkOldFindings(c.db, changes, planWithoutApplying.Warnings, c.plan)
 	}
 	return c.planBody(changes, planWithoutApplying), planWithoutApplying.Warnings, err
 }

@@ -220,7 +220,7 @@ func (u upload) convert() (conv conversion, err error) {
 // openAPIDocument returns content as JSON if it has a top-level "openapi" or "swagger" field, and nil otherwise.
 func openAPIDocument(content []byte) json.RawMessage {
 	var versions struct{ OpenAPI, Swagger json.RawMessage }
-	document, err := manifest.JSON(content)
+	document, err := manifest.ToJSON(content)
 	if err != nil || json.Unmarshal(document, &versions) != nil {
 		return nil
 	}
@@ -259,7 +259,7 @@ func (u upload) fromOpenAPI(document json.RawMessage) (conversion, error) {
 	api.Merge(nil, nil) // an upload has no existing routes to merge with
 	if u.storedNamespace.DenyByDefault {
 		// The namespace refuses routes without a guard, unless it has a guard of its own.
-		api.DenyByDefault(func(string) bool { return openapi.HasGuard(&u.storedNamespace) })
+		api.AdaptToDenyByDefault(func(string) bool { return openapi.HasGuard(&u.storedNamespace) })
 	}
 	for _, route := range api.Routes {
 		conv.objects = append(conv.objects, route)
@@ -303,7 +303,7 @@ func (u upload) fromResourceFile() (conversion, error) {
 		err = listed.CheckGuards(func() (*resource.Namespace, error) { return &u.storedNamespace, nil })
 	}
 
-	conv := conversion{format: "resources", requiredNamespaces: listed.Resources.Required(), warnings: listed.Warnings}
+	conv := conversion{format: "resources", requiredNamespaces: listed.Resources.RequiredNamespaces(), warnings: listed.Warnings}
 	for _, r := range listed.Resources {
 		conv.objects = append(conv.objects, r.Object)
 	}

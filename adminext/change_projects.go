@@ -83,13 +83,13 @@ func listUnlisted(c *call) (*reply, error) {
 		return nil, err
 	}
 	var files adminapi.Listing
-	if err := resource.StrictJSON(data, &files); err != nil {
+	if err := resource.UnmarshalStrict(data, &files); err != nil {
 		return nil, resource.Errorf(resource.BadRequest, "invalid body: %v", err)
 	}
 
 	listed := map[resource.Key]bool{}
 	for kind, namespaces := range files.Listed {
-		if k, ok := resource.ByName(kind); !ok || k.Name != kind {
+		if k, ok := resource.KindByName(kind); !ok || k.Name != kind {
 			return nil, resource.ValidationError(resource.Invalid("listed", kind, "is not a kind of resource"))
 		}
 		for namespace, names := range namespaces {
@@ -139,7 +139,7 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 		effects[i].Version = ch.If.Version
 	}
 	body := adminapi.Applied{Index: c.db.VersionOf(c.db.Applied()), Results: effects}
-	return c.replyWithWarnings(http.StatusOK, body, slices.Concat(keptWarnings, deniedWarnings).Few()), nil
+	return c.replyWithWarnings(http.StatusOK, body, slices.Concat(keptWarnings, deniedWarnings).LimitPerRule()), nil
 }
 
 // unlistedFromFiles returns the unlisted resources without a project that, according to the history, were stored from

@@ -47,7 +47,7 @@ func (c *call) decodeSmallBody(dst any) error {
 	if err != nil || len(data) == 0 {
 		return err
 	}
-	if err := resource.StrictJSON(data, dst); err != nil {
+	if err := resource.UnmarshalStrict(data, dst); err != nil {
 		return resource.Errorf(resource.BadRequest, "invalid body: %s", strings.TrimPrefix(err.Error(), "json: "))
 	}
 	return nil

@@ -140,7 +140,7 @@ func (c *call) restore(keepInstances bool) (*reply, error) {
 func (c *call) restoreWarnings(backup io.Reader, keepInstances bool) (lint.Findings, error) {
 	checker, ok := c.app.Operations().(dgateapp.BackupChecker)
 	if !ok {
-		return history.Revived(c.db, backup, keepInstances)
+		return history.RestoreWarnings(c.db, backup, keepInstances)
 	}
 
 	// Both checks read the whole backup, so one of them gets a copy through a pipe.
@@ -153,7 +153,7 @@ func (c *call) restoreWarnings(backup io.Reader, keepInstances bool) (lint.Findi
 		_, _ = io.Copy(io.Discard, copied) // drain the pipe, so that an early error does not block the writer
 	})
 
-	revived, err := history.Revived(c.db, io.TeeReader(backup, w), keepInstances)
+	revived, err := history.RestoreWarnings(c.db, io.TeeReader(backup, w), keepInstances)
 	_ = w.Close()
 	wg.Wait()
 	return append(unreadable, revived...), cmp.Or(err, unreadableErr)

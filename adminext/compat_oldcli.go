@@ -56,7 +56,7 @@ func (c *call) marshalListed(record state.Record) (json.RawMessage, error) {
 
 	if project := resource.ProjectOf(record.Data); project != "" {
 		// The project is the last member of the stored JSON.
-		record.Data = slices.Concat(bytes.TrimSuffix(record.Data, resource.ProjectMark(project)), []byte("}"))
+		record.Data = slices.Concat(bytes.TrimSuffix(record.Data, resource.ProjectJSONSuffix(project)), []byte("}"))
 	}
 	data, err := marshalRecord(record)
 	if record.Key.Kind == "route" {

@@ -80,7 +80,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // all nodes are upgraded, which the cluster's feature level tells.
 func (c *call) indexForHeader() uint64 {
 	index := cmp.Or(c.writtenIndex, c.index)
-	if c.db == nil || c.db.VersionOf(index) == index || c.db.UsedLevel() < state.LevelRollouts {
+	if c.db == nil || c.db.VersionOf(index) == index || c.db.UsedFeatureLevel() < state.LevelRollouts {
 		return index
 	}
 	return c.db.VersionOf(index)
@@ -148,7 +148,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	}
 	// An unattended change is one that a program makes with nobody to read its warnings.
 	if c.r.Header.Get("X-DGate-Unattended") == "true" {
-		c.r = c.r.WithContext(change.Unattended(c.r.Context()))
+		c.r = c.r.WithContext(change.WithUnattended(c.r.Context()))
 		c.w.Header().Set("X-DGate-Unattended", "true") // so that clients can detect an older server
 	}
 
@@ -339,7 +339,7 @@ func (c *call) resolvePath(segments []string) (methods, error) {
 	if len(segments) < 3 || !pathEquals(segments[:2], "api", "v1") {
 		return nil, pageNotFound()
 	}
-	kind, ok := resource.ByName(segments[2])
+	kind, ok := resource.KindByName(segments[2])
 	if !ok || kind.Name != segments[2] { // reject plurals and aliases, so that each resource has one path
 		return nil, pageNotFound()
 	}

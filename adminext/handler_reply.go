@@ -22,7 +22,7 @@ func emptyReply(status int) *reply { return &reply{status: status, header: http.
 // jsonReply returns a JSON response. Like the original DGate, it escapes only what JSON requires and adds no trailing
 // newline.
 func jsonReply(status int, body any) *reply {
-	data, err := resource.PlainJSON(body)
+	data, err := resource.MarshalUnescaped(body)
 	if err != nil {
 		panic(err) // only a bug in this package can cause this; dispatch recovers and responds with 500
 	}

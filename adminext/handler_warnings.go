@@ -27,7 +27,7 @@ func (c *call) applyLintOptions() error {
 	}
 
 	c.lintOptions = lint.Options{Strictness: strictness, Ignore: query["ignore"]}
-	c.r = c.r.WithContext(change.Strict(c.r.Context(), c.lintOptions))
+	c.r = c.r.WithContext(change.WithStrictness(c.r.Context(), c.lintOptions))
 
 	if c.lintOptions.Strictness != lint.Lenient {
 		c.w.Header().Set("X-DGate-Strict", "true")
@@ -42,7 +42,7 @@ func (c *call) applyLintOptions() error {
 // Before 0.5.0, dgate-cli --strict fails on each of those messages. So for dgate-cli, the messages leave out the rules
 // that are newer than 0.4.0. Later versions of dgate-cli read the findings instead.
 func (c *call) reportedFindings(all lint.Findings) (findings lint.Findings, messages []string) {
-	findings = c.lintOptions.Shown(all)
+	findings = c.lintOptions.WithoutAccepted(all)
 	isCLI := strings.HasPrefix(c.r.UserAgent(), "DGate CLI ")
 	for _, f := range findings {
 		isNewInDeployments := f.Rule == lint.RevivedCredential && c.origin().Deploys()
@@ -62,7 +62,7 @@ func (c *call) replyWithWarnings(status int, data any, warnings lint.Findings) *
 
 // logWarnings logs the warnings of a response, because an automated client may ignore them.
 func (c *call) logWarnings(warnings lint.Findings) {
-	for _, f := range c.lintOptions.Shown(warnings) {
+	for _, f := range c.lintOptions.WithoutAccepted(warnings) {
 		c.log.Warn(
 			"change accepted with a warning", zap.String("warning", f.Message), zap.String("rule", string(f.Rule)),
 		)

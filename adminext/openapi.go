@@ -129,11 +129,11 @@ func openAPI(c *call) (*reply, error) {
 		"components": object{
 			"schemas": d.Named,
 			"responses": object{
-				"Error": object{"description": "Error", "content": jsonContent(d.Output(errorBody{}))},
+				"Error": object{"description": "Error", "content": jsonContent(d.OutputOf(errorBody{}))},
 			},
 			// d.Output returns the schema of its argument's type, here that of an integer.
 			"headers": object{
-				"Index": object{"description": "The index that the response reflects.", "schema": d.Output(0)},
+				"Index": object{"description": "The index that the response reflects.", "schema": d.OutputOf(0)},
 			},
 			"securitySchemes": object{
 				"token": object{"type": "http", "scheme": "bearer"}, "basic": object{"type": "http", "scheme": "basic"},

@@ -42,7 +42,7 @@ func (d schemaDescriber) listContent(item object) object {
 
 // okResponses returns the OpenAPI responses of an endpoint that passes a value of data's type to [okReply].
 func (d schemaDescriber) okResponses(data any) responses {
-	return responses{200: d.envelopeContent(d.Output(data))}
+	return responses{200: d.envelopeContent(d.OutputOf(data))}
 }
 
 // batchSchema returns the JSON Schema of a request body that lists several changes, as for POST /dgate/api/v1/apply.
@@ -51,14 +51,14 @@ func (d schemaDescriber) batchSchema() object {
 	for _, kind := range resource.All {
 		members := object{
 			"kind":      object{"const": kind.Name},
-			"put":       d.Resource(kind),
-			"delete":    d.Output(map[string]string{}),
-			"ifVersion": d.Output(0),
-			"project":   d.Output(""),
-			"adopt":     d.Output(false),
+			"put":       d.InputResource(kind),
+			"delete":    d.OutputOf(map[string]string{}),
+			"ifVersion": d.OutputOf(0),
+			"project":   d.OutputOf(""),
+			"adopt":     d.OutputOf(false),
 		}
 		if kind.Scope == resource.InCollection {
-			members["increment"] = d.Output(resource.Increment{})
+			members["increment"] = d.OutputOf(resource.Increment{})
 		}
 		variants = append(variants, schemas.Object(members, "kind"))
 	}
@@ -76,15 +76,15 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 	status := d.okResponses(Status{})
 	report := d.okResponses(candidate.Report{})
 	probe := responses{
-		200: jsonContent(d.Output(health{})), 503: jsonContent(schemas.AnyOf(d.Output(health{}), d.Output(errorBody{}))),
+		200: jsonContent(d.OutputOf(health{})), 503: jsonContent(schemas.AnyOf(d.OutputOf(health{}), d.OutputOf(errorBody{}))),
 	}
 	anyObject := jsonContent(schemas.AnyObject())
 	binary := object{"application/octet-stream": object{}}
 	backup := object{"required": true, "content": binary}
-	quotas := responses{200: d.envelopeContent(schemas.Array(schemas.AnyOf(d.Output(Quota{}), d.Output(modelRow{}))))}
+	quotas := responses{200: d.envelopeContent(schemas.Array(schemas.AnyOf(d.OutputOf(Quota{}), d.OutputOf(modelRow{}))))}
 	billing := d.okResponses([]ratelimit.PeriodUsage{})
 	billing[200]["text/csv"] = object{}
-	test := d.Input(moduleTestRequest{}, object{"module": d.Resource(resource.MustKind("module"))}, "module", "request")
+	test := d.Input(moduleTestRequest{}, object{"module": d.InputResource(resource.MustKind("module"))}, "module", "request")
 
 	// Each entry lists the fields of [operation] in order: ID, summary, parameters, request body and responses.
 	all := map[string]operation{
@@ -119,7 +119,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			"Get the count and hash of all changes",
 			"",
 			nil,
-			responses{200: jsonContent(d.Output(changelogBody{}))},
+			responses{200: jsonContent(d.OutputOf(changelogBody{}))},
 		},
 
 		"POST /api/v1/apply":   {"apply", "Commit several changes atomically", "dryRun strict ignore", batch, applied},
@@ -155,7 +155,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			"List the policies and their options",
 			"",
 			nil,
-			responses{200: d.listContent(d.Output(policyinfo.Policy{}))},
+			responses{200: d.listContent(d.OutputOf(policyinfo.Policy{}))},
 		},
 		"GET /api/v1/schedule": {"listSchedules", "List scheduled jobs", "", nil, d.okResponses([]Schedule{})},
 		"POST /api/v1/schedule/run": {
@@ -243,7 +243,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			"Stream requests, one batch per line",
 			"namespace route errors since",
 			nil,
-			responses{200: {"application/x-ndjson": object{"schema": d.Output(tail.Batch{})}}},
+			responses{200: {"application/x-ndjson": object{"schema": d.OutputOf(tail.Batch{})}}},
 		},
 		"GET /stats": {
 			"getStats", "Get traffic over time", periodParams + "route service step", nil, d.okResponses(traffic.Series{}),
@@ -290,7 +290,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 
 		"GET /cluster/status": {"getStatus", "Get the status of the node and its cluster", "", nil, status},
 		"GET /cluster/members": {
-			"listMembers", "List the members", "", nil, responses{200: d.listContent(d.Output(Member{}))},
+			"listMembers", "List the members", "", nil, responses{200: d.listContent(d.OutputOf(Member{}))},
 		},
 		"DELETE /cluster/members/{id}": {"deleteMember", "Remove a member", "force", nil, status},
 		"POST /cluster/remove": {
@@ -347,16 +347,16 @@ func (d schemaDescriber) addKindOperations(all map[string]operation, kind *resou
 	const writeParams = " If-Match If-None-Match strict ignore"
 
 	fields := kind.KeyFields()
-	name := schemas.Name(kind.Name)
+	name := schemas.PascalCase(kind.Name)
 	aKind := " a " + kind.Name
 	base := "/api/v1/" + kind.Name
 	fullPath := base + "/{" + strings.Join(fields, "}/{") + "}"
 	shortPath := base + "/{" + fields[len(fields)-1] + "}" // the other key fields are query parameters
 	scopeParams := strings.Join(fields[:len(fields)-1], " ")
 
-	body := requiredBody(d.Resource(kind))
-	oneResource := d.envelopeContent(d.Stored(kind))
-	list := d.listContent(d.Stored(kind))
+	body := requiredBody(d.InputResource(kind))
+	oneResource := d.envelopeContent(d.StoredResource(kind))
+	list := d.listContent(d.StoredResource(kind))
 	deleted := responses{quirkOf(kind.Name).deletedStatus: nil}
 	keyContent := jsonContent(object{
 		"type":                 "object",
@@ -370,7 +370,7 @@ func (d schemaDescriber) addKindOperations(all map[string]operation, kind *resou
 	}
 
 	all["GET "+base] = operation{
-		"list" + schemas.Name(kind.Plural), "List " + kind.Plural, filters, nil, responses{200: list},
+		"list" + schemas.PascalCase(kind.Plural), "List " + kind.Plural, filters, nil, responses{200: list},
 	}
 	all["PUT "+base] = operation{
 		"put" + name + "ByBody", "Store" + aKind + legacySuffix, writeParams, body, responses{201: list},
@@ -406,7 +406,7 @@ func (d schemaDescriber) addKindOperations(all map[string]operation, kind *resou
 
 	// Documents have more endpoints, and some of the entries above differ for them.
 	data := requiredBody(object{"description": "The document's data."})
-	items := schemas.Array(d.Stored(kind))
+	items := schemas.Array(d.StoredResource(kind))
 	page := jsonContent(d.Struct(documentsBody{}, object{"data": items, "documents": items}))
 	all["GET "+base+"/{namespace}/{collection}"] = operation{
 		"listDocuments", "List documents in id order", "limit offset after", nil, responses{200: list},

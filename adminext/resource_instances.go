@@ -129,7 +129,7 @@ func (c *call) readInstancesBody(body any) error {
 	if err != nil || len(data) == 0 {
 		return err
 	}
-	if err := resource.StrictJSON(data, body); err != nil {
+	if err := resource.UnmarshalStrict(data, body); err != nil {
 		return resource.Errorf(resource.BadRequest, "invalid body: %s", strings.TrimPrefix(err.Error(), "json: "))
 	}
 	return nil

@@ -47,7 +47,7 @@ func (c *call) reportUnknownFields(warnings lint.Findings) error {
 		return err
 	}
 
-	for _, f := range c.lintOptions.Shown(warnings) {
+	for _, f := range c.lintOptions.WithoutAccepted(warnings) {
 		c.log.Warn(
 			"admin request has an unknown field", zap.String("path", c.r.URL.Path), zap.String("warning", f.Message),
 			zap.String("rule", string(f.Rule)),
@@ -75,7 +75,7 @@ func unknownFields(data []byte, t reflect.Type) (warnings lint.Findings) {
 		names = append(names, name)
 		if f.Type.Kind() == reflect.Struct {
 			// Under puts name in front of the nested fields and their messages.
-			warnings = append(warnings, unknownFields(members[name], f.Type).Under(name, name+": ")...)
+			warnings = append(warnings, unknownFields(members[name], f.Type).UnderField(name, name+": ")...)
 		}
 	}
 	return append(lint.UnknownMembers(data, names), warnings...)

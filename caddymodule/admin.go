@@ -85,7 +85,7 @@ func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 		Apart:      s.Apart,
 		Diverged:   s.Diverged,
 		Halted:     s.Halted,
-		Secrets:    a.node.Keys.Locked(), // says which secrets cannot be decrypted, or is ""
+		Secrets:    a.node.Keys.LockedReason(), // says which secrets cannot be decrypted, or is ""
 		Rebuilt:    s.Rebuilt,
 		Backup:     a.backupStatus(),
 		Clustered:  a.cluster != nil && (a.cluster.Secret != nil || a.cluster.Files != nil),

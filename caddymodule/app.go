@@ -183,7 +183,7 @@ func (*App) CaddyModule() caddy.ModuleInfo {
 func (a *App) UnmarshalJSON(data []byte) error {
 	type fields App // has no UnmarshalJSON, which avoids recursion
 	a.opensStoreAtStart = true
-	return resource.StrictJSON(data, (*fields)(a))
+	return resource.UnmarshalStrict(data, (*fields)(a))
 }
 
 // Provision implements [caddy.Provisioner]. It does not open the store, because `caddy validate` also calls Provision,

@@ -25,7 +25,7 @@ func (a *App) parseEncryptionKeys(texts []string) ([]*keyring.KEK, error) {
 			return nil, fmt.Errorf("encryption_key: %w", err)
 		}
 
-		if i == 0 && resource.Unexpanded(text) { // the other keys only decrypt
+		if i == 0 && resource.IsUnexpandedReference(text) { // the other keys only decrypt
 			a.logger.Warn(
 				"encryption_key "+resource.UnexpandedProblem+"; to rotate it, list the new key before it",
 				ruleField(lint.GuessableCredential),
@@ -69,13 +69,13 @@ func (a *App) provisionCluster() (err error) {
 		)
 	}
 
-	// text.Word strips what the warning names.
-	if a.cluster.Secret != nil && text.Word(a.cluster.Secret.Text()) != a.cluster.Secret.Text() {
+	// text.CleanCredential strips what the warning names.
+	if a.cluster.Secret != nil && text.CleanCredential(a.cluster.Secret.Text()) != a.cluster.Secret.Text() {
 		a.logger.Warn(
 			"the cluster secret includes surrounding quotes or a byte-order mark, so nodes whose secret lacks them cannot connect; docker run --env-file does not strip quotes",
 		)
 	}
-	if a.cluster.Secret != nil && resource.Unexpanded(a.cluster.Secret.Text()) {
+	if a.cluster.Secret != nil && resource.IsUnexpandedReference(a.cluster.Secret.Text()) {
 		a.logger.Warn(
 			"the cluster secret "+resource.UnexpandedProblem+"; rotate it with secret_previous",
 			ruleField(lint.GuessableCredential),

@@ -32,7 +32,7 @@ func parseAllowedDomains(texts []string, logger *zap.Logger) ([]resource.HostPat
 			if err == nil {
 				pattern, err = resource.ParseHostPattern(name)
 			}
-			if warning := pattern.Warning(); err == nil && warning != "" {
+			if warning := pattern.NoMatchReason(); err == nil && warning != "" {
 				logger.Warn("allowed_domains: "+name+" "+warning, ruleField(lint.HostSyntax))
 			}
 			patterns = append(patterns, pattern)

@@ -102,7 +102,7 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 	// Apart is set if the peers are running but unusable, Keys.Locked if secrets cannot be decrypted, and Elsewhere if
 	// the cluster was recovered without this node. Ready turns each state below into its error.
 	s := a.node.Store.Status()
-	hasWrongSecret := s.Apart != "" && a.node.Keys.Locked() != ""
+	hasWrongSecret := s.Apart != "" && a.node.Keys.LockedReason() != ""
 	leftBehind := s.Elsewhere != "" || s.Diverged != "" || hasWrongSecret
 	excluded := s.Removed || s.Superseded
 	if excluded || (leftBehind && !s.Edge) { // edges are exempt, because all of them can be left behind at once

@@ -127,7 +127,7 @@ func TestReloadWithKeyOfBackup(t *testing.T) {
 	}
 
 	load(`"` + now + `", "` + before + `"`)
-	if locked := load(`"` + now + `"`).node.Keys.Locked(); locked != "" {
+	if locked := load(`"` + now + `"`).node.Keys.LockedReason(); locked != "" {
 		t.Error(locked)
 	}
 }

@@ -52,7 +52,7 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 	for _, pattern := range files.Unmatched {
 		a.logger.Warn("no resource file matches", zap.String("pattern", pattern), ruleField(lint.NoFileMatches))
 	}
-	for _, skipped := range manifest.Unread(patterns) {
+	for _, skipped := range manifest.UnreadFileWarnings(patterns) {
 		a.logger.Warn(skipped.Message, ruleField(skipped.Rule))
 	}
 	if len(files.Passed) > 0 {
@@ -69,7 +69,7 @@ func (a *App) provisionResources() error {
 
 	a.files = change.Files{
 		Projects: slices.Sorted(maps.Keys(files.Projects)), Incomplete: files.Incomplete,
-		Required: files.Resources.Required(),
+		Required: files.Resources.RequiredNamespaces(),
 	}
 	a.logFileWarnings(files.Warnings)
 	return err
@@ -169,7 +169,7 @@ func (a *App) conflictsOnlyWithStore(ctx context.Context, err error) bool {
 		return false
 	}
 	// Implied returns the namespaces that the files use, but do not list.
-	_, err = a.planOffline(ctx, changesTo(append(a.fileResources.Implied(), a.fileResources...)))
+	_, err = a.planOffline(ctx, changesTo(append(a.fileResources.ImpliedNamespaces(), a.fileResources...)))
 	return err == nil
 }
 
@@ -213,7 +213,7 @@ func (a *App) maintainLoadRecord(ctx context.Context, hasLoadRecord bool, restor
 		var err error
 		// The upgrade is complete when the feature level that all nodes support has reached the one that the files
 		// need.
-		justUpgraded := !hasLoadRecord && db.UsedLevel() >= a.files.Level()
+		justUpgraded := !hasLoadRecord && db.UsedFeatureLevel() >= a.files.Level()
 		last := a.lastRestoreID()
 		if justUpgraded || (hasLoadRecord && last != restoreID) {
 			restoreID = last
@@ -286,7 +286,7 @@ func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) (rec
 		return f.Rule == lint.GuessableCredential
 	})
 	for _, r := range a.fileResources {
-		warnings = append(warnings, lint.Guessable(r.Object)...)
+		warnings = append(warnings, lint.GuessableFindings(r.Object)...)
 	}
 	a.logFileWarnings(warnings)
 	return loaded.Recorded, nil
@@ -344,7 +344,7 @@ func (a *App) logSkipped(skipped []change.Listed) {
 func (a *App) logFileWarnings(warnings lint.Findings) {
 	places := a.fileResources.Places()
 	for _, warning := range warnings {
-		a.logger.Warn("resource file", zap.String("warning", places.Located(warning).Message), ruleField(warning.Rule))
+		a.logger.Warn("resource file", zap.String("warning", places.WithPlace(warning).Message), ruleField(warning.Rule))
 	}
 }
 

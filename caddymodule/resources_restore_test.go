@@ -55,7 +55,7 @@ func TestSecretEditAfterRestore(t *testing.T) {
 	if err := n.Store.Restore(ctx, &backup); err != nil {
 		t.Fatal(err)
 	}
-	if err := db.Until(ctx, func() bool { return record() != before }); err != nil {
+	if err := db.WaitUntil(ctx, func() bool { return record() != before }); err != nil {
 		t.Fatal(err)
 	}
 

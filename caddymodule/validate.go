@@ -24,7 +24,7 @@ func (a *App) validateResourceFiles() error {
 		return nil
 	}
 
-	implied := a.fileResources.Implied() // namespaces that the files use, but do not list
+	implied := a.fileResources.ImpliedNamespaces() // namespaces that the files use, but do not list
 	changes := a.checkableChanges(slices.Concat(implied, a.fileResources))
 	warnings, err := a.planOffline(a.ctx, changes)
 	// A stored namespace may have the guard that a route lacks, so check again without deny-by-default.
@@ -55,13 +55,13 @@ func (a *App) TryResources(ctx context.Context, resources manifest.Resources) (w
 // assumed to be stored already. It uses the same batches as dgate-cli apply, and stops after the first batch with
 // errors.
 func (a *App) CheckResources(ctx context.Context, resources manifest.Resources) (warnings lint.Findings, err error) {
-	resources = append(resources.Implied(), resources...)
+	resources = append(resources.ImpliedNamespaces(), resources...)
 	objs := make([]resource.Object, len(resources))
 	for i, res := range resources {
 		objs[i] = res.Object
 	}
 
-	batches, err := divide.Objects(objs)
+	batches, err := divide.SplitObjects(objs)
 	if err != nil {
 		return nil, err
 	}

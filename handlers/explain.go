@@ -21,7 +21,7 @@ import (
 
 // Explain reports how a request would be routed. It sends nothing and runs no script.
 func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answer, error) {
-	r, err := query.HTTP(ctx)
+	r, err := query.ToHTTPRequest(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -29,7 +29,7 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 		return nil, err
 	}
 
-	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), request.Discard(), new(caddyhttp.Server))
+	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), request.DiscardWriter(), new(caddyhttp.Server))
 	request.NormalizeHost(r)
 
 	// The sites are unknown here, so a port that a domain lists is assumed to belong to a site with by_port.
@@ -69,7 +69,7 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 				a.Status, a.Error = rejection.Status, rejection.Err.Error()
 			}
 		}
-		check.ExplainChoices(m, a)
+		check.ExplainFetchUpstream(m, a)
 	})
 	return answer, nil
 }

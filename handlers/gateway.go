@@ -118,10 +118,10 @@ func (h *Gateway) Provision(ctx caddy.Context) error {
 
 	h.app = app.(App)
 	h.logger = ctx.Logger()
-	h.debug = request.Debugging(h.logger)
+	h.debug = request.LogsAtDebugLevel(h.logger)
 	h.headers = h.app.GlobalHeaderList()
 	h.closing = serverClosing(ctx)
-	h.place = site.Of(ctx, h)
+	h.place = site.PlaceFinder(ctx, h)
 	if loader, ok := app.(FileLoader); ok {
 		h.firstLoadDone = loader.FirstLoadDone()
 	}
@@ -131,7 +131,7 @@ func (h *Gateway) Provision(ctx caddy.Context) error {
 	if h.ByPort {
 		recordSocketAddrs(ctx)
 	}
-	return errors.Join(redact.Server(ctx), h.app.RequireStore())
+	return errors.Join(redact.ServerLogs(ctx), h.app.RequireStore())
 }
 
 // NewGateway returns a handler for use outside a Caddy server.

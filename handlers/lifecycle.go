@@ -70,7 +70,7 @@ func serverClosing(ctx caddy.Context) context.Context {
 	if !ok || server == nil {
 		return nil
 	}
-	return drain.Closing(ctx, server)
+	return drain.ShutdownContext(ctx, server)
 }
 
 // eventSourceGrace is how long a subscription to server-sent events may delay Caddy's exit.
@@ -87,5 +87,5 @@ func isEventSource(r *http.Request) bool {
 func endEventSourceOnExit(
 	closing context.Context, w http.ResponseWriter, r *http.Request,
 ) (limited *http.Request, release func()) {
-	return drain.Limit(closing, w, r, eventSourceGrace, caddy.Exiting)
+	return drain.CancelOnShutdown(closing, w, r, eventSourceGrace, caddy.Exiting)
 }

@@ -75,7 +75,7 @@ func (p *Policies) Warnings(steps []resource.Step, names []string, routed func(p
 		described[i] = p.Describe(step, routed)
 		described[i].Name = names[i]
 	}
-	return lint.Steps(described, routed != nil).Messages()
+	return lint.StepFindings(described, routed != nil).Messages()
 }
 
 // TryCondition implements [gateway.Conditions].
@@ -83,7 +83,7 @@ func (p *Policies) TryCondition(when string) (warnings []string, err error) {
 	if err := p.chains.TryCondition(when); err != nil {
 		return nil, err
 	}
-	return lint.RouteCondition(p.Describe(resource.Step{When: when}, nil).Condition).Messages(), nil
+	return lint.RouteConditionFindings(p.Describe(resource.Step{When: when}, nil).Condition).Messages(), nil
 }
 
 // Holds implements [gateway.Conditions].

@@ -71,7 +71,7 @@ func (*Script) CaddyModule() caddy.ModuleInfo {
 // Provision implements [caddy.Provisioner]. A module that fails to load fails the configuration.
 func (h *Script) Provision(ctx caddy.Context) error {
 	h.logger = ctx.Logger()
-	h.debug = request.Debugging(h.logger)
+	h.debug = request.LogsAtDebugLevel(h.logger)
 
 	app, err := ctx.App("dgate")
 	if err != nil {
@@ -158,7 +158,7 @@ func (h *Script) recordReload(ctx context.Context, modules []*resource.Module, e
 		return
 	}
 	if scriptErr, ok := errors.AsType[*js.Error](err); ok {
-		err = errors.New(script.Reason(scriptErr, modules))
+		err = errors.New(script.SafeReason(scriptErr, modules))
 	}
 	h.events.Set(event.Subject{Task: "dgate_js", Name: h.Files[0]}, err, func() bool { return ctx.Err() == nil })
 }
@@ -190,10 +190,10 @@ func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 
 	client := request.ClientIP(r)
 	err := h.site.Serve(w, r, client, &request.StateOf(r).Record, func(w http.ResponseWriter, r *http.Request) error {
-		return request.WithStatus(next.ServeHTTP(w, r))
+		return request.AsStatusError(next.ServeHTTP(w, r))
 	})
 	if err != nil {
-		return request.HandlerError(w, upload.Cause(err), h.debug)
+		return request.HandlerError(w, upload.ReplaceIfBodyTimeout(err), h.debug)
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func auditInterceptions(ctx caddy.Context, report *audit.Report) {
 
 	for _, server := range serversOf(ctx) {
 		hosts := []string{"*"} // for a site without a host
-		for _, place := range site.Find(server, isGateway) {
+		for _, place := range site.FindPlaces(server, isGateway) {
 			hosts = append(hosts, place.Hosts...)
 		}
 

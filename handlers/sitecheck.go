@@ -227,7 +227,7 @@ func matchesHost(pattern, host string) bool {
 // once for each branch.
 func eachRoute(n *gateway.Namespace, visit func(*gateway.Route)) {
 	for _, name := range slices.Sorted(maps.Keys(n.Routes)) {
-		for _, way := range n.Routes[name].Ways() {
+		for _, way := range n.Routes[name].ServingRoutes() {
 			visit(gateway.RouteOf(way))
 		}
 	}

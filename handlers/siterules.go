@@ -34,7 +34,7 @@ func serversOf(ctx caddy.Context) map[string]*caddyhttp.Server {
 // All servers must be provisioned.
 func unreachableSites(ctx caddy.Context) (sites []string) {
 	for _, server := range serversOf(ctx) {
-		for _, place := range site.Find(server, isGateway) {
+		for _, place := range site.FindPlaces(server, isGateway) {
 			if place.Unreachable {
 				sites = append(sites, strings.Join(slices.Concat(place.Hosts, server.Listen), " "))
 			}
@@ -57,7 +57,7 @@ func WarnOfSkippedRules(ctx caddy.Context, logger *zap.Logger) {
 	for _, server := range serversOf(ctx) {
 		for directive, isMeantFor := range earlyDirectiveRules {
 			isDirective := func(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == directive }
-			for _, place := range site.Find(server, isDirective) {
+			for _, place := range site.FindPlaces(server, isDirective) {
 				// Later lists the site's access rules that run after this directive.
 				i := slices.IndexFunc(place.Later, isMeantFor)
 				if i < 0 {

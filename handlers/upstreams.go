@@ -152,7 +152,7 @@ func (u *Upstreams) dialAddresses(ctx context.Context) ([]string, error) {
 	}
 
 	// unsupported describes a setting of the service that an address cannot express, such as TLS.
-	dials, unsupported := service.Dials(ctx)
+	dials, unsupported := service.DialAddresses(ctx)
 	if slices.ContainsFunc(dials, func(dial string) bool { return strings.HasPrefix(dial, "unix/") }) {
 		// The transport of the reverse proxy would not ask whether the socket is allowed.
 		return nil, fmt.Errorf("service %s/%s has a Unix socket: use the dgate directive", u.Namespace, u.Service)

@@ -196,8 +196,8 @@ func TestShorthandsAreCaddys(t *testing.T) {
 		if want := options.ExpandShorthands(written); "{"+full+"}" != want {
 			t.Errorf("%s stands for {%s}, but in Caddy for %s", written, full, want)
 		}
-		if again := policyinfo.FullName(policyinfo.Written(full)); again != full {
-			t.Errorf("{%s} is shown as %s, which stands for {%s}", full, policyinfo.Written(full), again)
+		if again := policyinfo.FullName(policyinfo.FormatPlaceholder(full)); again != full {
+			t.Errorf("{%s} is shown as %s, which stands for {%s}", full, policyinfo.FormatPlaceholder(full), again)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func (s *store) backup(ctx context.Context, now time.Time, w io.Writer) (header 
 	if err != nil {
 		err = errors.Join(err, f.discard())
 	}
-	if state.NoSpace(err) {
+	if state.IsDiskFull(err) {
 		return s.db.BackupWith(w, now, s.cfg.BackupUsage)
 	}
 	if err != nil {

@@ -246,7 +246,7 @@ func (r *restorer) retryTransient(ctx context.Context, do func(context.Context) 
 // take longer than the proposal timeout, so after an error, commitRestore checks whether the restore has succeeded
 // anyway.
 func (n *Node) commitRestore(ctx context.Context, s *store, restore *state.Restore) error {
-	origin := state.OriginOf(ctx).AtLevel(s.db.UsedLevel())
+	origin := state.OriginOf(ctx).ForFeatureLevel(s.db.UsedFeatureLevel())
 	return s.restorer.retryTransient(ctx, func(ctx context.Context) error {
 		// Anew makes resource versions jump past all earlier ones, so that no version is reused for other contents.
 		_, err := s.propose(ctx, state.Command{

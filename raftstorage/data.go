@@ -77,7 +77,7 @@ func (d *data) configuration() (raft.Configuration, error) {
 		}
 		if entry.Type == raft.LogConfiguration {
 			// Raft panics on a configuration that it cannot decode, so turn that into an error.
-			err := disk.Safely(func() error { known = raft.DecodeConfiguration(entry.Data); return nil })
+			err := disk.CatchPanic(func() error { known = raft.DecodeConfiguration(entry.Data); return nil })
 			return known, err
 		}
 	}

@@ -99,7 +99,7 @@ func (d *data) syncClusterIDFile() {
 // saveClusterID writes the cluster-id file. A full disk is not an error.
 func (d *data) saveClusterID() error {
 	err := d.writeClusterID()
-	if state.NoSpace(err) {
+	if state.IsDiskFull(err) {
 		d.log().Warn("no space for the copy of the cluster's id", zap.Error(err)) // retried at the next start
 		return nil
 	}

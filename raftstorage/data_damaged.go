@@ -115,7 +115,7 @@ func (d *data) checkSetAsideLimit() error {
 
 // isEnvironmentError reports whether err comes from the environment rather than from damaged files.
 func isEnvironmentError(err error) bool {
-	return state.NoSpace(err) || errors.Is(err, os.ErrPermission) ||
+	return state.IsDiskFull(err) || errors.Is(err, os.ErrPermission) ||
 		errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
 }
 

@@ -193,7 +193,7 @@ func TestSettingAsideInterrupted(t *testing.T) {
 			if name == form.File {
 				p, err := form.Open(half.path(form.File))
 				must(t, err)
-				must(t, p.Join(cluster))
+				must(t, p.PromiseToJoin(cluster))
 				continue
 			}
 			must(t, os.RemoveAll(half.path(name)))

@@ -57,7 +57,7 @@ func (d *data) openFiles(c *Cluster) (err error) {
 	}
 
 	// An unreadable or missing state is rebuilt from the snapshot and the log.
-	d.rebuildReason = d.db.Rebuilt()
+	d.rebuildReason = d.db.RebuildReason()
 	if d.rebuildReason == "" && d.db.Applied() == 0 && !fresh {
 		d.rebuildReason = "state.db was missing"
 	}
@@ -234,7 +234,7 @@ func (d *data) restoreNewestSnapshot() error {
 			d.snapshotStats.recordRestored(meta)
 			return nil
 		}
-		if state.NoSpace(err) {
+		if state.IsDiskFull(err) {
 			return fmt.Errorf("no space to restore snapshot %s: %w", meta.ID, err)
 		}
 

@@ -80,7 +80,7 @@ func (d *data) replayCommitted() error {
 	}
 
 	committed = max(committed, recordedCommit)
-	if err = d.applyLog(committed, applyBatchSize); state.NoSpace(err) {
+	if err = d.applyLog(committed, applyBatchSize); state.IsDiskFull(err) {
 		// A full disk has only the space that the discarded state took. A transaction needs room for a copy of each
 		// page that it changes, so smaller ones may still fit.
 		err = d.applyLog(committed, 1)
@@ -92,7 +92,7 @@ func (d *data) replayCommitted() error {
 
 	d.behindAtStart = d.behindAtStart && recordedCommit < last
 	// Earlier releases did not write the commit index, so record at least the applied index.
-	if err := d.commitIndex.Advance(d.db.Applied()); err != nil && !state.NoSpace(err) {
+	if err := d.commitIndex.Advance(d.db.Applied()); err != nil && !state.IsDiskFull(err) {
 		return err
 	}
 	return atomicfile.Remove(d.cfg.path(rebuildingFile))
@@ -112,7 +112,7 @@ func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
 		index = snapshot
 	}
 
-	err = disk.Safely(func() error { // raft panics on a configuration that it cannot decode
+	err = disk.CatchPanic(func() error { // raft panics on a configuration that it cannot decode
 		for i := snapshot + 1; i <= last; i++ {
 			var entry raft.Log
 			if err := d.retryingLog.GetLog(i, &entry); err != nil {

@@ -36,7 +36,7 @@ func (e entryID) differsInSameTerm(other entryID) bool {
 // snapshot has replaced it. It does not wait for a failing disk.
 func (rn *raftNode) entryAt(index uint64) entryID {
 	var entry raft.Log
-	if disk.Safely(func() error { return rn.retryingLog.Logs.GetLog(index, &entry) }) != nil {
+	if disk.CatchPanic(func() error { return rn.retryingLog.Logs.GetLog(index, &entry) }) != nil {
 		return entryID{}
 	}
 

@@ -49,14 +49,14 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 
 		for _, outcome := range f.node.s.db.Apply(entries[len(outcomes):]) {
 			if storageErr := new(state.StorageError); errors.As(outcome.Err, &storageErr) {
-				f.node.retryingLog.Blocked(true) // the storage is failing, until a retry succeeds
-				return storageErr                // the rest of the batch failed too; the retry resumes at this entry
+				f.node.retryingLog.SetStateBlocked(true) // the storage is failing, until a retry succeeds
+				return storageErr                        // the rest of the batch failed too; the retry resumes at this entry
 			}
 			outcomes = append(outcomes, outcome)
 		}
 		return nil
 	})
-	f.node.retryingLog.Blocked(false)
+	f.node.retryingLog.SetStateBlocked(false)
 
 	if err := f.node.s.db.Halted(); err != nil && !haltedBefore {
 		f.node.s.log().Error(

@@ -78,8 +78,8 @@ func (s *store) startLocking() {
 	}
 
 	s.locks = lock.New(storeLocks{s}, func() string { return string(s.id()) }, *timing, closedError())
-	s.locks.Reclaim()
-	s.wg.Go(func() { s.locks.Watch(s.stop) })
+	s.locks.ReleaseFromBeforeRestart()
+	s.wg.Go(func() { s.locks.ExpireSessions(s.stop) })
 }
 
 // storeLocks adapts a store to [lock.Group].

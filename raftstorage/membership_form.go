@@ -72,6 +72,6 @@ func (h formHost) Begin(p form.Proposal) error {
 // serveForming returns the handler for a bootstrap RPC.
 func (ms *membership) serveForming(name string) method {
 	return withJSON(func(_ context.Context, from peer.Identity, p form.Proposal) (any, error) {
-		return ms.bootstrapper.Answer(name, from.ServerID, p)
+		return ms.bootstrapper.HandleRPC(name, from.ServerID, p)
 	})
 }

@@ -106,7 +106,7 @@ func TestProposalGivenUpIsNotBegun(t *testing.T) {
 	}
 
 	giveUp := func(p form.Proposal) error {
-		_, err := s.membership.bootstrapper.Answer("release", p.Proposer, p)
+		_, err := s.membership.bootstrapper.HandleRPC("release", p.Proposer, p)
 		return err
 	}
 	p := propose(form.Proposal{Cluster: "first", Number: 1})

@@ -165,7 +165,7 @@ func (ms *membership) queryAll(ctx context.Context, addresses []string) ([]nodeI
 
 // boundClusterID returns the ID of the cluster that this server is in or has promised to join, or "".
 func (ms *membership) boundClusterID() string {
-	if id := ms.pledge.Bound(ms.db.ClusterID()); id != "" {
+	if id := ms.pledge.BoundClusterID(ms.db.ClusterID()); id != "" {
 		return id
 	}
 	ms.mu.Lock()

@@ -137,7 +137,7 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 	// No cluster has admitted this server. If the option expect says how many servers form a new cluster, it may
 	// bootstrap one together with the waiting servers.
 	if c.Expect > 0 && !c.Edge && ctx.Err() == nil {
-		why, err := ms.bootstrapper.Round(ctx, form.Survey{
+		why, err := ms.bootstrapper.RunRound(ctx, form.Survey{
 			Waiting: waiting, Exists: existingCluster, Listed: ms.countListed(c, addresses, infos, errs),
 		})
 		if err != nil {
@@ -226,7 +226,7 @@ func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 	if c.Expect > 0 {
 		// Persist the intent to join before sending the request, so that this server cannot help bootstrap another
 		// cluster, even after a restart.
-		if err := ms.pledge.Join(member.Cluster); err != nil {
+		if err := ms.pledge.PromiseToJoin(member.Cluster); err != nil {
 			return err
 		}
 	}

@@ -21,7 +21,7 @@ func (s *store) waitUntilUsable(ctx context.Context) error {
 		s.log().Warn("rebuilding the state from snapshot and log", zap.String("reason", s.rebuildReason))
 	}
 
-	ctx, cancel := s.retryingStore().WhileWorking(ctx)
+	ctx, cancel := s.retryingStore().UntilFailure(ctx)
 	defer cancel()
 
 	// A member that has lost its state must catch up from its peers. This includes the node that bootstrapped the
@@ -73,7 +73,7 @@ func (s *store) waitForCluster(ctx context.Context, timeout time.Duration) error
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errors.New("timed out"))
 	defer cancel()
 
-	if err := s.db.Until(ctx, func() bool { return s.db.ClusterID() != "" }); err != nil {
+	if err := s.db.WaitUntil(ctx, func() bool { return s.db.ClusterID() != "" }); err != nil {
 		return fmt.Errorf("wait for a cluster: %w", err)
 	}
 

@@ -37,8 +37,8 @@ func (n *Node) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, err
 
 	cmd := state.Command{Ops: ops}
 	// The origin says who made the change. It is attached only to changes that are kept in the history.
-	if origin := state.OriginOf(ctx); origin.Keeps(ops) {
-		origin = origin.AtLevel(s.db.UsedLevel())
+	if origin := state.OriginOf(ctx); origin.KeepsInHistory(ops) {
+		origin = origin.ForFeatureLevel(s.db.UsedFeatureLevel())
 		cmd.Origin = &origin
 	}
 	return s.propose(ctx, cmd)
@@ -225,7 +225,7 @@ func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, d
 	}
 
 	// The command is committed. Counted has the results of its increments.
-	return s.awaitOutcome(ctx, cmd.After(res.Counted), res.Index)
+	return s.awaitOutcome(ctx, cmd.WithIncrementResults(res.Counted), res.Index)
 }
 
 // awaitOutcome waits until the command at index is applied here and returns its result.
@@ -307,7 +307,7 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 
 	// Tell the sender promptly that the entry is committed, because it waits to apply it.
 	rn.commitNotices.add(raft.ServerID(from.ServerID), outcome.Index)
-	return commitResponse{Index: outcome.Index, Counted: cmd.Counted(outcome)}, nil
+	return commitResponse{Index: outcome.Index, Counted: cmd.IncrementResults(outcome)}, nil
 }
 
 // neverApplied reports whether err guarantees that the command is not in the log.

@@ -85,12 +85,12 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 	if c == nil {
 		rn.address = localAddress
 		_, inmem := raft.NewInmemTransport(localAddress)
-		rn.transport = &loopback{InmemTransport: inmem, starting: rn.retryingLog.Start}
+		rn.transport = &loopback{InmemTransport: inmem, starting: rn.retryingLog.EnableRetries}
 	} else {
 		rn.transport = wire.New(wire.Options{
 			Port: ep.port.Raft(), Advertise: rn.address, Addresses: &s.addresses, Self: s.id,
 			Cluster: s.membership.boundClusterID, Foreign: s.logForeignPeer, MayLead: rn.mayLead,
-			Starting: rn.retryingLog.Start, Stalled: rn.retryingLog.Stalled, Link: s.cfg.checkLink, Done: rn.ctx.Done(),
+			Starting: rn.retryingLog.EnableRetries, Stalled: rn.retryingLog.Stalled, Link: s.cfg.checkLink, Done: rn.ctx.Done(),
 			Logger: newLogger(s.cfg.Logger),
 		})
 	}

@@ -104,5 +104,5 @@ func (rn *raftNode) sendCommitNotice(id raft.ServerID, index uint64) {
 		PrevLogEntry: index, PrevLogTerm: entry.Term,
 		LeaderCommitIndex: index,
 	}
-	_ = t.Append(id, server.Address, request, new(raft.AppendEntriesResponse))
+	_ = t.AppendOnce(id, server.Address, request, new(raft.AppendEntriesResponse))
 }

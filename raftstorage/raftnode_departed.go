@@ -20,7 +20,7 @@ func (rn *raftNode) forgetDeparted(ctx context.Context) {
 			_, found := findServer(servers, id)
 			return found
 		}
-		rn.transport.(*wire.Transport).Retain(isMember) // closes the connections to former members
+		rn.transport.(*wire.Transport).ForgetNonMembers(isMember) // closes the connections to former members
 
 		for id, w := range ms.contacts.knownAddresses() {
 			// A server that was seen recently may be in a configuration that this node has yet to receive.

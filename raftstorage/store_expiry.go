@@ -25,7 +25,7 @@ func (s *store) runExpiry(ctx context.Context) {
 // removeExpired proposes empty commands, each of which deletes some expired resources, until none is left.
 func (s *store) removeExpired(ctx context.Context) error {
 	for {
-		found, err := s.db.Expired(s.capToClusterTime(s.now()))
+		found, err := s.db.HasExpired(s.capToClusterTime(s.now()))
 		if !found || err != nil {
 			return err
 		}

@@ -46,7 +46,7 @@ func (rn *raftNode) checkLogFile() {
 	if moved {
 		err = &goneError{dir: rn.s.cfg.Dir, err: err}
 	}
-	rn.retryingLog.Note("look for "+disk.LogFile, err)
+	rn.retryingLog.RecordResult("look for "+disk.LogFile, err)
 }
 
 // goneError reports that the data directory was removed or replaced while in use.

@@ -54,13 +54,13 @@ func leaveFree(t *testing.T, dir string, free int64) {
 	}
 
 	f, err := os.Create(path)
-	if state.NoSpace(err) {
+	if state.IsDiskFull(err) {
 		return
 	}
 	must(t, err)
 	if _, err := io.CopyN(
 		f, strings.NewReader(strings.Repeat("x", int(size))), size,
-	); err != nil && !state.NoSpace(err) {
+	); err != nil && !state.IsDiskFull(err) {
 		t.Fatal(err)
 	}
 
@@ -185,7 +185,7 @@ func (d *smallDisks) reopen() {
 	switch {
 	case err == nil:
 		d.nodes[2] = n
-	case !state.NoSpace(err) && !strings.Contains(err.Error(), "no space"):
+	case !state.IsDiskFull(err) && !strings.Contains(err.Error(), "no space"):
 		d.t.Fatal(err)
 	default:
 		stop(d.t, n)

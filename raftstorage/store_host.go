@@ -77,7 +77,7 @@ func (s *store) stoppedReason() string {
 }
 
 // releaseLocksToLeave releases this node's locks before it leaves the cluster.
-func (s *store) releaseLocksToLeave(ctx context.Context) { s.locks.Yield(ctx) }
+func (s *store) releaseLocksToLeave(ctx context.Context) { s.locks.ReleaseAll(ctx) }
 
 // logForeignPeer logs that a raft connection from another cluster was rejected. The message is rate-limited.
 func (s *store) logForeignPeer(err error) {

@@ -145,7 +145,7 @@ func (k *Keeper) Configure(c *Certificates) { k.limiter.Configure(c.limits()) }
 
 // Wake rechecks all certificates after the active configuration has changed.
 func (k *Keeper) Wake() {
-	k.issuances.Reconsider()
+	k.issuances.EndLocalBackoffs()
 	k.evictSuperseded()
 	wake(k.wakeWatch)
 	wake(k.wakePrefetch)

@@ -55,7 +55,7 @@ func (c *Config) evictIfSuperseded(name string) bool {
 // the managed one is evicted. Otherwise, if it belongs to a domain, it is recorded in Keeper.issuances.
 func (c *Config) onCached(name string) {
 	if !c.evictIfSuperseded(name) && c.keeper.allowsIssuance(name) && !c.providesCertificate(name) {
-		c.keeper.issuances.Served(name, cachedManagedCertificate(name))
+		c.keeper.issuances.RecordCertificate(name, cachedManagedCertificate(name))
 	}
 }
 

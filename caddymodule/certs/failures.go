@@ -24,7 +24,7 @@ import (
 const failureTimeout = 5 * time.Second
 
 // failure is the stored record of a failed issuance. It applies to one name or to a group of names; see
-// [domaintls.Scopes].
+// [domaintls.BackoffScopes].
 type failure struct {
 	Failed   time.Time `json:"failed"`
 	Next     time.Time `json:"next"`
@@ -63,9 +63,9 @@ func (k *Keeper) loadFailures(ctx context.Context, storage certmagic.Storage, na
 	if storage == nil {
 		return
 	}
-	for _, scope := range domaintls.Scopes(name) {
+	for _, scope := range domaintls.BackoffScopes(name) {
 		if record, ok := loadFailure(ctx, storage, failureKey(scope)); ok {
-			k.issuances.Learn(scope, record)
+			k.issuances.MergeFailure(scope, record)
 		}
 	}
 }
@@ -87,9 +87,10 @@ func loadFailure(ctx context.Context, storage certmagic.Storage, key string) (r 
 	}, true
 }
 
-// pruneFailures deletes old records of failed issuance from k.issuances and from storage; see [domaintls.Record.Ended].
+// pruneFailures deletes old records of failed issuance from k.issuances and from storage; see
+// [domaintls.Record.IsOldFailure].
 func (k *Keeper) pruneFailures(ctx context.Context, storage certmagic.Storage, now time.Time) {
-	k.issuances.Forget(now)
+	k.issuances.ForgetOldFailures(now)
 	if storage == nil {
 		return
 	}
@@ -99,7 +100,7 @@ func (k *Keeper) pruneFailures(ctx context.Context, storage certmagic.Storage, n
 		return // no failures are stored, or storage is unavailable
 	}
 	for _, key := range keys {
-		if record, ok := loadFailure(ctx, storage, key); ctx.Err() == nil && ok && record.Ended(now) {
+		if record, ok := loadFailure(ctx, storage, key); ctx.Err() == nil && ok && record.IsOldFailure(now) {
 			_ = storage.Delete(ctx, key) // retried on the next sweep
 		}
 	}
@@ -109,7 +110,7 @@ func (k *Keeper) pruneFailures(ctx context.Context, storage certmagic.Storage, n
 func (k *Keeper) onObtained(storage certmagic.Storage, name string) {
 	record, _ := k.issuances.Get(name)
 	k.reportResult(name, nil)
-	k.issuances.Obtained(name)
+	k.issuances.RecordSuccess(name)
 	if record.Type == "" || storage == nil { // only ACME problems, which have a type, are stored
 		return
 	}
@@ -151,7 +152,7 @@ func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err e
 
 	problem, _ := problemOf(err)
 	defer k.reportResult(name, errors.New(problem)) // deferred until the old certificate is recorded
-	k.limiter.Failed(name)                          // the next order for the name counts again
+	k.limiter.ReleaseFailedOrder(name)              // the next order for the name counts again
 
 	ctx, cancel := context.WithTimeout(context.Background(), failureTimeout)
 	defer cancel()
@@ -161,7 +162,7 @@ func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err e
 	now := time.Now()
 	version := k.domainVersion(domain)
 	if resource.IsTemporary(err) {
-		k.issuances.Refused(name, now, err.Error(), now.Add(storeRetryDelay), version)
+		k.issuances.RecordLocalRefusal(name, now, err.Error(), now.Add(storeRetryDelay), version)
 		return
 	}
 
@@ -173,13 +174,13 @@ func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err e
 		// The CA's rate limit covers other domains too. Domains changed after failure.Version are exempt from the
 		// backoff, so set it to the latest store revision: then no existing domain is exempt.
 		failure.Version = k.node.Store.Status().Applied
-		k.issuances.GivenUp(name)
+		k.issuances.EndAttempt(name)
 	}
 
-	record := k.issuances.Failed(scope, now, failure)
+	record := k.issuances.RecordFailure(scope, now, failure)
 	// A name that a domain lists exactly also gets its own copy of the group's failure.
 	if scope != name && k.Exact(name) {
-		k.issuances.Learn(name, record)
+		k.issuances.MergeFailure(name, record)
 	}
 
 	// Share the failure with other nodes only if it is an ACME problem and the name has no certificate yet.
@@ -202,7 +203,7 @@ func (k *Keeper) refreshFromStorage(ctx context.Context, storage certmagic.Stora
 	}
 
 	leaf, _ := loadCertificate(ctx, storage, issuersIn(ctx, storage), name)
-	k.issuances.Served(name, leaf)
+	k.issuances.RecordCertificate(name, leaf)
 }
 
 // onObtaining records the start of issuance for name. CertMagic holds the issuance lock during the call. Another node's
@@ -223,7 +224,7 @@ func (k *Keeper) onObtaining(storage certmagic.Storage, name string, skipBackoff
 		}
 	}
 
-	k.issuances.Obtaining(name, time.Now())
+	k.issuances.RecordAttempt(name, time.Now())
 	return nil
 }
 

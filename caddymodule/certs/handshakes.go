@@ -61,7 +61,7 @@ func (k *Keeper) cancelHandshakeIfIssuanceFails(ctx context.Context, storage cer
 		}
 
 		// Record the reason, without a backoff and for no particular version of the domain.
-		k.issuances.Refused(name, time.Now(), errNoLeader.Error(), time.Now(), 0)
+		k.issuances.RecordLocalRefusal(name, time.Now(), errNoLeader.Error(), time.Now(), 0)
 		cancel()
 	}()
 }

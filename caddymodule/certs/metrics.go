@@ -122,7 +122,7 @@ func (k *Keeper) refreshIssuances() {
 	defer cancel()
 	for name, record := range k.issuances.All() {
 		if record.Leaf != nil { // the certificate may have been renewed
-			k.issuances.Served(name, cachedManagedCertificate(name))
+			k.issuances.RecordCertificate(name, cachedManagedCertificate(name))
 		}
 		if !record.Failed.IsZero() && ctx.Err() == nil {
 			k.refreshFromStorage(ctx, config.ctx.Storage(), name)

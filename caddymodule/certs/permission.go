@@ -153,7 +153,7 @@ func (k *Keeper) reserveNewOrder(ctx context.Context, storage certmagic.Storage,
 	isExactName := k.Exact(name)
 	if !k.awaitLeader(ctx, storage) {
 		if isExactName {
-			k.issuances.Refused(name, now, errNoLeader.Error(), now, k.domainVersion(domain))
+			k.issuances.RecordLocalRefusal(name, now, errNoLeader.Error(), now, k.domainVersion(domain))
 		}
 		return errNoLeader
 	}
@@ -162,14 +162,14 @@ func (k *Keeper) reserveNewOrder(ctx context.Context, storage certmagic.Storage,
 		domaintls.Order{Name: name, Namespace: domain.Namespace, Issuers: k.node.Config().issuerKeysFor(name)}, now,
 	)
 	if limited, ok := errors.AsType[*domaintls.LimitError](err); ok && isExactName {
-		k.issuances.Refused(name, now, err.Error(), limited.Until, k.domainVersion(domain))
+		k.issuances.RecordLocalRefusal(name, now, err.Error(), limited.Until, k.domainVersion(domain))
 	}
 	return err
 }
 
 // backoffOf reports whether issuance for name is in backoff, and returns the record of the failure.
 func (k *Keeper) backoffOf(name string, domain resource.Key, now time.Time) (domaintls.Record, bool) {
-	return k.issuances.Waits(name, now, k.domainVersion(domain), k.node.Config().issuerKeysFor(name))
+	return k.issuances.InBackoff(name, now, k.domainVersion(domain), k.node.Config().issuerKeysFor(name))
 }
 
 func (k *Keeper) domainVersion(domain resource.Key) uint64 {

@@ -40,7 +40,7 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 	var findings lint.Findings
 	if d.Own != nil {
 		status.Certificate = describeCertificate(d.Own)
-		findings = lint.Certificate(d.Own, now).Under("", "the certificate ")
+		findings = lint.CertificateFindings(d.Own, now).UnderField("", "the certificate ")
 	}
 	if d.Err != nil {
 		findings.Add(lint.NoCertificate, "cert", "the certificate is not served: %v", d.Err)
@@ -166,7 +166,7 @@ func (c *Config) nameStatus(
 	// Bring this node's record up to date with what other nodes have stored.
 	record, _ := k.issuances.Get(name)
 	if leaf != nil && !record.Failed.IsZero() {
-		k.issuances.Served(name, leaf) // maybe another node has succeeded
+		k.issuances.RecordCertificate(name, leaf) // maybe another node has succeeded
 	} else if leaf == nil && denied == nil {
 		k.loadFailures(ctx, storage, name)
 	}

@@ -56,7 +56,7 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 
 			var envWarnings lint.Findings
 			err := loadEnv(cmd, envfiles, paths[0], func(found lint.Findings) {
-				envWarnings = options.Shown(found)
+				envWarnings = options.WithoutAccepted(found)
 				warningPrinter(cmd)(envWarnings)
 			})
 			if err == nil {
@@ -82,7 +82,7 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 		settingsFlag, "",
 		"`fields` of the namespace of -n, if no file lists it: 'denyByDefault: true', or the output of namespace get",
 	)
-	session.FindingFlags(
+	session.AddWarningFlags(
 		cmd, &options, "use --strict=all to exit with 2 on any warning; the default misses the newer ones",
 	)
 	cmd.Flags().Bool("follow", false, "")
@@ -110,10 +110,10 @@ func runCheck(cmd *cobra.Command, paths, env []string, namespace string, options
 	}
 
 	files, warnings, err := validateFiles(cmd, paths, env, namespace)
-	warnings = append(warnings, manifest.Unread(paths)...) // warn of files that were not read
+	warnings = append(warnings, manifest.UnreadFileWarnings(paths)...) // warn of files that were not read
 	filesNamed := cmd.Flags().NArg() > 0 || cmd.Flags().Changed("file")
 	if err == nil && len(files.Kinds) == 0 && !filesNamed {
-		warningPrinter(cmd)(options.Shown(warnings))
+		warningPrinter(cmd)(options.WithoutAccepted(warnings))
 		return cli.Exit(exitErrors, "no resource files in this directory; specify them with -f <file>")
 	}
 

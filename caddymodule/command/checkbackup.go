@@ -89,7 +89,7 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 // release can store something new.
 func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 	byKind := map[string][]resource.Object{}
-	isResourceKind := func(kind string) bool { return !state.Internal(kind) }
+	isResourceKind := func(kind string) bool { return !state.IsInternalKind(kind) }
 	header, err := state.ScanBackup(in, isResourceKind, func(rec state.Record) error {
 		obj, err := rec.Object()
 		if err != nil {
@@ -123,7 +123,7 @@ func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 // validateBackupResources validates the resources of a backup in batches. Later batches may refer to earlier ones, so a
 // batch is stored even if it has errors. An upgraded node would keep those resources too.
 func validateBackupResources(ctx context.Context, objs []resource.Object, env []string) (findings []finding, err error) {
-	batches, err := divide.Objects(objs)
+	batches, err := divide.SplitObjects(objs)
 	if err != nil {
 		return nil, err
 	}

@@ -22,7 +22,7 @@ func withFlagNamespace(resources manifest.Resources, name string, settings []byt
 	})
 	listed := slices.ContainsFunc(resources, func(r manifest.Resource) bool { return r.Key() == key })
 	// A required namespace is one that the files expect to have safe defaults, without listing it.
-	isRequired := resources.Required().Has(key)
+	isRequired := resources.RequiredNamespaces().Has(key)
 	missing := needed && !listed && !isRequired && key.Name != resource.DefaultNamespace
 
 	switch {
@@ -38,7 +38,7 @@ func withFlagNamespace(resources manifest.Resources, name string, settings []byt
 
 	namespace, err := decodeSettings(key, settings)
 	if err == nil && isRequired {
-		namespace, _ = required.Complete(*namespace.(*resource.Namespace)) // adds the safe defaults
+		namespace, _ = required.WithSafeDefaults(*namespace.(*resource.Namespace)) // adds the safe defaults
 	}
 	return append(manifest.Resources{{Object: namespace}}, resources...), err
 }
@@ -51,12 +51,12 @@ func checkGuardsAgainstNamespace(files manifest.Files, added manifest.Resource) 
 
 // decodeSettings parses the value of --namespace-settings as the namespace with the given key.
 func decodeSettings(key resource.Key, settings []byte) (resource.Object, error) {
-	data, err := manifest.JSON(settings)
+	data, err := manifest.ToJSON(settings)
 	if err != nil {
 		return nil, err
 	}
 
-	kind, _ := resource.ByName(key.Kind)
+	kind, _ := resource.KindByName(key.Kind)
 	namespace, err := resource.Decode(kind, data, resource.Strict)
 	if err != nil {
 		return nil, err

@@ -201,5 +201,5 @@ func (d *dev) prepareConfig() ([]byte, error) {
 // fileStamps returns the stamps used to detect file changes. They cover the resource files and what those name or
 // import, even outside the directory. Other files are left out, because one of them may be this command's output.
 func (d *dev) fileStamps() []watch.Stamp {
-	return append(watch.Below(manifest.Eligible, d.dir), d.imported.Stamps()...)
+	return append(watch.Below(manifest.IsResourceFileName, d.dir), d.imported.Stamps()...)
 }

@@ -27,7 +27,7 @@ func (d *dev) apply(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
-	results.Warnings = append(results.Warnings, manifest.Unread([]string{d.dir})...) // warn of files that were not read
+	results.Warnings = append(results.Warnings, manifest.UnreadFileWarnings([]string{d.dir})...) // warn of files that were not read
 
 	d.screen.mu.Lock()
 	defer d.screen.mu.Unlock()
@@ -100,7 +100,7 @@ func changesToMatchFiles(db *state.DB, files manifest.Files) (changes []change.C
 	}
 
 	// Required namespaces are those that the files need with safe defaults, but do not list. They are never removed.
-	required := files.Resources.Required()
+	required := files.Resources.RequiredNamespaces()
 	var removals []change.Change
 	if files.Project != "" {
 		removals, keptWarnings, err = change.Prune(db, []string{files.Project}, listed, required.Has)
@@ -117,7 +117,7 @@ func changesToMatchFiles(db *state.DB, files manifest.Files) (changes []change.C
 		return nil, nil, err
 	}
 	renameWarnings, err := projectRenameWarnings(db, files.Project, listed)
-	return changes, slices.Concat(keptWarnings, requiredWarnings, renameWarnings).Few(), err // Few shortens a long list
+	return changes, slices.Concat(keptWarnings, requiredWarnings, renameWarnings).LimitPerRule(), err // Few shortens a long list
 }
 
 // projectRenameWarnings warns about the unlisted resources of other projects from which the files take over resources.

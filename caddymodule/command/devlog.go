@@ -129,7 +129,7 @@ func (s *screen) printProblem(level, message, stack string) {
 	f.Level = level
 	// The message has no position in code, so look for a resource that it names.
 	if f.File == "" {
-		f.File, f.Line = places.Named(message)
+		f.File, f.Line = places.OfNamedResource(message)
 	}
 
 	f.writeWithExcerpt(s.out, s.style)

@@ -41,7 +41,7 @@ func findingsOf(resources manifest.Resources, warnings lint.Findings, err error)
 	places := resources.Places()
 	for _, w := range warnings {
 		f := finding{Level: "warning", Message: w.Message, Rule: w.Rule, Resource: w.Resource, Field: w.Field}
-		f.File, f.Line, f.Column = places.Of(w)
+		f.File, f.Line, f.Column = places.OfFinding(w)
 		findings = append(findings, f)
 	}
 	sortByPosition(findings)
@@ -50,7 +50,7 @@ func findingsOf(resources manifest.Resources, warnings lint.Findings, err error)
 		return findings
 	}
 
-	for _, cause := range manifest.Mistakes(err) {
+	for _, cause := range manifest.SplitErrors(err) {
 		f := errorAtCodePosition(cause.Error(), places)
 		// A position in module code, which has a column, is more precise than that in the resource file.
 		if fileErr, ok := errors.AsType[*manifest.Error](cause); ok && f.Column == 0 {

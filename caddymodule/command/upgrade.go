@@ -99,7 +99,7 @@ var strictChanges = []behaviorChange{
 			readsClientData := func(s storedStep) bool {
 				condition := when.Reads(s.When)
 				editsHeaders := s.Policy == "caddy" && strings.Contains(string(s.Options), "request_header")
-				capturesHeaders := condition.SetsCaptures && condition.May(policyinfo.Headers)
+				capturesHeaders := condition.SetsCaptures && condition.MayRead(policyinfo.Headers)
 				return s.Module != "" || editsHeaders || capturesHeaders
 			}
 			return r.countSteps(func(s storedStep) bool { return s.Policy == "cache" }) > 0 &&
@@ -144,7 +144,7 @@ var strictChanges = []behaviorChange{
 		func(r storedRoute) bool {
 			examinesClient := func(s storedStep) bool {
 				traits := s.Traits()
-				passesOn := !traits.KeepsRequest && traits.Reads.Does(policyinfo.Headers)
+				passesOn := !traits.KeepsRequest && traits.Reads.IsKnownToRead(policyinfo.Headers)
 				custom := s.Module != "" || s.Guard || traits.MayReachUpstream
 				return custom || passesOn
 			}

@@ -82,7 +82,7 @@ func (f *fakes) registerServices(all manifest.Resources) {
 		}
 		for _, text := range service.URLs {
 			if u, err := url.Parse(text); err == nil {
-				address := cmp.Or(resource.SocketOf(text), addressOf(u))
+				address := cmp.Or(resource.SocketPathOf(text), addressOf(u))
 				if !slices.Contains(f.services[address], service.Name) {
 					f.services[address] = append(f.services[address], service.Name)
 				}
@@ -140,7 +140,7 @@ func (f *fakes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if res.body == nil {
 		return
 	}
-	if _, err := io.Copy(hook.Flushing{ResponseWriter: w}, res.body); err != nil {
+	if _, err := io.Copy(hook.FlushingWriter{ResponseWriter: w}, res.body); err != nil {
 		panic(http.ErrAbortHandler)
 	}
 }
@@ -205,7 +205,7 @@ func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResp
 			case answer == nil:
 				got := native.TypeName(call.Argument(0))
 				vm.ThrowType("the fake for %s must return a Response, got %s", u, got)
-			case answer.Scripted(): // the fake streams its body
+			case answer.IsStreamedByScript(): // the fake streams its body
 				body := newPipe()
 				// Copy the status and headers, because Pump may modify the original.
 				head := &fetch.Answer{Status: answer.Status, Header: answer.Header.Clone()}
@@ -229,7 +229,7 @@ func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResp
 // findFake returns the fake for an address, or nil.
 func (f *fakes) findFake(address, service string) goja.Value {
 	for _, name := range f.fakeNamesFor(address, service) {
-		if v := f.byName.Get(name); !native.Missing(v) {
+		if v := f.byName.Get(name); !native.IsNullish(v) {
 			return v
 		}
 	}

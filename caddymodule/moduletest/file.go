@@ -178,7 +178,7 @@ func (f *file) runTest(ctx context.Context, number int) error {
 		err = unhandledRejections(run)
 	}
 
-	testCall := f.vm.Call() // the VM's number for this test's run
+	testCall := f.vm.CallNumber() // the VM's number for this test's run
 	run.End()
 	for _, g := range f.gateways {
 		err = cmp.Or(err, g.fakes.takeLateFailure())
@@ -196,7 +196,7 @@ func (f *file) runTest(ctx context.Context, number int) error {
 // unhandledRejections returns the unhandled promise rejections of a test.
 func unhandledRejections(run *js.Run) error {
 	var errs []error
-	for _, e := range run.Unhandled() {
+	for _, e := range run.TakeUnhandledRejections() {
 		e.Message += "\n(in a promise that the test does not await)"
 		errs = append(errs, e)
 	}

@@ -47,7 +47,7 @@ type gateway struct {
 
 // newGateway implements the JavaScript function gateway(resources, options) of the "dgate/test" module.
 func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
-	g := &gateway{log: f.log, env: map[string]string{}, creatorCall: vm.Call()}
+	g := &gateway{log: f.log, env: map[string]string{}, creatorCall: vm.CallNumber()}
 	maps.Copy(g.env, f.env)
 	if vm.Scope() == nil { // the file's top level has no scope
 		g.creatorCall = 0
@@ -71,7 +71,7 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 	// The function make of gateway.js builds the object that the test sees from these parts. The number after each
 	// function's name is its JavaScript length.
-	return gatewayScript.Call(vm, "make", vm.Lazy([]js.Export{
+	return gatewayScript.Call(vm, "make", vm.NewLazyObject([]js.Export{
 		{Name: "upstreams", New: func(*js.VM) goja.Value { return upstreams }},
 		native.Function("fake", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			functions, ok := call.Argument(0).(*goja.Object)
@@ -81,10 +81,12 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 			g.fakes.byName = functions
 			return goja.Undefined()
 		}),
-		test.UnderWay(), // the operations that the test must await
+		test.PendingOperations(), // the operations that the test must await
 		{
 			Name: "state",
-			New:  func(vm *js.VM) goja.Value { return vm.Lazy(state.Module(moduledata.New(g.writer, nil)).Exports) },
+			New: func(vm *js.VM) goja.Value {
+				return vm.NewLazyObject(state.Module(moduledata.New(g.writer, nil)).Exports)
+			},
 		},
 		{Name: "send", New: fetch.New(fetch.Options{Network: g.clientNet}).Global().New},
 		native.Function("failure", 0, func(*js.VM, goja.FunctionCall) goja.Value { return g.fakes.takeFailure() }),

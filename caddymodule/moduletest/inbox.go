@@ -27,13 +27,13 @@ func inboxOf(vm *js.VM) *inbox {
 
 // startTest prepares the inbox for the current test.
 func (b *inbox) startTest() {
-	if b.call == b.vm.Call() {
+	if b.call == b.vm.CallNumber() {
 		return
 	}
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.call = b.vm.Call()
+	b.call = b.vm.CallNumber()
 	b.ctx = b.vm.Context()
 	b.wake = js.Subscribe(b.vm)
 	b.pending = nil

@@ -125,7 +125,7 @@ func (r resourceArgs) load() (all manifest.Resources, err error) {
 		for i := range found {
 			found[i].Place = r.testFile.path // inline objects have no line numbers
 		}
-		for _, cause := range manifest.Mistakes(err) {
+		for _, cause := range manifest.SplitErrors(err) {
 			if fileErr, ok := errors.AsType[*manifest.Error](cause); ok {
 				cause = fileErr.Err
 			}

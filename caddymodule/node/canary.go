@@ -57,7 +57,7 @@ func (c *canaryController) advance(ctx context.Context, rec *candidate.Record, r
 	// After the last stage, also warn about the limits that the canary is not known to have kept.
 	if _, hasNextStage := rec.Schedule.After(rec.Share); err == nil && !hasNextStage {
 		doubts := lint.FromMessages(lint.CanaryInconclusive, report.Doubts)
-		warnings = append(warnings, lint.Options{Ignore: rec.Ignore}.Shown(doubts)...)
+		warnings = append(warnings, lint.Options{Ignore: rec.Ignore}.WithoutAccepted(doubts)...)
 	}
 
 	for _, f := range warnings {

@@ -160,7 +160,7 @@ func (n *Node) Prepare(c *Config) error {
 
 	c.Gateway.Started = c.startup.Done()
 	if n.Open() {
-		return n.Keys.Learn(c.KEKs)
+		return n.Keys.DecryptWithExtraKEKs(c.KEKs)
 	}
 	if len(*n.configs.Load()) > 0 {
 		return nil

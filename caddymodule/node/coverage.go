@@ -49,6 +49,6 @@ func (n *Node) rehearsalCoverage(ctx context.Context, cand *gateway.Candidate, i
 			addRoute(d.From)
 		}
 	}
-	coverage.Shadowing = cand.Overlay.Positions(func(key resource.Key) bool { return shadowing[key] })
+	coverage.Shadowing = cand.Overlay.PositionsOfChanges(func(key resource.Key) bool { return shadowing[key] })
 	return coverage
 }

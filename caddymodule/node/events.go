@@ -17,7 +17,7 @@ func (c *Config) emitChange(change state.Change, version uint64) {
 		return
 	}
 	for i, key := range change.Keys {
-		if !state.Internal(key.Kind) {
+		if !state.IsInternalKind(key.Kind) {
 			c.events.Emit(c.ctx, changeEvent, eventData(key, version, change.Deleted[i]))
 		}
 	}

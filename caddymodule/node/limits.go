@@ -54,10 +54,10 @@ func (n *Node) loadLimits() (keepSaving func(context.Context), _ error) {
 func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)) {
 	// During a rolling upgrade, the limiter must not record which IDs belong to a user (owners), and must count users
 	// under the names that older nodes know.
-	n.Limiter.SkipOwnersWhile(func() bool { return ctx.Err() == nil && n.Store.DB().UsedLevel() < state.LevelDeny })
+	n.Limiter.SkipOwnersWhile(func() bool { return ctx.Err() == nil && n.Store.DB().UsedFeatureLevel() < state.LevelDeny })
 	billingCtx := n.contextUntilTotalsFinal(ctx)
 	n.Limiter.UseFormerNamesWhile(func() bool {
-		return billingCtx.Err() == nil && n.Store.DB().UsedLevel() < levelUserKeys
+		return billingCtx.Err() == nil && n.Store.DB().UsedFeatureLevel() < levelUserKeys
 	})
 
 	hasLegacyMembers := n.hasLegacyMembers()
@@ -87,7 +87,7 @@ func (n *Node) limitCluster() limitCluster { return limitCluster{messenger{n.Sto
 // Level returns the feature level that all nodes support.
 func (c limitCluster) Level() int {
 	if db := c.store.DB(); db != nil {
-		return db.UsedLevel()
+		return db.UsedFeatureLevel()
 	}
 	return 1 // the lowest level
 }
@@ -131,7 +131,7 @@ func (p limitPeers) Tell(ctx context.Context, to string, message []byte) error {
 
 // hasLegacyMembers reports whether the cluster may have members whose release predates [state.LevelQuotas]. Those
 // members identify a rate limit by its position in a resource's list of policy steps.
-func (n *Node) hasLegacyMembers() bool { return n.Store.DB().UsedLevel() < state.LevelQuotas }
+func (n *Node) hasLegacyMembers() bool { return n.Store.DB().UsedFeatureLevel() < state.LevelQuotas }
 
 // followUpgrade runs until all members are upgraded. Whenever the routing table changes, it records the position of
 // each rate limit in its list of steps, because older releases identify rate limits by position.

@@ -188,7 +188,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 			return nil
 		},
 	})
-	n.Gateway.Watch(n.Certs)
+	n.Gateway.NotifyOfDomains(n.Certs)
 	return n
 }
 

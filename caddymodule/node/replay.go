@@ -27,7 +27,7 @@ func (n *Node) replayDeps(cache *storage.Cache) host.Deps {
 	client.Services = func(_ context.Context, _, name string) (*url.URL, http.RoundTripper, error) {
 		return &url.URL{Scheme: "http", Host: name}, noRequests{}, nil
 	}
-	return host.Deps{Fetch: client, Documents: data, Cache: cache.Replayed()}
+	return host.Deps{Fetch: client, Documents: data, Cache: cache.ReplayView()}
 }
 
 // dryStore simulates changes without storing them. Each replayed request buffers its own writes, so dryStore receives
@@ -46,7 +46,7 @@ type noRequests struct{}
 // RoundTrip implements [http.RoundTripper].
 func (noRequests) RoundTrip(r *http.Request) (*http.Response, error) {
 	if run := rehearsal.Of(r.Context()); run != nil {
-		run.Undecided("a module sends a request to " + r.URL.Host)
+		run.MarkUndecided("a module sends a request to " + r.URL.Host)
 	}
 	return nil, errors.New("a rehearsal sends no requests")
 }

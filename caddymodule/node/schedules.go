@@ -44,7 +44,7 @@ func (n *Node) scheduler() *schedule.Keeper {
 			modules, changed := n.Gateway.Scheduled()
 			// Forget the recorded runs of modules that are no longer scheduled.
 			n.Events().KeepRuns(func(namespace, name string) bool {
-				return n.Gateway.CheckScheduled(resource.Key{Kind: "module", Namespace: namespace, Name: name}) == nil
+				return n.Gateway.CheckHasSchedule(resource.Key{Kind: "module", Namespace: namespace, Name: name}) == nil
 			})
 			jobs := make([]schedule.Job, len(modules))
 			for i, m := range modules {
@@ -105,7 +105,7 @@ func (n *Node) claimSlot(ctx context.Context, job, slot string) (bool, error) {
 
 // RunScheduled waits until no node is running the scheduled module, and then runs it on this node.
 func (n *Node) RunScheduled(ctx context.Context, module resource.Key) error {
-	if err := n.Gateway.CheckScheduled(module); err != nil {
+	if err := n.Gateway.CheckHasSchedule(module); err != nil {
 		return err
 	}
 
@@ -121,7 +121,7 @@ func (n *Node) RunScheduled(ctx context.Context, module resource.Key) error {
 func (n *Node) runJob(ctx context.Context, module resource.Key, due time.Time) error {
 	began := time.Now()
 	err := n.Gateway.RunScheduled(ctx, module, due)
-	if n.Gateway.CheckScheduled(module) != nil { // deleted meanwhile, so no later run could end a failure
+	if n.Gateway.CheckHasSchedule(module) != nil { // deleted meanwhile, so no later run could end a failure
 		return err
 	}
 
@@ -135,7 +135,7 @@ func (n *Node) runJob(ctx context.Context, module resource.Key, due time.Time) e
 	failed, _, _ := n.Store.LastRun(failedRunPrefix + jobName(module))
 	previous, _ := time.Parse(time.RFC3339, max(done, failed))
 	previousFailed := failed > done // slots sort by time
-	n.Events().Ran(run, previous, previousFailed)
+	n.Events().RecordRun(run, previous, previousFailed)
 	return err
 }
 

@@ -59,7 +59,7 @@ func (n *Node) resourceFaults() (faults adminapi.Faults) {
 		}
 	}
 
-	for line := range strings.Lines(n.Keys.Locked()) { // one line for each locked data key
+	for line := range strings.Lines(n.Keys.LockedReason()) { // one line for each locked data key
 		add(adminapi.CheckSecrets, errors.New(strings.TrimSpace(line)))
 	}
 	add(adminapi.CheckModules, n.Gateway.ModuleErrors()...)

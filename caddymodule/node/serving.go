@@ -65,10 +65,10 @@ const compileWait = 500 * time.Millisecond
 func (n *Node) CheckCompiled(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, compileWait)
 	defer cancel()
-	if n.Gateway.Compiling() {
+	if n.Gateway.StillStarting() {
 		_ = n.Gateway.AwaitModules(ctx) // checked below
 	}
-	if n.Gateway.Compiling() {
+	if n.Gateway.StillStarting() {
 		return errors.New("this node is still compiling its modules")
 	}
 	return nil

@@ -116,7 +116,7 @@ func (a *alerts) Keys(ctx context.Context, q *traffic.Query) (keys []traffic.Key
 				return err
 			}
 			key := record.Key
-			if !q.Sees(key.Namespace) || (q.APIKey != "" && q.APIKey != key.Name) {
+			if !q.SelectsNamespace(key.Namespace) || (q.APIKey != "" && q.APIKey != key.Name) {
 				continue
 			}
 

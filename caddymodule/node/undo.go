@@ -11,7 +11,7 @@ import (
 
 // DroppedByUndo describes the values of dgate/storage that an undo of the given resources would drop.
 func (n *Node) DroppedByUndo(changed map[resource.Key]bool) (lines []string) {
-	if !slices.ContainsFunc(slices.Collect(maps.Keys(changed)), storage.Affects) {
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(changed)), storage.CanAffectValues) {
 		return nil
 	}
 

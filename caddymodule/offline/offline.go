@@ -148,7 +148,7 @@ func (g *Gateway) Apply(ctx context.Context, resources manifest.Resources) error
 	}
 
 	// WithRequired adds the changes that give the namespaces of the files their safe defaults.
-	changes, _, err := change.WithRequired(g.node.Store.DB(), resources.Required(), changes)
+	changes, _, err := change.WithRequired(g.node.Store.DB(), resources.RequiredNamespaces(), changes)
 	if err != nil {
 		return err
 	}

@@ -56,7 +56,7 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *a
 		return nil, context.Cause(ctx)
 	}
 
-	request, err := test.Request.HTTP(ctx)
+	request, err := test.Request.ToHTTPRequest(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -195,20 +195,20 @@ func TestRestoreIsNoticedAndRepaired(t *testing.T) {
 	f.check(f.instances.Update(t.Context(), refOf("Service", "shop/a")))
 	f.route("shop/added", at("/b")+to("b"))
 	f.sync()
-	if f.syncer.Restored(t.Context()) {
+	if f.syncer.BackupWasRestored(t.Context()) {
 		t.Error("an ordinary change counts as a restore")
 	}
 
 	f.admin("POST", "cluster/restore", backup)
 	f.want("/b", "shop/a")
-	if !f.syncer.Restored(t.Context()) {
+	if !f.syncer.BackupWasRestored(t.Context()) {
 		t.Error("the restore goes unnoticed")
 	}
 
 	f.attempt(true)
 	f.want("/", "new pod")
 	f.want("/b", "shop/b")
-	if f.syncer.Restored(t.Context()) {
+	if f.syncer.BackupWasRestored(t.Context()) {
 		t.Error("the restore is reported again")
 	}
 }

@@ -25,7 +25,7 @@ func pluginKeeps(t *testing.T, name string) {
 		delete(registry, plugin.Name)
 		Register(order[0])
 		Register(order[1])
-		if got, _ := Lookup(plugin.Name); got.Help != plugin.Help || !policyinfo.Replaced(name) {
+		if got, _ := Lookup(plugin.Name); got.Help != plugin.Help || !policyinfo.IsReplacedByPlugin(name) {
 			t.Error("the built-in policy has replaced the plugin")
 		}
 		if got := (resource.Step{Policy: plugin.Name, Options: []byte(`{"module":"pam"}`)}).Modules(); got != nil {

@@ -41,7 +41,7 @@ type Effect struct {
 
 // Target returns the resource of the effect, or false if only the server knows its kind.
 func (e Effect) Target() (resource.Key, bool) {
-	kind, known := resource.ByName(e.Kind)
+	kind, known := resource.KindByName(e.Kind)
 	if !known {
 		return resource.Key{}, false
 	}

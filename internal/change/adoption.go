@@ -49,7 +49,7 @@ func (a *attempt) adoptionWarnings(ctx context.Context) (warnings lint.Findings,
 				next.Key(), key.Name))
 		}
 	}
-	return warnings.Few(), nil
+	return warnings.LimitPerRule(), nil
 }
 
 // sameAccess reports whether policies treat two consumers alike.

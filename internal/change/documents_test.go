@@ -280,7 +280,7 @@ func allValid(db *state.DB) error {
 			if err != nil {
 				return err
 			}
-			if err := owner.(*resource.Collection).Check(doc); err != nil {
+			if err := owner.(*resource.Collection).CheckDocument(doc); err != nil {
 				return fmt.Errorf("%s: %w", rec.Key, err)
 			}
 		}

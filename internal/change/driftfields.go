@@ -49,7 +49,7 @@ func (d *drift) decodeVersions(sealer Sealer) (v driftVersions, err error) {
 func fieldValuesOf(obj resource.Object) (fieldValues, error) {
 	values := fieldValues{}
 	for _, f := range resource.MustKind(obj.Key().Kind).Fields {
-		data, err := resource.PlainJSON(f.Value(obj))
+		data, err := resource.MarshalUnescaped(f.Value(obj))
 		if err != nil {
 			return nil, err
 		}

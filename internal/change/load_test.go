@@ -314,7 +314,7 @@ func TestFileWarnings(t *testing.T) {
 	f.load("A", change.Edited, "s=1", "k=1", "x=1", "s2=1")
 	f.load("A", change.Edited, "s=1", "k=1", "x=1")
 	if _, err := f.Plan(
-		change.Strict(f.admin(), lint.Options{Strictness: lint.Strict}), fleetChanges([]string{"k"})...,
+		change.WithStrictness(f.admin(), lint.Options{Strictness: lint.Strict}), fleetChanges([]string{"k"})...,
 	); err == nil || !strings.Contains(err.Error(), "f.yaml") {
 		t.Errorf("a strict plan returns %v", err)
 	}

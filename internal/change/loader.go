@@ -364,7 +364,7 @@ func (l *loader) decideAndRecord(ctx context.Context, it resourceDecision, list 
 		l.newSerials[name] = max(e.Serial, oldSerial)
 		if e.Serial == list.latest().Serial {
 			list.File = it.File
-			kind, isResource := resource.ByName(parseListingName(name).Kind)
+			kind, isResource := resource.KindByName(parseListingName(name).Kind)
 			restorable := isResource && !kind.Credential && !it.suspended
 			return l.mode == Reloaded && restorable, nil
 		}

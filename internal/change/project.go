@@ -138,7 +138,7 @@ func (p *pruner) findNeededMembers(members []Change) error {
 			if obj == nil { // it was deleted meanwhile
 				continue
 			}
-			for _, needed := range divide.Needs(obj) {
+			for _, needed := range divide.NeededKeys(obj) {
 				staying = p.keepIfUnlisted(staying, needed, staying[i])
 			}
 		}

@@ -117,7 +117,7 @@ func (l *loader) decideRequirement(ctx context.Context, n required.Namespace) (m
 
 // warnIfUnmet warns if a stored namespace lacks some of the safe defaults.
 func (l *loader) warnIfUnmet(n required.Namespace, stored *resource.Namespace) {
-	if _, missing := required.Complete(*stored); len(missing) > 0 {
+	if _, missing := required.WithSafeDefaults(*stored); len(missing) > 0 {
 		l.unlistedWarnings = append(l.unlistedWarnings, lint.FileEditSkipped.At(
 			n.Key(), "", "%s lacks {%s}, which the edition at %s needs; to set that, run dgate-cli apply on the files",
 			n.Key(), joinFirstNames(missing), n.Place,

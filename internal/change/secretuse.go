@@ -66,7 +66,7 @@ func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {
 	var users []resource.PolicyHolder
 	for _, c := range a.changes {
 		changed[c.Target()] = c.Object
-		warnings = append(warnings, lint.Guessable(c.Object)...)
+		warnings = append(warnings, lint.GuessableFindings(c.Object)...)
 		if user, ok := c.Object.(resource.PolicyHolder); ok && user.Validate() == nil {
 			users = append(users, user)
 		}
@@ -84,7 +84,7 @@ func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {
 				return nil, err
 			}
 			// Place the warnings under the field that uses the secret, and attribute them to its resource.
-			warnings = append(warnings, findings.Under(use.Field, use.Field+": ").Of(user.Key())...)
+			warnings = append(warnings, findings.UnderField(use.Field, use.Field+": ").AttributedTo(user.Key())...)
 		}
 	}
 	return warnings, nil

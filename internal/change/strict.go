@@ -12,9 +12,9 @@ import (
 
 type strictKey struct{}
 
-// Strict returns a context in which a change is rejected, before anything is stored, if it has a warning that the
-// options treat as an error.
-func Strict(ctx context.Context, options lint.Options) context.Context {
+// WithStrictness returns a context in which a change is rejected, before anything is stored, if it has a warning that
+// the options treat as an error.
+func WithStrictness(ctx context.Context, options lint.Options) context.Context {
 	return context.WithValue(ctx, strictKey{}, options)
 }
 
@@ -23,7 +23,7 @@ func strictOptions(ctx context.Context) lint.Options {
 	return options
 }
 
-// CheckStrict turns warnings into an error if the context is [Strict] about them.
+// CheckStrict turns warnings into an error if the context is [WithStrictness] about them.
 func CheckStrict(ctx context.Context, warnings lint.Findings) error {
 	var failing []string
 	for _, f := range strictOptions(ctx).Failing(warnings) {
@@ -59,5 +59,5 @@ func withCandidateStrictness(ctx context.Context, c *candidate.Record) context.C
 		options.Strictness = max(options.Strictness, lint.Strict)
 	}
 	options.Ignore = slices.Concat(options.Ignore, c.Ignore)
-	return Strict(ctx, options)
+	return WithStrictness(ctx, options)
 }

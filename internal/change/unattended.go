@@ -11,18 +11,18 @@ import (
 
 type unattendedKey struct{}
 
-// Unattended returns the context for a deployment whose plan nobody reads before it takes effect.
-func Unattended(ctx context.Context) context.Context {
+// WithUnattended returns the context for a deployment whose plan nobody reads before it takes effect.
+func WithUnattended(ctx context.Context) context.Context {
 	return context.WithValue(ctx, unattendedKey{}, true)
 }
 
-// IsUnattended reports whether a context is [Unattended].
+// IsUnattended reports whether a context is [WithUnattended].
 func IsUnattended(ctx context.Context) bool { return ctx.Value(unattendedKey{}) != nil }
 
-// MarkOld sets [lint.Finding.Old] in those findings of a plan that the live configuration has too. To find them, it
-// calls plan with the stored versions of the changed resources. Such a plan changes nothing, so all of its warnings are
-// old ones.
-func MarkOld(db *state.DB, changes []Change, findings lint.Findings, plan func([]Change) (Plan, error)) error {
+// MarkOldFindings sets [lint.Finding.Old] in those findings of a plan that the live configuration has too. To find
+// them, it calls plan with the stored versions of the changed resources. Such a plan changes nothing, so all of its
+// warnings are old ones.
+func MarkOldFindings(db *state.DB, changes []Change, findings lint.Findings, plan func([]Change) (Plan, error)) error {
 	if len(findings) == 0 {
 		return nil
 	}

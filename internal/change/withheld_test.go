@@ -97,7 +97,7 @@ func TestApplyOwnFiles(t *testing.T) {
 	}
 
 	ctx := state.WithOrigin(
-		change.Strict(f.admin(), lint.Options{Strictness: lint.Strict}), state.Origin{Source: "file"},
+		change.WithStrictness(f.admin(), lint.Options{Strictness: lint.Strict}), state.Origin{Source: "file"},
 	)
 	for _, other := range []string{"s=3", "x=3", "x"} {
 		if _, err := f.Plan(ctx, fleetChanges([]string{other})...); err == nil ||
@@ -175,7 +175,7 @@ func TestPromotionChecks(t *testing.T) {
 		}
 
 		f.must(f.Try(
-			change.Strict(f.admin(), lint.Options{Strictness: lint.Strict}), rec, change.Change{Object: service},
+			change.WithStrictness(f.admin(), lint.Options{Strictness: lint.Strict}), rec, change.Change{Object: service},
 		))
 		f.must(f.Apply(t.Context(), tt.meanwhile))
 		_, err := f.Advance(t.Context(), rec)
@@ -240,7 +240,7 @@ func TestPromotionKeepsItsFindingOptions(t *testing.T) {
 			Mode: candidate.Canary, Share: 1, Schedule: &candidate.Schedule{Shares: []float64{1}, Step: time.Second},
 		}
 
-		f.must(f.Try(change.Strict(f.admin(), tt.options), rec, change.Change{Object: service}))
+		f.must(f.Try(change.WithStrictness(f.admin(), tt.options), rec, change.Change{Object: service}))
 		f.Code = code{check: func([]change.Change) (lint.Findings, error) {
 			return lint.Findings{tt.appears.New("a warning")}, nil
 		}}

@@ -25,7 +25,7 @@ func newKeyFields(k *resource.Kind) (allowed, required []string) {
 
 // needsGeneratedValue reports whether the input is a key or a token whose value must be generated.
 func (in *input) needsGeneratedValue() bool {
-	return display.IsBearer(in.kind) && in.stringValue("hash") == "" && in.stringValue("value") == ""
+	return display.IsKeyOrToken(in.kind) && in.stringValue("hash") == "" && in.stringValue("value") == ""
 }
 
 // warnIfTokenUnscoped warns if -n appears to limit a new token. The flag cannot be made to limit it, because scripts
@@ -36,7 +36,7 @@ func (s *commands) warnIfTokenUnscoped(in *input) {
 		return
 	}
 
-	fix := "namespaces=" + display.Line(s.Flags.Namespace)
+	fix := "namespaces=" + display.SafeLine(s.Flags.Namespace)
 	if in.stringValue("role") == resource.RoleAdmin { // an admin token cannot be limited to namespaces
 		fix = "role=write " + fix
 	}
@@ -47,14 +47,14 @@ func (s *commands) warnIfTokenUnscoped(in *input) {
 // sees the credential. If a generated credential cannot be printed, it is deleted again.
 func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	if in.stringValue("name") == "" {
-		in.values["name"] = display.Quote(strings.ToLower(rand.Text()[:12]))
+		in.values["name"] = display.JSONString(strings.ToLower(rand.Text()[:12]))
 	}
 	if err := in.kind.CheckKey(in.key()); err != nil {
 		return fmt.Errorf("input error: %w", err)
 	}
 
 	// A literal such as $ADMIN_TOKEN means that the shell did not expand the variable.
-	if resource.Unexpanded(in.stringValue("value")) {
+	if resource.IsUnexpandedReference(in.stringValue("value")) {
 		s.Warn(lint.GuessableCredential.At(in.key(), "value", "value %s", resource.UnexpandedProblem))
 	}
 	if err := s.CheckStrict(); err != nil {
@@ -93,13 +93,13 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 	s.Warn(written.Warnings...)
 	fmt.Fprintln(s.Stderr, "keep the value: it is not stored, and cannot be shown again")
 	delete(in.values, "hash")
-	in.values["value"] = display.Quote(credential)
+	in.values["value"] = display.JSONString(credential)
 
 	if s.Flags.Output == session.FormatValue {
 		_, err = fmt.Fprintln(s.Stdout, credential)
 	} else {
 		// If the user gave no namespace, the output names the default one.
-		err = s.Print(in.kind, in.objectWithFallbacks(map[string]string{"namespace": string(display.Quote(in.key().Namespace))}))
+		err = s.Print(in.kind, in.objectWithFallbacks(map[string]string{"namespace": string(display.JSONString(in.key().Namespace))}))
 	}
 	if err == nil {
 		return nil
@@ -124,6 +124,6 @@ func (in *input) replaceValueWithHash(text string) error {
 	}
 
 	delete(in.values, "value")
-	in.values["hash"] = display.Quote(hash)
+	in.values["hash"] = display.JSONString(hash)
 	return nil
 }

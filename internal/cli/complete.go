@@ -96,8 +96,8 @@ func (s *commands) fetchQuietly(cmd *cobra.Command, call adminclient.Call, into 
 
 	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 	defer cancel()
-	_ = quiet.Connected(cmd, func(client *adminclient.Client) error {
-		data, err := client.Data(ctx, call)
+	_ = quiet.WithClient(cmd, func(client *adminclient.Client) error {
+		data, err := client.FetchData(ctx, call)
 		return cmp.Or(err, json.Unmarshal(data, into))
 	})
 }
@@ -153,7 +153,7 @@ func (s *commands) completeArgs(kind *resource.Kind, allowed []string) cobra.Com
 		}
 
 		// A field that is named after a kind refers to a resource of that kind.
-		referencedKind, takesExisting := resource.ByName(field)
+		referencedKind, takesExisting := resource.KindByName(field)
 		if field == nameField {
 			referencedKind = kind
 			// Existing names are no use to create, or if the name has been given already.
@@ -183,7 +183,7 @@ func (s *commands) completeKindAndName(
 	if len(args) == 0 {
 		return resource.KindNames(), cobra.ShellCompDirectiveNoFileComp
 	}
-	if kind, ok := resource.ByName(args[0]); ok && len(args) == 1 {
+	if kind, ok := resource.KindByName(args[0]); ok && len(args) == 1 {
 		return s.completeNames(kind.Name)(cmd, nil, word)
 	}
 	return nil, cobra.ShellCompDirectiveNoFileComp

@@ -45,13 +45,13 @@ func fieldJSON(field *resource.Field, p pair, readFile func(string) ([]byte, err
 func fromFile(field *resource.Field, p pair, content []byte) (json.RawMessage, error) {
 	switch field.Type {
 	case "bytes":
-		return display.Quote(base64.StdEncoding.EncodeToString(content)), nil
+		return display.JSONString(base64.StdEncoding.EncodeToString(content)), nil
 	case "string":
 		value := string(content)
 		if field.Secret {
 			value = strings.TrimSuffix(strings.TrimSuffix(value, "\n"), "\r")
 		}
-		return display.Quote(value), nil
+		return display.JSONString(value), nil
 	case "strings", "int", "ints", "bool", "duration", "time":
 		return fromText(field, p, strings.TrimSpace(string(content)))
 	}
@@ -77,7 +77,7 @@ func invalidJSONError(p pair, data []byte) error {
 		line := 1 + bytes.Count(before, []byte("\n"))
 		column := len(before) - bytes.LastIndexByte(before, '\n')
 		place += fmt.Sprintf(" at line %d, byte %d", line, column)
-		err = manifest.NotJSON(rest, err)
+		err = manifest.ExplainJSONError(rest, err)
 	}
 	return fmt.Errorf("error parsing values: invalid json for key '%s'%s: %w", p.key, place, err)
 }
@@ -104,14 +104,14 @@ func fromText(field *resource.Field, p pair, text string) (json.RawMessage, erro
 			}
 			numbers = append(numbers, n)
 		}
-		return resource.PlainJSON(numbers)
+		return resource.MarshalUnescaped(numbers)
 
 	case "bool":
 		b, err := strconv.ParseBool(text)
 		if err != nil {
 			return nil, fmt.Errorf("input error: %s must be true or false, not %q", p.key, text)
 		}
-		return resource.PlainJSON(b)
+		return resource.MarshalUnescaped(b)
 
 	case "duration":
 		// A key such as timeout_ms gives a duration as a plain number of milliseconds.
@@ -126,7 +126,7 @@ func fromText(field *resource.Field, p pair, text string) (json.RawMessage, erro
 		d, err := duration.Parse(text)
 		if err == nil && d > 0 && d < time.Millisecond {
 			// The server would take such a small number of nanoseconds for a value whose unit was forgotten.
-			return display.Quote(d.String()), nil
+			return display.JSONString(d.String()), nil
 		}
 		return jsonOrInputError(int64(d), p, err)
 
@@ -137,10 +137,10 @@ func fromText(field *resource.Field, p pair, text string) (json.RawMessage, erro
 				"input error: %s=… is a string; for JSON use %s:='{…}' or %s@=<file>", p.key, p.key, p.key,
 			)
 		}
-		return display.Quote(text), nil
+		return display.JSONString(text), nil
 
 	default: // text, base64, and field types that this code does not know
-		return display.Quote(text), nil
+		return display.JSONString(text), nil
 	}
 }
 
@@ -155,7 +155,7 @@ func fromCommaList(p pair, text string) (json.RawMessage, error) {
 			`input error: %s takes comma-separated values; for a JSON list use %s:='["a"]'`, p.key, p.key,
 		)
 	}
-	return resource.PlainJSON(resource.SplitList(text))
+	return resource.MarshalUnescaped(resource.SplitList(text))
 }
 
 // fromJSON converts a key:=json value as leniently as the original DGate CLI did: fractions are cut off, and a string
@@ -221,5 +221,5 @@ func jsonOrInputError(v any, p pair, err error) (json.RawMessage, error) {
 		}
 		return nil, fmt.Errorf("input error: error decoding '%s': %w", p.key, err)
 	}
-	return resource.PlainJSON(v)
+	return resource.MarshalUnescaped(v)
 }

@@ -39,7 +39,7 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 	if existing != nil && interactive && !s.yes {
 		fmt.Fprintf(
 			s.Stderr, "%s already exists: create replaces all its fields, and set only those that you give\n",
-			display.Line(in.key().String()),
+			display.SafeLine(in.key().String()),
 		)
 		if err := s.Confirm(false); err != nil { // false: --yes was not given
 			return err
@@ -90,13 +90,13 @@ func (s *commands) tellIfLeftUnchanged(in *input, err error) bool {
 	if !s.ifAbsent || err == nil || resource.CodeOf(err) != resource.PreconditionFailed {
 		return false
 	}
-	fmt.Fprintf(s.Stderr, "%s already exists, and was not changed\n", display.Line(in.key().String()))
+	fmt.Fprintf(s.Stderr, "%s already exists, and was not changed\n", display.SafeLine(in.key().String()))
 	return true
 }
 
 // addSafeDefaults fills in the values of --safe-defaults for each field of a namespace that the user has not set.
 func (in *input) addSafeDefaults() error {
-	data, err := resource.PlainJSON(resource.SafeNamespace(in.key().Name))
+	data, err := resource.MarshalUnescaped(resource.SafeNamespace(in.key().Name))
 	if err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ func (s *commands) dryRun(ctx context.Context, cmd *cobra.Command, client *admin
 		applied.Results = append(applied.Results, effects.Each...)
 	}
 
-	data, err := resource.PlainJSON(applied)
+	data, err := resource.MarshalUnescaped(applied)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func setOperations(
 	if in.kind.Scope == resource.InCollection {
 		maps.Copy(storedFields, in.values)
 		storedFields["data"] = body
-		if body, err = resource.PlainJSON(storedFields); err != nil {
+		if body, err = resource.MarshalUnescaped(storedFields); err != nil {
 			return nil, err
 		}
 	}

@@ -50,14 +50,14 @@ Each line is a transaction; pass its index to revert to undo it.`,
 				return err
 			}
 
-			printResponse := session.Decoded(func(transactions []resource.Transaction) error {
+			printResponse := session.DecodeThen(func(transactions []resource.Transaction) error {
 				return s.printHistory(transactions, limit)
 			})
 			// With -o json and the like, the response is printed as it is.
-			if s.ForPrograms(cmd) {
+			if s.WantsMachineOutput(cmd) {
 				printResponse = s.PrintData
 			}
-			return s.Call(cmd, adminclient.Get(query, "history"), printResponse)
+			return s.CallAndShow(cmd, adminclient.Get(query, "history"), printResponse)
 		},
 	}
 
@@ -71,7 +71,7 @@ Each line is a transaction; pass its index to revert to undo it.`,
 
 // parseKind returns the kind that a command-line argument names.
 func parseKind(word string) (*resource.Kind, error) {
-	kind, ok := resource.ByName(word)
+	kind, ok := resource.KindByName(word)
 	if !ok {
 		return nil, fmt.Errorf(
 			"input error: unknown resource kind %s%s", word, resource.Hint(word, "the kinds are", resource.KindNames()),
@@ -103,7 +103,7 @@ func (s *commands) printHistory(transactions []resource.Transaction, limit int) 
 	}
 
 	withAuthor := slices.ContainsFunc(transactions, func(t resource.Transaction) bool { return t.Author != "" })
-	table := display.Tabbed(func(w *tabwriter.Writer) {
+	table := display.AlignColumns(func(w *tabwriter.Writer) {
 		fmt.Fprintln(w, strings.Join(historyRow(withAuthor, "INDEX", "TIME", "AUTHOR", "SOURCE", "CHANGES"), "\t"))
 		for _, t := range transactions {
 			// Person is the readable name of an author who used single sign-on. Scripts rely on Author, so only a
@@ -115,8 +115,8 @@ func (s *commands) printHistory(transactions []resource.Transaction, limit int) 
 				withAuthor,
 				strconv.FormatUint(t.Index, 10),
 				t.Time.Local().Format("2006-01-02 15:04:05"),
-				display.Shorten(display.Line(cmp.Or(t.Author, "-"))),
-				display.Line(cmp.Or(t.Source, "api")),
+				display.Shorten(display.SafeLine(cmp.Or(t.Author, "-"))),
+				display.SafeLine(cmp.Or(t.Source, "api")),
 				summarizeChanges(t),
 			)
 			fmt.Fprintln(w, strings.Join(row, "\t"))
@@ -149,7 +149,7 @@ func summarizeChanges(tx resource.Transaction) string {
 	switch {
 	// A transaction about the canary itself is described by the canary. With other changes first, it is a promotion.
 	case tx.Changes[0].Kind == resource.CanaryKind && tx.Canary != nil:
-		return display.Line(tx.Canary.String())
+		return display.SafeLine(tx.Canary.String())
 	case tx.Canary != nil:
 		text = "canary promoted: "
 	}
@@ -159,7 +159,7 @@ func summarizeChanges(tx resource.Transaction) string {
 
 	for i, c := range tx.Changes {
 		// The default namespace is left out of names.
-		name := strings.Replace(plan.NameOf(c.Kind, c.Key), " "+resource.DefaultNamespace+"/", " ", 1)
+		name := strings.Replace(plan.FormatName(c.Kind, c.Key), " "+resource.DefaultNamespace+"/", " ", 1)
 		entry := plan.Signs[c.Action] + " " + name
 		if i > 0 && len(text)+len(entry) > maxSummary {
 			// More counts the changes that the server left out of the list.
@@ -179,14 +179,14 @@ func (s *commands) showHistoryCommand() *cobra.Command {
 		Example: "  " + s.Name + " history show 1240",
 		Args:    requireIndexArg("history show"), ValidArgsFunction: s.completeIndexes,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			show := session.Decoded(s.printTransaction)
-			if s.ForPrograms(cmd) {
+			show := session.DecodeThen(s.printTransaction)
+			if s.WantsMachineOutput(cmd) {
 				show = s.PrintData
 			}
-			return s.Call(cmd, adminclient.Get(nil, "history", args[0]), show)
+			return s.CallAndShow(cmd, adminclient.Get(nil, "history", args[0]), show)
 		},
 	}
-	s.ShowValuesFlag(cmd)
+	s.AddShowValuesFlag(cmd)
 	return cmd
 }
 
@@ -206,14 +206,14 @@ func requireIndexArg(command string) cobra.PositionalArgs {
 func (s *commands) printTransaction(tx resource.Transaction) error {
 	by := ""
 	if tx.Author != "" {
-		by = " by " + display.Line(tx.Author)
+		by = " by " + display.SafeLine(tx.Author)
 	}
 	if s.Terminal && tx.Person != "" {
-		by += " (" + display.Line(tx.Person) + ")"
+		by += " (" + display.SafeLine(tx.Person) + ")"
 	}
 	fmt.Fprintf(
 		s.Stdout, "transaction %d%s, %s (%s)\n", tx.Index, by, tx.Time.Local().Format("2006-01-02 15:04:05"),
-		display.Line(cmp.Or(tx.Source, "api")),
+		display.SafeLine(cmp.Or(tx.Source, "api")),
 	)
 
 	switch {
@@ -221,7 +221,7 @@ func (s *commands) printTransaction(tx resource.Transaction) error {
 		fmt.Fprintf(s.Stdout, "reverted %d\n", tx.Reverts)
 	case tx.Canary != nil:
 		// This line stands for the changes to the canary's own record, so they are not listed below.
-		fmt.Fprintln(s.Stdout, display.Line(tx.Canary.String()))
+		fmt.Fprintln(s.Stdout, display.SafeLine(tx.Canary.String()))
 		tx.Changes = slices.DeleteFunc(tx.Changes, func(c resource.Revision) bool {
 			return c.Kind == resource.CanaryKind
 		})
@@ -233,7 +233,7 @@ func (s *commands) printTransaction(tx resource.Transaction) error {
 		plan.ShowChange(s.Session, c.Action, c.Kind, c.Key, c.Fields)
 		projectShown := slices.ContainsFunc(c.Fields, func(d resource.Difference) bool { return d.Field == "project" })
 		if c.Project != "" && !projectShown {
-			fmt.Fprintf(s.Stdout, "    project: %s\n", display.Line(c.Project))
+			fmt.Fprintf(s.Stdout, "    project: %s\n", display.SafeLine(c.Project))
 		}
 		if c.Unknown {
 			fmt.Fprintln(s.Stdout, "    the values are no longer in the history")

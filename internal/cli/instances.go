@@ -26,7 +26,7 @@ func (s *commands) instanceCommand() *cobra.Command {
 
 	instances := &cobra.Command{
 		Use: "instance", Aliases: []string{"instances"}, Short: "Add and remove the instances of services",
-		GroupID: session.GroupResources, RunE: session.HelpOrNoTopic, Example: add.Example,
+		GroupID: session.GroupResources, RunE: session.ShowHelpOrRejectSubcommand, Example: add.Example,
 		Long: "Update the list of addresses that a service names in its field instances.\n" +
 			"Updates do not enter the history, and do not end a canary.",
 	}
@@ -49,7 +49,7 @@ func (s *commands) listInstancesCommand() *cobra.Command {
 			if len(args) > 0 {
 				call = adminclient.Get(nil, "api", "v1", "instances", s.instanceNamespace(), args[0])
 			}
-			return s.Call(cmd, call, s.PrintData)
+			return s.CallAndShow(cmd, call, s.PrintData)
 		},
 	}
 }
@@ -62,9 +62,9 @@ func (s *commands) editInstancesCommand(verb, short string) *cobra.Command {
 		Args:              session.ArgCount(2, math.MaxInt, "name a list and at least one address, as in "+example),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return s.Connected(cmd, func(client *adminclient.Client) error {
+			return s.WithClient(cmd, func(client *adminclient.Client) error {
 				// args has the name of the list, and then the addresses.
-				data, err := client.Data(cmd.Context(), adminclient.Post(
+				data, err := client.FetchData(cmd.Context(), adminclient.Post(
 					map[string][]string{verb: args[1:]}, "api", "v1", "instances", s.instanceNamespace(), args[0],
 				))
 				if err != nil {
@@ -85,7 +85,7 @@ func (s *commands) editInstancesCommand(verb, short string) *cobra.Command {
 // emptied.
 func (s *commands) warnIfListUnusedOrEmptied(ctx context.Context, client *adminclient.Client, name string, emptied bool) {
 	used := false
-	err := plan.EachOf(
+	err := plan.EachResource(
 		ctx,
 		client,
 		resource.MustKind("service"),

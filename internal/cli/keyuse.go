@@ -25,13 +25,13 @@ func (s *commands) printStored(ctx context.Context, client *adminclient.Client, 
 
 	var uses traffic.KeyUses
 	query := url.Values{"namespace": {in.key().Namespace}, "key": {in.stringValue("name")}}
-	response, err := client.Untraced().Data(ctx, adminclient.Get(query, "stats", "keys"))
+	response, err := client.Untraced().FetchData(ctx, adminclient.Get(query, "stats", "keys"))
 	if err != nil || json.Unmarshal(response, &uses) != nil || len(uses.Keys) == 0 { // older servers lack the endpoint
 		return s.Print(in.kind, data)
 	}
 
 	// Missing lists the nodes whose data the report lacks.
-	s.WarnMissing(uses.Missing)
+	s.WarnOfMissingNodes(uses.Missing)
 	if asTable {
 		return s.printKeyTable(in.kind, data, uses)
 	}
@@ -53,10 +53,10 @@ func (s *commands) printKeyTable(kind *resource.Kind, data json.RawMessage, uses
 	}
 	for _, row := range rows {
 		key := [2]string{display.Cell(nil, row["namespace"]), display.Cell(nil, row["name"])}
-		row[column] = display.Quote(lastUse[key])
+		row[column] = display.JSONString(lastUse[key])
 		delete(row, "hash")
 	}
-	if data, err = resource.PlainJSON(rows); err != nil {
+	if data, err = resource.MarshalUnescaped(rows); err != nil {
 		return err
 	}
 

@@ -22,7 +22,7 @@ func (in *input) createOutput(terminal bool) []byte {
 	printed := &input{kind: in.kind, values: maps.Clone(in.values)}
 	for _, f := range in.kind.Fields {
 		if f.Secret && in.stringValue(f.Name) != "" {
-			printed.values[f.Name] = display.Quote(resource.Redacted)
+			printed.values[f.Name] = display.JSONString(resource.Redacted)
 		}
 	}
 
@@ -34,7 +34,7 @@ func (in *input) createOutput(terminal bool) []byte {
 	if in.kind.Scope != resource.Global {
 		fallbacks["namespace"] = `""`
 		if terminal {
-			fallbacks["namespace"] = string(display.Quote(in.key().Namespace))
+			fallbacks["namespace"] = string(display.JSONString(in.key().Namespace))
 		}
 	}
 	maps.Copy(fallbacks, echoedDefaults[in.kind.Name])
@@ -67,6 +67,6 @@ func setFieldFromFileExtension(in *input, p pair) {
 		extension = ".js" // bundling produces JavaScript, also from TypeScript
 	}
 	if value, ok := rule.byExtension[extension]; ok {
-		in.values[rule.field] = display.Quote(value)
+		in.values[rule.field] = display.JSONString(value)
 	}
 }

@@ -20,7 +20,7 @@ import (
 func (s *commands) policyCommand() *cobra.Command {
 	policies := &cobra.Command{
 		Use: "policy", Aliases: []string{"policies"}, Short: "Show the policies that resources can use",
-		GroupID: session.GroupNode, RunE: session.HelpOrNoTopic,
+		GroupID: session.GroupNode, RunE: session.ShowHelpOrRejectSubcommand,
 		Example: "  " + s.Name + " policy show cors",
 		Long:    "Show the policies that namespaces, routes and services can list in their use field.",
 	}
@@ -67,15 +67,15 @@ func (s *commands) policyCommand() *cobra.Command {
 func (s *commands) printPolicies(
 	cmd *cobra.Command, format func([]policyinfo.Policy) (data any, text string, err error),
 ) error {
-	return s.Call(
+	return s.CallAndShow(
 		cmd,
 		adminclient.Get(nil, "api", "v1", "policy"),
-		s.Last(session.Decoded(func(all []policyinfo.Policy) error {
+		s.ThenEndOutput(session.DecodeThen(func(all []policyinfo.Policy) error {
 			data, text, err := format(all)
 			if err != nil {
 				return err
 			}
-			if s.ForPrograms(cmd) {
+			if s.WantsMachineOutput(cmd) {
 				return s.PrintValue(data)
 			}
 			_, err = fmt.Fprint(s.Stdout, text)
@@ -86,22 +86,22 @@ func (s *commands) printPolicies(
 
 // policyList returns a line for each policy, with the first sentence of its help.
 func policyList(all []policyinfo.Policy) string {
-	return display.Tabbed(func(w *tabwriter.Writer) {
+	return display.AlignColumns(func(w *tabwriter.Writer) {
 		for _, p := range all {
 			firstSentence, _, _ := strings.Cut(p.Help, ". ")
-			fmt.Fprintf(w, "%s\t%s\n", display.Line(p.Name), display.Line(strings.TrimSuffix(firstSentence, ".")))
+			fmt.Fprintf(w, "%s\t%s\n", display.SafeLine(p.Name), display.SafeLine(strings.TrimSuffix(firstSentence, ".")))
 		}
 	})
 }
 
 // policyHelp returns the description of a policy, with its example and its options.
 func policyHelp(p policyinfo.Policy) string {
-	text := display.Line(p.Help) + "\n\nExample:\n  use:\n    - " + display.Line(p.Example) + "\n"
+	text := display.SafeLine(p.Help) + "\n\nExample:\n  use:\n    - " + display.SafeLine(p.Example) + "\n"
 	if len(p.Options) == 0 {
 		return text
 	}
 
-	return text + "\nOptions:\n" + display.Tabbed(func(w *tabwriter.Writer) {
+	return text + "\nOptions:\n" + display.AlignColumns(func(w *tabwriter.Writer) {
 		for _, o := range p.Options {
 			help := o.Help
 			switch {
@@ -110,7 +110,7 @@ func policyHelp(p policyinfo.Policy) string {
 			case o.Default != "":
 				help += " Default: " + o.Default + "."
 			}
-			fmt.Fprintf(w, "  %s\t%s\t%s\n", display.Line(o.Name), display.Line(o.Type), display.Line(help))
+			fmt.Fprintf(w, "  %s\t%s\t%s\n", display.SafeLine(o.Name), display.SafeLine(o.Type), display.SafeLine(help))
 		}
 	})
 }

@@ -141,7 +141,7 @@ func (s *commands) rootCommand(extraCommands func() []*cobra.Command) *cobra.Com
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: s.Name != name},
 		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			s.ChooseOutput(cmd)
+			s.SetDefaultOutput(cmd)
 			// --version replaces whatever command was given.
 			if s.Flags.Version {
 				cmd.RunE = func(*cobra.Command, []string) error { return s.printVersion() }

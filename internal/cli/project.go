@@ -15,7 +15,7 @@ func (s *commands) projectCommand() *cobra.Command {
 	example := "  " + s.Name + " project list"
 	projects := &cobra.Command{
 		Use: "project", Aliases: []string{"projects"}, Short: "List the projects that own resources",
-		GroupID: session.GroupFiles, RunE: session.HelpOrNoTopic, Example: example,
+		GroupID: session.GroupFiles, RunE: session.ShowHelpOrRejectSubcommand, Example: example,
 		Long: "A project is declared by resource files, and exists as long as it has members.",
 	}
 
@@ -27,7 +27,7 @@ func (s *commands) projectCommand() *cobra.Command {
 			if s.Flags.Namespace != "" {
 				call.Query = url.Values{"namespace": {s.Flags.Namespace}}
 			}
-			return s.Call(cmd, call, s.Last(s.PrintData))
+			return s.CallAndShow(cmd, call, s.ThenEndOutput(s.PrintData))
 		},
 	}
 

@@ -14,7 +14,7 @@ import (
 func (s *commands) scheduleCommand() *cobra.Command {
 	schedules := &cobra.Command{
 		Use: "schedule", Aliases: []string{"schedules"}, Short: "List and run scheduled jobs (cron)",
-		GroupID: session.GroupNode, RunE: session.HelpOrNoTopic,
+		GroupID: session.GroupNode, RunE: session.ShowHelpOrRejectSubcommand,
 		Example: "  " + s.Name + " schedule list",
 		Long:    "List scheduled modules, or run one now.",
 	}
@@ -46,7 +46,7 @@ func (s *commands) runScheduleCommand() *cobra.Command {
 				request["namespace"] = s.Flags.Namespace
 			}
 			call := adminclient.Post(request, "api", "v1", "schedule", "run")
-			return s.Call(cmd, call, func(json.RawMessage) error { return s.End() })
+			return s.CallAndShow(cmd, call, func(json.RawMessage) error { return s.EndOutput() })
 		},
 	}
 }

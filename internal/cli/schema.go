@@ -11,7 +11,7 @@ import (
 // schemaCommand returns the commands that print the server's schemas. Each subcommand is named like its endpoint.
 func (s *commands) schemaCommand() *cobra.Command {
 	run := func(cmd *cobra.Command, _ []string) error {
-		return s.Connected(cmd, func(client *adminclient.Client) error {
+		return s.WithClient(cmd, func(client *adminclient.Client) error {
 			response, err := client.Do(cmd.Context(), adminclient.Get(nil, "schema", cmd.Name()))
 			if err != nil {
 				return err
@@ -27,7 +27,7 @@ func (s *commands) schemaCommand() *cobra.Command {
 	}
 	schema := &cobra.Command{
 		Use: "schema", Short: "Print schemas of resource files and the admin API", Example: resources.Example,
-		GroupID: session.GroupNode, RunE: session.HelpOrNoTopic,
+		GroupID: session.GroupNode, RunE: session.ShowHelpOrRejectSubcommand,
 	}
 
 	schema.AddCommand(resources, &cobra.Command{

@@ -84,7 +84,7 @@ func (in *input) mergedBody(storedFields map[string]json.RawMessage) (json.RawMe
 	// forgotten unit, so that is done here.
 	for _, p := range in.pairs {
 		if f, ok := in.kind.FieldByName(p.key); ok && f.Type == "duration" {
-			if err := resource.CheckUnit(f.Name, in.values[f.Name]); err != nil {
+			if err := resource.CheckDurationUnit(f.Name, in.values[f.Name]); err != nil {
 				return nil, fmt.Errorf("input error: %w", err)
 			}
 		}
@@ -101,7 +101,7 @@ func (in *input) mergedBody(storedFields map[string]json.RawMessage) (json.RawMe
 		delete(merged, "version")
 	}
 	maps.Copy(merged, in.values)
-	return resource.PlainJSON(merged)
+	return resource.MarshalUnescaped(merged)
 }
 
 // mergePatch applies a JSON merge patch (RFC 7396): the members of patch replace those of before, and null removes one.
@@ -126,7 +126,7 @@ func mergePatch(before, patch json.RawMessage) (json.RawMessage, error) {
 		}
 		members[name] = merged
 	}
-	return resource.PlainJSON(members)
+	return resource.MarshalUnescaped(members)
 }
 
 // withoutSource removes a resource's source code from its JSON, because it is too long to print back.
@@ -156,7 +156,7 @@ func describeReplacement(kind *resource.Kind, key resource.Key, before, after js
 		case old == nil:
 			changes = append(changes, f.Name+" (was not set)")
 		default:
-			changes = append(changes, f.Name+" (was "+display.Shorten(display.Line(string(old)))+")")
+			changes = append(changes, f.Name+" (was "+display.Shorten(display.SafeLine(string(old)))+")")
 		}
 	}
 

@@ -23,7 +23,7 @@ func suggestKindBeforeVerb(root *cobra.Command, args []string) error {
 		return nil
 	}
 
-	kind, ok := resource.ByName(words[1])
+	kind, ok := resource.KindByName(words[1])
 	verbName := cmp.Or(session.Synonyms[words[0]], words[0])
 	hasName := func(v verb) bool { return v.name == verbName || slices.Contains(v.aliases, verbName) }
 	if !ok || !slices.ContainsFunc(verbs, hasName) {
@@ -32,7 +32,7 @@ func suggestKindBeforeVerb(root *cobra.Command, args []string) error {
 	if verbName == getVerb && len(words) == 2 { // "get routes" names no resource
 		verbName = "list"
 	}
-	return session.Exit(session.ExitFailure, session.UnknownCommand(root, words[0], kind.Name+" "+verbName))
+	return session.Exit(session.ExitFailure, session.UnknownCommandMessage(root, words[0], kind.Name+" "+verbName))
 }
 
 // warnIfFollowMeantFile warns if -f, which is --follow for these commands, seems to be meant for a resource file. It
@@ -48,6 +48,6 @@ func (s *commands) warnIfFollowMeantFile(cmd *cobra.Command, args []string) {
 		if cmd.Name() == "delete" {
 			advice = "delete resources by name, or remove them from the file and review %s diff --prune -f %s"
 		}
-		s.Warn(lint.IneffectiveFlag.New("-f means --follow here; "+advice, s.Name, display.Line(args[i])))
+		s.Warn(lint.IneffectiveFlag.New("-f means --follow here; "+advice, s.Name, display.SafeLine(args[i])))
 	}
 }

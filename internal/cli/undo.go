@@ -20,8 +20,8 @@ import (
 type undoFlags struct{ yes, dryRun bool }
 
 func (u *undoFlags) addTo(s *commands, cmd *cobra.Command) {
-	s.StrictFlag(cmd)
-	s.ShowValuesFlag(cmd)
+	s.AddStrictFlags(cmd)
+	s.AddShowValuesFlag(cmd)
 	cmd.Flags().BoolVarP(&u.yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&u.dryRun, "dry-run", false, "show the changes without applying them")
 }
@@ -35,7 +35,7 @@ func (u *undoFlags) previewAndApply(s *commands, cmd *cobra.Command, undo func(d
 	}
 	s.Warn(effects.Warnings...)
 
-	if s.ForPrograms(cmd) {
+	if s.WantsMachineOutput(cmd) {
 		err = plan.Print(s.Session, effects.JSON)
 	} else {
 		for _, e := range effects.Each {
@@ -43,12 +43,12 @@ func (u *undoFlags) previewAndApply(s *commands, cmd *cobra.Command, undo func(d
 		}
 		// Drops are values that modules keep in dgate/storage, and that the undo would delete.
 		for _, values := range effects.Drops {
-			fmt.Fprintln(s.Stderr, "drops from dgate/storage:", display.Line(values))
+			fmt.Fprintln(s.Stderr, "drops from dgate/storage:", display.SafeLine(values))
 		}
 	}
 
 	// Stop after the preview if it failed, if only a dry run was asked for, or if nothing would change.
-	if err := cmp.Or(err, s.CheckStrict()); err != nil || u.dryRun || !plan.Differs(effects) {
+	if err := cmp.Or(err, s.CheckStrict()); err != nil || u.dryRun || !plan.HasChanges(effects) {
 		return err
 	}
 	if err := s.Confirm(u.yes); err != nil {
@@ -59,10 +59,10 @@ func (u *undoFlags) previewAndApply(s *commands, cmd *cobra.Command, undo func(d
 		return err
 	}
 	s.Warn(effects.Warnings...)
-	if !plan.Differs(effects) { // someone else has undone it in the meantime
+	if !plan.HasChanges(effects) { // someone else has undone it in the meantime
 		return nil
 	}
-	_, err = fmt.Fprintf(s.Notes(cmd), "done, at index %d\n", effects.Index)
+	_, err = fmt.Fprintf(s.NotesWriter(cmd), "done, at index %d\n", effects.Index)
 	return err
 }
 
@@ -85,7 +85,7 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 			if err != nil {
 				return err
 			}
-			return s.Connected(cmd, func(client *adminclient.Client) error {
+			return s.WithClient(cmd, func(client *adminclient.Client) error {
 				return u.previewAndApply(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
 					effects, err := client.Revert(cmd.Context(), index, credentials, dryRun)
 					// An older server skips credentials with a warning. That is acceptable only if the user wants to
@@ -140,7 +140,7 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 				return err
 			}
 
-			return s.Connected(cmd, func(client *adminclient.Client) error {
+			return s.WithClient(cmd, func(client *adminclient.Client) error {
 				return u.previewAndApply(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
 					return client.Rollback(cmd.Context(), in.key(), version, dryRun)
 				})

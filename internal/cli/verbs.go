@@ -92,12 +92,12 @@ func (s *commands) kindCommands() []*cobra.Command {
 			Short: "Manage " + kind.Plural, Long: kind.Help + "\n\n" + fieldHelp(kind, everyField),
 			GroupID: session.GroupResources,
 			Example: exampleText(s.Name, kind, verbs[0]), // the examples of create
-			RunE:    session.HelpOrNoTopic,
+			RunE:    session.ShowHelpOrRejectSubcommand,
 		}
 
 		for _, v := range verbs {
 			// Keys and tokens have a create of their own, which generates the credential.
-			if display.IsBearer(kind) && v.name == "create" {
+			if display.IsKeyOrToken(kind) && v.name == "create" {
 				v.fields = newKeyFields
 				v.run = runCreateKey
 			}
@@ -156,11 +156,11 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 			}
 			// -o value, which CheckOutput rejects, is allowed only to print a generated key or token.
 			printsCredential := s.Flags.Output == session.FormatValue && v.name == "create" && in.needsGeneratedValue()
-			if err := s.CheckOutput(kindWithSource); err != nil && !printsCredential {
+			if err := s.CheckOutputFormat(kindWithSource); err != nil && !printsCredential {
 				return err
 			}
 
-			client, err := s.Client(cmd.Flags().Changed)
+			client, err := s.NewClient(cmd.Flags().Changed)
 			if err != nil {
 				return err
 			}
@@ -177,7 +177,7 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 			if err := v.run(cmd.Context(), s, client, in); err != nil {
 				return err
 			}
-			return s.End()
+			return s.EndOutput()
 		},
 		ValidArgsFunction: s.completeArgs(kind, allowed),
 	}
@@ -186,7 +186,7 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 		s.addDocumentFlags(cmd, v)
 	}
 	if v.name == "create" || v.name == "set" || v.name == "delete" {
-		s.StrictFlag(cmd)
+		s.AddStrictFlags(cmd)
 	}
 	if v.name == "create" {
 		s.addCreateFlags(cmd)
@@ -196,7 +196,7 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 	}
 	if dryRunOperations[v.name] != nil {
 		cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the changes without applying them")
-		s.ShowValuesFlag(cmd)
+		s.AddShowValuesFlag(cmd)
 	}
 
 	return cmd
@@ -270,11 +270,11 @@ func nameLinkedResourcesInError(ctx context.Context, client *adminclient.Client,
 	var names []string
 	// The key of a namespace has no Namespace, so its Name says where to look. Errors are ignored: a resource that
 	// cannot be read is left out.
-	_ = plan.EachOf(ctx, client.Untraced(), kind, cmp.Or(key.Namespace, key.Name), func(data json.RawMessage) error {
+	_ = plan.EachResource(ctx, client.Untraced(), kind, cmp.Or(key.Namespace, key.Name), func(data json.RawMessage) error {
 		pointsToKey := func(r resource.Reference) bool { return r.Target == key }
 		obj, err := resource.Decode(kind, data, resource.Lenient)
 		if err == nil && slices.ContainsFunc(obj.References(), pointsToKey) {
-			names = append(names, display.Line(obj.Key().Name))
+			names = append(names, display.SafeLine(obj.Key().Name))
 		}
 		return nil
 	})

@@ -36,7 +36,7 @@ func registryJSON() ([]byte, error) {
 	var kinds []kind
 	for _, k := range resource.All {
 		one := kind{Name: k.Name, Plural: k.Plural, Help: k.Help, Keys: k.KeyFields(), Routed: k.Routed}
-		refers := k.Refers()
+		refers := k.ReferencedKindsByField()
 		for _, f := range k.Fields {
 			one.Fields = append(one.Fields, field{
 				Name:     f.Name,

@@ -24,9 +24,9 @@ type Run struct {
 // Job returns the subject of the run's events.
 func (r Run) Job() Subject { return Subject{Namespace: r.Namespace, Task: "job", Name: r.Module} }
 
-// Ran records a run. Jobs move between nodes, so the caller says when the previous run that the cluster knows of was
-// due, and whether it failed. A run with another result than its predecessor is an event.
-func (l *Log) Ran(run Run, previousDue time.Time, previousFailed bool) {
+// RecordRun records a run. Jobs move between nodes, so the caller says when the previous run that the cluster knows of
+// was due, and whether it failed. A run with another result than its predecessor is an event.
+func (l *Log) RecordRun(run Run, previousDue time.Time, previousFailed bool) {
 	run.Error = sanitize(run.Error)
 
 	l.mu.Lock()

@@ -88,8 +88,8 @@ func (g *Gateway) NamespaceFor(t *Table, ns string, r *http.Request) *Namespace 
 // Runs reports whether the candidate, which may be nil, gets requests.
 func (c *Candidate) Runs() bool { return c != nil && c.table != nil }
 
-// Applied returns the index of the store.
-func (c *Candidate) Applied() uint64 { return c.db.Applied() }
+// StoreIndex returns the index of the store.
+func (c *Candidate) StoreIndex() uint64 { return c.db.Applied() }
 
 // MatchCandidate is [Gateway.MatchIn] for the candidate's table.
 func (g *Gateway) MatchCandidate(t *Candidate, ns string, r *http.Request) (Match, error) {
@@ -129,9 +129,9 @@ func sameRejection(a, b *httpmsg.StatusError) bool {
 	return a == b || (a != nil && b != nil && a.Status == b.Status && slices.Equal(a.Allow, b.Allow))
 }
 
-// MayReach reports whether the policies or modules of a route can use a resource that the candidate changes, although
-// the route itself is unchanged.
-func (c *Candidate) MayReach(m Match) bool {
+// MayAffectIndirectly reports whether the policies or modules of a route can use a resource that the candidate changes,
+// although the route itself is unchanged.
+func (c *Candidate) MayAffectIndirectly(m Match) bool {
 	route := m.Route
 	if route == nil || (!m.HasSteps() && route.Last == nil) {
 		return false
@@ -184,9 +184,9 @@ func (c *Candidate) findServiceModules(live *Table) {
 	}
 }
 
-// Resources returns the resources that took part in a request of the candidate's table or the live one. ran reports
+// UsedResources returns the resources that took part in a request of the candidate's table or the live one. ran reports
 // whether a module's hook has run, and proxied whether the request was sent upstream.
-func (m Match) Resources(ran func(module string) bool, proxied bool) (keys []resource.Key) {
+func (m Match) UsedResources(ran func(module string) bool, proxied bool) (keys []resource.Key) {
 	route := m.Route
 	if route == nil {
 		return nil
@@ -194,7 +194,7 @@ func (m Match) Resources(ran func(module string) bool, proxied bool) (keys []res
 
 	keys = append(keys, route.namespace.Key(), route.Resource.Key())
 	if route.Service != nil && proxied {
-		keys = append(keys, route.Service.Keys()...)
+		keys = append(keys, route.Service.ResourceKeys()...)
 	}
 
 	for _, bundle := range route.moduleLists() {
@@ -210,7 +210,7 @@ func (m Match) Resources(ran func(module string) bool, proxied bool) (keys []res
 // Domains returns the domains that match the host of m in the candidate's table and in the live one.
 func (c *Candidate) Domains(live *Table, m Match, host string) (keys []resource.Key) {
 	for _, table := range [...]*Table{live, c.table} {
-		if d := table.Domains.On(m.port).Find(resource.CanonicalHost(host)); d != nil {
+		if d := table.Domains.OnPort(m.port).Find(resource.CanonicalHost(host)); d != nil {
 			keys = append(keys, d.Resource.Key())
 		}
 	}
@@ -219,7 +219,7 @@ func (c *Candidate) Domains(live *Table, m Match, host string) (keys []resource.
 
 type candidateKey struct{}
 
-// On marks the context of a request that the candidate serves.
-func (c *Candidate) On(ctx context.Context) context.Context {
+// MarkServing marks the context of a request that the candidate serves.
+func (c *Candidate) MarkServing(ctx context.Context) context.Context {
 	return context.WithValue(ctx, candidateKey{}, c)
 }

@@ -63,7 +63,7 @@ func (b *builder) readCandidates(r *state.Reader) error {
 
 		// The node has just started, so it has lost what it had counted for the candidate.
 		if b.table == nil {
-			cand.tally.Restarted()
+			cand.tally.MarkRestarted()
 		}
 		cand.record = entry.Record
 		b.stored.all = append(b.stored.all, cand)
@@ -250,7 +250,7 @@ func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error
 		// Services that differ from the live ones are marked as the candidate's.
 		for _, s := range n.Services {
 			if shared, _ := live.Service(name, s.Resource.Name); s != shared {
-				s.BelongTo(c.record.ID, c.overlay)
+				s.AssignToCandidate(c.record.ID, c.overlay)
 			}
 		}
 		table.Namespaces[name] = n
@@ -281,7 +281,7 @@ func (b *builder) applyCandidate(c *storedCandidate) error {
 	}
 
 	for _, op := range c.ops {
-		if op.Only || !Routed(op.Key.Kind) {
+		if op.Only || !IsRoutedKind(op.Key.Kind) {
 			continue
 		}
 		if op.Key.Kind == "namespace" {

@@ -252,7 +252,7 @@ func bundleOf(holder resource.Key, route *resource.Route, entry string) []string
 	if holder.Kind != "route" {
 		return []string{entry}
 	}
-	return route.Bundle(entry)
+	return route.BundledModules(entry)
 }
 
 // ProblemReporter is an implementation of [Policies] that reports chains that have failed to load, as handlers.Policies

@@ -154,8 +154,8 @@ func (n *Namespace) compileRoute(
 		return nil, err
 	}
 
-	if last := route.Last(); last.Module != "" { // the module that runs after all steps
-		modules, err := objs.modulesWithImports(route, route.Bundle(last.Module))
+	if last := route.FinalModuleStep(); last.Module != "" { // the module that runs after all steps
+		modules, err := objs.modulesWithImports(route, route.BundledModules(last.Module))
 		if err != nil {
 			return nil, err
 		}

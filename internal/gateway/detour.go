@@ -84,13 +84,13 @@ func (n *Namespace) AsRoute(to http.RoundTripper, route *resource.Route, r hook.
 	if r.OwnHost {
 		req.Host = r.Host
 	}
-	return upstream.AsRoute(to, req, r.Host)
+	return upstream.WithRouteSettings(to, req, r.Host)
 }
 
 // useService finds a service that a request is about to use. n is nil if the namespace does not exist.
 func (n *Namespace) useService(ctx context.Context, namespace, name string) (*upstream.Service, error) {
 	view := overlay.ViewOf(ctx)
-	view.Use(resource.Key{Kind: "service", Namespace: namespace, Name: name})
+	view.RecordUse(resource.Key{Kind: "service", Namespace: namespace, Name: name})
 
 	if n == nil || n.Services[name] == nil {
 		var available []string
@@ -104,7 +104,7 @@ func (n *Namespace) useService(ctx context.Context, namespace, name string) (*up
 	}
 
 	if view != nil {
-		view.Use(n.Services[name].Keys()...)
+		view.RecordUse(n.Services[name].ResourceKeys()...)
 	}
 	return n.Services[name], nil
 }

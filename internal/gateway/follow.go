@@ -97,9 +97,9 @@ func (f *Follower) Follow(ctx context.Context) (err error) {
 	}
 }
 
-// Routed reports whether a kind is part of the table. Other changes only advance its index.
-func Routed(kind string) bool {
-	k, ok := resource.ByName(kind)
+// IsRoutedKind reports whether a kind is part of the table. Other changes only advance its index.
+func IsRoutedKind(kind string) bool {
+	k, ok := resource.KindByName(kind)
 	return ok && k.Routed
 }
 
@@ -163,7 +163,7 @@ func (b *builder) readChanges(r *state.Reader, changes []state.Change) error {
 				}
 			}
 
-			if !Routed(key.Kind) {
+			if !IsRoutedKind(key.Kind) {
 				continue
 			}
 			rec, ok, err := r.Get(key)
@@ -308,7 +308,7 @@ func (b *builder) publish(index uint64) {
 		b.gateway.table.Store(next) // only the index has advanced
 	}
 
-	b.gateway.pools.UseInstances()
+	b.gateway.pools.ApplyStagedInstances()
 	b.gateway.liveProgress.advanceTo(index, problem)
 }
 

@@ -133,8 +133,8 @@ func (g *Gateway) Attach(secrets upstream.Secrets, hub *tail.Hub, recorder *traf
 	g.pools.Secrets = secrets
 }
 
-// Watch keeps h informed about the domains. It must precede [Gateway.Load].
-func (g *Gateway) Watch(h Hosts) { g.hosts = h }
+// NotifyOfDomains keeps h informed about the domains. It must precede [Gateway.Load].
+func (g *Gateway) NotifyOfDomains(h Hosts) { g.hosts = h }
 
 // Configure changes the settings, from the next request on.
 func (g *Gateway) Configure(options Options) {

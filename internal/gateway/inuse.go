@@ -12,14 +12,14 @@ import (
 func (g *Gateway) InUse(ctx context.Context) map[resource.Key]bool {
 	table := g.Table()
 	used := map[resource.Key]bool{}
-	for _, series := range g.Traffic.Series() {
+	for _, series := range g.Traffic.SeriesKeys() {
 		n := table.Namespaces[series.Namespace]
 		if series.Kind == traffic.Service {
 			used[resource.Key{Kind: "service", Namespace: series.Namespace, Name: series.Name}] = true
 		} else if n != nil {
 			allHooksRan := func(string) bool { return true }
 			// All hooks count as run, and the request as proxied (true).
-			for _, key := range (Match{Route: n.Routes[series.Name]}).Resources(allHooksRan, true) {
+			for _, key := range (Match{Route: n.Routes[series.Name]}).UsedResources(allHooksRan, true) {
 				used[key] = true
 			}
 		}

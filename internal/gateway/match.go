@@ -22,7 +22,7 @@ type Match struct {
 	Routing router.Match
 
 	namespace *Namespace // nil if the request has none
-	splitTurn uint64     // selects the share of a traffic split; see [Match.Draw]
+	splitTurn uint64     // selects the share of a traffic split; see [Match.DrawShare]
 	port      int        // see [PortOf]
 }
 
@@ -42,14 +42,14 @@ func PortOf(ns string, r *http.Request) int {
 // *StatusError: 400 for a malformed host, 404 without a namespace, 403 if the host is not allowed, 421 for a TLS
 // request whose certificate existed only for a domain that is gone, or that of the router. With an error, the match
 // still has its namespace, if any. For a route that splits its traffic into shares, the match has the first until
-// [Match.Draw] is called.
+// [Match.DrawShare] is called.
 func (g *Gateway) MatchIn(t *Table, ns string, r *http.Request) (Match, error) {
 	return g.MatchWith(t, ns, r, g.options.Load())
 }
 
 // MatchWith is MatchIn with another evaluator for the conditions of routes.
 func (g *Gateway) MatchWith(t *Table, ns string, r *http.Request, conditions router.Evaluator) (m Match, err error) {
-	if _, ok := resource.NormalHost(r.Host); !ok {
+	if _, ok := resource.NormalizeHostHeader(r.Host); !ok {
 		return m, httpmsg.Errorf(http.StatusBadRequest, "malformed host %q", r.Host)
 	}
 
@@ -109,8 +109,8 @@ func (m Match) Revision() uint64 { return m.Route.revision }
 // RunsScripts reports whether the route has hooks, or modules as steps.
 func (m Match) RunsScripts() bool { return m.Route.NeedsParams }
 
-// Module names the modules of the route with their versions, as in "auth@42". It is empty if there are none.
-func (m Match) Module() string {
+// ModuleVersions names the modules of the route with their versions, as in "auth@42". It is empty if there are none.
+func (m Match) ModuleVersions() string {
 	if m.Route.Last == nil {
 		return ""
 	}
@@ -131,12 +131,12 @@ func (m Match) JSONErrors() (cors *Chain, ok bool) {
 	return m.namespace.cors, m.namespace.Resource.Errors == resource.ErrorsJSON
 }
 
-// ScriptReason is [script.Reason] for the modules of the route and its steps.
+// ScriptReason is [script.SafeReason] for the modules of the route and its steps.
 func (m Match) ScriptReason(scriptErr *js.Error) string {
 	if m.Route == nil {
-		return script.Reason(scriptErr, nil)
+		return script.SafeReason(scriptErr, nil)
 	}
-	return script.Reason(scriptErr, slices.Concat(m.Route.moduleLists()...))
+	return script.SafeReason(scriptErr, slices.Concat(m.Route.moduleLists()...))
 }
 
 // moduleLists returns the modules of the route and of each of its steps.

@@ -53,7 +53,7 @@ func (rt *Route) proxiesElsewhere(than *router.Route) bool {
 	if !ok || !rt.usesOnlyService() || !other.usesOnlyService() {
 		return false
 	}
-	return !rt.Service.SharesAddress(other.Service)
+	return !rt.Service.MayShareAddress(other.Service)
 }
 
 // usesOnlyService reports whether the route has a service, and no hook that could choose another upstream.

@@ -24,8 +24,8 @@ func Observe(r *http.Request, o Observer) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), observersKey{}, append(slices.Clip(others), o)))
 }
 
-// Prepare returns r with a function that changes the request to be proxied, before any observer can copy it.
-func Prepare(r *http.Request, change func(*http.Request)) *http.Request {
+// WithRequestEdit returns r with a function that changes the request to be proxied, before any observer can copy it.
+func WithRequestEdit(r *http.Request, change func(*http.Request)) *http.Request {
 	others, _ := r.Context().Value(observersKey{}).([]Observer)
 	first := func(_ Copier, out *http.Request) func() {
 		change(out)
@@ -51,7 +51,7 @@ func (g *Gateway) forward(
 		if err != nil {
 			return nil, err
 		}
-		return exchange.To(s), nil
+		return exchange.TransportTo(s), nil
 	}
 
 	r = r.WithContext(r.Context()) // a copy, whose body may be wrapped

@@ -43,7 +43,7 @@ func (d *destination) Origin(w http.ResponseWriter, r *http.Request) http.RoundT
 	}
 
 	if m := d.match; m.Route.Resource.StripPath {
-		o.prefix = strings.TrimSuffix(m.Routing.Stripped(), "/") + "/"
+		o.prefix = strings.TrimSuffix(m.Routing.StrippedPrefix(), "/") + "/"
 	}
 	return o
 }
@@ -51,7 +51,7 @@ func (d *destination) Origin(w http.ResponseWriter, r *http.Request) http.RoundT
 // RoundTrip implements [http.RoundTripper].
 func (o *origin) RoundTrip(r *http.Request) (*http.Response, error) {
 	req := o.request
-	overlay.ViewOf(r.Context()).Use(req.Service.Keys()...)
+	overlay.ViewOf(r.Context()).RecordUse(req.Service.ResourceKeys()...)
 	switch rest, below := strings.CutPrefix(r.URL.EscapedPath(), o.prefix); {
 	case r.URL.Path == o.path: // the same path, so the route's rewriting applies
 		// A path below the stripped prefix loses that prefix too. Any other path is sent as it is.
@@ -70,5 +70,5 @@ func (o *origin) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.WithContext(r.Context())
 	r.RemoteAddr = o.remoteAddr
 	r.TLS = o.tls
-	return o.pools.Origin(req, o.chosen).RoundTrip(r)
+	return o.pools.TransportForWorker(req, o.chosen).RoundTrip(r)
 }

@@ -30,7 +30,7 @@ func (t *Trace) CalledService() string {
 }
 
 // ServiceSteps runs the steps of a service that the last module of a route has chosen, and then [Gateway.Serve] again.
-// m is the result of [Match.Via].
+// m is the result of [Match.WithService].
 type ServiceSteps interface {
 	ServeService(m Match, w http.ResponseWriter, r *http.Request) error
 }
@@ -51,7 +51,7 @@ func (g *Gateway) Serve(
 	}
 
 	trace.Names = route.Names
-	if err := m.Denied(trace); err != nil {
+	if err := m.DeniedError(trace); err != nil {
 		return err
 	}
 
@@ -77,7 +77,7 @@ func (g *Gateway) Serve(
 	if route.Chain == nil { // a chain has dropped them already
 		m.DropIdentityHeaders(r.Header, nil)
 	}
-	defer trace.Script.Restore(decided) // llm may run the module again, for another service
+	defer trace.Script.RestoreDecisions(decided) // llm may run the module again, for another service
 	return route.Last.ServeLast(w, r, m.HookInfo(client, trace), &trace.Record, new(dest))
 }
 
@@ -126,7 +126,7 @@ func (d *destination) upstreamRequest(r *http.Request) upstream.Request {
 // Forward implements [script.Destination]. It proxies the request to the route's service, or to the URL that a hook has
 // chosen. hooks is nil if no module handles the response.
 func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *script.Runner) error {
-	if err := d.trace.Script.Veto(r); err != nil {
+	if err := d.trace.Script.RunFinalCheck(r); err != nil {
 		return err
 	}
 
@@ -148,7 +148,7 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 	}
 
 	exchange := d.gateway.pools.NewExchange(r.Context(), req)
-	if err := exchange.Redirect(decided.URL); err != nil {
+	if err := exchange.UseScriptURL(decided.URL); err != nil {
 		return err
 	}
 
@@ -157,7 +157,7 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 		exchange.Readable = hooks.Reads()
 		if hooks.MayRepeat() {
 			hooks.RepeatWith(func(w http.ResponseWriter, r *http.Request) error {
-				return exchange.Again().Forward(w, r, fw)
+				return exchange.NewRepeat().Forward(w, r, fw)
 			})
 		}
 	}
@@ -167,18 +167,18 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 // Detour implements [script.Destination].
 func (d *destination) Detour(w http.ResponseWriter, r *http.Request) error {
 	state := &d.trace.Script
-	state.Decide().PastLast = true
-	state.Admission.GuardsUnknown()
+	state.EditDecisions().PastLast = true
+	state.Admission.MarkGuardsUnknown()
 
-	m, err := d.match.Via(r.Context(), state.Decisions().Service)
+	m, err := d.match.WithService(r.Context(), state.Decisions().Service)
 	if err != nil {
 		return err
 	}
 	return d.steps.ServeService(m, w, r)
 }
 
-// Denied returns the 403 error of denyByDefault, unless a guard has accepted the request or the route needs none.
-func (m Match) Denied(trace *Trace) error {
+// DeniedError returns the 403 error of denyByDefault, unless a guard has accepted the request or the route needs none.
+func (m Match) DeniedError(trace *Trace) error {
 	if !trace.Script.Admission.Denied(m.Route.Admission()) {
 		return nil
 	}
@@ -208,7 +208,7 @@ func (m Match) UpstreamRequest() upstream.Request {
 	}
 	if m.Route.Resource.ForwardPrefix {
 		req.ForwardPrefix = true
-		req.Stripped = m.Routing.Stripped()
+		req.Stripped = m.Routing.StrippedPrefix()
 	}
 	req.Path, req.Slash = m.Routing.UpstreamPath()
 	return req
@@ -228,7 +228,7 @@ func (m Match) HookInfo(client string, trace *Trace) hook.Info {
 	info.Path = m.Routing.Path
 	info.ServicePath = cmp.Or(path, "/")
 	if m.Route.Resource.ForwardPrefix {
-		info.Stripped = m.Routing.Stripped()
+		info.Stripped = m.Routing.StrippedPrefix()
 	}
 
 	if m.namespace != nil {
@@ -248,7 +248,7 @@ func (rt *Route) noResponderError(ctx context.Context) error {
 		problem = "has no service, and module " + rt.Names.Module + " has no requestHandler"
 	case rt.ChoosesUpstream(ctx):
 		problem = "has no service, and fetchUpstream has chosen none"
-	case len(rt.Resource.Entries()) > 0:
+	case len(rt.Resource.EntryModules()) > 0:
 		problem = "has no service, and no module in its use has responded: export a requestHandler"
 	}
 	return httpmsg.Errorf(http.StatusNotImplemented, "route %s %s", rt.Resource.Name, problem)

@@ -69,7 +69,7 @@ func (g *Gateway) precompile(ctx context.Context) {
 		}
 
 		for b := range bundlesOf(g.Table().servingNamespaces()) {
-			tried, err := b.Loaded()
+			tried, err := b.LoadStatus()
 			due := !tried || (retryFailed && err != nil)
 			if ctx.Err() == nil && due {
 				b.Precompile(ctx)
@@ -82,10 +82,10 @@ func (g *Gateway) precompile(ctx context.Context) {
 
 // reportLoadFailure adds an event if a bundle has failed to load. The self-check reports it for as long as that lasts.
 func (g *Gateway) reportLoadFailure(ctx context.Context, b *script.Bundle) {
-	_, err := b.Loaded()
+	_, err := b.LoadStatus()
 	if scriptErr, ok := errors.AsType[*js.Error](err); ok && ctx.Err() == nil {
 		subject := event.Subject{Namespace: b.Modules[0].Namespace, Task: "module", Name: b.Modules[0].Name}
-		g.Scripts.Events.Warn(subject, "cannot be loaded", script.Reason(scriptErr, b.Modules))
+		g.Scripts.Events.Warn(subject, "cannot be loaded", script.SafeReason(scriptErr, b.Modules))
 	}
 }
 
@@ -100,16 +100,17 @@ func (g *Gateway) wakePrecompile() {
 // hasPendingModules reports whether a module waits for [Gateway.precompile].
 func (g *Gateway) hasPendingModules() bool {
 	for b := range bundlesOf(g.Table().servingNamespaces()) {
-		if tried, _ := b.Loaded(); !tried {
+		if tried, _ := b.LoadStatus(); !tried {
 			return g.Options().Precompile
 		}
 	}
 	return false
 }
 
-// Compiling reports whether a starting node still compiles its modules. Call it only when the table has the cluster's
-// resources: once false, it stays false, because a later change must not take all nodes out of service together.
-func (g *Gateway) Compiling() bool {
+// StillStarting reports whether a starting node still compiles its modules. Call it only when the table has the
+// cluster's resources: once false, it stays false, because a later change must not take all nodes out of service
+// together.
+func (g *Gateway) StillStarting() bool {
 	if !g.startupCompiled.Load() && g.Table() != nil && !g.hasPendingModules() {
 		g.startupCompiled.Store(true)
 	}
@@ -137,7 +138,7 @@ func (g *Gateway) AwaitModules(ctx context.Context) error {
 // ModuleErrors returns a sorted error for each module of the table that has failed to load.
 func (g *Gateway) ModuleErrors() (errs []error) {
 	for b := range bundlesOf(maps.Values(g.namespaces())) {
-		if _, err := b.Loaded(); err != nil {
+		if _, err := b.LoadStatus(); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", b.Modules[0].Key(), err))
 		}
 	}

@@ -47,11 +47,11 @@ func TestPrecompile(t *testing.T) {
 	finish := func() {
 		t.Helper()
 		gate <- struct{}{}
-		if err := g.AwaitModules(t.Context()); err != nil || g.Compiling() {
+		if err := g.AwaitModules(t.Context()); err != nil || g.StillStarting() {
 			t.Fatalf("still compiling: %v", err)
 		}
 	}
-	if !g.Compiling() {
+	if !g.StillStarting() {
 		t.Error("ready before the modules have loaded")
 	}
 
@@ -60,7 +60,7 @@ func TestPrecompile(t *testing.T) {
 		t.Errorf("errors: %v", errs)
 	}
 	put("broken", "gate")
-	if g.Compiling() {
+	if g.StillStarting() {
 		t.Error("a later change takes the node out of service")
 	}
 

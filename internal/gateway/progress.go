@@ -108,7 +108,7 @@ func (g *Gateway) CurrentTable(ctx context.Context, db *state.DB) (*Table, error
 		index = min(table.Index+1, db.Applied())
 	}
 	for _, c := range pending {
-		if slices.ContainsFunc(c.Keys, func(k resource.Key) bool { return Routed(k.Kind) }) {
+		if slices.ContainsFunc(c.Keys, func(k resource.Key) bool { return IsRoutedKind(k.Kind) }) {
 			index = c.Index
 		}
 	}

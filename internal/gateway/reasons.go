@@ -8,7 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// ScheduledReason is [script.Reason] for an error of [Gateway.RunScheduled].
+// ScheduledReason is [script.SafeReason] for an error of [Gateway.RunScheduled].
 func (g *Gateway) ScheduledReason(key resource.Key, err error) string {
 	scriptErr, ok := errors.AsType[*js.Error](err)
 	if !ok {
@@ -19,5 +19,5 @@ func (g *Gateway) ScheduledReason(key resource.Key, err error) string {
 	if n, err := g.namespaceOfScheduled(key); err == nil {
 		modules = n.scheduled[key.Name].modules
 	}
-	return script.Reason(scriptErr, modules)
+	return script.SafeReason(scriptErr, modules)
 }

@@ -62,15 +62,15 @@ func (g *Gateway) EndRehearsal(id string) {
 	}
 }
 
-// After registers f to be called when the rehearsal has ended.
-func (r *Rehearser) After(f func()) {
+// OnEnd registers f to be called when the rehearsal has ended.
+func (r *Rehearser) OnEnd(f func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.onEnd = append(r.onEnd, f)
 }
 
-// Match returns m with a copy of its route that can be replayed on [Rehearser.Gateway].
-func (r *Rehearser) Match(cand *Candidate, m Match) Match {
+// ReplayableMatch returns m with a copy of its route that can be replayed on [Rehearser.Gateway].
+func (r *Rehearser) ReplayableMatch(cand *Candidate, m Match) Match {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -140,8 +140,10 @@ func (r *Rehearser) replayRoute(route *Route) *Route {
 // Gateway returns the gateway that serves the matches of this rehearser.
 func (r *Rehearser) Gateway() *Gateway { return r.replay }
 
-// Settle waits for the ctx.waitUntil tasks of replays, and reports whether they have ended before ctx.
-func (r *Rehearser) Settle(ctx context.Context) bool { return r.replay.Scripts.Wait(ctx) == 0 }
+// AwaitBackgroundTasks waits for the ctx.waitUntil tasks of replays, and reports whether they have ended before ctx.
+func (r *Rehearser) AwaitBackgroundTasks(ctx context.Context) bool {
+	return r.replay.Scripts.Wait(ctx) == 0
+}
 
 // SameCode reports whether two matches run the same modules.
 func (m Match) SameCode(other Match) bool {

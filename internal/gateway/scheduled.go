@@ -55,8 +55,8 @@ func (g *Gateway) Scheduled() ([]*resource.Module, <-chan struct{}) {
 	return all, changed
 }
 
-// CheckScheduled returns an error unless the module exists and has a schedule.
-func (g *Gateway) CheckScheduled(key resource.Key) error {
+// CheckHasSchedule returns an error unless the module exists and has a schedule.
+func (g *Gateway) CheckHasSchedule(key resource.Key) error {
 	_, err := g.namespaceOfScheduled(key)
 	return err
 }
@@ -75,7 +75,7 @@ func (g *Gateway) namespaceOfScheduled(key resource.Key) (*Namespace, error) {
 // RunScheduled runs a module's hook scheduled for the time due. A failure is also logged.
 func (g *Gateway) RunScheduled(ctx context.Context, key resource.Key, due time.Time) error {
 	if t := g.Table(); t != nil {
-		ctx = storage.Caller{Table: t.Index, Scheduled: true}.With(ctx)
+		ctx = storage.Caller{Table: t.Index, Scheduled: true}.AddToContext(ctx)
 	}
 
 	n, err := g.namespaceOfScheduled(key)

@@ -29,7 +29,7 @@ func (g *Gateway) Upstreams() iter.Seq2[telemetry.Names, upstream.TargetHealth] 
 	return func(yield func(telemetry.Names, upstream.TargetHealth) bool) {
 		for _, n := range g.namespaces() {
 			for name, s := range n.Services {
-				if !s.Watched() {
+				if !s.HasKnownHealth() {
 					continue
 				}
 				for up := range distinctUpstreams(s.Health()) {
@@ -48,7 +48,7 @@ func (g *Gateway) Addresses() iter.Seq[upstream.TargetHealth] {
 		seen := map[*upstream.Service]bool{}
 		for n := range g.table.Load().servingNamespaces() {
 			for _, s := range n.Services {
-				if seen[s] || (!s.Watched() && s.Resource.Proxy == nil) {
+				if seen[s] || (!s.HasKnownHealth() && s.Resource.Proxy == nil) {
 					continue
 				}
 				seen[s] = true

@@ -43,10 +43,10 @@ func (n *Namespace) compileSplit(
 	return split, nil
 }
 
-// Draw moves a match of a split to the share whose turn it is. The requests of a route are numbered from 1, and that
-// number is the turn. If live is not nil, it is the same request's match in the live table. A candidate takes the same
-// turn, so that it differs only where the weights do.
-func (m *Match) Draw(r *http.Request, live *Match) {
+// DrawShare moves a match of a split to the share whose turn it is. The requests of a route are numbered from 1, and
+// that number is the turn. If live is not nil, it is the same request's match in the live table. A candidate takes the
+// same turn, so that it differs only where the weights do.
+func (m *Match) DrawShare(r *http.Request, live *Match) {
 	if m.Route == nil || m.Route.Share == nil {
 		return
 	}

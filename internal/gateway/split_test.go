@@ -22,7 +22,7 @@ func TestSharesFollowTheirWeights(t *testing.T) {
 			entries = append(entries, map[string]int{"weight": rnd.IntN(1 << rnd.IntN(12))})
 		}
 
-		split, _ := resource.PlainJSON(entries)
+		split, _ := resource.MarshalUnescaped(entries)
 		route := &resource.Route{Name: "r", Paths: []string{"/"}, Split: split}
 		objs := &namespaceObjects{namespace: new(resource.Namespace), routes: map[string]*resource.Route{"r": route}}
 		n, err := compile(objs, nil, script.Bundles{})
@@ -34,7 +34,7 @@ func TestSharesFollowTheirWeights(t *testing.T) {
 		recent, total := make([]float64, len(shares)), make([]float64, len(shares))
 		for i := range requests {
 			m := Match{Route: n.Routes["r"].shares[0], namespace: n}
-			m.Draw(r, nil)
+			m.DrawShare(r, nil)
 			drawn = append(drawn, m.Route.Share.Index)
 			recent[drawn[i]]++
 			total[drawn[i]]++

@@ -20,7 +20,7 @@ type RouteStats struct {
 	// InFlight counts the requests that have not ended.
 	InFlight atomic.Int64
 
-	turns               atomic.Uint64 // see [Match.Draw]
+	turns               atomic.Uint64 // see [Match.DrawShare]
 	responses, policies telemetry.Counters[Response]
 	labeled             telemetry.Counters[Series]
 	meter               traffic.Meter
@@ -51,7 +51,7 @@ func (s *RouteStats) Add(counter, label string, n uint64) {
 	labels := 0
 	for series := range s.labeled.All {
 		if series == (Series{counter, label}) {
-			s.labeled.Of(series).Add(n)
+			s.labeled.CounterOf(series).Add(n)
 			return
 		}
 		if series.Counter == counter {
@@ -62,13 +62,13 @@ func (s *RouteStats) Add(counter, label string, n uint64) {
 	if labels >= maxLabels || !utf8.ValidString(label) {
 		label = "(other)"
 	}
-	s.labeled.Of(Series{counter, label}).Add(n)
+	s.labeled.CounterOf(Series{counter, label}).Add(n)
 }
 
 // observe counts a request.
 func (s *RouteStats) observe(status int, took time.Duration) {
 	s.Took.Observe(took)
-	s.responses.Add(Response{Status: status})
+	s.responses.Increment(Response{Status: status})
 }
 
 // Responses yields the number of responses with each status.
@@ -100,7 +100,7 @@ func (m Match) Stats() *RouteStats { return m.Route.stats }
 // CountPolicy counts a response that a policy has sent itself, unless name is empty.
 func (m Match) CountPolicy(name string, status int) {
 	if name != "" {
-		m.Route.stats.policies.Add(Response{Policy: name, Status: status})
+		m.Route.stats.policies.Increment(Response{Policy: name, Status: status})
 	}
 }
 

@@ -57,12 +57,12 @@ func (o *Options) keepChains(tables ...*Table) {
 	o.Policies.Keep(chains)
 }
 
-// Outdated returns a flag that is set once requests are routed differently than by this table. Unlike the table, it
+// OutdatedFlag returns a flag that is set once requests are routed differently than by this table. Unlike the table, it
 // is small enough to store with a cached response.
-func (t *Table) Outdated() *atomic.Bool { return t.outdated }
+func (t *Table) OutdatedFlag() *atomic.Bool { return t.outdated }
 
 // supersede prepares t to replace prev, which may be nil. If both route alike, they share the flag of
-// [Table.Outdated]. Otherwise it sets the flag of prev.
+// [Table.OutdatedFlag]. Otherwise it sets the flag of prev.
 func (t *Table) supersede(prev *Table) {
 	if prev != nil && prev.outdated != nil {
 		if prev.Domains == t.Domains && maps.Equal(prev.Namespaces, t.Namespaces) {

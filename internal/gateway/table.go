@@ -81,7 +81,7 @@ type Route struct {
 	*router.Route
 	Names   telemetry.Names
 	Service *upstream.Service // nil if only modules respond
-	Last    *script.Step      // see [resource.Route.Last]; may be nil
+	Last    *script.Step      // see [resource.Route.FinalModuleStep]; may be nil
 	Chain   *Chain            // nil without steps
 	When    *Chain            // the route's condition, or nil
 	Share   *resource.Share   // nil unless it is one part of a route that splits its traffic
@@ -115,7 +115,7 @@ func (t *Table) NamespaceOf(host string, withDefault bool) *Namespace {
 	if d := t.Domains.Find(host); d != nil {
 		return t.Namespaces[d.Resource.Namespace]
 	}
-	return t.Namespaces[router.Fallback(t.Namespaces, t.Domains.Owners, t.Domains.PortOwners, withDefault)]
+	return t.Namespaces[router.FallbackNamespace(t.Namespaces, t.Domains.Owners, t.Domains.PortOwners, withDefault)]
 }
 
 // NamespaceOn is like [Table.NamespaceOf], among the domains that list a port, or for port 0 those that list none. A
@@ -124,7 +124,7 @@ func (t *Table) NamespaceOn(port int, host string, withDefault bool) *Namespace 
 	if port == 0 {
 		return t.NamespaceOf(host, withDefault)
 	}
-	if d := t.Domains.On(port).Find(host); d != nil {
+	if d := t.Domains.OnPort(port).Find(host); d != nil {
 		return t.Namespaces[d.Resource.Namespace]
 	}
 	return nil

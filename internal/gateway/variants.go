@@ -47,7 +47,7 @@ func (b *builder) compileWithVariants(objs *namespaceObjects, prev *Namespace) (
 		objs: &namespaceObjects{
 			namespace: objs.namespace, services: maps.Clone(objs.services), modules: maps.Clone(objs.modules),
 		},
-		serviceForURLs: sync.OnceValue(func() *upstream.Service { return upstream.Unnamed(name) }),
+		serviceForURLs: sync.OnceValue(func() *upstream.Service { return upstream.NewUnnamedService(name) }),
 	}
 
 	for _, variant := range prev.compiledVariants() {
@@ -114,9 +114,9 @@ func (n *Namespace) ensureVariant(base *Route, service string) (*Route, error) {
 	return compiled, nil
 }
 
-// Via returns m as it would be if its route named another service of the namespace. The caller decides whether the
-// steps of that service run. The error is a *StatusError.
-func (m Match) Via(ctx context.Context, service string) (Match, error) {
+// WithService returns m as it would be if its route named another service of the namespace. The caller decides whether
+// the steps of that service run. The error is a *StatusError.
+func (m Match) WithService(ctx context.Context, service string) (Match, error) {
 	from := m.Route
 	if _, err := m.namespace.useService(ctx, from.Names.Namespace, service); err != nil {
 		return m, httpmsg.Errorf(http.StatusServiceUnavailable, "%w", err)
@@ -143,13 +143,13 @@ func (m Match) Via(ctx context.Context, service string) (Match, error) {
 func (m Match) UseServiceModules(ctx context.Context) {
 	if view := overlay.ViewOf(ctx); view != nil {
 		for _, module := range slices.Concat(m.Route.moduleLists()...) {
-			view.Use(module.Key())
+			view.RecordUse(module.Key())
 		}
 	}
 }
 
 // ChoosesUpstream reports whether a module of the route has fetchUpstream. It may compile them.
 func (rt *Route) ChoosesUpstream(ctx context.Context) bool {
-	chooses := func(s *script.Step) bool { return s != nil && s.Bundle.Has(ctx, hook.FetchUpstream) }
+	chooses := func(s *script.Step) bool { return s != nil && s.Bundle.HasHook(ctx, hook.FetchUpstream) }
 	return chooses(rt.Last) || (rt.Chain != nil && slices.ContainsFunc(rt.Chain.Scripts, chooses))
 }

@@ -111,7 +111,7 @@ func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string
 func kindOfPath(path string) string {
 	rest, ok := strings.CutPrefix(path, "/dgate/api/v1/")
 	name, _, _ := strings.Cut(rest, "/")
-	if _, found := resource.ByName(name); !ok || !found {
+	if _, found := resource.KindByName(name); !ok || !found {
 		return ""
 	}
 	return "/dgate/api/v1/" + name

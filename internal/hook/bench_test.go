@@ -123,7 +123,7 @@ func BenchmarkAnswer(b *testing.B) {
 				s := hook.NewScope(httptest.NewRecorder(), r, in)
 				err := s.RequestHandler(vm)
 				if err == nil {
-					err = s.SendRest()
+					err = s.SendPendingResponse()
 				}
 				if err != nil {
 					b.Fatal(err)

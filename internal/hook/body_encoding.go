@@ -55,7 +55,7 @@ func (f *frame) decompressResponse(raw []byte, encodings []string, limit int64) 
 // runDecoder runs a decoder without charging its time to the script's CPU limit.
 func (f *frame) runDecoder(run func(*js.Bodies) ([]byte, error)) (data []byte, err error) {
 	bodies := f.vm.Bodies()
-	f.vm.Blocking(func() {
+	f.vm.RunBlocking(func() {
 		data, err = run(bodies)
 		// Only a limited number of scripts may process large bodies at once, each holding a slot. vm.Blocking has
 		// released this script's slot. bodies.Add(0) reacquires one before the script resumes, without charging memory.

@@ -56,7 +56,7 @@ func (v *ctxView) Get(key string) goja.Value {
 }
 
 // noteClientDataRead records that the running hook may have read client-specific data, meaning anything other than the
-// request's method and URL. Reads by requestHandler are not recorded. See [Scope.ReadClient].
+// request's method and URL. Reads by requestHandler are not recorded. See [Scope.MayHaveReadClientData].
 func (f *frame) noteClientDataRead() {
 	f.scope.readClientData = f.scope.readClientData || f.hook != RequestHandler
 	if f.hook == RequestModifier || f.hook == FetchUpstream {
@@ -64,9 +64,9 @@ func (f *frame) noteClientDataRead() {
 	}
 }
 
-// ReadClient reports whether a hook other than requestHandler may have read more of the request than its method and
-// URL.
-func (s *Scope) ReadClient() bool { return s.readClientData }
+// MayHaveReadClientData reports whether a hook other than requestHandler may have read more of the request than its
+// method and URL.
+func (s *Scope) MayHaveReadClientData() bool { return s.readClientData }
 
 // Set implements goja.DynamicObject. Unknown properties are kept for later hooks.
 func (v *ctxView) Set(key string, val goja.Value) bool {

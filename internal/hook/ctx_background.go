@@ -114,8 +114,8 @@ func (bg *backgroundWork) cancelContext() {
 }
 
 // continueInBackground is called when a hook has returned or failed with err. If the hook passed promises to
-// ctx.waitUntil and has not exceeded a limit, it saves r for [Scope.Linger] and returns true. The caller must then not
-// end r.
+// ctx.waitUntil and has not exceeded a limit, it saves r for [Scope.TakeBackgroundWork] and returns true. The caller
+// must then not end r.
 func (bg *backgroundWork) continueInBackground(r *js.Run, err error) bool {
 	if bg == nil || len(bg.promises) == 0 {
 		return false
@@ -138,13 +138,14 @@ func (bg *backgroundWork) continueInBackground(r *js.Run, err error) bool {
 // scripts must not access the request. bg may be nil.
 func (bg *backgroundWork) onlyBackgroundRemains() bool { return bg != nil && bg.run != nil }
 
-// Lingers reports whether the last hook left background work on its VM. If so, no other hook can run on that VM.
-func (s *Scope) Lingers() bool { return s.background != nil }
+// HasBackgroundWork reports whether the last hook left background work on its VM. If so, no other hook can run on that
+// VM.
+func (s *Scope) HasBackgroundWork() bool { return s.background != nil }
 
-// Linger returns a function that waits for the promises that the last hook passed to ctx.waitUntil, or nil if there are
-// none. The function may run on another goroutine while the request continues, and is bounded by the hook's timeout.
-// Release the VM only after the function has returned.
-func (s *Scope) Linger() (finish func() error) {
+// TakeBackgroundWork returns a function that waits for the promises that the last hook passed to ctx.waitUntil, or nil
+// if there are none. The function may run on another goroutine while the request continues, and is bounded by the
+// hook's timeout. Release the VM only after the function has returned.
+func (s *Scope) TakeBackgroundWork() (finish func() error) {
 	bg := s.background
 	if bg == nil {
 		return nil
@@ -173,7 +174,7 @@ func (bg *backgroundWork) finish() error {
 	}
 
 	bg.run.End()
-	headers.Forget(bg.f.vm)
+	headers.ForgetLastView(bg.f.vm)
 	return errors.Join(failures...)
 }
 

@@ -36,7 +36,7 @@ func poolWithSecrets(t *testing.T, source secrets, code string) *js.Pool {
 	client := fetch.New(fetch.Options{})
 	t.Cleanup(client.Close)
 	deps, lim := host.Deps{Fetch: client, Secrets: source}, js.Limits{CPU: 2 * time.Second}
-	engine := js.NewEngine(hook.WithHooks(js.Options{
+	engine := js.NewEngine(hook.WithHookNames(js.Options{
 		Modules: host.Modules(deps), Globals: host.Globals(deps),
 		Env: func(context.Context) map[string]string { return map[string]string{"STAGE": "variable"} },
 	}))

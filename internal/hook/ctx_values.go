@@ -40,7 +40,7 @@ func (c *vmCache) toStoredValue(key string, v goja.Value) storedValue {
 	}
 
 	obj, isObject := v.(*goja.Object)
-	if c.vm.HasDigits(v) { // a parsed number whose exact digits only JSON preserves
+	if c.vm.HasOriginalDigits(v) { // a parsed number whose exact digits only JSON preserves
 		return c.toStoredJSON(v)
 	}
 	if !isObject {
@@ -84,7 +84,7 @@ func (c *vmCache) toStoredValue(key string, v goja.Value) storedValue {
 
 // viewClass returns the name of the global class that recreates view from its bytes.
 func viewClass(view *goja.Object) string {
-	if class, ok := view.Get("constructor").(*goja.Object); ok && native.Text(class.Get("name")) == "Buffer" {
+	if class, ok := view.Get("constructor").(*goja.Object); ok && native.StringOrEmpty(class.Get("name")) == "Buffer" {
 		return "Buffer"
 	}
 	if name := native.TypeName(view); name == "DataView" || strings.HasSuffix(name, "Array") {

@@ -37,7 +37,7 @@ func TestIgnoredValuesWarn(t *testing.T) {
 	const omitted = "becomes {} in JSON"
 	client := fetch.New(fetch.Options{})
 	t.Cleanup(client.Close)
-	engine := js.NewEngine(hook.WithHooks(js.Options{
+	engine := js.NewEngine(hook.WithHookNames(js.Options{
 		Modules: []js.Module{storage.New().Module()}, Globals: host.Globals(host.Deps{Fetch: client}),
 	}))
 

@@ -6,9 +6,9 @@
 // are views, created on first use and bound to one VM; using a view after its hook has ended throws "request is
 // finished".
 //
-// A hook responds through ctx.response(), or by returning a Response. After the last hook, [Scope.SendRest] sends any
-// unsent part of the response without using a VM. The VM is released once the background work from [Scope.Linger] is
-// done.
+// A hook responds through ctx.response(), or by returning a Response. After the last hook, [Scope.SendPendingResponse]
+// sends any unsent part of the response without using a VM. The VM is released once the background work from
+// [Scope.TakeBackgroundWork] is done.
 //
 // Matching requests, choosing modules, borrowing VMs, proxying and mapping errors to status codes are left to
 // internal/gateway. This package does not depend on Caddy, the store or how scripts are compiled.

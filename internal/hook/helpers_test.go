@@ -31,7 +31,7 @@ func poolOf(tb testing.TB, source js.Source, lim js.Limits) *js.Pool {
 	client := fetch.New(fetch.Options{})
 	tb.Cleanup(client.Close)
 	deps := host.Deps{Fetch: client}
-	engine := js.NewEngine(hook.WithHooks(js.Options{
+	engine := js.NewEngine(hook.WithHookNames(js.Options{
 		Modules: host.Modules(deps), Globals: host.Globals(deps),
 		Env: func(context.Context) map[string]string { return map[string]string{"GREETING": "hello"} },
 	}))
@@ -130,7 +130,7 @@ func serve(tb testing.TB, pool *js.Pool, r *http.Request) (*httptest.ResponseRec
 	if err := s.RequestHandler(vm); err != nil {
 		return w, err
 	}
-	return w, s.SendRest()
+	return w, s.SendPendingResponse()
 }
 
 // get is a GET request as the tests send it.

@@ -78,8 +78,8 @@ func Names() (names []string) {
 	return names
 }
 
-// WithHooks returns a copy of o that makes the engine look up each of the [Hooks] by its Name, Alias and Member.
-func WithHooks(o js.Options) js.Options {
+// WithHookNames returns a copy of o that makes the engine look up each of the [Hooks] by its Name, Alias and Member.
+func WithHookNames(o js.Options) js.Options {
 	o.Hooks = nil
 	o.Aliases = map[string]string{}
 	o.Members = map[string]string{}

@@ -32,7 +32,7 @@ func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 		if err := f.respondWithResult(v); err != nil {
 			return err
 		}
-		if responded := s.headerWritten || s.status != 0 || f.streaming != nil; responded || native.Missing(v) {
+		if responded := s.headerWritten || s.status != 0 || f.streaming != nil; responded || native.IsNullish(v) {
 			return nil
 		}
 

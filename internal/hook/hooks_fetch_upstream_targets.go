@@ -41,7 +41,7 @@ func serviceTargets(c *vmCache, _ goja.FunctionCall) goja.Value {
 	var addresses []string
 	ctx := c.vm.Context()
 	// The wait for discovery is not CPU time.
-	c.vm.Blocking(func() { addresses = info.Services.Targets(ctx, service.Name) })
+	c.vm.RunBlocking(func() { addresses = info.Services.Targets(ctx, service.Name) })
 
 	if known, ok := lists[service.Name]; !ok || !sameSlice(known.addresses, addresses) {
 		array := c.vm.Freeze(native.Strings(c.vm, addresses))

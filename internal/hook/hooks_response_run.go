@@ -9,10 +9,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// ResponseRun is a running responseModifier hook. It supports callers that receive a response's headers before its
-// body. They pass [Scope.StartResponseModifier] a response with a nil Body, call Deliver once the body has arrived
+// ResponseModifierRun is a running responseModifier hook. It supports callers that receive a response's headers before
+// its body. They pass [Scope.StartResponseModifier] a response with a nil Body, call Deliver once the body has arrived
 // (unless the hook is already done), and then call Finish. All calls must be on one goroutine.
-type ResponseRun struct {
+type ResponseModifierRun struct {
 	f   *frame
 	up  *upstreamResponse
 	run *js.Run
@@ -25,7 +25,7 @@ type ResponseRun struct {
 // asked for only a part, as with HEAD or a range. Otherwise it is nil.
 func (s *Scope) StartResponseModifier(
 	vm *js.VM, resp *http.Response, types BodyTypes, repeater *Repeater,
-) *ResponseRun {
+) *ResponseModifierRun {
 	f := s.frameOn(vm)
 	up := newUpstreamResponse(resp, s.info.MaxBody, types)
 	up.partial = newPartialResponse(f, up, repeater)
@@ -36,31 +36,31 @@ func (s *Scope) StartResponseModifier(
 	f.upstreamHeaders = nil
 
 	ctx := f.beginHook(s.info.Late) // Late: the script may use ctx.waitUntil
-	return &ResponseRun{f: f, up: up, run: vm.Start(ctx, ResponseModifier, f, f.ctxObject(), f.upstream())}
+	return &ResponseModifierRun{f: f, up: up, run: vm.Start(ctx, ResponseModifier, f, f.ctxObject(), f.upstream())}
 }
 
 // Keep registers restore, which must add the response headers that did not come from the upstream. If the hook returns
 // a replacement Response, all headers are cleared, restore is called, and the Response's headers are then set on top.
-func (r *ResponseRun) Keep(restore func(http.Header)) { r.up.restoreHeader = restore }
+func (r *ResponseModifierRun) Keep(restore func(http.Header)) { r.up.restoreHeader = restore }
 
 // Wait runs the hook until it either settles or needs the response body from Deliver.
-func (r *ResponseRun) Wait() { r.run.WaitUntil(r.WantsBody) }
+func (r *ResponseModifierRun) Wait() { r.run.WaitUntil(r.WantsBody) }
 
 // Resume runs the hook as far as possible without blocking, and reports whether the hook has settled. A hook that has
 // timed out counts as settled.
-func (r *ResponseRun) Resume() bool { return r.run.Resume() }
+func (r *ResponseModifierRun) Resume() bool { return r.run.Resume() }
 
 // Done reports whether the hook has settled.
-func (r *ResponseRun) Done() bool { return r.run.Done() }
+func (r *ResponseModifierRun) Done() bool { return r.run.Done() }
 
 // WantsBody reports whether the hook is waiting for Deliver.
-func (r *ResponseRun) WantsBody() bool { return r.up.settleDelivery != nil }
+func (r *ResponseModifierRun) WantsBody() bool { return r.up.settleDelivery != nil }
 
-// Replaced reports whether the hook has replaced the response body.
-func (r *ResponseRun) Replaced() bool { return r.up.replaced }
+// BodyReplaced reports whether the hook has replaced the response body.
+func (r *ResponseModifierRun) BodyReplaced() bool { return r.up.replaced }
 
 // Deliver passes the response body to the hook. The body must be as the upstream sent it, not decompressed.
-func (r *ResponseRun) Deliver(body []byte) {
+func (r *ResponseModifierRun) Deliver(body []byte) {
 	var err error
 	if limit := r.up.limit; limit > 0 && int64(len(body)) > limit {
 		err = errBodyLimit
@@ -69,14 +69,15 @@ func (r *ResponseRun) Deliver(body []byte) {
 	r.completeBodyLoad(body, err)
 }
 
-// Refuse makes the hook's attempts to read the response body fail with the given error. The body itself is not changed.
-func (r *ResponseRun) Refuse(why error) {
+// FailBodyReads makes the hook's attempts to read the response body fail with the given error. The body itself is not
+// changed.
+func (r *ResponseModifierRun) FailBodyReads(why error) {
 	r.completeBodyLoad(nil, why)
 }
 
 // completeBodyLoad completes the loading of the body with its bytes or an error, and wakes the hook if it waits for
 // that. It does nothing if the body has another source, or is already loaded.
-func (r *ResponseRun) completeBodyLoad(body []byte, err error) {
+func (r *ResponseModifierRun) completeBodyLoad(body []byte, err error) {
 	up := r.up
 	if up.src != nil || up.tryLoad() {
 		return
@@ -97,7 +98,7 @@ func (r *ResponseRun) completeBodyLoad(body []byte, err error) {
 }
 
 // Abandon cancels the hook when there is no longer a response to modify. Call it instead of Finish.
-func (r *ResponseRun) Abandon() {
+func (r *ResponseModifierRun) Abandon() {
 	r.up.partial.hookEnded()
 	_ = r.f.endHook(r.run, nil)
 	r.f.background.hookEnded()
@@ -107,7 +108,7 @@ func (r *ResponseRun) Abandon() {
 
 // Finish waits for the hook and prepares the response for sending. The response's Body stays nil if no body was
 // delivered and the hook did not replace it.
-func (r *ResponseRun) Finish() error {
+func (r *ResponseModifierRun) Finish() error {
 	f := r.f
 	v, err := r.run.Wait()
 	if _, isObject := v.(*goja.Object); err == nil && isObject {
@@ -135,7 +136,7 @@ func (r *ResponseRun) Finish() error {
 	f.background.hookEnded()
 	f.up = nil
 	if r.WantsBody() {
-		r.Refuse(errors.New("it was sent to the client when the hook ended: await it in the hook"))
+		r.FailBodyReads(errors.New("it was sent to the client when the hook ended: await it in the hook"))
 	}
 
 	if err == nil {

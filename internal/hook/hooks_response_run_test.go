@@ -52,7 +52,7 @@ func TestWaitForWantingTheBody(t *testing.T) {
 			if run.WantsBody() != tt.wants {
 				t.Errorf("wants body %v", run.WantsBody())
 			}
-			run.Refuse(errors.New("it has no end"))
+			run.FailBodyReads(errors.New("it has no end"))
 			if err := run.Finish(); failure(err) != tt.err {
 				t.Fatalf("error %v, want %q", err, tt.err)
 			}

@@ -24,7 +24,7 @@ func (s *Scope) RequestModifier(vm *js.VM) (responded bool, err error) {
 // or 204.
 func (s *Scope) RequestHandler(vm *js.VM) error {
 	handle := func(vm *js.VM) error { return s.runHook(vm, RequestHandler, (*frame).respondWithResult) }
-	if vm.Member(RequestHandler) { // the module is a Worker: its default export has a fetch method
+	if vm.IsMemberHook(RequestHandler) { // the module is a Worker: its default export has a fetch method
 		handle = s.runWorker
 	}
 	if err := handle(vm); err != nil {
@@ -89,7 +89,7 @@ func (f *frame) finishHook(r *js.Run, onResult func(*frame, goja.Value) error) e
 		returnedPrimitive := obj == nil && v != nil && !goja.IsUndefined(v)
 		isDecision := returnedPrimitive && f.decidesAdmission()
 		mayBeResponse := obj != nil && obj != f.responseObj
-		mustReturnValue := f.hook == FetchUpstream || f.vm.Member(f.hook) // Member: a Worker's fetch method
+		mustReturnValue := f.hook == FetchUpstream || f.vm.IsMemberHook(f.hook) // Member: a Worker's fetch method
 		if !mayBeResponse && !isDecision && !mustReturnValue {
 			onResult = nil
 		}
@@ -128,7 +128,7 @@ func (f *frame) guardAcceptsTooEarly() bool {
 	}
 	rejected := f.scope.headerWritten || f.scope.status != 0
 	usedWaitUntil := f.background != nil && len(f.background.promises) > 0
-	return !rejected && !usedWaitUntil && js.Unawaited(f.vm)
+	return !rejected && !usedWaitUntil && js.HasUnawaitedWork(f.vm)
 }
 
 // flush sends the hook's buffered output to the client. It is called only when the hook is about to wait: flushing
@@ -141,7 +141,7 @@ func (f *frame) flush() {
 }
 
 // endHook writes the hook's query changes to the request, and records and returns err, the hook's error if any. It also
-// ends r, unless the hook has left ctx.waitUntil work for [Scope.Linger].
+// ends r, unless the hook has left ctx.waitUntil work for [Scope.TakeBackgroundWork].
 func (f *frame) endHook(r *js.Run, err error) error {
 	f.refusal.settleHeldCalls(f.vm) // settles the outgoing calls that were held because the request was refused
 	if q := f.scope.query; q != nil && q.dirty {
@@ -165,7 +165,7 @@ func (f *frame) endHook(r *js.Run, err error) error {
 		return err
 	}
 	r.End()
-	headers.Forget(f.vm)
+	headers.ForgetLastView(f.vm)
 	return err
 }
 

@@ -46,7 +46,7 @@ func RunScheduled(
 	err = f.finishHook(run, nil) // the return value is ignored
 	f.background.hookEnded()
 
-	if finishBackground := s.Linger(); finishBackground != nil {
+	if finishBackground := s.TakeBackgroundWork(); finishBackground != nil {
 		return func() error {
 			err := finishBackground() // this call sets unfinished
 			return errors.Join(err, unfinished)

@@ -66,7 +66,7 @@ func (f *frame) webRequest() *goja.Object {
 // handleWorkerResult handles v, the return value of a Workers-style fetch handler. It must be a Response, but may be
 // missing if the script has already responded through ctx.
 func (f *frame) handleWorkerResult(v goja.Value) error {
-	if native.Missing(v) && (f.scope.headerWritten || f.scope.status != 0) {
+	if native.IsNullish(v) && (f.scope.headerWritten || f.scope.status != 0) {
 		return nil
 	}
 
@@ -118,6 +118,6 @@ func (c *vmCache) hookTakesEnv() bool {
 	if !ok || f.Namespace() == "" {
 		return false
 	}
-	isWorkersFetch := f.hook == RequestHandler && c.vm.Member(RequestHandler) // Member: a method of the default export
+	isWorkersFetch := f.hook == RequestHandler && c.vm.IsMemberHook(RequestHandler) // Member: a method of the default export
 	return f.hook == Scheduled || isWorkersFetch
 }

@@ -29,10 +29,10 @@ var errBodySent = &js.TypeError{
 	Message: "the request's body has already been passed on: read it in requestModifier first",
 }
 
-// PassBody keeps a copy of a small request body while an upstream or another handler reads it, so that a later hook can
-// still read the body. Call it before passing the request on, if another hook may run afterwards. If the body was too
-// large to copy, the later hook gets an error rather than a partial body.
-func (s *Scope) PassBody() {
+// KeepBodyCopy keeps a copy of a small request body while an upstream or another handler reads it, so that a later hook
+// can still read the body. Call it before passing the request on, if another hook may run afterwards. If the body was
+// too large to copy, the later hook gets an error rather than a partial body.
+func (s *Scope) KeepBodyCopy() {
 	r := s.r
 	mayBeSmall := r.ContentLength != 0 && r.ContentLength <= maxCopiedBody && r.Body != nil // an unknown length is -1
 	if mayBeSmall && !s.body.loaded && !httpmsg.IsWebSocketConnect(r) {
@@ -77,7 +77,7 @@ func (b *requestBody) readOrThrow(f *frame) []byte {
 		b.load(f)
 	case b.loaded && b.chargedHook != int8(f.hook+1) && f.vm.BodiesFor(int64(len(b.data))) != nil:
 		// Charge this hook for a body that an earlier hook loaded.
-		f.vm.Buffered(len(b.data))
+		f.vm.CountBufferedBytes(len(b.data))
 	}
 	b.chargedHook = int8(f.hook + 1)
 
@@ -148,7 +148,7 @@ func (b *requestBody) readFromClient(f *frame) {
 	}()
 
 	ctx := f.vm.Context()
-	f.vm.Blocking(func() { // the wait does not count as CPU time
+	f.vm.RunBlocking(func() { // the wait does not count as CPU time
 		select {
 		case res := <-done:
 			b.data = res.data

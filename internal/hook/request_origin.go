@@ -11,8 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/weburl"
 )
 
-// SetOrigin makes service the destination of a Worker's requests to its own host.
-func (s *Scope) SetOrigin(service http.RoundTripper) { s.ownHostTransport = service }
+// SetOwnHostTransport makes service the destination of a Worker's requests to its own host.
+func (s *Scope) SetOwnHostTransport(service http.RoundTripper) { s.ownHostTransport = service }
 
 // noteHostRead is called when a script may see the client's Host, which fetch must distrust from then on. A host that a
 // script has set is not the client's.
@@ -70,10 +70,10 @@ func passThroughOnException(c *vmCache, _ goja.FunctionCall) goja.Value {
 	return goja.Undefined()
 }
 
-// PassThrough reports whether the request goes to the service after its Worker has failed with err, as asked by
+// PreparePassThrough reports whether the request goes to the service after its Worker has failed with err, as asked by
 // ctx.passThroughOnException, and prepares it for that. It cannot if the response has begun or a part of the body is
 // gone.
-func (s *Scope) PassThrough(err error) bool {
+func (s *Scope) PreparePassThrough(err error) bool {
 	if !s.passThrough || s.headerWritten {
 		return false
 	}

@@ -84,12 +84,12 @@ func escapeQuery(s string) string { return text.PercentEncode(strings.TrimPrefix
 func (c *vmCache) toStrings(v goja.Value) []string {
 	obj, ok := v.(*goja.Object)
 	if !ok || jsjson.ClassName(obj) != "Array" {
-		return []string{native.Text(v)}
+		return []string{native.StringOrEmpty(v)}
 	}
 
 	var list []string
 	c.rt.ForOf(obj, func(item goja.Value) bool {
-		list = append(list, native.Text(item))
+		list = append(list, native.StringOrEmpty(item))
 		return true
 	})
 	return list
@@ -177,7 +177,7 @@ var queryMethods = map[string]method{
 	"getAll": {Arity: 1, Call: queryValues},
 	"values": {Arity: 1, Call: queryValues},
 	"set": {Arity: 2, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		c.queryOf(call.This).params.set(call.Argument(0).String(), native.Text(call.Argument(1)))
+		c.queryOf(call.This).params.set(call.Argument(0).String(), native.StringOrEmpty(call.Argument(1)))
 		return goja.Undefined()
 	}},
 	"add":    {Arity: 2, Call: addQuery},
@@ -201,7 +201,7 @@ var queryMethods = map[string]method{
 	"entries": {Call: queryEntries},
 	"forEach": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		q := c.queryOf(call.This)
-		fn := native.Callback(c.vm, "query.forEach", call.Argument(0))
+		fn := native.RequireFunction(c.vm, "query.forEach", call.Argument(0))
 		for _, p := range append([]queryParam(nil), q.params.list...) { // a copy, because fn may change the query
 			if !p.malformed {
 				native.Invoke(fn, call.Argument(1), c.str(p.value), c.str(p.name), call.This)
@@ -236,7 +236,7 @@ func queryValues(c *vmCache, call goja.FunctionCall) goja.Value {
 }
 
 func addQuery(c *vmCache, call goja.FunctionCall) goja.Value {
-	c.queryOf(call.This).params.add(call.Argument(0).String(), native.Text(call.Argument(1)))
+	c.queryOf(call.This).params.add(call.Argument(0).String(), native.StringOrEmpty(call.Argument(1)))
 	return goja.Undefined()
 }
 

@@ -64,8 +64,8 @@ func (f *frame) NoteAdded(to *headers.View, name, value string) {
 	f.scope.addedHeaders.Add(name, value)
 }
 
-// Added returns the values that scripts have given to a response header with add or append.
-func (s *Scope) Added(name string) []string { return s.addedHeaders[name] }
+// AppendedHeaderValues returns the values that scripts have given to a response header with add or append.
+func (s *Scope) AppendedHeaderValues(name string) []string { return s.addedHeaders[name] }
 
 // Set implements goja.DynamicObject. statusCode and locals are special; unknown properties are kept for later hooks.
 func (v *responseView) Set(key string, val goja.Value) bool {
@@ -142,9 +142,9 @@ func (f *frame) write(data []byte) {
 	}
 
 	var err error
-	f.vm.Blocking(func() { _, err = s.w.Write(data) }) // the wait does not count as CPU time
+	f.vm.RunBlocking(func() { _, err = s.w.Write(data) }) // the wait does not count as CPU time
 	if err == nil && s.r.Method != http.MethodHead {
-		f.vm.Progress(false /* yielded */) // restarts the hook's timeout
+		f.vm.RestartTimeLimits(false /* yielded */) // restarts the hook's timeout
 	}
 
 	// Ignore ErrBodyNotAllowed: if the status or method allows no body, data is discarded and the script continues.

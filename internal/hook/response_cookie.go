@@ -18,7 +18,7 @@ func setCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 	if !httpguts.ValidHeaderFieldName(name) {
 		f.vm.ThrowType("response.cookie: %q is not a valid cookie name", name)
 	}
-	value := f.cookieValue(native.Text(call.Argument(1)))
+	value := f.cookieValue(native.StringOrEmpty(call.Argument(1)))
 
 	cookie := &http.Cookie{Name: name}
 	if v := call.Argument(2); !goja.IsUndefined(v) && !goja.IsNull(v) {
@@ -107,18 +107,18 @@ func cleanCookieAttribute(s string) string {
 
 // applyCookieOptions sets the attributes of cookie from the options argument of response.cookie.
 func (f *frame) applyCookieOptions(cookie *http.Cookie, options *goja.Object) {
-	native.WarnUnknown(
+	native.WarnOfUnknownOptions(
 		f.vm, "response.cookie", options, "domain", "path", "maxAge", "expires", "secure", "httpOnly", "partitioned",
 		"sameSite",
 	)
 
-	if v := options.Get("domain"); !native.Missing(v) {
+	if v := options.Get("domain"); !native.IsNullish(v) {
 		cookie.Domain = cleanCookieAttribute(v.String())
 	}
-	if v := options.Get("path"); !native.Missing(v) {
+	if v := options.Get("path"); !native.IsNullish(v) {
 		cookie.Path = cleanCookieAttribute(v.String())
 	}
-	if v := options.Get("maxAge"); !native.Missing(v) {
+	if v := options.Get("maxAge"); !native.IsNullish(v) {
 		n := v.ToNumber().ToFloat()
 		if n != n || n > 1<<31 || n < -(1<<31) { // n != n is true for NaN
 			f.vm.ThrowType("response.cookie: maxAge is %s, expected seconds", v.String())
@@ -128,14 +128,14 @@ func (f *frame) applyCookieOptions(cookie *http.Cookie, options *goja.Object) {
 			cookie.MaxAge = -1
 		}
 	}
-	if v := options.Get("expires"); !native.Missing(v) {
+	if v := options.Get("expires"); !native.IsNullish(v) {
 		cookie.Expires = f.cookieTime(v)
 	}
 
 	cookie.Secure = native.Truthy(options.Get("secure"))
 	cookie.HttpOnly = native.Truthy(options.Get("httpOnly"))
 	cookie.Partitioned = native.Truthy(options.Get("partitioned"))
-	if v := options.Get("sameSite"); !native.Missing(v) {
+	if v := options.Get("sameSite"); !native.IsNullish(v) {
 		switch strings.ToLower(v.String()) {
 		case "lax":
 			cookie.SameSite = http.SameSiteLaxMode

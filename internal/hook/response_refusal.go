@@ -35,8 +35,8 @@ type refusal struct {
 	backgroundCalls int                       // how many of heldCalls were made before the last ctx.waitUntil
 }
 
-// Refuse restricts the next hook that runs on vm, because the request has been refused with a status.
-func (s *Scope) Refuse(vm *js.VM, status int) {
+// RestrictAfterRefusal restricts the next hook that runs on vm, because the request has been refused with a status.
+func (s *Scope) RestrictAfterRefusal(vm *js.VM, status int) {
 	if !s.info.ServesRefused {
 		s.frameOn(vm).refusal = &refusal{status: status}
 	}
@@ -78,7 +78,7 @@ func (f *frame) Permit() func(context.Context) error {
 		callNumber := len(r.heldCalls)
 		js.Subscribe(f.vm)(func() {
 			if callNumber > r.backgroundCalls {
-				js.Retire(f.vm) // discards the VM; see refusal.settleHeldCalls
+				js.DiscardAfterUse(f.vm) // discards the VM; see refusal.settleHeldCalls
 				decide(errRefusedCall)
 			}
 		})
@@ -119,7 +119,7 @@ func (r *refusal) settleHeldCalls(vm *js.VM) {
 		if i < r.backgroundCalls && !r.triedSuccess {
 			decide(nil)
 		} else {
-			js.Retire(vm) // discards the VM
+			js.DiscardAfterUse(vm) // discards the VM
 			decide(errRefusedCall)
 		}
 	}

@@ -21,7 +21,7 @@ var errUpgrade = errors.New(
 // respondWithResult handles v, the return value of a hook. If v is a Response, it becomes the response to the client.
 // If the script generates the body as a stream, the body is sent before the hook ends. The response header is then held
 // back until the first chunk, so that the client still gets an error response if the script fails earlier. Any other
-// Response is saved in s.pendingResponse for SendRest to send.
+// Response is saved in s.pendingResponse for SendPendingResponse to send.
 func (f *frame) respondWithResult(v goja.Value) error {
 	s := f.scope
 	answer, err := fetch.AnswerOf(s.r.Context(), v)
@@ -49,7 +49,7 @@ func (f *frame) respondWithResult(v goja.Value) error {
 
 	s.status = answer.Status
 	switch {
-	case !answer.Scripted(): // the body needs no VM
+	case !answer.IsStreamedByScript(): // the body needs no VM
 		s.copyResponseHeader(answer)
 		s.headerWritten = true
 		s.pendingResponse = answer
@@ -133,7 +133,7 @@ func (f *frame) checkNonResponseResult(v goja.Value) error {
 }
 
 // awaitStream waits until a script-generated body has been sent. It returns an error only if nothing was sent yet;
-// later errors are reported by SendRest, since the hook itself has succeeded.
+// later errors are reported by SendPendingResponse, since the hook itself has succeeded.
 func (f *frame) awaitStream(r *js.Run) error {
 	_, err := r.Await(f.streaming.sent)
 	answer := f.streaming.answer
@@ -163,7 +163,7 @@ func (f *frame) writeChunk(answer *fetch.Answer, data []byte) error {
 
 	f.scope.beginStream(answer)
 	var err error
-	f.vm.Blocking(func() { // the wait does not count as CPU time
+	f.vm.RunBlocking(func() { // the wait does not count as CPU time
 		_, err = f.scope.w.Write(data)
 		if err == nil {
 			_ = http.NewResponseController(f.scope.w).Flush() // flushing may be unsupported
@@ -171,7 +171,7 @@ func (f *frame) writeChunk(answer *fetch.Answer, data []byte) error {
 	})
 
 	if err == nil && len(data) > 0 {
-		f.vm.Progress(true /* yielded */) // restarts the hook's timeout
+		f.vm.RestartTimeLimits(true /* yielded */) // restarts the hook's timeout
 	}
 	if errors.Is(err, http.ErrBodyNotAllowed) {
 		return nil
@@ -179,12 +179,12 @@ func (f *frame) writeChunk(answer *fetch.Answer, data []byte) error {
 	return err
 }
 
-// Flushing is a ResponseWriter that flushes after each write. Use it for bodies of unknown length, which may be event
-// streams that must not be delayed.
-type Flushing struct{ http.ResponseWriter }
+// FlushingWriter is a ResponseWriter that flushes after each write. Use it for bodies of unknown length, which may be
+// event streams that must not be delayed.
+type FlushingWriter struct{ http.ResponseWriter }
 
 // Write implements [io.Writer].
-func (f Flushing) Write(p []byte) (int, error) {
+func (f FlushingWriter) Write(p []byte) (int, error) {
 	n, err := f.ResponseWriter.Write(p)
 	if err == nil {
 		_ = http.NewResponseController(f.ResponseWriter).Flush() // flushing may be unsupported
@@ -206,7 +206,7 @@ func (up *upstreamResponse) replaceWith(f *frame, run *js.Run, v goja.Value) err
 			f.vm.Throw(errUpgrade)
 		}
 		// A body that the script generates is collected now, while the VM is available.
-		if answer != nil && answer.Scripted() {
+		if answer != nil && answer.IsStreamedByScript() {
 			bodyCollected = answer.Pump(f.vm, func(data []byte) error {
 				if up.limit > 0 && int64(generated.Len()+len(data)) > up.limit {
 					return bodyTooLargeError("response", up.limit)

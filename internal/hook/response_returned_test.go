@@ -53,7 +53,7 @@ func hooked(t *testing.T, name, code string) (w *httptest.ResponseRecorder, answ
 		answered, err = s.ErrorHandler(vm, io.EOF)
 	}
 	if err == nil {
-		err = s.SendRest()
+		err = s.SendPendingResponse()
 	}
 
 	return w, answered, err
@@ -395,7 +395,7 @@ func TestWaitUntilEnds(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			finish := s.Linger()
+			finish := s.TakeBackgroundWork()
 			if finish == nil {
 				if name != "no promise" {
 					t.Error("waitUntil left no work")
@@ -473,13 +473,13 @@ func TestWaitUntil(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	done, finish := make(chan struct{}), s.Linger()
+	done, finish := make(chan struct{}), s.TakeBackgroundWork()
 	go func() {
 		finish()
 		close(done)
 	}()
 
-	if err := s.SendRest(); err != nil || w.Body.String() != "answer" {
+	if err := s.SendPendingResponse(); err != nil || w.Body.String() != "answer" {
 		t.Errorf("error %v, body %q", err, w.Body)
 	}
 	for _, want := range []string{"one", "request is finished"} {

@@ -9,16 +9,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 )
 
-// SendRest sends the Response that a hook returned, unless the script has already streamed it. Call it last, after
-// releasing the VM, because both reading the Response's body and writing to the client can block. It returns an error
-// if the response was truncated, whether here or earlier while the script was streaming it.
-func (s *Scope) SendRest() error {
+// SendPendingResponse sends the Response that a hook returned, unless the script has already streamed it. Call it last,
+// after releasing the VM, because both reading the Response's body and writing to the client can block. It returns an
+// error if the response was truncated, whether here or earlier while the script was streaming it.
+func (s *Scope) SendPendingResponse() error {
 	answer := s.pendingResponse
 	u := s.upload
 	err := s.truncatedBy
 	s.pendingResponse = nil
 
-	if u != nil && s.r.Body == io.ReadCloser(u) { // remove the wrapper that PassBody installed
+	if u != nil && s.r.Body == io.ReadCloser(u) { // remove the wrapper that KeepBodyCopy installed
 		s.r.Body = u.ReadCloser
 		u = nil
 	}
@@ -26,7 +26,7 @@ func (s *Scope) SendRest() error {
 		defer u.end()
 	}
 
-	if !s.headerWritten || (answer != nil && answer.Buffered()) {
+	if !s.headerWritten || (answer != nil && answer.IsInMemory()) {
 		// The upload finishes first, because many clients stop sending once they have the whole response.
 		u.awaitBuffered(true /* untilPause */)
 	}
@@ -59,8 +59,8 @@ func (s *Scope) sendAnswer(answer *fetch.Answer) error {
 	defer func() { _ = answer.Body.Close() }() // Read reports the errors that matter
 
 	// Parts of the response may depend on parts of the request that are still to come.
-	duplex := s.upload.isPending() && !answer.Buffered()
-	if duplex && answer.Echoes() {
+	duplex := s.upload.isPending() && !answer.IsInMemory()
+	if duplex && answer.EchoesRequestBody() {
 		// The response echoes the request body, so the client may need a 100 Continue, which must precede the response
 		// header. An empty read makes net/http send it. An error can be ignored, because the next read returns it
 		// again.
@@ -70,7 +70,7 @@ func (s *Scope) sendAnswer(answer *fetch.Answer) error {
 	s.writeHeaderWithLength(answer.Status, answer.Size)
 	var to io.Writer = &sizedBody{s.w, answer.Size}
 	if answer.Size < 0 || duplex {
-		to = Flushing{s.w}
+		to = FlushingWriter{s.w}
 	}
 
 	buf := sendBuffers.Get().(*sendBuffer)
@@ -99,7 +99,7 @@ type sizedBody struct {
 func (b *sizedBody) Write(p []byte) (int, error) {
 	b.left -= int64(len(p))
 	if b.left > 0 {
-		return Flushing{b.w}.Write(p)
+		return FlushingWriter{b.w}.Write(p)
 	}
 	return b.w.Write(p)
 }

@@ -28,7 +28,7 @@ func TestStreamsRestartTheTimeout(t *testing.T) {
 
 	newEngine := func() *js.Engine {
 		deps := host.Deps{Fetch: fetch.New(fetch.Options{})}
-		return js.NewEngine(hook.WithHooks(js.Options{Modules: host.Modules(deps), Globals: host.Globals(deps)}))
+		return js.NewEngine(hook.WithHookNames(js.Options{Modules: host.Modules(deps), Globals: host.Globals(deps)}))
 	}
 	lim := js.Limits{CPU: time.Hour}
 	program, err := newEngine().Compile(t.Context(), []js.Source{{Name: "test", Code: []byte(code)}}, lim)

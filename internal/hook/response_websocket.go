@@ -65,7 +65,7 @@ func (s *Scope) acceptWebSocket() (from io.ReadCloser, to io.Writer, _ error) {
 	if httpmsg.IsWebSocketConnect(s.r) { // HTTP/2 or HTTP/3
 		h.Del("Sec-WebSocket-Accept")
 		s.writeHeaderWithLength(http.StatusOK, -1)
-		return s.r.Body, Flushing{s.w}, control.Flush()
+		return s.r.Body, FlushingWriter{s.w}, control.Flush()
 	}
 
 	h.Set("Connection", "Upgrade")

@@ -18,12 +18,12 @@ type Scope struct {
 	r    *http.Request
 	info Info
 
-	ownHostTransport http.RoundTripper // see SetOrigin
+	ownHostTransport http.RoundTripper // see SetOwnHostTransport
 
 	listedHost atomic.Pointer[string] // see frame.ListedHost; background work reads it too
 
 	status          int           // the status that the script set, or 0
-	pendingResponse *fetch.Answer // the Response that a hook returned and SendRest has yet to send, or nil
+	pendingResponse *fetch.Answer // the Response that a hook returned and SendPendingResponse has yet to send, or nil
 	upload          *upload       // the request body if it is shared with a Worker or the next handler, or nil
 	truncatedBy     error         // why a started response could not be completed, or nil
 	body            requestBody
@@ -66,8 +66,8 @@ func (s *Scope) PathChanged() bool { return s.pathSet }
 // route's preserveHost.
 func (s *Scope) HostChanged() bool { return s.hostSet }
 
-// Broken returns the error that kept a script from completing a response that it had started, or nil.
-func (s *Scope) Broken() error { return s.truncatedBy }
+// TruncationError returns the error that kept a script from completing a response that it had started, or nil.
+func (s *Scope) TruncationError() error { return s.truncatedBy }
 
 // markTruncatedIfOpen handles a hook's failure. If the script had started a response body without ending it,
 // markTruncatedIfOpen stores err in s.truncatedBy to mark the response as truncated.
@@ -100,7 +100,7 @@ func (s *Scope) writeHeaderWithLength(status int, length int64) {
 	s.headerWritten = true
 	header := s.w.Header()
 
-	for _, name := range Framing {
+	for _, name := range FramingHeaders {
 		if name != "Content-Length" || s.r.Method != http.MethodHead {
 			delete(header, name)
 		}
@@ -112,6 +112,6 @@ func (s *Scope) writeHeaderWithLength(status int, length int64) {
 	s.w.WriteHeader(status)
 }
 
-// Framing lists the headers for message framing and connection management. The server controls them, so values that a
-// script sets on a response are dropped.
-var Framing = [...]string{"Content-Length", "Transfer-Encoding", "Connection", "Keep-Alive", "Trailer", "Upgrade"}
+// FramingHeaders lists the headers for message framing and connection management. The server controls them, so values
+// that a script sets on a response are dropped.
+var FramingHeaders = [...]string{"Content-Length", "Transfer-Encoding", "Connection", "Keep-Alive", "Trailer", "Upgrade"}

@@ -38,11 +38,11 @@ func (s *State) Decisions() Decisions {
 	return s.extras.decisions
 }
 
-// Decide returns the decisions of the request for modification.
-func (s *State) Decide() *Decisions { return &s.ensureExtras().decisions }
+// EditDecisions returns the decisions of the request for modification.
+func (s *State) EditDecisions() *Decisions { return &s.ensureExtras().decisions }
 
-// Restore undoes the decisions that were made since [State.Decisions] returned d.
-func (s *State) Restore(d Decisions) {
+// RestoreDecisions undoes the decisions that were made since [State.Decisions] returned d.
+func (s *State) RestoreDecisions(d Decisions) {
 	if s.extras != nil {
 		s.extras.decisions = d
 	}

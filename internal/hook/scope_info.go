@@ -34,7 +34,7 @@ type Info struct {
 	ServesRefused bool
 	// Record can keep the response out of the caches that the request has passed. It is nil for a step, because no
 	// cache before a step stores its response.
-	Record interface{ MarkPersonal() }
+	Record interface{ MarkUncacheable() }
 	// Service backs ctx.service(). It is nil for a route without a service.
 	Service *resource.Service
 	// Services is nil if there is no route.

@@ -27,6 +27,6 @@ func (f *frame) MayHaveLookedUp(id string) bool {
 // may get. On a route that the canary does not affect, both groups use the same cache entries.
 func (f *frame) NoteCanaryValue() {
 	if !f.background.onlyBackgroundRemains() && f.scope.info.Record != nil {
-		f.scope.info.Record.MarkPersonal()
+		f.scope.info.Record.MarkUncacheable()
 	}
 }

@@ -78,9 +78,9 @@ type stateExtras struct {
 	locals, ctx, request, response []byte
 
 	decisions  Decisions
-	finalCheck func(*http.Request) error // see State.SetVeto
+	finalCheck func(*http.Request) error // see State.SetFinalCheck
 	hostSet    bool                      // a script of the request has set its host
-	background func() (failed bool)      // see State.Background
+	background func() (failed bool)      // see State.BackgroundWaiter
 	lookups    []string                  // see frame.NoteLookup
 
 	tracksSetHeaders bool
@@ -88,11 +88,11 @@ type stateExtras struct {
 	readHeaders      *nameList     // the headers that its scripts have read
 }
 
-// SetVeto sets a check of the request that is about to be proxied, after all steps and hooks have changed it.
-func (s *State) SetVeto(check func(*http.Request) error) { s.ensureExtras().finalCheck = check }
+// SetFinalCheck sets a check of the request that is about to be proxied, after all steps and hooks have changed it.
+func (s *State) SetFinalCheck(check func(*http.Request) error) { s.ensureExtras().finalCheck = check }
 
-// Veto returns the error of the check that [State.SetVeto] has set, if any.
-func (s *State) Veto(r *http.Request) error {
+// RunFinalCheck returns the error of the check that [State.SetFinalCheck] has set, if any.
+func (s *State) RunFinalCheck(r *http.Request) error {
 	if s.extras == nil || s.extras.finalCheck == nil {
 		return nil
 	}
@@ -101,18 +101,18 @@ func (s *State) Veto(r *http.Request) error {
 
 func (s *State) hostSet() bool { return s.extras != nil && s.extras.hostSet }
 
-// Background returns a function that waits for the ctx.waitUntil work of all hooks, or nil if there is none. The
+// BackgroundWaiter returns a function that waits for the ctx.waitUntil work of all hooks, or nil if there is none. The
 // function may be called after the request has ended.
-func (s *State) Background() (wait func() (failed bool)) {
+func (s *State) BackgroundWaiter() (wait func() (failed bool)) {
 	if s.extras == nil {
 		return nil
 	}
 	return s.extras.background
 }
 
-// AddBackground adds the work of one hook to [State.Background].
+// AddBackground adds the work of one hook to [State.BackgroundWaiter].
 func (s *State) AddBackground(wait func() (failed bool)) {
-	earlier := s.Background()
+	earlier := s.BackgroundWaiter()
 	s.ensureExtras().background = func() bool { return wait() || (earlier != nil && earlier()) }
 }
 

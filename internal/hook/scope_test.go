@@ -166,7 +166,7 @@ func TestHooksTable(t *testing.T) {
 		t.Errorf("names (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff(
-		map[string]string{"fetchUpstream": "fetchUpstreamUrl"}, hook.WithHooks(js.Options{}).Aliases,
+		map[string]string{"fetchUpstream": "fetchUpstreamUrl"}, hook.WithHookNames(js.Options{}).Aliases,
 	); diff != "" {
 		t.Errorf("aliases (-want +got):\n%s", diff)
 	}

@@ -18,13 +18,13 @@ import (
 // Reading does not consume the body: the client still receives it.
 type upstreamResponse struct {
 	resp *http.Response
-	// src is the original response body, or nil if the body will be passed to [ResponseRun.Deliver] instead.
+	// src is the original response body, or nil if the body will be passed to [ResponseModifierRun.Deliver] instead.
 	src io.ReadCloser
 	// originalStatus and encoding hold the values from the upstream's original response.
 	originalStatus  int
 	encoding        []string // Content-Encoding
 	originalHeaders bodyHeaders
-	restoreHeader   func(http.Header) // see ResponseRun.Keep; may be nil
+	restoreHeader   func(http.Header) // see ResponseModifierRun.Keep; may be nil
 	limit           int64
 
 	types       BodyTypes
@@ -174,7 +174,7 @@ func (up *upstreamResponse) readAsync(f *frame, convert func([]byte) (goja.Value
 
 	settle := f.vm.Pending() // settle runs a function on the VM's event loop
 	switch {
-	case up.src == nil: // the body will come through ResponseRun.Deliver
+	case up.src == nil: // the body will come through ResponseModifierRun.Deliver
 		up.load = &bodyLoad{done: make(chan struct{})}
 		up.settleDelivery = settle
 	case up.load == nil:
@@ -211,7 +211,7 @@ func (up *upstreamResponse) readSync(f *frame) []byte {
 		}
 
 		ctx := f.vm.Context()
-		f.vm.Blocking(func() { // the wait does not count as CPU time
+		f.vm.RunBlocking(func() { // the wait does not count as CPU time
 			select {
 			case <-up.load.done:
 			case <-ctx.Done():
@@ -349,7 +349,7 @@ func (up *upstreamResponse) prepareForSending() {
 		}
 	case up.load != nil && up.src != nil: // the script has read the body, or is still reading it
 		resp.Body = &loadedBody{load: up.load, src: up.src}
-	case up.load != nil: // the body came through ResponseRun.Deliver
+	case up.load != nil: // the body came through ResponseModifierRun.Deliver
 		resp.Body = io.NopCloser(bytes.NewReader(up.load.raw))
 	}
 }

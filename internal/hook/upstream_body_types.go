@@ -36,13 +36,13 @@ func ParseBodyTypes(export []byte) (BodyTypes, error) {
 	return BodyTypes{Declared: patterns}, nil
 }
 
-// None reports whether the module has declared that it reads no body.
-func (b BodyTypes) None() bool { return b.Declared != nil && len(b.Declared) == 0 }
+// ReadsNone reports whether the module has declared that it reads no body.
+func (b BodyTypes) ReadsNone() bool { return b.Declared != nil && len(b.Declared) == 0 }
 
 // allows reports whether the module may read a body with this Content-Type. A body without one may be of any type.
 func (b BodyTypes) allows(contentType string) bool {
 	if b.Declared == nil || contentType == "" {
-		return !b.None()
+		return !b.ReadsNone()
 	}
 
 	name := mediaType(contentType)

@@ -50,7 +50,7 @@ func newPartialResponse(f *frame, up *upstreamResponse, repeater *Repeater) *par
 
 	h := up.resp.Header
 	ranged := repeater.isRange(up.originalStatus, h)
-	headersIncomplete := repeater.Opaque(up.originalStatus, h)
+	headersIncomplete := repeater.HeadersIncomplete(up.originalStatus, h)
 	if !ranged && !headersIncomplete && repeater.request.Method != http.MethodHead {
 		return nil
 	}
@@ -174,7 +174,7 @@ func (p *partialResponse) adoptHeaders(whole http.Header) {
 
 	// Other headers are only added. They are remembered, so that restoreFirstResponse can remove them.
 	for name, values := range whole {
-		perHop := name == "Via" || slices.Contains(Framing[:], name)
+		perHop := name == "Via" || slices.Contains(FramingHeaders[:], name)
 		if h[name] == nil && !p.edited[name] && !perHop {
 			h[name] = values
 			p.adopted[name] = values

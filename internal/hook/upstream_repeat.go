@@ -30,9 +30,9 @@ func (rp *Repeater) isRange(status int, h http.Header) bool {
 	return labeled && rp.request.Header["Range"] != nil
 }
 
-// Opaque reports whether the headers of a response fail to describe the whole body: they lack its type, or have the
-// type of an error page or of multiple ranges. rp may be nil.
-func (rp *Repeater) Opaque(status int, h http.Header) bool {
+// HeadersIncomplete reports whether the headers of a response fail to describe the whole body: they lack its type, or
+// have the type of an error page or of multiple ranges. rp may be nil.
+func (rp *Repeater) HeadersIncomplete(status int, h http.Header) bool {
 	if rp == nil {
 		return false
 	}
@@ -78,7 +78,7 @@ func (rp *Repeater) send(vm *js.VM, method string, limit int64) (_ *repeatedResp
 
 	res := &repeatedResponse{body: limitedBuffer{limit: limit, budget: vm.Bodies()}}
 	w := &httpwriter.Recorder{Discard: httpwriter.Discard{}, Body: &res.body}
-	vm.Blocking(func() { err = rp.serve(w, r) }) // the wait does not count as CPU time
+	vm.RunBlocking(func() { err = rp.serve(w, r) }) // the wait does not count as CPU time
 	err = errors.Join(err, ctx.Err())
 	if err != nil && !res.body.exceeded {
 		return nil, err

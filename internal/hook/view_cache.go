@@ -20,7 +20,7 @@ type vmCache struct {
 
 	ctx, request, response, upstream, query, record members
 
-	leftovers          int  // the value of js.Leftovers when this cache was created
+	leftovers          int  // the value of js.CallsWithLeftoverWork when this cache was created
 	frames             int  // how many frames have used this cache
 	warnedUnusedResult bool // checkNonResponseResult has logged its warning
 
@@ -36,7 +36,7 @@ type vmCacheKey struct{}
 // if the cache were reused.
 func cacheOf(vm *js.VM) *vmCache {
 	latest := vm.Value(vmCacheKey{}, func(vm *js.VM) any { return new(newVMCache(vm)) }).(**vmCache)
-	if old := *latest; old.leftovers != js.Leftovers(vm) {
+	if old := *latest; old.leftovers != js.CallsWithLeftoverWork(vm) {
 		*latest = newVMCache(vm)
 		(*latest).warnedUnusedResult = old.warnedUnusedResult
 	}
@@ -48,7 +48,7 @@ func newVMCache(vm *js.VM) *vmCache {
 	return &vmCache{
 		vm:        vm,
 		rt:        rt,
-		leftovers: js.Leftovers(vm),
+		leftovers: js.CallsWithLeftoverWork(vm),
 		ctx:       members{Table: ctxMethods},
 		request:   members{Table: requestMethods},
 		response:  members{Table: responseMethods},

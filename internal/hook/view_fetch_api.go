@@ -25,7 +25,7 @@ func withFetchBodyMethods(
 			if len(call.Arguments) > 0 { // as with ctx.response().json(value)
 				c.vm.ThrowType("%s: expected no argument, because it reads the body; to replace it, call "+writeMethod, name)
 			}
-			return native.Promise(c.vm, func() goja.Value {
+			return native.ResultAsPromise(c.vm, func() goja.Value {
 				return read(f, func(data []byte) (goja.Value, error) { return convert(c, data) })
 			})
 		}}
@@ -33,7 +33,7 @@ func withFetchBodyMethods(
 
 	add("json", "writeJson", parse)
 	add("text", "writeBody", func(c *vmCache, data []byte) (goja.Value, error) {
-		return c.str(native.UTF8(bytes.TrimPrefix(data, []byte("\ufeff")))), nil
+		return c.str(native.DecodeUTF8(bytes.TrimPrefix(data, []byte("\ufeff")))), nil
 	})
 	add("arrayBuffer", "writeBody", func(c *vmCache, data []byte) (goja.Value, error) {
 		return c.vm.ArrayBuffer(bytes.Clone(data)), nil
@@ -57,7 +57,7 @@ type statusReads struct {
 func (s *statusReads) noteRead(vm *js.VM) {
 	s.uncalled++
 	if s.uncalled == 1 {
-		s.warn = js.Warning(
+		s.warn = js.PrepareWarning(
 			vm, "upstream.status is a method, so it never equals a number: read upstream.statusCode or upstream.ok",
 		)
 	}

@@ -59,7 +59,7 @@ func TestRejectedReadKeepsItsCause(t *testing.T) {
 func TestURLIsNotClientSpecific(t *testing.T) {
 	pool := newPool(t, `export const requestModifier = (ctx) => { ctx.set("url", ctx.request().url) }`, js.Limits{})
 	s := newScope(httptest.NewRecorder(), get())
-	if _, err := s.RequestModifier(borrow(t, pool)); err != nil || s.ReadClient() {
-		t.Errorf("ReadClient is %t, and the error is %v", s.ReadClient(), err)
+	if _, err := s.RequestModifier(borrow(t, pool)); err != nil || s.MayHaveReadClientData() {
+		t.Errorf("ReadClient is %t, and the error is %v", s.MayHaveReadClientData(), err)
 	}
 }

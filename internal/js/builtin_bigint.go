@@ -84,7 +84,7 @@ func (vm *VM) checkShiftOperand(call goja.FunctionCall) goja.Value {
 
 // newPow returns the implementation of the ** operator.
 func (vm *VM) newPow() func(goja.FunctionCall) goja.Value {
-	mathPow := jsval.Native(vm.builtin("Math").Get("pow"))
+	mathPow := jsval.NativeFunc(vm.builtin("Math").Get("pow"))
 	return func(call goja.FunctionCall) goja.Value {
 		x := vm.toNumeric(call.Argument(0))
 		y := vm.toNumeric(call.Argument(1))
@@ -116,7 +116,7 @@ func (vm *VM) newPow() func(goja.FunctionCall) goja.Value {
 // newBigInt creates the global BigInt, with size limits on its conversions.
 func newBigInt(vm *VM) goja.Value {
 	original := vm.builtin("BigInt")
-	convert := jsval.Native(original)
+	convert := jsval.NativeFunc(original)
 	fn := vm.Func("BigInt", 1, func(call goja.FunctionCall) goja.Value {
 		v := vm.toPrimitive(call.Argument(0))
 		if s, ok := v.(goja.String); ok {

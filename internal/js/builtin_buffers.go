@@ -83,9 +83,9 @@ func (vm *VM) limitTypedArrayMethods(constructor *goja.Object) {
 	}
 	vm.typedArraysLimited = true
 
-	describe := jsval.Native(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
+	describe := jsval.NativeFunc(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
 	descriptor := describe(goja.FunctionCall{Arguments: []goja.Value{sharedProto, vm.rt.ToValue("length")}})
-	length := jsval.Native(descriptor.(*goja.Object).Get("get"))
+	length := jsval.NativeFunc(descriptor.(*goja.Object).Get("get"))
 
 	_ = vm.limitJoin(sharedProto, func(o *goja.Object) goja.Value { return length(goja.FunctionCall{This: o}) })
 	_ = vm.addCheck(sharedProto, "sort", vm.keepSortStable)

@@ -86,7 +86,7 @@ func newProxy(vm *VM) goja.Value {
 func (vm *VM) rejectProxyPrototypeCycles() error {
 	object := vm.builtin("Object")
 	proto := object.Get("prototype").(*goja.Object)
-	describe := jsval.Native(object.Get("getOwnPropertyDescriptor"))
+	describe := jsval.NativeFunc(object.Get("getOwnPropertyDescriptor"))
 	accessor := describe(goja.FunctionCall{Arguments: []goja.Value{proto, vm.rt.ToValue("__proto__")}}).(*goja.Object)
 
 	if err := vm.addCheck(accessor, "set", func(_ string, call *goja.FunctionCall) {

@@ -34,7 +34,7 @@ func tooLong(what string, n int) error {
 // the arguments.
 func (vm *VM) addCheck(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
 	fn := o.Get(name).(*goja.Object)
-	return vm.defineChecked(o, name, int(fn.Get("length").ToInteger()), jsval.Native(fn), check)
+	return vm.defineChecked(o, name, int(fn.Get("length").ToInteger()), jsval.NativeFunc(fn), check)
 }
 
 // defineChecked defines a method on o that runs the check function and then the original implementation.
@@ -56,7 +56,7 @@ func (vm *VM) defineChecked(
 // be nil.
 func (vm *VM) limitRecursion(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
 	fn := o.Get(name).(*goja.Object)
-	original := jsval.Native(fn)
+	original := jsval.NativeFunc(fn)
 	return vm.defineMethod(o, name, int(fn.Get("length").ToInteger()), func(call goja.FunctionCall) goja.Value {
 		if check != nil {
 			check(name, &call)

@@ -59,10 +59,10 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 		}
 
 		for _, part := range [...]string{"FullYear", "Month", "Date", "Hours", "Minutes", "Seconds", "Milliseconds"} {
-			newSetter := jsval.Native(exports.Get("setter"))
+			newSetter := jsval.NativeFunc(exports.Get("setter"))
 			setter := newSetter(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})
 			arity := int(jsval.Integer(proto.Get("set" + part).(*goja.Object).Get("length")))
-			_ = vm.defineMethod(proto, "set"+part, arity, jsval.Native(setter))
+			_ = vm.defineMethod(proto, "set"+part, arity, jsval.NativeFunc(setter))
 		}
 		return class
 	}

@@ -64,7 +64,7 @@ func isPlainArray(obj *goja.Object) bool {
 
 // interruptLongStringIteration makes string iterators interruptible once a script iterates over a long string.
 func (vm *VM) interruptLongStringIteration(proto *goja.Object) error {
-	original := jsval.Native(proto.GetSymbol(goja.SymIterator))
+	original := jsval.NativeFunc(proto.GetSymbol(goja.SymIterator))
 	fn := vm.Func("[Symbol.iterator]", 0, func(call goja.FunctionCall) goja.Value {
 		s := vm.coerceThis(&call)
 		iterator := original(call)
@@ -82,7 +82,7 @@ func newIterator(vm *VM) goja.Value {
 	class := vm.builtin("Iterator")
 	for _, name := range [...]string{"concat", "zip", "zipKeyed"} {
 		fn := class.Get(name).(*goja.Object)
-		original := jsval.Native(fn)
+		original := jsval.NativeFunc(fn)
 		_ = vm.defineMethod(class, name, int(fn.Get("length").ToInteger()), func(call goja.FunctionCall) goja.Value {
 			helper := original(call)
 			vm.makeIteratorInterruptible(helper)

@@ -32,7 +32,7 @@ func (vm *VM) deferLimits(o *goja.Object, list []builtinLimit) error {
 		limit := &list[i]
 		lazy.hidden[i].builtinLimit = limit
 		if fn, ok := o.Get(limit.name).(*goja.Object); ok {
-			lazy.hidden[i].original = jsval.Native(fn)
+			lazy.hidden[i].original = jsval.NativeFunc(fn)
 			lazy.hidden[i].arity = int(fn.Get("length").ToInteger())
 			if err := o.Delete(limit.name); err != nil {
 				return err
@@ -126,7 +126,7 @@ func (vm *VM) revealAll(name string, call *goja.FunctionCall) {
 // wrapHasOwnProperty makes Object.prototype.hasOwnProperty see lazy properties. It avoids VM.addCheck, whose wrapper
 // allocates, because scripts call hasOwnProperty very often.
 func (vm *VM) wrapHasOwnProperty(proto *goja.Object) error {
-	original := jsval.Native(proto.Get("hasOwnProperty"))
+	original := jsval.NativeFunc(proto.Get("hasOwnProperty"))
 	return vm.defineMethod(proto, "hasOwnProperty", 1, func(call goja.FunctionCall) goja.Value {
 		vm.defineLazyProperties(call.This, call.Argument(0))
 		return original(call)
@@ -136,7 +136,7 @@ func (vm *VM) wrapHasOwnProperty(proto *goja.Object) error {
 // skipLazyBuiltins wraps getPrototypeOf so that scripts never see the lazyBuiltins objects that [VM.deferLimits]
 // inserts into prototype chains.
 func (vm *VM) skipLazyBuiltins(o *goja.Object, name string) error {
-	original := jsval.Native(o.Get(name))
+	original := jsval.NativeFunc(o.Get(name))
 	return vm.defineMethod(o, name, 1, func(call goja.FunctionCall) goja.Value {
 		proto := original(call)
 		if obj, ok := proto.(*goja.Object); ok {

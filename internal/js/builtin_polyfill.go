@@ -44,7 +44,7 @@ type polyfill string
 func (p polyfill) method(vm *VM, key string) func(goja.FunctionCall) goja.Value {
 	return func(call goja.FunctionCall) goja.Value {
 		methods := vm.Value(p, func(vm *VM) any { return vm.runPolyfill(string(p), goja.Undefined()) }).(*goja.Object)
-		return jsval.Native(methods.Get(key))(call)
+		return jsval.NativeFunc(methods.Get(key))(call)
 	}
 }
 
@@ -61,7 +61,7 @@ func newSymbol(vm *VM) goja.Value {
 	class := vm.builtin("Symbol")
 	for _, name := range [...]string{"dispose", "asyncDispose"} {
 		if class.Get(name) == nil {
-			symbol := jsval.Native(class.Get("for"))(goja.FunctionCall{
+			symbol := jsval.NativeFunc(class.Get("for"))(goja.FunctionCall{
 				Arguments: []goja.Value{vm.rt.ToValue("Symbol." + name)},
 			})
 			_ = class.DefineDataProperty(name, symbol, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
@@ -108,7 +108,7 @@ func (vm *VM) localizeNumbers(class string) error {
 // wrapLocaleCompare wraps String.prototype.wrapLocaleCompare to limit the length of its receiver, and to use Intl when
 // given locales or options.
 func (vm *VM) wrapLocaleCompare(proto *goja.Object, name string) error {
-	plain := jsval.Native(proto.Get(name))
+	plain := jsval.NativeFunc(proto.Get(name))
 	localized := localePolyfill.method(vm, name)
 	return vm.defineChecked(proto, name, 1, func(call goja.FunctionCall) goja.Value {
 		if goja.IsUndefined(call.Argument(1)) && goja.IsUndefined(call.Argument(2)) {

@@ -18,7 +18,7 @@ import (
 // replace shortcuts that avoid calling it. It also removes the legacy method compile.
 func (vm *VM) installMatching() error {
 	proto := vm.regexPrototype()
-	match := vm.limitMatch(jsval.Native(proto.Get("exec")))
+	match := vm.limitMatch(jsval.NativeFunc(proto.Get("exec")))
 	exec := func(call goja.FunctionCall) goja.Value {
 		m := vm.matcherOf(call.This)
 		if m == nil { // the pattern was not translated for goja
@@ -41,7 +41,7 @@ func (vm *VM) installMatching() error {
 		return re, ok && vm.isPlainRegExp(re) && proto.Get("exec") == execFn
 	}
 
-	genericSplit := jsval.Native(proto.GetSymbol(goja.SymSplit))
+	genericSplit := jsval.NativeFunc(proto.GetSymbol(goja.SymSplit))
 	split := vm.Func("[Symbol.split]", 2, func(call goja.FunctionCall) goja.Value {
 		re, ok := asUnmodified(call.This)
 		if !ok || proto.Get("constructor") != vm.regex {
@@ -53,7 +53,7 @@ func (vm *VM) installMatching() error {
 		return vm.splitWithExec(exec, re, call)
 	})
 
-	genericReplace := jsval.Native(proto.GetSymbol(goja.SymReplace))
+	genericReplace := jsval.NativeFunc(proto.GetSymbol(goja.SymReplace))
 	replace := vm.Func("[Symbol.replace]", 2, func(call goja.FunctionCall) goja.Value {
 		if re, ok := asUnmodified(call.This); ok {
 			if text := vm.replaceDirectly(re, call); text != nil {
@@ -144,7 +144,7 @@ func (vm *VM) checkPattern(v goja.Value) {
 	if len(s) > maxPattern {
 		vm.Throw(&RangeError{"RegExp: the pattern is too long"})
 	}
-	if compiler.DeepGroup(s) >= 0 {
+	if compiler.TooDeepGroupOffset(s) >= 0 {
 		vm.Throw(&RangeError{"RegExp: groups are nested too deeply"})
 	}
 }

@@ -124,14 +124,14 @@ func (vm *VM) installOriginalGetters() {
 	vm.translation = &translationState{matchers: map[string]*regexMatcher{}}
 
 	proto := vm.regexPrototype()
-	describe := jsval.Native(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
+	describe := jsval.NativeFunc(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
 	// overrideGetter makes a getter call get for translated expressions. It returns goja's getter, or one that yields
 	// false if goja has none.
 	overrideGetter := func(name string, get func(regex.Written) goja.Value) func(goja.FunctionCall) goja.Value {
 		original := func(goja.FunctionCall) goja.Value { return vm.rt.ToValue(false) }
 		descriptor := describe(goja.FunctionCall{Arguments: []goja.Value{proto, vm.rt.ToValue(name)}})
 		if d, ok := descriptor.(*goja.Object); ok {
-			original = jsval.Native(d.Get("get"))
+			original = jsval.NativeFunc(d.Get("get"))
 		}
 
 		fn := vm.Func("get "+name, 0, func(call goja.FunctionCall) goja.Value {
@@ -206,7 +206,7 @@ func newRegexMatcher(source string) *regexMatcher {
 		return nil
 	}
 
-	m := &regexMatcher{unicode: w.Has('u') || w.Has('v'), linear: regex.Linear(w)}
+	m := &regexMatcher{unicode: w.Has('u') || w.Has('v'), linear: regex.CompileLinear(w)}
 	if w.Has('d') {
 		_, flags, _ := regex.Translate(w)
 		m.Matcher, _ = regex.NewMatcher(source, flags) // goja has already compiled this pattern, so it is valid
@@ -216,7 +216,7 @@ func newRegexMatcher(source string) *regexMatcher {
 
 // setGroup stores a capture group under its original name. Among groups with the same name, the one that matched wins.
 func (vm *VM) setGroup(groups *goja.Object, name string, v goja.Value) {
-	name = regex.GroupName(name)
+	name = regex.OriginalGroupName(name)
 	if old := groups.Get(name); old == nil || goja.IsUndefined(old) {
 		_ = groups.Set(name, v)
 	}

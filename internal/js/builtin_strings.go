@@ -256,7 +256,7 @@ func (vm *VM) checkSearch(name string, call *goja.FunctionCall) {
 	if pattern := call.Argument(0); !goja.IsUndefined(pattern) && !jsval.IsObject(pattern) {
 		vm.checkPattern(pattern)
 		// A pattern that needs translation has to pass through the wrapped RegExp constructor.
-		if regex.Special(regex.Written{Source: vm.patternText(pattern)}) {
+		if regex.NeedsTranslation(regex.Written{Source: vm.patternText(pattern)}) {
 			flags := ""
 			if name == "matchAll" {
 				flags = "g"
@@ -317,7 +317,7 @@ func (vm *VM) checkStringArguments(name string, call *goja.FunctionCall) {
 // limited because the output can be several times longer.
 func newEncode(name string) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
-		original := jsval.Native(vm.builtin(name))
+		original := jsval.NativeFunc(vm.builtin(name))
 		return vm.Func(name, 1, func(call goja.FunctionCall) goja.Value {
 			text := vm.toString(call.Argument(0))
 			if text.Length() > maxString {

@@ -51,8 +51,8 @@ type Program struct {
 // Has reports whether the program defines the hook at the given index of Options.Hooks.
 func (p *Program) Has(hook int) bool { return p.hookMask&(1<<hook) != 0 }
 
-// Member reports whether the given hook is a method of the default export that is listed in Options.Members.
-func (p *Program) Member(hook int) bool { return p.memberMask&(1<<hook) != 0 }
+// IsMemberHook reports whether the given hook is a method of the default export that is listed in Options.Members.
+func (p *Program) IsMemberHook(hook int) bool { return p.memberMask&(1<<hook) != 0 }
 
 // Data returns the JSON encoding of an export named by Options.Data, or nil if the export is missing or is a function.
 // A value that cannot be serialized yields null.

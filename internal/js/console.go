@@ -78,7 +78,7 @@ func newConsole(vm *VM) goja.Value {
 	for _, name := range consoleNames {
 		methods = append(methods, Export{name, newConsoleMethod(name)})
 	}
-	return vm.Lazy(methods)
+	return vm.NewLazyObject(methods)
 }
 
 // Console returns the methods of console as exports, for use as a host module.

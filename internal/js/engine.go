@@ -45,7 +45,7 @@ type Options struct {
 	Aliases map[string]string
 	// Members maps a hook name to a method of the default export that can serve as that hook, such as fetch in "export
 	// default { fetch }". The method is used only if the module defines neither the hook nor its alias. See
-	// [VM.Member].
+	// [VM.IsMemberHook].
 	Members map[string]string
 	// Lenient lists the hooks that are ignored if their value is not a function. For other hooks, such a value is an
 	// error.

@@ -188,9 +188,9 @@ func (vm *VM) markHandled(p *goja.Promise) {
 	}
 }
 
-// Unhandled returns up to ten unhandled promise rejections of this call, and clears the list. [Run.End] logs the
-// rejections that are still listed when the call ends.
-func (r *Run) Unhandled() []*Error {
+// TakeUnhandledRejections returns up to ten unhandled promise rejections of this call, and clears the list. [Run.End]
+// logs the rejections that are still listed when the call ends.
+func (r *Run) TakeUnhandledRejections() []*Error {
 	vm := r.vm
 	if len(vm.rejected) == 0 {
 		return nil

@@ -117,7 +117,7 @@ func TestDigitsLiveAsLongAsTheirNumber(t *testing.T) {
 		runtime.GC()
 
 		for range 5000 {
-			if v := vm.rt.ToValue(int64(9007199254740992)); vm.HasDigits(v) {
+			if v := vm.rt.ToValue(int64(9007199254740992)); vm.HasOriginalDigits(v) {
 				t.Fatal("a new number has the digits of an old one")
 			}
 		}

@@ -7,12 +7,12 @@ import (
 
 // Limits bound a script. A zero field means its default.
 type Limits struct {
-	// CPU is how long a script may run without waiting. It excludes Go work that the script waits for, time in VM.Work,
-	// and time during which the script is not scheduled. It is measured in steps of 5 ms. The top level of a program
-	// always gets at least one second. One regular expression match may take at most 200 ms of wall time, regardless of
-	// this limit. Default: 100 ms.
+	// CPU is how long a script may run without waiting. It excludes Go work that the script waits for, time in
+	// VM.RunOutsideCPULimit, and time during which the script is not scheduled. It is measured in steps of 5 ms. The
+	// top level of a program always gets at least one second. One regular expression match may take at most 200 ms of
+	// wall time, regardless of this limit. Default: 100 ms.
 	CPU time.Duration
-	// Timeout is how long one call may take, waiting included; see [VM.Progress]. Default: 30 s.
+	// Timeout is how long one call may take, waiting included; see [VM.RestartTimeLimits]. Default: 30 s.
 	Timeout time.Duration
 	// Heap is how far one call may make the heap grow, in bytes. It is also the budget for the large bodies that
 	// all calls buffer together; see [Bodies]. Default: 256 MiB.

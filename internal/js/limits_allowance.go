@@ -80,7 +80,7 @@ func (s *watchSlot) raiseLimitsForBody(size int64) {
 func CountBody(vm *VM, size int) {
 	if b := vm.BodiesFor(int64(size)); b != nil {
 		if more := int64(size) - b.size.Load(); more > 0 {
-			vm.Buffered(int(more))
+			vm.CountBufferedBytes(int(more))
 		}
 	}
 }

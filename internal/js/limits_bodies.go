@@ -111,11 +111,11 @@ func (vm *VM) BodiesFor(size int64) *Bodies {
 	return vm.Bodies()
 }
 
-// Buffered adds n bytes that are already in memory to the running call's total of buffered bodies. It must be called on
-// the VM's goroutine, and may block.
-func (vm *VM) Buffered(n int) {
+// CountBufferedBytes adds n bytes that are already in memory to the running call's total of buffered bodies. It must be
+// called on the VM's goroutine, and may block.
+func (vm *VM) CountBufferedBytes(n int) {
 	b := vm.Bodies()
-	vm.Blocking(func() { b.Add(n) })
+	vm.RunBlocking(func() { b.Add(n) })
 }
 
 // Reader returns a reader that calls Add for everything it reads.

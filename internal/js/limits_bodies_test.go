@@ -49,7 +49,7 @@ func bodyEngine(fn func(*VM)) *Engine {
 		global("readSync", func(vm *VM, n int) goja.Value {
 			r := vm.BodiesFor(int64(n)).Reader(&slowBody{n})
 			var err error
-			vm.Blocking(func() { _, err = io.Copy(io.Discard, r) })
+			vm.RunBlocking(func() { _, err = io.Copy(io.Discard, r) })
 			vm.Must(err)
 			return goja.Undefined()
 		}),

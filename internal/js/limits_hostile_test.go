@@ -224,7 +224,7 @@ func TestBlocking(t *testing.T) {
 		return vm.Func("block", 0, func(goja.FunctionCall) goja.Value {
 			done := make(chan struct{})
 			time.AfterFunc(200*time.Millisecond, func() { close(done) })
-			vm.Blocking(func() { <-done })
+			vm.RunBlocking(func() { <-done })
 			return goja.Undefined()
 		})
 	}}}})

@@ -279,7 +279,7 @@ func (r *Run) End() {
 	vm.scope = nil
 	vm.token = nil
 
-	for _, e := range r.Unhandled() {
+	for _, e := range r.TakeUnhandledRejections() {
 		vm.reportUnawaitedWork(e)
 		vm.log.Error("unhandled promise rejection",
 			zap.String("hook", r.hook), zap.String("error", e.Message), zap.String("stack", e.Stack))

@@ -113,9 +113,9 @@ func (vm *VM) wrapSettle(settle func(any) error) func(goja.Value) {
 	}
 }
 
-// Blocking calls fn, a slow Go function, on this goroutine without charging its time to the CPU limit. fn must not use
-// the VM. It should return when VM.Context is done.
-func (vm *VM) Blocking(fn func()) {
+// RunBlocking calls fn, a slow Go function, on this goroutine without charging its time to the CPU limit. fn must not
+// use the VM. It should return when VM.Context is done.
+func (vm *VM) RunBlocking(fn func()) {
 	if !vm.slot.isInScript() { // not called by a script
 		fn()
 		return
@@ -138,14 +138,15 @@ func (vm *VM) Blocking(fn func()) {
 	fn()
 }
 
-// minWork is the smallest input size, in bytes, for which [VM.Work] exempts its function from the CPU limit.
+// minWork is the smallest input size, in bytes, for which [VM.RunOutsideCPULimit] exempts its function from the CPU
+// limit.
 const minWork = 32 << 10
 
-// Work calls fn on this goroutine. fn processes size bytes for the script and must not run JavaScript. If size is 32
-// KiB or more, the time is not charged to the CPU limit; the timeout, the heap limit and the caller's context still
-// apply. Unlike with Blocking, fn may use the VM and may throw. Use Async for work that takes more than a few
-// microseconds per KiB.
-func (vm *VM) Work(size int, fn func()) {
+// RunOutsideCPULimit calls fn on this goroutine. fn processes size bytes for the script and must not run JavaScript. If
+// size is 32 KiB or more, the time is not charged to the CPU limit; the timeout, the heap limit and the caller's
+// context still apply. Unlike with Blocking, fn may use the VM and may throw. Use Async for work that takes more than a
+// few microseconds per KiB.
+func (vm *VM) RunOutsideCPULimit(size int, fn func()) {
 	if size < minWork || vm.slot.exempt || !vm.slot.isInScript() {
 		fn()
 		return

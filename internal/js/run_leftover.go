@@ -58,16 +58,16 @@ func (b betweenCalls) Shared() any {
 	return nil
 }
 
-// Retire makes the pool discard the VM after its current use. Call it if module variables may have cached a failure
-// that would not occur on a new VM.
-func Retire(vm *VM) { vm.mustNotReuse = true }
+// DiscardAfterUse makes the pool discard the VM after its current use. Call it if module variables may have cached a
+// failure that would not occur on a new VM.
+func DiscardAfterUse(vm *VM) { vm.mustNotReuse = true }
 
-// Leftovers returns the number of calls on vm that ended with pending timers or promise callbacks. Such code may run
-// during a later call.
-func Leftovers(vm *VM) int { return vm.leftovers }
+// CallsWithLeftoverWork returns the number of calls on vm that ended with pending timers or promise callbacks. Such
+// code may run during a later call.
+func CallsWithLeftoverWork(vm *VM) int { return vm.leftovers }
 
-// Unawaited reports whether the running call has a pending operation or an unhandled rejection.
-func Unawaited(vm *VM) bool { return vm.loop.hasUnfinishedWork() || len(vm.rejected) > 0 }
+// HasUnawaitedWork reports whether the running call has a pending operation or an unhandled rejection.
+func HasUnawaitedWork(vm *VM) bool { return vm.loop.hasUnfinishedWork() || len(vm.rejected) > 0 }
 
 // Unread is a body that becomes unreadable when the running call ends, unless it is buffered first. A script may keep
 // such a body in a module variable for later calls.

@@ -190,7 +190,7 @@ func TestForeignContinuation(t *testing.T) {
 	var scopes []any
 	e := NewEngine(Options{Hooks: testHooks, Globals: []Global{{"scope", func(vm *VM) goja.Value {
 		return vm.Func("scope", 0, func(goja.FunctionCall) goja.Value {
-			scopes = append(scopes, vm.Scope(), vm.Call())
+			scopes = append(scopes, vm.Scope(), vm.CallNumber())
 			return goja.Undefined()
 		})
 	}}}})
@@ -217,7 +217,7 @@ func TestForeignContinuation(t *testing.T) {
 			break
 		}
 	}
-	if vm.Scope() != nil || vm.Call() != 0 || vm.Context().Err() == nil {
+	if vm.Scope() != nil || vm.CallNumber() != 0 || vm.Context().Err() == nil {
 		t.Error("scope or context are left after the call")
 	}
 }

@@ -13,8 +13,8 @@ type lazyObject struct {
 	values  map[string]goja.Value // created or assigned so far; nil marks a deleted property
 }
 
-// Lazy returns an object with a property for each export, created on first use.
-func (vm *VM) Lazy(exports []Export) *goja.Object {
+// NewLazyObject returns an object with a property for each export, created on first use.
+func (vm *VM) NewLazyObject(exports []Export) *goja.Object {
 	return vm.rt.NewDynamicObject(&lazyObject{vm: vm, exports: exports})
 }
 
@@ -88,7 +88,7 @@ func (vm *VM) hostExport(call goja.FunctionCall) goja.Value {
 	cache := vm.Value(hostModules{}, func(*VM) any { return map[string]*goja.Object{} }).(map[string]*goja.Object)
 	obj := cache[name]
 	if obj == nil {
-		obj = vm.Lazy(m.Exports)
+		obj = vm.NewLazyObject(m.Exports)
 		cache[name] = obj
 	}
 

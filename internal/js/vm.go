@@ -156,9 +156,9 @@ func (vm *VM) Program() *Program { return vm.prog }
 // Limits returns the limits of the VM's pool, with defaults filled in.
 func (vm *VM) Limits() Limits { return vm.limits }
 
-// Member reports whether the given hook is a method of the default export that is listed in Options.Members. Such a
-// method may have a different signature than the regular hook.
-func (vm *VM) Member(hook int) bool { return vm.memberMask&(1<<hook) != 0 }
+// IsMemberHook reports whether the given hook is a method of the default export that is listed in Options.Members. Such
+// a method may have a different signature than the regular hook.
+func (vm *VM) IsMemberHook(hook int) bool { return vm.memberMask&(1<<hook) != 0 }
 
 // Logger returns the logger that receives this VM's console output.
 func (vm *VM) Logger() *zap.Logger { return vm.log }
@@ -176,9 +176,9 @@ func WarnOnce(vm *VM, message string) {
 	}
 }
 
-// Warning returns a function that is like [WarnOnce], but logs the position at which the script is now. It is for a
-// mistake that shows only later.
-func Warning(vm *VM, message string) (warn func()) {
+// PrepareWarning returns a function that is like [WarnOnce], but logs the position at which the script is now. It is
+// for a mistake that shows only later.
+func PrepareWarning(vm *VM, message string) (warn func()) {
 	frames := vm.rt.CaptureCallStack(maxFrames, nil)
 	return func() {
 		if _, logged := vm.prog.warned.LoadOrStore(message, true); !logged {
@@ -205,10 +205,10 @@ func (vm *VM) Scope() any {
 	return nil
 }
 
-// Call returns the sequence number of the running call on this VM, starting at 1. It returns 0 outside a call, and
-// while a callback from an earlier call runs. A host object can store the number to detect use after its call has
+// CallNumber returns the sequence number of the running call on this VM, starting at 1. It returns 0 outside a call,
+// and while a callback from an earlier call runs. A host object can store the number to detect use after its call has
 // ended.
-func (vm *VM) Call() uint64 {
+func (vm *VM) CallNumber() uint64 {
 	if !vm.active || vm.inEarlierCall {
 		return 0
 	}
@@ -238,10 +238,10 @@ func (vm *VM) ContextValue(key any) any {
 	return vm.ctx.Value(key)
 }
 
-// Progress restarts the timeout and the CPU limit of a call that has sent part of its response. Set yielded if the
-// script has just returned to the event loop, as a stream's source does after each chunk. Otherwise, the CPU limit
+// RestartTimeLimits restarts the timeout and the CPU limit of a call that has sent part of its response. Set yielded if
+// the script has just returned to the event loop, as a stream's source does after each chunk. Otherwise, the CPU limit
 // restarts only when the script next returns to the event loop.
-func (vm *VM) Progress(yielded bool) {
+func (vm *VM) RestartTimeLimits(yielded bool) {
 	if vm.deadline != nil {
 		vm.deadline.Reset(vm.limits.Timeout)
 	}

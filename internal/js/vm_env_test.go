@@ -65,7 +65,7 @@ func TestTopLevelSecretIsLogged(t *testing.T) {
 				t.Fatal(err)
 			}
 			vm.Start(t.Context(), 0, secret).End()
-			Retire(vm)
+			DiscardAfterUse(vm)
 			pool.Put(vm)
 		}
 

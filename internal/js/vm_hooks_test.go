@@ -160,7 +160,7 @@ export const install = () => { globalThis.requestHandler = () => {} }`
 				e.watchdog.remove(&vm.slot)
 				var hooks []string
 				for i, hook := range names {
-					if vm.Member(i) {
+					if vm.IsMemberHook(i) {
 						hook = "fetch"
 					}
 					if p.Has(i) {

@@ -71,7 +71,7 @@ export const word = caches
 	}
 
 	warning := lint.UndefinedGlobal.At(objs[0].Key(), "payload", "module app: shared/app.ts:1:21: wrong")
-	if file, line, column := objs.Places().Of(warning); file != want || line != 1 || column != 21 {
+	if file, line, column := objs.Places().OfFinding(warning); file != want || line != 1 || column != 21 {
 		t.Errorf("the warning is at %s:%d:%d", file, line, column)
 	}
 }

@@ -35,7 +35,7 @@ func Digest(patterns []string, bundles *npm.Cache) string {
 	for _, project := range slices.Sorted(maps.Keys(files.Projects)) {
 		h.Write([]byte(project + " "))
 	}
-	for _, namespace := range resources.Required() {
+	for _, namespace := range resources.RequiredNamespaces() {
 		h.Write([]byte(namespace.Key().String() + " "))
 	}
 

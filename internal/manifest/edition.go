@@ -82,7 +82,7 @@ func (l *loader) checkEditions() {
 		return
 	}
 
-	for _, namespace := range l.resources.Required() {
+	for _, namespace := range l.resources.RequiredNamespaces() {
 		i := l.resources.indexOf(namespace.Key())
 		if i < 0 {
 			continue
@@ -90,7 +90,7 @@ func (l *loader) checkEditions() {
 
 		// Another project lists it, and would turn the settings off again.
 		listed := l.resources[i]
-		if _, missing := required.Complete(*listed.Object.(*resource.Namespace)); len(missing) > 0 {
+		if _, missing := required.WithSafeDefaults(*listed.Object.(*resource.Namespace)); len(missing) > 0 {
 			l.recordErrorFor(
 				listed, "%s lacks {%s}, which the edition at %s needs; add that, or list it alike in both projects",
 				namespace.Key(), strings.Join(missing, ", "), namespace.Place,
@@ -156,9 +156,9 @@ func (l *loader) markRequirements() {
 	}
 }
 
-// Required returns the namespaces that a project uses in a file with an edition, but does not list. Whoever stores the
-// resources has to meet these requirements.
-func (rs Resources) Required() (all required.Namespaces) {
+// RequiredNamespaces returns the namespaces that a project uses in a file with an edition, but does not list. Whoever
+// stores the resources has to meet these requirements.
+func (rs Resources) RequiredNamespaces() (all required.Namespaces) {
 	indexByName := map[string]int{}
 	for _, r := range rs {
 		if !r.requiresNamespace {
@@ -185,9 +185,9 @@ func (rs Resources) Required() (all required.Namespaces) {
 	return all
 }
 
-// Implied returns the unlisted namespaces that storing the resources would add to an empty store.
-func (rs Resources) Implied() (namespaces Resources) {
-	for _, n := range rs.Required() {
+// ImpliedNamespaces returns the unlisted namespaces that storing the resources would add to an empty store.
+func (rs Resources) ImpliedNamespaces() (namespaces Resources) {
+	for _, n := range rs.RequiredNamespaces() {
 		if rs.indexOf(n.Key()) < 0 {
 			namespaces = append(namespaces, Resource{Object: resource.SafeNamespace(n.Name), Place: n.Place})
 		}

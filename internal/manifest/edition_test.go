@@ -68,7 +68,7 @@ title: of another program
 		}
 	}
 
-	if got := files.Resources.Required(); len(got) != 1 || got[0].Name != "new" {
+	if got := files.Resources.RequiredNamespaces(); len(got) != 1 || got[0].Name != "new" {
 		t.Errorf("required: %+v", got)
 	}
 	if len(files.Warnings) != 1 || files.Warnings[0].Rule != lint.MixedEditions {

@@ -104,5 +104,5 @@ func TestPlacesInPipe(t *testing.T) {
 
 // placeOf returns what is put in front of a warning about a field.
 func placeOf(resources Resources, key resource.Key, field string) string {
-	return resources.Places().Located(lint.Finding{Resource: lint.Resource(key), Field: field}).Message
+	return resources.Places().WithPlace(lint.Finding{Resource: lint.Resource(key), Field: field}).Message
 }

@@ -46,8 +46,8 @@ func expandPatterns(patterns []string) (files []inputFile, unmatched []string, e
 // extensions are those of the files that are read from a directory, in any letter case.
 var extensions = []string{".yaml", ".yml", ".json"}
 
-// Eligible reports whether a file with this base name is read when its directory is.
-func Eligible(name string) bool {
+// IsResourceFileName reports whether a file with this base name is read when its directory is.
+func IsResourceFileName(name string) bool {
 	return !strings.HasPrefix(name, ".") && slices.Contains(extensions, strings.ToLower(filepath.Ext(name)))
 }
 
@@ -85,7 +85,7 @@ func filesInDirectory(dir string) ([]inputFile, error) {
 
 	var files []inputFile
 	for _, e := range entries {
-		if !e.IsDir() && Eligible(e.Name()) {
+		if !e.IsDir() && IsResourceFileName(e.Name()) {
 			files = append(files, inputFile{name: filepath.Join(dir, e.Name()), fromDirectory: true})
 		}
 	}
@@ -117,7 +117,7 @@ func isForeignFile(trees []*yaml.Node) bool {
 			key := tree.Content[i].Value
 			value := resolveAlias(tree.Content[i+1])
 			hasContent = true
-			if _, ok := resource.ByName(key); ok && !isNonNullScalar(value) {
+			if _, ok := resource.KindByName(key); ok && !isNonNullScalar(value) {
 				return false
 			}
 

@@ -50,7 +50,7 @@ func encodeObject(members []member) json.RawMessage {
 
 // jsonOf encodes a value that cannot fail to encode, without the escapes that only matter inside HTML.
 func jsonOf(value any) json.RawMessage {
-	data, err := resource.PlainJSON(value)
+	data, err := resource.MarshalUnescaped(value)
 	if err != nil {
 		panic(err) // it is a string, a number or bytes
 	}

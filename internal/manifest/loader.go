@@ -147,7 +147,7 @@ func (l *loader) loadDocument(node *yaml.Node) {
 	for i := 0; i+1 < len(node.Content); i += 2 {
 		key := node.Content[i]
 		list := resolveAlias(node.Content[i+1])
-		kind, ok := resource.ByName(key.Value)
+		kind, ok := resource.KindByName(key.Value)
 		switch {
 		case key.Value == projectKey:
 			l.declareProject(key.Line, list)
@@ -250,7 +250,7 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 		edition:   l.edition,
 	})
 
-	l.warnings = append(l.warnings, l.unexpanded.Unique().Of(obj.Key())...)
+	l.warnings = append(l.warnings, l.unexpanded.Unique().AttributedTo(obj.Key())...)
 	if src.module, ok = obj.(*resource.Module); ok && src.path != "" {
 		l.payloadFiles = append(l.payloadFiles, src)
 	}

@@ -110,9 +110,9 @@ func (l *locatedError) Error() string { return l.text }
 
 func (l *locatedError) Unwrap() error { return l.cause }
 
-// Mistakes splits an error of [Reader.Read] or [Resources.Locate] into the individual errors. It returns any other
+// SplitErrors splits an error of [Reader.Read] or [Resources.Locate] into the individual errors. It returns any other
 // error as a list of one.
-func Mistakes(err error) []error {
+func SplitErrors(err error) []error {
 	if located, ok := errors.AsType[*locatedError](err); ok && len(located.parts) > 0 {
 		return located.parts
 	}
@@ -164,9 +164,9 @@ func (p Places) InCode(text string) (file string, line, column int) {
 	return file, line, column
 }
 
-// Named finds the resource that a logged error begins with, as in "route orders has no service". The file is "" unless
-// exactly one resource has that kind and name.
-func (p Places) Named(text string) (file string, line int) {
+// OfNamedResource finds the resource that a logged error begins with, as in "route orders has no service". The file is
+// "" unless exactly one resource has that kind and name.
+func (p Places) OfNamedResource(text string) (file string, line int) {
 	kind, rest, _ := strings.Cut(text, " ")
 	name, problem, _ := strings.Cut(rest, " ")
 	name = strings.TrimSuffix(name, ":")
@@ -180,9 +180,9 @@ func (p Places) Named(text string) (file string, line int) {
 	return p.lines.placeOfProblem(named[0], problem)
 }
 
-// Of finds the place that a warning is about: in the code of a module, if it says so, or else that of its field or
-// resource in a file, without a column. The file is "" if there is no place.
-func (p Places) Of(f lint.Finding) (file string, line, column int) {
+// OfFinding finds the place that a warning is about: in the code of a module, if it says so, or else that of its field
+// or resource in a file, without a column. The file is "" if there is no place.
+func (p Places) OfFinding(f lint.Finding) (file string, line, column int) {
 	if problem, ok := strings.CutPrefix(f.Message, "module "+f.Resource.Name+": "); ok {
 		// Pass it in the form of an error, whose key distinguishes modules of different namespaces.
 		asError := resource.ProblemOf(resource.Key(f.Resource), resource.CodeProblem("payload", problem))
@@ -203,9 +203,9 @@ func (p Places) Of(f lint.Finding) (file string, line, column int) {
 	return file, line, 0
 }
 
-// Located returns a warning with its place in front of the message, if that is a field or a resource in a file.
-func (p Places) Located(f lint.Finding) lint.Finding {
-	if file, line, column := p.Of(f); file != "" && column == 0 {
+// WithPlace returns a warning with its place in front of the message, if that is a field or a resource in a file.
+func (p Places) WithPlace(f lint.Finding) lint.Finding {
+	if file, line, column := p.OfFinding(f); file != "" && column == 0 {
 		f.Message = (&Error{File: file, Line: line, Err: errors.New(f.Message)}).Error()
 	}
 	return f

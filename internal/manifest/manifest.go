@@ -168,7 +168,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 		Passed:           l.skipped,
 		Missing:          slices.Compact(l.missing),
 		Incomplete:       incomplete,
-		Warnings:         l.warnings.Few(),
+		Warnings:         l.warnings.LimitPerRule(),
 		routesWrittenFor: origin,
 		guarded:          l.moved.guarded,
 	}, nil
@@ -186,7 +186,7 @@ type Resource struct {
 	itemIndex         int     // its position among the resources of its file, from 0
 	undecoded         []byte  // the fields that need [Reader.Env], if there is none
 	edition           edition // of its file
-	requiresNamespace bool    // see [Resources.Required]
+	requiresNamespace bool    // see [Resources.RequiredNamespaces]
 }
 
 // Resources are the listed resources, in dependency order.

@@ -94,8 +94,8 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 	if err != nil {
 		return err
 	}
-	if f.Resources.Required().Has(to.Key()) {
-		to, _ = required.Complete(*to) // storing the files adds the safe defaults
+	if f.Resources.RequiredNamespaces().Has(to.Key()) {
+		to, _ = required.WithSafeDefaults(*to) // storing the files adds the safe defaults
 	}
 
 	// Remove what the destination has too. A guard without a condition also replaces one with a condition.

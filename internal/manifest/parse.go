@@ -37,9 +37,9 @@ func parse(text []byte) ([]*yaml.Node, error) {
 // objectStart matches the start of a JSON object, including comments before it, which JSON does not allow.
 var objectStart = regexp.MustCompile(`^\s*((//.*|/\*(?s:.*?)\*/)\s*)*\{`)
 
-// JSON converts a YAML or JSON text with one value, which is not a resource file, to JSON. It keeps the order of keys
+// ToJSON converts a YAML or JSON text with one value, which is not a resource file, to JSON. It keeps the order of keys
 // and the digits of numbers. An error that has a line is an [Error] without a file.
-func JSON(text []byte) (json.RawMessage, error) {
+func ToJSON(text []byte) (json.RawMessage, error) {
 	trees, err := parse(text)
 	if err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func parseJSON(text []byte) ([]*yaml.Node, error) {
 		}
 		if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok {
 			offset := int(syntaxErr.Offset) - 1
-			return nil, &Error{Line: lines.advanceTo(offset), Err: NotJSON(text[offset:], err)}
+			return nil, &Error{Line: lines.advanceTo(offset), Err: ExplainJSONError(text[offset:], err)}
 		}
 		if err != nil {
 			return nil, &Error{Line: lines.advanceTo(len(text)), Err: errors.New("unexpected end of JSON input")}
@@ -90,8 +90,8 @@ var (
 // jsComment matches a JavaScript comment, but not a path such as /*.
 var jsComment = regexp.MustCompile(`^(//|/\*[^\],]*\*/)`)
 
-// NotJSON explains the error err of a JSON decoder. rest is the text from the position of the error on.
-func NotJSON(rest []byte, err error) error {
+// ExplainJSONError explains the error err of a JSON decoder. rest is the text from the position of the error on.
+func ExplainJSONError(rest []byte, err error) error {
 	switch {
 	case bytes.HasPrefix(rest, []byte("NaN")), bytes.HasPrefix(rest, []byte("Infinity")):
 		return errNoNumber

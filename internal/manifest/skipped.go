@@ -11,15 +11,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// These limit the search of [Unread], which only produces warnings.
+// These limit the search of [UnreadFileWarnings], which only produces warnings.
 const (
 	maxVisited    = 10_000
 	maxUnreadSize = 1 << 20
 )
 
-// Unread warns about the resource files that a directory, or a pattern such as dir/*.yaml, seems to include but does
-// not: those in subdirectories, and those with another extension.
-func Unread(patterns []string) (warnings lint.Findings) {
+// UnreadFileWarnings warns about the resource files that a directory, or a pattern such as dir/*.yaml, seems to include
+// but does not: those in subdirectories, and those with another extension.
+func UnreadFileWarnings(patterns []string) (warnings lint.Findings) {
 	seen := realPaths{}
 	for _, pattern := range patterns {
 		files, _ := matchPattern(pattern) // Read reports the error
@@ -41,23 +41,23 @@ func Unread(patterns []string) (warnings lint.Findings) {
 		entries, _ := os.ReadDir(dirs[i]) // an unreadable directory cannot be applied either
 		for _, e := range entries {
 			irrelevant := e.Name()[0] == '.' || e.Name() == "node_modules"
-			if irrelevant || (e.Type().IsRegular() && !Eligible(e.Name())) {
+			if irrelevant || (e.Type().IsRegular() && !IsResourceFileName(e.Name())) {
 				continue
 			}
 
 			name := filepath.Join(dirs[i], e.Name())
 			switch info, err := os.Stat(name); { // follows links, of which a ConfigMap consists
 			case len(seen) > limit:
-				return warnings.Few()
+				return warnings.LimitPerRule()
 			case err != nil || !seen.addIfNew(name): // it is unreadable, or was seen before
 			case info.IsDir():
 				dirs = append(dirs, name)
-			case info.Mode().IsRegular() && Eligible(e.Name()) && listsResources(name):
+			case info.Mode().IsRegular() && IsResourceFileName(e.Name()) && listsResources(name):
 				warnings.Add(lint.SkippedFile, "", "%s lists resources, but %s", name, reason)
 			}
 		}
 	}
-	return warnings.Few()
+	return warnings.LimitPerRule()
 }
 
 // directoriesOf returns the directories that patterns name, or of which they take all files with one extension.

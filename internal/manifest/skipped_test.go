@@ -47,7 +47,7 @@ routes: []
 		"/*.yaml":        "routes.yaml lists resources, but subdirectories",
 		"/teams/a/*.yml": "routes.yaml lists resources, but no pattern matches its extension",
 	} {
-		if found := Unread([]string{dir + pattern}); len(found) != 1 || !strings.Contains(found[0].Message, want) {
+		if found := UnreadFileWarnings([]string{dir + pattern}); len(found) != 1 || !strings.Contains(found[0].Message, want) {
 			t.Errorf("%q: %v, want %q", pattern, found, want)
 		}
 	}
@@ -55,7 +55,7 @@ routes: []
 	for _, patterns := range [][]string{
 		{dir, dir + "/teams/*/*.yaml"}, {dir + "/teams/a"}, {dir + "/compose-api.yaml", Stdin},
 	} {
-		if found := Unread(patterns); found != nil {
+		if found := UnreadFileWarnings(patterns); found != nil {
 			t.Errorf("%s: %s", patterns, found)
 		}
 	}

@@ -124,7 +124,7 @@ func (e *Encoder) withProject(beginning []byte) ([]byte, error) {
 		return fmt.Appendf(nil, "{\n  %q: %q,%s", projectKey, e.writer.Project, beginning[len("{"):]), nil
 	}
 
-	tree, err := YAML(encodeObject([]member{{name: projectKey, value: jsonOf(e.writer.Project)}}))
+	tree, err := YAMLFromJSON(encodeObject([]member{{name: projectKey, value: jsonOf(e.writer.Project)}}))
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +135,7 @@ func (e *Encoder) withProject(beginning []byte) ([]byte, error) {
 // yamlItem renders a list item, and before it the key of the list if the previous item is of another kind.
 func yamlItem(previous, kind *resource.Kind, item json.RawMessage) ([]byte, error) {
 	list := slices.Concat([]byte("["), item, []byte("]"))
-	tree, err := YAML(encodeObject([]member{{name: kind.Plural, value: list}}))
+	tree, err := YAMLFromJSON(encodeObject([]member{{name: kind.Plural, value: list}}))
 	if err != nil {
 		return nil, err
 	}

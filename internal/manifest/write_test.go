@@ -183,7 +183,7 @@ func FuzzYAML(f *testing.F) {
 			return
 		}
 
-		tree, err := YAML(doc.Data)
+		tree, err := YAMLFromJSON(doc.Data)
 		if err != nil {
 			t.Fatal(err)
 		}

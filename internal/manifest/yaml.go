@@ -13,8 +13,8 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// YAML converts JSON to a YAML node that keeps the order of members and the digits of numbers.
-func YAML(data json.RawMessage) (*yaml.Node, error) { return nodeFromJSON(data, 1) }
+// YAMLFromJSON converts JSON to a YAML node that keeps the order of members and the digits of numbers.
+func YAMLFromJSON(data json.RawMessage) (*yaml.Node, error) { return nodeFromJSON(data, 1) }
 
 // EncodeYAML writes a tree as text.
 func EncodeYAML(node *yaml.Node) ([]byte, error) {

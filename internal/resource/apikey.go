@@ -26,7 +26,7 @@ type APIKey struct {
 	Tags      []string `json:"tags,omitempty" help:"Free-form labels."`
 	Meta      `json:"-"`
 
-	Guessable bool `json:"-"` // Validate has hashed an [Unexpanded] value
+	Guessable bool `json:"-"` // Validate has hashed an [IsUnexpandedReference] value
 }
 
 // Key implements [Object].
@@ -39,7 +39,7 @@ func (k *APIKey) SetKey(key Key) { k.Namespace, k.Name = key.Namespace, key.Name
 func (k *APIKey) Validate() error {
 	k.Tags = withoutDuplicates(k.Tags)
 	errs := append(checkNameNamespaceAndTags(k.Name, k.Namespace, k.Tags), checkName("consumer", k.Consumer))
-	k.Guessable = k.Guessable || Unexpanded(k.Value)
+	k.Guessable = k.Guessable || IsUnexpandedReference(k.Value)
 	errs = append(errs, hashValueAndCheck("key", &k.Hash, &k.Value)...)
 	return errors.Join(errs...)
 }

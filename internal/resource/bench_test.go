@@ -14,7 +14,7 @@ func BenchmarkCheck(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if err := c.Check(doc); err != nil {
+				if err := c.CheckDocument(doc); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -66,8 +66,8 @@ func Differences(before, after Object) ([]Difference, error) {
 
 // encodeBoth returns the JSON of the field in two resources.
 func (f *Field) encodeBoth(before, after Object) (oldJSON, newJSON []byte, err error) {
-	if oldJSON, err = PlainJSON(f.Value(before)); err == nil {
-		newJSON, err = PlainJSON(f.Value(after))
+	if oldJSON, err = MarshalUnescaped(f.Value(before)); err == nil {
+		newJSON, err = MarshalUnescaped(f.Value(after))
 	}
 	return oldJSON, newJSON, err
 }

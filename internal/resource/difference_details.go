@@ -9,15 +9,15 @@ import (
 	"strings"
 )
 
-// Comparer is [Differences] or [Details].
+// Comparer is [Differences] or [DetailedDifferences].
 type Comparer func(before, after Object) ([]Difference, error)
 
-// maxDetailBytes is the size in bytes of the largest value that [Details] shows.
+// maxDetailBytes is the size in bytes of the largest value that [DetailedDifferences] shows.
 const maxDetailBytes = 16 << 10
 
-// Details is like [Differences], but shows more, for a review: what changes within JSON fields, and the code of a new
-// module. Anything that may be a credential is replaced with [Redacted].
-func Details(before, after Object) ([]Difference, error) {
+// DetailedDifferences is like [Differences], but shows more, for a review: what changes within JSON fields, and the
+// code of a new module. Anything that may be a credential is replaced with [Redacted].
+func DetailedDifferences(before, after Object) ([]Difference, error) {
 	var diffs []Difference
 	for _, f := range MustKind(before.Key().Kind).Fields {
 		oldJSON, newJSON, err := f.encodeBoth(before, after)

@@ -44,7 +44,7 @@ func TestDetailsMaskOnlyCredentials(t *testing.T) {
 	} {
 		edited := strings.NewReplacer("SHOWN", "other", "HIDDEN", "HIDDENx").Replace(step)
 		with, other := &Route{Use: json.RawMessage("[" + step + "]")}, &Route{Use: json.RawMessage("[" + edited + "]")}
-		comparers := []Comparer{Details}
+		comparers := []Comparer{DetailedDifferences}
 		if strings.HasPrefix(step, `{"headers"`) {
 			comparers = append(comparers, Differences)
 		}
@@ -78,7 +78,7 @@ func TestDetailsOfFields(t *testing.T) {
 		"hash":                          {&APIKey{Hash: "a"}, &APIKey{Hash: "b"}},
 		"payload   @@ -0,0 +1,1 @@\n+a": {&Module{}, &Module{Payload: []byte("a\n")}},
 	} {
-		if got := strings.TrimSpace(detailsText(t, Details, pair[0], pair[1])); got != want {
+		if got := strings.TrimSpace(detailsText(t, DetailedDifferences, pair[0], pair[1])); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

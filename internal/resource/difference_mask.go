@@ -64,7 +64,7 @@ func maskJSON(path []string, value json.RawMessage) json.RawMessage {
 		return nil
 	}
 
-	masked, _ := PlainJSON(maskValue(path, decoded)) // it was decoded from JSON, so it encodes
+	masked, _ := MarshalUnescaped(maskValue(path, decoded)) // it was decoded from JSON, so it encodes
 	return masked
 }
 

@@ -19,9 +19,9 @@ const variablePrefix = "{env."
 
 var listIndex = regexp.MustCompile(`\[\d+\]`)
 
-// Mask returns the differences, with the text of the file in place of values that came from variables. It omits the old
-// values of those fields, which were probably credentials too.
-func (t Template) Mask(differences []Difference) []Difference {
+// MaskVariableValues returns the differences, with the text of the file in place of values that came from variables. It
+// omits the old values of those fields, which were probably credentials too.
+func (t Template) MaskVariableValues(differences []Difference) []Difference {
 	diffs := slices.Clone(differences)
 	maskedPaths := map[string]bool{}
 	for i, d := range diffs {

@@ -64,7 +64,7 @@ func (d *Document) SetKey(k Key) {
 	d.Collection, d.ID = splitDocumentName(k.Name)
 }
 
-// Validate implements [Object]. It does not check the data against the schema; [Collection.Check] does.
+// Validate implements [Object]. It does not check the data against the schema; [Collection.CheckDocument] does.
 func (d *Document) Validate() error {
 	errs := []error{checkID(d.ID), checkName("collection", d.Collection), checkName("namespace", d.Namespace)}
 	if len(d.Data) == 0 {

@@ -50,7 +50,7 @@ func (inc Increment) AddTo(stored []byte) ([]byte, error) {
 func addToMember(object []byte, name string, amount int64) ([]byte, error) {
 	from, to, found := findMember(object, name)
 	if !found {
-		quoted, err := PlainJSON(name)
+		quoted, err := MarshalUnescaped(name)
 		if err != nil {
 			return nil, err
 		}

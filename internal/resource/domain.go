@@ -113,9 +113,9 @@ func (d *Domain) checkPorts() (errs []error) {
 	return errs
 }
 
-// Scopes returns the ports of the domain, or only 0 if it has none. Domains compete for hosts only if they share one of
-// these numbers.
-func (d *Domain) Scopes() []int {
+// PortsOrZero returns the ports of the domain, or only 0 if it has none. Domains compete for hosts only if they share
+// one of these numbers.
+func (d *Domain) PortsOrZero() []int {
 	if len(d.Ports) == 0 {
 		return []int{0}
 	}

@@ -99,8 +99,8 @@ type FieldError struct {
 	WrongType bool `json:"-"`
 }
 
-// In returns a copy of the error that is attributed to one of several resources.
-func (e *FieldError) In(key Key) *FieldError {
+// WithResource returns a copy of the error that is attributed to one of several resources.
+func (e *FieldError) WithResource(key Key) *FieldError {
 	located := *e
 	located.Of = key
 	return &located

@@ -203,10 +203,10 @@ func CanonicalHost(header string) string {
 	return canonicalHostWithoutPort(host)
 }
 
-// NormalHost returns a Host header with its host in canonical form, and its port unchanged. ok is false unless the host
-// is empty, an IPv6 address in brackets, or labels of letters, digits, hyphens and underscores, and the port is a
-// number. Upstreams disagree on how to read other hosts.
-func NormalHost(header string) (normal string, ok bool) {
+// NormalizeHostHeader returns a Host header with its host in canonical form, and its port unchanged. ok is false unless
+// the host is empty, an IPv6 address in brackets, or labels of letters, digits, hyphens and underscores, and the port
+// is a number. Upstreams disagree on how to read other hosts.
+func NormalizeHostHeader(header string) (normal string, ok bool) {
 	host := header
 	port := ""
 	// A colon after any closing bracket starts the port, which keeps that colon.
@@ -269,9 +269,9 @@ func canonicalHostWithoutPort(host string) string {
 	return strings.ToLower(strings.TrimRight(host, "."))
 }
 
-// Warning explains why the pattern can match no host, in words that follow the pattern in a sentence. It returns "" if
-// the pattern is fine.
-func (p HostPattern) Warning() string {
+// NoMatchReason explains why the pattern can match no host, in words that follow the pattern in a sentence. It returns
+// "" if the pattern is fine.
+func (p HostPattern) NoMatchReason() string {
 	if p.Form == HostRegexp || p.Form == HostAny {
 		return ""
 	}

@@ -12,14 +12,14 @@ func TestNormalHost(t *testing.T) {
 		"::1": malformed, "[::1": malformed, "[::1]x": malformed, "[1.2.3.4]": malformed, "a.com,b.com": malformed,
 		"%61.com": malformed, "ü.com": malformed,
 	} {
-		got, ok := NormalHost(header)
+		got, ok := NormalizeHostHeader(header)
 		if !ok {
 			got = malformed
 		}
 		if got != want {
 			t.Errorf("%q: got %q, want %q", header, got, want)
 		}
-		if ok && got == header && testing.AllocsPerRun(10, func() { NormalHost(header) }) > 0 {
+		if ok && got == header && testing.AllocsPerRun(10, func() { NormalizeHostHeader(header) }) > 0 {
 			t.Errorf("%q allocates", header)
 		}
 	}

@@ -167,7 +167,7 @@ func TestHostWarnings(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", pattern, err)
 		}
-		if got := p.Warning(); !strings.Contains(got, want) || (want == "") != (got == "") {
+		if got := p.NoMatchReason(); !strings.Contains(got, want) || (want == "") != (got == "") {
 			t.Errorf("%s: %q, want %q", pattern, got, want)
 		}
 	}

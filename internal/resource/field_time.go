@@ -67,8 +67,8 @@ func (d *Duration) UnmarshalJSON(data []byte) error {
 // probably seconds or milliseconds whose unit was forgotten.
 const minUnitlessDuration = Duration(time.Millisecond)
 
-// CheckUnit rejects a number that is too small to have been meant as nanoseconds.
-func CheckUnit(field string, value json.RawMessage) error {
+// CheckDurationUnit rejects a number that is too small to have been meant as nanoseconds.
+func CheckDurationUnit(field string, value json.RawMessage) error {
 	var n int64
 	if json.Unmarshal(value, &n) != nil || n <= 0 || Duration(n) >= minUnitlessDuration {
 		return nil

@@ -11,9 +11,12 @@ var unexpanded = regexp.MustCompile(
 		`\{\{.+\}\}|\{\$\w+(:.*)?\}|\{ ?(?i:env|file|vault)[.:].+\}|@([.~]*/[\w./-]+|[\w./-]+\.[a-z]{3,5}))$`,
 )
 
-// Unexpanded reports whether a credential is only a reference, such as $ADMIN_TOKEN, which anyone could guess.
-func Unexpanded(credential string) bool { return unexpanded.MatchString(strings.TrimSpace(credential)) }
+// IsUnexpandedReference reports whether a credential is only a reference, such as $ADMIN_TOKEN, which anyone could
+// guess.
+func IsUnexpandedReference(credential string) bool {
+	return unexpanded.MatchString(strings.TrimSpace(credential))
+}
 
-// UnexpandedProblem completes a sentence that begins with the name of an [Unexpanded] field or option.
+// UnexpandedProblem completes a sentence that begins with the name of an [IsUnexpandedReference] field or option.
 const UnexpandedProblem = "looks like an unexpanded variable or file name, which could be guessed; " +
 	"write {env.NAME} in a resource file or Caddyfile, or <field>@=<file> in a command"

@@ -26,7 +26,7 @@ func TestUnexpandedCredentials(t *testing.T) {
 			}
 		}
 	}
-	if !Unexpanded("$PASSWORD\n") {
+	if !IsUnexpandedReference("$PASSWORD\n") {
 		t.Error("the line break of a YAML block hides a reference")
 	}
 
@@ -34,7 +34,7 @@ func TestUnexpandedCredentials(t *testing.T) {
 		NewKeyText("k"), "$Xk3_vQ9zLm2Rt8Wp", "@Xk3.vQ9zLm2Rt8Wp", "$2a$10$abcdefghijk", `{"env":{"a":"bcdef"}}`,
 		"{3F2504E0-4F89-41D3-9A0C-0305E82C3301}",
 	} {
-		if Unexpanded(value) {
+		if IsUnexpandedReference(value) {
 			t.Errorf("%s counts as unexpanded", value)
 		}
 	}

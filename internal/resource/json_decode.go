@@ -137,9 +137,9 @@ func Encode(obj Object) ([]byte, error) {
 		fields = converter.toStored()
 	}
 
-	data, err := PlainJSON(fields)
+	data, err := MarshalUnescaped(fields)
 	if project := obj.Metadata().Project; project != "" && err == nil {
-		data = append(data[:len(data)-1], ProjectMark(project)...) // in place of the closing brace
+		data = append(data[:len(data)-1], ProjectJSONSuffix(project)...) // in place of the closing brace
 	}
 	return data, err
 }
@@ -148,10 +148,10 @@ func Encode(obj Object) ([]byte, error) {
 // a version, which tells [Decode] that even small numbers are nanoseconds.
 func EncodeRequest(obj Object) ([]byte, error) {
 	if route, ok := obj.(*Route); ok { // it has no durations
-		return PlainJSON(route.toRequest())
+		return MarshalUnescaped(route.toRequest())
 	}
 
-	data, err := PlainJSON(obj)
+	data, err := MarshalUnescaped(obj)
 	if err != nil {
 		return nil, err
 	}
@@ -165,13 +165,13 @@ func Marshal(obj Object) ([]byte, error) {
 	if route, ok := obj.(*Route); ok {
 		shown = route.toResponse()
 	}
-	data, err := PlainJSON(shown)
+	data, err := MarshalUnescaped(shown)
 	if err != nil {
 		return nil, err
 	}
 
 	meta := obj.Metadata()
-	tail, err := PlainJSON(struct {
+	tail, err := MarshalUnescaped(struct {
 		Project   string    `json:"project,omitempty"`
 		CreatedAt time.Time `json:"createdAt"`
 		UpdatedAt time.Time `json:"updatedAt"`
@@ -186,8 +186,8 @@ func Marshal(obj Object) ([]byte, error) {
 	return append(data, tail[1:]...), nil
 }
 
-// PlainJSON is json.Marshal without the escapes that only matter inside HTML.
-func PlainJSON(v any) ([]byte, error) {
+// MarshalUnescaped is json.Marshal without the escapes that only matter inside HTML.
+func MarshalUnescaped(v any) ([]byte, error) {
 	var buf bytes.Buffer
 	enc := json.NewEncoder(&buf)
 	enc.SetEscapeHTML(false)
@@ -197,8 +197,8 @@ func PlainJSON(v any) ([]byte, error) {
 	return bytes.TrimSuffix(buf.Bytes(), []byte("\n")), nil
 }
 
-// StrictJSON decodes the first JSON value of data into the struct that to points to, and rejects unknown members.
-func StrictJSON(data []byte, to any) error {
+// UnmarshalStrict decodes the first JSON value of data into the struct that to points to, and rejects unknown members.
+func UnmarshalStrict(data []byte, to any) error {
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.DisallowUnknownFields()
 	return dec.Decode(to)
@@ -332,7 +332,7 @@ func setField(target reflect.Value, field *Field, m member, handWritten bool) er
 		return invalid
 	}
 	if handWritten && field.Type == "duration" {
-		return CheckUnit(m.name, m.value)
+		return CheckDurationUnit(m.name, m.value)
 	}
 	return nil
 }

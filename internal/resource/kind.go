@@ -202,8 +202,8 @@ var All = newKinds(
 	consumerKind, apiKeyKind, tokenKind,
 )
 
-// ByName finds a kind by its name, plural or alias.
-func ByName(name string) (*Kind, bool) {
+// KindByName finds a kind by its name, plural or alias.
+func KindByName(name string) (*Kind, bool) {
 	for _, k := range All {
 		if name == k.Name || name == k.Plural || slices.Contains(k.Aliases, name) {
 			return k, true
@@ -212,9 +212,9 @@ func ByName(name string) (*Kind, bool) {
 	return nil, false
 }
 
-// MustKind is [ByName] for names that are known to exist. It panics for any other.
+// MustKind is [KindByName] for names that are known to exist. It panics for any other.
 func MustKind(name string) *Kind {
-	k, ok := ByName(name)
+	k, ok := KindByName(name)
 	if !ok {
 		panic("resource: no kind " + name)
 	}

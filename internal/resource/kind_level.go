@@ -11,7 +11,7 @@ import (
 )
 
 // levelRoutes introduced modules in the steps of namespaces and services, parameters in the conditions of steps,
-// and the schedules of [schedule.Extended].
+// and the schedules of [schedule.UsesExtendedSyntax].
 const levelRoutes = 12
 
 // levelDeny introduced guard in steps, and [RepeatCount] in conditions.
@@ -66,7 +66,7 @@ func (k *Kind) LevelOf(data []byte) int {
 	}
 
 	// Some features are values of older fields.
-	if m, ok := obj.(*Module); ok && schedule.Extended(m.Schedule) {
+	if m, ok := obj.(*Module); ok && schedule.UsesExtendedSyntax(m.Schedule) {
 		level = max(level, levelRoutes)
 	}
 	if s, ok := obj.(*Service); ok && s.activeCheckScheme() != "" {

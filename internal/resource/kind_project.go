@@ -38,8 +38,8 @@ func ProjectID(declared, namespace string) (string, error) {
 // of the stored data, backups, candidates and the history keep it without knowing about it.
 const projectMemberPrefix = `,"project":"`
 
-// ProjectMark returns the bytes with which [Encode] ends the JSON of each resource in a project.
-func ProjectMark(project string) []byte { return []byte(projectMemberPrefix + project + `"}`) }
+// ProjectJSONSuffix returns the bytes with which [Encode] ends the JSON of each resource in a project.
+func ProjectJSONSuffix(project string) []byte { return []byte(projectMemberPrefix + project + `"}`) }
 
 // MayHaveProject is a fast filter for stored data. It is true for every resource that has a project, and perhaps for
 // others.

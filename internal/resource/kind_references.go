@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// Refers returns the fields that name other resources, each with the kind of that resource. It finds them by calling
-// References on a resource whose strings are all set. Lists of steps are left out.
-func (k *Kind) Refers() map[string]string {
+// ReferencedKindsByField returns the fields that name other resources, each with the kind of that resource. It finds
+// them by calling References on a resource whose strings are all set. Lists of steps are left out.
+func (k *Kind) ReferencedKindsByField() map[string]string {
 	obj := k.New()
 	for _, f := range k.Fields {
 		switch value := reflect.ValueOf(obj).Elem().FieldByIndex(f.index); f.Type {

@@ -12,7 +12,7 @@ func TestRefers(t *testing.T) {
 		"document":  {"collection": "collection"},
 		"key":       {"namespace": "namespace", "consumer": "consumer"},
 	} {
-		if got := MustKind(kind).Refers(); !maps.Equal(got, want) {
+		if got := MustKind(kind).ReferencedKindsByField(); !maps.Equal(got, want) {
 			t.Errorf("%s refers to %v, want %v", kind, got, want)
 		}
 	}

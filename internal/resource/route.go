@@ -93,7 +93,7 @@ func (r *Route) Validate() error {
 
 func (r *Route) checkForwardPrefix() []error {
 	var errs []error
-	if r.ForwardPrefix && (!r.StripPath || !r.Proxies()) {
+	if r.ForwardPrefix && (!r.StripPath || !r.HasUpstream()) {
 		errs = append(errs, Invalid("forwardPrefix", "", "needs stripPath: true and a service"))
 	}
 	if r.OwnRedirects && !r.ForwardPrefix {

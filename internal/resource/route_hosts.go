@@ -48,7 +48,7 @@ func parseRouteHost(host string) (p HostPattern, problem string) {
 		return p, badForm
 	case p.HasPort(), p.Form == HostSuffix && strings.Contains(name, ":"):
 		return p, "must not have a port, because hosts are compared without it"
-	case p.Warning() != "", p.Form == HostExact && p.Text[0] == '.':
+	case p.NoMatchReason() != "", p.Form == HostExact && p.Text[0] == '.':
 		return p, badForm
 	}
 	return p, ""

@@ -84,7 +84,7 @@ func (r *Route) checkRewrite() (errs []error) {
 	if r.StripPath {
 		errs = errorAt("rewrite", "cannot be combined with stripPath; /{*} keeps only what the wildcard matched")
 	}
-	if !r.Proxies() {
+	if !r.HasUpstream() {
 		errs = append(errs, errorAt(
 			"rewrite", "needs a service, because it changes only the path that is sent upstream",
 		)...)

@@ -64,8 +64,8 @@ func (r *Route) Shares() (shares []*Share) {
 	return shares
 }
 
-// Proxies reports whether the route has a service, or a split among services.
-func (r *Route) Proxies() bool { return r.Service != "" || r.Split != nil }
+// HasUpstream reports whether the route has a service, or a split among services.
+func (r *Route) HasUpstream() bool { return r.Service != "" || r.Split != nil }
 
 // HasService reports whether the route's service, or one in its split, has a name that is selected.
 func (r *Route) HasService(selected func(name string) bool) bool {

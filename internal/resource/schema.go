@@ -21,10 +21,10 @@ const maxPoolSize = 4 << 20
 // and those are not loaded.
 const schemaURL = "dgate:///schema"
 
-// Check validates a document against the collection. It returns every place where the data does not match the schema,
-// as joined *FieldError values. It checks formats too, although newer drafts of JSON Schema make that optional. Both
-// objects must have passed Validate.
-func (c *Collection) Check(doc *Document) error {
+// CheckDocument validates a document against the collection. It returns every place where the data does not match the
+// schema, as joined *FieldError values. It checks formats too, although newer drafts of JSON Schema make that optional.
+// Both objects must have passed Validate.
+func (c *Collection) CheckDocument(doc *Document) error {
 	if c.Type == TypeFetcher {
 		e := Invalid("collection", c.Name, "is not a document collection")
 		e.Sentence = "collection is not a document collection"
@@ -48,7 +48,7 @@ func (c *Collection) Fingerprint() string {
 	fmt.Fprintf(h, "%s\n", c.Type)
 
 	if doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(c.Schema)); err == nil {
-		canonical, err := PlainJSON(doc)
+		canonical, err := MarshalUnescaped(doc)
 		if err != nil {
 			canonical = c.Schema
 		}

@@ -44,7 +44,7 @@ func extractEnum(c *jsonschema.CompilerContext) *enum {
 			e.scalars[key] = true
 			continue
 		}
-		text, _ := PlainJSON(v) // it comes from JSON
+		text, _ := MarshalUnescaped(v) // it comes from JSON
 		e.others = append(e.others, v)
 		e.cost += 1 + len(text)/16 // a step for each 16 bytes
 	}

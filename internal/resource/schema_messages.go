@@ -209,7 +209,7 @@ func describeValues(want []any) string {
 		if size > maxMessageLength {
 			break
 		}
-		text, err := PlainJSON(v)
+		text, err := MarshalUnescaped(v)
 		if err != nil {
 			text = []byte("?")
 		}

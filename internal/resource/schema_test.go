@@ -224,7 +224,7 @@ func TestCheck(t *testing.T) {
 			if err := c.Validate(); err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(tt.want, texts(c.Check(document(tt.data)))); diff != "" {
+			if diff := cmp.Diff(tt.want, texts(c.CheckDocument(document(tt.data)))); diff != "" {
 				t.Errorf("mistakes (-want +got):\n%s", diff)
 			}
 		})
@@ -232,7 +232,7 @@ func TestCheck(t *testing.T) {
 }
 
 func TestManyMistakes(t *testing.T) {
-	got := texts(collection(`{"items":{"type":"string"}}`).Check(document(`[` + strings.Repeat("1,", 150) + `"x"]`)))
+	got := texts(collection(`{"items":{"type":"string"}}`).CheckDocument(document(`[` + strings.Repeat("1,", 150) + `"x"]`)))
 	if len(got) != maxReportedErrors+1 || got[maxReportedErrors] != "data has 50 more errors" {
 		t.Errorf("%d mistakes, the last one: %q", len(got), got[len(got)-1])
 	}
@@ -240,7 +240,7 @@ func TestManyMistakes(t *testing.T) {
 
 func TestFetchersHoldNoDocuments(t *testing.T) {
 	c := &Collection{Name: "c", Namespace: "n", Type: TypeFetcher}
-	if err := c.Check(document("1")); err == nil || err.Error() != "collection is not a document collection" {
+	if err := c.CheckDocument(document("1")); err == nil || err.Error() != "collection is not a document collection" {
 		t.Errorf("check: %v", err)
 	}
 }
@@ -373,7 +373,7 @@ func TestHostileSchemas(t *testing.T) {
 			if err := d.Validate(); err != nil {
 				t.Fatal(err)
 			}
-			err := c.Check(d)
+			err := c.CheckDocument(d)
 			t.Logf("compiled in %s, checked in %s", compiled, time.Since(begin)-compiled)
 			if (tt.want == "" && err != nil) || (tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
 				t.Errorf("%.300v, want %q", err, tt.want)
@@ -465,7 +465,7 @@ func FuzzSchema(f *testing.F) {
 		if d.Validate() != nil {
 			return
 		}
-		if err := c.Check(d); err != nil && len(FieldErrors(err)) == 0 {
+		if err := c.CheckDocument(d); err != nil && len(FieldErrors(err)) == 0 {
 			t.Fatal(err)
 		}
 	})

@@ -134,7 +134,7 @@ func urlProblem(raw string) string {
 	switch strings.ToLower(u.Scheme) {
 	case "http", "https", "h2c", "ws", "wss": // checked below
 	case "unix":
-		if SocketOf(raw) == "" {
+		if SocketPathOf(raw) == "" {
 			return "must have only the absolute path of a socket, as in unix:/run/app.sock"
 		}
 		return ""

@@ -10,8 +10,8 @@ import (
 // levelSockets introduced Unix sockets in the URLs of services.
 const levelSockets = 16
 
-// SocketOf returns the path of the Unix socket that a service's URL names, or "" if it is no valid URL of a socket.
-func SocketOf(raw string) string {
+// SocketPathOf returns the path of the Unix socket that a service's URL names, or "" if it is no valid URL of a socket.
+func SocketPathOf(raw string) string {
 	if !strings.HasPrefix(raw, "unix:/") || strings.ContainsAny(raw, "?#") {
 		return ""
 	}
@@ -24,7 +24,7 @@ func SocketOf(raw string) string {
 }
 
 func (s *Service) hasSocket() bool {
-	return slices.ContainsFunc(s.URLs, func(raw string) bool { return SocketOf(raw) != "" })
+	return slices.ContainsFunc(s.URLs, func(raw string) bool { return SocketPathOf(raw) != "" })
 }
 
 // checkSockets rejects the fields that replace the host of a URL, which a socket does not have.
@@ -38,7 +38,7 @@ func (s *Service) checkSockets() error {
 // CheckSockets returns an error for each URL of a Unix socket that allowed rejects.
 func CheckSockets(s *Service, allowed func(path string) error) (errs []error) {
 	for i, raw := range s.URLs {
-		if socket := SocketOf(raw); socket != "" {
+		if socket := SocketPathOf(raw); socket != "" {
 			if err := allowed(socket); err != nil {
 				errs = append(errs, Invalid(indexPath("urls", i), raw, "is not allowed: %s", err))
 			}

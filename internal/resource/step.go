@@ -39,7 +39,7 @@ type Step struct {
 	NeverGuards bool
 	// Public declares that the step may serve clients whom the later guards have not accepted.
 	Public bool
-	// Origin makes the route's service the origin of a Worker. See [Route.Last].
+	// Origin makes the route's service the origin of a Worker. See [Route.FinalModuleStep].
 	Origin bool
 	// ServesRefused lets the hooks of a module send requests, and respond with any status, after a refusal.
 	ServesRefused bool
@@ -86,7 +86,7 @@ func (s Step) Digest() [sha256.Size]byte { return s.derive().digest }
 
 // Traits classifies the step. It decodes the options, so keep the result.
 func (s Step) Traits() policyinfo.Traits {
-	return policyinfo.TraitsOf(s.Policy, s.Options).Declared(s.Guard)
+	return policyinfo.TraitsOf(s.Policy, s.Options).WithDeclaredGuard(s.Guard)
 }
 
 // PolicyHolder is a resource with a list `use`.

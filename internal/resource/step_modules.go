@@ -27,7 +27,7 @@ func (s Step) Modules() (modules []StepModule) {
 	switch {
 	case s.Module != "":
 		return []StepModule{{Name: s.Module, Options: s.Options}}
-	case s.Policy == policyinfo.Authenticate && !policyinfo.Replaced(s.Policy):
+	case s.Policy == policyinfo.Authenticate && !policyinfo.IsReplacedByPlugin(s.Policy):
 		return s.authenticateModule("") // no path, because it is the step itself
 	case s.Policy == "auth":
 		var options struct{ Any json.RawMessage }
@@ -97,10 +97,10 @@ func ModuleUses(holder PolicyHolder) (refs []Reference) {
 	return refs
 }
 
-// Last returns the step of the module that runs after all other steps, including those of the service. That is the
-// first module in the field modules, which has no options, or else the step with origin: true. Its Module is "" if
-// there is none.
-func (r *Route) Last() Step {
+// FinalModuleStep returns the step of the module that runs after all other steps, including those of the service. That
+// is the first module in the field modules, which has no options, or else the step with origin: true. Its Module is ""
+// if there is none.
+func (r *Route) FinalModuleStep() Step {
 	if len(r.Modules) > 0 {
 		return Step{Module: r.Modules[0]}
 	}
@@ -125,7 +125,7 @@ func checkOrigin(use json.RawMessage, route *Route) (errs []error) {
 			continue
 		case route == nil:
 			problem = "is only for the steps of a route"
-		case !route.Proxies():
+		case !route.HasUpstream():
 			problem = "needs a service on the route, which becomes the Worker's origin"
 		case len(route.Modules) > 0:
 			problem = "cannot be combined with the field modules: list those in use, or in the imports of the Worker"
@@ -146,9 +146,9 @@ func checkOrigin(use json.RawMessage, route *Route) (errs []error) {
 	return errs
 }
 
-// Bundle returns the modules that are compiled together with the module entry: itself, and those in the field modules,
-// which it can import.
-func (r *Route) Bundle(entry string) []string {
+// BundledModules returns the modules that are compiled together with the module entry: itself, and those in the field
+// modules, which it can import.
+func (r *Route) BundledModules(entry string) []string {
 	names := []string{entry}
 	for _, name := range r.Modules {
 		if name != entry {
@@ -158,8 +158,8 @@ func (r *Route) Bundle(entry string) []string {
 	return names
 }
 
-// Entries returns the modules whose hooks run, in order.
-func (r *Route) Entries() (names []string) {
+// EntryModules returns the modules whose hooks run, in order.
+func (r *Route) EntryModules() (names []string) {
 	for _, step := range ListedSteps(r) {
 		for _, m := range step.Modules() {
 			if !step.Origin && !slices.Contains(names, m.Name) {
@@ -168,7 +168,7 @@ func (r *Route) Entries() (names []string) {
 		}
 	}
 
-	if last := r.Last().Module; last != "" {
+	if last := r.FinalModuleStep().Module; last != "" {
 		names = append(names, last)
 	}
 	return names

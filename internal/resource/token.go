@@ -46,7 +46,7 @@ type Token struct {
 	Tags       []string `json:"tags,omitempty" help:"Free-form labels."`
 	Meta       `json:"-"`
 
-	Guessable bool `json:"-"` // Validate has hashed an [Unexpanded] value
+	Guessable bool `json:"-"` // Validate has hashed an [IsUnexpandedReference] value
 }
 
 // Key implements [Object].
@@ -60,7 +60,7 @@ func (t *Token) Validate() error {
 	t.Tags = withoutDuplicates(t.Tags)
 	errs := append(checkTags(t.Tags), checkName("name", t.Name))
 	errs = append(errs, t.CheckRights()...)
-	t.Guessable = t.Guessable || Unexpanded(t.Value)
+	t.Guessable = t.Guessable || IsUnexpandedReference(t.Value)
 	errs = append(errs, hashValueAndCheck("token", &t.Hash, &t.Value)...)
 	return errors.Join(errs...)
 }
@@ -77,7 +77,7 @@ func (t *Token) CheckRights() (errs []error) {
 
 	t.Namespaces = withoutDuplicates(t.Namespaces)
 	switch {
-	case t.All():
+	case t.CoversAllNamespaces():
 		return errs
 	case len(t.Namespaces) == 0:
 		return append(errs, Invalid("namespaces", "", "must name a namespace, or %s for all", Everywhere))
@@ -99,13 +99,13 @@ func (t *Token) CheckRights() (errs []error) {
 	return errs
 }
 
-// All reports whether the token is for all namespaces.
-func (t *Token) All() bool { return slices.Equal(t.Namespaces, []string{Everywhere}) }
+// CoversAllNamespaces reports whether the token is for all namespaces.
+func (t *Token) CoversAllNamespaces() bool { return slices.Equal(t.Namespaces, []string{Everywhere}) }
 
 // References implements [Object]. A token refers to its namespaces, so that it cannot outlive one and then apply to a
 // new namespace of the same name.
 func (t *Token) References() (refs []Reference) {
-	if t.All() {
+	if t.CoversAllNamespaces() {
 		return nil
 	}
 	for i, name := range t.Namespaces {

@@ -95,7 +95,7 @@ func TestWithoutTheKey(t *testing.T) {
 	}
 
 	if _, err := locked.Load(t.Context(), "certificates/le/a/a.key"); resource.CodeOf(err) != resource.Conflict ||
-		!keyring.Locked(err) || errors.Is(err, fs.ErrNotExist) {
+		!keyring.IsMissingKEK(err) || errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the key: %v", err)
 	}
 	if !locked.Exists(t.Context(), "certificates/le/a/a.key") {

@@ -83,7 +83,7 @@ func listBelow(ctx context.Context, r *state.Reader, prefix string, recursive bo
 	}
 
 	if !recursive { // TLS handshakes take this faster path
-		for key, err := range r.Level(ctx, state.File, "", prefix) {
+		for key, err := range r.DirectChildren(ctx, state.File, "", prefix) {
 			if err != nil {
 				return nil, err
 			}

@@ -187,7 +187,7 @@ func (a *attempts) content(path string) string {
 		return `{"module":"x","namespace":"` + a.value("namespace") + `"}`
 	case strings.HasPrefix(path, "/dgate/api/v1/"):
 		name, _, _ := strings.Cut(strings.TrimPrefix(path, "/dgate/api/v1/"), "/")
-		if kind, ok := resource.ByName(name); ok {
+		if kind, ok := resource.KindByName(name); ok {
 			return a.object(kind)
 		}
 	}

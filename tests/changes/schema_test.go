@@ -32,7 +32,7 @@ func fileValidator(t *testing.T) func(string) error {
 	schema := compiler.MustCompile("urn:file")
 
 	return func(text string) error {
-		data, err := manifest.JSON([]byte(text))
+		data, err := manifest.ToJSON([]byte(text))
 		if err != nil {
 			t.Fatalf("%v in %s", err, text)
 		}
@@ -84,7 +84,7 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 			}
 
 			for _, block := range fence.FindAllStringSubmatch(string(text), -1) {
-				if kind, ok := resource.ByName(block[2]); (ok && kind.Plural == block[2]) || block[2] == "project" {
+				if kind, ok := resource.KindByName(block[2]); (ok && kind.Plural == block[2]) || block[2] == "project" {
 					files = append(files, block[1])
 				} else if block[2] == "use" || block[2] == "proxy" {
 					files = append(files, service+strings.ReplaceAll(block[1], "\n", "\n  "))
@@ -119,7 +119,7 @@ func TestSchemaGuidesEditors(t *testing.T) {
 	policies, _ := policyinfo.List()
 	for _, p := range policies {
 		for _, o := range p.Options {
-			wants[schemas.Name(p.Name)+"Policy.properties."+o.Name+".description"] = o.Help
+			wants[schemas.PascalCase(p.Name)+"Policy.properties."+o.Name+".description"] = o.Help
 		}
 	}
 

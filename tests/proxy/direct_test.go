@@ -240,7 +240,7 @@ func tell(t *testing.T, g *fixture.Gateway, request string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return debugField.ReplaceAllString(http1test.Steady(string(answer)), "")
+	return debugField.ReplaceAllString(http1test.WithoutVariableHeaders(string(answer)), "")
 }
 
 // accessLog is what the access log has of each request, when it has all.

@@ -36,7 +36,7 @@ func TestStartingPointsHaveTheSafeDefaults(t *testing.T) {
 		files[name] = read(t, name)
 	}
 	var want map[string]any
-	data, err := resource.PlainJSON(resource.SafeNamespace(""))
+	data, err := resource.MarshalUnescaped(resource.SafeNamespace(""))
 	if err != nil || yaml.Unmarshal(data, &want) != nil {
 		t.Fatalf("%s: %v", data, err)
 	}

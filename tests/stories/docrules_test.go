@@ -66,7 +66,7 @@ func TestGuidesTeachApply(t *testing.T) {
 // Readers copy examples, so a page that sets up a gateway must set up a safe one.
 func TestManualUsesTheSafeDefaults(t *testing.T) {
 	var want map[string]any
-	data, err := resource.PlainJSON(resource.SafeNamespace(""))
+	data, err := resource.MarshalUnescaped(resource.SafeNamespace(""))
 	if err != nil || yaml.Unmarshal(data, &want) != nil {
 		t.Fatalf("%s: %v", data, err)
 	}

@@ -21,7 +21,7 @@ type Syncer struct {
 	rejected  map[translate.Digest]string // DGate's reasons, by [translate.Resource.Cause]
 	// readIndex is the index at the last read. It is empty if a failed write has left the stored state uncertain.
 	readIndex string
-	// polledIndex is the index when [Syncer.Restored] last checked the history.
+	// polledIndex is the index when [Syncer.BackupWasRestored] last checked the history.
 	polledIndex string
 }
 
@@ -228,10 +228,10 @@ func (s *Syncer) readStoredState(ctx context.Context) error {
 	return err
 }
 
-// Restored reports whether a backup has been restored since the last audit. A restore brings back old routes and the
-// addresses of pods that are gone, so the repair cannot wait for the next audit. It is cheap enough to call every
-// second.
-func (s *Syncer) Restored(ctx context.Context) bool {
+// BackupWasRestored reports whether a backup has been restored since the last audit. A restore brings back old routes
+// and the addresses of pods that are gone, so the repair cannot wait for the next audit. It is cheap enough to call
+// every second.
+func (s *Syncer) BackupWasRestored(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 

@@ -119,7 +119,7 @@ func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 	// An audit is a full comparison with what DGate has stored. It is also due if a backup has been restored.
 	audit := time.Since(l.lastAudit) >= auditInterval
 	if !l.takeChanges() && !audit {
-		audit = l.syncer.Restored(ctx)
+		audit = l.syncer.BackupWasRestored(ctx)
 		if !audit {
 			return nil
 		}

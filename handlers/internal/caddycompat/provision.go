@@ -26,14 +26,14 @@ func Provision(ctx caddy.Context, h *reverseproxy.Handler) error {
 	provisioning.Lock()
 	defer provisioning.Unlock()
 
-	err := errors.Join(h.Provision(ctx), redact.Proxy(h))
+	err := errors.Join(h.Provision(ctx), redact.ProxyLog(h))
 	healthMetric.findGauge(ctx.GetMetricsRegistry())
 	return err
 }
 
 // ProvisionService provisions the reverse proxy of a service, and preserves the health metric of other proxies.
 func ProvisionService(ctx caddy.Context, h *reverseproxy.Handler) error {
-	return errors.Join(ProvisionAny(ctx, h), redact.Proxy(h))
+	return errors.Join(ProvisionAny(ctx, h), redact.ProxyLog(h))
 }
 
 // ProvisionAny provisions a handler that may contain reverse proxies, and preserves the health metric of other

@@ -24,7 +24,7 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 
 		// Clients need the responses of these policies to get credentials, such as the metadata of jwt.
 		servesLogin := st.traits.Identifies && source.Modules() == nil
-		guardPending = guardPending || (st.traits.Admits && router.GuardsTheRest(chain.Steps, st.index))
+		guardPending = guardPending || (st.traits.Admits && router.CoversAllRequests(chain.Steps, st.index))
 
 		c.steps[i].admission = admission.Step{
 			Kind:             kindOf(st.traits),

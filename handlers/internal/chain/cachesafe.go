@@ -49,5 +49,5 @@ func capturesDependOnlyOnURL(chain *gateway.Chain, steps []step) (known bool) {
 // dependsOnlyOnURL reports whether the result of a condition is determined by the method and the URL, provided that
 // the captures that it reads are.
 func dependsOnlyOnURL(reads policyinfo.Reads) bool {
-	return reads.Only(policyinfo.URL | policyinfo.Captures)
+	return reads.ReadsOnly(policyinfo.URL | policyinfo.Captures)
 }

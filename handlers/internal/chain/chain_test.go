@@ -278,7 +278,7 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 			send(run.With(t.Context()), newSet(t).ForRehearsal(), plainStep),
 			"[500 500], policy 0, upstream 0",
 		},
-		{"undecided", run.Why(), "the policy plain may have side effects"},
+		{"undecided", run.UndecidedReason(), "the policy plain may have side effects"},
 	} {
 		if tt.got != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.name, tt.got, tt.want)

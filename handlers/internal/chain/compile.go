@@ -85,7 +85,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	// Captures are the placeholders {re.*}. If they may vary for one URL, so may the response of a step that reads
 	// them, unless the step is a limit.
 	for _, st := range steps {
-		if st.when.Reads().Does(policyinfo.Captures) || st.traits.Reads.Does(policyinfo.Captures) {
+		if st.when.Reads().IsKnownToRead(policyinfo.Captures) || st.traits.Reads.IsKnownToRead(policyinfo.Captures) {
 			c.readsCaptures = true
 			mayVary := !st.traits.Limits && !capturesDependOnlyOnURL(chain, steps)
 			c.uncacheable = c.uncacheable || mayVary
@@ -156,7 +156,7 @@ func groupExclusiveSteps(chain *gateway.Chain, steps []step) []step {
 // collectHeaders gathers the credential and identity headers of all steps, and has the credentials redacted in logs.
 func (c *compiled) collectHeaders() {
 	for _, st := range c.steps {
-		redact.Add(st.traits.CredentialHeaders, st.traits.CredentialParams)
+		redact.AddCredentialNames(st.traits.CredentialHeaders, st.traits.CredentialParams)
 		c.credentials.Headers = append(c.credentials.Headers, st.traits.CredentialHeaders...)
 		c.credentials.Params = append(c.credentials.Params, st.traits.CredentialParams...)
 	}

@@ -30,7 +30,7 @@ type End struct {
 // ServeHTTP implements [caddyhttp.Handler].
 func (e *End) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r) // r may be a detached copy
-	m, err := state.Detour(r.Context(), e.Match)
+	m, err := state.MatchForChosenService(r.Context(), e.Match)
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func (e *End) ServeService(m gateway.Match, w http.ResponseWriter, r *http.Reque
 	if abandoned := request.StateOf(r).Chain; abandoned != nil {
 		previous.chain.Edits = abandoned.Edits
 	}
-	return request.WithStatus(e.Chains.resumeChain(m, previous, lastDone, w, r, e))
+	return request.AsStatusError(e.Chains.resumeChain(m, previous, lastDone, w, r, e))
 }
 
 // hookChoseOtherService reports whether a hook has chosen a service other than the one that this chain belongs to.
@@ -65,7 +65,7 @@ func (l *link) hookChoseOtherService(state *request.State) bool {
 // lastDone.
 func (l *link) continueInChosenChain(lastDone int, w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r)
-	state.Script.Admission.GuardsUnknown() // if this fails, the guards of no service have seen the request
+	state.Script.Admission.MarkGuardsUnknown() // if this fails, the guards of no service have seen the request
 	service := state.Script.Decisions().Service
 
 	if l.detours == maxDetours {
@@ -74,7 +74,7 @@ func (l *link) continueInChosenChain(lastDone int, w http.ResponseWriter, r *htt
 		)
 	}
 
-	m, err := l.chain.Match.Via(r.Context(), service)
+	m, err := l.chain.Match.WithService(r.Context(), service)
 	if err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func (c *compiled) mayExamineClient(st *step, policyName string) bool {
 // describesClient reports whether placeholders say more about a client than its identity does.
 func (c *compiled) describesClient(reads policyinfo.Reads) bool {
 	fromClient := func(header string) bool { return !slices.Contains(c.identityHeaders, header) }
-	return reads.May(policyinfo.Client) || reads.Cookies != nil || slices.ContainsFunc(reads.Headers, fromClient)
+	return reads.MayRead(policyinfo.Client) || reads.Cookies != nil || slices.ContainsFunc(reads.Headers, fromClient)
 }
 
 // recordForCache is called when a step runs, and returns the handler that follows it. If the step may have examined the
@@ -70,6 +70,6 @@ func (st *step) recordForCache(r *http.Request, next caddyhttp.Handler) caddyhtt
 // namesUserInHeaders reports whether a step has named the user in an identity header, as forward_auth does. That is not
 // enough if it may also pass on a header or cookie of the client.
 func (st *step) namesUserInHeaders(h http.Header) bool {
-	return !st.traits.Reads.Does(policyinfo.Headers) &&
+	return !st.traits.Reads.IsKnownToRead(policyinfo.Headers) &&
 		slices.ContainsFunc(st.traits.IdentityHeaders, func(name string) bool { return h.Get(name) != "" })
 }

@@ -19,7 +19,7 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 		rejection = m.Routing.Ambiguity.Err
 	}
 	// denied is the error for a request that no guard accepts, or nil if the route needs no guard.
-	denied := m.Denied(new(gateway.Trace))
+	denied := m.DeniedError(new(gateway.Trace))
 	// Neither error applies if routing has rejected the request for another reason, or if a step answers it as a
 	// preflight.
 	if m.Routing.Rejection != nil || m.Route.RespondsToPreflight(r) {

@@ -73,7 +73,7 @@ type gate struct {
 
 // BeforeHeader decides whether the response is sent, reduced to its CORS headers, or withheld.
 func (g *gate) BeforeHeader(status int) {
-	if !httpwriter.Final(status) {
+	if !httpwriter.IsFinalStatus(status) {
 		return
 	}
 

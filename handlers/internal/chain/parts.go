@@ -83,7 +83,7 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 		return s.newHandler(spec, source.Options)
 	})
 	st.handler = p.handler
-	st.traits = p.traits.Declared(source.Guard) // a step with guard: true counts as a guard
+	st.traits = p.traits.WithDeclaredGuard(source.Guard) // a step with guard: true counts as a guard
 	if !st.traits.NeverRejects {
 		st.when = st.when.AnyItem()
 	}
@@ -169,12 +169,12 @@ type standIn struct {
 func (s standIn) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	if s.mode == policy.Skip {
 		if run := rehearsal.Of(r.Context()); run != nil && !s.caches {
-			run.Did(rehearsal.Effect{Kind: "the policy " + s.name, Value: s.options, Setting: true})
+			run.RecordEffect(rehearsal.Effect{Kind: "the policy " + s.name, Value: s.options, Setting: true})
 		}
 		return next.ServeHTTP(w, r)
 	}
 
 	err := fmt.Errorf("the policy %s may have side effects", s.name)
-	rehearsal.Of(r.Context()).Undecided(err.Error())
+	rehearsal.Of(r.Context()).MarkUndecided(err.Error())
 	return err
 }

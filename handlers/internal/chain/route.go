@@ -21,8 +21,8 @@ func (s *Set) TryCondition(when string) error {
 }
 
 // Holds evaluates the condition of a route for one reading: a way in which an upstream may interpret the request.
-// repeats is the result of [condition.Condition.Repeats], by which the caller knows whether repeated values allow
-// further readings. It sets no placeholder, because the route may be a candidate's.
+// repeats is the result of [condition.Condition.CountValueCombinations], by which the caller knows whether repeated
+// values allow further readings. It sets no placeholder, because the route may be a candidate's.
 func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading) (holds bool, repeats int, err error) {
 	c := s.acquire(when)
 	defer s.release(c)
@@ -32,7 +32,7 @@ func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading
 
 	// A cache in front of the gateway cannot know which route another request for this URL would get.
 	if c.uncacheable {
-		request.StateOf(r).MarkPersonal()
+		request.StateOf(r).MarkUncacheable()
 	}
 
 	u := r.URL
@@ -53,7 +53,7 @@ func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading
 	if errors.Is(err, condition.ErrUnset) {
 		err = &httpmsg.StatusError{Status: http.StatusBadRequest, Err: err}
 	}
-	return holds, c.when.Repeats(r), err
+	return holds, c.when.CountValueCombinations(r), err
 }
 
 // LiveInput is [condition.Condition.LiveInput] for the condition of a route.

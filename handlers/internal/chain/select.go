@@ -24,17 +24,17 @@ func (st *step) runsForAnyReading(chain *request.Chain, r *http.Request) (runs b
 	}
 
 	holdsFor := func(u *url.URL) bool {
-		return st.when.MatchAny(r, u, func(name string) string {
+		return st.when.MatchAnyReading(r, u, func(name string) string {
 			return chain.Params.ParamIn(chain.Match.Routing, u.Path, name)
 		})
 	}
 	// The request itself has several readings, as with a repeated header.
-	if st.when.Varies(r) && holdsFor(r.URL) {
+	if st.when.HasOtherReadings(r) && holdsFor(r.URL) {
 		return true, nil, nil
 	}
 
 	// Try the other readings of the path.
-	ambiguity = chain.Match.Routing.CheckSkipped(st.index, r.URL, holdsFor)
+	ambiguity = chain.Match.Routing.CheckSkippedStep(st.index, r.URL, holdsFor)
 	if ambiguity != nil && st.traits.Guard == policy.UnknownGuard {
 		return false, nil, ambiguity
 	}
@@ -54,13 +54,13 @@ func (st *step) countsAsGuard(chain *request.Chain, r *http.Request) bool {
 	params := func(u *url.URL) func(string) string {
 		return func(name string) string { return chain.Params.ParamIn(chain.Match.Routing, u.Path, name) }
 	}
-	holdsForEveryValue := st.when.Repeats(r) == 0 || st.when.MatchEveryValue(r, params(r.URL))
+	holdsForEveryValue := st.when.CountValueCombinations(r) == 0 || st.when.MatchEveryValue(r, params(r.URL))
 	if !holdsForEveryValue {
 		return false
 	}
 
-	failsFor := func(u *url.URL) bool { return !st.when.MatchAny(r, u, params(u)) }
-	return chain.Match.Routing.CheckSkipped(st.index, r.URL, failsFor) == nil
+	failsFor := func(u *url.URL) bool { return !st.when.MatchAnyReading(r, u, params(u)) }
+	return chain.Match.Routing.CheckSkippedStep(st.index, r.URL, failsFor) == nil
 }
 
 // conditionHolds evaluates the condition of a step. If that needs a value which the request lacks, the stricter choice

@@ -47,7 +47,7 @@ func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, las
 	state := request.StateOf(r)
 	chain := m.Chain()
 	// Until the steps begin, an error must not be taken for a request that the guards have accepted.
-	state.Script.Admission.GuardsUnknown()
+	state.Script.Admission.MarkGuardsUnknown()
 	if chain == nil { // without steps of its own, only an ambiguous path brings a request here
 		return s.Verify(m, w, r, last)
 	}
@@ -73,7 +73,7 @@ func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, las
 // newRun returns a run with one link for the start of the chain, followed by one for each step.
 func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last caddyhttp.Handler) *run {
 	if c.uncacheable {
-		state.MarkPersonal()
+		state.MarkUncacheable()
 	}
 
 	run := &run{
@@ -189,17 +189,17 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 			next.followsGuard = false
 		}
 		if applies && st.traits.Caches {
-			state.AddIdentity(r.Header, l.identityHeaders)
+			state.AddHeadersToIdentity(r.Header, l.identityHeaders)
 		}
 
 		switch decision := progress.BeginStep(l.route, st.admission); {
 		case err != nil:
-			progress.GuardsUnknown() // the step may have been a guard
+			progress.MarkGuardsUnknown() // the step may have been a guard
 			return err
 		case !applies, decision == admission.Skip:
 			continue
 		case decision == admission.Deny:
-			return l.chain.Match.Denied(&state.Trace)
+			return l.chain.Match.DeniedError(&state.Trace)
 		case decision == admission.RunGated:
 			return l.serveGated(st, w, r, func(w http.ResponseWriter) error {
 				return next.runStep(st, w, r, state, ambiguity)
@@ -219,7 +219,7 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 		// If no guard has accepted the request yet, denied is returned in place of running a requestHandler.
 		var denied error
 		if !l.followsGuard && !st.admission.Public {
-			denied = l.chain.Match.Denied(&state.Trace)
+			denied = l.chain.Match.DeniedError(&state.Trace)
 		}
 
 		info := l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace)
@@ -230,11 +230,11 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 		return l.chain.Source.Scripts[st.index].Serve(w, r, info, denied, func(
 			w http.ResponseWriter, r *http.Request,
 		) error {
-			return request.WithStatus(rest.ServeHTTP(w, r))
+			return request.AsStatusError(rest.ServeHTTP(w, r))
 		})
 	}
 
-	state.Enter(&l.chain, st.index)
+	state.EnterStep(&l.chain, st.index)
 	err := st.serve(w, r, state, st.recordForCache(r, st.recordSetHeadersThen(l)))
 	stoppedHere := err != nil && state.Policy != "" && state.Chain == &l.chain && int(state.Index) == st.index
 	if !stoppedHere {
@@ -245,7 +245,7 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 	// changes the current step, which is then restored.
 	if state.Limited {
 		l.extendRetryAfter(w.Header(), r)
-		state.Enter(&l.chain, st.index)
+		state.EnterStep(&l.chain, st.index)
 	}
 	return preferAmbiguityError(err, ambiguity)
 }
@@ -258,7 +258,7 @@ func (st *step) serve(w http.ResponseWriter, r *http.Request, state *request.Sta
 	if st.traits.MayReachUpstream {
 		defer state.KeepBodyIdleOff(r)()
 	}
-	return script.KeepHeaders(w, r, &state.Script, func(w http.ResponseWriter, r *http.Request) error {
+	return script.KeepHookHeaders(w, r, &state.Script, func(w http.ResponseWriter, r *http.Request) error {
 		return st.handler.ServeHTTP(w, r, next)
 	})
 }
@@ -283,7 +283,7 @@ func (l *link) finishChain(w http.ResponseWriter, r *http.Request, state *reques
 		if l.ambiguousPreflight { // the step has passed the preflight on
 			return ambiguity.Err
 		}
-		state.MarkPersonal() // a cache among the steps does not know the user that Verify saw
+		state.MarkUncacheable() // a cache among the steps does not know the user that Verify saw
 	}
 
 	// Steps may have left work for the moment before proxying. It is skipped for a request that will be rejected
@@ -293,7 +293,7 @@ func (l *link) finishChain(w http.ResponseWriter, r *http.Request, state *reques
 		return l.last.ServeHTTP(w, r)
 	}
 
-	if err := state.Script.Veto(r); err != nil { // also here, because a module may respond in place of the proxy
+	if err := state.Script.RunFinalCheck(r); err != nil { // also here, because a module may respond in place of the proxy
 		return err
 	}
 	if extra.BeforeProxy != nil {
@@ -316,7 +316,7 @@ func (l *link) extendRetryAfter(header http.Header, r *http.Request) {
 		}
 
 		if throttler, ok := st.handler.(policy.Throttler); ok {
-			request.StateOf(r).Enter(&l.chain, st.index)
+			request.StateOf(r).EnterStep(&l.chain, st.index)
 			seconds = max(seconds, int64(math.Ceil(throttler.RetryAfter(r).Seconds())))
 		} else if (!st.traits.KeepsRequest && !st.traits.ReportsUsage) || st.traits.Identifies {
 			break

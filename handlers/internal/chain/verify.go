@@ -32,7 +32,7 @@ func (s *Set) Verify(m gateway.Match, w http.ResponseWriter, r *http.Request, ne
 		return ambiguity.Err
 	}
 
-	request.StateOf(r).MarkPersonal() // the result depends on the client, so no cache may store it
+	request.StateOf(r).MarkUncacheable() // the result depends on the client, so no cache may store it
 	identity := http.Header{}
 	for _, other := range ambiguity.Routes {
 		if passed, err := s.verifyForRoute(gateway.RouteOf(other), m, w, r, identity); !passed {
@@ -91,7 +91,7 @@ func (s *Set) verifyForRoute(
 	// Wrap the final handler in the steps, from the last to the first.
 	limitFollows := false
 	for _, st := range slices.Backward(c.steps) {
-		missing := m.Route == nil || !m.Route.Runs(other.Route, st.index)
+		missing := m.Route == nil || !m.Route.HasStepOf(other.Route, st.index)
 		if !st.traits.RunsOnCopy {
 			continue
 		}
@@ -104,7 +104,7 @@ func (s *Set) verifyForRoute(
 		limitFollows = limitFollows || st.traits.Limits
 		next := handler
 		handler = caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-			request.StateOf(r).Enter(chain, st.index)
+			request.StateOf(r).EnterStep(chain, st.index)
 			return st.handler.ServeHTTP(w, r, next)
 		})
 	}

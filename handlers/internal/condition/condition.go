@@ -53,7 +53,7 @@ var (
 // Compile checks and compiles an expression.
 func (cc *Compiler) Compile(source string) (*Condition, error) {
 	c, err := cc.compile(source, false) // claims are compared as a whole
-	if err == nil && c.reads.Does(policyinfo.User) {
+	if err == nil && c.reads.IsKnownToRead(policyinfo.User) {
 		c.anyItem, err = cc.compile(source, true)
 	}
 	return c, err

@@ -164,7 +164,7 @@ func (in input) placeholder(key string) any {
 	value, _ := in.r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Get(key)
 	// A claim that has no text form, such as an object, must not look unset.
 	if name, ofUser := strings.CutPrefix(key, "http.auth.user."); ofUser && value == "" {
-		return request.StateOf(in.r).Script.Identity.Claims.Opaque(name)
+		return request.StateOf(in.r).Script.Identity.Claims.OpaqueText(name)
 	}
 	return value
 }
@@ -179,7 +179,7 @@ func (in input) list(key string) []string {
 	name, ofUser := strings.CutPrefix(key, "http.auth.user.")
 	if claims := request.StateOf(in.r).Script.Identity.Claims; claims != nil && ofUser {
 		// The claim is used only if the placeholder's value comes from it. The consumer of a key may take precedence.
-		if items := claims.Members(name); strings.Join(items, " ") == text || claims.Opaque(name) == text {
+		if items := claims.Members(name); strings.Join(items, " ") == text || claims.OpaqueText(name) == text {
 			return items
 		}
 	}

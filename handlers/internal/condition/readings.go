@@ -74,24 +74,24 @@ func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
 	return c.Match(changed)
 }
 
-// Varies reports whether an upstream may see another method than that of r, or another value of a repeated field, in
-// a way that the condition could notice.
-func (c *Condition) Varies(r *http.Request) bool {
-	methodVaries := c.reads.Does(policyinfo.Method) &&
+// HasOtherReadings reports whether an upstream may see another method than that of r, or another value of a repeated
+// field, in a way that the condition could notice.
+func (c *Condition) HasOtherReadings(r *http.Request) bool {
+	methodVaries := c.reads.IsKnownToRead(policyinfo.Method) &&
 		(r.Method == http.MethodHead || r.Method != strings.ToUpper(r.Method))
-	return methodVaries || c.Repeats(r) > 0
+	return methodVaries || c.CountValueCombinations(r) > 0
 }
 
-// MatchAny reports whether the condition holds, or cannot be evaluated, for r at the URL u with any reading of its
-// method and its repeated fields. Some upstreams accept "get", most run their GET handler for HEAD, and they disagree
-// about which value counts.
-func (c *Condition) MatchAny(r *http.Request, u *url.URL, param func(name string) string) bool {
+// MatchAnyReading reports whether the condition holds, or cannot be evaluated, for r at the URL u with any reading of
+// its method and its repeated fields. Some upstreams accept "get", most run their GET handler for HEAD, and they
+// disagree about which value counts.
+func (c *Condition) MatchAnyReading(r *http.Request, u *url.URL, param func(name string) string) bool {
 	methods := []string{r.Method, strings.ToUpper(r.Method), http.MethodGet}
 	if methods[1] != http.MethodHead { // only HEAD is also read as GET
 		methods = methods[:2]
 	}
 
-	repeats := c.Repeats(r)
+	repeats := c.CountValueCombinations(r)
 	if repeats > router.MaxRepeats { // too many to try, so assume that it holds
 		return true
 	}
@@ -109,7 +109,7 @@ func (c *Condition) MatchAny(r *http.Request, u *url.URL, param func(name string
 
 // MatchEveryValue reports whether a condition that has selected r also holds for each value of its repeated fields.
 func (c *Condition) MatchEveryValue(r *http.Request, param func(name string) string) bool {
-	repeats := c.Repeats(r)
+	repeats := c.CountValueCombinations(r)
 	method := strings.ToUpper(r.Method)
 	if repeats > router.MaxRepeats { // too many to try, so assume that it fails for one
 		return false

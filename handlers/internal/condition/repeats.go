@@ -54,9 +54,9 @@ func (f *fields) countReadings(r *http.Request, report func(field, int)) {
 	}
 }
 
-// Repeats returns the number of ways to combine the values of the fields that the condition reads, or 0 if there is
-// only one. An upstream may take the last value of one field and the first of another.
-func (c *Condition) Repeats(r *http.Request) int {
+// CountValueCombinations returns the number of ways to combine the values of the fields that the condition reads, or 0
+// if there is only one. An upstream may take the last value of one field and the first of another.
+func (c *Condition) CountValueCombinations(r *http.Request) int {
 	ways := 1
 	c.reads.countReadings(r, func(_ field, count int) { ways = min(ways*count, router.MaxRepeats+1) })
 

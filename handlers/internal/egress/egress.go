@@ -38,7 +38,7 @@ type offlineFilter interface {
 // for an upstream that a script has chosen.
 func Protect(t *http.Transport, filter Filter, chosenByScript bool) {
 	if o, ok := filter.(offlineFilter); ok && o.Network() != nil {
-		fetch.Connect(t, o.Network())
+		fetch.DialThrough(t, o.Network())
 		return
 	}
 
@@ -113,8 +113,8 @@ func portOf(u *url.URL) uint16 {
 	return 80
 }
 
-// Offline reports whether the filter belongs to an in-memory gateway.
-func Offline(filter Filter) bool {
+// IsOffline reports whether the filter belongs to an in-memory gateway.
+func IsOffline(filter Filter) bool {
 	o, ok := filter.(offlineFilter)
 	return ok && o.Network() != nil
 }

@@ -17,7 +17,7 @@ func UseSocket(t *http.Transport, filter Filter, path string) {
 	t.Proxy = nil
 	t.DialTLSContext = nil
 	t.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
-		if Offline(filter) {
+		if IsOffline(filter) {
 			return dial(ctx, "unix", path)
 		}
 

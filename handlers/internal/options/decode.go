@@ -180,7 +180,7 @@ func memberType(t reflect.Type, name string) reflect.Type {
 // decodeStrict decodes JSON without conversions. It rewords the errors of encoding/json, such as an unknown field or a
 // wrong type, as errors about an option.
 func decodeStrict(field string, data json.RawMessage, to any) error {
-	err := resource.StrictJSON(data, to)
+	err := resource.UnmarshalStrict(data, to)
 	if err == nil {
 		return nil
 	}

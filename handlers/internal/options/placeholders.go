@@ -67,7 +67,7 @@ func UnsetPlaceholders(reads policyinfo.Reads) (unset []string) {
 		}
 		caddyhttp.PrepareRequest(
 			sample.WithContext(context.WithValue(context.Background(), http.LocalAddrContextKey, new(net.TCPAddr))),
-			repl, request.Discard(), new(caddyhttp.Server),
+			repl, request.DiscardWriter(), new(caddyhttp.Server),
 		)
 		if _, known := repl.Get(name); !known {
 			unset = append(unset, name)

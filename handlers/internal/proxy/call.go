@@ -103,7 +103,7 @@ func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 		h["Content-Type"] = nil // net/http would guess a type despite nosniff
 	}
 	if c.responseBufferSize > 0 && !isOpenEnded(res) {
-		upstream.Prefetch(res, c.responseBufferSize)
+		upstream.PrefetchBody(res, c.responseBufferSize)
 	}
 	return res, nil
 }

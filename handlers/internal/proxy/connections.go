@@ -215,7 +215,7 @@ func newHTTP1(fallback *reverseproxy.HTTPTransport) *http1.Transport {
 	t := http1.New(fallback.Transport, fallback)
 	t.ReadTimeout = time.Duration(fallback.ReadTimeout)
 	if slices.Contains(fallback.Versions, "3") {
-		t.LeaveTLS() // leave TLS connections to fallback, which may use HTTP/3
+		t.LeaveTLSToFallback() // leave TLS connections to fallback, which may use HTTP/3
 	}
 	return t
 }

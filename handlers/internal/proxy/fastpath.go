@@ -22,7 +22,7 @@ type fastPath struct{ logger *zap.Logger }
 
 // newFastPath returns nil at log level DEBUG, because the fast path writes no debug logs.
 func newFastPath(logger *zap.Logger) *fastPath {
-	if request.Debugging(logger) {
+	if request.LogsAtDebugLevel(logger) {
 		logger.Debug("the fast path is disabled at log level DEBUG")
 		return nil
 	}
@@ -110,7 +110,7 @@ func (f *fastPath) forward(c *call) error {
 		f.logger.Warn(
 			"aborting with incomplete response", zap.String("upstream", attempt.Address),
 			zap.Duration("duration", c.placeholders.latency),
-			redact.Request(r), zap.Error(err),
+			redact.RequestField(r), zap.Error(err),
 		)
 		http.NewResponseController(c.w).Flush() //nolint:errcheck // the response is aborted anyway
 		panic(http.ErrAbortHandler)

@@ -69,7 +69,7 @@ func New(ctx caddy.Context, filter egress.Filter) (*Proxy, error) {
 	}
 
 	// A gateway in memory must leave the process's metric of healthy upstreams as it is.
-	if egress.Offline(filter) {
+	if egress.IsOffline(filter) {
 		defer caddycompat.SaveHealth()()
 	} else {
 		err = ctx.GetMetricsRegistry().Register(caddycompat.HealthCollector(p.healthByAddress))

@@ -38,14 +38,14 @@ func (c *call) serveWith(h *reverseproxy.Handler, r *http.Request) error {
 		}
 		c.recordDuration()
 	}()
-	return request.WithStatus(allProxies.serve(h, c.w, r.WithContext(context.WithValue(ctx, callKey{}, c))))
+	return request.AsStatusError(allProxies.serve(h, c.w, r.WithContext(context.WithValue(ctx, callKey{}, c))))
 }
 
 // Select implements [reverseproxy.Selector]. It saves the header that the reverse proxy has prepared, and returns the
 // dummy upstream.
 func (viaExchange) Select(_ reverseproxy.UpstreamPool, r *http.Request, _ http.ResponseWriter) *reverseproxy.Upstream {
 	r.Context().Value(callKey{}).(*call).out.Header = r.Header
-	return &reverseproxy.Upstream{Dial: upstream.Placeholder, Host: new(reverseproxy.Host)}
+	return &reverseproxy.Upstream{Dial: upstream.PlaceholderAddress, Host: new(reverseproxy.Host)}
 }
 
 // RoundTrip implements [http.RoundTripper]. It hands the request to the exchange, which makes the real attempts.

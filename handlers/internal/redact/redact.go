@@ -27,10 +27,10 @@ const redacted = "REDACTED"
 // route, and after the policy that reads it has changed.
 var credentialHeaders, credentialParams sync.Map //nolint:gochecknoglobals // see above
 
-func init() { Add([]string{"X-API-Key"}, nil) }
+func init() { AddCredentialNames([]string{"X-API-Key"}, nil) }
 
-// Add names request headers and query parameters that carry credentials.
-func Add(headerNames, paramNames []string) {
+// AddCredentialNames names request headers and query parameters that carry credentials.
+func AddCredentialNames(headerNames, paramNames []string) {
 	for _, name := range headerNames {
 		credentialHeaders.Store(http.CanonicalHeaderKey(name), true)
 	}
@@ -39,9 +39,9 @@ func Add(headerNames, paramNames []string) {
 	}
 }
 
-// Server redacts the error and access logs of all servers, if ctx is provisioning one. Clients also send keys to the
-// others, such as the one that redirects to HTTPS.
-func Server(ctx caddy.Context) error {
+// ServerLogs redacts the error and access logs of all servers, if ctx is provisioning one. Clients also send keys to
+// the others, such as the one that redirects to HTTPS.
+func ServerLogs(ctx caddy.Context) error {
 	if ctx.Value(caddyhttp.ServerCtxKey) == nil {
 		return nil
 	}
@@ -64,18 +64,18 @@ func Server(ctx caddy.Context) error {
 	return err
 }
 
-// Proxy redacts the log of a provisioned reverse proxy.
-func Proxy(h *reverseproxy.Handler) error {
+// ProxyLog redacts the log of a provisioned reverse proxy.
+func ProxyLog(h *reverseproxy.Handler) error {
 	return wrapLoggerField(h, "logger", redactingCore{afterHooks: true})
 }
 
-// Handler redacts the logs of a provisioned handler, and of those in its subroutes. Caddy's handlers that log requests,
-// such as rewrite and reverse_proxy, keep their logger in a field of the same name.
-func Handler(h caddyhttp.MiddlewareHandler) {
+// HandlerLogs redacts the logs of a provisioned handler, and of those in its subroutes. Caddy's handlers that log
+// requests, such as rewrite and reverse_proxy, keep their logger in a field of the same name.
+func HandlerLogs(h caddyhttp.MiddlewareHandler) {
 	if subroute, ok := h.(*caddyhttp.Subroute); ok {
 		for _, route := range subroute.Routes {
 			for _, inner := range route.Handlers {
-				Handler(inner)
+				HandlerLogs(inner)
 			}
 		}
 	} else if t := reflect.TypeOf(h); t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.Struct {
@@ -179,8 +179,8 @@ func (c redactingCore) cleanFields(fields []zapcore.Field) []zapcore.Field {
 	return fields
 }
 
-// Request returns the log field for a request that modules may have changed.
-func Request(r *http.Request) zap.Field {
+// RequestField returns the log field for a request that modules may have changed.
+func RequestField(r *http.Request) zap.Field {
 	server, _ := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	logged := caddyhttp.LoggableHTTPRequest{
 		Request: r, ShouldLogCredentials: server != nil && server.Logs != nil && server.Logs.ShouldLogCredentials,

@@ -37,8 +37,8 @@ func ParamValue(value string) any {
 	return value
 }
 
-// Enter records that a policy of a chain is running.
-func (s *State) Enter(chain *Chain, index int) {
+// EnterStep records that a policy of a chain is running.
+func (s *State) EnterStep(chain *Chain, index int) {
 	s.Chain = chain
 	s.Index = uint16(index) //nolint:gosec // a chain has at most three lists of resource.MaxSteps
 	s.Policy = chain.Source.Steps[index].Policy

@@ -92,7 +92,7 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 // gatewayCredentials returns the secrets with which the client has authenticated to the gateway: an API key that a step
 // has removed, and the JWT or the encoded password in the Authorization header.
 func (e *Extra) gatewayCredentials(s *State, user string) (all []string) {
-	if removed := s.Removed(); removed != nil {
+	if removed := s.RemovedCredential(); removed != nil {
 		all = append(all, removed.Value)
 	}
 
@@ -141,12 +141,12 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 	}
 }
 
-// SetRemoved records a credential that a step has taken out of the request, for later steps that look in the same
-// places.
-func (s *State) SetRemoved(c *RemovedCredential) { s.ensureOptional().removed = c }
+// SetRemovedCredential records a credential that a step has taken out of the request, for later steps that look in the
+// same places.
+func (s *State) SetRemovedCredential(c *RemovedCredential) { s.ensureOptional().removed = c }
 
-// Removed returns the credential of [State.SetRemoved], or nil.
-func (s *State) Removed() *RemovedCredential {
+// RemovedCredential returns the credential of [State.SetRemovedCredential], or nil.
+func (s *State) RemovedCredential() *RemovedCredential {
 	if s.optional == nil {
 		return nil
 	}

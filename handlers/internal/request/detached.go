@@ -35,5 +35,5 @@ func Detach(ctx context.Context, r *http.Request, w http.ResponseWriter) *http.R
 	return out
 }
 
-// Discard returns a response writer that discards everything.
-func Discard() http.ResponseWriter { return httpwriter.Discard{} }
+// DiscardWriter returns a response writer that discards everything.
+func DiscardWriter() http.ResponseWriter { return httpwriter.Discard{} }

@@ -18,8 +18,8 @@ import (
 // debugHeader carries the cause of a 5xx response when Caddy logs at level DEBUG.
 const debugHeader = "X-DGate-Error"
 
-// Debugging reports whether Caddy logs at level DEBUG.
-func Debugging(log *zap.Logger) bool { return log.Core().Enabled(zap.DebugLevel) }
+// LogsAtDebugLevel reports whether Caddy logs at level DEBUG.
+func LogsAtDebugLevel(log *zap.Logger) bool { return log.Core().Enabled(zap.DebugLevel) }
 
 // HandlerError converts a gateway error to a Caddy error. The response has an empty body unless the site has
 // handle_errors routes.
@@ -69,7 +69,7 @@ func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
 
 	if entry := log.Check(level, "a request failed"); entry != nil {
 		entry.Write(
-			zap.Int("status", status), zap.String("error", Reason(err)), zap.Object("dgate", state), redact.Request(r),
+			zap.Int("status", status), zap.String("error", Reason(err)), zap.Object("dgate", state), redact.RequestField(r),
 		)
 	}
 }
@@ -116,13 +116,13 @@ func LogHandledError(log *zap.Logger, r *http.Request, state *State, err error) 
 
 	log.Error(
 		"a request failed", zap.Int("status", statusErr.Status), zap.Error(statusErr.Err), zap.Object("dgate", state),
-		redact.Request(r),
+		redact.RequestField(r),
 	)
 }
 
-// WithStatus wraps the error of another handler in a [httpmsg.StatusError], with the status of a Caddy error or else
+// AsStatusError wraps the error of another handler in a [httpmsg.StatusError], with the status of a Caddy error or else
 // 500. nil and errors that already have that type are returned unchanged.
-func WithStatus(err error) error {
+func AsStatusError(err error) error {
 	if err == nil {
 		return nil
 	}

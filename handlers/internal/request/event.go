@@ -17,9 +17,9 @@ import (
 // KeyOwnerField is the log field for the consumer whose key was rejected, for example because it has expired.
 const KeyOwnerField = "key_owner"
 
-// Describe completes the event of a finished request, with the method and path that the client sent. It returns the
-// query that the client sent.
-func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query string) {
+// CompleteEvent completes the event of a finished request, with the method and path that the client sent. It returns
+// the query that the client sent.
+func (s *State) CompleteEvent(e *tail.Event, r *http.Request, err error) (query string) {
 	e.Method = r.Method
 	e.Path = r.URL.Path
 	query = r.URL.RawQuery

@@ -62,15 +62,15 @@ func (s *State) PeekExtra() *Extra {
 	return s.optional.extra
 }
 
-// Detour returns the match to serve: m, or m with the service that a policy or else a hook has chosen.
-func (s *State) Detour(ctx context.Context, m gateway.Match) (_ gateway.Match, err error) {
+// MatchForChosenService returns the match to serve: m, or m with the service that a policy or else a hook has chosen.
+func (s *State) MatchForChosenService(ctx context.Context, m gateway.Match) (_ gateway.Match, err error) {
 	extra := s.PeekExtra()
 	service := s.Script.Decisions().Service
 	if extra != nil && extra.Service != "" {
 		service = extra.Service
 	}
 	if service != "" {
-		m, err = m.Via(ctx, service)
+		m, err = m.WithService(ctx, service)
 	}
 
 	if extra != nil {

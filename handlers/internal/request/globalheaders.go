@@ -44,7 +44,7 @@ func CheckGlobalHeader(name string, values ...string) error {
 	switch {
 	case !httpguts.ValidHeaderFieldName(name):
 		return fmt.Errorf("global_headers: %q must be a header name, such as X-Served-By", name)
-	case slices.Contains(hook.Framing[:], http.CanonicalHeaderKey(name)):
+	case slices.Contains(hook.FramingHeaders[:], http.CanonicalHeaderKey(name)):
 		return fmt.Errorf("global_headers: %q controls message framing and cannot be set", name)
 	case len(values) == 0:
 		return fmt.Errorf("global_headers: %q must have a value", name)
@@ -93,7 +93,7 @@ func (g GlobalHeaders) addMissing(header http.Header, r *http.Request) {
 		}
 
 		if h.variesByRequest {
-			StateOf(r).MarkPersonal() // a cache in front of the gateway must not replay it
+			StateOf(r).MarkUncacheable() // a cache in front of the gateway must not replay it
 		}
 		repl, _ := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 		for _, value := range h.values {

@@ -63,8 +63,8 @@ func IdentityOf(r *http.Request) identity.Identity {
 	return who
 }
 
-// AddIdentity makes the named headers a part of the identity, such as those that forward_auth has copied.
-func (s *State) AddIdentity(header http.Header, names []string) {
+// AddHeadersToIdentity makes the named headers a part of the identity, such as those that forward_auth has copied.
+func (s *State) AddHeadersToIdentity(header http.Header, names []string) {
 	var sum uint64 // does not depend on the order of the names
 	for _, name := range names {
 		for _, value := range header[name] {

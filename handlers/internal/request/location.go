@@ -44,9 +44,9 @@ func Location(origin, path, query string) string {
 	return origin + path + query
 }
 
-// Directory returns the Location that adds a slash to the path of a request. It restores a prefix that Caddy's
+// LocationWithSlash returns the Location that adds a slash to the path of a request. It restores a prefix that Caddy's
 // handle_path has removed.
-func Directory(r *http.Request) string {
+func LocationWithSlash(r *http.Request) string {
 	u := r.URL
 	original, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request)
 	if ok && strings.HasSuffix(original.URL.Path, u.Path) {

@@ -25,7 +25,7 @@ func Normalize(r *http.Request) {
 
 // NormalizeHost gives a request the canonical form of its host, unless that is malformed, which routing rejects.
 func NormalizeHost(r *http.Request) {
-	host, ok := resource.NormalHost(r.Host)
+	host, ok := resource.NormalizeHostHeader(r.Host)
 	if !ok || host == r.Host {
 		return
 	}
@@ -70,7 +70,7 @@ var offersHTTP = regexp.MustCompile(`(?i)(^|[,\s])(h2c?|http|tls)\b`)
 func RestoreEscapes(r *http.Request) {
 	if r.URL.RawPath != "" {
 		if strings.Contains(r.URL.RawPath, "%") {
-			r.URL.RawPath = urlpath.Valid(r.URL.RawPath)
+			r.URL.RawPath = urlpath.EscapeInvalidChars(r.URL.RawPath)
 		}
 		return
 	}
@@ -78,7 +78,7 @@ func RestoreEscapes(r *http.Request) {
 	original, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request)
 	if ok && original.URL.RawPath != "" {
 		sent := *original.URL
-		sent.RawPath = urlpath.Valid(sent.RawPath)
+		sent.RawPath = urlpath.EscapeInvalidChars(sent.RawPath)
 		urlpath.Set(r.URL, urlpath.Respell(&sent, r.URL.Path))
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// Conclude decides the outcome of a request that has ended with err, which may be nil, and stores it in the state. It
-// returns the status that the request counts as. runsModules says whether its route runs modules.
-func (s *State) Conclude(w *Writer, err error, runsModules bool) (status int) {
+// RecordOutcome decides the outcome of a request that has ended with err, which may be nil, and stores it in the state.
+// It returns the status that the request counts as. runsModules says whether its route runs modules.
+func (s *State) RecordOutcome(w *Writer, err error, runsModules bool) (status int) {
 	s.Result, status = s.decideOutcome(w, err, runsModules)
 	if s.BodyTimeout || errors.Is(err, httpmsg.ErrBodyTimeout) {
 		s.Reason = httpmsg.ErrBodyTimeout.Error()

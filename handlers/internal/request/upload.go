@@ -121,7 +121,7 @@ func (b *uploadBody) Close() error {
 
 // WriteHeader implements [http.ResponseWriter].
 func (u *Upload) WriteHeader(status int) {
-	if u.status == 0 && httpwriter.Final(status) {
+	if u.status == 0 && httpwriter.IsFinalStatus(status) {
 		u.status = status
 		u.protected = status == http.StatusSwitchingProtocols
 		u.protectUnreadBody(false, false) // the header is not sent yet, and nothing is streamed
@@ -269,9 +269,9 @@ func (u *Upload) interruptRead() bool {
 	return http.NewResponseController(u.ResponseWriter).SetReadDeadline(time.Unix(1, 0)) == nil
 }
 
-// Cause replaces the 499 of a request whose body the server has timed out with a 408. The failing read cancels the
-// request before it returns, which ends a waiting hook as if the client had left. u and err may be nil.
-func (u *Upload) Cause(err error) error {
+// ReplaceIfBodyTimeout replaces the 499 of a request whose body the server has timed out with a 408. The failing read
+// cancels the request before it returns, which ends a waiting hook as if the client had left. u and err may be nil.
+func (u *Upload) ReplaceIfBodyTimeout(err error) error {
 	if !u.isPartlyRead() || StatusOf(err) != httpmsg.StatusClientClosed {
 		return err
 	}
@@ -286,7 +286,7 @@ func (u *Upload) Cause(err error) error {
 
 	select {
 	case failure := <-result:
-		if timeout := httpmsg.BodyTimeout(failure); timeout != nil {
+		if timeout := httpmsg.AsBodyTimeout(failure); timeout != nil {
 			return timeout
 		}
 	case <-time.After(drainTime): // something else has canceled the request, and End interrupts the read

@@ -23,6 +23,6 @@ var informativeHeader = regexp.MustCompile(
 	`^(?i)[+]?(x-real-ip|x-forwarded-for|forwarded|x-request-id|x-correlation-id|traceparent|tracestate):?$`,
 )
 
-// IsInformative reports whether a request header, named as in request_header, tells an upstream about a request without
-// selecting its response.
-func IsInformative(name string) bool { return informativeHeader.MatchString(name) }
+// IsInformativeHeader reports whether a request header, named as in request_header, tells an upstream about a request
+// without selecting its response.
+func IsInformativeHeader(name string) bool { return informativeHeader.MatchString(name) }

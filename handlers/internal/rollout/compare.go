@@ -75,13 +75,13 @@ func (c *comparison) compare() {
 
 	if result.undecided != "" {
 		tally.Reached(append(exercised, c.reachableChanges()...))
-		tally.Undecided(result.undecided)
+		tally.CountUndecided(result.undecided)
 		return
 	}
 
-	tally.Exercised(exercised)
+	tally.MarkExercised(exercised)
 	if !differs(result.Difference) {
-		tally.Same()
+		tally.CountSame()
 		return
 	}
 
@@ -96,7 +96,7 @@ func (c *comparison) compare() {
 	if !c.candidate.Record.Unattended {
 		result.ClientParts = ""
 	}
-	tally.Differs(result.Difference, example)
+	tally.CountDifference(result.Difference, example)
 }
 
 func (c *comparison) replayBoth() (result pairResult) {
@@ -191,14 +191,14 @@ func (c *comparison) replayLive() *outcome {
 // exercisedChanges returns the positions of the changes that the request has used, or no longer uses.
 func (c *comparison) exercisedChanges(live, cand *outcome) []int {
 	view := cmp.Or(cand.view, c.candidate.Overlay.View(overlay.Baseline))
-	view.Use(c.candidate.Domains(c.table, c.live.Match, c.recording.request.Host)...)
-	view.Use(c.cand.Match.Resources(cand.ranHookOf, cand.upstream != "")...)
-	for _, key := range c.live.Match.Resources(live.ranHookOf, live.upstream != "") {
+	view.RecordUse(c.candidate.Domains(c.table, c.live.Match, c.recording.request.Host)...)
+	view.RecordUse(c.cand.Match.UsedResources(cand.ranHookOf, cand.upstream != "")...)
+	for _, key := range c.live.Match.UsedResources(live.ranHookOf, live.upstream != "") {
 		if key.Kind == "route" || c.candidate.Overlay.Deletes(key) {
-			view.Use(key)
+			view.RecordUse(key)
 		}
 	}
-	return view.Used()
+	return view.UsedChangePositions()
 }
 
 // describeDifference describes how the candidate would handle a request differently. It ignores the parts named in
@@ -263,7 +263,7 @@ func upstreamParts(live, cand *outcome) (names []string) {
 	if live.upstreamHead != nil && cand.upstreamHead != nil {
 		adapted := live.upstreamHead.Clone(live.upstreamHead.Context())
 		if cand.needs.Readable && !live.needs.Readable {
-			httpmsg.AcceptReadable(adapted.Header)
+			httpmsg.DropUnreadableEncodings(adapted.Header)
 		}
 
 		sent := headParts(cand.upstreamHead)

@@ -20,7 +20,7 @@ func (c *comparison) replayWithExpiredStorage(hits []any) (all []pairResult) {
 		result.Cold = true
 
 		if result.undecided != "" {
-			if sameCode && len(result.cand.view.Used()) == 0 {
+			if sameCode && len(result.cand.view.UsedChangePositions()) == 0 {
 				continue // an unchanged computation, such as fetching a token, says nothing about the change
 			}
 			result.undecided += ", once dgate/storage has no value"

@@ -79,7 +79,7 @@ func (q *Queue) ensureState(id string, live *chain.Set, rehearser *gateway.Rehea
 	if q.states[id] == nil {
 		state := newRehearsalState(live)
 		q.states[id] = state
-		rehearser.After(func() {
+		rehearser.OnEnd(func() {
 			q.mu.Lock()
 			defer q.mu.Unlock()
 			delete(q.states, id)

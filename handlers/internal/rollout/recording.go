@@ -138,7 +138,7 @@ func (b *replayBody) Read(p []byte) (int, error) {
 	b.read.Store(true)
 	n, err := b.Reader.Read(p)
 	if errors.Is(err, io.EOF) && !b.complete {
-		b.run.Undecided("a body was not read completely, or is larger than 256 KiB")
+		b.run.MarkUndecided("a body was not read completely, or is larger than 256 KiB")
 		return n, errIncompleteBody
 	}
 	if errors.Is(err, io.EOF) && b.atEnd != nil {

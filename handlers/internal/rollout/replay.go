@@ -117,7 +117,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	}
 
 	state := request.StateOf(r)
-	m := rp.rehearser.Match(rp.candidate, matched.Match)
+	m := rp.rehearser.ReplayableMatch(rp.candidate, matched.Match)
 	upstream := &replayProxy{outcome: result, recording: rec, run: run, baseline: baseline, clientGotBody: &recorder.begun}
 	upstream.upload, _ = r.Body.(*replayBody)
 	end := &chain.End{Chains: rp.state.policies, Gateway: rp.rehearser.Gateway(), Match: m, Forwarder: upstream}
@@ -135,26 +135,26 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	state.Script.Watched = true // as for tail, so that the hooks that run are recorded
 	if steps := m.Chain(); steps != nil {
 		if err := rp.state.policies.Add(steps); err != nil {
-			run.Undecided(err.Error())
+			run.MarkUndecided(err.Error())
 		}
 	}
 
 	err := rp.serveRecovering(m, recorder, r, serve)
 	if ctx.Err() != nil {
-		run.Undecided("the response did not end within " + maxReplay.String())
+		run.MarkUndecided("the response did not end within " + maxReplay.String())
 	}
 
 	extra := state.PeekExtra()
 	replayFailedOver := extra != nil && extra.FailedOver && !result.stopped
 	// A failover involves several responses, and the recording has only the last one.
 	if rec.failedOver || replayFailedOver {
-		run.Undecided("the request failed over to another service or model")
+		run.MarkUndecided("the request failed over to another service or model")
 	}
 
 	result.effects, result.settings = rp.awaitEffects(ctx, run)
 	result.Names = state.Names
 	result.steps = state.Script.Steps()
-	result.undecided = run.Why()
+	result.undecided = run.UndecidedReason()
 	result.hookErr = state.Script.Failure
 	result.body = recorder.body
 	result.storageHits = run.Hits()
@@ -208,13 +208,13 @@ func responseParts(recorder *responseRecorder, m gateway.Match, err error) parts
 func (rp *replayer) awaitEffects(ctx context.Context, run *rehearsal.Run) (writes, settings parts) {
 	ctx, cancel := context.WithTimeout(ctx, maxSettle)
 	defer cancel()
-	if !rp.rehearser.Settle(ctx) {
-		run.Undecided("a ctx.waitUntil task did not end within " + maxSettle.String())
+	if !rp.rehearser.AwaitBackgroundTasks(ctx) {
+		run.MarkUndecided("a ctx.waitUntil task did not end within " + maxSettle.String())
 	}
 
 	writes, settings, err := effectParts(run.Effects())
 	if err != nil {
-		run.Undecided("the writes of a module cannot be compared")
+		run.MarkUndecided("the writes of a module cannot be compared")
 	}
 	return writes, settings
 }

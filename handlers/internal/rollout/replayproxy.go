@@ -31,7 +31,7 @@ type replayProxy struct {
 func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	// This is a second request, by which a hook fetches the whole response after a partial one. That was not recorded.
 	if first := p.outcome.upstreamHead; first != nil && httpmsg.MayGetPartialResponse(first) {
-		p.run.Undecided("a hook needs the whole response, but the client sent HEAD, a range or a condition")
+		p.run.MarkUndecided("a hook needs the whole response, but the client sent HEAD, a range or a condition")
 		return errStopped
 	}
 
@@ -67,8 +67,8 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 func (p *replayProxy) recordRequest(exchange *upstream.Exchange, out *http.Request) {
 	o := p.outcome
 	var err error
-	if o.sendingParts, o.deliveryParts, err = exchange.Settings(); err != nil {
-		p.run.Undecided("the settings of the service cannot be compared")
+	if o.sendingParts, o.deliveryParts, err = exchange.SettingsToCompare(); err != nil {
+		p.run.MarkUndecided("the settings of the service cannot be compared")
 	}
 
 	// A step has read a body of unknown length before the proxy, and so has buffered it.

@@ -65,14 +65,14 @@ func Begin(
 ) (MatchResult, *Request) {
 	var cand MatchResult
 	cand.Match, cand.Err = env.Gateway.MatchCandidate(candidateTable, namespace, r)
-	cand.Match.Draw(r, &live.Match) // take the same branch of a traffic split as the live match
+	cand.Match.DrawShare(r, &live.Match) // take the same branch of a traffic split as the live match
 	if candidateTable.Record.Mode == candidate.Canary {
 		state.Canary = &candidateTable.Record.ID
 	}
 
 	rerouted := !gateway.SameMatch(live.Match, live.Err, cand.Match, cand.Err)
-	if !rerouted && !candidateTable.MayReach(live.Match) {
-		candidateTable.Tally.Untouched()
+	if !rerouted && !candidateTable.MayAffectIndirectly(live.Match) {
+		candidateTable.Tally.CountUntouched()
 		revealCanaryStorage(candidateTable.Record, r, live.Match)
 		return live, nil
 	}
@@ -90,22 +90,22 @@ func Begin(
 		state.InCanary = true
 		caller.Canary = candidateTable.Record.ID
 		state.SetField("canary", candidateTable.Record.ID)
-		ctx = candidateTable.On(ctx)
+		ctx = candidateTable.MarkServing(ctx)
 		served = cand
 		mode = overlay.InCanary
 	case candidateTable.Record.Mode == candidate.Canary: // the client is in the control group
 	case r.Header["Upgrade"] != nil || r.Method == http.MethodConnect:
 		req.upgrade = true
 	case !env.Queue.isFull():
-		req.recording = newRecording(r, state, candidateTable.Applied())
+		req.recording = newRecording(r, state, candidateTable.StoreIndex())
 		ctx = req.recording.start.With(ctx)
 	}
 
 	req.view = candidateTable.Overlay.View(mode)
 	if candidateTable.Record.Mode == candidate.Canary {
-		caller.Shares = req.view.SharesCache
+		caller.Shares = req.view.RecordStorageUse
 		caller.Changes = candidateTable.Overlay.Changes
-		ctx = caller.With(ctx)
+		ctx = caller.AddToContext(ctx)
 	}
 
 	// From here on, the view records which of the candidate's changes the request uses.
@@ -135,7 +135,7 @@ func revealCanaryStorage(record *candidate.Record, r *http.Request, m gateway.Ma
 	var group candidate.Open
 	record.Assign(&group, request.ClientIP(r))
 	if group.InCanary {
-		*r = *r.WithContext(storage.Caller{Canary: record.ID}.With(r.Context()))
+		*r = *r.WithContext(storage.Caller{Canary: record.ID}.AddToContext(r.Context()))
 	}
 }
 
@@ -152,14 +152,14 @@ func countedRoute(first, second MatchResult) candidate.Route {
 
 // affected reports whether the request counts for the candidate: it has used a change, or run a module that has read a
 // changed resource for an earlier request.
-func (req *Request) affected() bool { return req.usesChange() || req.view.RanReader() }
+func (req *Request) affected() bool { return req.usesChange() || req.view.RanModuleThatReadChanges() }
 
 // mayHideChange reports whether a rehearsed request got a cached value, whose computation may use a change.
 func (req *Request) mayHideChange() bool {
 	return req.recording != nil && req.recording.start.SawCached()
 }
 
-func (req *Request) usesChange() bool { return req.rerouted || len(req.view.Used()) > 0 }
+func (req *Request) usesChange() bool { return req.rerouted || len(req.view.UsedChangePositions()) > 0 }
 
 // reachableChanges returns the positions of the changes that a request may use. It is an upper bound, for a request
 // that no replay follows to its end.
@@ -167,9 +167,9 @@ func (req *Request) reachableChanges() []int {
 	view := req.candidate.Overlay.View(overlay.Baseline)
 	// Assume that every module runs, and that the upstream is called (true).
 	mayRun := func(string) bool { return true }
-	view.Use(req.live.Match.Resources(mayRun, true)...)
-	view.Use(req.cand.Match.Resources(mayRun, true)...)
-	return append(view.Used(), req.view.Used()...)
+	view.RecordUse(req.live.Match.UsedResources(mayRun, true)...)
+	view.RecordUse(req.cand.Match.UsedResources(mayRun, true)...)
+	return append(view.UsedChangePositions(), req.view.UsedChangePositions()...)
 }
 
 // isExpected reports whether the canary is meant to give the request this error status or redirect.
@@ -186,7 +186,7 @@ func (req *Request) isExpected(status int, state *request.State) bool {
 			resources = append(resources, "route/"+m.Names().Namespace+"/"+m.Names().Route)
 		}
 	}
-	for _, i := range req.view.Used() {
+	for _, i := range req.view.UsedChangePositions() {
 		resources = append(resources, record.Changes[i].Name())
 	}
 
@@ -205,9 +205,9 @@ func (req *Request) Responding() func() {
 }
 
 func (req *Request) countUpgrade() {
-	req.candidate.Tally.Touched()
+	req.candidate.Tally.CountTouched()
 	req.candidate.Tally.Reached(req.reachableChanges())
-	req.candidate.Tally.Undecided("it is a WebSocket, another upgrade or a CONNECT request")
+	req.candidate.Tally.CountUndecided("it is a WebSocket, another upgrade or a CONNECT request")
 }
 
 // FallThrough ends and counts a request that Caddy's next handler serves. fallsThrough reports whether a request with a
@@ -221,15 +221,15 @@ func (req *Request) FallThrough(fallsThrough func(error) bool) {
 	defer tally.End()
 	switch {
 	case fallsThrough(req.cand.Err) && fallsThrough(req.live.Err):
-		tally.Untouched()
+		tally.CountUntouched()
 	case req.candidate.Record.Mode == candidate.Canary:
-		tally.Touched()
+		tally.CountTouched()
 	case req.recording == nil: // the queue of replays was full
-		tally.Touched()
-		tally.Skipped()
+		tally.CountTouched()
+		tally.CountSkipped()
 	case req.cand.Err != nil: // the candidate would reject the request
-		tally.Touched()
-		tally.Differs(
+		tally.CountTouched()
+		tally.CountDifference(
 			candidate.Difference{Status: request.StatusOf(req.live.Err), NewStatus: request.StatusOf(req.cand.Err)},
 			req.recording.example(""),
 		)
@@ -237,10 +237,10 @@ func (req *Request) FallThrough(fallsThrough func(error) bool) {
 		names := req.cand.Match.Names()
 		view := req.candidate.Overlay.View(overlay.Baseline)
 		// No module has run, and no upstream was called.
-		view.Use(req.cand.Match.Resources(func(string) bool { return false }, false)...)
-		tally.Touched()
-		tally.Exercised(view.Used())
-		tally.Differs(
+		view.RecordUse(req.cand.Match.UsedResources(func(string) bool { return false }, false)...)
+		tally.CountTouched()
+		tally.MarkExercised(view.UsedChangePositions())
+		tally.CountDifference(
 			candidate.Difference{Namespace: names.Namespace, NewRoute: names.Route}, req.recording.example(""),
 		)
 	}
@@ -265,7 +265,7 @@ func (req *Request) End(sent, status int, state *request.State) {
 		succeeded := !failed && status < http.StatusBadRequest && !req.open.Redirected
 		req.countAwaitedChanges(state, succeeded || req.open.Expected)
 		// Tasks of ctx.waitUntil may still fail, so the request is counted when they have ended.
-		if backgroundFailed := state.Script.Background(); backgroundFailed != nil && !failed {
+		if backgroundFailed := state.Script.BackgroundWaiter(); backgroundFailed != nil && !failed {
 			go func() { req.countServed(status, backgroundFailed()) }() // the hook's timeout ends the wait
 		} else {
 			req.countServed(status, failed)
@@ -281,14 +281,14 @@ func (req *Request) End(sent, status int, state *request.State) {
 
 	switch {
 	case !req.affected() && !req.mayHideChange():
-		tally.Untouched()
+		tally.CountUntouched()
 	case req.upgrade:
 		req.countUpgrade()
 	case req.queueReplay(sent, state):
 		return // the replay ends it
 	default:
 		tally.Reached(req.reachableChanges())
-		tally.Skipped()
+		tally.CountSkipped()
 	}
 	tally.End()
 }
@@ -299,13 +299,13 @@ func (req *Request) countServed(status int, failed bool) {
 	defer tally.End()
 
 	if !req.affected() {
-		tally.Untouched()
+		tally.CountUntouched()
 		return
 	}
 
-	tally.Touched()
+	tally.CountTouched()
 	req.open.Route.Indirect = !req.usesChange()
-	tally.Served(&req.open, status, failed)
+	tally.CountResponse(&req.open, status, failed)
 }
 
 // isFailure reports whether a request counts against its group in a canary. That includes a client that gives up,
@@ -319,7 +319,7 @@ func isFailure(outcome tail.Outcome, status int) bool {
 func (req *Request) queueReplay(status int, live *request.State) bool {
 	tally := req.candidate.Tally
 	id := req.candidate.Record.ID
-	tally.Touched()
+	tally.CountTouched()
 	if req.recording == nil || req.env.Gateway.Table().Candidate(id) == nil {
 		return false
 	}

@@ -29,11 +29,11 @@ func (req *Request) countAwaitedChanges(state *request.State, succeeded bool) {
 	ofRoute := req.candidate.Overlay.View(overlay.Baseline)
 	if m, called := req.cand.Match, state.CalledService(); called != "" {
 		noHookRan := func(string) bool { return false }
-		ofRoute.Use(m.Resources(noHookRan, called == m.Names().Service)...)
+		ofRoute.RecordUse(m.UsedResources(noHookRan, called == m.Names().Service)...)
 	}
 
 	var names []string
-	for _, i := range append(ofRoute.Used(), req.view.Used()...) {
+	for _, i := range append(ofRoute.UsedChangePositions(), req.view.UsedChangePositions()...) {
 		name := record.Changes[i].Name()
 		if slices.Contains(record.Awaited, name) && !slices.Contains(names, name) {
 			names = append(names, name)

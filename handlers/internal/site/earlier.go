@@ -15,9 +15,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// Examined reports whether an earlier directive may have told the upstream something about the client that a cache does
-// not know. With forward_auth, that depends on whether it has run for this request.
-func (p *Place) Examined(r *http.Request) bool {
+// MayHaveExaminedClient reports whether an earlier directive may have told the upstream something about the client that
+// a cache does not know. With forward_auth, that depends on whether it has run for this request.
+func (p *Place) MayHaveExaminedClient(r *http.Request) bool {
 	if p.personalizes || !p.forwardsAuth {
 		return p.personalizes
 	}
@@ -59,7 +59,7 @@ func selectingValues(handler caddyhttp.MiddlewareHandler) (all []string) {
 
 	for _, fields := range []http.Header{h.Request.Set, h.Request.Add} {
 		for name, values := range fields {
-			if !request.IsInformative(name) {
+			if !request.IsInformativeHeader(name) {
 				all = append(all, values...)
 			}
 		}

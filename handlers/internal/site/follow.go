@@ -45,7 +45,7 @@ type block struct {
 func (s *Site) Follow(sample Sample) []Stop {
 	r := &http.Request{Method: http.MethodGet, Host: sample.Host, URL: &url.URL{Path: sample.Path}, Body: http.NoBody}
 	w := walk{sample: sample, replacer: caddy.NewReplacer(), known: map[string]match{}}
-	w.request = caddyhttp.PrepareRequest(r, w.replacer, request.Discard(), new(caddyhttp.Server))
+	w.request = caddyhttp.PrepareRequest(r, w.replacer, request.DiscardWriter(), new(caddyhttp.Server))
 
 	w.followRoutes(s.tree, s.routes, nil, true)
 	return w.stops

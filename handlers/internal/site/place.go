@@ -33,9 +33,9 @@ type Place struct {
 	personalizes bool // an earlier directive changes the request depending on the client
 }
 
-// Of returns a function that finds the place of a handler on its first call. Call Of from Provision, and the function
-// from ServeHTTP.
-func Of(ctx caddy.Context, handler caddyhttp.MiddlewareHandler) func() *Place {
+// PlaceFinder returns a function that finds the place of a handler on its first call. Call Of from Provision, and the
+// function from ServeHTTP.
+func PlaceFinder(ctx caddy.Context, handler caddyhttp.MiddlewareHandler) func() *Place {
 	var server *caddyhttp.Server
 	if ctx.Context != nil { // a handler can be provisioned outside Caddy
 		server, _ = ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
@@ -43,7 +43,7 @@ func Of(ctx caddy.Context, handler caddyhttp.MiddlewareHandler) func() *Place {
 
 	return sync.OnceValue(func() *Place {
 		all := new(Place)
-		for _, place := range Find(server, func(h caddyhttp.MiddlewareHandler) bool { return h == handler }) {
+		for _, place := range FindPlaces(server, func(h caddyhttp.MiddlewareHandler) bool { return h == handler }) {
 			all.Hosts = append(all.Hosts, place.Hosts...)
 			all.Later = append(all.Later, place.Later...)
 			all.forwardsAuth = all.forwardsAuth || place.forwardsAuth
@@ -53,8 +53,8 @@ func Of(ctx caddy.Context, handler caddyhttp.MiddlewareHandler) func() *Place {
 	})
 }
 
-// Find returns the places of the selected handlers. One in a named route has a place for each invoke.
-func Find(server *caddyhttp.Server, selects func(caddyhttp.MiddlewareHandler) bool) (places []Place) {
+// FindPlaces returns the places of the selected handlers. One in a named route has a place for each invoke.
+func FindPlaces(server *caddyhttp.Server, selects func(caddyhttp.MiddlewareHandler) bool) (places []Place) {
 	if server == nil {
 		return nil
 	}

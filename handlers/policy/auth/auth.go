@@ -204,7 +204,7 @@ func (a *Auth) Findings(where policy.LintContext) lint.Findings {
 	methods, _ := a.decodeMethods() // Provision reports the error
 	for _, m := range methods {
 		methodFindings := append(m.warnings, policy.Findings(m.method, where)...)
-		found = append(found, methodFindings.Under(m.field, m.field+" ")...)
+		found = append(found, methodFindings.UnderField(m.field, m.field+" ")...)
 	}
 	return found
 }
@@ -212,7 +212,7 @@ func (a *Auth) Findings(where policy.LintContext) lint.Findings {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler]. It tries the methods in order. If the policy is optional, a
 // request in which no method finds credentials continues as anonymous.
 func (a *Auth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	request.StateOf(r).MarkPersonal() // the response depends on the user, so caches must not share it
+	request.StateOf(r).MarkUncacheable() // the response depends on the user, so caches must not share it
 	for _, p := range a.oauthResources {
 		if p.isMetadataRequest(r) {
 			return p.serveMetadata(w, r)
@@ -258,7 +258,7 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 	for i, m := range a.methods {
 		logKeyOwner(r, failures[i])
 		// Only the challenges for the final status are sent, so each method sets its own on a separate writer.
-		recorder := request.Discard()
+		recorder := request.DiscardWriter()
 		err := m.reject(recorder, failures[i])
 		status := request.StatusOf(err)
 		errs[status] = err

@@ -250,7 +250,7 @@ func TestKeyIsRechecked(t *testing.T) {
 		r, _ := preparedRequest()
 		r.Header.Set("X-Api-Key", "k")
 		err := a.ServeHTTP(
-			request.Discard(), r, caddyhttp.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) error {
+			request.DiscardWriter(), r, caddyhttp.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) error {
 				select {
 				case <-r.Context().Done():
 				case <-time.After(time.Hour):

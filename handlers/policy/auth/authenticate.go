@@ -95,7 +95,7 @@ func (a *authenticate) AdjustTraits(t *policy.Traits) {
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (a *authenticate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	request.StateOf(r).MarkPersonal() // the response depends on the user, so caches must not share it
+	request.StateOf(r).MarkUncacheable() // the response depends on the user, so caches must not share it
 	proceed, err := a.verify(w, r, next)
 	if err != nil {
 		return a.reject(w, err)
@@ -121,7 +121,7 @@ func (a *authenticate) verify(
 
 	// A cache must know which headers the hook sets for the upstream besides its claims, such as the tenant that a user
 	// has selected. These headers also stay if another method of auth admits the request.
-	s.AddIdentity(r.Header, changedHeaders(headerBefore, r.Header))
+	s.AddHeadersToIdentity(r.Header, changedHeaders(headerBefore, r.Header))
 	if result.Rejection != nil {
 		return nil, fmt.Errorf("module %s: %w", a.Module, result.Rejection)
 	}
@@ -147,7 +147,7 @@ func (a *authenticate) verify(
 // changedHeaders returns the names of the headers that have new values, except those that only serve logging.
 func changedHeaders(before, after http.Header) (names []string) {
 	for name, values := range after {
-		if !slices.Equal(values, before[name]) && !request.IsInformative(name) {
+		if !slices.Equal(values, before[name]) && !request.IsInformativeHeader(name) {
 			names = append(names, name)
 		}
 	}

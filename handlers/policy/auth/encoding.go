@@ -29,7 +29,7 @@ func (j JWT) MarshalJSON() ([]byte, error) {
 // options need: see [requiredFeatureLevel].
 func (j *JWT) UnmarshalJSON(data []byte) error {
 	type fields JWT
-	if err := resource.StrictJSON(data, (*fields)(j)); err != nil {
+	if err := resource.UnmarshalStrict(data, (*fields)(j)); err != nil {
 		return err
 	}
 
@@ -66,7 +66,7 @@ func (o OIDC) MarshalJSON() ([]byte, error) {
 // UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields.
 func (o *OIDC) UnmarshalJSON(data []byte) error {
 	type fields OIDC
-	err := resource.StrictJSON(data, (*fields)(o))
+	err := resource.UnmarshalStrict(data, (*fields)(o))
 	splitClaims(&o.Claims, o.ClaimValues)
 	o.minFeatureLevel = requiredFeatureLevel(data, o.ClaimValues)
 	return err

@@ -68,7 +68,7 @@ func (ref *issuerRef) acquire(env *policy.Env, key issuerKey) (_ *issuerState, e
 			s.transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 		}
 
-		client := jwt.Client(s.transport)
+		client := jwt.NewIssuerClient(s.transport)
 		s.keys = jwt.NewRemote(key.jwks, key.issuer, client)
 		if key.clientID != "" {
 			s.provider = newProvider(key.issuer, client, s.keys)
@@ -124,7 +124,7 @@ func expandIfOnSite(env *policy.Env, text string) (string, error) {
 // expandSiteSecret replaces the placeholders in a secret option of a site, and warns if the result could be guessed.
 func expandSiteSecret(ctx caddy.Context, option, text string) (string, error) {
 	text, err := caddy.NewReplacer().ReplaceOrErr(text, true, true)
-	if err == nil && resource.Unexpanded(text) {
+	if err == nil && resource.IsUnexpandedReference(text) {
 		ctx.Logger().Warn(
 			option+" "+resource.UnexpandedProblem, zap.String("rule", string(lint.GuessableCredential)),
 		)

@@ -181,7 +181,7 @@ func (j *JWT) Cleanup() error { return j.issuerRef.release() }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (j *JWT) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	request.StateOf(r).MarkPersonal() // the response depends on the user, so caches must not share it
+	request.StateOf(r).MarkUncacheable() // the response depends on the user, so caches must not share it
 	if j.oauthResource.isMetadataRequest(r) {
 		return j.oauthResource.serveMetadata(w, r)
 	}

@@ -54,7 +54,7 @@ func hmacToken(t *testing.T, claims string) string {
 
 func preparedRequest() (*http.Request, *caddy.Replacer) {
 	repl := caddy.NewReplacer()
-	return caddyhttp.PrepareRequest(httptest.NewRequest(http.MethodGet, "/", nil), repl, request.Discard(), nil), repl
+	return caddyhttp.PrepareRequest(httptest.NewRequest(http.MethodGet, "/", nil), repl, request.DiscardWriter(), nil), repl
 }
 
 // statusAfter returns 200 if a handler admits a request, else the status of its error.
@@ -62,7 +62,7 @@ func statusAfter(h policy.Handler, r *http.Request) int {
 	admitted := caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error {
 		return caddyhttp.Error(http.StatusOK, nil)
 	})
-	failure, _ := errors.AsType[caddyhttp.HandlerError](h.ServeHTTP(request.Discard(), r, admitted))
+	failure, _ := errors.AsType[caddyhttp.HandlerError](h.ServeHTTP(request.DiscardWriter(), r, admitted))
 	return failure.StatusCode
 }
 

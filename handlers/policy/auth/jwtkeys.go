@@ -35,7 +35,7 @@ func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
 		if err != nil {
 			return fmt.Errorf("key: %w", err)
 		}
-		if j.keys, err = jwt.Public(text); err != nil {
+		if j.keys, err = jwt.ParsePublicKey(text); err != nil {
 			return fmt.Errorf("key %w", err)
 		}
 
@@ -54,7 +54,7 @@ func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
 		if err != nil {
 			return fmt.Errorf("shared_secret: %w", err)
 		}
-		if j.keys, err = jwt.Secret([]byte(text)); err != nil {
+		if j.keys, err = jwt.NewSecretKeys([]byte(text)); err != nil {
 			return fmt.Errorf("shared_secret: %w", err)
 		}
 
@@ -101,7 +101,7 @@ func (j *JWT) secretKeys(r *http.Request) (jwt.Keys, error) {
 	if err != nil {
 		return nil, err
 	}
-	keys, err := jwt.Secret([]byte(value))
+	keys, err := jwt.NewSecretKeys([]byte(value))
 	if err != nil {
 		return nil, fmt.Errorf("secret %s: %w", j.Secret, err)
 	}
@@ -110,7 +110,7 @@ func (j *JWT) secretKeys(r *http.Request) (jwt.Keys, error) {
 
 // SecretNeeds implements [policy.SecretChecker].
 func (*JWT) SecretNeeds(secret string) string {
-	if _, err := jwt.Secret([]byte(secret)); err != nil {
+	if _, err := jwt.NewSecretKeys([]byte(secret)); err != nil {
 		return fmt.Sprintf("%d bytes or more, and be no key in PEM", jwt.MinSecret)
 	}
 	return ""

@@ -167,15 +167,15 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 
 	var traits policy.Traits
 	k.AdjustTraits(&traits)
-	redact.Add(traits.CredentialHeaders, traits.CredentialParams)
-	return errors.Join(redact.Server(ctx), store.RequireStore())
+	redact.AddCredentialNames(traits.CredentialHeaders, traits.CredentialParams)
+	return errors.Join(redact.ServerLogs(ctx), store.RequireStore())
 }
 
 const authorization = "Authorization"
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (k *KeyAuth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	request.StateOf(r).MarkPersonal() // the response depends on the user, so caches must not share it
+	request.StateOf(r).MarkUncacheable() // the response depends on the user, so caches must not share it
 	key, consumer, err := k.verifyKey(r)
 	if err == nil {
 		return k.admit(w, r, next, key, consumer)

@@ -288,7 +288,7 @@ func (o *OIDC) Cleanup() error { return o.issuerRef.release() }
 // ServeHTTP implements [caddyhttp.MiddlewareHandler]. It serves the callback and logout paths itself. Any other request
 // continues if its session meets the requirements, and starts a login if it has none.
 func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	request.StateOf(r).MarkPersonal() // the response depends on the user, so caches must not share it
+	request.StateOf(r).MarkUncacheable() // the response depends on the user, so caches must not share it
 	c, err := o.newClient(r)
 	if err != nil {
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)

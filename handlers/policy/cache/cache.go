@@ -167,7 +167,7 @@ func (c *Cache) UnmarshalJSON(data []byte) error {
 	}
 
 	type fields Cache // drops the methods, which avoids recursion
-	return resource.StrictJSON(data, (*fields)(c))
+	return resource.UnmarshalStrict(data, (*fields)(c))
 }
 
 // AdjustTraits implements [policy.TraitsAdjuster].
@@ -258,7 +258,7 @@ func (c *Cache) Lint(where policy.LintContext) []string { return c.Findings(wher
 
 // Findings returns the warnings of Lint with their rules.
 func (c *Cache) Findings(policy.LintContext) lint.Findings {
-	return lint.Cache(c.Purge, int64(c.Size), entryWeight)
+	return lint.CacheFindings(c.Purge, int64(c.Size), entryWeight)
 }
 
 var (

@@ -761,7 +761,7 @@ func BenchmarkCacheHit(b *testing.B) {
 	ct := newCacheTest(b, "")
 	ct.responds(200, `Cache-Control: max-age=3600; Content-Type: text/plain; ETag: "a"; Vary: Accept-Encoding`)
 	ct.request("GET /a?b", "")
-	w := request.Discard()
+	w := request.DiscardWriter()
 	r := caddyhttp.PrepareRequest(
 		httptest.NewRequestWithContext(b.Context(), "GET", "http://shop.test/a?b", nil), caddy.NewReplacer(), w, nil,
 	)

@@ -64,7 +64,7 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	f.requestHeader = r.Header.Clone()
 	f.header = newDraftHeader(w.Header())
 	f.state.SetField(logField, cacheMiss)
-	f.personalMarksBefore = f.state.Personal()
+	f.personalMarksBefore = f.state.UncacheableCount()
 	f.requestTime = clock.Now()
 
 	// Register the fetch, so that an invalidation in the meantime keeps its response from being stored.

@@ -34,7 +34,7 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 	state.SetField(logField, cacheBypass) // until there is another result
 
 	// If earlier directives of the site have looked at the client, the response may be personal.
-	if c.place != nil && c.place().Examined(r) {
+	if c.place != nil && c.place().MayHaveExaminedClient(r) {
 		state.Script.Examined = true
 	}
 
@@ -175,7 +175,7 @@ func (c *Cache) revalidateInBackground(
 	}
 
 	// Make an unconditional GET for the whole body that is independent of the client.
-	w := request.Discard()
+	w := request.DiscardWriter()
 	maps.Copy(w.Header(), earlier.Clone())
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), revalidateTimeout)
 	clientReq := r

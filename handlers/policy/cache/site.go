@@ -13,9 +13,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// findPlace is [site.Of] for the directive dgate_cache. It also logs a warning if the site's rules turn the cache off.
+// findPlace is [site.PlaceFinder] for the directive dgate_cache. It also logs a warning if the site's rules turn the
+// cache off.
 func (c *Cache) findPlace(ctx caddy.Context) func() *site.Place {
-	find := site.Of(ctx, c)
+	find := site.PlaceFinder(ctx, c)
 	return sync.OnceValue(func() *site.Place {
 		place := find()
 		if len(place.Later) > 0 {

@@ -94,7 +94,7 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 
 	h.cancel = cancel
 	h.readsUser = userPlaceholder.MatchString(h.text)
-	redact.Handler(h.handler)
+	redact.HandlerLogs(h.handler)
 	return nil
 }
 
@@ -290,7 +290,7 @@ func (h *Handler) Lint(where policy.LintContext) []string { return h.Findings(wh
 
 // Findings returns the warnings of Lint with their rules.
 func (h *Handler) Findings(where policy.LintContext) lint.Findings {
-	return lint.Directives(h.text, options.UnsetPlaceholders(policyinfo.ReadsOf(h.text)), where.Routed != nil)
+	return lint.DirectiveFindings(h.text, options.UnsetPlaceholders(policyinfo.ReadsOf(h.text)), where.Routed != nil)
 }
 
 var (

@@ -26,7 +26,7 @@ func variesByRequest(text string) bool {
 		}
 
 		setsHeader := line[0] == "request_header" // the directive, then its arguments
-		onlyInformsUpstream := setsHeader && len(line) == 3 && request.IsInformative(line[1])
+		onlyInformsUpstream := setsHeader && len(line) == 3 && request.IsInformativeHeader(line[1])
 		if line[0] == "log_append" || onlyInformsUpstream {
 			continue
 		}

@@ -111,7 +111,7 @@ type responseWriter struct {
 
 // BeforeHeader applies the edits once.
 func (w *responseWriter) BeforeHeader(status int) {
-	if httpwriter.Final(status) {
+	if httpwriter.IsFinalStatus(status) {
 		w.pending.apply(w.Header())
 		w.pending = nil
 	}

@@ -74,7 +74,7 @@ func (p *IP) AdjustTraits(t *policy.Traits) {
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (p *IP) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	request.StateOf(r).MarkPersonal() // the response depends on the client, so caches must not share it
+	request.StateOf(r).MarkUncacheable() // the response depends on the client, so caches must not share it
 	addr, err := request.VerifiedAddr(r)
 	if err != nil {
 		return err

@@ -98,7 +98,7 @@ func (x *exchange) healthKey(r *http.Request, entry Entry) entryKey {
 		namespace: x.state.Namespace,
 		service:   cmp.Or(entry.Service, x.service),
 		model:     entry.Model,
-		canary:    overlay.ViewOf(r.Context()).Applies(),
+		canary:    overlay.ViewOf(r.Context()).SeesChanges(),
 	}
 }
 

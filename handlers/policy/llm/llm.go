@@ -120,7 +120,7 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 
 	defer func() { extra.BeforeProxy, extra.Priced = nil, nil }()
 	// The client's credentials for the gateway must not reach the provider.
-	r = gateway.Prepare(r, func(out *http.Request) { extra.WithholdCredentials(out, policy.User(out)) })
+	r = gateway.WithRequestEdit(r, func(out *http.Request) { extra.WithholdCredentials(out, policy.User(out)) })
 	if c != nil && ids != nil { // only serveRead checks who owns stored responses
 		return storedDataForbidden()
 	}

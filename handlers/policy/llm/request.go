@@ -215,7 +215,7 @@ func readBody(r *http.Request, limit int64) ([]byte, error) {
 		body, err = io.ReadAll(io.LimitReader(r.Body, limit+1))
 	}
 
-	if timeout := httpmsg.BodyTimeout(err); timeout != nil {
+	if timeout := httpmsg.AsBodyTimeout(err); timeout != nil {
 		return nil, timeout
 	}
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {

@@ -82,9 +82,9 @@ func (l *LLM) objectOwnerOf(r *http.Request) owner {
 	case id.Subject == "":
 		return owner{}
 	case l.env.Limiter.UsesFormerNames():
-		return owner{name: id.FormerOwner(), otherName: id.Key().String()}
+		return owner{name: id.LegacyOwnerName(), otherName: id.Key().String()}
 	}
-	return owner{name: id.Key().String(), otherName: id.FormerOwner()}
+	return owner{name: id.Key().String(), otherName: id.LegacyOwnerName()}
 }
 
 func storedDataForbidden() error {

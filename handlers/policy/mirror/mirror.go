@@ -356,7 +356,7 @@ func (m *Mirror) Lint(where policy.LintContext) []string { return m.Findings(whe
 
 // Findings returns the warnings of Lint with their rules.
 func (m *Mirror) Findings(policy.LintContext) lint.Findings {
-	return lint.Mirror(m.To)
+	return lint.MirrorFindings(m.To)
 }
 
 var (

@@ -97,7 +97,7 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 
 		state.Limited = true
 		if chain != nil {
-			state.Enter(chain, index) // attribute the rejection to this step
+			state.EnterStep(chain, index) // attribute the rejection to this step
 		}
 		return policy.Reject(http.StatusTooManyRequests, "the %s in %s %s", rule.budgetText, l.describeWindow(), reason)
 	}
@@ -128,7 +128,7 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 
 	if l.Count == ratelimit.Cost {
 		// The check runs just before the request is sent, when hooks can no longer change the model.
-		state.Script.SetVeto(func(out *http.Request) error { return requirePrice(state, out) })
+		state.Script.SetFinalCheck(func(out *http.Request) error { return requirePrice(state, out) })
 	}
 	return next.ServeHTTP(w, r)
 }

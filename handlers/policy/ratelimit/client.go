@@ -37,7 +37,7 @@ var addressPlaceholders = []string{"http.vars.client_ip", "http.request.remote.h
 func clientOf(r *http.Request, repl *caddy.Replacer, by string, countsUsers bool) client {
 	if countsUsers {
 		if id := request.IdentityOf(r); id.Subject != "" {
-			return client{kind: byUser, id: id.FormerClient(), user: id.Key()}
+			return client{kind: byUser, id: id.LegacyRateLimitName(), user: id.Key()}
 		}
 	} else if text := expandBy(repl, by); text != "" {
 		// The default, spelled out, also identifies a user.

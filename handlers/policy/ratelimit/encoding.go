@@ -43,7 +43,7 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 		*fields
 		Window json.RawMessage `json:"window"`
 	}{fields: (*fields)(l)}
-	if err := resource.StrictJSON(data, &in); err != nil {
+	if err := resource.UnmarshalStrict(data, &in); err != nil {
 		return err
 	}
 

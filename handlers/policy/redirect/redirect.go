@@ -86,8 +86,8 @@ func (p *Redirect) Provision(caddy.Context) error {
 		return policy.OptionError("status", "must be 301, 302, 303, 307 or 308")
 	}
 
-	p.Path = urlpath.Valid(p.Path)
-	p.Prefix = urlpath.Valid(p.Prefix)
+	p.Path = urlpath.EscapeInvalidChars(p.Path)
+	p.Prefix = urlpath.EscapeInvalidChars(p.Prefix)
 	return nil
 }
 
@@ -138,7 +138,7 @@ func (p *Redirect) targetPath(r *http.Request) string {
 
 	// Keep the part of the path that the route's wildcard has matched, with the slash before it.
 	matched := chain.Match.Routing.Path
-	rest := urlpath.Last(matched, len(policy.PathParam(r, "*")))
+	rest := urlpath.EscapedSuffix(matched, len(policy.PathParam(r, "*")))
 	if strings.HasSuffix(strings.TrimSuffix(matched, rest), "/") {
 		rest = "/" + rest
 	}

@@ -119,7 +119,7 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 	}
 
 	body, err := io.ReadAll(io.LimitReader(r.Body, int64(v.MaxBody)+1))
-	if timeout := httpmsg.BodyTimeout(err); timeout != nil {
+	if timeout := httpmsg.AsBodyTimeout(err); timeout != nil {
 		return 0, nil, timeout
 	}
 	if err != nil {

@@ -50,7 +50,7 @@ func newPartSchema(option, part string, schema json.RawMessage, openAPI bool) (*
 		if root, err = translateOpenAPI(root); err != nil {
 			return nil, errors.New(option + " " + err.Error())
 		}
-		translated, _ := resource.PlainJSON(root) // it comes from JSON
+		translated, _ := resource.MarshalUnescaped(root) // it comes from JSON
 		if compiled, err = resource.NewRequestSchema(translated, true); err != nil {
 			return nil, schemaError(option, translated, true, err)
 		}

@@ -52,7 +52,7 @@ func (v *Validate) provisionStyles() error {
 	for _, field := range slices.Sorted(maps.Keys(v.Styles)) {
 		option := resource.MemberField("styles", field)
 		style := serialization{}
-		if resource.StrictJSON(v.Styles[field], &style) != nil {
+		if resource.UnmarshalStrict(v.Styles[field], &style) != nil {
 			errs = append(
 				errs,
 				errors.New(

@@ -78,7 +78,7 @@ type Validate struct {
 // options need: what a node's version must support.
 func (v *Validate) UnmarshalJSON(data []byte) error {
 	type fields Validate
-	if err := resource.StrictJSON(data, (*fields)(v)); err != nil {
+	if err := resource.UnmarshalStrict(data, (*fields)(v)); err != nil {
 		return err
 	}
 
@@ -163,11 +163,11 @@ func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyh
 		violations = append(violations, v.query.checkEncoded(r.URL.RawQuery, "query")...)
 	}
 	if v.headers != nil {
-		request.StateOf(r).MarkPersonal() // the outcome depends on more than the URL, so caches must not share it
+		request.StateOf(r).MarkUncacheable() // the outcome depends on more than the URL, so caches must not share it
 		violations = append(violations, v.headers.checkFields(v.headers.headersOf(r))...)
 	}
 	if v.cookies != nil {
-		request.StateOf(r).MarkPersonal()
+		request.StateOf(r).MarkUncacheable()
 		violations = append(violations, v.cookies.checkFields(cookiesOf(r))...)
 	}
 

@@ -25,7 +25,7 @@ import (
 
 // load provisions the policy with options in YAML.
 func load(options string) (*Validate, policy.Traits, error) {
-	data, err := manifest.JSON([]byte(options))
+	data, err := manifest.ToJSON([]byte(options))
 	if err != nil {
 		return nil, policy.Traits{}, err
 	}

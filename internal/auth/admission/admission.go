@@ -90,9 +90,9 @@ func (s *State) BeginStep(route Route, step Step) Decision {
 // Accept reports that a guard has passed the request on.
 func (s *State) Accept() { s.accepted = true }
 
-// GuardsUnknown reports that the guards ahead have yet to be determined: the chain is being loaded, a hook has chosen
-// another service, or a condition has failed. Every failure until the next step is a refusal.
-func (s *State) GuardsUnknown() { s.current = Guard }
+// MarkGuardsUnknown reports that the guards ahead have yet to be determined: the chain is being loaded, a hook has
+// chosen another service, or a condition has failed. Every failure until the next step is a refusal.
+func (s *State) MarkGuardsUnknown() { s.current = Guard }
 
 // EndSteps reports that no step remains in the chain. The chain of a service that a hook has chosen may still follow.
 func (s *State) EndSteps(route Route) { s.withheld = route.StrictGuards && s.Denied(route) }
@@ -132,9 +132,9 @@ func (s *State) MaySend(step Step, status int) bool {
 	return !s.withheld
 }
 
-// Refused reports whether a response with this status refuses the request. isError is true for an error in place of a
-// response. A refusal remains one for the hooks of earlier modules, however a hook rewords it.
-func (s *State) Refused(status int, isError bool) bool {
+// NoteIfRefusal reports whether a response with this status refuses the request. isError is true for an error in place
+// of a response. A refusal remains one for the hooks of earlier modules, however a hook rewords it.
+func (s *State) NoteIfRefusal(status int, isError bool) bool {
 	errorRefuses := s.guardAhead || Undeclared.refuses(status)
 	refused := s.current.refuses(status) || (isError && errorRefuses)
 	if refused {

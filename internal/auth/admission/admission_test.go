@@ -77,17 +77,17 @@ func TestRefusals(t *testing.T) {
 		"guard module":   {func(s *State) { s.BeginHooks(true) }, failures, failures},
 		"policy":         {func(s *State) { s.BeginStep(Route{}, Step{Kind: Policy}) }, clientErrors, clientErrors},
 		"budget":         {func(s *State) { beforeGuard(s); s.LeaveChain() }, clientErrors, clientErrors},
-		"unknown guards": {(*State).GuardsUnknown, failures, failures},
+		"unknown guards": {(*State).MarkGuardsUnknown, failures, failures},
 		"before a guard": {beforeGuard, nil, statuses},
 		"denied":         {func(s *State) { s.BeginStep(Route{NeedsGuard: true}, Step{}) }, nil, statuses},
 		"handler":        {func(s *State) { beforeGuard(s); s.BeginHandler() }, nil, denials},
-		"reworded":       {func(s *State) { s.Refused(401, true) }, failures, failures},
+		"reworded":       {func(s *State) { s.NoteIfRefusal(401, true) }, failures, failures},
 	} {
 		for isError, want := range map[bool][]int{false: c.responses, true: c.errors} {
 			got := matching(func(status int) bool {
 				var s State
 				c.events(&s)
-				return s.Refused(status, isError)
+				return s.NoteIfRefusal(status, isError)
 			})
 			if !slices.Equal(got, want) {
 				t.Errorf("%s, isError %t: %v are refusals, want %v", name, isError, got, want)

@@ -73,8 +73,8 @@ func Format(value any) (text string, ok bool) {
 	return text, !strings.ContainsFunc(text, func(c rune) bool { return c < ' ' || c == 0x7f })
 }
 
-// Opaque formats a claim that has no placeholder value, such as an object, so that conditions see that it is set.
-func (c Claims) Opaque(name string) string {
+// OpaqueText formats a claim that has no placeholder value, such as an object, so that conditions see that it is set.
+func (c Claims) OpaqueText(name string) string {
 	claim := c.Lookup(name)
 	if _, ok := Format(claim); ok || claim == nil {
 		return ""
@@ -82,9 +82,9 @@ func (c Claims) Opaque(name string) string {
 	return fmt.Sprint(claim)
 }
 
-// List returns the values that a claim grants: its [Claims.Members], without those keys of an object whose value is
-// false or null.
-func (c Claims) List(name string) []string {
+// GrantedValues returns the values that a claim grants: its [Claims.Members], without those keys of an object whose
+// value is false or null.
+func (c Claims) GrantedValues(name string) []string {
 	object, isObject := c.Lookup(name).(map[string]any)
 	return slices.DeleteFunc(c.Members(name), func(key string) bool {
 		return isObject && (object[key] == nil || object[key] == false)
@@ -128,5 +128,5 @@ func (who Identity) Items(name string) []string {
 			return slices.Clone(who.Consumer.Tags)
 		}
 	}
-	return who.Claims.List(name)
+	return who.Claims.GrantedValues(name)
 }

@@ -7,7 +7,7 @@ import (
 
 func TestFlagsInClaims(t *testing.T) {
 	claims := Claims{"roles": map[string]any{"admin": false, "editor": map[string]any{}, "owner": nil, "viewer": true}}
-	if got := claims.List("roles"); !slices.Equal(got, []string{"editor", "viewer"}) {
+	if got := claims.GrantedValues("roles"); !slices.Equal(got, []string{"editor", "viewer"}) {
 		t.Errorf("the claim grants %v", got)
 	}
 	if got := claims.Members("roles"); len(got) != 4 {

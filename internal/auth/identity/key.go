@@ -58,17 +58,17 @@ func (who Identity) ReportedIssuer() string {
 	return who.Issuer
 }
 
-// FormerClient returns the name under which releases up to 0.5.0 count the subject in rate limits.
-func (who Identity) FormerClient() string {
+// LegacyRateLimitName returns the name under which releases up to 0.5.0 count the subject in rate limits.
+func (who Identity) LegacyRateLimitName() string {
 	if label := who.label(); label != "" {
 		return label + " " + who.Subject
 	}
 	return who.Subject
 }
 
-// FormerOwner returns the name under which releases up to 0.5.0 record what an LLM provider stores for the subject.
+// LegacyOwnerName returns the name under which releases up to 0.5.0 record what an LLM provider stores for the subject.
 // Where a token supplies that name, it has a space, so it never equals a [Key.String].
-func (who Identity) FormerOwner() string {
+func (who Identity) LegacyOwnerName() string {
 	withoutIssuer := who.label() == "" && (who.Claims == nil || who.Key().IsConsumer())
 	if withoutIssuer || who.Subject == "" {
 		return who.Subject

@@ -59,8 +59,8 @@ func NewRemote(address, issuer string, client *http.Client) *Remote {
 	return &Remote{url: address, issuer: issuer, name: cmp.Or(issuer, address), client: client}
 }
 
-// Client returns an HTTP client for issuers, with limits on time and response size.
-func Client(transport http.RoundTripper) *http.Client {
+// NewIssuerClient returns an HTTP client for issuers, with limits on time and response size.
+func NewIssuerClient(transport http.RoundTripper) *http.Client {
 	return &http.Client{Transport: limitedTransport{transport}, Timeout: fetchTimeout}
 }
 
@@ -88,7 +88,7 @@ func (s *Remote) find(ctx context.Context, id, algorithm string, accept func(key
 	found, fetchedAt := s.findCached(id, algorithm, accept)
 	if run := rehearsal.Of(ctx); run != nil { // a rehearsal sends no requests
 		if found == nil {
-			run.Undecided("no cached key of " + redactURL(s.name) + " matches the token")
+			run.MarkUndecided("no cached key of " + redactURL(s.name) + " matches the token")
 		}
 		return found, nil
 	}

@@ -26,8 +26,8 @@ const MinSecret = 32
 // sharedSecret is an HMAC key that is shared with the issuer.
 type sharedSecret []byte
 
-// Secret returns an HMAC key. It rejects PEM, because a public key is no secret.
-func Secret(text []byte) (Keys, error) {
+// NewSecretKeys returns an HMAC key. It rejects PEM, because a public key is no secret.
+func NewSecretKeys(text []byte) (Keys, error) {
 	if pemfile.Has(string(text)) {
 		return nil, errors.New("it is a PEM key or certificate, not a shared secret")
 	}
@@ -63,8 +63,9 @@ func keyIfAccepted(key any, accept func(any) bool) any {
 // publicKey is the only key of an issuer.
 type publicKey struct{ key any }
 
-// Public parses a PEM public key or certificate. The error continues a sentence that begins with the option's name.
-func Public(text string) (Keys, error) {
+// ParsePublicKey parses a PEM public key or certificate. The error continues a sentence that begins with the option's
+// name.
+func ParsePublicKey(text string) (Keys, error) {
 	key, err := pemfile.PublicKey(text)
 	if err != nil {
 		return nil, err
@@ -97,9 +98,9 @@ func curveAlgorithm(key *ecdsa.PublicKey) jose.SignatureAlgorithm {
 	return jose.ES256
 }
 
-// Private parses a PEM private key and returns its algorithms, the default first. The error continues a sentence that
-// begins with the option's name.
-func Private(text string) (key any, _ []jose.SignatureAlgorithm, _ error) {
+// ParsePrivateKey parses a PEM private key and returns its algorithms, the default first. The error continues a
+// sentence that begins with the option's name.
+func ParsePrivateKey(text string) (key any, _ []jose.SignatureAlgorithm, _ error) {
 	blocks, err := pemfile.Decode(text)
 	if err != nil {
 		return nil, nil, err

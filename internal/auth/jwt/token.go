@@ -91,7 +91,7 @@ func (r *Rules) verifySignature(ctx context.Context, text string) (*verifiedToke
 		return nil, invalid("it is not a signed JSON Web Token")
 	}
 	if err != nil {
-		return nil, invalid("it is not a token signed with %s", Names(algorithms))
+		return nil, invalid("it is not a token signed with %s", FormatAlgorithms(algorithms))
 	}
 
 	// A compact token has exactly one signature.
@@ -150,8 +150,8 @@ func (r *Rules) validateClaims(token *verifiedToken) error {
 	return nil
 }
 
-// Names formats a list of algorithms for a message.
-func Names(algorithms []jose.SignatureAlgorithm) string {
+// FormatAlgorithms formats a list of algorithms for a message.
+func FormatAlgorithms(algorithms []jose.SignatureAlgorithm) string {
 	names := make([]string, len(algorithms))
 	for i, a := range algorithms {
 		names[i] = string(a)

@@ -29,8 +29,8 @@ import (
 // limit.
 const MaxBody = state.MaxCommandSize + 8<<20
 
-// Hint ends the error message for a batch that is too large.
-const Hint = "; apply the resources in several batches"
+// TooLargeHint ends the error message for a batch that is too large.
+const TooLargeHint = "; apply the resources in several batches"
 
 // operation is one element of the list operations in the body.
 type operation struct {
@@ -58,7 +58,7 @@ func (l *operationList) UnmarshalJSON(data []byte) error {
 	for _, item := range list.ForEach {
 		if len(*l) == state.MaxOps {
 			return resource.Errorf(
-				resource.TooLarge, "at most %d operations can be applied at once%s", state.MaxOps, Hint,
+				resource.TooLarge, "at most %d operations can be applied at once%s", state.MaxOps, TooLargeHint,
 			)
 		}
 		*l = append(*l, json.RawMessage(item.Raw))
@@ -144,7 +144,7 @@ func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, er
 		return c, err
 	}
 
-	kind, ok := resource.ByName(op.Kind)
+	kind, ok := resource.KindByName(op.Kind)
 	switch {
 	case !ok || kind.Name != op.Kind: // only the kind's own name is accepted
 		return c, resource.Invalid(
@@ -236,9 +236,9 @@ func prefixFields(path string, err error) error {
 	return errors.Join(errs...)
 }
 
-// Locate rewrites the field names in an error from applying changes, so that each starts with the index of its
-// operation. The message stays the same, because it already names the resources.
-func Locate(err error, changes []change.Change) error {
+// AddOperationIndexes rewrites the field names in an error from applying changes, so that each starts with the index of
+// its operation. The message stays the same, because it already names the resources.
+func AddOperationIndexes(err error, changes []change.Change) error {
 	fields := resource.FieldErrors(err)
 	if len(fields) == 0 {
 		return err

@@ -35,7 +35,7 @@ func FuzzDecode(f *testing.F) {
 		seen := map[resource.Key]bool{}
 		for _, c := range changes {
 			key := c.Target()
-			kind, ok := resource.ByName(key.Kind)
+			kind, ok := resource.KindByName(key.Kind)
 			if !ok || seen[key] {
 				t.Fatalf("%q has %s, again: %t", data, key, seen[key])
 			}

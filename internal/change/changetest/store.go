@@ -49,7 +49,7 @@ func New(tb testing.TB) *Store {
 func (s *Store) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, error) {
 	cmd := state.Command{Ops: ops}
 	origin := state.OriginOf(ctx)
-	if origin.Keeps(ops) { // the history keeps this command
+	if origin.KeepsInHistory(ops) { // the history keeps this command
 		cmd.Origin = &origin
 	}
 

@@ -138,8 +138,8 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 	return d.batches, nil
 }
 
-// Objects splits resources, which are in dependency order, within the limits of a server.
-func Objects(objs []resource.Object) (groups [][]resource.Object, err error) {
+// SplitObjects splits resources, which are in dependency order, within the limits of a server.
+func SplitObjects(objs []resource.Object) (groups [][]resource.Object, err error) {
 	if len(objs) == 0 {
 		return nil, nil
 	}
@@ -250,7 +250,7 @@ func (d *divider) missingDependencies(i int) []int {
 
 	for next := 0; next < len(all); next++ {
 		if op := d.ops[all[next]]; op.Put != nil {
-			include(d.puts, Needs(op.Put))
+			include(d.puts, NeededKeys(op.Put))
 			include(d.puts, op.Displaces)
 			include(d.deletions, op.Displaces)
 		}
@@ -258,8 +258,8 @@ func (d *divider) missingDependencies(i int) []int {
 	return all[1:] // without i itself
 }
 
-// Needs returns the keys of the resources that obj refers to, and of the secrets that its policies use.
-func Needs(obj resource.Object) (keys []resource.Key) {
+// NeededKeys returns the keys of the resources that obj refers to, and of the secrets that its policies use.
+func NeededKeys(obj resource.Object) (keys []resource.Key) {
 	for _, ref := range obj.References() {
 		keys = append(keys, ref.Target)
 	}

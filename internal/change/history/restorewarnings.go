@@ -28,11 +28,11 @@ func joinFirstNames(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// Revived compares a backup with the store. It returns a warning for each key, token and secret that a restore would
-// bring back after it was deleted, replaced or restricted, and one for a backup that is empty or lacks usage. It also
-// names the consumers whose suspension would end, and the lists of instances that would change; keepInstances is
+// RestoreWarnings compares a backup with the store. It returns a warning for each key, token and secret that a restore
+// would bring back after it was deleted, replaced or restricted, and one for a backup that is empty or lacks usage. It
+// also names the consumers whose suspension would end, and the lists of instances that would change; keepInstances is
 // [state.Command.KeepInstances].
-func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.Findings, err error) {
+func RestoreWarnings(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.Findings, err error) {
 	type revival struct {
 		key    resource.Key
 		reason string
@@ -45,7 +45,7 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 
 	// wanted selects the kinds to read. It is asked about every kind in the backup, and so also sets empty.
 	wanted := func(kind string) bool {
-		_, isResource := resource.ByName(kind)
+		_, isResource := resource.KindByName(kind)
 		empty = empty && (!isResource || kind == "namespace") // every cluster starts with a namespace
 		return isCredential(resource.Key{Kind: kind}) ||
 			slices.Contains([]string{"namespace", "service", "route", "consumer", state.Instances}, kind)

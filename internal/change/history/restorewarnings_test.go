@@ -67,7 +67,7 @@ func TestRevived(t *testing.T) {
 				"key default/deleted, key default/expiring, key default/extended, key default/replaced, key default/tagged, token ci",
 		},
 	} {
-		got, err := history.Revived(db, bytes.NewReader(backup.Bytes()), false)
+		got, err := history.RestoreWarnings(db, bytes.NewReader(backup.Bytes()), false)
 		if diff := cmp.Diff(want, got.Messages()); diff != "" || err != nil {
 			t.Errorf("error %v; warnings (-want +got):\n%s", err, diff)
 		}
@@ -77,11 +77,11 @@ func TestRevived(t *testing.T) {
 	if _, err := other.db().Backup(&empty, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := history.Revived(w.db(), &empty, false); err != nil || len(got) != 1 ||
+	if got, err := history.RestoreWarnings(w.db(), &empty, false); err != nil || len(got) != 1 ||
 		!strings.Contains(got[0].Message, "has no resources") {
 		t.Errorf("an empty backup: %q, %v", got, err)
 	}
-	if _, err := history.Revived(
+	if _, err := history.RestoreWarnings(
 		w.db(), bytes.NewReader(backup.Bytes()[:backup.Len()-9]), false,
 	); resource.CodeOf(err) != resource.ValidationFailed {
 		t.Errorf("a truncated backup: %v", err)
@@ -103,7 +103,7 @@ func TestRestoreNamesLiftedSuspensions(t *testing.T) {
 
 	w.must("", consumer("paid", false), consumer("unpaid", true), consumer("new", false), consumer("spammer", true))
 
-	got, err := history.Revived(w.db(), &backup, false)
+	got, err := history.RestoreWarnings(w.db(), &backup, false)
 
 	want := []string{
 		"the restore deletes consumer default/spammer with its suspension, so it can sign up again",

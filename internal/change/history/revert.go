@@ -290,6 +290,6 @@ func (p *planner) describeLastChange(key resource.Key, hint string) string {
 
 // isCredential reports whether a resource is a secret, an API key or a token.
 func isCredential(key resource.Key) bool {
-	kind, ok := resource.ByName(key.Kind)
+	kind, ok := resource.KindByName(key.Kind)
 	return ok && kind.Credential
 }

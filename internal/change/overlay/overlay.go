@@ -88,8 +88,8 @@ func (o *Overlay) Changes(key resource.Key) bool {
 	return ok
 }
 
-// Positions returns the positions in the candidate's record of the changes whose resources are selected.
-func (o *Overlay) Positions(selected func(resource.Key) bool) (positions []int) {
+// PositionsOfChanges returns the positions in the candidate's record of the changes whose resources are selected.
+func (o *Overlay) PositionsOfChanges(selected func(resource.Key) bool) (positions []int) {
 	for key, c := range o.changes {
 		if selected(key) {
 			positions = append(positions, c.position)
@@ -128,7 +128,7 @@ type View struct {
 	overlay   *Overlay
 	mode      ViewMode
 	reads     atomic.Uint64 // how often a changed resource was read
-	ranReader atomic.Bool   // see [View.RanReader]
+	ranReader atomic.Bool   // see [View.RanModuleThatReadChanges]
 
 	mu   sync.Mutex
 	used map[int]bool // the positions of the changes that the request depends on
@@ -148,8 +148,8 @@ func ViewOf(ctx context.Context) *View {
 	return v
 }
 
-// Applies reports whether the request sees the changes.
-func (v *View) Applies() bool {
+// SeesChanges reports whether the request sees the changes.
+func (v *View) SeesChanges() bool {
 	if v == nil {
 		return false
 	}
@@ -157,8 +157,8 @@ func (v *View) Applies() bool {
 	return v.mode == InReplay || inRunningCanary
 }
 
-// Use records that the request depends on some resources, and reports whether the candidate changes one of them.
-func (v *View) Use(keys ...resource.Key) (changed bool) {
+// RecordUse records that the request depends on some resources, and reports whether the candidate changes one of them.
+func (v *View) RecordUse(keys ...resource.Key) (changed bool) {
 	if v == nil {
 		return false
 	}
@@ -187,9 +187,9 @@ func (v *View) Group() (time.Time, ViewMode) { return v.overlay.began, v.mode }
 // ChangesData reports whether the candidate changes something that the modules of an unchanged route may read.
 func (v *View) ChangesData() bool { return v.overlay.changesData }
 
-// Enter records that the request runs a module until leave is called. If the request reads a changed resource in that
-// time, the module is remembered for [View.RanReader].
-func (v *View) Enter(namespace, module string) (leave func()) {
+// EnterModule records that the request runs a module until leave is called. If the request reads a changed resource in
+// that time, the module is remembered for [View.RanModuleThatReadChanges].
+func (v *View) EnterModule(namespace, module string) (leave func()) {
 	if v == nil {
 		return func() {}
 	}
@@ -204,9 +204,9 @@ func (v *View) Enter(namespace, module string) (leave func()) {
 	}
 }
 
-// SharesCache records that the request uses dgate/storage. Like the variables of a module, that cache can pass what one
-// request has read to other requests.
-func (v *View) SharesCache(namespace string) {
+// RecordStorageUse records that the request uses dgate/storage. Like the variables of a module, that cache can pass
+// what one request has read to other requests.
+func (v *View) RecordStorageUse(namespace string) {
 	key := moduleReader{namespace: namespace, module: "dgate/storage", inCanary: v.mode == InCanary}
 	v.noteIfReader(key)
 	if v.reads.Load() > 0 {
@@ -227,28 +227,28 @@ func (o *Overlay) addReader(key moduleReader) {
 	o.modulesThatReadChanges.Store(moduleReader{namespace: key.namespace, module: key.module, inCanary: false}, true)
 }
 
-// RanReader reports whether the request has run a module that read a changed resource for an earlier request. The
-// module may have kept the value in a variable. For the canary, only its own reads count: those of the baseline test
-// nothing.
-func (v *View) RanReader() bool { return v.ranReader.Load() }
+// RanModuleThatReadChanges reports whether the request has run a module that read a changed resource for an earlier
+// request. The module may have kept the value in a variable. For the canary, only its own reads count: those of the
+// baseline test nothing.
+func (v *View) RanModuleThatReadChanges() bool { return v.ranReader.Load() }
 
-// Used returns the positions, in the candidate's record, of the changes that the request depends on.
-func (v *View) Used() []int {
+// UsedChangePositions returns the positions, in the candidate's record, of the changes that the request depends on.
+func (v *View) UsedChangePositions() []int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return slices.Collect(maps.Keys(v.used))
 }
 
-// Documents returns the documents of a collection that the candidate changes.
-func (v *View) Documents(collection resource.Key) []resource.Key {
+// ChangedDocuments returns the documents of a collection that the candidate changes.
+func (v *View) ChangedDocuments(collection resource.Key) []resource.Key {
 	if v == nil {
 		return nil
 	}
 	return v.overlay.documents[collection]
 }
 
-// Key returns the API key with a hash, if the candidate stores one.
-func (v *View) Key(namespace, hash string) (key resource.Key, ok bool) {
+// APIKeyByHash returns the API key with a hash, if the candidate stores one.
+func (v *View) APIKeyByHash(namespace, hash string) (key resource.Key, ok bool) {
 	key, ok = v.overlay.apiKeysByHash[keyHash{namespace, hash}]
 	return key, ok
 }
@@ -257,7 +257,7 @@ func (v *View) Key(namespace, hash string) (key resource.Key, ok bool) {
 // one wins, so that a revoked key stays revoked.
 func (v *View) Get(r *state.Reader, key resource.Key) (state.Record, bool, error) {
 	stored, found, err := r.Get(key)
-	if err != nil || !v.Use(key) || !v.Applies() {
+	if err != nil || !v.RecordUse(key) || !v.SeesChanges() {
 		return stored, found, err
 	}
 

@@ -40,7 +40,7 @@ func (o Operation) MarshalJSON() (data []byte, err error) {
 	if o.Put == nil {
 		op.Kind = o.Delete.Kind
 		op.Delete = o.Delete.Fields()
-		return resource.PlainJSON(op)
+		return resource.MarshalUnescaped(op)
 	}
 
 	op.Kind = o.Put.Key().Kind
@@ -48,7 +48,7 @@ func (o Operation) MarshalJSON() (data []byte, err error) {
 	if op.Put, err = resource.EncodeRequest(o.Put); err != nil {
 		return nil, err
 	}
-	return resource.PlainJSON(op)
+	return resource.MarshalUnescaped(op)
 }
 
 // Effects is the result of applying or planning several operations.
@@ -101,8 +101,11 @@ func (c *Client) Unlisted(ctx context.Context, project string, listed iter.Seq[r
 	return effects, err
 }
 
-// Unsupported reports whether [Client.Compare] or [Client.Unlisted] failed because the server lacks the endpoint.
-func Unsupported(err error) bool { return err != nil && resource.CodeOf(err) == resource.NotFound }
+// IsUnsupportedEndpoint reports whether [Client.Compare] or [Client.Unlisted] failed because the server lacks the
+// endpoint.
+func IsUnsupportedEndpoint(err error) bool {
+	return err != nil && resource.CodeOf(err) == resource.NotFound
+}
 
 // postOperations posts operations to an endpoint, and checks that the response has an effect for each.
 func (c *Client) postOperations(ctx context.Context, endpoint string, ops []Operation, query url.Values) (*Effects, error) {
@@ -135,8 +138,8 @@ func (c *Client) fetchEffects(ctx context.Context, call Call) (*Effects, *Respon
 	}, response, nil
 }
 
-// Try starts a rehearsal or canary of the operations on live requests. The query has its options.
-func (c *Client) Try(ctx context.Context, ops []Operation, query url.Values) (*candidate.Report, error) {
+// StartCandidate starts a rehearsal or canary of the operations on live requests. The query has its options.
+func (c *Client) StartCandidate(ctx context.Context, ops []Operation, query url.Values) (*candidate.Report, error) {
 	return c.fetchReport(ctx, Call{
 		Method: http.MethodPut, Path: []string{"candidate"}, Query: query, JSON: map[string]any{"operations": ops},
 	})
@@ -149,22 +152,22 @@ func (c *Client) Candidate(ctx context.Context, id string) (*candidate.Report, e
 
 // Candidates reports on all candidates that the caller may see.
 func (c *Client) Candidates(ctx context.Context) (all []candidate.Report, _ error) {
-	data, err := c.Data(ctx, Get(nil, "candidates"))
+	data, err := c.FetchData(ctx, Get(nil, "candidates"))
 	if err == nil {
 		err = json.Unmarshal(data, &all)
 	}
 	return all, err
 }
 
-// Abort ends the candidate with an ID, and returns its last report.
-func (c *Client) Abort(ctx context.Context, id string) (*candidate.Report, error) {
+// AbortCandidate ends the candidate with an ID, and returns its last report.
+func (c *Client) AbortCandidate(ctx context.Context, id string) (*candidate.Report, error) {
 	return c.fetchReport(ctx, Call{
 		Method: http.MethodDelete, Path: []string{"candidate"}, Query: url.Values{"id": {id}},
 	})
 }
 
 func (c *Client) fetchReport(ctx context.Context, call Call) (*candidate.Report, error) {
-	data, err := c.Data(ctx, call)
+	data, err := c.FetchData(ctx, call)
 	if err != nil {
 		return nil, err
 	}

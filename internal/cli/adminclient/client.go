@@ -45,7 +45,7 @@ type Options struct {
 	Version string
 	// Source tells the history how changes were made: [FromCommand], [FromFile], or "" for anything else.
 	Source string
-	// ShowValues asks for [resource.Details] in plans and in the history.
+	// ShowValues asks for [resource.DetailedDifferences] in plans and in the history.
 	ShowValues bool
 	// Unattended asks for the plans, rehearsals and canaries of the command deploy.
 	Unattended bool
@@ -123,8 +123,8 @@ func (c *Client) Untraced() *Client {
 	return &untraced
 }
 
-// Via returns a copy of the client with another [Options.Source].
-func (c *Client) Via(source string) *Client {
+// WithSource returns a copy of the client with another [Options.Source].
+func (c *Client) WithSource(source string) *Client {
 	other := *c
 	other.options.Source = source
 	return &other
@@ -172,7 +172,7 @@ const indexHeader = "X-DGate-Index"
 func (c *Client) Do(ctx context.Context, call Call) (*Response, error) {
 	var err error
 	if call.JSON != nil {
-		if call.Body, err = resource.PlainJSON(call.JSON); err != nil { // HTML escapes could exceed a size limit
+		if call.Body, err = resource.MarshalUnescaped(call.JSON); err != nil { // HTML escapes could exceed a size limit
 			return nil, err
 		}
 	}

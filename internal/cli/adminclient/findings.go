@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// Strict returns a client with other [Options.Findings].
-func (c *Client) Strict(findings lint.Options) *Client {
+// WithStrictness returns a client with other [Options.Findings].
+func (c *Client) WithStrictness(findings lint.Options) *Client {
 	other := *c
 	other.options.Findings = findings
 	return &other

@@ -73,7 +73,7 @@ func (c *Client) Get(ctx context.Context, key resource.Key, subresource ...strin
 	if err != nil {
 		return nil, err
 	}
-	return c.Data(ctx, Get(nil, append(path, subresource...)...))
+	return c.FetchData(ctx, Get(nil, append(path, subresource...)...))
 }
 
 // ResetUsage clears the quotas of a consumer, and returns them.
@@ -82,7 +82,7 @@ func (c *Client) ResetUsage(ctx context.Context, consumer resource.Key) (json.Ra
 	if err != nil {
 		return nil, err
 	}
-	return c.Data(ctx, Call{Method: http.MethodDelete, Path: append(path, "usage")})
+	return c.FetchData(ctx, Call{Method: http.MethodDelete, Path: append(path, "usage")})
 }
 
 // List reads the resources of a kind. scope has the values of its key fields except the last. The namespace "" means
@@ -93,19 +93,19 @@ func (c *Client) List(ctx context.Context, kind *resource.Kind, scope ...string)
 	for i, value := range scope[:min(len(scope), len(fields)-1)] {
 		query.Set(fields[i], value)
 	}
-	return c.Data(ctx, Get(query, "api", "v1", kind.Name))
+	return c.FetchData(ctx, Get(query, "api", "v1", kind.Name))
 }
 
-// Documents reads up to limit documents of a collection that follow the ID after. If after is "", or the server does
-// not support it, the first offset documents are skipped instead.
-func (c *Client) Documents(
+// ListDocuments reads up to limit documents of a collection that follow the ID after. If after is "", or the server
+// does not support it, the first offset documents are skipped instead.
+func (c *Client) ListDocuments(
 	ctx context.Context, namespace, collection string, limit, offset int, after string,
 ) (json.RawMessage, error) {
 	query := url.Values{"limit": {strconv.Itoa(limit)}, "offset": {strconv.Itoa(offset)}}
 	if after != "" {
 		query.Set("after", after)
 	}
-	return c.Data(ctx, Get(query, "api", "v1", "document", namespace, collection))
+	return c.FetchData(ctx, Get(query, "api", "v1", "document", namespace, collection))
 }
 
 // DeleteDocuments removes all documents of a collection.
@@ -133,8 +133,8 @@ func (c *Client) Delete(ctx context.Context, key resource.Key, cond Condition) e
 	return err
 }
 
-// Data sends a call, reports its warnings, and returns the data of the response.
-func (c *Client) Data(ctx context.Context, call Call) (json.RawMessage, error) {
+// FetchData sends a call, reports its warnings, and returns the data of the response.
+func (c *Client) FetchData(ctx context.Context, call Call) (json.RawMessage, error) {
 	body, response, err := c.fetchEnvelope(ctx, call)
 	if err != nil {
 		return nil, err
@@ -168,7 +168,7 @@ func (c *Client) fetchEnvelope(ctx context.Context, call Call) (body envelope, r
 
 // itemPath returns the path segments of a resource in the admin API.
 func itemPath(key resource.Key) ([]string, error) {
-	kind, ok := resource.ByName(key.Kind)
+	kind, ok := resource.KindByName(key.Kind)
 	if !ok {
 		return nil, fmt.Errorf("unknown kind %q", key.Kind)
 	}

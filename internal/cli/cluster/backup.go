@@ -52,7 +52,7 @@ never sees the matching identity.`,
 				return err
 			}
 
-			client, err := s.Client(cmd.Flags().Changed)
+			client, err := s.NewClient(cmd.Flags().Changed)
 			if err != nil {
 				return err
 			}
@@ -99,7 +99,7 @@ func (s *commands) downloadBackup(cmd *cobra.Command, client *adminclient.Client
 	}
 
 	// A backup has secrets, so it is requested with POST, or with GET from a server that does not allow that.
-	header, err := adminclient.Reveal(func(method string) (http.Header, error) {
+	header, err := adminclient.PostOrGet(func(method string) (http.Header, error) {
 		return client.Download(
 			cmd.Context(),
 			adminclient.Call{Method: method, Path: []string{"cluster", "backup"}},
@@ -113,7 +113,7 @@ func (s *commands) downloadBackup(cmd *cobra.Command, client *adminclient.Client
 		return err
 	}
 
-	progress.printTotal(", as of index " + display.Line(header.Get("X-DGate-Index")))
+	progress.printTotal(", as of index " + display.SafeLine(header.Get("X-DGate-Index")))
 	return nil
 }
 
@@ -131,11 +131,11 @@ func parseRecipients(texts []string) ([]age.Recipient, error) {
 			data, err := readKeyFile(value)
 			if err != nil {
 				return nil, fmt.Errorf(
-					"--age %s is neither a recipient (age1…) nor a recipients file: %w", display.Line(value), err,
+					"--age %s is neither a recipient (age1…) nor a recipients file: %w", display.SafeLine(value), err,
 				)
 			}
 			source = string(data)
-			label = "--age " + display.Line(value)
+			label = "--age " + display.SafeLine(value)
 		}
 
 		found, err := age.ParseRecipients(strings.NewReader(source))
@@ -195,7 +195,7 @@ cluster secret in secret_previous.`,
 			" restore dgate.backup.age --identity key.txt --yes",
 		Args: cobra.ExactArgs(1), ValidArgsFunction: fileCompletion,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := s.CheckOutput(nil); err != nil { // nil: there is no source code to print
+			if err := s.CheckOutputFormat(nil); err != nil { // nil: there is no source code to print
 				return err
 			}
 
@@ -272,7 +272,7 @@ func (s *commands) uploadBackup(cmd *cobra.Command, name, identity string, previ
 		return fmt.Errorf("%s: %w", name, err)
 	}
 
-	client, err := s.Client(cmd.Flags().Changed)
+	client, err := s.NewClient(cmd.Flags().Changed)
 	if err != nil {
 		return err
 	}
@@ -292,10 +292,10 @@ func (s *commands) uploadBackup(cmd *cobra.Command, name, identity string, previ
 	if preview {
 		progress.printTotal("")
 	} else {
-		progress.printTotal(", at index " + display.Line(response.Header.Get("X-DGate-Index")))
+		progress.printTotal(", at index " + display.SafeLine(response.Header.Get("X-DGate-Index")))
 	}
 	for _, f := range response.Findings() {
-		f.Message = display.Line(f.Message)
+		f.Message = display.SafeLine(f.Message)
 		s.Warn(f)
 	}
 	return nil

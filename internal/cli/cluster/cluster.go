@@ -24,7 +24,7 @@ func (s *commands) clusterCommand() *cobra.Command {
 		Use:     "cluster",
 		Short:   "Show and manage cluster members",
 		GroupID: session.GroupNode,
-		RunE:    session.HelpOrNoTopic,
+		RunE:    session.ShowHelpOrRejectSubcommand,
 		Example: "  " + s.Name + " cluster status -o table",
 		Long:    "Show and manage cluster members. These commands work on any node.",
 	}
@@ -47,7 +47,7 @@ func (s *commands) clusterCommand() *cobra.Command {
 
 // postClusterOperation posts an operation on the cluster, and prints the status that it returns.
 func (s *commands) postClusterOperation(cmd *cobra.Command, name string, request any) error {
-	return s.Call(cmd, adminclient.Post(request, "cluster", name), s.Last(s.printStatus))
+	return s.CallAndShow(cmd, adminclient.Post(request, "cluster", name), s.ThenEndOutput(s.printStatus))
 }
 
 func (s *commands) statusCommand() *cobra.Command {
@@ -56,7 +56,7 @@ func (s *commands) statusCommand() *cobra.Command {
 		Example: "  " + s.Name + " status -o table",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return s.Call(cmd, adminclient.Get(nil, "cluster", "status"), s.Last(s.printStatus))
+			return s.CallAndShow(cmd, adminclient.Get(nil, "cluster", "status"), s.ThenEndOutput(s.printStatus))
 		},
 	}
 }
@@ -71,7 +71,7 @@ func (s *commands) readyCommand() *cobra.Command {
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return s.Connected(cmd, func(client *adminclient.Client) error { return checkNodeReady(cmd, client) })
+			return s.WithClient(cmd, func(client *adminclient.Client) error { return checkNodeReady(cmd, client) })
 		},
 	}
 }
@@ -89,7 +89,7 @@ func checkNodeReady(cmd *cobra.Command, client *adminclient.Client) error {
 	var body struct{ Status, Error string }
 	if json.Unmarshal(response.Body, &body) == nil && body.Status == adminapi.Degraded {
 		return fmt.Errorf(
-			"the node is not ready; see cluster status: %s", display.Line(cmp.Or(body.Error, body.Status)),
+			"the node is not ready; see cluster status: %s", display.SafeLine(cmp.Or(body.Error, body.Status)),
 		)
 	}
 
@@ -116,7 +116,7 @@ func (s *commands) membersCommand() *cobra.Command {
 		Use: "members", Short: "List the nodes", Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		Example: "  " + s.Name + " cluster members -o table",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return s.Call(cmd, adminclient.Get(nil, "cluster", "members"), s.Last(s.printMembers))
+			return s.CallAndShow(cmd, adminclient.Get(nil, "cluster", "members"), s.ThenEndOutput(s.printMembers))
 		},
 	}
 }
@@ -230,9 +230,9 @@ Only local or authenticated requests may read it.
 				return err
 			}
 
-			return s.Connected(cmd, func(client *adminclient.Client) error {
-				data, err := adminclient.Reveal(func(method string) (json.RawMessage, error) {
-					return client.Data(cmd.Context(), adminclient.Call{
+			return s.WithClient(cmd, func(client *adminclient.Client) error {
+				data, err := adminclient.PostOrGet(func(method string) (json.RawMessage, error) {
+					return client.FetchData(cmd.Context(), adminclient.Call{
 						Method: method, Path: []string{"cluster", "token"},
 					})
 				})
@@ -251,7 +251,7 @@ Only local or authenticated requests may read it.
 				if err := json.Unmarshal(data, &body); err != nil {
 					return err
 				}
-				_, err = fmt.Fprintln(s.Stdout, display.Line(body.Token))
+				_, err = fmt.Fprintln(s.Stdout, display.SafeLine(body.Token))
 				return err
 			})
 		},
@@ -281,21 +281,21 @@ func (s *commands) completeMembers(
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 
-	client, err := s.Client(cmd.Flags().Changed)
+	client, err := s.NewClient(cmd.Flags().Changed)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	defer client.Close()
 
 	var members []adminapi.Member
-	data, err := client.Data(cmd.Context(), adminclient.Get(nil, "cluster", "members"))
+	data, err := client.FetchData(cmd.Context(), adminclient.Get(nil, "cluster", "members"))
 	if err != nil || json.Unmarshal(data, &members) != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 
 	var ids []cobra.Completion
 	for _, m := range members {
-		ids = append(ids, cobra.CompletionWithDesc(display.Line(m.ID), display.Line(m.Name+" "+m.Address)))
+		ids = append(ids, cobra.CompletionWithDesc(display.SafeLine(m.ID), display.SafeLine(m.Name+" "+m.Address)))
 	}
 	return ids, cobra.ShellCompDirectiveNoFileComp
 }

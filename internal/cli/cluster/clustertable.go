@@ -29,7 +29,7 @@ func (s *commands) printMembers(data json.RawMessage) error {
 
 // writeClusterMembers writes a table with a line for each node. APPLIED is the last index that the node has applied.
 func writeClusterMembers(out io.Writer, members []adminapi.Member) error {
-	table := display.Tabbed(func(w *tabwriter.Writer) {
+	table := display.AlignColumns(func(w *tabwriter.Writer) {
 		fmt.Fprintln(w, "NAME\tID\tADDRESS\tROLE\tSTATE\tAPPLIED\tLAG\tVERSION\tPROBLEM")
 		for _, m := range members {
 			applied, lag := "", "" // unknown for a node that did not respond
@@ -41,15 +41,15 @@ func writeClusterMembers(out io.Writer, members []adminapi.Member) error {
 			fmt.Fprintf(
 				w,
 				"%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
-				display.Line(m.Name),
-				display.Line(m.ID),
-				display.Line(m.Address),
-				display.Line(m.Role),
+				display.SafeLine(m.Name),
+				display.SafeLine(m.ID),
+				display.SafeLine(m.Address),
+				display.SafeLine(m.Role),
 				memberState(m),
 				applied,
 				lag,
-				display.Line(m.Version),
-				display.Shorten(display.Line(memberProblem(m))),
+				display.SafeLine(m.Version),
+				display.Shorten(display.SafeLine(memberProblem(m))),
 			)
 		}
 	})
@@ -98,7 +98,7 @@ func (s *commands) printStatus(data json.RawMessage) error {
 		Next       []string          `json:"next"`
 	}
 
-	statusFields, err := display.MembersOf(data)
+	statusFields, err := display.ParseObject(data)
 	if err == nil {
 		err = json.Unmarshal(data, &status)
 	}

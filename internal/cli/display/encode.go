@@ -51,7 +51,7 @@ func JSON(data json.RawMessage) ([]byte, error) {
 
 // YAML converts JSON to YAML, and keeps the order of its members.
 func YAML(data json.RawMessage) ([]byte, error) {
-	node, err := manifest.YAML(data)
+	node, err := manifest.YAMLFromJSON(data)
 	if err != nil {
 		return nil, err
 	}

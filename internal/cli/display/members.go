@@ -18,8 +18,8 @@ type Member struct {
 	Value json.RawMessage
 }
 
-// MembersOf reads an object, and keeps the order of its members.
-func MembersOf(data json.RawMessage) ([]Member, error) {
+// ParseObject reads an object, and keeps the order of its members.
+func ParseObject(data json.RawMessage) ([]Member, error) {
 	dec := json.NewDecoder(bytes.NewReader(data))
 	if start, err := dec.Token(); err != nil || start != json.Delim('{') {
 		return nil, errors.Join(errors.New("not a JSON object"), err)
@@ -31,7 +31,7 @@ func MembersOf(data json.RawMessage) ([]Member, error) {
 		if err != nil {
 			return nil, err
 		}
-		m := Member{Name: Line(fmt.Sprint(name))}
+		m := Member{Name: SafeLine(fmt.Sprint(name))}
 		if err := dec.Decode(&m.Value); err != nil {
 			return nil, err
 		}
@@ -40,11 +40,11 @@ func MembersOf(data json.RawMessage) ([]Member, error) {
 	return members, nil
 }
 
-// ObjectOf is the inverse of [MembersOf].
+// ObjectOf is the inverse of [ParseObject].
 func ObjectOf(members []Member) json.RawMessage {
 	encoded := make([]string, len(members))
 	for i, m := range members {
-		encoded[i] = string(Quote(m.Name)) + ":" + string(m.Value)
+		encoded[i] = string(JSONString(m.Name)) + ":" + string(m.Value)
 	}
 	return json.RawMessage("{" + strings.Join(encoded, ",") + "}")
 }
@@ -63,7 +63,7 @@ func splitObjectList(data json.RawMessage) (objects []json.RawMessage, ok bool) 
 // writeMembers writes a line for each member of an object, in order and with its whole value. Nested members are named
 // by their dotted path, which begins with prefix. In a list of objects, each object gets a line.
 func writeMembers(w *tabwriter.Writer, prefix string, data json.RawMessage) error {
-	members, err := MembersOf(data)
+	members, err := ParseObject(data)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func writeMembers(w *tabwriter.Writer, prefix string, data json.RawMessage) erro
 
 // formatAsPairs formats an object as key=value pairs on one line, leaving out empty values.
 func formatAsPairs(object json.RawMessage) (string, error) {
-	members, err := MembersOf(object)
+	members, err := ParseObject(object)
 	if err != nil {
 		return "", err
 	}
@@ -119,7 +119,7 @@ func writeObjects(w *tabwriter.Writer, data json.RawMessage) error {
 	var columns []string
 	rows := make([]map[string]string, len(objects))
 	for i, object := range objects {
-		members, err := MembersOf(object)
+		members, err := ParseObject(object)
 		if err != nil {
 			return err
 		}
@@ -135,15 +135,15 @@ func writeObjects(w *tabwriter.Writer, data json.RawMessage) error {
 	fmt.Fprintln(w, strings.ToUpper(strings.Join(columns, "\t")))
 	for _, row := range rows {
 		for i, name := range columns {
-			fmt.Fprint(w, Tab(i), row[name])
+			fmt.Fprint(w, TabBeforeColumn(i), row[name])
 		}
 		fmt.Fprintln(w)
 	}
 	return nil
 }
 
-// Quote encodes a string as JSON.
-func Quote(s string) json.RawMessage {
-	data, _ := resource.PlainJSON(s) // a string always has a JSON form
+// JSONString encodes a string as JSON.
+func JSONString(s string) json.RawMessage {
+	data, _ := resource.MarshalUnescaped(s) // a string always has a JSON form
 	return data
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Readable rewrites resources for a table on a terminal: durations are written like 2m, a route's split is shown as its
-// services with their percentages, and the steps in "use" are reduced to their names.
-func Readable(kind *resource.Kind, data json.RawMessage) (json.RawMessage, error) {
-	rows, err := Rows(WithUnits(kind, data))
+// SimplifyForTable rewrites resources for a table on a terminal: durations are written like 2m, a route's split is
+// shown as its services with their percentages, and the steps in "use" are reduced to their names.
+func SimplifyForTable(kind *resource.Kind, data json.RawMessage) (json.RawMessage, error) {
+	rows, err := Rows(WithDurationUnits(kind, data))
 	if err != nil {
 		return nil, err
 	}
@@ -27,7 +27,7 @@ func Readable(kind *resource.Kind, data json.RawMessage) (json.RawMessage, error
 			for _, target := range route.Shares() {
 				percentages = append(percentages, fmt.Sprintf("%s %.4g%%", target.Service, target.Percent))
 			}
-			row["service"] = Quote(strings.Join(percentages, ", "))
+			row["service"] = JSONString(strings.Join(percentages, ", "))
 			delete(row, "split")
 		}
 
@@ -38,21 +38,21 @@ func Readable(kind *resource.Kind, data json.RawMessage) (json.RawMessage, error
 			}
 		}
 	}
-	return resource.PlainJSON(rows)
+	return resource.MarshalUnescaped(rows)
 }
 
-// WithUnits replaces the nanoseconds in a resource, or a list of them, with strings such as 5s.
-func WithUnits(kind *resource.Kind, data json.RawMessage) json.RawMessage {
+// WithDurationUnits replaces the nanoseconds in a resource, or a list of them, with strings such as 5s.
+func WithDurationUnits(kind *resource.Kind, data json.RawMessage) json.RawMessage {
 	var list []json.RawMessage
 	if json.Unmarshal(data, &list) == nil {
 		for i := range list {
-			list[i] = WithUnits(kind, list[i])
+			list[i] = WithDurationUnits(kind, list[i])
 		}
-		data, _ = resource.PlainJSON(list) // the items are valid JSON
+		data, _ = resource.MarshalUnescaped(list) // the items are valid JSON
 		return data
 	}
 
-	members, err := MembersOf(data)
+	members, err := ParseObject(data)
 	if err != nil {
 		return data
 	}
@@ -61,7 +61,7 @@ func WithUnits(kind *resource.Kind, data json.RawMessage) json.RawMessage {
 		f, ok := kind.FieldByName(m.Name)
 		isDuration := ok && f.Type == "duration"
 		if isDuration && json.Unmarshal(m.Value, &d) == nil && d != 0 {
-			members[i].Value = Quote(Duration(d))
+			members[i].Value = JSONString(Duration(d))
 		}
 	}
 	return ObjectOf(members)
@@ -82,7 +82,7 @@ func Duration(d time.Duration) string {
 // stepNames returns the names of the policies in steps, which are the members other than those that qualify a step.
 func stepNames(steps []json.RawMessage) (names []string) {
 	for _, step := range steps {
-		members, _ := MembersOf(step) // the server sends objects
+		members, _ := ParseObject(step) // the server sends objects
 		for _, m := range members {
 			if !slices.Contains([]string{"when", "guard", "public", "origin", "servesRefused"}, m.Name) {
 				names = append(names, m.Name)
@@ -108,8 +108,8 @@ func LastUse(key traffic.KeyUse, missing []string) string {
 	return cmp.Or(LocalTime(key.LastUsed), "no use recorded")
 }
 
-// FirstFew joins the first five names, and says how many more there are.
-func FirstFew(names []string) string {
+// JoinFirstFew joins the first five names, and says how many more there are.
+func JoinFirstFew(names []string) string {
 	const shown = 5
 	if len(names) <= shown {
 		return strings.Join(names, ", ")

@@ -24,7 +24,7 @@ func Table(kind *resource.Kind, data json.RawMessage) ([]byte, error) {
 		return nil, err
 	}
 
-	table := Tabbed(func(w *tabwriter.Writer) {
+	table := AlignColumns(func(w *tabwriter.Writer) {
 		switch {
 		case kind != nil:
 			writeResources(w, kind, rows)
@@ -73,12 +73,12 @@ func writeResources(w *tabwriter.Writer, kind *resource.Kind, rows []map[string]
 		}
 	}
 
-	if f, _ := kind.FieldByName("value"); IsBearer(kind) && len(rows) == 1 && deservesColumn(f, rows[0][f.Name]) {
+	if f, _ := kind.FieldByName("value"); IsKeyOrToken(kind) && len(rows) == 1 && deservesColumn(f, rows[0][f.Name]) {
 		columns = append(columns, f) // a key that was just generated
 	}
 
 	for i, f := range columns {
-		fmt.Fprint(w, Tab(i), strings.ToUpper(f.Name))
+		fmt.Fprint(w, TabBeforeColumn(i), strings.ToUpper(f.Name))
 	}
 	fmt.Fprintln(w)
 
@@ -88,14 +88,14 @@ func writeResources(w *tabwriter.Writer, kind *resource.Kind, rows []map[string]
 			if !f.Secret {
 				text = Shorten(text)
 			}
-			fmt.Fprint(w, Tab(i), text)
+			fmt.Fprint(w, TabBeforeColumn(i), text)
 		}
 		fmt.Fprintln(w)
 	}
 }
 
-// Tab returns the separator that precedes column i.
-func Tab(i int) string {
+// TabBeforeColumn returns the separator that precedes column i.
+func TabBeforeColumn(i int) string {
 	if i == 0 {
 		return ""
 	}
@@ -126,11 +126,11 @@ func Cell(f *resource.Field, value json.RawMessage) string {
 	default:
 		text = string(value)
 	}
-	return Line(text)
+	return SafeLine(text)
 }
 
-// Line makes a string safe to print on one line or in a table cell.
-func Line(s string) string { return text.PrintableLine(s) }
+// SafeLine makes a string safe to print on one line or in a table cell.
+func SafeLine(s string) string { return text.PrintableLine(s) }
 
 // Shorten cuts text to at most [maxCellWidth] characters, and marks the cut with an ellipsis.
 func Shorten(text string) string {
@@ -149,15 +149,15 @@ func TrimLines(text string) []byte {
 	return []byte(strings.Join(lines, "\n"))
 }
 
-// IsBearer reports whether a kind is a credential of which only a hash is stored: a key or a token.
-func IsBearer(k *resource.Kind) bool {
+// IsKeyOrToken reports whether a kind is a credential of which only a hash is stored: a key or a token.
+func IsKeyOrToken(k *resource.Kind) bool {
 	_, hasHash := k.FieldByName("hash")
 	_, hasValue := k.FieldByName("value")
 	return hasHash && hasValue
 }
 
-// Tabbed returns the output of write with its tab-separated columns aligned.
-func Tabbed(write func(*tabwriter.Writer)) string {
+// AlignColumns returns the output of write with its tab-separated columns aligned.
+func AlignColumns(write func(*tabwriter.Writer)) string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	write(w)

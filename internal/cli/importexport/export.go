@@ -54,7 +54,7 @@ The output is collected in a temporary file, so a failed export writes nothing.`
 				}
 			}
 
-			client, err := s.Client(cmd.Flags().Changed)
+			client, err := s.NewClient(cmd.Flags().Changed)
 			if err != nil {
 				return err
 			}
@@ -167,7 +167,7 @@ func (e *exporter) readResources(ctx context.Context, client *adminclient.Client
 			if e.namespace != session.AllNamespaces {
 				continue
 			}
-			err = plan.EachOf(ctx, client, kind, "", visit)
+			err = plan.EachResource(ctx, client, kind, "", visit)
 			if code := resource.CodeOf(err); code == resource.Unauthorized || code == resource.NotFound {
 				err = nil
 			}
@@ -178,7 +178,7 @@ func (e *exporter) readResources(ctx context.Context, client *adminclient.Client
 				err = visit(data)
 			}
 		default:
-			err = plan.EachOf(ctx, client, kind, e.namespace, visit)
+			err = plan.EachResource(ctx, client, kind, e.namespace, visit)
 		}
 		if err != nil {
 			return err

@@ -88,8 +88,8 @@ func (s *commands) importCommand() *cobra.Command {
 		RunE: im.run,
 	}
 
-	s.StrictFlag(cmd)
-	s.ShowValuesFlag(cmd)
+	s.AddStrictFlags(cmd)
+	s.AddShowValuesFlag(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(
 		&im.fromAddress, "from", "", "admin `address` of the original: a URL, which may have credentials and a query",
@@ -146,7 +146,7 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 		return errors.New("input error: no server to import from; specify it with --from <url>")
 	}
 
-	if err := im.session.CheckOutput(nil); err != nil { // nil: there is no source code to print
+	if err := im.session.CheckOutputFormat(nil); err != nil { // nil: there is no source code to print
 		return err
 	}
 	found, err := im.readOriginal(cmd.Context())
@@ -193,11 +193,11 @@ func (im *importer) readOriginal(ctx context.Context) (*original.Found, error) {
 
 	options := adminclient.Options{
 		Address: im.fromAddress, Original: true, Follow: im.session.Flags.Follow, Version: im.session.Version.Version,
-		Trace: im.session.Trace(),
+		Trace: im.session.Tracer(),
 	}
 	if im.fromAuth != "" {
 		var err error
-		if options.User, options.Password, err = im.session.UserInfo(im.fromAuth); err != nil {
+		if options.User, options.Password, err = im.session.SplitOrAskPassword(im.fromAuth); err != nil {
 			return nil, err
 		}
 	}
@@ -243,7 +243,7 @@ func (im *importer) reportSkipped() error {
 	}
 	fmt.Fprintln(im.session.Stderr, "not imported:")
 	forFirstOfEachGroup(im.skipped, skippedGroupKey, func(u original.Unread, more string) {
-		fmt.Fprintf(im.session.Stderr, "  %s\n", display.Line(u.Key.String()+": "+u.Why+more))
+		fmt.Fprintf(im.session.Stderr, "  %s\n", display.SafeLine(u.Key.String()+": "+u.Why+more))
 	})
 	return session.Exit(exitIncomplete, "")
 }

@@ -68,7 +68,7 @@ func (im *importer) readPreviousImport(source string) (*generatedDir, error) {
 	// header[0] is the whole header, and header[1] the arguments that it records.
 	for argument := range strings.FieldsSeq(string(header[1])) {
 		if !slices.Contains(g.arguments, argument) {
-			return nil, refuse(target, "was generated with "+display.Line(argument)+", which this command lacks")
+			return nil, refuse(target, "was generated with "+display.SafeLine(argument)+", which this command lacks")
 		}
 	}
 

@@ -105,7 +105,7 @@ func (im *importer) importKong(cmd *cobra.Command, source string, files []kong.F
 	case im.preflight:
 		return errors.New("--preflight is only for OpenAPI documents; the routes of a Kong file have their own methods")
 	}
-	if err := s.CheckOutput(nil); err != nil { // nil: there is no source code to print
+	if err := s.CheckOutputFormat(nil); err != nil { // nil: there is no source code to print
 		return err
 	}
 
@@ -137,7 +137,7 @@ func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.
 	if err != nil {
 		lines := strings.Split(err.Error(), "\n")
 		for i := range lines {
-			lines[i] = display.Line(lines[i])
+			lines[i] = display.SafeLine(lines[i])
 		}
 		return nil, errors.New(strings.Join(lines, "\n"))
 	}
@@ -158,7 +158,7 @@ func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.
 			}
 			warning.Message += ")"
 		}
-		warning.Message = display.Line(warning.Message)
+		warning.Message = display.SafeLine(warning.Message)
 		im.session.Warn(warning)
 	})
 	return result, nil
@@ -169,7 +169,7 @@ func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.
 func (im *importer) storeKong(
 	cmd *cobra.Command, source string, files []kong.File, options kong.Options,
 ) (*kong.Result, error) {
-	client, err := im.session.Client(cmd.Flags().Changed)
+	client, err := im.session.NewClient(cmd.Flags().Changed)
 	if err != nil {
 		return nil, err
 	}
@@ -183,7 +183,7 @@ func (im *importer) storeKong(
 	options.DenyByDefault = target.namespace.DenyByDefault
 	options.PreserveHost = target.namespace.PreserveHost == resource.On
 	// The converter gets the password hashes that an earlier import has stored, so that it can reuse them.
-	for _, holder := range reimport.All[resource.PolicyHolder](target.stored) {
+	for _, holder := range reimport.OfType[resource.PolicyHolder](target.stored) {
 		for _, step := range holder.Steps() {
 			options.AddPasswordHashes(step.Options)
 		}
@@ -248,11 +248,11 @@ func (im *importer) storeKong(
 // from an unset variable would end up with fewer valid keys.
 func (t *importTarget) checkUnsetKeys(result *kong.Result) error {
 	keyBalance := map[string]int{} // by consumer: imported keys minus stored ones
-	for _, k := range reimport.All[*resource.APIKey](result.Objects) {
+	for _, k := range reimport.OfType[*resource.APIKey](result.Objects) {
 		keyBalance[k.Consumer]++
 	}
 
-	for _, k := range reimport.All[*resource.APIKey](t.stored) {
+	for _, k := range reimport.OfType[*resource.APIKey](t.stored) {
 		// Only keys that an earlier import of these files has made, and that are still valid, can be lost.
 		if unsetVariable := result.UnsetKeys[k.Consumer]; unsetVariable != "" && t.Owns(k.Key()) && !k.ExpiresAt.Passed(time.Now()) {
 			keyBalance[k.Consumer]--
@@ -278,7 +278,7 @@ func checkKongOperations(
 	}
 
 	trial := &plan.Plan{Ops: ops}
-	err := trial.Ask(ctx, client)
+	err := trial.FetchEffects(ctx, client)
 	if err == nil {
 		return nil
 	}
@@ -297,7 +297,7 @@ func checkKongOperations(
 			key = op.Put.Key()
 		}
 
-		err := errors.New(display.Line(key.String() + ": " + strings.Join(reasons[i], "; ")))
+		err := errors.New(display.SafeLine(key.String() + ": " + strings.Join(reasons[i], "; ")))
 		if at, ok := result.Positions[op.Put]; ok {
 			err = &manifest.Error{File: at.File, Line: at.Line, Err: err}
 		}

@@ -24,7 +24,7 @@ func (n projectNames) renameClashing(services []*resource.Service, routes []*res
 	storedByClaim := map[string]*resource.Route{}
 	taken := map[resource.Key]bool{}
 	claimOf := func(r *resource.Route) string { return r.Claims()[0].Token }
-	for _, stored := range reimport.All[*resource.Route](n.target.stored) {
+	for _, stored := range reimport.OfType[*resource.Route](n.target.stored) {
 		storedByClaim[claimOf(stored)] = stored
 	}
 
@@ -45,7 +45,7 @@ func (n projectNames) renameClashing(services []*resource.Service, routes []*res
 		stored := n.target.Stored(service.Key())
 		// Users create a service named after the API's title so that the import takes it over. So a service that
 		// belongs to no project and to no other import is no clash.
-		unowned := stored != nil && stored.Metadata().Project == "" && !n.target.Foreign(service.Key())
+		unowned := stored != nil && stored.Metadata().Project == "" && !n.target.IsFromOtherImport(service.Key())
 		service.Name = n.claimName(service.Key(), previousService[name], unowned || n.adopt, taken)
 		renamed[name] = service.Name
 	}

@@ -29,7 +29,7 @@ func (im *importer) importOpenAPI(cmd *cobra.Command, file string) error {
 	if s.Flags.Namespace == session.AllNamespaces {
 		return session.ErrAllNamespaces
 	}
-	if err := s.CheckOutput(nil); err != nil { // nil: there is no source code to print
+	if err := s.CheckOutputFormat(nil); err != nil { // nil: there is no source code to print
 		return err
 	}
 	if !im.security && im.issuer+im.audience != "" {
@@ -57,7 +57,7 @@ func (im *importer) importOpenAPI(cmd *cobra.Command, file string) error {
 // exist already, so that the user's edits are kept, and creates the others.
 func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi.Found) error {
 	s := im.session
-	client, err := s.Client(cmd.Flags().Changed)
+	client, err := s.NewClient(cmd.Flags().Changed)
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 		return im.storeOpenAPIProject(cmd, target, found)
 	}
 
-	storedRoutes := reimport.All[*resource.Route](target.stored)
+	storedRoutes := reimport.OfType[*resource.Route](target.stored)
 	// With --prune, what an earlier import of this API has made follows the description, and can even lose its
 	// authentication. A service that the user has edited does not.
 	followsDescription := func(key resource.Key) bool {
@@ -83,10 +83,10 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 			return false
 		}
 		service, isService := target.Stored(key).(*resource.Service)
-		return !isService || !found.Edited(service)
+		return !isService || !found.HasUserEdits(service)
 	}
 	// Leave out the operations whose requests already belong to the import of another API.
-	found.SkipForeign(storedRoutes, target.Foreign)
+	found.SkipForeign(storedRoutes, target.IsFromOtherImport)
 	isReimport := found.Merge(storedRoutes, followsDescription)
 
 	if !target.namespace.DenyByDefault { // applyDenyByDefault would close such routes anyway
@@ -132,7 +132,7 @@ func (t *importTarget) applyDenyByDefault(found *openapi.Found, services []*reso
 	if !t.namespace.DenyByDefault {
 		return
 	}
-	found.DenyByDefault(func(name string) bool {
+	found.AdaptToDenyByDefault(func(name string) bool {
 		key := resource.Key{Kind: "service", Namespace: t.namespace.Name, Name: name}
 		service, _ := t.Stored(key).(resource.PolicyHolder)
 		if i := slices.IndexFunc(services, func(s *resource.Service) bool { return s.Name == name }); i >= 0 {
@@ -156,7 +156,7 @@ func (im *importer) mergeServices(
 	target *importTarget, found *openapi.Found, isReimport bool,
 ) (services []*resource.Service, _ error) {
 	// A new server or title must not let requests bypass the steps that the user has put on the API's service.
-	servicesWithSteps := slices.DeleteFunc(reimport.All[*resource.Service](target.stored), func(s *resource.Service) bool {
+	servicesWithSteps := slices.DeleteFunc(reimport.OfType[*resource.Service](target.stored), func(s *resource.Service) bool {
 		return len(s.Steps()) == 0 || (s.Name != found.Service.Name && !target.Owns(s.Key()))
 	})
 
@@ -202,7 +202,7 @@ func (im *importer) readDescription(file string) (json.RawMessage, error) {
 		return nil, err
 	}
 
-	data, err := manifest.JSON(text)
+	data, err := manifest.ToJSON(text)
 	if manifestErr, ok := errors.AsType[*manifest.Error](err); ok {
 		manifestErr.File = file
 		return nil, manifestErr
@@ -254,7 +254,7 @@ func (im *importer) readOpenAPI(file string) (*openapi.Found, error) {
 	if err != nil {
 		lines := strings.Split(err.Error(), "\n")
 		for i, text := range lines {
-			lines[i] = display.Line(file + ": " + text)
+			lines[i] = display.SafeLine(file + ": " + text)
 		}
 		return nil, errors.New(strings.Join(lines, "\n"))
 	}
@@ -309,7 +309,7 @@ func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
 	if im.preflight {
 		found.AddPreflights(nil)
 	}
-	found.DenyByDefault(nil)
+	found.AdaptToDenyByDefault(nil)
 	im.printWarnings(file, found.Warnings)
 	im.suggestPreflight()
 
@@ -341,7 +341,7 @@ func (im *importer) printWarnings(file string, warnings []openapi.Warning) {
 
 	forFirstOfEachGroup(warnings, group, func(w openapi.Warning, more string) {
 		finding := w.Finding(file + ": ")
-		finding.Message = display.Line(finding.Message + more)
+		finding.Message = display.SafeLine(finding.Message + more)
 		im.session.Warn(finding)
 	})
 }

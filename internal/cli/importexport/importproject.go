@@ -42,7 +42,7 @@ func (im *importer) planProject(
 // storeProject makes converted resources the members of the project.
 func (im *importer) storeProject(cmd *cobra.Command, target *importTarget, objs []resource.Object) error {
 	// Warn about resources of an earlier import that the project does not list, and so will never delete.
-	im.session.Warn(target.Unadopted(objs)...)
+	im.session.Warn(target.UnadoptedWarnings(objs)...)
 	if !target.exists {
 		objs = append(objs, target.namespace)
 	}
@@ -51,7 +51,7 @@ func (im *importer) storeProject(cmd *cobra.Command, target *importTarget, objs 
 
 func (im *importer) storeKongProject(cmd *cobra.Command, target *importTarget, result *kong.Result) error {
 	im.positions = result.Positions
-	im.session.Warn(reimport.Inherit(target.stored, result.Objects, result.Usernames)...)
+	im.session.Warn(reimport.CopyStoredSettings(target.stored, result.Objects, result.Usernames)...)
 	return im.storeProject(cmd, target, result.Objects)
 }
 
@@ -69,7 +69,7 @@ func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget
 	isOwned := func(key resource.Key) bool {
 		return target.Owns(key) || target.Stored(key).Metadata().Project == im.projectID
 	}
-	storedRoutes := reimport.All[*resource.Route](target.stored)
+	storedRoutes := reimport.OfType[*resource.Route](target.stored)
 	names := projectNames{target: target, project: im.projectID, adopt: im.adopt}
 	names.renameClashing(services, found.Routes)
 	// There is nothing to merge with, but Merge also records the authentication, for CheckSecurity in the next import.

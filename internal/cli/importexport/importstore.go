@@ -22,7 +22,7 @@ import (
 // planAndStore plans the changes, shows them, and applies them once they are confirmed. The first plan has all
 // resources except documents, which follow in batches.
 func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, deleted ...resource.Key) error {
-	client, err := im.session.Client(cmd.Flags().Changed)
+	client, err := im.session.NewClient(cmd.Flags().Changed)
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, del
 	resources := slices.DeleteFunc(slices.Clone(objs), isDocument)
 	var resourcePlan *plan.Plan
 	if im.project != "" {
-		client = client.Via(adminclient.FromFile)
+		client = client.WithSource(adminclient.FromFile)
 		resourcePlan, err = im.planProject(cmd.Context(), client, resources)
 	} else {
 		resourcePlan, err = im.planSkippingRejected(cmd.Context(), client, resources, deleted...)
@@ -59,7 +59,7 @@ func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, del
 	}
 
 	err = cmp.Or(im.showPlans(cmd, plans), im.checkStrict())
-	if err != nil || im.dryRun || !slices.ContainsFunc(plans, (*plan.Plan).Differs) {
+	if err != nil || im.dryRun || !slices.ContainsFunc(plans, (*plan.Plan).HasChanges) {
 		return err
 	}
 	if err := im.session.Confirm(im.yes); err != nil {
@@ -68,7 +68,7 @@ func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, del
 
 	status := im.session.StatusLine()
 	for i, p := range plans {
-		if !p.Differs() {
+		if !p.HasChanges() {
 			continue
 		}
 		if i == 0 { // resourcePlan; the other plans are batches of documents
@@ -84,12 +84,12 @@ func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, del
 		effects, err := client.Apply(cmd.Context(), p.Ops)
 		status.Clear()
 		if err != nil {
-			return fmt.Errorf("batch %d of %d, after %d were stored: %w", i+1, len(plans), i, p.ApplyError(err))
+			return fmt.Errorf("batch %d of %d, after %d were stored: %w", i+1, len(plans), i, p.ExplainApplyError(err))
 		}
 		im.session.Warn(effects.Warnings...)
 	}
 
-	_, err = fmt.Fprintln(im.session.Notes(cmd), "imported")
+	_, err = fmt.Fprintln(im.session.NotesWriter(cmd), "imported")
 	return err
 }
 
@@ -180,7 +180,7 @@ func (im *importer) planSkippingRejected(
 
 	for len(p.Ops) > 0 {
 		trial := &plan.Plan{Ops: p.Ops}
-		err := trial.Ask(ctx, client)
+		err := trial.FetchEffects(ctx, client)
 		if err == nil {
 			im.session.Warn(trial.Effects.Warnings...)
 			return trial, nil
@@ -267,11 +267,11 @@ func (im *importer) showPlans(cmd *cobra.Command, plans []*plan.Plan) error {
 		return nil
 	}
 	_, err := fmt.Fprintf(
-		im.session.Notes(cmd),
+		im.session.NotesWriter(cmd),
 		"documents: %d to create, %d to change; %s\n",
 		count[adminapi.Created],
 		count[adminapi.Changed],
-		plan.Unchanged(im.session.Session, count[adminapi.Unchanged], "read"),
+		plan.FormatUnchangedCount(im.session.Session, count[adminapi.Unchanged], "read"),
 	)
 	return err
 }

@@ -47,7 +47,7 @@ func readTargetNamespace(ctx context.Context, client *adminclient.Client, name s
 	}
 
 	for _, kind := range kinds {
-		err := plan.EachOf(ctx, client, resource.MustKind(kind), name, func(data json.RawMessage) error {
+		err := plan.EachResource(ctx, client, resource.MustKind(kind), name, func(data json.RawMessage) error {
 			obj, err := decodeValid(resource.MustKind(kind), data)
 			if err != nil {
 				return err
@@ -83,7 +83,7 @@ func (t *importTarget) identifyEarlierImport(format, file string, imported []res
 func (t *importTarget) changedSecrets(ctx context.Context, imported []resource.Object) (map[resource.Key]bool, error) {
 	p := new(plan.Plan)
 	changed := map[resource.Key]bool{}
-	for _, secret := range reimport.All[*resource.Secret](imported) {
+	for _, secret := range reimport.OfType[*resource.Secret](imported) {
 		if old, ok := t.Stored(secret.Key()).(*resource.Secret); ok {
 			probe := *secret
 			// With the stored tags, only the value can differ.
@@ -95,7 +95,7 @@ func (t *importTarget) changedSecrets(ctx context.Context, imported []resource.O
 		return changed, nil
 	}
 
-	if err := p.Ask(ctx, t.client); err != nil {
+	if err := p.FetchEffects(ctx, t.client); err != nil {
 		return nil, err
 	}
 	for i, op := range p.Ops {
@@ -136,7 +136,7 @@ func (im *importer) reconcile(
 		fmt.Fprintf(
 			im.session.Stderr,
 			"note: --prune leaves the resources of other imports: %s\n",
-			display.FirstFew(others),
+			display.JoinFirstFew(others),
 		)
 	}
 	return p, nil

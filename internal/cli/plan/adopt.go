@@ -69,5 +69,5 @@ func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client)
 			}
 		}
 	}
-	return found.Few(), nil // only the first of each rule, and a count of the others
+	return found.LimitPerRule(), nil // only the first of each rule, and a count of the others
 }

@@ -48,10 +48,10 @@ func (p *Plan) splitIntoBatches(limits divide.Limits, indexes []int, deleteFirst
 	return batches, err
 }
 
-// Ask has the server plan p.Ops, and sets p.Effects and p.Parts. If the operations do not fit in one transaction, it
-// leaves out those that change nothing, and divides the rest only if that is still too much. Each batch then becomes
-// one part, that is, one transaction.
-func (p *Plan) Ask(ctx context.Context, client *adminclient.Client) error {
+// FetchEffects has the server plan p.Ops, and sets p.Effects and p.Parts. If the operations do not fit in one
+// transaction, it leaves out those that change nothing, and divides the rest only if that is still too much. Each batch
+// then becomes one part, that is, one transaction.
+func (p *Plan) FetchEffects(ctx context.Context, client *adminclient.Client) error {
 	p.status.Set("planning")
 	defer p.status.Clear()
 
@@ -72,7 +72,7 @@ func (p *Plan) Ask(ctx context.Context, client *adminclient.Client) error {
 	}
 
 	changed, err := p.findChangedOps(ctx, client, batches)
-	if adminclient.Unsupported(err) {
+	if adminclient.IsUnsupportedEndpoint(err) {
 		// The server cannot say which operations change nothing, so all are sent.
 		batches, err = p.splitIntoBatches(p.limits, all, deletionsFirst)
 	} else if err == nil {
@@ -214,8 +214,8 @@ func (p *Plan) checkVersions(ctx context.Context, client *adminclient.Client, in
 		}
 		for i, n := range batch.Ops {
 			if e := current.Each[i]; e.Version != p.Effects.Each[n].Version {
-				return p.ApplyError(resource.Errorf(
-					resource.PreconditionFailed, "%s has version %d", NameOf(e.Kind, e.Key), e.Version,
+				return p.ExplainApplyError(resource.Errorf(
+					resource.PreconditionFailed, "%s has version %d", FormatName(e.Kind, e.Key), e.Version,
 				))
 			}
 		}
@@ -240,15 +240,15 @@ func (p *Plan) Apply(
 		if err != nil && i > 0 {
 			return historyIndexes, fmt.Errorf(
 				"%w; this was batch %d of %d, and earlier batches were applied: apply the files again for the rest",
-				p.ApplyError(err), i+1, len(p.Parts),
+				p.ExplainApplyError(err), i+1, len(p.Parts),
 			)
 		}
 		if err != nil {
-			return nil, p.ApplyError(err)
+			return nil, p.ExplainApplyError(err)
 		}
 
 		warn(effects.Warnings...)
-		if Differs(effects) {
+		if HasChanges(effects) {
 			historyIndexes = append(historyIndexes, effects.Index)
 		}
 	}
@@ -264,7 +264,7 @@ func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 	for i, part := range p.Parts {
 		for _, n := range part {
 			effect := p.Effects.Each[n]
-			kind, ok := resource.ByName(effect.Kind)
+			kind, ok := resource.KindByName(effect.Kind)
 			// A namespace can be deleted only with its consumers and collections, and has no routes by then.
 			if !ok || effect.Action == adminapi.Unchanged || p.Ops[n].Delete.Kind == "namespace" {
 				continue

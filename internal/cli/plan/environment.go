@@ -28,9 +28,9 @@ func checkGuardsInStoredNamespace(ctx context.Context, s *session.Session, clien
 	})
 }
 
-// ProjectElsewhere warns if the project of the files names another namespace than the selected one, as exported files
-// do.
-func ProjectElsewhere(files manifest.Files, selected string) lint.Findings {
+// ProjectElsewhereWarnings warns if the project of the files names another namespace than the selected one, as exported
+// files do.
+func ProjectElsewhereWarnings(files manifest.Files, selected string) lint.Findings {
 	namespace, name, qualified := strings.Cut(files.Project, "/")
 	if !qualified {
 		namespace = resource.DefaultNamespace
@@ -47,8 +47,8 @@ func ProjectElsewhere(files manifest.Files, selected string) lint.Findings {
 	)}
 }
 
-// CheckConfined rejects a resource outside the selected namespace, such as one that was pasted from production.
-func CheckConfined(files manifest.Files, selected string) error {
+// CheckAllInNamespace rejects a resource outside the selected namespace, such as one that was pasted from production.
+func CheckAllInNamespace(files manifest.Files, selected string) error {
 	if selected == "" {
 		return nil
 	}

@@ -31,15 +31,15 @@ type Input struct {
 	BeforePlan func(ctx context.Context, client *adminclient.Client, project string) error
 }
 
-// Register adds the flags of apply and diff. -f is --follow elsewhere; here it is the file.
-func (in *Input) Register(s *session.Session, cmd *cobra.Command) {
-	in.RegisterSources(s, cmd)
+// AddFlags adds the flags of apply and diff. -f is --follow elsewhere; here it is the file.
+func (in *Input) AddFlags(s *session.Session, cmd *cobra.Command) {
+	in.AddSourceFlags(s, cmd)
 	cmd.Flags().BoolVar(&in.Prune, "prune", false, "delete resources that the files do not list")
-	s.StrictFlag(cmd)
+	s.AddStrictFlags(cmd)
 }
 
-// RegisterSources adds the flags that deploy shares with apply and diff.
-func (in *Input) RegisterSources(s *session.Session, cmd *cobra.Command) {
+// AddSourceFlags adds the flags that deploy shares with apply and diff.
+func (in *Input) AddSourceFlags(s *session.Session, cmd *cobra.Command) {
 	cmd.Flags().StringArrayVarP(
 		&in.fileNames, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', or -; may be repeated",
 	)
@@ -49,7 +49,7 @@ func (in *Input) RegisterSources(s *session.Session, cmd *cobra.Command) {
 	)
 	cmd.Flags().StringSliceVar(&in.envfiles, "envfile", nil, envfile.Usage)
 	cmd.Flags().BoolVar(&in.Adopt, "adopt", false, "take over listed resources that belong to another project")
-	s.ShowValuesFlag(cmd)
+	s.AddShowValuesFlag(cmd)
 	cmd.Flags().BoolVar(
 		&s.Flags.ShowVariables, "show-variables", false,
 		"show the old and new values of variables in the plan, in place of {env.…}",
@@ -69,7 +69,7 @@ func (in *Input) WithPlan(
 	case s.Flags.Namespace == session.AllNamespaces:
 		return session.ErrAllNamespaces
 	}
-	if err := s.CheckOutput(nil); err != nil { // nil: there is no source code to print
+	if err := s.CheckOutputFormat(nil); err != nil { // nil: there is no source code to print
 		return err
 	}
 	if err := s.LoadEnv(cmd, in.envfiles); err != nil {
@@ -95,7 +95,7 @@ func (in *Input) WithPlan(
 		files, err = rereadWithoutSecrets(s, cmd, reader, names, err)
 	}
 	status.Clear()
-	s.Warn(manifest.Unread(names)...) // files that a directory or pattern seems to include, but does not
+	s.Warn(manifest.UnreadFileWarnings(names)...) // files that a directory or pattern seems to include, but does not
 	if err != nil {
 		// Local secrets must not reach a server by accident, so .env is only suggested.
 		_, statErr := os.Stat(".env")
@@ -120,14 +120,14 @@ func (in *Input) WithPlan(
 			return err
 		}
 	}
-	s.Warn(ProjectElsewhere(files, s.Flags.Namespace)...)
+	s.Warn(ProjectElsewhereWarnings(files, s.Flags.Namespace)...)
 
-	client, err := s.Client(cmd.Flags().Changed)
+	client, err := s.NewClient(cmd.Flags().Changed)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	client = client.Via(adminclient.FromFile)
+	client = client.WithSource(adminclient.FromFile)
 	// For deploy, this fails if the server is too old.
 	if err := client.CheckUnattended(cmd.Context()); err != nil {
 		return err
@@ -180,14 +180,14 @@ func (in *Input) Plan(
 	p.Effects = &adminclient.Effects{JSON: []byte(`{"results":[]}`)} // the result if there are no operations
 
 	if len(p.Ops) > 0 {
-		if err := p.Ask(ctx, client); err != nil {
+		if err := p.FetchEffects(ctx, client); err != nil {
 			return nil, files.Resources.Locate(err) // adds the places in the files
 		}
 	}
 
-	addPlaceInFile := files.Resources.Places().Located
+	addPlaceInFile := files.Resources.Places().WithPlace
 	for _, r := range files.Resources { // the server gets only the hashes of keys and tokens
-		s.WarnAt(lint.Guessable(r.Object), addPlaceInFile)
+		s.WarnAt(lint.GuessableFindings(r.Object), addPlaceInFile)
 	}
 	s.WarnAt(files.Warnings, addPlaceInFile)
 	s.WarnAt(p.Effects.Warnings, addPlaceInFile)

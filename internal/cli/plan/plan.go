@@ -26,17 +26,17 @@ type Plan struct {
 	status  *session.StatusLine
 }
 
-// Differs reports whether the plan changes anything.
-func (p *Plan) Differs() bool { return Differs(p.Effects) }
+// HasChanges reports whether the plan changes anything.
+func (p *Plan) HasChanges() bool { return HasChanges(p.Effects) }
 
-// Differs reports whether any of the effects changes a resource.
-func Differs(effects *adminclient.Effects) bool {
+// HasChanges reports whether any of the effects changes a resource.
+func HasChanges(effects *adminclient.Effects) bool {
 	return slices.ContainsFunc(effects.Each, func(e adminapi.Effect) bool { return e.Action != adminapi.Unchanged })
 }
 
-// RecordCopies applies a plan without differences if its files now contain a change that was first made by hand. The
-// server then knows that a later edit of the files overwrites no manual change.
-func (p *Plan) RecordCopies(ctx context.Context, client *adminclient.Client) (err error) {
+// RecordAgreementWithManualChanges applies a plan without differences if its files now contain a change that was first
+// made by hand. The server then knows that a later edit of the files overwrites no manual change.
+func (p *Plan) RecordAgreementWithManualChanges(ctx context.Context, client *adminclient.Client) (err error) {
 	if slices.ContainsFunc(p.Effects.Each, func(e adminapi.Effect) bool { return e.Copied }) {
 		_, err = p.Apply(ctx, client, func(...lint.Finding) {})
 	}
@@ -54,9 +54,9 @@ func (p *Plan) ConditionalOps() []adminclient.Operation {
 	return ops
 }
 
-// ApplyError returns the error for a plan that the server had accepted, but failed to apply. It adds the places in the
-// files, and advice if the plan is outdated.
-func (p *Plan) ApplyError(err error) error {
+// ExplainApplyError returns the error for a plan that the server had accepted, but failed to apply. It adds the places
+// in the files, and advice if the plan is outdated.
+func (p *Plan) ExplainApplyError(err error) error {
 	located := p.Files.Resources.Locate(err)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
 		return fmt.Errorf(

@@ -39,7 +39,7 @@ func planRemovals(
 		return nil, fmt.Errorf(
 			"--prune -n %s: the files list nothing in %[1]s, only in %s, so nothing was changed; "+
 				"-n applies to resources without a namespace: remove theirs from the files, or omit -n",
-			selected, display.FirstFew(slices.Sorted(maps.Keys(inScope))),
+			selected, display.JoinFirstFew(slices.Sorted(maps.Keys(inScope))),
 		)
 	}
 	if prune && files.Project != "" && files.Incomplete {
@@ -102,7 +102,7 @@ func (p *Plan) neverAdoptedWarnings(ctx context.Context, client *adminclient.Cli
 			))
 		}
 	}
-	return found.Few(), nil
+	return found.LimitPerRule(), nil
 }
 
 // pruneProject asks the server which members of a project the files no longer list. With prune, it returns the
@@ -112,7 +112,7 @@ func pruneProject(
 	prune bool,
 ) (ops []adminclient.Operation, found lint.Findings, err error) {
 	members, err := client.Unlisted(ctx, project, maps.Keys(listed))
-	if adminclient.Unsupported(err) {
+	if adminclient.IsUnsupportedEndpoint(err) {
 		return nil, nil, fmt.Errorf("the files declare a project, which needs a server of 0.5.0 or later: %w", err)
 	}
 	if err != nil {
@@ -122,7 +122,7 @@ func pruneProject(
 	for _, e := range members.Each {
 		key, known := e.Target()
 		if !known {
-			return nil, nil, fmt.Errorf("the project has a %s, which needs a newer dgate-cli", display.Line(e.Kind))
+			return nil, nil, fmt.Errorf("the project has a %s, which needs a newer dgate-cli", display.SafeLine(e.Kind))
 		}
 		if !prune {
 			found = append(found, lint.StillInEffect.At(key, "", "%s is no longer listed; --prune deletes it", key))
@@ -143,7 +143,7 @@ func pruneProject(
 			))
 		}
 	}
-	return ops, slices.Concat(members.Warnings, found.Unique().Few()), nil
+	return ops, slices.Concat(members.Warnings, found.Unique().LimitPerRule()), nil
 }
 
 // pruneWithoutProject returns the deletions of --prune for files that declare no project, in reverse dependency order:
@@ -175,7 +175,7 @@ func pruneWithoutProject(
 
 	// The rest only produces warnings, from what the history says about which resources came from files.
 	stored, err := client.Unlisted(ctx, "", maps.Keys(listed)) // "": those of no project that came from files
-	if adminclient.Unsupported(err) || resource.CodeOf(err) == resource.TooLarge {
+	if adminclient.IsUnsupportedEndpoint(err) || resource.CodeOf(err) == resource.TooLarge {
 		return ops, nil, nil // only the advice is missing
 	}
 	if err != nil {
@@ -205,5 +205,5 @@ func pruneWithoutProject(
 			))
 		}
 	}
-	return ops, found.Few(), nil
+	return ops, found.LimitPerRule(), nil
 }

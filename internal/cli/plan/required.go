@@ -23,7 +23,7 @@ type requiredNamespace struct {
 // readRequiredNamespaces fetches the stored state of each namespace that the files require.
 func readRequiredNamespaces(ctx context.Context, client *adminclient.Client, files manifest.Files) ([]requiredNamespace, error) {
 	var requirements []requiredNamespace
-	for _, n := range files.Resources.Required() {
+	for _, n := range files.Resources.RequiredNamespaces() {
 		data, err := client.Get(ctx, n.Key())
 		if err != nil && resource.CodeOf(err) == resource.NotFound {
 			requirements = append(requirements, requiredNamespace{Namespace: n})
@@ -77,7 +77,7 @@ func routeOwners(
 	ctx context.Context, client *adminclient.Client, namespace string, removals []adminclient.Operation,
 ) (map[string]string, error) {
 	owners := map[string]string{}
-	err := EachOf(ctx, client, resource.MustKind("route"), namespace, func(route json.RawMessage) error {
+	err := EachResource(ctx, client, resource.MustKind("route"), namespace, func(route json.RawMessage) error {
 		owners[gjson.GetBytes(route, "name").Str] = ProjectOf(route)
 		return nil
 	})

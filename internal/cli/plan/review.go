@@ -28,7 +28,7 @@ func rereadWithoutSecrets(
 	}
 
 	var access struct{ Role string }
-	err = s.Call(cmd, adminclient.Get(nil, "access"), func(data json.RawMessage) error {
+	err = s.CallAndShow(cmd, adminclient.Get(nil, "access"), func(data json.RawMessage) error {
 		return json.Unmarshal(data, &access)
 	})
 	if err != nil || access.Role != resource.RoleRead {
@@ -38,7 +38,7 @@ func rereadWithoutSecrets(
 	fmt.Fprintf(
 		s.Stderr,
 		"not compared, because they have no value here: %s\n",
-		display.Line(strings.Join(files.Missing, ", ")),
+		display.SafeLine(strings.Join(files.Missing, ", ")),
 	)
 	return files, nil
 }

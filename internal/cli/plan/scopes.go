@@ -52,7 +52,7 @@ func (sc scopes) listUnowned(
 				}
 			}
 		default:
-			err = EachOf(ctx, client, kind, namespace, collect)
+			err = EachResource(ctx, client, kind, namespace, collect)
 		}
 		if err != nil && resource.CodeOf(err) != resource.NotFound {
 			return nil, err

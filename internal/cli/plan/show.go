@@ -25,11 +25,11 @@ func Print(s *session.Session, data json.RawMessage) error {
 	if len(s.Warnings) == 0 {
 		return s.PrintData(data)
 	}
-	members, err := display.MembersOf(data)
+	members, err := display.ParseObject(data)
 	if err != nil {
 		return err
 	}
-	findings, err := resource.PlainJSON(s.Warnings)
+	findings, err := resource.MarshalUnescaped(s.Warnings)
 	if err != nil {
 		return err
 	}
@@ -54,14 +54,14 @@ func (p *Plan) maskVariables(showVariables bool) ([]adminapi.Effect, json.RawMes
 	for i, e := range effects {
 		key, _ := e.Target()
 		for _, t := range templates[key] {
-			effects[i].Fields = t.Mask(effects[i].Fields)
+			effects[i].Fields = t.MaskVariableValues(effects[i].Fields)
 		}
 	}
 
-	members, err := display.MembersOf(p.Effects.JSON)
+	members, err := display.ParseObject(p.Effects.JSON)
 	for i, m := range members {
 		if m.Name == "results" {
-			members[i].Value, err = resource.PlainJSON(effects)
+			members[i].Value, err = resource.MarshalUnescaped(effects)
 		}
 	}
 	return effects, display.ObjectOf(members), err
@@ -74,7 +74,7 @@ func Show(s *session.Session, cmd *cobra.Command, p *Plan) error {
 	if err != nil {
 		return err
 	}
-	if s.ForPrograms(cmd) {
+	if s.WantsMachineOutput(cmd) {
 		return Print(s, data)
 	}
 
@@ -88,13 +88,13 @@ func Show(s *session.Session, cmd *cobra.Command, p *Plan) error {
 		ShowChange(s, e.Action, e.Kind, e.Key, e.Fields)
 	}
 
-	if !p.Differs() {
-		_, err := fmt.Fprintf(s.Stdout, "nothing to change; %s\n", Unchanged(s, len(p.Ops), "listed"))
+	if !p.HasChanges() {
+		_, err := fmt.Fprintf(s.Stdout, "nothing to change; %s\n", FormatUnchangedCount(s, len(p.Ops), "listed"))
 		return err
 	}
 	_, err = fmt.Fprintf(s.Stdout, "%d to create, %d to change, %d to delete; %s\n",
 		count[adminapi.Created], count[adminapi.Changed], count[adminapi.Deleted],
-		Unchanged(s, count[adminapi.Unchanged], "listed"))
+		FormatUnchangedCount(s, count[adminapi.Unchanged], "listed"))
 	return err
 }
 
@@ -108,25 +108,25 @@ func printReadTokenLimits(s *session.Session, cmd *cobra.Command, p *Plan) {
 	var uncompared, uncompiled []string
 	for _, e := range p.Effects.Each {
 		if len(e.Uncompared) > 0 {
-			uncompared = append(uncompared, NameOf(e.Kind, e.Key))
+			uncompared = append(uncompared, FormatName(e.Kind, e.Key))
 		}
 		if e.Uncompiled {
-			uncompiled = append(uncompiled, NameOf(e.Kind, e.Key))
+			uncompiled = append(uncompiled, FormatName(e.Kind, e.Key))
 		}
 	}
 
 	if len(uncompared) > 0 {
 		fmt.Fprintf(
-			s.Notes(cmd),
+			s.NotesWriter(cmd),
 			"secret values were not compared, because the token has the role read: %s\n",
-			display.FirstFew(uncompared),
+			display.JoinFirstFew(uncompared),
 		)
 	}
 	if len(uncompiled) > 0 {
 		fmt.Fprintf(
-			s.Notes(cmd),
+			s.NotesWriter(cmd),
 			"changed code was not compiled, because the token has the role read; use caddy dgate check: %s\n",
-			display.FirstFew(uncompiled),
+			display.JoinFirstFew(uncompiled),
 		)
 	}
 }
@@ -138,7 +138,7 @@ func ShowChange(s *session.Session, action, kind string, key map[string]string, 
 		return
 	}
 
-	fmt.Fprintf(s.Stdout, "%s %s\n", sign, NameOf(kind, key))
+	fmt.Fprintf(s.Stdout, "%s %s\n", sign, FormatName(kind, key))
 	for _, d := range fields {
 		text := describeDifference(kind, d, s.Flags.ShowValues)
 		// A terminal gets friendlier text for the zero time, and a note about a tag that the user never set.
@@ -154,27 +154,28 @@ func ShowChange(s *session.Session, action, kind string, key map[string]string, 
 		// Lines is a unified diff, for a field that holds a file.
 		for line := range strings.Lines(d.Lines) {
 			expanded := strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")
-			fmt.Fprintf(s.Stdout, "        %s\n", display.Line(expanded))
+			fmt.Fprintf(s.Stdout, "        %s\n", display.SafeLine(expanded))
 		}
 	}
 }
 
-// NameOf formats the name of a resource in a response, whose kind may be one that only the server knows.
-func NameOf(kindName string, key map[string]string) string {
-	kind, ok := resource.ByName(kindName)
+// FormatName formats the name of a resource in a response, whose kind may be one that only the server knows.
+func FormatName(kindName string, key map[string]string) string {
+	kind, ok := resource.KindByName(kindName)
 	if !ok {
-		return display.Line(kindName + " " + key["namespace"] + "/" + key["name"])
+		return display.SafeLine(kindName + " " + key["namespace"] + "/" + key["name"])
 	}
 
 	var values []string
 	for _, field := range kind.KeyFields() {
 		values = append(values, key[field])
 	}
-	return display.Line(kind.KeyOf(values...).String())
+	return display.SafeLine(kind.KeyOf(values...).String())
 }
 
-// Unchanged formats the number of resources that a plan does not change. source completes "are as", such as "listed".
-func Unchanged(s *session.Session, n int, source string) string {
+// FormatUnchangedCount formats the number of resources that a plan does not change. source completes "are as", such as
+// "listed".
+func FormatUnchangedCount(s *session.Session, n int, source string) string {
 	switch {
 	case s.Terminal:
 		return fmt.Sprintf("%d unchanged", n)
@@ -186,7 +187,7 @@ func Unchanged(s *session.Session, n int, source string) string {
 
 // describeDifference formats the change of a field on one line. Unless showWhole is set, it shortens long values.
 func describeDifference(kindName string, d resource.Difference, showWhole bool) string {
-	name := display.Line(d.Field)
+	name := display.SafeLine(d.Field)
 	switch {
 	case d.Lines != "": // the caller prints the lines
 		return name
@@ -195,7 +196,7 @@ func describeDifference(kindName string, d resource.Difference, showWhole bool) 
 	}
 
 	var field *resource.Field
-	if kind, ok := resource.ByName(kindName); ok {
+	if kind, ok := resource.KindByName(kindName); ok {
 		field, _ = kind.FieldByName(d.Field)
 	}
 	format := func(data []byte) string {
@@ -213,8 +214,8 @@ func describeDifference(kindName string, d resource.Difference, showWhole bool) 
 	before := format(d.Old)
 	after := format(d.New)
 	if before == after && showWhole { // only the type or a masked part differs
-		before = display.Line(string(d.Old))
-		after = display.Line(string(d.New))
+		before = display.SafeLine(string(d.Old))
+		after = display.SafeLine(string(d.New))
 	} else if before == after { // the difference is in the part that was cut off
 		return name
 	}
@@ -224,7 +225,7 @@ func describeDifference(kindName string, d resource.Difference, showWhole bool) 
 // PrintApplied prints the history's index of each batch that changed something.
 func PrintApplied(s *session.Session, cmd *cobra.Command, indexes []uint64) error {
 	for _, index := range indexes {
-		if _, err := fmt.Fprintf(s.Notes(cmd), "applied, at index %d\n", index); err != nil {
+		if _, err := fmt.Fprintf(s.NotesWriter(cmd), "applied, at index %d\n", index); err != nil {
 			return err
 		}
 	}

@@ -33,8 +33,8 @@ func KeyOf(kind *resource.Kind, object json.RawMessage) (resource.Key, error) {
 	return key, kind.CheckKey(key)
 }
 
-// EachOf calls visit with each resource of a kind in a namespace, or in all namespaces for "*".
-func EachOf(
+// EachResource calls visit with each resource of a kind in a namespace, or in all namespaces for "*".
+func EachResource(
 	ctx context.Context,
 	client *adminclient.Client,
 	kind *resource.Kind,
@@ -59,7 +59,7 @@ func EachDocument(
 ) error {
 	var last struct{ ID string }
 	for offset := 0; ; offset += documentPageSize {
-		data, err := client.Documents(ctx, namespace, collection, documentPageSize, offset, last.ID)
+		data, err := client.ListDocuments(ctx, namespace, collection, documentPageSize, offset, last.ID)
 		if err != nil {
 			return err
 		}

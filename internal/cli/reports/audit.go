@@ -33,12 +33,12 @@ It covers all namespaces that you may read, or the one given with -n.`,
 		Example: "  " + s.Name + " audit\n  " + s.Name + " audit -n shop -o json",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			show := session.Decoded(s.printAudit)
-			if s.ForPrograms(cmd) {
-				show = s.Last(s.PrintData)
+			show := session.DecodeThen(s.printAudit)
+			if s.WantsMachineOutput(cmd) {
+				show = s.ThenEndOutput(s.PrintData)
 			}
 			query := url.Values{"namespace": {cmp.Or(s.Flags.Namespace, session.AllNamespaces)}}
-			return s.Call(cmd, adminclient.Get(query, "api", "v1", "audit"), show)
+			return s.CallAndShow(cmd, adminclient.Get(query, "api", "v1", "audit"), show)
 		},
 	}
 }
@@ -70,13 +70,13 @@ func (s *commands) printAudit(report audit.Report) error {
 			formatGuards(e),
 		}
 		for i, text := range cells {
-			cells[i] = cmp.Or(display.Line(text), "-")
+			cells[i] = cmp.Or(display.SafeLine(text), "-")
 		}
 		fmt.Fprintln(w, strings.Join(cells, "\t"))
 	}
 
 	for _, note := range slices.Concat(report.Notes, routeNotes(report.Endpoints), denialNotes(report)) {
-		fmt.Fprintln(w, "note:", display.Line(note))
+		fmt.Fprintln(w, "note:", display.SafeLine(note))
 	}
 	if report.Candidate {
 		fmt.Fprintln(w, "note: the changes of the candidate are not listed, and a canary serves them to some clients")

@@ -36,14 +36,14 @@ original request, without changes made by earlier steps.`,
 			request.Method = args[0]
 			request.URL = args[1]
 			request.Namespace = s.Flags.Namespace
-			show := session.Decoded(func(a explain.Answer) error {
+			show := session.DecodeThen(func(a explain.Answer) error {
 				_, err := fmt.Fprint(s.Stdout, formatExplanation(a))
 				return err
 			})
-			if s.ForPrograms(cmd) {
-				show = s.Last(s.PrintData)
+			if s.WantsMachineOutput(cmd) {
+				show = s.ThenEndOutput(s.PrintData)
 			}
-			return s.Call(cmd, adminclient.Post(request, "api", "v1", "explain"), show)
+			return s.CallAndShow(cmd, adminclient.Post(request, "api", "v1", "explain"), show)
 		},
 	}
 
@@ -56,16 +56,16 @@ original request, without changes made by earlier steps.`,
 
 // formatExplanation formats the server's explanation for people.
 func formatExplanation(answer explain.Answer) string {
-	text := answer.Method + " " + display.Line(answer.URL) + "\n"
+	text := answer.Method + " " + display.SafeLine(answer.URL) + "\n"
 	if answer.Error != "" {
-		text += fmt.Sprintf("%d %s: %s\n", answer.Status, http.StatusText(answer.Status), display.Line(answer.Error))
+		text += fmt.Sprintf("%d %s: %s\n", answer.Status, http.StatusText(answer.Status), display.SafeLine(answer.Error))
 	}
 
-	text += "\n" + display.Tabbed(func(w *tabwriter.Writer) {
+	text += "\n" + display.AlignColumns(func(w *tabwriter.Writer) {
 		// A row without a value is left out.
 		row := func(name, value, detail string) {
 			if value != "" {
-				fmt.Fprintln(w, strings.TrimRight(name+"\t"+display.Line(value)+"\t"+display.Line(detail), "\t"))
+				fmt.Fprintln(w, strings.TrimRight(name+"\t"+display.SafeLine(value)+"\t"+display.SafeLine(detail), "\t"))
 			}
 		}
 
@@ -109,9 +109,9 @@ func formatExplanation(answer explain.Answer) string {
 	if len(answer.Others) == 0 {
 		return text
 	}
-	return text + "\nnear matches:\n" + display.Tabbed(func(w *tabwriter.Writer) {
+	return text + "\nnear matches:\n" + display.AlignColumns(func(w *tabwriter.Writer) {
 		for _, o := range answer.Others {
-			fmt.Fprintf(w, "  %s %s\t%s\n", o.Kind, display.Line(o.Namespace+"/"+o.Name), display.Line(o.Why))
+			fmt.Fprintf(w, "  %s %s\t%s\n", o.Kind, display.SafeLine(o.Namespace+"/"+o.Name), display.SafeLine(o.Why))
 		}
 	})
 }

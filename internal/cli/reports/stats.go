@@ -34,7 +34,7 @@ var statsFlags = map[string]string{
 func (s *commands) statsCommand() *cobra.Command {
 	// stats itself, whose name is empty here, shows the time series.
 	stats := s.statsSubcommand(
-		"", "Show requests, errors and latency of the last 24 hours", session.Decoded(s.printSeries),
+		"", "Show requests, errors and latency of the last 24 hours", session.DecodeThen(s.printSeries),
 		"since", "until", "step", "route", "service",
 	)
 	stats.Use = "stats"
@@ -46,13 +46,13 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 		" stats routes\n  " + s.Name + " stats failures --status 429"
 	stats.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
-			return session.NoTopic(cmd, args[0])
+			return session.UnknownSubcommandError(cmd, args[0])
 		}
 		return nil
 	}
 
 	rankingPrinter := func(firstColumns string) func(json.RawMessage) error {
-		return session.Decoded(func(r traffic.Ranking) error { return s.printRanking(firstColumns, r) })
+		return session.DecodeThen(func(r traffic.Ranking) error { return s.printRanking(firstColumns, r) })
 	}
 	stats.AddCommand(
 		s.statsSubcommand("routes", "List the routes that fail most", rankingPrinter("ROUTE"), "since", "until", "sort", "limit"),
@@ -63,24 +63,24 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 			"instances", "List errors and latency for each upstream of a service", rankingPrinter("SERVICE\tADDRESS"), "since",
 			"until", "service", "sort", "limit",
 		),
-		s.statsSubcommand("keys", "List when API keys were last used", session.Decoded(s.printKeyUses), "consumer", "key"),
+		s.statsSubcommand("keys", "List when API keys were last used", session.DecodeThen(s.printKeyUses), "consumer", "key"),
 		s.statsSubcommand(
-			"failures", "List failed requests", session.Decoded(s.printFailures), "since", "until", "route", "service",
+			"failures", "List failed requests", session.DecodeThen(s.printFailures), "since", "until", "route", "service",
 			"consumer", "status", "limit",
 		),
 		s.statsSubcommand(
-			"events", "List reloads, and background tasks that failed or recovered", session.Decoded(s.printEvents),
+			"events", "List reloads, and background tasks that failed or recovered", session.DecodeThen(s.printEvents),
 			"since", "until", "limit",
 		),
 		s.statsSubcommand(
-			"runs", "List the last runs of scheduled modules", session.Decoded(s.printRuns), "module", "limit",
+			"runs", "List the last runs of scheduled modules", session.DecodeThen(s.printRuns), "module", "limit",
 		),
 		s.statsSubcommand(
-			"upstreams", "List the upstreams that are unhealthy on any node", session.Decoded(s.printUpstreams),
+			"upstreams", "List the upstreams that are unhealthy on any node", session.DecodeThen(s.printUpstreams),
 		),
-		s.statsSubcommand("certificates", "List the certificates that expire soon", session.Decoded(s.printCertificates)),
+		s.statsSubcommand("certificates", "List the certificates that expire soon", session.DecodeThen(s.printCertificates)),
 		s.statsSubcommand(
-			"quotas", "List the consumers that have used 80% of a quota", session.Decoded(s.printQuotas), "limit",
+			"quotas", "List the consumers that have used 80% of a quota", session.DecodeThen(s.printQuotas), "limit",
 		),
 		session.HelpCommand(stats),
 	)
@@ -105,13 +105,13 @@ func (s *commands) statsSubcommand(
 				}
 			})
 
-			if s.ForPrograms(cmd) {
-				return s.Call(cmd, adminclient.Get(query, path...), s.Last(s.PrintData))
+			if s.WantsMachineOutput(cmd) {
+				return s.CallAndShow(cmd, adminclient.Get(query, path...), s.ThenEndOutput(s.PrintData))
 			}
 			if name == "" && !query.Has("step") {
 				query.Set("step", stepToFitScreen(query, time.Now()).String())
 			}
-			return s.Call(cmd, adminclient.Get(query, path...), printTable)
+			return s.CallAndShow(cmd, adminclient.Get(query, path...), printTable)
 		},
 	}
 

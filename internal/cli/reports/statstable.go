@@ -34,15 +34,15 @@ func summaryCells(c traffic.Summary) []any {
 // printRows prints a table, or emptyText if it has no rows. more is the number of rows that were left out, and missing
 // names the nodes that did not respond.
 func (s *commands) printRows(header, emptyText string, rows [][]any, more int, missing []string) error {
-	s.WarnMissing(missing)
-	table := display.Tabbed(func(w *tabwriter.Writer) {
+	s.WarnOfMissingNodes(missing)
+	table := display.AlignColumns(func(w *tabwriter.Writer) {
 		if len(rows) == 0 {
 			header = emptyText
 		}
 		fmt.Fprintln(w, header)
 		for _, row := range rows {
 			for i, value := range row {
-				fmt.Fprint(w, display.Tab(i), display.Line(fmt.Sprint(value)))
+				fmt.Fprint(w, display.TabBeforeColumn(i), display.SafeLine(fmt.Sprint(value)))
 			}
 			fmt.Fprintln(w)
 		}

@@ -32,7 +32,7 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 		Example: "  " + s.Name + " tail --route shop --errors\n  " + s.Name + " tail --since 1h",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return s.Connected(cmd, func(client *adminclient.Client) error {
+			return s.WithClient(cmd, func(client *adminclient.Client) error {
 				query := url.Values{
 					"errors":    {strconv.FormatBool(filter.Errors)},
 					"route":     {filter.Route},
@@ -41,11 +41,11 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 
 				printer := &tailPrinter{
 					out:                s.Stdout,
-					asJSON:             s.ForPrograms(cmd),
+					asJSON:             s.WantsMachineOutput(cmd),
 					useNodeNames:       s.Terminal,
 					detailed:           since != "" || s.Terminal,
 					awaitsPastFailures: since != "",
-					warnMissing:        s.WarnMissing,
+					warnMissing:        s.WarnOfMissingNodes,
 				}
 				if printer.awaitsPastFailures {
 					query.Set("since", since)
@@ -172,7 +172,7 @@ func (p *tailPrinter) printBatch(batch tail.Batch) error {
 		}
 		fmt.Fprint(&out, printableEvent(e))
 		if p.detailed {
-			fmt.Fprint(&out, display.Line(eventDetails(e)))
+			fmt.Fprint(&out, display.SafeLine(eventDetails(e)))
 		}
 		fmt.Fprintln(&out)
 	}
@@ -194,13 +194,13 @@ func (p *tailPrinter) printBatch(batch tail.Batch) error {
 // its later lines are indented.
 func printableEvent(e tail.Event) string {
 	if e.Method != "" {
-		return display.Line(formatEvent(e))
+		return display.SafeLine(formatEvent(e))
 	}
 
 	e.Message = strings.ReplaceAll(strings.TrimRight(e.Message, "\r\n"), "\t", "    ")
 	lines := strings.Split(formatEvent(e), "\n")
 	for i, line := range lines {
-		lines[i] = display.Line(strings.TrimSuffix(line, "\r"))
+		lines[i] = display.SafeLine(strings.TrimSuffix(line, "\r"))
 	}
 	return strings.Join(lines, "\n  ")
 }

@@ -62,15 +62,15 @@ The output formats are table, json and csv.`,
 				return errors.New("output must be one of table, json, csv")
 			}
 
-			err := s.Connected(cmd, func(client *adminclient.Client) error {
+			err := s.WithClient(cmd, func(client *adminclient.Client) error {
 				download := func(w io.Writer) error {
 					header, err := client.Download(cmd.Context(), adminclient.Get(query, "api", "v1", "usage"), w)
 					// Headers name the nodes that did not respond, and other reasons why the report is incomplete.
 					missing := header.Values(adminapi.MissingHeader)
 					gaps := header.Values(adminapi.IncompleteHeader)
-					s.WarnMissing(missing)
+					s.WarnOfMissingNodes(missing)
 					for _, gap := range gaps {
-						s.Warn(lint.IncompleteReport.New("%s", display.Line(gap)))
+						s.Warn(lint.IncompleteReport.New("%s", display.SafeLine(gap)))
 					}
 					incomplete = len(missing)+len(gaps) > 0
 					return err
@@ -191,7 +191,7 @@ const emptyCell = "-"
 func tableCells(row *ratelimit.PeriodUsage) []string {
 	cells := adminapi.UsageCells(row)
 	for n, text := range cells {
-		cells[n] = cmp.Or(display.Line(strings.TrimSuffix(text, "T00:00:00Z")), emptyCell)
+		cells[n] = cmp.Or(display.SafeLine(strings.TrimSuffix(text, "T00:00:00Z")), emptyCell)
 	}
 	return cells
 }

@@ -68,12 +68,12 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 
 				// There is nothing to change. A running canary may still differ from the files, though. And unless this
 				// is a rehearsal, the server should learn if the files have caught up with a manual change.
-				if !p.Differs() {
+				if !p.HasChanges() {
 					err := s.checkRunningCanaries(cmd.Context(), client, p, in.Prune, trialFlags.isRequested())
 					if err != nil || trialFlags.rehearse != 0 {
 						return err
 					}
-					return p.RecordCopies(cmd.Context(), client)
+					return p.RecordAgreementWithManualChanges(cmd.Context(), client)
 				}
 
 				if trialFlags.isRequested() {
@@ -89,7 +89,7 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 		},
 	}
 
-	in.Register(s.Session, cmd)
+	in.AddFlags(s.Session, cmd)
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan without applying it")
 	cmd.Flags().BoolVar(&replace, "replace", false, "first abort a running rehearsal or canary of the same project")
@@ -116,13 +116,13 @@ Exits with 0 if there are no differences, 2 if there are, and 1 on failure.` + f
 					return err
 				}
 
-				if p.Differs() {
+				if p.HasChanges() {
 					return session.Exit(exitDifferences, "")
 				}
 				return nil
 			})
 		},
 	}
-	in.Register(s.Session, cmd)
+	in.AddFlags(s.Session, cmd)
 	return cmd
 }

@@ -28,7 +28,7 @@ import (
 func (s *commands) candidateCommand() *cobra.Command {
 	candidates := &cobra.Command{
 		Use: "candidate", Short: "Show, promote or abort a rehearsal or canary", GroupID: session.GroupFiles,
-		RunE: session.HelpOrNoTopic,
+		RunE: session.ShowHelpOrRejectSubcommand,
 		Example: "  " + s.Name + " apply -f gateway.yaml --canary 5%\n  " + s.Name +
 			" candidate promote",
 		Long: `Show, promote or abort a candidate: the changes that apply --rehearse or apply
@@ -43,43 +43,43 @@ several, select one with -n; -n '*' selects the one that covers all namespaces.`
 	status.Example = "  " + s.Name + " candidate status"
 	s.addShowBodiesFlag(status)
 	status.RunE = func(cmd *cobra.Command, _ []string) error {
-		return s.Call(
+		return s.CallAndShow(
 			cmd,
 			s.candidateCall(http.MethodGet),
-			session.Decoded(func(r candidate.Report) error { return s.printReport(cmd, &r) }),
+			session.DecodeThen(func(r candidate.Report) error { return s.printReport(cmd, &r) }),
 		)
 	}
 
 	list := s.RequestCommand("list", "List the candidates of all namespaces", http.MethodGet, "candidates")
 	list.Example = "  " + s.Name + " candidate list"
 	list.RunE = func(cmd *cobra.Command, _ []string) error {
-		return s.Call(
+		return s.CallAndShow(
 			cmd,
 			adminclient.Get(nil, "candidates"),
-			session.Decoded(func(reports []*candidate.Report) error { return s.printCandidates(cmd, reports) }),
+			session.DecodeThen(func(reports []*candidate.Report) error { return s.printCandidates(cmd, reports) }),
 		)
 	}
 
 	promote := s.RequestCommand(
 		"promote", "Apply the candidate to all clients", http.MethodPost, "candidate", "promote",
 	)
-	s.StrictFlag(promote)
+	s.AddStrictFlags(promote)
 	promote.RunE = func(cmd *cobra.Command, _ []string) error {
-		show := session.Decoded(func(result struct{ Index uint64 }) error {
+		show := session.DecodeThen(func(result struct{ Index uint64 }) error {
 			_, err := fmt.Fprintf(s.Stdout, "done, at index %d\n", result.Index)
 			return err
 		})
-		if s.ForPrograms(cmd) {
-			show = s.Last(s.PrintData)
+		if s.WantsMachineOutput(cmd) {
+			show = s.ThenEndOutput(s.PrintData)
 		}
-		return s.Call(cmd, s.candidateCall(http.MethodPost, "promote"), show)
+		return s.CallAndShow(cmd, s.candidateCall(http.MethodPost, "promote"), show)
 	}
 
 	abort := s.RequestCommand("abort", "Discard the candidate", http.MethodDelete, "candidate")
 	abort.Example = "  " + s.Name + " candidate abort"
 	abort.RunE = func(cmd *cobra.Command, _ []string) error {
-		return s.Call(cmd, s.candidateCall(http.MethodDelete), func(json.RawMessage) error {
-			_, err := fmt.Fprintln(s.Notes(cmd), "aborted: all clients are served as before")
+		return s.CallAndShow(cmd, s.candidateCall(http.MethodDelete), func(json.RawMessage) error {
+			_, err := fmt.Fprintln(s.NotesWriter(cmd), "aborted: all clients are served as before")
 			return err
 		})
 	}
@@ -109,7 +109,7 @@ func (s *commands) checkRunningCanaries(
 	listed := map[string]bool{}
 	namespaces := map[string]bool{s.Flags.Namespace: true}
 	for _, e := range p.Effects.Each {
-		listed[plan.NameOf(e.Kind, e.Key)] = true
+		listed[plan.FormatName(e.Kind, e.Key)] = true
 		namespaces[e.Key["namespace"]] = true
 	}
 
@@ -120,7 +120,7 @@ func (s *commands) checkRunningCanaries(
 			namespace := c.Key["namespace"]
 			prunesKind := prune && (p.Files.Kinds[c.Kind] || p.Files.Project != "")
 			createsInScope := c.Action == adminapi.Created && namespace != "" && namespaces[namespace]
-			return listed[plan.NameOf(c.Kind, c.Key)] || (prunesKind && createsInScope)
+			return listed[plan.FormatName(c.Kind, c.Key)] || (prunesKind && createsInScope)
 		})
 		if changeIndex < 0 || r.Mode != candidate.Canary || r.State != candidate.Running {
 			continue
@@ -128,7 +128,7 @@ func (s *commands) checkRunningCanaries(
 
 		text := fmt.Sprintf(
 			"a running canary still changes %s, and may be promoted; to stop it, run %s candidate abort",
-			plan.NameOf(r.Changes[changeIndex].Kind, r.Changes[changeIndex].Key), s.Name,
+			plan.FormatName(r.Changes[changeIndex].Kind, r.Changes[changeIndex].Key), s.Name,
 		)
 		if failIfFound {
 			return errors.New(text)
@@ -162,13 +162,13 @@ func (s *commands) removeBodyExcerpts(reports ...*candidate.Report) {
 
 func (s *commands) printCandidates(cmd *cobra.Command, reports []*candidate.Report) error {
 	s.removeBodyExcerpts(reports...)
-	if s.ForPrograms(cmd) {
+	if s.WantsMachineOutput(cmd) {
 		return s.PrintValue(reports)
 	}
 
 	var text strings.Builder
 	for _, r := range reports {
-		text.WriteString(display.Line(r.Summary()) + "\n")
+		text.WriteString(display.SafeLine(r.Summary()) + "\n")
 	}
 	if len(reports) == 0 {
 		text.WriteString("no candidates\n")
@@ -180,7 +180,7 @@ func (s *commands) printCandidates(cmd *cobra.Command, reports []*candidate.Repo
 // printReport prints a report as text, or in the format of -o.
 func (s *commands) printReport(cmd *cobra.Command, r *candidate.Report) error {
 	s.removeBodyExcerpts(r)
-	if s.ForPrograms(cmd) {
+	if s.WantsMachineOutput(cmd) {
 		return s.PrintValue(r)
 	}
 	_, err := fmt.Fprint(s.Stdout, s.formatReport(r))
@@ -195,10 +195,10 @@ func (s *commands) formatReport(r *candidate.Report) string {
 
 	text := r.Mode + " " + r.State
 	if r.Reason != "" {
-		text += ": " + display.Line(r.Reason)
+		text += ": " + display.SafeLine(r.Reason)
 	}
 	if r.Author != "" {
-		text += ", by " + display.Line(r.Author)
+		text += ", by " + display.SafeLine(r.Author)
 	}
 
 	if r.Mode == candidate.Canary {
@@ -215,7 +215,7 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 	}
 
 	text := fmt.Sprintf(
-		s.Wording(
+		s.ForTerminalOrPipe(
 			"%s; %[3]d of %[2]d requests are affected\n",
 			"%s; of %d requests, the changes touch %d\n",
 		),
@@ -242,14 +242,14 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 	}
 
 	if r.Waiting != "" { // why the canary does not advance, although that is due
-		return text + "next: " + next + "; " + display.Line(r.Waiting) + "\n"
+		return text + "next: " + next + "; " + display.SafeLine(r.Waiting) + "\n"
 	}
 	return text + fmt.Sprintf("next: %s, in %s\n", next, max(0, time.Until(r.Schedule.Due)).Round(time.Second))
 }
 
 // comparisonLines formats the requests and failures of the traffic with and without the changes.
 func comparisonLines(r *candidate.Report) string {
-	return display.Tabbed(func(w *tabwriter.Writer) {
+	return display.AlignColumns(func(w *tabwriter.Writer) {
 		fmt.Fprintf(w, "  with the changes\t%d requests\t%d failed\n", r.Canary.Requests, r.Canary.Failures)
 		fmt.Fprintf(w, "  without them\t%d requests\t%d failed\n", r.Live.Requests, r.Live.Failures)
 	})
@@ -302,7 +302,7 @@ func (s *commands) rejectedLine(n candidate.ByGroup, limit *float64) string {
 			n.Canary, n.Live,
 		)
 	}
-	label := s.Wording("4xx responses (not counted as errors)", "responses with status 4xx, which are no failures")
+	label := s.ForTerminalOrPipe("4xx responses (not counted as errors)", "responses with status 4xx, which are no failures")
 	return fmt.Sprintf("%s: %d with the changes, %d without\n", label, n.Canary, n.Live)
 }
 
@@ -320,25 +320,25 @@ func (s *commands) rehearsalLines(r *candidate.Report) string {
 		text.WriteString("no request was decided\n")
 	case r.Changed == 0:
 		fmt.Fprintf(
-			&text, s.Wording("0 of %d requests would change\n", "of %d requests none would change\n"), r.Decided,
+			&text, s.ForTerminalOrPipe("0 of %d requests would change\n", "of %d requests none would change\n"), r.Decided,
 		)
 	default:
 		fmt.Fprintf(
-			&text, s.Wording("%[2]d of %[1]d requests would change:\n", "of %d requests %d would change:\n"), r.Decided,
+			&text, s.ForTerminalOrPipe("%[2]d of %[1]d requests would change:\n", "of %d requests %d would change:\n"), r.Decided,
 			r.Changed,
 		)
 	}
 
 	text.WriteString(findingLines(r))
 	for _, reason := range slices.Sorted(maps.Keys(r.Undecided)) {
-		fmt.Fprintf(&text, "%d more cannot be decided: %s\n", r.Undecided[reason], display.Line(reason))
+		fmt.Fprintf(&text, "%d more cannot be decided: %s\n", r.Undecided[reason], display.SafeLine(reason))
 	}
 	if r.Skipped > 0 {
 		fmt.Fprintf(&text, "%d more were skipped because of load\n", r.Skipped)
 	}
 
 	for _, c := range r.Untested[:min(len(r.Untested), maxUntestedShown)] {
-		fmt.Fprintf(&text, "not exercised by any request: %s\n", plan.NameOf(c.Kind, c.Key))
+		fmt.Fprintf(&text, "not exercised by any request: %s\n", plan.FormatName(c.Kind, c.Key))
 	}
 	if more := len(r.Untested) - maxUntestedShown; more > 0 {
 		fmt.Fprintf(&text, "not exercised by any request: %d more, which -o json lists\n", more)
@@ -365,9 +365,9 @@ func findingLines(r *candidate.Report) string {
 			section = &upstreamLines
 		}
 
-		fmt.Fprintf(section, "%7d  %s\n", f.Count, display.Line(f.Text))
+		fmt.Fprintf(section, "%7d  %s\n", f.Count, display.SafeLine(f.Text))
 		for _, e := range f.Examples {
-			fmt.Fprintf(section, "         %s\n", display.Line(strings.TrimSuffix(e.Method+" "+e.URL+": "+e.Detail, ": ")))
+			fmt.Fprintf(section, "         %s\n", display.SafeLine(strings.TrimSuffix(e.Method+" "+e.URL+": "+e.Detail, ": ")))
 			if e.Body != (candidate.BodyDiff{}) {
 				fmt.Fprintf(section, "           - %s\n           + %s\n", bodyLine(e.Body.Old), bodyLine(e.Body.New))
 			}
@@ -377,7 +377,7 @@ func findingLines(r *candidate.Report) string {
 }
 
 func bodyLine(excerpt string) string {
-	return display.Line(strings.NewReplacer("\n", `\n`, "\r", `\r`, "\t", `\t`).Replace(excerpt))
+	return display.SafeLine(strings.NewReplacer("\n", `\n`, "\r", `\r`, "\t", `\t`).Replace(excerpt))
 }
 
 func verdictLine(r *candidate.Report) string {
@@ -385,11 +385,11 @@ func verdictLine(r *candidate.Report) string {
 	case r.Verdict == "":
 		return ""
 	case len(r.Reasons) > 0 && r.Verdict == candidate.Changed:
-		return "responses may change too: " + display.Line(strings.Join(r.Reasons, "; ")) + "\nverdict: changed\n"
+		return "responses may change too: " + display.SafeLine(strings.Join(r.Reasons, "; ")) + "\nverdict: changed\n"
 	case len(r.Reasons) > 0:
-		return "verdict: " + display.Line(r.Verdict+": "+strings.Join(r.Reasons, "; ")) + "\n"
+		return "verdict: " + display.SafeLine(r.Verdict+": "+strings.Join(r.Reasons, "; ")) + "\n"
 	}
-	return "verdict: " + display.Line(r.Verdict) + "\n"
+	return "verdict: " + display.SafeLine(r.Verdict) + "\n"
 }
 
 // missingNodesLine names the nodes whose results a report lacks.
@@ -397,5 +397,5 @@ func missingNodesLine(r *candidate.Report) string {
 	if len(r.Missing) == 0 {
 		return ""
 	}
-	return "results are incomplete for these nodes: " + display.Line(strings.Join(r.Missing, ", ")) + "\n"
+	return "results are incomplete for these nodes: " + display.SafeLine(strings.Join(r.Missing, ", ")) + "\n"
 }

@@ -80,7 +80,7 @@ func (s *commands) deployCommand() *cobra.Command {
 		},
 	}
 
-	in.RegisterSources(s.Session, d.cmd)
+	in.AddSourceFlags(s.Session, d.cmd)
 	s.addShowBodiesFlag(d.cmd)
 
 	flags := d.cmd.Flags()
@@ -138,10 +138,10 @@ func (d *deployment) checkFiles(files manifest.Files) error {
 	if files.Project == "" {
 		return errors.New(`deploy needs files that declare a project: add a line such as "project: shop"`)
 	}
-	if found := plan.ProjectElsewhere(files, d.Flags.Namespace); found != nil {
+	if found := plan.ProjectElsewhereWarnings(files, d.Flags.Namespace); found != nil {
 		return errors.New(found[0].Message)
 	}
-	return plan.CheckConfined(files, d.Flags.Namespace)
+	return plan.CheckAllInNamespace(files, d.Flags.Namespace)
 }
 
 // run shows and checks the plan. Then it rolls the changes out, applies them at once, or only reports, as the flags
@@ -155,10 +155,10 @@ func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
 	}
 
 	// From here on, the server refuses the change if it gains a warning that the plan did not have.
-	d.client = client.Strict(rejectNewFindings(p))
+	d.client = client.WithStrictness(rejectNewFindings(p))
 	d.plan = p
 	d.addReasonsForNewWarnings()
-	if !d.dryRun && !d.skipTrafficTests && p.Differs() {
+	if !d.dryRun && !d.skipTrafficTests && p.HasChanges() {
 		return d.rollOut()
 	}
 
@@ -170,12 +170,12 @@ func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
 	case d.dryRun:
 		d.notef("The checks have passed; this was a dry run, so what is live has not changed.")
 		return nil
-	case p.Differs():
+	case p.HasChanges():
 		return d.applyNow("without a test on traffic")
 	}
 
 	// Nothing changes, but the server should learn if the files have caught up with a manual change.
-	if err := p.RecordCopies(d.cmd.Context(), d.client); err != nil {
+	if err := p.RecordAgreementWithManualChanges(d.cmd.Context(), d.client); err != nil {
 		return err
 	}
 	d.notef("These files of project %s are live already.", p.Files.Project)
@@ -208,7 +208,7 @@ func certainlyHadNoEffect(err error) bool {
 
 // notef prints one line of progress for the user.
 func (d *deployment) notef(format string, args ...any) {
-	fmt.Fprintln(d.Notes(d.cmd), display.Line(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(d.NotesWriter(d.cmd), display.SafeLine(fmt.Sprintf(format, args...)))
 }
 
 func (d *deployment) noteLive(qualifier string) {

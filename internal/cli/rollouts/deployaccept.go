@@ -75,7 +75,7 @@ func listReasons(reasons []stopReason) string {
 	listed := map[string]bool{}
 	for _, r := range reasons {
 		if !listed[r.text] {
-			fmt.Fprintf(&texts, "\n  %s", display.Line(r.text))
+			fmt.Fprintf(&texts, "\n  %s", display.SafeLine(r.text))
 		}
 		if !listed[r.value] {
 			fmt.Fprintf(&values, "\n      --accept %s", r.value)

@@ -47,7 +47,7 @@ func (d *deployment) isPreexisting(f lint.Finding) bool {
 	case f.Rule == lint.MixedEditions: // it names the first resource of a file
 		return action != adminapi.Created
 	}
-	return action == adminapi.Unchanged || !d.plan.Differs()
+	return action == adminapi.Unchanged || !d.plan.HasChanges()
 }
 
 // effectOn returns the effect of a plan on a resource, or the zero value if the resource is not in the plan.

@@ -56,7 +56,7 @@ func (d *deployment) rollOut() error {
 
 	d.rehearsal = r
 	d.removeBodyExcerpts(r)
-	fmt.Fprint(d.Notes(d.cmd), d.rehearsalLines(r), missingNodesLine(r))
+	fmt.Fprint(d.NotesWriter(d.cmd), d.rehearsalLines(r), missingNodesLine(r))
 	d.addReasonsForChangedResponses(r)
 	d.addReasonsForUntestedChanges(r)
 	d.addPrecautions()
@@ -67,7 +67,7 @@ func (d *deployment) rollOut() error {
 	if !affectsNothing(r) {
 		return d.runCanary(ctx)
 	}
-	if _, err := d.client.Abort(ctx, r.ID); err != nil {
+	if _, err := d.client.AbortCandidate(ctx, r.ID); err != nil {
 		return fmt.Errorf("end the rehearsal: %w", err)
 	}
 	return d.applyNow("without a canary, because the changes affect no traffic")
@@ -119,7 +119,7 @@ func (d *deployment) startCandidate(query url.Values) (*waiter, error) {
 
 	// An older node ignores that the request is from deploy. A load balancer may have chosen one this time.
 	if !report.Unattended {
-		_, err := d.client.Abort(d.cmd.Context(), report.ID)
+		_, err := d.client.AbortCandidate(d.cmd.Context(), report.ID)
 		return nil, errors.Join(errors.New("this server is too old for deploy: upgrade it, or use apply"), err)
 	}
 	return &waiter{commands: d.commands, cmd: d.cmd, client: d.client, report: report}, nil

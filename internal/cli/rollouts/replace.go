@@ -28,8 +28,8 @@ func (s *commands) abortCandidatesOfProject(ctx context.Context, client *admincl
 		if !isActive(&r) || r.Project != project {
 			continue
 		}
-		if _, err := client.Abort(ctx, r.ID); err == nil {
-			fmt.Fprintf(s.Stderr, "aborted the earlier %s of project %s\n", display.Line(r.Mode), project)
+		if _, err := client.AbortCandidate(ctx, r.ID); err == nil {
+			fmt.Fprintf(s.Stderr, "aborted the earlier %s of project %s\n", display.SafeLine(r.Mode), project)
 		} else if resource.CodeOf(err) != resource.NotFound {
 			return fmt.Errorf("abort the earlier %s: %w", r.Mode, err)
 		}

@@ -207,7 +207,7 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 	}
 
 	if flag := t.flagIgnoredByServer(cmd, report); flag != "" {
-		if _, err := client.Abort(cmd.Context(), report.ID); err != nil {
+		if _, err := client.AbortCandidate(cmd.Context(), report.ID); err != nil {
 			return fmt.Errorf("this server does not support %s, and the canary could not be aborted: %w", flag, err)
 		}
 		return fmt.Errorf(
@@ -216,7 +216,7 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 	}
 
 	if _, err := fmt.Fprintf(
-		s.Notes(cmd), "%s are served by these changes; see %s candidate status\n",
+		s.NotesWriter(cmd), "%s are served by these changes; see %s candidate status\n",
 		candidate.Portion(report.Share, report.By), s.Name,
 	); err != nil {
 		return err
@@ -246,9 +246,9 @@ func startCandidate(
 
 	// Parts[0] has the indexes of the operations in the plan's only transaction.
 	ops := divide.Pick(p.ConditionalOps(), slices.Sorted(slices.Values(p.Parts[0])))
-	report, err := client.Try(ctx, ops, query)
+	report, err := client.StartCandidate(ctx, ops, query)
 	if code := resource.CodeOf(err); err == nil || code == resource.BadRequest || code == resource.Conflict {
 		return report, err // such an error is about the candidate, and not about a resource
 	}
-	return nil, p.ApplyError(err)
+	return nil, p.ExplainApplyError(err)
 }

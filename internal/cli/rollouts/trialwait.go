@@ -107,7 +107,7 @@ func (w *waiter) awaitFinalReport(ctx context.Context) error {
 	})
 
 	if ctx.Err() != nil {
-		latest, err := w.client.Abort(context.WithoutCancel(ctx), w.report.ID)
+		latest, err := w.client.AbortCandidate(context.WithoutCancel(ctx), w.report.ID)
 		if err != nil {
 			return fmt.Errorf("end the rehearsal: %w", err)
 		}
@@ -139,7 +139,7 @@ func (w *waiter) awaitRehearsal(ctx context.Context, accept string) error {
 			return errors.New("this server does not support --accept response: upgrade the server")
 		}
 		if len(r.Doubts) > 0 {
-			return session.Exit(exitInconclusive, "inconclusive: "+display.Line(strings.Join(r.Doubts, "; ")))
+			return session.Exit(exitInconclusive, "inconclusive: "+display.SafeLine(strings.Join(r.Doubts, "; ")))
 		}
 		// Only upstream requests differ, which either value of --accept covers. Reasons say why responses may change
 		// too.
@@ -180,10 +180,10 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 		if r.Share != lastRunning.Share {
 			w.showProgress("")
 			fmt.Fprint(w.Stderr, emptyStageWarnings(r, lastRunning.Share))
-			fmt.Fprintf(w.Notes(w.cmd), "%s are served by these changes\n", candidate.Portion(r.Share, r.By))
+			fmt.Fprintf(w.NotesWriter(w.cmd), "%s are served by these changes\n", candidate.Portion(r.Share, r.By))
 		} else if r.Waiting != "" && !waiting {
 			w.showProgress("")
-			fmt.Fprintln(w.Notes(w.cmd), display.Line(r.Waiting))
+			fmt.Fprintln(w.NotesWriter(w.cmd), display.SafeLine(r.Waiting))
 		}
 		lastRunning = r
 		waiting = r.Waiting != ""
@@ -226,7 +226,7 @@ func (w *waiter) abortCanary(ctx context.Context) error {
 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxOutage)
 	defer cancel()
-	r, err := w.client.Abort(ctx, w.report.ID)
+	r, err := w.client.AbortCandidate(ctx, w.report.ID)
 	if resource.CodeOf(err) == resource.NotFound { // it has ended by itself meanwhile
 		w.report, err = w.client.Candidate(ctx, w.report.ID)
 		return err
@@ -258,9 +258,9 @@ func (w *waiter) printCanaryResult(lastRunning *candidate.Report) error {
 	w.served = max(lastRunning.Canary.Requests, r.Canary.Requests)
 
 	if r.State == candidate.Promoted {
-		fmt.Fprint(w.Notes(w.cmd), w.rejectedLine(lastRunning.Rejected, lastRunning.Max4xx), latencyLine(lastRunning))
+		fmt.Fprint(w.NotesWriter(w.cmd), w.rejectedLine(lastRunning.Rejected, lastRunning.Max4xx), latencyLine(lastRunning))
 		for _, doubt := range lastRunning.Doubts {
-			w.Warn(lint.CanaryInconclusive.New("promoted although %s; see --conclusive", display.Line(doubt)))
+			w.Warn(lint.CanaryInconclusive.New("promoted although %s; see --conclusive", display.SafeLine(doubt)))
 		}
 	}
 

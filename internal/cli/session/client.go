@@ -17,10 +17,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
-// Call sends one request and shows the data of its response.
-func (s *Session) Call(cmd *cobra.Command, call adminclient.Call, show func(json.RawMessage) error) error {
-	return s.Connected(cmd, func(client *adminclient.Client) error {
-		data, err := client.Data(cmd.Context(), call)
+// CallAndShow sends one request and shows the data of its response.
+func (s *Session) CallAndShow(cmd *cobra.Command, call adminclient.Call, show func(json.RawMessage) error) error {
+	return s.WithClient(cmd, func(client *adminclient.Client) error {
+		data, err := client.FetchData(cmd.Context(), call)
 		if err != nil {
 			return err
 		}
@@ -28,8 +28,8 @@ func (s *Session) Call(cmd *cobra.Command, call adminclient.Call, show func(json
 	})
 }
 
-// Decoded returns a function that decodes the data of a response for show.
-func Decoded[T any](show func(T) error) func(json.RawMessage) error {
+// DecodeThen returns a function that decodes the data of a response for show.
+func DecodeThen[T any](show func(T) error) func(json.RawMessage) error {
 	return func(data json.RawMessage) error {
 		var value T
 		if err := json.Unmarshal(data, &value); err != nil {
@@ -39,13 +39,13 @@ func Decoded[T any](show func(T) error) func(json.RawMessage) error {
 	}
 }
 
-// Connected checks the output format, and calls use with a client for the admin API.
-func (s *Session) Connected(cmd *cobra.Command, use func(*adminclient.Client) error) error {
-	if err := s.CheckOutput(nil); err != nil { // nil: there is no source code to print
+// WithClient checks the output format, and calls use with a client for the admin API.
+func (s *Session) WithClient(cmd *cobra.Command, use func(*adminclient.Client) error) error {
+	if err := s.CheckOutputFormat(nil); err != nil { // nil: there is no source code to print
 		return err
 	}
 
-	client, err := s.Client(cmd.Flags().Changed)
+	client, err := s.NewClient(cmd.Flags().Changed)
 	if err != nil {
 		return err
 	}
@@ -53,9 +53,9 @@ func (s *Session) Connected(cmd *cobra.Command, use func(*adminclient.Client) er
 	return use(client)
 }
 
-// Client returns a client for the admin API, configured by the flags and the environment. isSet reports whether a flag
-// was given.
-func (s *Session) Client(isSet func(flag string) bool) (*adminclient.Client, error) {
+// NewClient returns a client for the admin API, configured by the flags and the environment. isSet reports whether a
+// flag was given.
+func (s *Session) NewClient(isSet func(flag string) bool) (*adminclient.Client, error) {
 	if !slices.Contains(Formats, s.Flags.Output) {
 		return nil, fmt.Errorf("output must be one of %s", strings.Join(Formats, ", "))
 	}
@@ -79,14 +79,14 @@ func (s *Session) Client(isSet func(flag string) bool) (*adminclient.Client, err
 	}
 	options.ShowValues = s.Flags.ShowValues
 	options.Unattended = s.Flags.Unattended
-	options.Trace = s.Trace()
+	options.Trace = s.Tracer()
 	options.Findings = s.Flags.Findings
 	options.Warn = s.Warn
 	return adminclient.New(options)
 }
 
-// Trace returns a function that prints a line for each request, or nil without --verbose.
-func (s *Session) Trace() func(adminclient.Exchange) {
+// Tracer returns a function that prints a line for each request, or nil without --verbose.
+func (s *Session) Tracer() func(adminclient.Exchange) {
 	if !s.Flags.Verbose {
 		return nil
 	}
@@ -107,17 +107,17 @@ func (s *Session) setCredentials(options *adminclient.Options, isSet func(flag s
 		token = s.Getenv("DGATE_ADMIN_TOKEN")
 	}
 
-	options.Token = text.Word(token) // normalized as the server does with its configured tokens
+	options.Token = text.CleanCredential(token) // normalized as the server does with its configured tokens
 	if auth == "" || token != "" {
 		return nil
 	}
 	var err error
-	options.User, options.Password, err = s.UserInfo(auth)
+	options.User, options.Password, err = s.SplitOrAskPassword(auth)
 	return err
 }
 
-// UserInfo splits user:password. If there is no colon, it prompts for the password.
-func (s *Session) UserInfo(auth string) (user, password string, err error) {
+// SplitOrAskPassword splits user:password. If there is no colon, it prompts for the password.
+func (s *Session) SplitOrAskPassword(auth string) (user, password string, err error) {
 	user, password, ok := strings.Cut(auth, ":")
 	if !ok {
 		password, err = s.askPassword(user)

@@ -32,7 +32,7 @@ func HelpCommand(parent *cobra.Command) *cobra.Command {
 			if err != nil || len(rest) > 0 {
 				// Name the first argument that is not a command.
 				// rest is the end of args. If Find has left none over, the last argument is named.
-				return NoTopic(target, args[len(args)-max(1, len(rest))])
+				return UnknownSubcommandError(target, args[len(args)-max(1, len(rest))])
 			}
 			target.InitDefaultHelpFlag() // cobra adds it only to the command that it runs
 			return target.Help()
@@ -46,7 +46,7 @@ func (s *Session) RequestCommand(use, short, method string, path ...string) *cob
 		Use: use, Short: short, Args: cobra.NoArgs, Example: "  " + s.Name + " " + strings.Join(path, " "),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return s.Call(cmd, adminclient.Call{Method: method, Path: path}, s.Last(s.PrintData))
+			return s.CallAndShow(cmd, adminclient.Call{Method: method, Path: path}, s.ThenEndOutput(s.PrintData))
 		},
 	}
 }
@@ -61,10 +61,10 @@ func ArgCount(least, most int, usage string) cobra.PositionalArgs {
 	}
 }
 
-// HelpOrNoTopic runs a command that only has subcommands: it shows help, or rejects an unknown subcommand.
-func HelpOrNoTopic(cmd *cobra.Command, args []string) error {
+// ShowHelpOrRejectSubcommand runs a command that only has subcommands: it shows help, or rejects an unknown subcommand.
+func ShowHelpOrRejectSubcommand(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return NoTopic(cmd, args[0])
+		return UnknownSubcommandError(cmd, args[0])
 	}
 	return cmd.Help()
 }
@@ -75,8 +75,8 @@ var Synonyms = map[string]string{
 	"remove": "delete",
 }
 
-// NoTopic returns the error for an unknown subcommand of parent.
-func NoTopic(parent *cobra.Command, word string) error {
+// UnknownSubcommandError returns the error for an unknown subcommand of parent.
+func UnknownSubcommandError(parent *cobra.Command, word string) error {
 	var names []string
 	for _, cmd := range parent.Commands() {
 		names = append(names, cmd.Name())
@@ -90,11 +90,11 @@ func NoTopic(parent *cobra.Command, word string) error {
 	if !IsTerminal(parent.ErrOrStderr()) { // scripts may match the message of earlier releases
 		return Exit(exitUnknownSubcommand, withSuggestion("No help topic for '"+word+"'", suggestion))
 	}
-	return Exit(exitUnknownSubcommand, UnknownCommand(parent, word, suggestion))
+	return Exit(exitUnknownSubcommand, UnknownCommandMessage(parent, word, suggestion))
 }
 
-// UnknownCommand returns the message for a word that is no subcommand of parent. The suggestion may be empty.
-func UnknownCommand(parent *cobra.Command, word, suggestion string) string {
+// UnknownCommandMessage returns the message for a word that is no subcommand of parent. The suggestion may be empty.
+func UnknownCommandMessage(parent *cobra.Command, word, suggestion string) string {
 	return withSuggestion(fmt.Sprintf("unknown command %q for %q", word, parent.CommandPath()), suggestion)
 }
 

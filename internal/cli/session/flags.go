@@ -84,8 +84,8 @@ const AllNamespaces = "*"
 // ErrAllNamespaces is the error of a command that needs one namespace and was given [AllNamespaces].
 var ErrAllNamespaces = errors.New("input error: " + AllNamespaces + " as a namespace is for list only")
 
-// ShowValuesFlag adds --show-values to a command that prints changes.
-func (s *Session) ShowValuesFlag(cmd *cobra.Command) {
+// AddShowValuesFlag adds --show-values to a command that prints changes.
+func (s *Session) AddShowValuesFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(
 		&s.Flags.ShowValues, "show-values", false,
 		"show all changed values in full, except what may be a credential; the default on a terminal",

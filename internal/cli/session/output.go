@@ -13,9 +13,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// CheckOutput rejects an output format that a command does not support, before the command does anything. kind is nil
-// unless the command shows one resource.
-func (s *Session) CheckOutput(kind *resource.Kind) error {
+// CheckOutputFormat rejects an output format that a command does not support, before the command does anything. kind is
+// nil unless the command shows one resource.
+func (s *Session) CheckOutputFormat(kind *resource.Kind) error {
 	if s.Flags.Output == FormatValue {
 		return fmt.Errorf("output %s is for key create and token create, when they generate the value", FormatValue)
 	}
@@ -32,8 +32,9 @@ func (s *Session) CheckOutput(kind *resource.Kind) error {
 	return fmt.Errorf("output %s is for %s", FormatSource, strings.Join(kinds, ", "))
 }
 
-// End writes the empty line that follows the output of a successful command, except after source code or a bare value.
-func (s *Session) End() error {
+// EndOutput writes the empty line that follows the output of a successful command, except after source code or a bare
+// value.
+func (s *Session) EndOutput() error {
 	if s.Flags.Output == FormatSource || s.Flags.Output == FormatValue {
 		return nil
 	}
@@ -48,12 +49,12 @@ func (s *Session) Print(kind *resource.Kind, data json.RawMessage) error {
 	switch s.Flags.Output {
 	case FormatYAML:
 		if s.Terminal && kind != nil {
-			data = display.WithUnits(kind, data)
+			data = display.WithDurationUnits(kind, data)
 		}
 		out, err = display.YAML(data)
 	case FormatTable:
 		if s.Terminal && kind != nil {
-			data, err = display.Readable(kind, data)
+			data, err = display.SimplifyForTable(kind, data)
 		}
 		if err == nil {
 			out, err = display.Table(kind, data)
@@ -83,13 +84,14 @@ func (s *Session) PrintValue(value any) error {
 	return s.PrintData(data)
 }
 
-// Last returns a function that calls show and then [Session.End], for the last thing that a command prints.
-func (s *Session) Last(show func(json.RawMessage) error) func(json.RawMessage) error {
+// ThenEndOutput returns a function that calls show and then [Session.EndOutput], for the last thing that a command
+// prints.
+func (s *Session) ThenEndOutput(show func(json.RawMessage) error) func(json.RawMessage) error {
 	return func(data json.RawMessage) error {
 		if err := show(data); err != nil {
 			return err
 		}
-		return s.End()
+		return s.EndOutput()
 	}
 }
 
@@ -99,25 +101,26 @@ func (s *Session) PrintList(title string, lines []string) {
 		fmt.Fprintf(s.Stdout, "\n%s:\n", title)
 	}
 	for _, text := range lines {
-		fmt.Fprintln(s.Stdout, "  -", display.Line(text))
+		fmt.Fprintln(s.Stdout, "  -", display.SafeLine(text))
 	}
 }
 
-// ForPrograms reports whether -o explicitly selects a format other than table.
-func (s *Session) ForPrograms(cmd *cobra.Command) bool {
+// WantsMachineOutput reports whether -o explicitly selects a format other than table.
+func (s *Session) WantsMachineOutput(cmd *cobra.Command) bool {
 	return cmd.Flags().Changed("output") && s.Flags.Output != FormatTable
 }
 
-// Notes returns the writer for remarks, which must not mix with output for programs.
-func (s *Session) Notes(cmd *cobra.Command) io.Writer {
-	if s.ForPrograms(cmd) {
+// NotesWriter returns the writer for remarks, which must not mix with output for programs.
+func (s *Session) NotesWriter(cmd *cobra.Command) io.Writer {
+	if s.WantsMachineOutput(cmd) {
 		return s.Stderr
 	}
 	return s.Stdout
 }
 
-// ChooseOutput makes tables the default of lists and status reports on a terminal. Output to a pipe does not change.
-func (s *Session) ChooseOutput(cmd *cobra.Command) {
+// SetDefaultOutput makes tables the default of lists and status reports on a terminal. Output to a pipe does not
+// change.
+func (s *Session) SetDefaultOutput(cmd *cobra.Command) {
 	s.Terminal = IsTerminal(s.Stdout)
 	if s.Terminal && !cmd.Flags().Changed("output") &&
 		slices.Contains([]string{"list", "status", "members", "health", "usage"}, cmd.Name()) {
@@ -125,8 +128,9 @@ func (s *Session) ChooseOutput(cmd *cobra.Command) {
 	}
 }
 
-// Wording chooses between two forms of a message. A pipe gets the form of earlier releases, which scripts may match.
-func (s *Session) Wording(terminal, pipe string) string {
+// ForTerminalOrPipe chooses between two forms of a message. A pipe gets the form of earlier releases, which scripts may
+// match.
+func (s *Session) ForTerminalOrPipe(terminal, pipe string) string {
 	if s.Terminal {
 		return terminal
 	}

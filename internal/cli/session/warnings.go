@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// FindingFlags adds --strict and --ignore to a command. strictUsage describes the first.
-func FindingFlags(cmd *cobra.Command, options *lint.Options, strictUsage string) {
+// AddWarningFlags adds --strict and --ignore to a command. strictUsage describes the first.
+func AddWarningFlags(cmd *cobra.Command, options *lint.Options, strictUsage string) {
 	cmd.Flags().VarPF((*strictValue)(&options.Strictness), "strict", "", strictUsage).NoOptDefVal = "true"
 	cmd.Flags().Var(
 		(*ignoreValue)(&options.Ignore), "ignore",
@@ -49,9 +49,9 @@ func (v *ignoreValue) Set(entry string) error {
 	return lint.CheckIgnore(entry)
 }
 
-// StrictFlag adds --strict and --ignore to a command that changes resources or plans a change.
-func (s *Session) StrictFlag(cmd *cobra.Command) {
-	FindingFlags(
+// AddStrictFlags adds --strict and --ignore to a command that changes resources or plans a change.
+func (s *Session) AddStrictFlags(cmd *cobra.Command) {
+	AddWarningFlags(
 		cmd, &s.Flags.Findings,
 		"use --strict=all to fail on any warning before anything is stored; plain --strict misses the newer ones",
 	)
@@ -67,7 +67,7 @@ func (s *Session) WarnAt(warnings lint.Findings, locate func(lint.Finding) lint.
 	if s.printed == nil {
 		s.printed = map[lint.Finding]bool{}
 	}
-	for _, f := range s.Flags.Findings.Shown(warnings) {
+	for _, f := range s.Flags.Findings.WithoutAccepted(warnings) {
 		if !s.printed[f] {
 			s.printed[f] = true
 			s.Warnings = append(s.Warnings, f)
@@ -96,16 +96,16 @@ func (s *Session) CheckStrict() error {
 	return fmt.Errorf(
 		"%s\nfix them, or accept each that is intended, as with --ignore %s",
 		rejected,
-		display.Line(entry),
+		display.SafeLine(entry),
 	)
 }
 
-// WarnMissing warns that a report lacks the data of nodes, if there are any.
-func (s *Session) WarnMissing(nodes []string) {
+// WarnOfMissingNodes warns that a report lacks the data of nodes, if there are any.
+func (s *Session) WarnOfMissingNodes(nodes []string) {
 	if len(nodes) > 0 {
 		// Unlike other warnings, this one is repeated, because each report of a stream may lack other nodes.
 		fmt.Fprintln(s.Stderr, "warning:", lint.IncompleteReport.New(
-			"no data from %s: unreachable, or of an older release", display.Line(strings.Join(nodes, ", ")),
+			"no data from %s: unreachable, or of an older release", display.SafeLine(strings.Join(nodes, ", ")),
 		))
 	}
 }

@@ -80,7 +80,7 @@ func hostsOf(d *resource.Domain) (hosts []string) {
 func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (endpoints []audit.Endpoint) {
 	var routes []*router.Route // a route with a split has one entry for each share
 	for _, name := range slices.Sorted(maps.Keys(n.Routes)) {
-		routes = append(routes, n.Routes[name].Ways()...)
+		routes = append(routes, n.Routes[name].ServingRoutes()...)
 	}
 
 	guardedByService := map[string]string{} // the name of the first guarded route of each service

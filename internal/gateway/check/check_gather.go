@@ -22,7 +22,7 @@ func (c *checker) gatherAffected(r *state.Reader) error {
 		if holder, ok := ch.Object.(resource.PolicyHolder); ok && c.isValid(holder) {
 			c.changedHolders = append(c.changedHolders, holder)
 		}
-		if ch.Object != nil && gateway.Routed(ch.Target().Kind) { // a kind that the routing table contains
+		if ch.Object != nil && gateway.IsRoutedKind(ch.Target().Kind) { // a kind that the routing table contains
 			c.changed[ch.Target()] = true
 		}
 
@@ -68,12 +68,12 @@ func (c *checker) gatherAffected(r *state.Reader) error {
 	}
 
 	for _, route := range c.routes {
-		if route == nil || !c.isValid(route) || len(route.Entries()) == 0 { // Entries are the modules that it runs
+		if route == nil || !c.isValid(route) || len(route.EntryModules()) == 0 { // Entries are the modules that it runs
 			continue
 		}
 
 		c.touchedRoutes = append(c.touchedRoutes, route)
-		for _, name := range slices.Concat(route.Entries(), route.Modules) {
+		for _, name := range slices.Concat(route.EntryModules(), route.Modules) {
 			key := resource.Key{Kind: "module", Namespace: route.Namespace, Name: name}
 			if err := c.loadModule(r, key); err != nil {
 				return err

@@ -124,7 +124,7 @@ func (c *checker) takenHostWarnings() {
 	}
 
 	slices.SortFunc(found, func(a, b lint.Finding) int { return strings.Compare(a.Message, b.Message) })
-	c.warn(found.Unique().Few()...)
+	c.warn(found.Unique().LimitPerRule()...)
 }
 
 // isReachableOnPort reports whether the domains of any port lead a host to a namespace.
@@ -170,7 +170,7 @@ func (c *checker) firstDomainWarnings() {
 		inFallback := d.Namespace == fallback.Resource.Name
 		staysFallback := isDefault && !c.options.NoDefault
 		if len(d.Ports) > 0 && (staysFallback || !inFallback) {
-			continue // see [router.Fallback]
+			continue // see [router.FallbackNamespace]
 		}
 		if inFallback || (!isDefault && !ch.Confined) {
 			c.warn(lint.FirstDomain.At(
@@ -194,7 +194,7 @@ func (c *checker) domainWarnings() {
 		if !ok {
 			continue
 		}
-		c.warn(lint.Domain(d, func(host string) string {
+		c.warn(lint.DomainFindings(d, func(host string) string {
 			if ch.Confined {
 				return ""
 			}
@@ -205,8 +205,8 @@ func (c *checker) domainWarnings() {
 
 // namespaceTakingHost names the other namespace whose domain takes precedence over res for a host, or returns "".
 func namespaceTakingHost(d *router.Domains, res *resource.Domain, host string) string {
-	for _, port := range res.Scopes() { // its ports, or 0 if it has none
-		winner := d.On(port).Find(host)
+	for _, port := range res.PortsOrZero() { // its ports, or 0 if it has none
+		winner := d.OnPort(port).Find(host)
 		if winner != nil && winner.Resource.Namespace != res.Namespace &&
 			router.CompareDomains(winner.Resource, res) < 0 {
 			return winner.Resource.Namespace

@@ -36,7 +36,7 @@ func (c *checker) checkCertificateDates() {
 			}
 		}
 		if problem == "" {
-			c.warn(lint.Certificate(chain[0], c.now).Under("", "its certificate ").Of(d.Key())...)
+			c.warn(lint.CertificateFindings(chain[0], c.now).UnderField("", "its certificate ").AttributedTo(d.Key())...)
 			continue
 		}
 
@@ -52,7 +52,7 @@ func (c *checker) checkCertificateDates() {
 		default:
 			fieldErr := &resource.FieldError{Field: "cert", Problem: problem}
 			if len(c.changes) > 1 {
-				fieldErr = fieldErr.In(d.Key())
+				fieldErr = fieldErr.WithResource(d.Key())
 			}
 			c.errs = append(c.errs, fieldErr)
 		}

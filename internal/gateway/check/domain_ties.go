@@ -56,7 +56,7 @@ func (c *checker) tieWarnings() {
 			d.Name, d.Patterns[d.index], rival.Patterns[rival.index], rival.Key(), winner.Namespace,
 		))
 	})
-	c.warn(found.Few()...) // only the first few
+	c.warn(found.LimitPerRule()...) // only the first few
 }
 
 // domainPattern is one of the patterns of a domain.
@@ -93,7 +93,7 @@ func forEachTie(all []*router.Domain, visit func(a, b domainPattern)) {
 
 // sharePort reports whether two domains share a port, or both have none.
 func sharePort(a, b *resource.Domain) bool {
-	return slices.ContainsFunc(a.Scopes(), func(port int) bool { return slices.Contains(b.Scopes(), port) })
+	return slices.ContainsFunc(a.PortsOrZero(), func(port int) bool { return slices.Contains(b.PortsOrZero(), port) })
 }
 
 // coveringPatterns returns a pattern and the wildcards of its parent domains.

@@ -23,7 +23,7 @@ import (
 // site has selected, or "". It marks all steps as running, and leaves their conditions to the caller. Without a route,
 // the match is nil.
 func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *explain.Answer) {
-	r.URL.RawPath = urlpath.Valid(r.URL.RawPath) // as the handler does
+	r.URL.RawPath = urlpath.EscapeInvalidChars(r.URL.RawPath) // as the handler does
 	table := g.Table()
 	host := resource.CanonicalHost(r.Host)
 
@@ -44,7 +44,7 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 	conditions := offlineEvaluator{g.Options()}
 	m, err := g.MatchWith(table, ns, r, conditions)
 	method := httpmsg.Method(r)
-	path := urlpath.Normal(r.URL) // it has no dot segments any more
+	path := urlpath.NormalOf(r.URL) // it has no dot segments any more
 	if m.Routing.Rejection != nil {
 		err = m.Routing.Rejection
 	}
@@ -80,7 +80,7 @@ func explainNamespace(
 		return t.Namespaces[ns]
 	}
 
-	answer.Others = append(answer.Others, explainNearDomains(t.Domains.On(port), host)...)
+	answer.Others = append(answer.Others, explainNearDomains(t.Domains.OnPort(port), host)...)
 	n := t.NamespaceOn(port, host, withDefault)
 	if n == nil {
 		answer.Because = "no domain matches the host"
@@ -93,7 +93,7 @@ func explainNamespace(
 	}
 
 	answer.Namespace = n.Resource.Name
-	switch d := t.Domains.On(port).Find(host); {
+	switch d := t.Domains.OnPort(port).Find(host); {
 	case d != nil:
 		answer.Domain = &explain.Domain{
 			Namespace: d.Resource.Namespace,
@@ -223,8 +223,9 @@ func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer)
 	}
 }
 
-// ExplainChoices adds the effects of the fetchUpstream hooks that run to answer. The states of the steps must be final.
-func ExplainChoices(m gateway.Match, answer *explain.Answer) {
+// ExplainFetchUpstream adds the effects of the fetchUpstream hooks that run to answer. The states of the steps must be
+// final.
+func ExplainFetchUpstream(m gateway.Match, answer *explain.Answer) {
 	name := hook.Hooks[hook.FetchUpstream].Name
 	note := func(module string) {
 		answer.Notes = append(answer.Notes, name+" of the module "+module+" chooses the upstream")

@@ -55,7 +55,7 @@ func canaryEffect(
 	}
 
 	switch {
-	case same && canary.MayReach(current):
+	case same && canary.MayAffectIndirectly(current):
 		return "they get this route, whose policies and modules see the canary's resources"
 	case same:
 		return "it does not affect this request"

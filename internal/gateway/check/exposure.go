@@ -286,7 +286,7 @@ func (e *exposure) recordRouteOpening(lost loss, route *router.Route) {
 
 // readsClient reports whether the condition of a route may read what a client cannot choose freely.
 func readsClient(p *router.Route) bool {
-	return when.Reads(p.Resource.When).May(policyinfo.Client | policyinfo.User)
+	return when.Reads(p.Resource.When).MayRead(policyinfo.Client | policyinfo.User)
 }
 
 // checkClientCondition records an opening if a route has selected its clients with a condition, such as one on
@@ -305,7 +305,7 @@ func (e *exposure) checkClientCondition(from, to *router.Route) {
 		rule := lint.GuardWeakened
 		phrase := "the route's condition on the client has changed"
 		// The condition is too opaque to be sure.
-		if !when.Reads(from.Resource.When).Does(policyinfo.Client | policyinfo.User) {
+		if !when.Reads(from.Resource.When).IsKnownToRead(policyinfo.Client | policyinfo.User) {
 			rule = lint.OpaqueCondition
 			phrase = "the route's condition has changed, and may depend on the client"
 		}

@@ -225,7 +225,7 @@ func (d *namespaceDraft) routeAfter(name string) *router.Route {
 // expandSplits returns the named routes that are not deleted. A route with a split is replaced by its shares.
 func (d *namespaceDraft) expandSplits(names []string) (all []*router.Route) {
 	for _, name := range names {
-		all = append(all, d.routeAfter(name).Ways()...)
+		all = append(all, d.routeAfter(name).ServingRoutes()...)
 	}
 	return all
 }
@@ -243,7 +243,7 @@ func (d *namespaceDraft) storedCounterpart(route *router.Route) *router.Route {
 // some shares have the same service as to, it returns only those.
 func predecessors(from, to *router.Route) []*router.Route {
 	if from == nil || from.Shares == nil {
-		return from.Ways()
+		return from.ServingRoutes()
 	}
 
 	hasOtherService := func(p *router.Route) bool { return p.Resource.Service != to.Resource.Service }

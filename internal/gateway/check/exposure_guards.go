@@ -42,7 +42,8 @@ func (l *loss) add(rule lint.Rule, field, phrase string, certainGuard bool) {
 	}
 }
 
-// readsParts is either Reads.Does, or Reads.May to assume that a condition reads everything that is not ruled out.
+// readsParts is either Reads.IsKnownToRead, or Reads.MayRead to assume that a condition reads everything that is not
+// ruled out.
 type readsParts func(policyinfo.Reads, policyinfo.Parts) bool
 
 // handover says how requests get from a stored route to a draft's route.
@@ -55,7 +56,7 @@ type handover struct {
 // their authentication: the service still trusts identity headers, which clients could forge once no step sets them.
 // A route with a split has several shares, each with its own steps and service. The first loss of a share is returned.
 func (e *exposure) compareGuards(from, to *router.Route, how handover) (l loss) {
-	for _, next := range to.Ways() {
+	for _, next := range to.ServingRoutes() {
 		for _, before := range predecessors(from, next) {
 			l = e.compareShareGuards(before, next, how)
 			if l.reasons != nil {
@@ -76,10 +77,10 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 		rule := lint.GuardWeakened
 		// The first comparison uses what conditions certainly read. If that finds nothing and the condition is opaque,
 		// the second assumes that it reads everything.
-		phrase, stillPresent := e.findWeakening(from, i, to, policyinfo.Reads.Does)
-		if stillPresent && phrase == "" && when.Reads(g.When).Does(policyinfo.Unknown) {
+		phrase, stillPresent := e.findWeakening(from, i, to, policyinfo.Reads.IsKnownToRead)
+		if stillPresent && phrase == "" && when.Reads(g.When).IsKnownToRead(policyinfo.Unknown) {
 			rule = lint.OpaqueCondition
-			phrase, _ = e.findWeakening(from, i, to, policyinfo.Reads.May)
+			phrase, _ = e.findWeakening(from, i, to, policyinfo.Reads.MayRead)
 		}
 
 		certainGuard := e.isCertainGuard(from, g)
@@ -125,7 +126,7 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 // isDeclaredNoGuard reports whether a route has steps for a module, and all of them say guard: never.
 func isDeclaredNoGuard(route *router.Route, module string) bool {
 	declared := false
-	for _, step := range append(slices.Clip(route.Steps), route.Resource.Last()) {
+	for _, step := range append(slices.Clip(route.Steps), route.Resource.FinalModuleStep()) {
 		if module == "" || step.Module != module {
 			continue
 		}
@@ -168,7 +169,7 @@ func (e *exposure) isDestination(route *router.Route, g router.Guard) bool {
 // caddy step that has nothing behind it to protect.
 func (e *exposure) editsFixedResponse(from, to *router.Route) bool {
 	endsWithFixedResponse := func(route *router.Route) bool {
-		if len(route.Steps) == 0 || route.Resource.Proxies() || len(route.Resource.Modules) > 0 {
+		if len(route.Steps) == 0 || route.Resource.HasUpstream() || len(route.Resource.Modules) > 0 {
 			return false
 		}
 
@@ -330,7 +331,7 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 		return "the request may be rewritten differently before " + oldGuard.String()
 	}
 
-	if (!newGuard.Known || !reads.Only(apartFromIdentity)) &&
+	if (!newGuard.Known || !reads.ReadsOnly(apartFromIdentity)) &&
 		!e.sameIdentity(before, after, to, does(reads, policyinfo.User)) {
 		return "authentication differs before " + oldGuard.String() + ", which may depend on it"
 	}

@@ -137,10 +137,10 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 
 // hostMovesOn returns the moves among the domains of a port, or for 0 those without ports.
 func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain, withDefault bool) []*hostMove {
-	before := e.before.Domains.On(port)
+	before := e.before.Domains.OnPort(port)
 	changedOnPort := maps.Clone(changed)
 	for key, d := range changedOnPort {
-		if d != nil && !slices.Contains(d.Resource.Scopes(), port) { // Scopes are its ports, or 0
+		if d != nil && !slices.Contains(d.Resource.PortsOrZero(), port) { // Scopes are its ports, or 0
 			changedOnPort[key] = nil
 		}
 	}
@@ -149,7 +149,7 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 	// The fallback namespace gets the hosts that no domain matches. Ports have none.
 	var oldFallback, newFallback string
 	if port == 0 {
-		oldFallback = router.Fallback(e.before.Namespaces, before.Owners, before.PortOwners, withDefault)
+		oldFallback = router.FallbackNamespace(e.before.Namespaces, before.Owners, before.PortOwners, withDefault)
 		newFallback = e.fallbackAfter(changed, withDefault)
 	}
 
@@ -323,5 +323,5 @@ func (e *exposure) fallbackAfter(changed map[resource.Key]*router.Domain, withDe
 			delete(namespaces, name)
 		}
 	}
-	return router.Fallback(namespaces, owners, portOwners, withDefault)
+	return router.FallbackNamespace(namespaces, owners, portOwners, withDefault)
 }

@@ -29,14 +29,14 @@ func upstreamPathsOf(route *router.Route) *upstreamPaths {
 			if strings.Contains(pattern.Text, "%") { // a template is compared in decoded form
 				return &upstreamPaths{route: route, prefix: u.prefix}
 			}
-			u.sets = append(u.sets, overlap.Path(pattern).Lax())
+			u.sets = append(u.sets, overlap.Path(pattern).WithLaxSpellings())
 		}
 	case route.RewriteKey != "" && route.RewriteKey == route.Resource.Rewrite:
 		if rw, err := resource.ParseRewrite(route.Resource.Rewrite); err == nil {
-			if set := overlap.Template(rw); set != nil {
+			if set := overlap.RewrittenPaths(rw); set != nil {
 				plain, _, _ := strings.Cut(rw.Literals[0], "%")
 				u.prefix = spellingPrefix(plain)
-				u.sets = []*overlap.Set{set.Lax()}
+				u.sets = []*overlap.Set{set.WithLaxSpellings()}
 			}
 		}
 	}
@@ -88,7 +88,7 @@ func (e *exposure) checkRewrites(d *namespaceDraft) {
 
 	var routes []*router.Route
 	for p := range d.eachRoute {
-		routes = append(routes, p.Ways()...) // the shares of a split, or else the route
+		routes = append(routes, p.ServingRoutes()...) // the shares of a split, or else the route
 	}
 	rewriters := slices.DeleteFunc(slices.Clone(routes), func(p *router.Route) bool { return !rewrites(p) })
 	if len(rewriters) == 0 {

@@ -50,12 +50,12 @@ func (d *namespaceDraft) neighborhoodOfChange() *neighborhood {
 	for _, name := range d.affectedRouteNames() {
 		from := d.routeBefore(name)
 		to := d.routeAfter(name)
-		if to == nil || !to.Resource.Proxies() {
+		if to == nil || !to.Resource.HasUpstream() {
 			continue
 		}
 
 		rerouted := from == nil || !router.SameRequests(from.Resource, to.Resource) ||
-			!slices.EqualFunc(from.Ways(), to.Ways(), sameService) // Ways are the shares of a split, or else the route
+			!slices.EqualFunc(from.ServingRoutes(), to.ServingRoutes(), sameService) // Ways are the shares of a split, or else the route
 		if rerouted || d.gainsGuard(to) {
 			changed = append(changed, to)
 		}
@@ -146,8 +146,8 @@ func (n *neighborhood) newBypasses(
 
 // avoidsGuard reports whether other leads to the upstream of route without one of its guards.
 func (d *namespaceDraft) avoidsGuard(route, other *router.Route) bool {
-	return route != other && slices.ContainsFunc(route.Ways(), func(share *router.Route) bool {
-		return slices.ContainsFunc(other.Ways(), func(otherShare *router.Route) bool {
+	return route != other && slices.ContainsFunc(route.ServingRoutes(), func(share *router.Route) bool {
+		return slices.ContainsFunc(other.ServingRoutes(), func(otherShare *router.Route) bool {
 			return d.shareAvoidsGuard(share, otherShare)
 		})
 	})

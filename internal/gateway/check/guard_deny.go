@@ -33,9 +33,9 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 	possibleGuard := "" // a step that may be a guard, but is not declared as one
 	for i, step := range route.Steps {
 		g := asGuard(step)
-		traits := c.traitsOf(g).Declared(step.Guard)
+		traits := c.traitsOf(g).WithDeclaredGuard(step.Guard)
 		switch {
-		case traits.Admits && router.GuardsTheRest(route.Steps, i): // every request passes a guard
+		case traits.Admits && router.CoversAllRequests(route.Steps, i): // every request passes a guard
 			return d
 		case traits.Admits:
 			hasConditionalGuard = true
@@ -102,7 +102,7 @@ func (c traitCache) addressExemption(p *router.Route) *policyinfo.AddressTest {
 func (c traitCache) skippedStep(p *router.Route) string {
 	for _, step := range p.Steps {
 		g := asGuard(step)
-		traits := c.traitsOf(g).Declared(step.Guard)
+		traits := c.traitsOf(g).WithDeclaredGuard(step.Guard)
 		if traits.Admits {
 			break
 		}

@@ -41,7 +41,7 @@ func (c *checker) lateGuardWarnings() {
 			}
 		}
 	}
-	c.warn(found.Few()...)
+	c.warn(found.LimitPerRule()...)
 }
 
 // avoidedServiceGuards reports the modules that get around a guard of the route's service, or of a share of its split.
@@ -53,7 +53,7 @@ func (c traitCache) avoidedServiceGuards(
 	common := route.Steps[:min(len(route.Steps), len(n.Steps())+len(route.Resource.Steps()))]
 	for _, late := range route.Steps[len(common):] {
 		guard := asGuard(late)
-		traits := c.traitsOf(guard).Declared(late.Guard)
+		traits := c.traitsOf(guard).WithDeclaredGuard(late.Guard)
 		repeated := slices.ContainsFunc(common, func(step resource.Step) bool { return asGuard(step) == guard })
 		if repeated || (!traits.Admits && traits.Guard != policyinfo.PartialGuard) { // or it rejects no clients
 			continue
@@ -132,7 +132,7 @@ func (c traitCache) withheldResponses(route *router.Route, program programOf) (f
 // servesContent reports whether a step is known to respond to some requests with content. A requestHandler that
 // responds to all of them is left to checkResponders.
 func (c traitCache) servesContent(route *router.Route, step resource.Step, program programOf) bool {
-	if reads := when.Reads(step.When); reads.May(policyinfo.Method) && !reads.May(policyinfo.Path) {
+	if reads := when.Reads(step.When); reads.MayRead(policyinfo.Method) && !reads.MayRead(policyinfo.Path) {
 		return false // probably for CORS preflight requests, which pass
 	}
 

@@ -137,7 +137,7 @@ func responderModuleAfterLLM(p *router.Route, program programOf) string {
 	}
 
 	// On a route with a service, the last module's requestHandler is called only if it is a Worker.
-	last := p.Resource.Last().Module
+	last := p.Resource.FinalModuleStep().Module
 	if last == "" {
 		return ""
 	}

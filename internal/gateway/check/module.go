@@ -37,9 +37,9 @@ func (u moduleUse) checkHooks(prog *js.Program) error {
 	case u.Authenticates:
 		return nil
 	case u.step.Origin: // a Worker in front of the service
-		return script.FitsInFront(prog)
+		return script.CheckRunsInFront(prog)
 	}
-	return script.FitsAround(prog)
+	return script.CheckRunsAroundHandler(prog)
 }
 
 // withImports returns the named modules of a namespace with their imports. It returns nil if one of them is missing or
@@ -73,7 +73,7 @@ func (c *checker) compileModules() {
 			c.invalidModules[m.Key()] = true
 			c.rejectCode(m.Key(), "payload", "", err)
 		}
-		c.warn(warnings.Under("payload", "").Of(m.Key())...)
+		c.warn(warnings.UnderField("payload", "").AttributedTo(m.Key())...)
 	}
 }
 
@@ -157,7 +157,7 @@ func (c *checker) compileRoutes() {
 // compileBundle compiles an entry module of a route with what it can import. It returns nil if that fails, or if one of
 // the modules has had an error before.
 func (c *checker) compileBundle(route *resource.Route, field, entry string) ([]*resource.Module, *js.Program) {
-	modules := c.withImports(route.Namespace, route.Bundle(entry)...)
+	modules := c.withImports(route.Namespace, route.BundledModules(entry)...)
 	if modules == nil {
 		return nil, nil
 	}

@@ -27,7 +27,7 @@ func moduleRuns(route *router.Route) (runs []moduleRun) {
 			runs = append(runs, moduleRun{name: m.Name, authenticates: m.Authenticates})
 		}
 	}
-	if last := route.Resource.Last().Module; last != "" {
+	if last := route.Resource.FinalModuleStep().Module; last != "" {
 		runs = append(runs, moduleRun{name: last})
 	}
 	return runs

@@ -55,7 +55,7 @@ func (c *checker) newSecretWarnings() {
 			// Errors are ignored, because whatever else is wrong with the module is no reason to reject the secret.
 			found, _ := c.engine.CheckWithSecrets(c.ctx, script.Source(m), c.options.LimitsOf(m), isNew)
 			found = slices.DeleteFunc(found, func(f lint.Finding) bool { return f.Rule != lint.TopLevelSecret })
-			c.warn(found.Under("payload", "").Of(m.Key())...)
+			c.warn(found.UnderField("payload", "").AttributedTo(m.Key())...)
 		}
 	}
 }

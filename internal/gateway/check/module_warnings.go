@@ -20,7 +20,7 @@ func (c *checker) routeHookWarnings(route *resource.Route, modules []*resource.M
 		Any:             script.HasHooks(prog),
 		RequestHandler:  prog.Has(hook.RequestHandler),
 		RequestModifier: prog.Has(hook.RequestModifier),
-		InFront:         route.Proxies() && script.RunsInFront(prog),
+		InFront:         route.HasUpstream() && script.RunsInFront(prog),
 		RouteChanged:    changed,
 		EntryChanged:    slices.Contains(c.changedModules, modules[0]),
 	}
@@ -31,7 +31,7 @@ func (c *checker) routeHookWarnings(route *resource.Route, modules []*resource.M
 	// modules begins with the route's list, and their imports follow. Those after the first, the entry, run only if it
 	// imports them or a step names them.
 	for i, m := range modules[1:len(route.Modules)] {
-		used := prog.Imports(m.Name) || slices.Contains(route.Entries(), m.Name)
+		used := prog.Imports(m.Name) || slices.Contains(route.EntryModules(), m.Name)
 		affected := changed || slices.Contains(c.changedModules, m)
 		if used || !affected {
 			continue
@@ -50,7 +50,7 @@ func (c *checker) routeHookWarnings(route *resource.Route, modules []*resource.M
 // workerWarnings reports a Worker in a step of a changed route that does not work with the service or the cache.
 func (c *checker) workerWarnings(route *resource.Route, use moduleUse, prog *js.Program) {
 	isWorker := !use.Authenticates && script.RunsInFront(prog)
-	if isWorker && c.changed[route.Key()] && route.Proxies() {
+	if isWorker && c.changed[route.Key()] && route.HasUpstream() {
 		c.warn(lint.WorkerStep(route, use.stepField, use.step, use.step.Origin && c.hasCache(route))...)
 	}
 }
@@ -60,9 +60,9 @@ func (c *checker) perResourceWarnings() {
 	for _, ch := range c.changes {
 		switch obj := ch.Object.(type) {
 		case *resource.Route:
-			c.warn(lint.Route(obj, when.Reads)...)
+			c.warn(lint.RouteFindings(obj, when.Reads)...)
 		case *resource.Service:
-			c.warn(lint.Service(obj)...)
+			c.warn(lint.ServiceFindings(obj)...)
 		}
 	}
 }
@@ -91,7 +91,7 @@ func (c *checker) missingServiceWarnings() {
 			if !exists {
 				var f lint.Findings
 				f.Add(lint.MissingService, ref.Field, "%s: service %s does not exist", ref.Field, ref.Target.Name)
-				c.warn(f.Of(holder.Key())...)
+				c.warn(f.AttributedTo(holder.Key())...)
 			}
 		}
 	}

@@ -25,7 +25,7 @@ func (c *checker) instanceWarnings() {
 			f.Add(lint.NoInstances, "instances",
 				"the list of instances %s is empty, so requests get 503; fill it first, or correct its name",
 				s.Instances)
-			c.warn(f.Of(s.Key())...)
+			c.warn(f.AttributedTo(s.Key())...)
 		}
 	}
 }

@@ -53,7 +53,7 @@ func (d *namespaceDraft) routesOfAffectedServices() map[string][]*router.Route {
 	}
 
 	for _, stored := range d.before.Routes {
-		for _, route := range stored.Ways() {
+		for _, route := range stored.ServingRoutes() {
 			if others := routes[route.Resource.Service]; others != nil && !d.affects(stored.Route) {
 				routes[route.Resource.Service] = append(others, route)
 			}

@@ -104,7 +104,7 @@ func addressesOf(s *resource.Service) (addresses []string) {
 		return []string{"instances " + s.Namespace + "/" + s.Instances}
 	}
 	for _, text := range s.URLs {
-		if socket := resource.SocketOf(text); socket != "" {
+		if socket := resource.SocketPathOf(text); socket != "" {
 			addresses = append(addresses, socket)
 		} else if u, err := url.Parse(text); err == nil { // validation reports the error
 			port := cmp.Or(u.Port(), map[string]string{"https": "443"}[u.Scheme], "80")

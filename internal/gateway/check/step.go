@@ -126,7 +126,7 @@ func (c *checker) validateProxies() {
 		return
 	}
 	for _, res := range c.proxies {
-		c.reject(res.Key(), upstream.TryProxy(c.options.Proxies, res))
+		c.reject(res.Key(), upstream.ValidateProxy(c.options.Proxies, res))
 	}
 }
 
@@ -167,7 +167,7 @@ func (c *checker) checkConditions() {
 		}
 
 		condition := c.options.Policies.Describe(resource.Step{When: route.When}, nil).Condition
-		c.warn(lint.RouteCondition(condition).Under("when", "when ").Of(route.Key())...)
+		c.warn(lint.RouteConditionFindings(condition).UnderField("when", "when ").AttributedTo(route.Key())...)
 	}
 }
 
@@ -190,7 +190,7 @@ func (c *checker) stepWarnings() {
 			steps[i].Holder = place.holder
 			steps[i].Field = place.field
 		}
-		c.warn(lint.Steps(steps, hasRoute != nil).Of(list.holder.Key())...) // only a route has hasRoute
+		c.warn(lint.StepFindings(steps, hasRoute != nil).AttributedTo(list.holder.Key())...) // only a route has hasRoute
 	}
 }
 

@@ -24,7 +24,7 @@ func (c *checker) planWarnings() {
 			plans = c.plansOf(consumer.Namespace)
 			plansByNamespace[consumer.Namespace] = plans
 		}
-		c.warn(lint.Plan(consumer, plans)...)
+		c.warn(lint.MisspelledPlanFindings(consumer, plans)...)
 	}
 }
 

@@ -36,10 +36,10 @@ func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program 
 	order := stepOrder{lastGuard: -1, lastRequiredGuard: -1, mayRespond: -1}
 	firstGuard := -1
 	for i, step := range slices.Backward(route.Steps) {
-		if c.traitsOf(asGuard(step)).Declared(step.Guard).Admits {
+		if c.traitsOf(asGuard(step)).WithDeclaredGuard(step.Guard).Admits {
 			order.lastGuard = max(order.lastGuard, i)
 			firstGuard = i
-			if router.GuardsTheRest(route.Steps, i) { // every request that gets this far must pass it
+			if router.CoversAllRequests(route.Steps, i) { // every request that gets this far must pass it
 				order.lastRequiredGuard = max(order.lastRequiredGuard, i)
 			}
 		}

@@ -36,7 +36,7 @@ func (c traitCache) countsForDenyByDefault(p *router.Route, g router.Guard) bool
 		return s.Guard && s.Policy == g.Policy && s.Module == g.Module && s.When == g.When &&
 			s.OptionsText() == g.Options
 	}
-	return c.traitsOf(g).Declared(slices.ContainsFunc(p.Steps, isDeclaration)).Admits
+	return c.traitsOf(g).WithDeclaredGuard(slices.ContainsFunc(p.Steps, isDeclaration)).Admits
 }
 
 // isCertainGuard reports whether a guard of a route is built in or declared.

@@ -121,8 +121,8 @@ type Other struct {
 	Why       string `json:"why"`
 }
 
-// HTTP builds the request in the form in which a server would receive it.
-func (q Request) HTTP(ctx context.Context) (*http.Request, error) {
+// ToHTTPRequest builds the request in the form in which a server would receive it.
+func (q Request) ToHTTPRequest(ctx context.Context) (*http.Request, error) {
 	u, err := url.Parse(completeURL(q.URL))
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return nil, resource.Errorf(

@@ -51,7 +51,7 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*identity.
 
 	owner, err := d.consumers.find(db, id)
 	// The cache has only stored keys. If the request is served by a candidate that changes this one, it is read again.
-	if view := overlay.ViewOf(ctx); view != nil && noteCandidateUse(view, id, owner) && view.Applies() {
+	if view := overlay.ViewOf(ctx); view != nil && noteCandidateUse(view, id, owner) && view.SeesChanges() {
 		owner, err = readConsumer(db, view, id)
 	}
 	if err != nil {
@@ -76,7 +76,7 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*identity.
 
 	// A key's use is recorded at most once a second.
 	if second := now.Unix(); owner.usedAt.Load() != second && owner.usedAt.Swap(second) != second {
-		d.Traffic.KeyUsed(owner.useID, second)
+		d.Traffic.RecordKeyUse(owner.useID, second)
 	}
 	return &owner.Consumer, nil
 }
@@ -92,7 +92,7 @@ type keyID struct {
 // changes either. live is nil if the store lacks the key.
 func noteCandidateUse(view *overlay.View, id keyID, live *keyOwner) bool {
 	var keys []resource.Key
-	if key, ok := view.Key(id.namespace, hex.EncodeToString(id.hash[:])); ok {
+	if key, ok := view.APIKeyByHash(id.namespace, hex.EncodeToString(id.hash[:])); ok {
 		keys = append(keys, key)
 	}
 	if live != nil {
@@ -101,15 +101,15 @@ func noteCandidateUse(view *overlay.View, id keyID, live *keyOwner) bool {
 			resource.Key{Kind: "consumer", Namespace: id.namespace, Name: live.Name},
 		)
 	}
-	return view.Use(keys...)
+	return view.RecordUse(keys...)
 }
 
 // readKey returns the API key with a hash, or nil. view may be nil, and otherwise adds the changes of a candidate.
 func readKey(r *state.Reader, view *overlay.View, id keyID) (*resource.APIKey, error) {
 	hash := hex.EncodeToString(id.hash[:])
-	rec, ok, err := r.Claimant("key", id.namespace, hash) // the key with this hash
+	rec, ok, err := r.ClaimOwner("key", id.namespace, hash) // the key with this hash
 	if view != nil && err == nil {
-		if key, inCandidate := view.Key(id.namespace, hash); inCandidate {
+		if key, inCandidate := view.APIKeyByHash(id.namespace, hash); inCandidate {
 			rec, ok, err = view.Get(r, key)
 		} else if ok {
 			rec, ok, err = view.Get(r, rec.Key)

@@ -96,7 +96,7 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 		seen[key] = true
 
 		// This notes that the request depends on these, in case a candidate changes them.
-		view.Use(key, collectionKey(c.Namespace, c.Collection))
+		view.RecordUse(key, collectionKey(c.Namespace, c.Collection))
 		storeChanges[i] = change.Change{Key: key, Increment: c.Increment, If: storeCondition(c.If)}
 		if !c.Delete {
 			storeChanges[i].Object = &resource.Document{

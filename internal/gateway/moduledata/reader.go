@@ -47,7 +47,7 @@ func (r reader) get(key resource.Key) (state.Record, bool, error) {
 func (r reader) replayDifferences(selected func(resource.Key) bool) map[resource.Key]*state.Record {
 	records, ok := r.db.Rewind(r.run.Start.Index, selected)
 	if !ok {
-		r.run.Undecided("too many documents have changed since the request began") // the replay cannot be judged
+		r.run.MarkUndecided("too many documents have changed since the request began") // the replay cannot be judged
 		records = map[resource.Key]*state.Record{}
 	}
 	for key, rec := range writesOf(r.run).all {
@@ -110,9 +110,9 @@ func (r reader) page(ctx context.Context, collection resource.Key, offset int) i
 
 // patches returns the documents of a collection that the request sees differently from the store.
 func (r reader) patches(collection resource.Key, prefix string) (patches map[resource.Key]*state.Record, err error) {
-	changed := r.view.Documents(collection)
-	r.view.Use(changed...) // notes that the request depends on them
-	if !r.view.Applies() { // the request is not served by the candidate
+	changed := r.view.ChangedDocuments(collection)
+	r.view.RecordUse(changed...) // notes that the request depends on them
+	if !r.view.SeesChanges() {   // the request is not served by the candidate
 		changed = nil
 	}
 	if len(changed) == 0 && r.run == nil {

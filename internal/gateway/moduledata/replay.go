@@ -31,9 +31,9 @@ var errReplay = errors.New("a rehearsal does not change collections")
 
 // rejectInReplay rejects the change of a collection in a replay.
 func rejectInReplay(ctx context.Context, collection resource.Key) error {
-	overlay.ViewOf(ctx).Use(collection)
+	overlay.ViewOf(ctx).RecordUse(collection)
 	if run := rehearsal.Of(ctx); run != nil {
-		run.Undecided("a module changes a collection") // the replay cannot be judged
+		run.MarkUndecided("a module changes a collection") // the replay cannot be judged
 		return errReplay
 	}
 	return nil
@@ -75,7 +75,7 @@ func (d *Data) simulateChanges(
 			effect["expiry"] = docs[i].Expires()
 		}
 		// The write is recorded, so that the rehearsal can compare it.
-		run.Did(rehearsal.Effect{Kind: "document writes", Target: c.Key.Name, Value: effect})
+		run.RecordEffect(rehearsal.Effect{Kind: "document writes", Target: c.Key.Name, Value: effect})
 	}
 	return docs, nil
 }
@@ -149,7 +149,7 @@ func (r reader) checkSchema(rec state.Record) error {
 	if err != nil {
 		return err
 	}
-	if err := collection.Check(doc); err != nil {
+	if err := collection.CheckDocument(doc); err != nil {
 		return resource.ValidationError(err)
 	}
 	return nil

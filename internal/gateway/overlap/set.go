@@ -69,9 +69,9 @@ func (s *Set) compile() error {
 	return err
 }
 
-// Template returns the paths that an upstream may read in a rewrite, whose parameters can contain escaped slashes. It
-// returns nil if that can be any path.
-func Template(rw resource.Rewrite) *Set {
+// RewrittenPaths returns the paths that an upstream may read in a rewrite, whose parameters can contain escaped
+// slashes. It returns nil if that can be any path.
+func RewrittenPaths(rw resource.Rewrite) *Set {
 	var b strings.Builder
 	for i, escaped := range rw.Literals {
 		literal, err := url.PathUnescape(escaped)
@@ -93,8 +93,8 @@ func Template(rw resource.Rewrite) *Set {
 	return &Set{text: b.String()}
 }
 
-// Lax returns the paths of s in any letter case, with or without a further trailing slash.
-func (s *Set) Lax() *Set {
+// WithLaxSpellings returns the paths of s in any letter case, with or without a further trailing slash.
+func (s *Set) WithLaxSpellings() *Set {
 	text := s.text
 	if s.isLiteral {
 		text = regexp.QuoteMeta(text)

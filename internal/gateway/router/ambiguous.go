@@ -48,7 +48,7 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 	var pathReadings []string
 	if !m.Route.LiteralPaths && m.mayHaveOtherReadings() {
 		if urlpath.HasHiddenDots(m.Path) || urlpath.HasHiddenDots(m.rest) {
-			if !m.Route.Resource.Proxies() {
+			if !m.Route.Resource.HasUpstream() {
 				return httpmsg.Errorf(
 					http.StatusBadRequest, "ambiguous path: a server may find a dot segment in %q", m.Path,
 				)
@@ -132,7 +132,7 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 
 // isPublicProxy reports whether the route opens a part of a service to everyone, while denyByDefault closes the rest.
 func (route *Route) isPublicProxy() bool {
-	return route.denyByDefault && route.Resource.Public && route.Resource.Proxies()
+	return route.denyByDefault && route.Resource.Public && route.Resource.HasUpstream()
 }
 
 // escapesPublicPart reports whether a reading of a request to this route lies outside the part of its service that is
@@ -210,7 +210,7 @@ func (s *search) requireMissingSteps(m *Match, servingEntry *Entry, method, read
 		return nil
 	}
 	// A route with literalPaths does not claim other spellings of its paths from a request that has no route.
-	if m.Route == unrouted && servingEntry.Route.LiteralPaths && reading != urlpath.Normal(s.request.URL) {
+	if m.Route == unrouted && servingEntry.Route.LiteralPaths && reading != urlpath.NormalOf(s.request.URL) {
 		return nil
 	}
 	return s.requireSteps(m, servingEntry, servingEntry.Route.checks, method, reading)

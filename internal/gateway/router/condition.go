@@ -43,8 +43,8 @@ func newCondition(source string) *condition {
 	reads := when.Reads(source)
 	// A route whose condition reads headers gets preflights although the condition does not hold. So an unknown input
 	// must not count as a header here: {vars.zone} == 'office' would let everyone's preflights through.
-	c := &condition{readsParams: reads.Params != nil, readsHeaders: reads.Does(policyinfo.Headers)}
-	if reads.May(policyinfo.Path) {
+	c := &condition{readsParams: reads.Params != nil, readsHeaders: reads.IsKnownToRead(policyinfo.Headers)}
+	if reads.MayRead(policyinfo.Path) {
 		c.path = newPathCondition(Guard{When: source})
 	}
 	return c

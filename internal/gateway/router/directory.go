@@ -40,7 +40,7 @@ func (s *search) directoryRoute(m *Match, method, path string) *Route {
 func (s *search) checkAmbiguityOrRedirect(m *Match, entry *Entry, method, path string) *httpmsg.StatusError {
 	err := s.checkAmbiguity(m, entry, method, path)
 	ambiguous := s.strict && (err != nil || m.Ambiguity != nil)
-	atBarePrefix := m.Route.Resource.ForwardPrefix && m.Stripped() == m.Path && isNavigation(s.request)
+	atBarePrefix := m.Route.Resource.ForwardPrefix && m.StrippedPrefix() == m.Path && isNavigation(s.request)
 	if !ambiguous && !atBarePrefix {
 		return err
 	}
@@ -68,7 +68,7 @@ func isNavigation(r *http.Request) bool {
 
 // sameApplication reports whether two routes of a namespace are one, or have the same service.
 func sameApplication(a, b *Route) bool {
-	return a.Resource.Name == b.Resource.Name || (a.Resource.Proxies() && b.coversServices(a))
+	return a.Resource.Name == b.Resource.Name || (a.Resource.HasUpstream() && b.coversServices(a))
 }
 
 // LeadsElsewhere reports whether an escaped path belongs to another application than that of route, by a pattern that

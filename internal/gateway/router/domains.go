@@ -54,7 +54,7 @@ func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
 	var errs []error
 
 	for _, domain := range all {
-		for _, port := range domain.Resource.Scopes() { // its ports, or 0 if it lists none
+		for _, port := range domain.Resource.PortsOrZero() { // its ports, or 0 if it lists none
 			byPort[port] = append(byPort[port], domain)
 		}
 		if len(domain.Resource.Ports) > 0 {
@@ -76,8 +76,8 @@ func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
 	return d, errors.Join(errs...)
 }
 
-// On returns the domains that list a port, or for 0 those without ports.
-func (d *Domains) On(port int) *Domains {
+// OnPort returns the domains that list a port, or for 0 those without ports.
+func (d *Domains) OnPort(port int) *Domains {
 	if port == 0 {
 		return d
 	}
@@ -144,10 +144,10 @@ func CompareDomains(a, b *resource.Domain) int {
 	)
 }
 
-// Fallback returns the namespace for hosts that no domain matches, or "". That is the default namespace unless it has a
-// domain, or else the only namespace as long as there are no domains. owners is [Domains.Owners]. ported is
+// FallbackNamespace returns the namespace for hosts that no domain matches, or "". That is the default namespace unless
+// it has a domain, or else the only namespace as long as there are no domains. owners is [Domains.Owners]. ported is
 // [Domains.PortOwners]; those namespaces are ignored in finding the only one.
-func Fallback[N any](namespaces map[string]N, owners, ported map[string]bool, withDefault bool) string {
+func FallbackNamespace[N any](namespaces map[string]N, owners, ported map[string]bool, withDefault bool) string {
 	if _, ok := namespaces[resource.DefaultNamespace]; ok && withDefault && !owners[resource.DefaultNamespace] {
 		return resource.DefaultNamespace
 	}

@@ -23,7 +23,7 @@ func (route *Route) SetLiteralPaths() {
 func (s *search) resolveDots(m *Match, entry *Entry, method, sent string) (path string, _ error) {
 	resolved := urlpath.Clean(m.Path)
 	path = urlpath.Normalize(resolved)
-	s.reading = urlpath.Value(path)
+	s.reading = urlpath.DecodeNormal(path)
 	servingEntry := s.lookup(method, path)
 	s.reading = ""
 
@@ -56,7 +56,7 @@ func needsResolvedDots(step resource.Step) bool {
 		return true
 	case traits.NeverRejects && traits.IdentityHeaders == nil:
 		return false
-	case when.Reads(step.When).May(policyinfo.Path), traits.Reads.Does(policyinfo.Path):
+	case when.Reads(step.When).MayRead(policyinfo.Path), traits.Reads.IsKnownToRead(policyinfo.Path):
 		return true
 	case step.Policy == "caddy":
 		return matcherToken.Match(step.Options)

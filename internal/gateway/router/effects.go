@@ -31,7 +31,7 @@ func (s *search) avoidingGainsNothing(m *Match, servingEntry *Entry, g Guard) bo
 	if effects.OnlyResponds {
 		// The module sends nothing upstream. If its pattern also matches the request as sent, it is a catch-all around
 		// the request's route, and protects nothing. A narrower route, however, may be there to block a path.
-		return m.Route.Resource.Proxies() && s.matchesAsSent(servingEntry, m)
+		return m.Route.Resource.HasUpstream() && s.matchesAsSent(servingEntry, m)
 	}
 
 	// The module's route proxies to other addresses. Those can still lead to the same process, so that counts only if

@@ -48,7 +48,7 @@ func (route *Route) setGuards(owners []resource.Key) {
 	for i, step := range route.Steps {
 		traits := step.Traits()
 		route.preflights = route.preflights || (traits.Preflights && step.When == "")
-		route.Guarded = route.Guarded || (traits.Admits && GuardsTheRest(route.Steps, i))
+		route.Guarded = route.Guarded || (traits.Admits && CoversAllRequests(route.Steps, i))
 		if traits.RewritesPath {
 			route.RewriteKey += string(step.Options) + step.When
 		}
@@ -77,7 +77,7 @@ func (route *Route) setGuards(owners []resource.Key) {
 		default:
 			guards = append(guards, g)
 		}
-		if when.Reads(step.When).May(policyinfo.Path) {
+		if when.Reads(step.When).MayRead(policyinfo.Path) {
 			route.setPathCondition(i, g)
 		}
 	}
@@ -88,7 +88,7 @@ func (route *Route) setGuards(owners []resource.Key) {
 	}
 	route.RewriteKey += route.Resource.Rewrite
 
-	if last := route.Resource.Last(); last.Module != "" && !last.NeverGuards {
+	if last := route.Resource.FinalModuleStep(); last.Module != "" && !last.NeverGuards {
 		guards = append(guards, Guard{Module: last.Module, Options: string(last.Options)})
 	}
 	// The 403 of denyByDefault counts as a guard of its own, which no other route has.
@@ -103,12 +103,12 @@ func (route *Route) setGuards(owners []resource.Key) {
 	route.Guards = slices.Clip(route.checks[:len(guards)])
 }
 
-// GuardsTheRest reports whether every request has met a guard once it is past the i-th step, which must be a guard.
+// CoversAllRequests reports whether every request has met a guard once it is past the i-th step, which must be a guard.
 // That is so if the step has no condition, or the opposite of an earlier guard's, as in "the office's address, or a
 // key".
-func GuardsTheRest(steps []resource.Step, i int) bool {
+func CoversAllRequests(steps []resource.Step, i int) bool {
 	return steps[i].When == "" || slices.ContainsFunc(steps[:i], func(earlier resource.Step) bool {
-		return when.Opposite(earlier.When, steps[i].When) && earlier.Traits().Admits
+		return when.AreComplementary(earlier.When, steps[i].When) && earlier.Traits().Admits
 	})
 }
 
@@ -124,8 +124,11 @@ func (route *Route) RespondsToPreflight(r *http.Request) bool {
 	return route.preflights && IsPreflight(r)
 }
 
-// Runs reports whether the route has the step of other with the given index, with the same condition or without one.
-func (route *Route) Runs(other *Route, step int) bool { return route.Enforces(other.stepGuards[step]) }
+// HasStepOf reports whether the route has the step of other with the given index, with the same condition or without
+// one.
+func (route *Route) HasStepOf(other *Route, step int) bool {
+	return route.Enforces(other.stepGuards[step])
+}
 
 // Enforces reports whether the route has the guard, with the same condition or without one.
 func (route *Route) Enforces(g Guard) bool {

@@ -46,8 +46,8 @@ func (m *Match) UpstreamPath() (path string, slash bool) {
 	return "", false
 }
 
-// Stripped returns the start of Path that stripPath removes.
-func (m *Match) Stripped() string {
+// StrippedPrefix returns the start of Path that stripPath removes.
+func (m *Match) StrippedPrefix() string {
 	if m.wildcard {
 		return m.Path[:m.stripped]
 	}
@@ -57,7 +57,7 @@ func (m *Match) Stripped() string {
 // Match finds the route of a request. The error is an *httpmsg.StatusError: 404, 405, that of a condition, or 400 if
 // the path is ambiguous or its dot segments lead out of the pattern. It can also be [ErrDirectory].
 func (rt *Router) Match(r *http.Request, conditions Evaluator) (Match, error) {
-	path := urlpath.Normal(r.URL)
+	path := urlpath.NormalOf(r.URL)
 	if path == "" || path[0] != '/' {
 		return Match{}, httpmsg.Errorf(http.StatusNotFound, "path %q does not begin with a slash", path)
 	}
@@ -123,8 +123,8 @@ func (m *Match) capture(s *search, entry *Entry, path string) error {
 
 	s.matches(entry.matcher, path)
 	if strips {
-		wildcardValue := urlpath.Value(s.values[len(s.values)-1]) // the wildcard is the last value
-		m.setStrippedRest(urlpath.Last(m.Path, len(wildcardValue)))
+		wildcardValue := urlpath.DecodeNormal(s.values[len(s.values)-1]) // the wildcard is the last value
+		m.setStrippedRest(urlpath.EscapedSuffix(m.Path, len(wildcardValue)))
 	}
 	if m.Route.NeedsParams {
 		m.Params = paramsOf(entry.matcher, s.values)
@@ -138,7 +138,7 @@ func (m *Match) capture(s *search, entry *Entry, path string) error {
 func paramsOf(pattern *pathtree.Pattern, values []string) []urlpath.Param {
 	params := make([]urlpath.Param, len(values))
 	for i, value := range values {
-		params[i] = urlpath.Param{Name: pattern.Name(i), Value: urlpath.Value(value)}
+		params[i] = urlpath.Param{Name: pattern.Name(i), Value: urlpath.DecodeNormal(value)}
 	}
 	return params
 }

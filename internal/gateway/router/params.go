@@ -52,7 +52,7 @@ func (pr *ParamReader) find(route *Route, path, name string) (value string, matc
 		value = ""
 		for i, found := range s.values {
 			if pattern.Name(i) == name {
-				value = urlpath.Value(found)
+				value = urlpath.DecodeNormal(found)
 			}
 		}
 	}

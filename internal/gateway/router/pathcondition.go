@@ -13,11 +13,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// CheckSkipped is called when the condition of a step is false for a request. It returns a 400 error if the step can
-// reject requests, and the condition is true for another reading: a path that an upstream may take this one for.
+// CheckSkippedStep is called when the condition of a step is false for a request. It returns a 400 error if the step
+// can reject requests, and the condition is true for another reading: a path that an upstream may take this one for.
 // Otherwise //admin/x would avoid a guard with {path}.startsWith('/admin/'). holds evaluates the condition for another
 // URL.
-func (m Match) CheckSkipped(step int, u *url.URL, holds func(*url.URL) bool) error {
+func (m Match) CheckSkippedStep(step int, u *url.URL, holds func(*url.URL) bool) error {
 	if m.Route == nil || m.Route.pathConditions[step] == nil || m.Route.LiteralPaths {
 		return nil
 	}

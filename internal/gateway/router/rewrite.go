@@ -26,7 +26,9 @@ func (m *Match) setStrippedRest(rest string) {
 // in path, the normal form. The error is a 400 if a value could lead out of its place in the template.
 func (m *Match) rewrite(pattern *pathtree.Pattern, path string, values []string) error {
 	// offset converts a position in the normal form to one in the escaped path.
-	escapedOffset := func(at int) int { return len(m.Path) - len(urlpath.Last(m.Path, len(urlpath.Value(path[at:])))) }
+	escapedOffset := func(at int) int {
+		return len(m.Path) - len(urlpath.EscapedSuffix(m.Path, len(urlpath.DecodeNormal(path[at:]))))
+	}
 
 	template := m.Route.template
 	var b strings.Builder

@@ -57,9 +57,9 @@ func union(all, more []Guard) []Guard {
 	return all
 }
 
-// Ways returns the routes by which requests are served: the shares of a split, or else the route itself. It returns
-// nil for a nil route.
-func (route *Route) Ways() []*Route {
+// ServingRoutes returns the routes by which requests are served: the shares of a split, or else the route itself. It
+// returns nil for a nil route.
+func (route *Route) ServingRoutes() []*Route {
 	switch {
 	case route == nil:
 		return nil

@@ -73,7 +73,7 @@ func checkBodies(prog *js.Program) lint.Findings {
 
 // readsResponseBody reports whether the program is allowed to read the body of a response.
 func (p *program) readsResponseBody() bool {
-	return p.prog.Has(hook.ResponseModifier) && !p.bodies.None()
+	return p.prog.Has(hook.ResponseModifier) && !p.bodies.ReadsNone()
 }
 
 // MayRepeat reports whether responseModifier may need more of the response than the client asks for. If so, the caller

@@ -160,9 +160,9 @@ type loadFailure struct {
 	err     error
 }
 
-// Loaded reports whether compiling the bundle with the current settings has been tried, and the error of the last
+// LoadStatus reports whether compiling the bundle with the current settings has been tried, and the error of the last
 // attempt. It does not wait.
-func (b *Bundle) Loaded() (tried bool, err error) {
+func (b *Bundle) LoadStatus() (tried bool, err error) {
 	opts := b.runtime.options.Load()
 	if b.current.Load().hasSettings(b.limits(opts), opts.Env) {
 		return true, nil
@@ -182,7 +182,7 @@ func (b *Bundle) Precompile(ctx context.Context) {
 		return
 	}
 
-	tried, _ := b.Loaded()
+	tried, _ := b.LoadStatus()
 	if _, err := b.ensureCompiled(ctx); err != nil && !tried {
 		_ = b.runtime.reportLoadFailure(ctx, b.name(), err) // there is no request to fail
 	}
@@ -236,8 +236,8 @@ func (b *Bundle) Hooks(ctx context.Context) (names []string, _ error) {
 	return names, nil
 }
 
-// Has reports whether the bundle, which it compiles if necessary, has a hook of [hook.Hooks].
-func (b *Bundle) Has(ctx context.Context, index int) bool {
+// HasHook reports whether the bundle, which it compiles if necessary, has a hook of [hook.Hooks].
+func (b *Bundle) HasHook(ctx context.Context, index int) bool {
 	compiled, err := b.ensureCompiled(ctx)
 	return err == nil && compiled.prog.Has(index)
 }

@@ -36,7 +36,7 @@ func handleOnce(t *testing.T, statements string) (events []event.Event, reason s
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/s3cret", nil)
 	err = site.Serve(httptest.NewRecorder(), r, "192.0.2.1", new(script.Record), nil)
 	if failed, ok := errors.AsType[*js.Error](err); ok {
-		reason = script.Reason(failed, modules)
+		reason = script.SafeReason(failed, modules)
 	}
 	return rt.Events.Events(), reason
 }

@@ -62,7 +62,7 @@ func (rn *Runner) noteFailure(err error) {
 func (rn *Runner) logFailures(level zapcore.Level, message string) (hadFailures bool) {
 	hadFailures = len(rn.failures) > 0
 	for _, f := range rn.failures {
-		if f.err == rn.scope.Broken() { //nolint:errorlint // finish logs this very error
+		if f.err == rn.scope.TruncationError() { //nolint:errorlint // finish logs this very error
 			continue
 		}
 		// errorHandler has itself failed after it had responded, which is more serious than the failure that it has
@@ -83,7 +83,7 @@ func (rn *Runner) reportBackground(err error) {
 		return
 	}
 	if scriptErr, ok := errors.AsType[*js.Error](err); ok {
-		err = errors.New(Reason(scriptErr, rn.modules))
+		err = errors.New(SafeReason(scriptErr, rn.modules))
 	}
 	rn.runtime.Events.Attempted(
 		event.Subject{Namespace: rn.names.Namespace, Task: "waitUntil", Name: rn.names.Module},
@@ -99,7 +99,7 @@ func (b *Bundle) reportUnawaitedWork(cause *js.Error) {
 		b.runtime.Events.Warn(subject, "work that it did not await was canceled", "")
 		return
 	}
-	b.runtime.Events.Warn(subject, "work that it did not await has failed", Reason(cause, b.Modules))
+	b.runtime.Events.Warn(subject, "work that it did not await has failed", SafeReason(cause, b.Modules))
 }
 
 // warnOnce logs a warning about the running hook, unless warned, a flag of the program, is set already.

@@ -11,7 +11,7 @@ import (
 // A response header that a hook sets before there is a response replaces the upstream's, except that cookies
 // accumulate. The header stays in the ResponseWriter, where later steps and hooks can see and change it. Its name
 // travels in [hook.Decisions], and whatever produces the response leaves out its own values: the proxy does that
-// itself, and [KeepHeaders] does it for caches and for Caddy's handlers.
+// itself, and [KeepHookHeaders] does it for caches and for Caddy's handlers.
 
 // recordHookHeaders adds the response headers that the hooks have set to the decisions, so that they replace the
 // upstream's. It undoes the hooks' changes of framing headers, such as Content-Length.
@@ -30,14 +30,14 @@ func (rn *Runner) recordHookHeaders() {
 			rn.warnIfRestrictionReplaced(name)
 		}
 
-		switch framing := slices.Contains(hook.Framing[:], name); {
+		switch framing := slices.Contains(hook.FramingHeaders[:], name); {
 		case framing && before == nil:
 			delete(header, name)
 		case framing:
 			header[name] = before
 		case replaces && !slices.Contains(names, name):
 			names = append(slices.Clip(names), name)
-			rn.state.Decide().Headers = names
+			rn.state.EditDecisions().Headers = names
 		}
 	}
 }
@@ -49,12 +49,12 @@ func (rn *Runner) addsToUpstream(name string, before, values []string) bool {
 	if len(before) > 0 && hasPrefix(values, before) {
 		return true
 	}
-	return rn.destination == nil && (name == "Vary" || slices.Equal(values, rn.scope.Added(name)))
+	return rn.destination == nil && (name == "Vary" || slices.Equal(values, rn.scope.AppendedHeaderValues(name)))
 }
 
-// KeepHeaders calls next, which may respond without the proxy. It removes any values that next adds to the response
+// KeepHookHeaders calls next, which may respond without the proxy. It removes any values that next adds to the response
 // headers that hooks have set.
-func KeepHeaders(w http.ResponseWriter, r *http.Request, state *hook.State, next Next) error {
+func KeepHookHeaders(w http.ResponseWriter, r *http.Request, state *hook.State, next Next) error {
 	names := state.Decisions().Headers
 	if names == nil {
 		return next(w, r)
@@ -70,12 +70,12 @@ func KeepHeaders(w http.ResponseWriter, r *http.Request, state *hook.State, next
 	}
 
 	// A cache must get the upstream's own values, which may forbid storing, and which other clients are to get.
-	state.Decide().Headers = nil
-	defer func() { state.Decide().Headers = names }()
+	state.EditDecisions().Headers = nil
+	defer func() { state.EditDecisions().Headers = names }()
 	return next(keeper, r)
 }
 
-// headerKeeper is the response writer of [KeepHeaders].
+// headerKeeper is the response writer of [KeepHookHeaders].
 type headerKeeper struct {
 	httpwriter.Interceptor
 	set       savedHeader

@@ -43,13 +43,13 @@ func (s *Step) ServeLast(
 // fails, the error is that of the hook, and not the proxy's.
 func (rn *Runner) callDestination(target hook.Target) error {
 	if target.Service != "" && target.Service != rn.record.Service {
-		rn.record.MarkPersonal() // a cache before the module does not know the service
+		rn.record.MarkUncacheable() // a cache before the module does not know the service
 		return rn.callNext(rn.destination.Detour)
 	}
 
 	modifies := rn.prog.Has(hook.ResponseModifier)
 	if modifies || rn.prog.Has(hook.ErrorHandler) {
-		rn.scope.PassBody()
+		rn.scope.KeepBodyCopy()
 	}
 	if !modifies {
 		rn.releaseVM()
@@ -120,11 +120,11 @@ func (rn *Runner) ModifyResponse(res *http.Response) error {
 // hooks instead.
 func RunsInFront(prog *js.Program) bool {
 	hasProxyHooks := prog.Has(hook.FetchUpstream) || prog.Has(hook.RequestModifier) || prog.Has(hook.ResponseModifier)
-	return prog.Member(hook.RequestHandler) && !hasProxyHooks
+	return prog.IsMemberHook(hook.RequestHandler) && !hasProxyHooks
 }
 
-// FitsInFront returns an error if a program cannot run in a step with origin: true.
-func FitsInFront(prog *js.Program) error {
+// CheckRunsInFront returns an error if a program cannot run in a step with origin: true.
+func CheckRunsInFront(prog *js.Program) error {
 	if RunsInFront(prog) {
 		return nil
 	}
@@ -136,11 +136,11 @@ func FitsInFront(prog *js.Program) error {
 // ctx.passThroughOnException, the service gets the client's request.
 func (rn *Runner) handleInFront() error {
 	// Like requestModifier, the Worker may reject the next client, so a cache must not respond in its place.
-	rn.record.MarkPersonal()
-	rn.scope.SetOrigin(rn.destination.Origin(rn.w, rn.req))
+	rn.record.MarkUncacheable()
+	rn.scope.SetOwnHostTransport(rn.destination.Origin(rn.w, rn.req))
 
 	err := rn.runHook(hook.RequestHandler, rn.scope.RequestHandler)
-	if !rn.scope.PassThrough(err) {
+	if !rn.scope.PreparePassThrough(err) {
 		return err
 	}
 

@@ -30,9 +30,9 @@ type modifierWriter struct {
 	refusal http.Header // a copy of the header if a guard has refused the request, or nil
 
 	nextRequest *http.Request
-	run         *hook.ResponseRun       // the unfinished run of responseModifier, or nil
-	cancel      context.CancelCauseFunc // cancels nextRequest
-	stopTimeout func() bool             // stops watching the hook's timeout; nil unless holding
+	run         *hook.ResponseModifierRun // the unfinished run of responseModifier, or nil
+	cancel      context.CancelCauseFunc   // cancels nextRequest
+	stopTimeout func() bool               // stops watching the hook's timeout; nil unless holding
 
 	res        *http.Response // the response of run
 	framing    framing        // of res, before the hook
@@ -152,7 +152,7 @@ func (sw *modifierWriter) WriteHeader(status int) {
 		sw.state = passing
 		sw.runner.releaseVM() // the rest can take long
 		sw.w.WriteHeader(status)
-	case sw.runner.repeater.Opaque(status, sw.w.Header()): // the headers do not describe the whole body
+	case sw.runner.repeater.HeadersIncomplete(status, sw.w.Header()): // the headers do not describe the whole body
 		sw.state = postponed
 		sw.status = status
 		sw.lateHeader = http.Header{}
@@ -191,9 +191,9 @@ func (sw *modifierWriter) startHook(status int) {
 	}
 	// The response may be a guard's refusal, which the hook may reword, but not replace with content. false: it is no
 	// error.
-	if runner.state.Admission.Refused(status, false) {
+	if runner.state.Admission.NoteIfRefusal(status, false) {
 		sw.refusal = header.Clone()
-		runner.scope.Refuse(runner.vm, status)
+		runner.scope.RestrictAfterRefusal(runner.vm, status)
 	}
 
 	runner.beginHook(hook.ResponseModifier)
@@ -205,7 +205,7 @@ func (sw *modifierWriter) startHook(status int) {
 	case sw.run.Done():
 		sw.finishHookAndSend()
 	case isEventStream(header):
-		sw.run.Refuse(errEventStream)
+		sw.run.FailBodyReads(errEventStream)
 		sw.finishHookAndSend()
 	default:
 		sw.state = holding
@@ -248,7 +248,7 @@ func (sw *modifierWriter) finishHookAndSend() {
 
 	res := sw.res
 	header := sw.w.Header()
-	replaced := run.Replaced() || res.Body == http.NoBody
+	replaced := run.BodyReplaced() || res.Body == http.NoBody
 	if overruled { // the client gets the refusal as it was written
 		clear(header)
 		maps.Copy(header, sw.refusal)
@@ -282,7 +282,7 @@ func (sw *modifierWriter) send(body io.ReadCloser, flush bool) {
 	defer body.Close() //nolint:errcheck // reading reports the errors that matter
 	to := io.Writer(sw.w)
 	if flush {
-		to = hook.Flushing{ResponseWriter: sw.w}
+		to = hook.FlushingWriter{ResponseWriter: sw.w}
 	}
 	if _, err := io.Copy(to, body); err != nil && !errors.Is(err, http.ErrBodyNotAllowed) {
 		sw.broken = true

@@ -48,7 +48,7 @@ func FillOptions(prog *js.Program, options json.RawMessage) (json.RawMessage, er
 	if err != nil {
 		return nil, err
 	}
-	return filled, collection.Check(&resource.Document{Data: filled})
+	return filled, collection.CheckDocument(&resource.Document{Data: filled})
 }
 
 // unmarshalKeepingNumbers parses JSON and keeps its numbers as they are written.

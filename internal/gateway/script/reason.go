@@ -34,9 +34,10 @@ var (
 		`no upstreams available|(?:unexpected )?EOF|does not look like a TLS handshake|certificate signed by unknown authority)$`)
 )
 
-// Reason describes the failure of one of the modules without revealing data of the request. A script can put anything
-// into an exception, so only those parts of its message are kept that appear in the source or come from the gateway.
-func Reason(scriptErr *js.Error, modules []*resource.Module) string {
+// SafeReason describes the failure of one of the modules without revealing data of the request. A script can put
+// anything into an exception, so only those parts of its message are kept that appear in the source or come from the
+// gateway.
+func SafeReason(scriptErr *js.Error, modules []*resource.Module) string {
 	// Only exceptions carry text from a script. Other errors, such as timeouts, are safe as they are.
 	if !slices.Contains([]js.Kind{js.Throw, js.Reject, js.Panic, js.Refused}, scriptErr.Kind) {
 		return scriptErr.Error()

@@ -27,7 +27,7 @@ func (rn *Runner) warnIfRestrictionReplaced(header string) {
 	}
 
 	earlier := rn.state.Decisions().OnReplace
-	rn.state.Decide().OnReplace = func(name string, kept, dropped []string) {
+	rn.state.EditDecisions().OnReplace = func(name string, kept, dropped []string) {
 		switch {
 		case name != header && earlier != nil:
 			earlier(name, kept, dropped)

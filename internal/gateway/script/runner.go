@@ -30,7 +30,7 @@ type Runner struct {
 	scope          *hook.Scope
 	vm             *js.VM      // borrowed, or nil
 	pool           *js.Pool    // the pool that vm belongs to
-	leaveView      func()      // to call before vm is returned; see [overlay.View.Enter]
+	leaveView      func()      // to call before vm is returned; see [overlay.View.EnterModule]
 	earlierHeaders savedHeader // the response headers that earlier handlers have set
 
 	modules []*resource.Module // for the reasons of failures
@@ -110,7 +110,7 @@ func (rn *Runner) borrowVM() (err error) {
 	if rn.vm == nil {
 		view := overlay.ViewOf(rn.req.Context())
 		rn.pool = rn.pools.poolFor(view)
-		rn.leaveView = view.Enter(rn.names.Namespace, rn.names.Module)
+		rn.leaveView = view.EnterModule(rn.names.Namespace, rn.names.Module)
 		rn.vm, err = rn.pool.GetFor(rn.req.Context(), rn.names.Route)
 	}
 	return err
@@ -128,8 +128,8 @@ func (rn *Runner) handleHookResult(err error) error {
 	}
 
 	rn.endHook(failure)
-	if rn.record != nil && rn.scope.ReadClient() {
-		rn.record.MarkPersonal()
+	if rn.record != nil && rn.scope.MayHaveReadClientData() {
+		rn.record.MarkUncacheable()
 	}
 	if failure != nil {
 		rn.recordFailure(failure)
@@ -146,7 +146,7 @@ func (rn *Runner) handleHookResult(err error) error {
 
 // releaseVMIfBusy releases the VM if the last hook has left tasks on it, so that the next hook need not wait for them.
 func (rn *Runner) releaseVMIfBusy() {
-	if rn.scope.Lingers() {
+	if rn.scope.HasBackgroundWork() {
 		rn.releaseVM()
 	}
 }
@@ -155,7 +155,7 @@ func (rn *Runner) releaseVMIfBusy() {
 func (rn *Runner) releaseVM() {
 	if vm := rn.vm; vm != nil {
 		rn.vm = nil
-		finish := rn.scope.Linger()
+		finish := rn.scope.TakeBackgroundWork()
 		if finish == nil {
 			rn.leaveView()
 			rn.pool.Put(vm)
@@ -205,7 +205,7 @@ func (rn *Runner) finishInBackground(vm *js.VM, finish func() error) {
 // read timeout, a half-closed connection and a revoked key all cancel the context.
 func (rn *Runner) finish() {
 	rn.releaseVM()
-	if err := rn.scope.SendRest(); err != nil {
+	if err := rn.scope.SendPendingResponse(); err != nil {
 		if rn.req.Context().Err() == nil {
 			rn.logAbortedResponse(err)
 			rn.noteFailure(err)

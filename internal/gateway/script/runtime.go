@@ -48,7 +48,7 @@ type Runtime struct {
 
 // NewRuntime returns a runtime on a new engine. Configure must be called before it is used.
 func NewRuntime(engine js.Options) *Runtime {
-	engine = hook.WithHooks(engine)
+	engine = hook.WithHookNames(engine)
 	engine.Data = append(engine.Data, "options", "bodies")
 	engine.CheckData = checkBodies
 	return &Runtime{
@@ -72,19 +72,19 @@ type Record struct {
 	uncacheableCount uint32 // how often the request has been marked as uncacheable
 }
 
-// MarkPersonal records that another request for the same URL may get another response, or be rejected.
-func (r *Record) MarkPersonal() { r.uncacheableCount++ }
+// MarkUncacheable records that another request for the same URL may get another response, or be rejected.
+func (r *Record) MarkUncacheable() { r.uncacheableCount++ }
 
-// Personal returns how often the request has been marked as uncacheable. A cache stores a response only if that has not
-// grown while the response was produced.
-func (r *Record) Personal() uint32 { return r.uncacheableCount }
+// UncacheableCount returns how often the request has been marked as uncacheable. A cache stores a response only if that
+// has not grown while the response was produced.
+func (r *Record) UncacheableCount() uint32 { return r.uncacheableCount }
 
 // trackCacheability makes the hooks of a route or a site mark their response as uncacheable if they can reject the
 // request, or once they have read more of it than its method and URL. A requestHandler is treated like an upstream.
 func (rn *Runner) trackCacheability(record *Record) *Runner {
 	rn.record = record
 	if rn.prog.Has(hook.RequestModifier) {
-		record.MarkPersonal()
+		record.MarkUncacheable()
 	}
 	return rn
 }

@@ -84,7 +84,7 @@ func (rn *Runner) fetchUpstream() (target hook.Target, err error) {
 	}
 
 	if target.Chosen() {
-		d := rn.state.Decide()
+		d := rn.state.EditDecisions()
 		d.Service = cmp.Or(target.Service, d.Service)
 		d.URL = target.URL
 		d.Preferred = target.Preferred
@@ -110,13 +110,13 @@ func (rn *Runner) runRequestHandler() error {
 // recordDecisions records for the proxy what the hooks have changed. host is the request's host before they ran.
 func (rn *Runner) recordDecisions(host string) {
 	if rn.scope.HostChanged() && !rn.state.Decisions().OwnHost {
-		d := rn.state.Decide()
+		d := rn.state.EditDecisions()
 		d.OwnHost = true
 		d.ClientHost = host
 	}
 	// After a step, the gateway compares the path with the client's.
 	if rn.destination != nil && rn.scope.PathChanged() {
-		rn.state.Decide().OwnPath = true
+		rn.state.EditDecisions().OwnPath = true
 	}
 	rn.recordHookHeaders()
 }
@@ -126,7 +126,7 @@ func (rn *Runner) callNext(next Next) error {
 	modifies := rn.prog.Has(hook.ResponseModifier)
 	switch {
 	case rn.readsResponseBody():
-		httpmsg.AcceptReadable(rn.req.Header)
+		httpmsg.DropUnreadableEncodings(rn.req.Header)
 	case modifies: // keep the VM for the hook
 	case rn.prog.Has(hook.ErrorHandler):
 		rn.releaseVM()
@@ -139,7 +139,7 @@ func (rn *Runner) callNext(next Next) error {
 		rn.RepeatWith(next)
 	}
 
-	rn.scope.PassBody()
+	rn.scope.KeepBodyCopy()
 	w := &modifierWriter{runner: rn, w: rn.w, modifies: modifies, earlier: rn.earlierHeaders}
 	if modifies && rn.hasSetHeaders {
 		w.earlier = saveHeader(rn.w.Header())
@@ -184,8 +184,8 @@ func (rn *Runner) handleError(cause error) error {
 	err := rn.runHook(hook.ErrorHandler, func(vm *js.VM) (err error) {
 		// The error may be a guard's refusal, which the hook may reword, but not replace with content. true: it is an
 		// error, not a response.
-		if rn.state.Admission.Refused(statusErr.Status, true) {
-			rn.scope.Refuse(vm, statusErr.Status)
+		if rn.state.Admission.NoteIfRefusal(statusErr.Status, true) {
+			rn.scope.RestrictAfterRefusal(vm, statusErr.Status)
 		}
 		responded, err = rn.scope.ErrorHandler(vm, causeError{error: statusErr.Err, status: statusErr.Status})
 		return err

@@ -105,11 +105,11 @@ func (b *Bundle) checkForSite(ctx context.Context) error {
 				"use dynamic upstreams in reverse_proxy, requestHandler, or a module in the use of a route",
 		))
 	}
-	return errors.Join(append(errs, FitsAround(compiled.prog))...)
+	return errors.Join(append(errs, CheckRunsAroundHandler(compiled.prog))...)
 }
 
-// FitsAround returns an error if a program cannot run around another handler.
-func FitsAround(prog *js.Program) error {
+// CheckRunsAroundHandler returns an error if a program cannot run around another handler.
+func CheckRunsAroundHandler(prog *js.Program) error {
 	switch {
 	case !HasHooks(prog) && prog.Has(hook.Authenticate):
 		return unfitError(
@@ -151,7 +151,7 @@ func (s *Site) Serve(w http.ResponseWriter, r *http.Request, client string, reco
 
 	info := hook.Info{RemoteAddr: client, State: &record.Script, Namespace: s.namespaceResource}
 	return bundle.newRunner(w, r, compiled, record.Names, info).trackCacheability(record).serve(
-		func(w http.ResponseWriter, r *http.Request) error { return KeepHeaders(w, r, &record.Script, next) },
+		func(w http.ResponseWriter, r *http.Request) error { return KeepHookHeaders(w, r, &record.Script, next) },
 	)
 }
 

@@ -16,7 +16,7 @@ import (
 // body, 503 if the gateway is too busy, and otherwise 500. An error that has a status keeps it, unless the client has
 // left.
 func statusErrorOf(ctx context.Context, err error) *httpmsg.StatusError {
-	if timeout := httpmsg.BodyTimeout(err); timeout != nil && errors.Is(err, hook.ErrRequestBody) {
+	if timeout := httpmsg.AsBodyTimeout(err); timeout != nil && errors.Is(err, hook.ErrRequestBody) {
 		return timeout
 	}
 

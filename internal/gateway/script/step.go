@@ -51,7 +51,7 @@ func (s *Step) newRunner(w http.ResponseWriter, r *http.Request, info hook.Info)
 		return nil, s.Bundle.runtime.reportLoadFailure(r.Context(), s.Names, err)
 	}
 
-	upstream.RemoveOwnHeaders(r.Header) // a hook could mistake the client's for the gateway's
+	upstream.RemoveRoutingHeaders(r.Header) // a hook could mistake the client's for the gateway's
 	return s.Bundle.newRunner(w, r, compiled, s.Names, info), nil
 }
 

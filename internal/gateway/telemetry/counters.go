@@ -46,11 +46,11 @@ type counter[K comparable] struct {
 	next  *counter[K]
 }
 
-// Add increments the counter of a key.
-func (l *Counters[K]) Add(key K) { l.Of(key).Add(1) }
+// Increment increments the counter of a key.
+func (l *Counters[K]) Increment(key K) { l.CounterOf(key).Add(1) }
 
-// Of finds or adds the counter of a key.
-func (l *Counters[K]) Of(key K) *atomic.Uint64 {
+// CounterOf finds or adds the counter of a key.
+func (l *Counters[K]) CounterOf(key K) *atomic.Uint64 {
 	for {
 		first := l.first.Load()
 		for c := first; c != nil; c = c.next {

@@ -161,7 +161,7 @@ func (q *Quotas) Truncate(limit int) {
 
 // Quotas returns the consumers that are near a quota.
 func (r *Reporter) Quotas(ctx context.Context, q Query) (Quotas, error) {
-	near, err := r.Node.NearQuota(ctx, q.Sees)
+	near, err := r.Node.NearQuota(ctx, q.SelectsNamespace)
 	near.Truncate(q.Limit)
 	near.Missing = []string{}
 	return near, err

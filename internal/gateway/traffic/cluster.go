@@ -126,11 +126,11 @@ func (r *Reporter) respondLocally(t topic, q *Query) *nodeResponse {
 		res.Runs, res.More = newestRuns(slices.DeleteFunc(r.Recorder.Events.Runs(event.MaxRuns), q.hidesRun), q.Limit)
 	case topicUpstreams:
 		res.Upstreams, res.More = truncate(
-			slices.SortedFunc(r.Node.UnhealthyUpstreams(q.Sees), compareUpstreams), MaxRows,
+			slices.SortedFunc(r.Node.UnhealthyUpstreams(q.SelectsNamespace), compareUpstreams), MaxRows,
 		)
 	case topicCertificates:
 		res.Certificates, res.More = truncate(
-			slices.SortedFunc(r.Node.ExpiringCertificates(q.Sees), compareCertificates), MaxRows,
+			slices.SortedFunc(r.Node.ExpiringCertificates(q.SelectsNamespace), compareCertificates), MaxRows,
 		)
 	default:
 		return nil

@@ -148,7 +148,7 @@ func (cl *consumerLog) busiest(q *Query) Consumers {
 	counts := map[Key]uint64{}
 	for _, l := range lists {
 		inRange := l.start >= from && l.start < to
-		if !inRange || !q.Sees(l.route.Namespace) || !matchesFilter(q.Route, l.route.Name) {
+		if !inRange || !q.SelectsNamespace(l.route.Namespace) || !matchesFilter(q.Route, l.route.Name) {
 			continue
 		}
 

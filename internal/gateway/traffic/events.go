@@ -35,11 +35,11 @@ func (q *Query) hidesEvent(e event.Event) bool {
 	if e.Namespace == "" {
 		return !q.NodeEvents && e.Type != event.Changed
 	}
-	return !q.Sees(e.Namespace)
+	return !q.SelectsNamespace(e.Namespace)
 }
 
 func (q *Query) hidesRun(r event.Run) bool {
-	return !q.Sees(r.Namespace) || (q.Module != "" && q.Module != r.Module)
+	return !q.SelectsNamespace(r.Namespace) || (q.Module != "" && q.Module != r.Module)
 }
 
 func newestEvents(events []event.Event, limit int) (newest []event.Event, more int) {

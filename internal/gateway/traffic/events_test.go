@@ -12,14 +12,14 @@ import (
 func TestJobMovesBetweenNodes(t *testing.T) {
 	nodes, began, q := newCluster("a", "b", "old"), time.Now(), Query{Limit: 10}
 	run := event.Run{Namespace: "shop", Module: "rates", Time: began, Error: "no feed"}
-	nodes["a"].Recorder.Events.Ran(run, time.Time{}, false)
+	nodes["a"].Recorder.Events.RecordRun(run, time.Time{}, false)
 	got := nodes["b"].Events(t.Context(), q)
 	if len(got.Failing) != 1 || got.Failing[0].Node != "A" || !slices.Equal(got.Missing, []string{"OLD"}) {
 		t.Errorf("after the failure: %+v", got)
 	}
 
 	run.Time, run.Error = began.Add(time.Second), ""
-	nodes["b"].Recorder.Events.Ran(run, began, true)
+	nodes["b"].Recorder.Events.RecordRun(run, began, true)
 	got = nodes["a"].Events(t.Context(), q)
 	if len(got.Failing) != 0 || len(got.Events) != 2 || got.Events[0].Type != event.Recovered {
 		t.Errorf("after the success: %+v", got)

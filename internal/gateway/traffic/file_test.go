@@ -23,7 +23,7 @@ func sampleFile(tb testing.TB) []byte {
 	tb.Helper()
 	r := NewRecorder()
 	route("r").count(r, 500, 3, 7)
-	r.Failed(&tail.Event{Status: 500, Path: "/p"})
+	r.RecordFailure(&tail.Event{Status: 500, Path: "/p"})
 	r.Tick(unixTime(epoch))
 	var file bytes.Buffer
 	if err := r.encode(&file); err != nil {

@@ -26,7 +26,7 @@ func (r *Recorder) HandOver(id, name, path string, send func(message []byte) err
 			e.Node = id
 			e.NodeName = name
 		}
-		handed.Failed(&e)
+		handed.RecordFailure(&e)
 	}
 	handed.mergeKeyUses(r.keys.list())
 
@@ -59,7 +59,7 @@ func (r *Recorder) TakeOver(message []byte) error {
 	}
 
 	for _, e := range handed.failures.all() {
-		r.Failed(&e)
+		r.RecordFailure(&e)
 	}
 	r.mergeKeyUses(handed.keys.list())
 

@@ -29,7 +29,7 @@ func TestHandOverChangesNoReport(t *testing.T) {
 				leaves.Tick(time.Now())
 			}
 
-			leaves.Failed(&tail.Event{Time: start, Status: 500})
+			leaves.RecordFailure(&tail.Event{Time: start, Status: 500})
 			stays.mergeKeyUses([]keyTime{{1, 20}, {2, 10}})
 			leaves.mergeKeyUses([]keyTime{{1, 10}, {2, 20}})
 			q := Query{From: start, To: time.Now(), Limit: 10, Kind: Route}

@@ -20,7 +20,7 @@ func (r *Reporter) inFlight(q *Query) (routes []InFlight) {
 	}
 
 	for route := range r.InFlight {
-		if route.Requests > 0 && q.Sees(route.Namespace) && matchesFilter(q.Route, route.Route) {
+		if route.Requests > 0 && q.SelectsNamespace(route.Namespace) && matchesFilter(q.Route, route.Route) {
 			routes = append(routes, route)
 		}
 	}

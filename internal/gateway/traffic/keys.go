@@ -37,8 +37,8 @@ type keyTime struct {
 	Used int64
 }
 
-// KeyUsed records the use of an API key at a time in Unix seconds. The recorder may be nil.
-func (r *Recorder) KeyUsed(id uint64, at int64) {
+// RecordKeyUse records the use of an API key at a time in Unix seconds. The recorder may be nil.
+func (r *Recorder) RecordKeyUse(id uint64, at int64) {
 	if r == nil {
 		return
 	}
@@ -65,7 +65,7 @@ func (r *Recorder) KeyUsed(id uint64, at int64) {
 func (r *Recorder) mergeKeyUses(keys []keyTime) {
 	for _, key := range keys {
 		if key.Used > r.keys.lastUses([]uint64{key.ID})[0] {
-			r.KeyUsed(key.ID, key.Used)
+			r.RecordKeyUse(key.ID, key.Used)
 		}
 	}
 }

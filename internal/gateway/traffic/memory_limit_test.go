@@ -57,7 +57,7 @@ func TestMemoryLimit(t *testing.T) {
 
 	long := strings.Repeat("x", 4096)
 	for i := range MaxFailures {
-		r.Failed(&tail.Event{
+		r.RecordFailure(&tail.Event{
 			Status:         500,
 			Method:         long,
 			Host:           long,

@@ -57,8 +57,8 @@ type Query struct {
 	Module string
 }
 
-// Sees reports whether the query selects a namespace.
-func (q *Query) Sees(namespace string) bool {
+// SelectsNamespace reports whether the query selects a namespace.
+func (q *Query) SelectsNamespace(namespace string) bool {
 	return len(q.Namespaces) == 0 || slices.Contains(q.Namespaces, namespace)
 }
 
@@ -137,7 +137,7 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 	out := timeline{Start: from, Step: step, Points: make([]Counts, max(to-from, 0)/step)}
 
 	selected := func(k Key) bool {
-		return k.Kind == kind && matchesFilter(name, cmp.Or(k.Name, noRoute)) && q.Sees(k.Namespace)
+		return k.Kind == kind && matchesFilter(name, cmp.Or(k.Name, noRoute)) && q.SelectsNamespace(k.Namespace)
 	}
 	first, end = h.framesOverlapping(from, to)
 	h.scan(h.frames[first:end], selected, func(f *frame, record *recordReader) {
@@ -186,7 +186,7 @@ func (q *Query) rowKey(k Key) Key {
 
 // isRanked reports whether a series is part of the ranking.
 func (q *Query) isRanked(k Key) bool {
-	if k.Kind != q.Kind || !q.Sees(k.Namespace) {
+	if k.Kind != q.Kind || !q.SelectsNamespace(k.Namespace) {
 		return false
 	}
 	return !q.ByAddress || (k.Address != "" && matchesFilter(q.Service, k.Name))
@@ -263,7 +263,7 @@ func (h *history) topKeys(frames []frame, q *Query) []Key {
 // request.
 func (q *Query) selectsFailure(e *tail.Event) bool {
 	inPeriod := !e.End().Before(q.From) && (q.To.IsZero() || e.End().Before(q.To))
-	inScope := q.Sees(e.Namespace) &&
+	inScope := q.SelectsNamespace(e.Namespace) &&
 		matchesFilter(q.Route, cmp.Or(e.Route, noRoute)) &&
 		matchesFilter(q.Service, e.Service)
 	byClient := matchesFilter(q.Consumer, e.Consumer) || matchesFilter(q.Consumer, e.User)

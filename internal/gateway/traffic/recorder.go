@@ -54,8 +54,8 @@ func NewRecorder() *Recorder {
 	}
 }
 
-// Failed keeps a failed request.
-func (r *Recorder) Failed(e *tail.Event) { r.failures.add(e) }
+// RecordFailure keeps a failed request.
+func (r *Recorder) RecordFailure(e *tail.Event) { r.failures.add(e) }
 
 // takeSample moves what the meters have counted into the histories. The caller holds mu.
 func (r *Recorder) takeSample(now int64) {

@@ -2,8 +2,8 @@ package traffic
 
 import "time"
 
-// Series returns the routes and services for which this node has statistics.
-func (r *Recorder) Series() (keys []Key) {
+// SeriesKeys returns the routes and services for which this node has statistics.
+func (r *Recorder) SeriesKeys() (keys []Key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.takeSample(time.Now().Unix())
@@ -15,5 +15,5 @@ func (r *Recorder) Series() (keys []Key) {
 	return keys
 }
 
-// WasUsed reports whether this node remembers a call of [Recorder.KeyUsed] with the ID.
+// WasUsed reports whether this node remembers a call of [Recorder.RecordKeyUse] with the ID.
 func (r *Recorder) WasUsed(id uint64) bool { return r.keys.lastUses([]uint64{id})[0] != 0 }

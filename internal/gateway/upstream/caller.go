@@ -30,9 +30,10 @@ func (ps *Pools) Caller(s *Service, canary string) (base *url.URL, to http.Round
 	return base, &caller{pools: ps, request: request, pathFromRequest: true}
 }
 
-// AsRoute returns a transport like one from [Pools.Caller], but with the settings that req has for the host and the
-// prefix. host is that of the client's request. The preferred addresses apply only if both name the same service.
-func AsRoute(to http.RoundTripper, req Request, host string) http.RoundTripper {
+// WithRouteSettings returns a transport like one from [Pools.Caller], but with the settings that req has for the host
+// and the prefix. host is that of the client's request. The preferred addresses apply only if both name the same
+// service.
+func WithRouteSettings(to http.RoundTripper, req Request, host string) http.RoundTripper {
 	c, ok := to.(*caller)
 	if !ok { // a rehearsal sends nothing
 		return to
@@ -47,8 +48,8 @@ func AsRoute(to http.RoundTripper, req Request, host string) http.RoundTripper {
 	return &caller{pools: c.pools, request: req, pathFromRequest: true, host: host}
 }
 
-// To returns a transport that sends requests with the route, path and host of x to another service.
-func (x *Exchange) To(s *Service) http.RoundTripper {
+// TransportTo returns a transport that sends requests with the route, path and host of x to another service.
+func (x *Exchange) TransportTo(s *Service) http.RoundTripper {
 	return &caller{pools: x.pools, request: Request{
 		Service: s, Canary: x.Canary, Route: x.Route, Path: x.Path, Slash: x.Slash, OwnPath: x.OwnPath,
 		RouteHost: x.RouteHost, NamespaceHost: x.NamespaceHost, Host: x.Host,
@@ -61,7 +62,7 @@ type caller struct {
 	pools           *Pools
 	request         Request
 	pathFromRequest bool     // each request has its own path, which begins with that of the service
-	replacesClient  bool     // the requests replace the client's; see [Pools.Origin]
+	replacesClient  bool     // the requests replace the client's; see [Pools.TransportForWorker]
 	host            string   // replaces the Host of each request, unless it is ""
 	scriptURL       *url.URL // the upstream that a script has chosen, or nil
 }
@@ -79,7 +80,7 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	forwarder := c.pools.options.Load().Scripted // for the gateway's own requests
 	x.Attempts = new(Attempts)
 	x.Traced = telemetry.Traced(r.Context())
-	if err := x.Redirect(c.scriptURL); err != nil {
+	if err := x.UseScriptURL(c.scriptURL); err != nil {
 		return nil, err
 	}
 	if c.pathFromRequest {

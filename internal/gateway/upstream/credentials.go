@@ -170,8 +170,9 @@ func (s *Service) SecretsProblem(ctx context.Context) string {
 	return ""
 }
 
-// BelongTo assigns the service to a candidate, so that it has its own health and reads the candidate's secrets.
-func (s *Service) BelongTo(id string, overlay *overlay.Overlay) {
+// AssignToCandidate assigns the service to a candidate, so that it has its own health and reads the candidate's
+// secrets.
+func (s *Service) AssignToCandidate(id string, overlay *overlay.Overlay) {
 	s.canary = id
 	if s.auth != nil {
 		s.auth.overlay = overlay

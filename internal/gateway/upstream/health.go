@@ -66,8 +66,9 @@ func healthOf(targets []*Target) (all []TargetHealth) {
 	return all
 }
 
-// Watched reports whether anything is known about the upstreams: they have been used, or are checked or discovered.
-func (s *Service) Watched() bool {
+// HasKnownHealth reports whether anything is known about the upstreams: they have been used, or are checked or
+// discovered.
+func (s *Service) HasKnownHealth() bool {
 	dynamic := s.Resource.Discovery != "" || s.Resource.Instances != ""
 	return s.Stats.used.Load() || s.settings.checkKinds() != nil || dynamic
 }

@@ -254,7 +254,7 @@ func TestCanaryOfServiceFollowsBaseline(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		own.BelongTo("c", nil)
+		own.AssignToCandidate("c", nil)
 		f.pools.Swap([]*Service{live, own}, func() {})
 		for _, want := range []string{"1", "0"} {
 			f.service = live

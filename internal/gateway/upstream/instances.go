@@ -10,8 +10,8 @@ import (
 type InstanceLists map[[2]string][]string
 
 // StageInstances replaces the given lists, and with all, drops the others. Services get them only with the next
-// [Pools.Swap] or [Pools.UseInstances]. So if one transaction switches a service to another list and empties the old
-// one, no request sees an empty list.
+// [Pools.Swap] or [Pools.ApplyStagedInstances]. So if one transaction switches a service to another list and empties
+// the old one, no request sees an empty list.
 func (ps *Pools) StageInstances(lists InstanceLists, all bool) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -31,8 +31,8 @@ func (ps *Pools) StageInstances(lists InstanceLists, all bool) {
 	}
 }
 
-// UseInstances updates the services of the staged lists, and no others. Instances that stay keep their health.
-func (ps *Pools) UseInstances() {
+// ApplyStagedInstances updates the services of the staged lists, and no others. Instances that stay keep their health.
+func (ps *Pools) ApplyStagedInstances() {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	if len(ps.staged) == 0 || ps.closed {

@@ -55,7 +55,7 @@ type Pools struct {
 	closed          bool
 
 	instances InstanceLists
-	staged    [][2]string // the lists that have changed since UseInstances
+	staged    [][2]string // the lists that have changed since ApplyStagedInstances
 }
 
 // Configure changes the settings, once the new proxies of all services exist.

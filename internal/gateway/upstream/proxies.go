@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Placeholder is the address of the only upstream that Caddy's reverse proxies see.
-const Placeholder = "dgate:0"
+// PlaceholderAddress is the address of the only upstream that Caddy's reverse proxies see.
+const PlaceholderAddress = "dgate:0"
 
 // Proxies owns the reverse proxies of the services that have a `proxy` object.
 type Proxies interface {
@@ -94,9 +94,9 @@ func (s *Service) needsMoreThanAddress(t *Target) error {
 // Proxied returns the service of the request if it has a proxy of its own, or nil.
 func (x *Exchange) Proxied() *Proxied { return x.pool.proxied }
 
-// Dials returns the host:port of each upstream, backups last. If the service needs more than its addresses, such as
-// TLS, the error says what.
-func (s *Service) Dials(ctx context.Context) (dials []string, unsupported error) {
+// DialAddresses returns the host:port of each upstream, backups last. If the service needs more than its addresses,
+// such as TLS, the error says what.
+func (s *Service) DialAddresses(ctx context.Context) (dials []string, unsupported error) {
 	seen := map[string]bool{}
 	byPriority := func(a, b *Target) int { return a.priority - b.priority }
 	for _, target := range slices.SortedStableFunc(slices.Values(s.awaitPool(ctx).targets), byPriority) {
@@ -111,8 +111,8 @@ func (s *Service) Dials(ctx context.Context) (dials []string, unsupported error)
 	return dials, unsupported
 }
 
-// TryProxy reports what is wrong with the `proxy` object of a service that is otherwise valid.
-func TryProxy(proxies Proxies, res *resource.Service) error {
+// ValidateProxy reports what is wrong with the `proxy` object of a service that is otherwise valid.
+func ValidateProxy(proxies Proxies, res *resource.Service) error {
 	s, err := Compile(res, nil)
 	if err != nil {
 		return err

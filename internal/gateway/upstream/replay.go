@@ -95,11 +95,11 @@ func (x *Exchange) HeaderTimeout() time.Duration {
 	return min(cmp.Or(attempt, total), cmp.Or(total, attempt)) // the shorter of the two, where 0 means no limit
 }
 
-// Settings returns the settings whose effects a replayed request does not show, so that a rehearsal can compare them
-// directly: the compiled targets, and the other fields of the service. Those in sending decide how requests are sent,
-// and those in delivery how responses reach the client. A key is a path with spaces, such as "service proxy transport".
-// A new field is included by default.
-func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
+// SettingsToCompare returns the settings whose effects a replayed request does not show, so that a rehearsal can
+// compare them directly: the compiled targets, and the other fields of the service. Those in sending decide how
+// requests are sent, and those in delivery how responses reach the client. A key is a path with spaces, such as
+// "service proxy transport". A new field is included by default.
+func (x *Exchange) SettingsToCompare() (sending, delivery map[string]string, err error) {
 	s := x.Service
 	remaining := *s.Resource
 	remaining.Project = ""

@@ -66,7 +66,7 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 	}
 
 	if x.Readable { // hooks will read the response, so only encodings that they can decode are accepted
-		httpmsg.AcceptReadable(header)
+		httpmsg.DropUnreadableEncodings(header)
 	}
 	return out
 }
@@ -84,8 +84,8 @@ func (x *Exchange) preservesHost() bool {
 // routingHeaders say where a request was routed. Those that a client sent are removed.
 var routingHeaders = [...]string{"X-Dgate-Route", "X-Dgate-Service", "X-Dgate-Namespace", "X-Dgate-Tags"}
 
-// RemoveOwnHeaders removes the X-DGate-* headers that a client has sent.
-func RemoveOwnHeaders(h http.Header) {
+// RemoveRoutingHeaders removes the X-DGate-* headers that a client has sent.
+func RemoveRoutingHeaders(h http.Header) {
 	for _, name := range routingHeaders {
 		delete(h, name)
 	}

@@ -149,7 +149,7 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 			return nil, fmt.Errorf("service %s: urls[%d]: %w", res.Name, i, err)
 		}
 
-		socket := resource.SocketOf(raw)
+		socket := resource.SocketPathOf(raw)
 		// A Unix socket gets the settings of a placeholder URL, and then its own address.
 		if socket != "" {
 			u = &url.URL{Scheme: "http", Host: "localhost"}
@@ -178,9 +178,9 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 	return s, err
 }
 
-// Unnamed returns a service with the default settings and no URL, for a route that has none, but whose script chooses
-// a URL.
-func Unnamed(namespace string) *Service {
+// NewUnnamedService returns a service with the default settings and no URL, for a route that has none, but whose script
+// chooses a URL.
+func NewUnnamedService(namespace string) *Service {
 	s, _ := Compile(&resource.Service{Namespace: namespace}, nil) // only URLs and a proxy object can be invalid
 	s.name = nil
 	return s
@@ -289,9 +289,9 @@ type Stats struct {
 // URLTargets returns a target for each of the service's URLs, before discovery. They must not be modified.
 func (s *Service) URLTargets() []*Target { return s.targets }
 
-// SharesAddress reports whether two services have a URL with the same host and port. A list of instances may get any
+// MayShareAddress reports whether two services have a URL with the same host and port. A list of instances may get any
 // address at any time.
-func (s *Service) SharesAddress(other *Service) bool {
+func (s *Service) MayShareAddress(other *Service) bool {
 	if s.Resource.Instances != "" || other.Resource.Instances != "" {
 		return true
 	}
@@ -303,8 +303,8 @@ func (s *Service) SharesAddress(other *Service) bool {
 	return slices.ContainsFunc(other.targets, func(t *Target) bool { return dials[t.Dial] })
 }
 
-// Keys returns the resource keys of the service and of the secrets of its credentials.
-func (s *Service) Keys() []resource.Key {
+// ResourceKeys returns the resource keys of the service and of the secrets of its credentials.
+func (s *Service) ResourceKeys() []resource.Key {
 	return append(CredentialKeys(s.Resource), s.Resource.Key())
 }
 

@@ -89,7 +89,7 @@ func uploadError(err error) error {
 	if err == io.EOF { //nolint:errorlint // readers return it unwrapped
 		return err
 	}
-	if timeout := httpmsg.BodyTimeout(err); timeout != nil {
+	if timeout := httpmsg.AsBodyTimeout(err); timeout != nil {
 		return timeout
 	}
 

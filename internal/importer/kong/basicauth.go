@@ -109,7 +109,7 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 		c.addError(0, "the file has more than %d basic-auth passwords; use dgate-cli import", c.MaxPasswords)
 		return ""
 	}
-	if resource.Unexpanded(password) {
+	if resource.IsUnexpandedReference(password) {
 		c.report(
 			Differs, cred.start,
 			"a password of consumer %s works, but looks like an unexpanded variable and could be guessed; replace it",

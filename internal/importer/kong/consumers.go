@@ -159,14 +159,14 @@ func (c *converter) convertKey(cons *consumer, o *object, key expanded, keyLines
 		// HashValue also returns a hash for a key that it considers unsafe, together with an error.
 		if err == nil {
 			c.sources[k.Key()] = key.variable
-		} else if len(key.text) < 16 && !resource.Unexpanded(key.text) {
+		} else if len(key.text) < 16 && !resource.IsUnexpandedReference(key.text) {
 			c.report(
 				Differs, o.start,
 				"a key of consumer %s works, but has fewer than 16 characters and could be guessed; replace it",
 				cons.name,
 			)
 		}
-		if resource.Unexpanded(key.text) {
+		if resource.IsUnexpandedReference(key.text) {
 			c.report(
 				Differs, o.start,
 				"a key of consumer %s works, but looks like an unexpanded variable and could be guessed; replace it",

@@ -41,7 +41,7 @@ func withDigest(name, identity string) string {
 	return fmt.Sprintf("%.64s-%.4x", name, sha256.Sum256([]byte(identity)))
 }
 
-// foreignReference matches what secret managers and deployment tools replace, beyond [resource.Unexpanded].
+// foreignReference matches what secret managers and deployment tools replace, beyond [resource.IsUnexpandedReference].
 var foreignReference = regexp.MustCompile(
 	`^([\w+.-]+://.*|(vault|arn):.+|\$[\w.-]+|%\w+%|ENC\[.*\]|<.+>|#\{.+\}#?|\(\(.+\)\)|__\w+__)$`,
 )
@@ -54,7 +54,7 @@ func (c *converter) rejectReference(line int, what string, value expanded) {
 	}
 
 	text := strings.TrimPrefix(strings.TrimSpace(value.text), "Bearer ")
-	if resource.Unexpanded(text) || foreignReference.MatchString(text) {
+	if resource.IsUnexpandedReference(text) || foreignReference.MatchString(text) {
 		c.addError(
 			line, "%s looks like a reference that was not expanded; put the value into a variable, and write ${NAME}",
 			what,

@@ -42,7 +42,7 @@ func (o options) MarshalJSON() ([]byte, error) {
 
 // toJSON returns a value as JSON.
 func toJSON(value any) json.RawMessage {
-	data, err := resource.PlainJSON(value)
+	data, err := resource.MarshalUnescaped(value)
 	if err != nil {
 		panic(err) // the values are strings, integers, booleans and lists of them
 	}

@@ -172,19 +172,19 @@ func (c *converter) hasRendered(node *yaml.Node) bool {
 // parseYAML returns the root node of a document in YAML or JSON, with line numbers where possible.
 func parseYAML(text []byte) (*yaml.Node, error) {
 	// This explains syntax errors, rejects duplicate keys, and bounds nesting and the expansion of aliases.
-	data, err := manifest.JSON(text)
+	data, err := manifest.ToJSON(text)
 	if err != nil {
 		return nil, err
 	}
 	if json.Valid(text) {
-		return manifest.YAML(text)
+		return manifest.YAMLFromJSON(text)
 	}
 
 	var document yaml.Node
 	if yaml.Unmarshal(text, &document) == nil && len(document.Content) == 1 {
 		return document.Content[0], nil
 	}
-	return manifest.YAML(data) // a form that only manifest reads, such as a %YAML 1.2 directive, loses its lines
+	return manifest.YAMLFromJSON(data) // a form that only manifest reads, such as a %YAML 1.2 directive, loses its lines
 }
 
 // expanded is a scalar with the values of its variables.

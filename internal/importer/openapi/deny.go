@@ -33,13 +33,13 @@ func HasGuard(holder resource.PolicyHolder) bool {
 	})
 }
 
-// DenyByDefault adapts the routes to a namespace with denyByDefault, which accepts only routes that have a guard or are
-// marked public. Of the routes that have neither, those that the description opens to everyone become public, and the
-// others are closed: they respond with 501.
+// AdaptToDenyByDefault adapts the routes to a namespace with denyByDefault, which accepts only routes that have a guard
+// or are marked public. Of the routes that have neither, those that the description opens to everyone become public,
+// and the others are closed: they respond with 501.
 //
 // serviceHasGuard reports whether a service or its namespace has a guard. It is nil if that is unknown, as when the
 // import only writes files. No route is closed then.
-func (f *Found) DenyByDefault(serviceHasGuard func(service string) bool) {
+func (f *Found) AdaptToDenyByDefault(serviceHasGuard func(service string) bool) {
 	guardsAreKnown := serviceHasGuard != nil
 	for _, route := range f.Routes {
 		// The import has already closed some routes, whose authentication it could not convert. The step that does so

@@ -66,8 +66,9 @@ func (f *Found) MergeService(old, imported *resource.Service, prune bool) *resou
 	return &merged
 }
 
-// Edited reports whether a service has steps or URLs from the user, which its routes would lose with another service.
-func (f *Found) Edited(service *resource.Service) bool {
+// HasUserEdits reports whether a service has steps or URLs from the user, which its routes would lose with another
+// service.
+func (f *Found) HasUserEdits(service *resource.Service) bool {
 	return len(service.Steps()) > 0 ||
 		(recordedDigest(service.Tags) != digestOf(service.URLs) && !slices.Equal(service.URLs, f.Service.URLs))
 }

@@ -335,6 +335,6 @@ func (r *reader) shareRoute(place string, first, second *resource.Route) {
 
 // encode returns the JSON of values that come from JSON.
 func encode(value any) json.RawMessage {
-	data, _ := resource.PlainJSON(value)
+	data, _ := resource.MarshalUnescaped(value)
 	return data
 }

@@ -15,7 +15,7 @@ import (
 
 func jsonOf(t testing.TB, yaml string) json.RawMessage {
 	t.Helper()
-	data, err := manifest.JSON([]byte(yaml))
+	data, err := manifest.ToJSON([]byte(yaml))
 	if err != nil {
 		t.Fatalf("%s: %v", yaml, err)
 	}
@@ -428,7 +428,7 @@ func TestRejected(t *testing.T) {
 		`{/a: {post: {requestBody: {$ref: "#/components/requestBodies/A"}}}}`: "paths./a.post.requestBody refers to #/components/requestBodies/A, which is not in the document",
 		`{/a: {get: {parameters: [{$ref: "other.yaml#/a"}]}}}`:                "paths./a.get.parameters[0] refers to other.yaml#/a, which cannot be read: file does not exist",
 	} {
-		data, err := manifest.JSON([]byte("{openapi: 3.1.0, paths: " + paths + "}"))
+		data, err := manifest.ToJSON([]byte("{openapi: 3.1.0, paths: " + paths + "}"))
 		if err != nil {
 			t.Fatal(err)
 		}

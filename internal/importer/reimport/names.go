@@ -18,7 +18,7 @@ func (p *planner) checkNames(imported []resource.Object) error {
 				"%s belongs to the project %s; pass --project, or use another name", old.Key(), old.Metadata().Project,
 			)
 		}
-		if key := obj.Key(); p.format == Kong && p.Foreign(key) && p.conflictsWithStored(obj) {
+		if key := obj.Key(); p.format == Kong && p.IsFromOtherImport(key) && p.conflictsWithStored(obj) {
 			return fmt.Errorf(
 				"%s would replace a different one of the import %s; pass the files of both to one import, "+
 					"or use other names or another namespace", key, importNameOf(p.byKey[key]),
@@ -28,7 +28,7 @@ func (p *planner) checkNames(imported []resource.Object) error {
 
 	// A key that this import does not manage must not end up with another person, because its consumer's name is
 	// reused.
-	for _, k := range All[*resource.APIKey](p.stored) {
+	for _, k := range OfType[*resource.APIKey](p.stored) {
 		consumer := resource.Key{Kind: "consumer", Namespace: k.Namespace, Name: k.Consumer}
 		if p.imported[k.Key()] == nil && !p.owned[k.Key()] && p.changesUsername(consumer) {
 			return fmt.Errorf(

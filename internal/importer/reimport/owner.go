@@ -58,7 +58,7 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 		for _, obj := range imported {
 			identity = fmt.Appendln(identity, obj.Key())
 		}
-		for _, route := range All[*resource.Route](imported) {
+		for _, route := range OfType[*resource.Route](imported) {
 			identity = fmt.Appendln(identity, route.Hosts, route.Paths)
 		}
 	}
@@ -134,7 +134,7 @@ func keepsMostOf(previous, imported []resource.Object) bool {
 		}
 	}
 
-	if All[*resource.Route](previous) == nil {
+	if OfType[*resource.Route](previous) == nil {
 		return balance["service"] > 0 || balance["consumer"] > 0
 	}
 	return balance["service"] > 0 || balance["route"] > 0
@@ -145,7 +145,7 @@ func (im *Import) findShared(imported []resource.Object) {
 	importedByKey := indexByKey(imported)
 	claimed := indexByClaim(imported)
 	hashes := groupBy(
-		All[*resource.APIKey](imported), func(k *resource.APIKey) string { return k.Hash },
+		OfType[*resource.APIKey](imported), func(k *resource.APIKey) string { return k.Hash },
 	)
 
 	im.shared = map[resource.Key]bool{}
@@ -166,7 +166,7 @@ func (im *Import) findShared(imported []resource.Object) {
 // countShared counts the resources of an earlier import that the files also have, and all of its resources. If it has
 // routes, common consumers alone do not count.
 func (im *Import) countShared(previous []resource.Object) (shared, total int) {
-	related := All[*resource.Route](previous) == nil
+	related := OfType[*resource.Route](previous) == nil
 	for _, obj := range previous {
 		route, isRoute := obj.(*resource.Route)
 		if im.shared[obj.Key()] {
@@ -187,8 +187,8 @@ func (im *Import) countShared(previous []resource.Object) (shared, total int) {
 // Owns reports whether the import has made a stored resource.
 func (im *Import) Owns(key resource.Key) bool { return im.owned[key] }
 
-// Foreign reports whether another import has made a stored resource.
-func (im *Import) Foreign(key resource.Key) bool {
+// IsFromOtherImport reports whether another import has made a stored resource.
+func (im *Import) IsFromOtherImport(key resource.Key) bool {
 	return !im.owned[key] && importNameOf(im.byKey[key]) != ""
 }
 
@@ -257,8 +257,8 @@ func (im *Import) Mark(obj resource.Object) {
 func setData(consumer *resource.Consumer, name, value string) {
 	data := map[string]json.RawMessage{}
 	if consumer.Data == nil || (json.Unmarshal(consumer.Data, &data) == nil && data != nil) {
-		data[name], _ = resource.PlainJSON(value)
-		consumer.Data, _ = resource.PlainJSON(data) // it comes from JSON
+		data[name], _ = resource.MarshalUnescaped(value)
+		consumer.Data, _ = resource.MarshalUnescaped(data) // it comes from JSON
 	}
 }
 
@@ -283,8 +283,8 @@ func serviceOf(route *resource.Route) resource.Key {
 	return resource.Key{Kind: "service", Namespace: route.Namespace, Name: route.Service}
 }
 
-// All returns the resources of one type.
-func All[T resource.Object](objs []resource.Object) (all []T) {
+// OfType returns the resources of one type.
+func OfType[T resource.Object](objs []resource.Object) (all []T) {
 	for _, obj := range objs {
 		if typed, ok := obj.(T); ok {
 			all = append(all, typed)
@@ -296,7 +296,7 @@ func All[T resource.Object](objs []resource.Object) (all []T) {
 // indexByClaim indexes routes by the tokens of their claims, which are equal for patterns that match the same requests.
 func indexByClaim(objs []resource.Object) map[string]*resource.Route {
 	claimed := map[string]*resource.Route{}
-	for _, route := range All[*resource.Route](objs) {
+	for _, route := range OfType[*resource.Route](objs) {
 		for _, claim := range route.Claims() {
 			claimed[claim.Token] = route
 		}

@@ -74,7 +74,7 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 	// Record what the imported resources use, and how they differ from the stored ones.
 	for _, obj := range imported {
 		old := p.byKey[obj.Key()]
-		if p.Foreign(obj.Key()) && p.format == Kong {
+		if p.IsFromOtherImport(obj.Key()) && p.format == Kong {
 			p.warn(
 				lint.ImportConflict, obj.Key(), "is taken over from the import %s, whose other resources stay",
 				importNameOf(old),
@@ -88,7 +88,7 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 	}
 
 	// Leftover routes that stay give up the paths that imported routes now have.
-	for _, route := range All[*resource.Route](p.stored) {
+	for _, route := range OfType[*resource.Route](p.stored) {
 		if p.imported[route.Key()] == nil && p.owned[route.Key()] && !p.Prune {
 			p.dropReplacedPaths(route)
 		}
@@ -133,12 +133,12 @@ func (p *planner) nameKeys(imported []resource.Object) {
 	byHash := map[string]string{}
 	taken := map[string]bool{}
 	lastNumber := map[string]int{}
-	for _, k := range All[*resource.APIKey](p.stored) {
+	for _, k := range OfType[*resource.APIKey](p.stored) {
 		byHash[k.Hash] = k.Name
 		taken[k.Name] = true
 	}
 
-	for _, k := range All[*resource.APIKey](imported) {
+	for _, k := range OfType[*resource.APIKey](imported) {
 		if name := byHash[k.Hash]; name != "" {
 			k.Name = name
 			continue
@@ -161,7 +161,7 @@ const staysExpired = "stays expired; remove it from the file, or clear its expir
 // whose name now stands for someone else does not inherit the plan and data.
 func (p *planner) copyStoredSettings(imported []resource.Object) {
 	reassigned := map[string]bool{} // a numbered name can pass to another username
-	for _, k := range All[*resource.APIKey](imported) {
+	for _, k := range OfType[*resource.APIKey](imported) {
 		if old, ok := p.byKey[k.Key()].(*resource.APIKey); ok && old.ExpiresAt.Unix() != revokedAt {
 			reassigned[k.Consumer] = reassigned[k.Consumer] || old.Consumer != k.Consumer
 			k.ExpiresAt = old.ExpiresAt
@@ -171,7 +171,7 @@ func (p *planner) copyStoredSettings(imported []resource.Object) {
 		}
 	}
 
-	for _, c := range All[*resource.Consumer](imported) {
+	for _, c := range OfType[*resource.Consumer](imported) {
 		if old, ok := p.byKey[c.Key()].(*resource.Consumer); ok && reassigned[c.Name] {
 			p.warn(lint.ImportResetsConsumer, c.Key(), "gets a key of another consumer, so its plan and data are reset")
 		} else if p.changesUsername(c.Key()) {

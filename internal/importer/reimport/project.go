@@ -13,17 +13,17 @@ import (
 // derivedKeyName matches the names that the conversion for a project gives to keys.
 var derivedKeyName = regexp.MustCompile(`-[0-9a-f]{8}(-\d+)?$`)
 
-// Inherit copies from the stored resources what no Kong file can set: the expiry of a key, and the plan, data and
-// suspension of a consumer. An import for a project needs nothing else from them, because the server knows the members.
-// usernames is like [Options.Usernames].
-func Inherit(stored, imported []resource.Object, usernames map[string]string) (warnings lint.Findings) {
+// CopyStoredSettings copies from the stored resources what no Kong file can set: the expiry of a key, and the plan,
+// data and suspension of a consumer. An import for a project needs nothing else from them, because the server knows the
+// members. usernames is like [Options.Usernames].
+func CopyStoredSettings(stored, imported []resource.Object, usernames map[string]string) (warnings lint.Findings) {
 	keysByHash := map[string]*resource.APIKey{}
 	consumersByUsername := map[string]*resource.Consumer{}
-	for _, old := range All[*resource.APIKey](stored) {
+	for _, old := range OfType[*resource.APIKey](stored) {
 		keysByHash[old.Hash] = old
 	}
 
-	for _, k := range All[*resource.APIKey](imported) {
+	for _, k := range OfType[*resource.APIKey](imported) {
 		old := keysByHash[k.Hash]
 		if old == nil {
 			continue
@@ -39,13 +39,13 @@ func Inherit(stored, imported []resource.Object, usernames map[string]string) (w
 		}
 	}
 
-	for _, old := range All[*resource.Consumer](stored) {
+	for _, old := range OfType[*resource.Consumer](stored) {
 		if username := usernameOf(old); username != "" {
 			consumersByUsername[username] = old // without a project, it got another name
 		}
 	}
 	byKey := indexByKey(stored)
-	for _, c := range All[*resource.Consumer](imported) {
+	for _, c := range OfType[*resource.Consumer](imported) {
 		named, _ := byKey[c.Key()].(*resource.Consumer)
 		if old := cmp.Or(named, consumersByUsername[usernames[c.Name]]); old != nil {
 			c.Plan = old.Plan
@@ -68,12 +68,13 @@ func dataWithoutImportMark(consumer *resource.Consumer) json.RawMessage {
 	if len(members) == 0 {
 		return nil
 	}
-	data, _ := resource.PlainJSON(members) // it comes from JSON
+	data, _ := resource.MarshalUnescaped(members) // it comes from JSON
 	return data
 }
 
-// Unadopted warns about the resources of an earlier import that a project does not list, and so will never delete.
-func (im *Import) Unadopted(imported []resource.Object) (warnings lint.Findings) {
+// UnadoptedWarnings warns about the resources of an earlier import that a project does not list, and so will never
+// delete.
+func (im *Import) UnadoptedWarnings(imported []resource.Object) (warnings lint.Findings) {
 	listed := indexByKey(imported)
 	for _, obj := range im.stored {
 		if key := obj.Key(); im.owned[key] && listed[key] == nil {
@@ -82,5 +83,5 @@ func (im *Import) Unadopted(imported []resource.Object) (warnings lint.Findings)
 			))
 		}
 	}
-	return warnings.Few()
+	return warnings.LimitPerRule()
 }

@@ -241,6 +241,6 @@ func splitSteps(use json.RawMessage) (steps []json.RawMessage) {
 }
 
 func joinSteps(first, second []json.RawMessage) json.RawMessage {
-	use, _ := resource.PlainJSON(slices.Concat(first, second)) // it comes from JSON
+	use, _ := resource.MarshalUnescaped(slices.Concat(first, second)) // it comes from JSON
 	return use
 }

@@ -40,7 +40,7 @@ func (p *planner) keepLostSteps(route *resource.Route) (services []string) {
 		}
 		// The share's steps begin with those of the route, which do not belong in the entry.
 		entries[i]["use"] = joinSteps(splitSteps(share.Use)[len(splitSteps(route.Use)):], nil)
-		route.Split, _ = resource.PlainJSON(entries) // it comes from JSON
+		route.Split, _ = resource.MarshalUnescaped(entries) // it comes from JSON
 		if !slices.Contains(services, share.Service) {
 			services = append(services, share.Service)
 		}

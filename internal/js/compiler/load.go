@@ -40,7 +40,7 @@ func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
 		comment = "\n" + src.inline.Comment()
 	}
 
-	code += jsx.Runtime(code) // a pragma, if the code chooses its own JSX runtime
+	code += jsx.RuntimePragma(code) // a pragma, if the code chooses its own JSX runtime
 	if args.Path == b.entry.Name {
 		code += b.declaredHooksCode(src)
 	}

@@ -131,7 +131,7 @@ func (b *tokenization) countAndCheck(src *Source, prev previousToken) error {
 	}
 
 	if b.regex {
-		if at := DeepGroup(b.text); at >= 0 {
+		if at := TooDeepGroupOffset(b.text); at >= 0 {
 			return src.errorAt(
 				TooLarge, b.start+at, fmt.Sprintf("groups of a regular expression nest deeper than %d", maxGroups),
 			)
@@ -289,8 +289,8 @@ func (b *tokenization) exceededLimit() string {
 	return ""
 }
 
-// DeepGroup returns the offset of the first group of a regular expression that is nested too deeply, or -1.
-func DeepGroup(text string) int {
+// TooDeepGroupOffset returns the offset of the first group of a regular expression that is nested too deeply, or -1.
+func TooDeepGroupOffset(text string) int {
 	depth := 0
 	inClass := false
 	for i := 0; i < len(text); i++ {

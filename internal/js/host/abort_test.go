@@ -21,7 +21,7 @@ var abortHost = hosttest.Host{Globals: append(abort.Globals(),
 	native.Function("never", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value { return abort.New(vm) }),
 	// listen tells a script what Go code hears, and returns how to stop it.
 	native.Function("listen", 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-		told := native.Callback(vm, "listen", call.Argument(1))
+		told := native.RequireFunction(vm, "listen", call.Argument(1))
 		ctx, stop := context.WithCancel(vm.Context())
 		abort.Listen(ctx, vm, abort.Signal(vm, "listen", call.Argument(0)), func(reason goja.Value) {
 			native.Invoke(told, goja.Undefined(), reason)

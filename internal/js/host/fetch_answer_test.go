@@ -59,7 +59,7 @@ func send(ctx context.Context, vm *js.VM, run *js.Run, v goja.Value) (a *fetch.A
 	var sent goja.Value
 	err = run.Do(func() error {
 		var err error
-		if a, err = fetch.AnswerOf(ctx, v); err == nil && a != nil && a.Scripted() {
+		if a, err = fetch.AnswerOf(ctx, v); err == nil && a != nil && a.IsStreamedByScript() {
 			sent = a.Pump(vm, func(data []byte) error {
 				if string(data) == "too much" {
 					return errors.New("the client has gone")
@@ -73,7 +73,7 @@ func send(ctx context.Context, vm *js.VM, run *js.Run, v goja.Value) (a *fetch.A
 
 	switch {
 	case err != nil || a == nil:
-	case a.Scripted():
+	case a.IsStreamedByScript():
 		_, err = run.Await(sent)
 	case a.Body != nil:
 		defer func() { _ = a.Body.Close() }()
@@ -225,9 +225,9 @@ func TestAnswerOf(t *testing.T) {
 			}
 
 			a.Header.Del("Date")
-			if diff := cmp.Diff(tt.header, a.Header); a.Status != tt.status || a.Scripted() != tt.scripted ||
+			if diff := cmp.Diff(tt.header, a.Header); a.Status != tt.status || a.IsStreamedByScript() != tt.scripted ||
 				diff != "" {
-				t.Errorf("status %d, scripted %v, header (-want +got):\n%s", a.Status, a.Scripted(), diff)
+				t.Errorf("status %d, scripted %v, header (-want +got):\n%s", a.Status, a.IsStreamedByScript(), diff)
 			}
 		})
 	}

@@ -29,7 +29,7 @@ func onStage(t *testing.T) (hosttest.Host, *stage) {
 			close(s.next)
 			return goja.Undefined()
 		}
-		vm.Blocking(func() { s.next <- call.Argument(0).String() })
+		vm.RunBlocking(func() { s.next <- call.Argument(0).String() })
 		return goja.Undefined()
 	}))
 	host.Prelude += `const text = (b) => new TextDecoder().decode(b); const fails = (p) => p.then(v => "no error: " + v, e => e instanceof Error ? e.name + ": " + e.message : e);`

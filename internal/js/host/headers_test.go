@@ -20,7 +20,7 @@ var headersHost = hosttest.Host{Globals: []js.Global{
 		return new(headers.View).Open(vm, nil, sample())
 	}),
 	native.Function("web", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
-		return new(headers.View).Web(vm, sample())
+		return new(headers.View).OpenStandard(vm, sample())
 	}),
 	// from is what reads the headers of fetch and its like.
 	native.Function("from", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {

@@ -69,7 +69,7 @@ func Modules(deps Deps) []js.Module {
 		deps.Fetch.Module(),
 		crypto.Module(),
 		state.Module(deps.Documents),
-		secret.Module(deps.Secrets, deps.Cache.NoteSecret),
+		secret.Module(deps.Secrets, deps.Cache.NoteSecretRead),
 		jwt.Module(deps.Fetch.Transport(), deps.Events),
 		limit.Module(deps.Limiter),
 		deps.Cache.Module(),

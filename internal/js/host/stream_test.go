@@ -51,7 +51,7 @@ var streamHost = hosttest.Host{
 			return vm.Runtime().ToValue(stream.Is(vm, call.Argument(0)))
 		}),
 		native.Function("take", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			r, ok := stream.Take(vm, call.Argument(0).ToObject(vm.Runtime()))
+			r, ok := stream.TakeReader(vm, call.Argument(0).ToObject(vm.Runtime()))
 			if !ok {
 				return goja.Null()
 			}
@@ -61,7 +61,7 @@ var streamHost = hosttest.Host{
 		}),
 		native.Function("each", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			var b strings.Builder
-			return stream.Each(vm, call.Argument(0).ToObject(vm.Runtime()), func(data []byte) goja.Value {
+			return stream.ForEachChunk(vm, call.Argument(0).ToObject(vm.Runtime()), func(data []byte) goja.Value {
 				if string(data) == "stop" {
 					vm.Throw(errors.New("stopped"))
 				}

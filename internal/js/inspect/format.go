@@ -96,11 +96,11 @@ func formatVerb(vm VM, verb byte, v goja.Value) string {
 
 		switch {
 		case verb == 'f':
-			return jsval.Native(vm.Builtin("parseFloat")).Call(v).String()
+			return jsval.NativeFunc(vm.Builtin("parseFloat")).Call(v).String()
 		case goja.IsBigInt(v):
 			return v.String() + "n"
 		case verb == 'i':
-			return jsval.Native(vm.Builtin("parseInt")).Call(v).String()
+			return jsval.NativeFunc(vm.Builtin("parseInt")).Call(v).String()
 		}
 		return v.ToNumber().String()
 	case 'j':

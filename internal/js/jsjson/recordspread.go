@@ -26,11 +26,11 @@ func (c *Codec) Copiers() map[string]jsval.Func {
 	copier := &objectCopier{
 		codec:        c,
 		prototype:    prototype,
-		assign:       jsval.Native(c.host.Builtin("Object").Get("assign")),
-		ownKeys:      jsval.Native(reflect.Get("ownKeys")),
-		get:          jsval.Native(reflect.Get("get")),
-		set:          jsval.Native(reflect.Get("set")),
-		isEnumerable: jsval.Native(prototype.Get("propertyIsEnumerable")),
+		assign:       jsval.NativeFunc(c.host.Builtin("Object").Get("assign")),
+		ownKeys:      jsval.NativeFunc(reflect.Get("ownKeys")),
+		get:          jsval.NativeFunc(reflect.Get("get")),
+		set:          jsval.NativeFunc(reflect.Get("set")),
+		isEnumerable: jsval.NativeFunc(prototype.Get("propertyIsEnumerable")),
 	}
 	return map[string]jsval.Func{"spread": copier.spread, "finish": copier.finish, "rest": copier.rest}
 }

@@ -26,8 +26,8 @@ func (f Func) Call(args ...goja.Value) goja.Value {
 	return f(goja.FunctionCall{This: goja.Undefined(), Arguments: args})
 }
 
-// Native returns the Go function behind a goja built-in.
-func Native(v goja.Value) Func {
+// NativeFunc returns the Go function behind a goja built-in.
+func NativeFunc(v goja.Value) Func {
 	return v.Export().(func(goja.FunctionCall) goja.Value)
 }
 

@@ -8,9 +8,9 @@ import (
 
 var pragma = regexp.MustCompile(`@jsx(ImportSource)?\s+\S`)
 
-// Runtime returns a @jsxRuntime pragma to append to code, or "" if none is needed. esbuild needs this pragma to honor
-// /** @jsx h */ or /** @jsxImportSource preact */.
-func Runtime(code string) string {
+// RuntimePragma returns a @jsxRuntime pragma to append to code, or "" if none is needed. esbuild needs this pragma to
+// honor /** @jsx h */ or /** @jsxImportSource preact */.
+func RuntimePragma(code string) string {
 	if !strings.Contains(code, "@jsx") || strings.Contains(code, "@jsxRuntime") {
 		return ""
 	}

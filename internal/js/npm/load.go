@@ -20,7 +20,7 @@ import (
 func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	if args.Path == b.Path {
 		code := string(b.Code) + b.extra
-		result, changed := b.applyTSConfig(args.Path, code+jsx.Runtime(code), loaderFor(args.Path))
+		result, changed := b.applyTSConfig(args.Path, code+jsx.RuntimePragma(code), loaderFor(args.Path))
 		b.changedByTSConfig = changed
 		result.ResolveDir = b.resolveDir
 		return result, nil
@@ -56,7 +56,7 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 
 	code := string(data)
 	if hasJSX(args.Path) {
-		code += jsx.Runtime(code)
+		code += jsx.RuntimePragma(code)
 	}
 	// esbuild applies a tsconfig.json above the file itself. Without one, the module's own applies.
 	if configurableFile.MatchString(args.Path) && findUpwards(filepath.Dir(args.Path), "tsconfig.json") == "" {

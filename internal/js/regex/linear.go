@@ -17,13 +17,13 @@ const (
 		`\x{2060}-\x{2fff}\x{3001}-\x{fefe}\x{ff00}-\x{10ffff}`
 )
 
-// Linear returns a Go regexp that matches the same inputs as w in a search from index 0. There are two exceptions. The
-// y flag is ignored, so the result may match more inputs. With the i flag, the results may differ for inputs that
-// contain U+017F or U+212A.
+// CompileLinear returns a Go regexp that matches the same inputs as w in a search from index 0. There are two
+// exceptions. The y flag is ignored, so the result may match more inputs. With the i flag, the results may differ for
+// inputs that contain U+017F or U+212A.
 //
 // Only a pattern that risks exponential backtracking is translated: it must repeat a group that contains a quantifier
 // or an alternation. Linear returns nil for other patterns, and for syntax that Go lacks or interprets differently.
-func Linear(w Written) *regexp.Regexp {
+func CompileLinear(w Written) *regexp.Regexp {
 	source := linearSource(w)
 	if source == "" {
 		return nil
@@ -32,7 +32,7 @@ func Linear(w Written) *regexp.Regexp {
 	return re
 }
 
-// linearSource translates w to Go's syntax for [Linear]. It returns "" if w is not eligible.
+// linearSource translates w to Go's syntax for [CompileLinear]. It returns "" if w is not eligible.
 func linearSource(w Written) string {
 	repeatsGroup := strings.Contains(w.Source, ")*") || strings.Contains(w.Source, ")+") ||
 		strings.Contains(w.Source, "){")

@@ -1,5 +1,6 @@
 // Package regex translates regular expressions into syntax that goja supports. It handles the flags v and d, duplicate
-// group names, surrogates, and lenient syntax with the flag u. It also marks the patterns to which [Linear] applies.
+// group names, surrogates, and lenient syntax with the flag u. It also marks the patterns to which [CompileLinear]
+// applies.
 //
 // A translated pattern ends with a marker: a lookahead that always succeeds. An unused branch of the lookahead encodes
 // the original pattern and flags, so that the source and flags properties of the RegExp can report them.
@@ -101,8 +102,8 @@ func Original(source string) (w Written, ok bool) {
 	return w, ok
 }
 
-// Special reports whether Translate changes or rejects an expression.
-func Special(w Written) bool {
+// NeedsTranslation reports whether Translate changes or rejects an expression.
+func NeedsTranslation(w Written) bool {
 	source, _, err := Translate(w)
 	return err != nil || source != w.Source
 }
@@ -110,8 +111,8 @@ func Special(w Written) bool {
 // duplicateSeparator separates a duplicate group name from the number that makes it unique.
 const duplicateSeparator = "$$"
 
-// GroupName returns the original name of a translated group.
-func GroupName(name string) string {
+// OriginalGroupName returns the original name of a translated group.
+func OriginalGroupName(name string) string {
 	name, _, _ = strings.Cut(name, duplicateSeparator)
 	return name
 }

@@ -43,7 +43,7 @@ func TestLinearAgreesWithBacktracking(t *testing.T) {
 		w := Written{
 			Source: pick(r, "", "^") + randomPattern(r, 1) + pick(r, "", "$"), Flags: pick(r, "", "i", "s", "m"),
 		}
-		linear := Linear(w)
+		linear := CompileLinear(w)
 		if linear == nil {
 			continue
 		}

@@ -8,9 +8,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
 )
 
-// Extended reports whether a valid schedule has an interval in days or a step over a whole field. Older nodes, those
-// below feature level 12, cannot parse that.
-func Extended(text string) bool {
+// UsesExtendedSyntax reports whether a valid schedule has an interval in days or a step over a whole field. Older
+// nodes, those below feature level 12, cannot parse that.
+func UsesExtendedSyntax(text string) bool {
 	expanded, err := rewriteForCron(text)
 	return err == nil && expanded != text
 }

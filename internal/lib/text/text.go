@@ -120,9 +120,10 @@ func (e *Error) Problem() string {
 	return fmt.Sprintf("this is not valid UTF-8 (it has the byte 0x%02x); save the file as UTF-8", e.Byte)
 }
 
-// Word cleans up a key or token. It removes surrounding space, a byte-order mark, and the quotes that `docker run
+// CleanCredential cleans up a key or token. It removes surrounding space, a byte-order mark, and the quotes that
+// `docker run
 // --env-file` leaves around values. It decodes s as [Decode] does.
-func Word(s string) string {
+func CleanCredential(s string) string {
 	if decoded, err := Decode([]byte(s)); err == nil {
 		s = string(decoded)
 	}

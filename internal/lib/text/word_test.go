@@ -12,13 +12,13 @@ func TestWord(t *testing.T) {
 		"with a byte-order mark":   "\ufeff" + word + "\n",
 		"in UTF-16, as in Windows": "\xff\xfea\x00 \x00b\x00=\x00'\x00c\x00'\x00\r\x00\n\x00",
 	} {
-		if got := Word(s); got != word {
+		if got := CleanCredential(s); got != word {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
 
 	for _, s := range []string{"", `"`, `"a'`, `"a"b`, "\xff"} {
-		if got := Word(s); got != s {
+		if got := CleanCredential(s); got != s {
 			t.Errorf("%q became %q", s, got)
 		}
 	}

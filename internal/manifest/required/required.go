@@ -42,9 +42,9 @@ func (n Namespace) RequiredBy(owner string) bool {
 	return owner != "" && slices.Contains(n.Projects, owner)
 }
 
-// Complete returns a copy of a namespace with the safe defaults turned on, and the settings that were missing, in YAML.
-// An explicit preserveHost: false is the user's choice, and stays.
-func Complete(n resource.Namespace) (_ *resource.Namespace, missing []string) {
+// WithSafeDefaults returns a copy of a namespace with the safe defaults turned on, and the settings that were missing,
+// in YAML. An explicit preserveHost: false is the user's choice, and stays.
+func WithSafeDefaults(n resource.Namespace) (_ *resource.Namespace, missing []string) {
 	for setting, present := range map[string]bool{
 		"denyByDefault: true": n.DenyByDefault,
 		"strictPaths: true":   n.StrictPaths,
@@ -77,7 +77,7 @@ func (n Namespace) Meet(stored *resource.Namespace, routes Owners) (*resource.Na
 		return resource.SafeNamespace(n.Name), nil
 	}
 
-	next, missing := Complete(*stored)
+	next, missing := WithSafeDefaults(*stored)
 	// Pruning keeps any other namespace while it has resources, but resets the namespace default. So that one leaves
 	// the project: as a member, it would lose its settings when the line "edition" is removed.
 	if n.Name == resource.DefaultNamespace && n.RequiredBy(stored.Project) {

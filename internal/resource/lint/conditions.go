@@ -38,16 +38,16 @@ type Condition struct {
 	Unset []string
 }
 
-// RouteCondition returns the findings about the condition of a route. Each message continues the word "when".
-func RouteCondition(c Condition) (f Findings) {
+// RouteConditionFindings returns the findings about the condition of a route. Each message continues the word "when".
+func RouteConditionFindings(c Condition) (f Findings) {
 	for _, name := range c.Unset {
 		f.Add(unknownPlaceholder, "", "reads %s, which no request sets, so it is always empty: check its spelling",
-			policyinfo.Written(name))
+			policyinfo.FormatPlaceholder(name))
 	}
 	if i := slices.IndexFunc(c.Placeholders, isSetBySteps); i >= 0 {
 		f.Add(conditionTooEarly, "",
 			"is evaluated before the steps, so %s is empty unless the site sets it: put the condition on a step",
-			policyinfo.Written(c.Placeholders[i]))
+			policyinfo.FormatPlaceholder(c.Placeholders[i]))
 	}
 	return append(f, c.deadComparisonFindings()...)
 }
@@ -64,14 +64,14 @@ func stepConditionFindings(step *Step, onRoute, mayBeAuthenticated bool) (f Find
 	for _, name := range c.Unset {
 		f.Add(unknownPlaceholder, "",
 			"has a condition on %s, which no request sets, so it is always empty: check its spelling",
-			policyinfo.Written(name))
+			policyinfo.FormatPlaceholder(name))
 	}
 	for _, name := range c.Params {
 		f.addIf(!onRoute, missingParameter, "", // routes.go checks the steps of a route
 			"has a condition on {path.%s}, which is empty on routes without the parameter {%[1]s}", name)
 	}
 
-	f.addIf(onRoute && !mayBeAuthenticated && c.Does(policyinfo.User), conditionTooEarly, "",
+	f.addIf(onRoute && !mayBeAuthenticated && c.IsKnownToRead(policyinfo.User), conditionTooEarly, "",
 		"has a condition on the user, but no earlier step authenticates: the user is empty unless the site does")
 
 	mayGuard := step.Traits.Guard != policyinfo.NoGuard
@@ -91,7 +91,7 @@ func stepConditionFindings(step *Step, onRoute, mayBeAuthenticated bool) (f Find
 func (c Condition) firstComparedInput(selects func(policyinfo.Comparison) bool) string {
 	for _, comparison := range c.Comparisons {
 		if comparison.Value != "" && selects(comparison) {
-			return policyinfo.Written(comparison.Input)
+			return policyinfo.FormatPlaceholder(comparison.Input)
 		}
 	}
 	return ""
@@ -101,7 +101,7 @@ func (c Condition) firstComparedInput(selects func(policyinfo.Comparison) bool) 
 var encodedInputs = []string{"{uri}", "{query}", "{orig_uri}", "{orig_query}", "{header.Cookie}"}
 
 func readsEncodedInput(c policyinfo.Comparison) bool {
-	return slices.Contains(encodedInputs, policyinfo.Written(c.Input))
+	return slices.Contains(encodedInputs, policyinfo.FormatPlaceholder(c.Input))
 }
 
 // listClaim matches the placeholders of the claims that are lists with most providers.

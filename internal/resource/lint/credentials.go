@@ -41,8 +41,8 @@ var alreadyExpired = define("already-expired",
 	"`expiresAt` is in the past, so the resource has no effect.",
 	"Set a later time, or remove the resource.")
 
-// Guessable reports a validated key, token or secret whose value is an unexpanded variable. obj may be nil.
-func Guessable(obj resource.Object) Findings {
+// GuessableFindings reports a validated key, token or secret whose value is an unexpanded variable. obj may be nil.
+func GuessableFindings(obj resource.Object) Findings {
 	field := "value"
 	guessable := false
 	switch obj := obj.(type) {
@@ -52,7 +52,7 @@ func Guessable(obj resource.Object) Findings {
 		guessable = obj.Guessable
 	case *resource.Secret:
 		field = "data"
-		guessable = resource.Unexpanded(obj.Data)
+		guessable = resource.IsUnexpandedReference(obj.Data)
 	}
 	if !guessable {
 		return nil
@@ -60,13 +60,13 @@ func Guessable(obj resource.Object) Findings {
 
 	var f Findings
 	f.Add(GuessableCredential, field, "%s %s", field, resource.UnexpandedProblem)
-	return f.Of(obj.Key())
+	return f.AttributedTo(obj.Key())
 }
 
-// Expired reports a resource whose expiresAt has passed.
-func Expired(obj resource.Object, now time.Time) Findings {
+// ExpiredFindings reports a resource whose expiresAt has passed.
+func ExpiredFindings(obj resource.Object, now time.Time) Findings {
 	key := obj.Key()
-	kind, ok := resource.ByName(key.Kind)
+	kind, ok := resource.KindByName(key.Kind)
 	if !ok || !kind.ExpiresAt(obj).Passed(now) {
 		return nil
 	}

@@ -32,9 +32,9 @@ var (
 			"If a stored certificate cannot be loaded, store it again with its key.")
 )
 
-// Domain reports the patterns of a domain that will not work as intended. takenBy names another namespace that gets the
-// requests for a host, or returns "".
-func Domain(d *resource.Domain, takenBy func(host string) string) Findings {
+// DomainFindings reports the patterns of a domain that will not work as intended. takenBy names another namespace that
+// gets the requests for a host, or returns "".
+func DomainFindings(d *resource.Domain, takenBy func(host string) string) Findings {
 	var f Findings
 	storedCert := d.Leaf()
 	for i, text := range d.Patterns {
@@ -46,8 +46,8 @@ func Domain(d *resource.Domain, takenBy func(host string) string) Findings {
 		field := itemPath("patterns", i)
 		isExact := p.Form == resource.HostExact
 		switch {
-		case p.Warning() != "":
-			f.Add(HostSyntax, field, "pattern %s %s", text, p.Warning())
+		case p.NoMatchReason() != "":
+			f.Add(HostSyntax, field, "pattern %s %s", text, p.NoMatchReason())
 		case isExact && storedCert != nil && storedCert.VerifyHostname(p.Text) == nil:
 			otherNamespace := takenBy(p.Text)
 			f.addIf(otherNamespace != "", HostInOtherNamespace, field,
@@ -61,12 +61,12 @@ func Domain(d *resource.Domain, takenBy func(host string) string) Findings {
 				text, p.Text)
 		}
 	}
-	return f.Of(d.Key())
+	return f.AttributedTo(d.Key())
 }
 
-// Certificate reports a certificate that is not valid now, or will soon expire. Each message continues a sentence about
-// the certificate.
-func Certificate(cert *x509.Certificate, now time.Time) (f Findings) {
+// CertificateFindings reports a certificate that is not valid now, or will soon expire. Each message continues a
+// sentence about the certificate.
+func CertificateFindings(cert *x509.Certificate, now time.Time) (f Findings) {
 	expiry := cert.NotAfter.UTC().Format(time.RFC3339)
 	switch {
 	case now.After(cert.NotAfter):

@@ -86,7 +86,7 @@ func (l RateLimit) Findings() (f Findings) {
 	}
 
 	for _, name := range l.Unset { // a site can define placeholders outside "http."
-		f.addIf(strings.HasPrefix(name, "http."), unknownPlaceholder, "by", unsetMessage, policyinfo.Written(name))
+		f.addIf(strings.HasPrefix(name, "http."), unknownPlaceholder, "by", unsetMessage, policyinfo.FormatPlaceholder(name))
 		f.addIf(name == "ip" || name == "user", unknownPlaceholder, "by",
 			"ignores {%s} in by unless the site defines it: write {client_ip} or {http.auth.user.id}", name)
 	}
@@ -110,15 +110,16 @@ func (l RateLimit) Findings() (f Findings) {
 	return f
 }
 
-// Plan reports a consumer whose plan is almost one that the rate limits list. Other unlisted plans are normal.
-func Plan(c *resource.Consumer, listed []string) (f Findings) {
+// MisspelledPlanFindings reports a consumer whose plan is almost one that the rate limits list. Other unlisted plans
+// are normal.
+func MisspelledPlanFindings(c *resource.Consumer, listed []string) (f Findings) {
 	if slices.Contains(listed, c.Plan) {
 		return nil
 	}
 	nearest := resource.Nearest(c.Plan, listed)
 	f.addIf(nearest != "" && isMisspelling(c.Plan, nearest), misspelledPlan, "plan",
 		"no rate limit lists the plan %s, so it gets the default limit; did you mean %s?", c.Plan, nearest)
-	return f.Of(c.Key())
+	return f.AttributedTo(c.Key())
 }
 
 // isMisspelling reports whether two similar names differ only in case, in the order of letters, or by one extra letter.

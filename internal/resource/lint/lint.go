@@ -105,8 +105,8 @@ func (f Finding) WithRemedy(remedy string) Finding {
 // Findings is a list of warnings, in the order in which they are shown.
 type Findings []Finding
 
-// Add appends a finding about a field. The caller can later attach it to a parent field with [Findings.Under], and to a
-// resource with [Findings.Of].
+// Add appends a finding about a field. The caller can later attach it to a parent field with [Findings.UnderField], and
+// to a resource with [Findings.AttributedTo].
 func (fs *Findings) Add(rule Rule, field, format string, args ...any) {
 	*fs = append(*fs, rule.At(resource.Key{}, field, format, args...))
 }
@@ -118,8 +118,9 @@ func (fs *Findings) addIf(condition bool, rule Rule, field, format string, args 
 	}
 }
 
-// Under returns a copy of the findings, with parent in front of their fields, and prefix in front of their messages.
-func (fs Findings) Under(parent, prefix string) Findings {
+// UnderField returns a copy of the findings, with parent in front of their fields, and prefix in front of their
+// messages.
+func (fs Findings) UnderField(parent, prefix string) Findings {
 	moved := slices.Clone(fs)
 	for i, f := range moved {
 		moved[i].Field = strings.Trim(parent+"."+f.Field, ".")
@@ -128,10 +129,10 @@ func (fs Findings) Under(parent, prefix string) Findings {
 	return moved
 }
 
-// Of returns a copy of the findings that is attributed to a resource. Each message then begins like "route orders: ". A
-// finding about an inherited step keeps the resource that lists the step.
-func (fs Findings) Of(key resource.Key) Findings {
-	named := fs.Under("", key.Kind+" "+key.Name+": ")
+// AttributedTo returns a copy of the findings that is attributed to a resource. Each message then begins like "route
+// orders: ". A finding about an inherited step keeps the resource that lists the step.
+func (fs Findings) AttributedTo(key resource.Key) Findings {
+	named := fs.UnderField("", key.Kind+" "+key.Name+": ")
 	for i := range named {
 		named[i].Resource = cmp.Or(named[i].Resource, Resource(key))
 	}

@@ -72,7 +72,7 @@ func LLMRoute(route *resource.Route, steps []resource.Step, service func(name st
 	f.addIf(skipsBudget(steps), unchargedBudget, "use",
 		"a request that skips llm passes the limit of tokens without being charged: "+
 			"add an llm step without when, or give the limit the same when")
-	return f.Of(route.Key())
+	return f.AttributedTo(route.Key())
 }
 
 // skipsBudget reports whether a request may pass a step that limits tokens, without passing any step that counts them.

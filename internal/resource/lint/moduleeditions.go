@@ -26,7 +26,7 @@ func EditionChange(old, m *resource.Module) Findings {
 	var f Findings
 	f.Add(editionChanged, "edition", "the edition changes to %d, %s: review the code, or set edition: %d on the module",
 		moduleEdition(m), editionEffect(m), moduleEdition(old))
-	return f.Of(m.Key())
+	return f.AttributedTo(m.Key())
 }
 
 // ImportedEdition reports an imported module that was written for different objects than the importer's hooks get.
@@ -38,7 +38,7 @@ func ImportedEdition(importer, imported *resource.Module) Findings {
 	f.Add(importedEdition, "edition",
 		"imports module %s of edition %d, which runs here as %d, %s: review it, and give both the same edition",
 		imported.Name, moduleEdition(imported), moduleEdition(importer), editionEffect(importer))
-	return f.Of(importer.Key())
+	return f.AttributedTo(importer.Key())
 }
 
 func moduleEdition(m *resource.Module) int { return cmp.Or(m.Edition, resource.Edition2026) }

@@ -81,7 +81,7 @@ func RouteHooks(route *resource.Route, hooks Hooks) (f Findings) {
 
 	changed := hooks.RouteChanged || hooks.EntryChanged
 	replacesService := hooks.RequestHandler && !hooks.InFront // InFront: a Worker that forwards to the service
-	onlyModules := !route.Proxies() && len(route.Use) == 0
+	onlyModules := !route.HasUpstream() && len(route.Use) == 0
 	switch {
 	case changed && !hooks.Any:
 		add(noHooks, "modules", ": module %s has none of the hooks %s", hooks.Entry, strings.Join(hooks.All, ", "))
@@ -90,7 +90,7 @@ func RouteHooks(route *resource.Route, hooks Hooks) (f Findings) {
 			noTarget, "modules", " has no service, and module %s has no requestHandler, so its requests get 501",
 			hooks.Entry,
 		)
-	case hooks.RouteChanged && route.Proxies() && replacesService:
+	case hooks.RouteChanged && route.HasUpstream() && replacesService:
 		add(hookNotCalled, "service", " has a service, so requestHandler of module %s will not be called", hooks.Entry)
 	}
 
@@ -131,5 +131,5 @@ func WorkerStep(route *resource.Route, field string, step resource.Step, cached 
 		step.Module, cmp.Or(route.Service, "of the split"))
 	f.addIf(step.Origin && cached, workerNotCached, field,
 		"cache stores nothing, because Worker %s may reject other clients", step.Module)
-	return f.Of(route.Key())
+	return f.AttributedTo(route.Key())
 }

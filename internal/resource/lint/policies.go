@@ -51,16 +51,16 @@ func (p IP) Findings() (f Findings) {
 	return f
 }
 
-// Cache returns the warnings about the policy cache. entrySize is how much of size the smallest response uses.
-func Cache(purge []string, size, entrySize int64) (f Findings) {
+// CacheFindings returns the warnings about the policy cache. entrySize is how much of size the smallest response uses.
+func CacheFindings(purge []string, size, entrySize int64) (f Findings) {
 	f.checkRanges("purge", purge)
 	f.addIf(size > 0 && size <= 8*entrySize, OptionUnit, "size",
 		"stores almost nothing, because size is %d bytes, not a number of responses: write a size such as 64MiB", size)
 	return f
 }
 
-// Mirror returns the warnings about the policy mirror.
-func Mirror(to string) (f Findings) {
+// MirrorFindings returns the warnings about the policy mirror.
+func MirrorFindings(to string) (f Findings) {
 	f.addIf(strings.ContainsAny(to, "{*"), urlSyntax, "to",
 		"uses the path of to literally and appends the request's path: remove placeholders and wildcards")
 	return f
@@ -71,8 +71,8 @@ var redirToStatus = regexp.MustCompile(
 	`(?m)^\s*redir\s+"?(/\S*?)"?[ \t]+(\d{3}|permanent|temporary|html)[ \t]*(#.*)?$`,
 )
 
-// Directives returns the warnings about the policy caddy. unset is like [Condition.Unset].
-func Directives(text string, unset []string, onRoute bool) (f Findings) {
+// DirectiveFindings returns the warnings about the policy caddy. unset is like [Condition.Unset].
+func DirectiveFindings(text string, unset []string, onRoute bool) (f Findings) {
 	for _, match := range redirToStatus.FindAllStringSubmatch(text, -1) {
 		f.Add(redirectMatcher, "",
 			"reads %s as a matcher, and redirects only that path, to %q: write redir * %[1]s %[2]s", match[1], match[2])
@@ -85,7 +85,7 @@ func Directives(text string, unset []string, onRoute bool) (f Findings) {
 	}
 	for _, name := range unset {
 		f.addIf(strings.HasPrefix(name, "http.request."), unknownPlaceholder, "", // directives can define others
-			"uses %s, which no request sets: check its spelling", policyinfo.Written(name))
+			"uses %s, which no request sets: check its spelling", policyinfo.FormatPlaceholder(name))
 	}
 	return append(f, droppedHeaderFindings(droppedHeader, "", reads.Headers...)...)
 }

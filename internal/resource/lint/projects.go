@@ -39,11 +39,12 @@ var (
 		"Finish the upgrade.")
 )
 
-// maxPerRule is how many findings of one rule [Findings.Few] keeps.
+// maxPerRule is how many findings of one rule [Findings.LimitPerRule] keeps.
 const maxPerRule = 20
 
-// Few keeps the first findings of each rule and counts the others, for rules that can be about thousands of resources.
-func (fs Findings) Few() (few Findings) {
+// LimitPerRule keeps the first findings of each rule and counts the others, for rules that can be about thousands of
+// resources.
+func (fs Findings) LimitPerRule() (few Findings) {
 	counts := map[Rule]int{}
 	for _, f := range fs {
 		counts[f.Rule]++

@@ -34,11 +34,11 @@ var (
 		"Rename the parameter.")
 )
 
-// Route returns the findings about a route by itself: its paths, methods and rewrite, and the parameters that its
-// conditions and steps use. readsOf returns what a condition reads.
-func Route(r *resource.Route, readsOf func(condition string) policyinfo.Reads) Findings {
+// RouteFindings returns the findings about a route by itself: its paths, methods and rewrite, and the parameters that
+// its conditions and steps use. readsOf returns what a condition reads.
+func RouteFindings(r *resource.Route, readsOf func(condition string) policyinfo.Reads) Findings {
 	var f Findings
-	f.addIf(!r.Proxies() && len(r.Modules) == 0 && r.Use == nil, noTarget, "service",
+	f.addIf(!r.HasUpstream() && len(r.Modules) == 0 && r.Use == nil, noTarget, "service",
 		"it has neither a service nor modules, so its requests get 501")
 
 	for i, path := range r.Paths {
@@ -69,7 +69,7 @@ func Route(r *resource.Route, readsOf func(condition string) policyinfo.Reads) F
 			f.checkParameters(r, optionReads, field, field, "")
 		}
 	}
-	return f.Of(r.Key())
+	return f.AttributedTo(r.Key())
 }
 
 // checkParameters warns about the placeholders in a field that will not have the value of a route's parameter. The

@@ -14,7 +14,7 @@ func TestWarnsOfJoinedEntries(t *testing.T) {
 		"/people, /people/{id}": 1, "/a,/b": 1, "/a /b": 1, "/a; /b": 1, "/{id},/b": 1,
 		"/a,b": 0, "/{x},{y}/b": 0, "/a b/c": 0, "/{id:[0-9]{1,}}/b": 0,
 	} {
-		if got := Route(&resource.Route{Service: "s", Paths: []string{path}}, when.Reads); len(got) != want {
+		if got := RouteFindings(&resource.Route{Service: "s", Paths: []string{path}}, when.Reads); len(got) != want {
 			t.Errorf("%s: %q", path, got)
 		}
 	}
@@ -22,7 +22,7 @@ func TestWarnsOfJoinedEntries(t *testing.T) {
 	for url, want := range map[string]int{
 		"http://a,http://b": 1, "http://a/v1, https://b/v1": 1, "http://a/x,y": 0, "http://a/?to=http://b": 0,
 	} {
-		if got := Service(&resource.Service{URLs: []string{url}}); len(got) != want {
+		if got := ServiceFindings(&resource.Service{URLs: []string{url}}); len(got) != want {
 			t.Errorf("%s: %q", url, got)
 		}
 	}
@@ -33,7 +33,7 @@ func TestWarnsOfForeignSyntax(t *testing.T) {
 	check := func(r resource.Route, want int) {
 		t.Helper()
 		r.Service = "s"
-		if got := Route(&r, when.Reads); len(got) != want {
+		if got := RouteFindings(&r, when.Reads); len(got) != want {
 			t.Errorf("%v %v %s: %q", r.Methods, r.Paths, r.Rewrite, got)
 		}
 	}
@@ -55,8 +55,8 @@ func TestWarnsOfForeignSyntax(t *testing.T) {
 		"http://a/u/{id}": 1, "http://a/*": 1, "http://a/{proxy+}": 1, "http://a/:id": 1, "http://a/?q={id}": 0,
 	} {
 		s := resource.Service{Name: "s", Namespace: "n", URLs: []string{url}}
-		if err := s.Validate(); err != nil || len(Service(&s)) != want {
-			t.Errorf("%s: %v, %q", url, err, Service(&s))
+		if err := s.Validate(); err != nil || len(ServiceFindings(&s)) != want {
+			t.Errorf("%s: %v, %q", url, err, ServiceFindings(&s))
 		}
 	}
 
@@ -80,7 +80,7 @@ func TestWarnsOfIneffectiveProxyOptions(t *testing.T) {
 		`{"health_checks": {"passive": {"unhealthy_request_count": 1}}}`:                               0,
 		`{"health_checks": {"passive": {"fail_duration": "1s", "max_fails": 2}}}`:                      0,
 	} {
-		if got := Service(&resource.Service{
+		if got := ServiceFindings(&resource.Service{
 			URLs: []string{"http://a", "http://b"}, Proxy: []byte(proxy),
 		}); len(got) != want {
 			t.Errorf("%s: %q", proxy, got)
@@ -107,7 +107,7 @@ func TestParameterFindings(t *testing.T) {
 		},
 	}
 
-	if diff := cmp.Diff(want, Route(r, when.Reads)); diff != "" {
+	if diff := cmp.Diff(want, RouteFindings(r, when.Reads)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }

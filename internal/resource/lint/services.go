@@ -45,8 +45,9 @@ var (
 	patternInURL = regexp.MustCompile(`^[^?]*(\{[\w+-]+\}|/:[a-z]|/\*$)`)
 )
 
-// Service returns the findings about a service by itself. They do not quote a URL, whose query may hold a credential.
-func Service(s *resource.Service) Findings {
+// ServiceFindings returns the findings about a service by itself. They do not quote a URL, whose query may hold a
+// credential.
+func ServiceFindings(s *resource.Service) Findings {
 	var f Findings
 	for i, url := range s.URLs {
 		field := itemPath("urls", i)
@@ -57,7 +58,7 @@ func Service(s *resource.Service) Findings {
 			"%s is a single URL, not several; make each URL an element of the list", field)
 	}
 	f.checkProxy(s)
-	return f.Of(s.Key())
+	return f.AttributedTo(s.Key())
 }
 
 // checkProxy warns about options of `proxy` that do not have their intended effect.
@@ -88,7 +89,7 @@ func (fs *Findings) checkProxy(s *resource.Service) {
 	field := "proxy.load_balancing.selection_policy"
 	for policy := &proxy.Balancing.Policy; policy != nil; policy, field = policy.Fallback, field+".fallback" {
 		if policy.Policy == "header" {
-			*fs = append(*fs, droppedHeaderFindings(droppedHeader, "field", policy.Field).Under(field, field+" ")...)
+			*fs = append(*fs, droppedHeaderFindings(droppedHeader, "field", policy.Field).UnderField(field, field+" ")...)
 		}
 		if policy != &proxy.Balancing.Policy && policy.Weights != nil { // validation checks those of the first policy
 			fs.addIf(
@@ -101,7 +102,7 @@ func (fs *Findings) checkProxy(s *resource.Service) {
 	}
 
 	placeholders := policyinfo.ReadsOf(string(s.Proxy))
-	*fs = append(*fs, droppedHeaderFindings(droppedHeader, "", placeholders.Headers...).Under("proxy", "proxy ")...)
+	*fs = append(*fs, droppedHeaderFindings(droppedHeader, "", placeholders.Headers...).UnderField("proxy", "proxy ")...)
 
 	passive := proxy.Checks.Passive
 	hasLimits := passive.Latency > 0 || len(passive.Statuses) > 0 || passive.MaxFails > 0

@@ -91,9 +91,9 @@ var orderRules = []struct {
 	},
 }
 
-// Steps returns the findings about the steps that requests pass, in their order. onRoute is false for the steps of a
-// namespace or service, which do not know the routes that they will run on.
-func Steps(steps []*Step, onRoute bool) (f Findings) {
+// StepFindings returns the findings about the steps that requests pass, in their order. onRoute is false for the steps
+// of a namespace or service, which do not know the routes that they will run on.
+func StepFindings(steps []*Step, onRoute bool) (f Findings) {
 	mayBeAuthenticated := false
 	for i, step := range steps {
 		step.repeated = step.Traits.Exclusive &&
@@ -120,7 +120,7 @@ func Steps(steps []*Step, onRoute bool) (f Findings) {
 
 // attributeFindings turns findings about a member of the step into findings about the resource that lists it.
 func (s *Step) attributeFindings(member string, findings Findings) Findings {
-	findings = findings.Under(s.Field+"."+member, s.Name+" ")
+	findings = findings.UnderField(s.Field+"."+member, s.Name+" ")
 	for i := range findings {
 		findings[i].Resource = Resource(s.Holder)
 	}

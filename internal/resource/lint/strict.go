@@ -57,7 +57,7 @@ func CheckIgnore(entry string) error {
 	}
 
 	kindName, path, _ := strings.Cut(target, "/")
-	kind, ok := resource.ByName(kindName)
+	kind, ok := resource.KindByName(kindName)
 	namesResource := ok && kind.Name == kindName && path != ""
 	if hasTarget && !namesResource {
 		return fmt.Errorf(
@@ -79,8 +79,8 @@ func (o Options) Accepts(f Finding) bool {
 	})
 }
 
-// Shown returns the findings that the user has not accepted.
-func (o Options) Shown(findings Findings) Findings {
+// WithoutAccepted returns the findings that the user has not accepted.
+func (o Options) WithoutAccepted(findings Findings) Findings {
 	return slices.DeleteFunc(slices.Clone(findings), o.Accepts)
 }
 

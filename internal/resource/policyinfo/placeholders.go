@@ -91,8 +91,8 @@ func FullName(written string) string {
 	return name
 }
 
-// Written returns a placeholder as messages show it: in braces, and as a shorthand if it has one.
-func Written(fullName string) string {
+// FormatPlaceholder returns a placeholder as messages show it: in braces, and as a shorthand if it has one.
+func FormatPlaceholder(fullName string) string {
 	for _, s := range shorthands {
 		if rest, ok := strings.CutPrefix(fullName, s.full); ok && mayFollowShorthand(s.short, rest) {
 			return "{" + s.short + rest + "}"

@@ -27,8 +27,8 @@ type Entry struct {
 // Authenticate is the name of the policy that runs a module's hook authenticate.
 const Authenticate = "authenticate"
 
-// Replaced reports whether a plugin takes the place of a built-in policy.
-func Replaced(name string) bool { return registry[name].Replaces }
+// IsReplacedByPlugin reports whether a plugin takes the place of a built-in policy.
+func IsReplacedByPlugin(name string) bool { return registry[name].Replaces }
 
 // Counter is a metric that a policy declares.
 type Counter struct{ Name, Help, Label string }
@@ -42,7 +42,7 @@ func Register(e Entry) { registry[e.Name] = e }
 func List() ([]Policy, error) {
 	var all []Policy
 	err := json.Unmarshal(generated, &all)
-	all = slices.DeleteFunc(all, func(p Policy) bool { return Replaced(p.Name) })
+	all = slices.DeleteFunc(all, func(p Policy) bool { return IsReplacedByPlugin(p.Name) })
 
 	for name, e := range registry {
 		if !slices.ContainsFunc(all, func(p Policy) bool { return p.Name == name }) {

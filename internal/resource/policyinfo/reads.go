@@ -70,14 +70,14 @@ type Comparison struct {
 	Whole bool
 }
 
-// May reports whether one of the parts may be read. An input that is not recognized may read any part.
-func (r Reads) May(parts Parts) bool { return r.Parts&(parts|Unknown) != 0 }
+// MayRead reports whether one of the parts may be read. An input that is not recognized may read any part.
+func (r Reads) MayRead(parts Parts) bool { return r.Parts&(parts|Unknown) != 0 }
 
-// Does reports whether one of the parts is known to be read.
-func (r Reads) Does(parts Parts) bool { return r.Parts&parts != 0 }
+// IsKnownToRead reports whether one of the parts is known to be read.
+func (r Reads) IsKnownToRead(parts Parts) bool { return r.Parts&parts != 0 }
 
-// Only reports whether nothing but the given parts is read.
-func (r Reads) Only(parts Parts) bool { return r.Parts&^parts == 0 }
+// ReadsOnly reports whether nothing but the given parts is read.
+func (r Reads) ReadsOnly(parts Parts) bool { return r.Parts&^parts == 0 }
 
 // AddPlaceholder records that a placeholder is read. name is its full name.
 func (r *Reads) AddPlaceholder(name string) {

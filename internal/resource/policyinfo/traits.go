@@ -92,8 +92,8 @@ type Traits struct {
 	Level int
 }
 
-// Declared returns the traits of a step with the given value of its field guard.
-func (t Traits) Declared(guard bool) Traits {
+// WithDeclaredGuard returns the traits of a step with the given value of its field guard.
+func (t Traits) WithDeclaredGuard(guard bool) Traits {
 	if guard && t.Guard == UnknownGuard {
 		t.Admits = true
 		t.MayReachUpstream = false

@@ -32,7 +32,7 @@ func File() ([]byte, error) {
 			"and standard objects for the hooks of modules. A written value wins.", "",
 	)
 	for _, kind := range resource.All {
-		properties[kind.Plural] = withDescription(nullable(Array(s.Resource(kind))), kind.Help, "")
+		properties[kind.Plural] = withDescription(nullable(Array(s.InputResource(kind))), kind.Help, "")
 	}
 
 	root := nullable(Object(properties))
@@ -47,18 +47,18 @@ func File() ([]byte, error) {
 func (s *Set) metadataProperties(kind *resource.Kind) Schema {
 	// The values are only examples, whose types the schemas describe.
 	properties := Schema{
-		"project": s.Output(""), "version": s.Output(0),
-		"createdAt": s.Output(time.Time{}), "updatedAt": s.Output(time.Time{}),
+		"project": s.OutputOf(""), "version": s.OutputOf(0),
+		"createdAt": s.OutputOf(time.Time{}), "updatedAt": s.OutputOf(time.Time{}),
 	}
 	if kind.Name == "route" {
-		properties[resource.HostMarker] = withDescription(s.Output(true), "The route does not inherit preserveHost.", "")
+		properties[resource.HostMarker] = withDescription(s.OutputOf(true), "The route does not inherit preserveHost.", "")
 	}
 	return properties
 }
 
-// Stored describes a resource in a response, with types that let a generated client send it back.
-func (s *Set) Stored(kind *resource.Kind) Schema {
-	return s.Define(Name(kind.Name), func() Schema {
+// StoredResource describes a resource in a response, with types that let a generated client send it back.
+func (s *Set) StoredResource(kind *resource.Kind) Schema {
+	return s.Define(PascalCase(kind.Name), func() Schema {
 		properties := s.metadataProperties(kind)
 		for _, f := range kind.Fields {
 			switch {
@@ -72,9 +72,9 @@ func (s *Set) Stored(kind *resource.Kind) Schema {
 	})
 }
 
-// Resource describes a resource as users write it. It refers to the schemas of [Set.DefineSteps].
-func (s *Set) Resource(kind *resource.Kind) Schema {
-	return s.Define(Name(kind.Name)+"Input", func() Schema {
+// InputResource describes a resource as users write it. It refers to the schemas of [Set.DefineSteps].
+func (s *Set) InputResource(kind *resource.Kind) Schema {
+	return s.Define(PascalCase(kind.Name)+"Input", func() Schema {
 		properties := Schema{}
 		for name := range s.metadataProperties(kind) {
 			properties[name] = s.hideFromCompletions(Schema{"description": "Set by the server."})
@@ -200,7 +200,7 @@ func (s *Set) DefineSteps() error {
 	names := []string{"module"}
 	for _, p := range policies {
 		names = append(names, p.Name)
-		properties[p.Name] = s.Define(Name(p.Name)+"Policy", func() Schema {
+		properties[p.Name] = s.Define(PascalCase(p.Name)+"Policy", func() Schema {
 			return withDescription(s.policySchema(p), p.Help, "")
 		})
 	}
@@ -342,7 +342,7 @@ func (s *Set) valueSchema(typ string) Schema {
 	case "time":
 		return Schema{"type": "string", "description": "A date, or an RFC 3339 time."}
 	case "bytes":
-		return s.Output([]byte{})
+		return s.OutputOf([]byte{})
 	}
 	return Schema{}
 }

@@ -41,11 +41,11 @@ func (s *Set) Define(name string, build func() Schema) Schema {
 
 func (s *Set) ref(name string) Schema { return Schema{"$ref": s.prefix + name} }
 
-// Output describes what encoding/json writes for the type of v. Objects allow further properties, because later
+// OutputOf describes what encoding/json writes for the type of v. Objects allow further properties, because later
 // releases add some.
-func (s *Set) Output(v any) Schema { return s.schemaOfType(reflect.TypeOf(v)) }
+func (s *Set) OutputOf(v any) Schema { return s.schemaOfType(reflect.TypeOf(v)) }
 
-// Struct is like [Set.Output] for a struct, but adds or replaces properties.
+// Struct is like [Set.OutputOf] for a struct, but adds or replaces properties.
 func (s *Set) Struct(v any, properties Schema) Schema {
 	schema := s.schemaOfStruct(reflect.Indirect(reflect.ValueOf(v)).Type())
 	maps.Copy(schema["properties"].(Schema), properties)
@@ -94,7 +94,7 @@ func (s *Set) schemaOfType(t reflect.Type) Schema {
 
 	// The schema's name begins with that of the type's package, in which those of the admin API are shortened.
 	pkg := strings.NewReplacer("adminext", "admin", "adminapi", "").Replace(path.Base(t.PkgPath()))
-	return s.Define(Name(pkg+"-"+t.Name()), func() Schema { return s.schemaOfStruct(t) })
+	return s.Define(PascalCase(pkg+"-"+t.Name()), func() Schema { return s.schemaOfStruct(t) })
 }
 
 // schemaOfStruct returns the schema of a struct's JSON. A field is required unless it can be omitted, or is promoted
@@ -149,8 +149,8 @@ func AnyObject() Schema { return Schema{"type": "object", "additionalProperties"
 // AnyOf describes a value that matches at least one of the schemas.
 func AnyOf(schemas ...Schema) Schema { return Schema{"anyOf": schemas} }
 
-// Name turns "key-auth" into "KeyAuth".
-func Name(words string) string {
+// PascalCase turns "key-auth" into "KeyAuth".
+func PascalCase(words string) string {
 	var b strings.Builder
 	for word := range strings.FieldsFuncSeq(words, func(r rune) bool { return r == '-' }) {
 		b.WriteString(strings.ToUpper(word[:1]) + word[1:])

@@ -34,9 +34,9 @@ func addressTestOf(e ast.Expr) *policyinfo.AddressTest {
 	return &test
 }
 
-// Opposite reports whether two conditions divide all clients between them by address, so that one holds for every
-// request. Other conditions do not count, because a step between the two could change what they read.
-func Opposite(first, second string) bool {
+// AreComplementary reports whether two conditions divide all clients between them by address, so that one holds for
+// every request. Other conditions do not count, because a step between the two could change what they read.
+func AreComplementary(first, second string) bool {
 	a := Reads(first).Address
 	b := Reads(second).Address
 	if a == nil || b == nil {

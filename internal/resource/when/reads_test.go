@@ -107,7 +107,7 @@ func FuzzReads(f *testing.F) {
 	f.Add(`path_regexp('p', '^/(a|b)*[cd]{2}$') && {header.a} in ['x', {query.b}] ? header({'a': 'b'}) : !query()`)
 	f.Fuzz(func(t *testing.T, source string) {
 		// The router calls Reads for stored conditions, so a panic would stop every node.
-		if _, err := Parse(source); !analyze(source).Does(policyinfo.Unknown) && err != nil {
+		if _, err := Parse(source); !analyze(source).IsKnownToRead(policyinfo.Unknown) && err != nil {
 			t.Errorf("%q is invalid, but has known reads: %v", source, err)
 		}
 	})

@@ -66,7 +66,7 @@ func rollOutByRequest(t *testing.T, random *rand.Rand, clients int, rate float64
 				status = http.StatusTooManyRequests
 			}
 			request.latency.Store(int64(took))
-			r.nodes[random.IntN(len(r.nodes))].Served(&request, status, random.Float64() < c.failing)
+			r.nodes[random.IntN(len(r.nodes))].CountResponse(&request, status, random.Float64() < c.failing)
 		}
 	})
 
@@ -142,7 +142,7 @@ func TestLatencyLimit(t *testing.T) {
 					took = tt.tried
 				}
 				request.latency.Store(int64(took))
-				r.nodes[0].Served(&request, http.StatusOK, false)
+				r.nodes[0].CountResponse(&request, http.StatusOK, false)
 			}
 		})
 

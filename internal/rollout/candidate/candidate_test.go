@@ -37,14 +37,14 @@ func TestSum(t *testing.T) {
 	d := Difference{Route: "r", NewRoute: "r", Status: 200, NewStatus: 401, Policy: "jwt"}
 	a, b := NewTally(), NewTally()
 	for range 2 {
-		a.Touched()
-		a.Differs(d, Example{Method: "GET", URL: "a/1"})
+		a.CountTouched()
+		a.CountDifference(d, Example{Method: "GET", URL: "a/1"})
 	}
 
-	b.Untouched()
-	b.Touched()
-	b.Differs(d, Example{Method: "GET", URL: "a/2"})
-	b.Undecided("oidc")
+	b.CountUntouched()
+	b.CountTouched()
+	b.CountDifference(d, Example{Method: "GET", URL: "a/2"})
+	b.CountUndecided("oidc")
 	sum := Sum(a.Counts(), b.Counts())
 	if sum.Requests != 4 || sum.Decided != 4 || sum.Changed != 3 || sum.Undecided["oidc"] != 1 ||
 		len(sum.Findings) != 1 {
@@ -76,7 +76,7 @@ func TestOver(t *testing.T) {
 // TestExamplesAreShort: nodes tell each other all of them, whatever clients send.
 func TestExamplesAreShort(t *testing.T) {
 	tally := NewTally()
-	tally.Differs(Difference{}, Example{URL: "a" + strings.Repeat("é", 10_000), Detail: strings.Repeat("b", 10_000)})
+	tally.CountDifference(Difference{}, Example{URL: "a" + strings.Repeat("é", 10_000), Detail: strings.Repeat("b", 10_000)})
 	if e := tally.Counts().Findings[0].Examples[0]; len(e.URL)+len(e.Detail) > 1000 || !utf8.ValidString(e.URL) {
 		t.Errorf("it has %d and %d bytes: %q", len(e.URL), len(e.Detail), e.URL)
 	}

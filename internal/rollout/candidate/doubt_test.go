@@ -60,7 +60,7 @@ func TestDoubt(t *testing.T) {
 					}
 
 					request.latency.Store(int64(one.ms) * int64(time.Millisecond))
-					r.nodes[0].Served(&request, one.status, one == failed)
+					r.nodes[0].CountResponse(&request, one.status, one == failed)
 				}
 			})
 

@@ -21,7 +21,7 @@ func (r *run) send(route string, inCanary bool, n, bad, status int) {
 		if i < bad {
 			got = status
 		}
-		r.nodes[i%len(r.nodes)].Served(&request, got, got >= 500)
+		r.nodes[i%len(r.nodes)].CountResponse(&request, got, got >= 500)
 	}
 }
 
@@ -53,7 +53,7 @@ func TestJudge(t *testing.T) {
 			r.send("r", false, 18, 0, 0)
 			r.send("r", true, healthy, 0, 0)
 			for _, client := range []string{"a", "b"} {
-				r.nodes[0].Served(
+				r.nodes[0].CountResponse(
 					&Open{InCanary: true, Route: Route{Namespace: "n", Name: "r"}, Client: client},
 					status,
 					status >= 500,
@@ -97,7 +97,7 @@ func TestJudge(t *testing.T) {
 		}, Aborted, 1, 100, "on route n/quiet"},
 		"one client is all": {
 			newRun(1, 0, 1),
-			func(r *run, s int) { r.nodes[0].Served(&Open{InCanary: true}, 200, s%3 == 0) },
+			func(r *run, s int) { r.nodes[0].CountResponse(&Open{InCanary: true}, 200, s%3 == 0) },
 			Aborted,
 			20,
 			20,

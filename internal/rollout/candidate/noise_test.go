@@ -54,7 +54,7 @@ func (n noisyRollout) play(random *rand.Rand, rate float64) (state, reason strin
 			}
 
 			request.latency.Store(int64(took))
-			r.nodes[0].Served(&request, status, random.Float64() < m.failing)
+			r.nodes[0].CountResponse(&request, status, random.Float64() < m.failing)
 		}
 	})
 

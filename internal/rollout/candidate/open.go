@@ -78,8 +78,8 @@ func (t *Tally) Finish(giveUp bool, reason string) {
 
 	for request := range t.open {
 		if reason != "" && request.Affected() {
-			t.Touched()
-			t.Undecided(reason)
+			t.CountTouched()
+			t.CountUndecided(reason)
 			if request.Reaches != nil {
 				t.Reached(request.Reaches())
 			}

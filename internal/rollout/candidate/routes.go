@@ -161,9 +161,9 @@ type routeTally struct {
 
 const maxRecent = 8
 
-// Served counts the response to an affected request of a canary or its baseline: its outcome for each signal, and its
-// latency, both for its route and in the total.
-func (t *Tally) Served(request *Open, status int, failed bool) {
+// CountResponse counts the response to an affected request of a canary or its baseline: its outcome for each signal,
+// and its latency, both for its route and in the total.
+func (t *Tally) CountResponse(request *Open, status int, failed bool) {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(request.Client))
 	client := int(hash.Sum32() % clientBuckets)

@@ -130,7 +130,7 @@ func (s scenario) simulate(random *rand.Rand, background, added float64) (state 
 				risk += added
 			}
 
-			r.nodes[random.IntN(len(r.nodes))].Served(&request, http.StatusOK, random.Float64() < risk)
+			r.nodes[random.IntN(len(r.nodes))].CountResponse(&request, http.StatusOK, random.Float64() < risk)
 		}
 	})
 }

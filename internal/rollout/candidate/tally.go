@@ -128,20 +128,20 @@ func NewTally() *Tally {
 	}
 }
 
-// Untouched counts a request that the candidate does not affect.
-func (t *Tally) Untouched() {
+// CountUntouched counts a request that the candidate does not affect.
+func (t *Tally) CountUntouched() {
 	t.requests.Add(1)
 	t.untouched.Add(1)
 }
 
-// Touched counts a request that the candidate affects.
-func (t *Tally) Touched() {
+// CountTouched counts a request that the candidate affects.
+func (t *Tally) CountTouched() {
 	t.requests.Add(1)
 	t.touched.Add(1)
 }
 
-// Skipped counts a request that there was no time to decide.
-func (t *Tally) Skipped() { t.skipped.Add(1) }
+// CountSkipped counts a request that there was no time to decide.
+func (t *Tally) CountSkipped() { t.skipped.Add(1) }
 
 // Stop makes this node serve all clients without the canary. It reports whether it is the first call.
 func (t *Tally) Stop(reason string) bool { return t.stopped.CompareAndSwap(nil, &reason) }
@@ -149,11 +149,11 @@ func (t *Tally) Stop(reason string) bool { return t.stopped.CompareAndSwap(nil, 
 // Stopped reports whether [Tally.Stop] was called.
 func (t *Tally) Stopped() bool { return t.stopped.Load() != nil }
 
-// Restarted notes that the node may have counted for the candidate before.
-func (t *Tally) Restarted() { t.restarted.Store(true) }
+// MarkRestarted notes that the node may have counted for the candidate before.
+func (t *Tally) MarkRestarted() { t.restarted.Store(true) }
 
-// Exercised notes that a decided request has used the changes at these positions.
-func (t *Tally) Exercised(positions []int) {
+// MarkExercised notes that a decided request has used the changes at these positions.
+func (t *Tally) MarkExercised(positions []int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, i := range positions {
@@ -168,15 +168,15 @@ func (t *Tally) SetInUse(positions []int) {
 	t.inUse = positions
 }
 
-// Same counts a request that the candidate would handle in the same way.
-func (t *Tally) Same() {
+// CountSame counts a request that the candidate would handle in the same way.
+func (t *Tally) CountSame() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.decided++
 }
 
-// Undecided counts a request that cannot be decided without an effect.
-func (t *Tally) Undecided(why string) {
+// CountUndecided counts a request that cannot be decided without an effect.
+func (t *Tally) CountUndecided(why string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, known := t.undecided[why]; !known && len(t.undecided) >= maxFindings {
@@ -185,8 +185,9 @@ func (t *Tally) Undecided(why string) {
 	t.undecided[why]++
 }
 
-// Differs counts a request that the candidate would handle differently, and keeps it as an example of the difference.
-func (t *Tally) Differs(d Difference, e Example) {
+// CountDifference counts a request that the candidate would handle differently, and keeps it as an example of the
+// difference.
+func (t *Tally) CountDifference(d Difference, e Example) {
 	e.URL = truncate(e.URL)
 	e.Detail = truncate(e.Detail)
 	t.mu.Lock()

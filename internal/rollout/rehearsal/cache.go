@@ -5,11 +5,11 @@ import "slices"
 // maxHits bounds [Run.Hits], because each costs a pair of replays.
 const maxHits = 4
 
-// Saw records a value of dgate/storage, or nil, before the live request reads or changes it. The first one for a key
-// counts.
-func (s *Start) Saw(key any, value []byte) { s.values.LoadOrStore(key, value) }
+// RecordStorageValue records a value of dgate/storage, or nil, before the live request reads or changes it. The first
+// one for a key counts.
+func (s *Start) RecordStorageValue(key any, value []byte) { s.values.LoadOrStore(key, value) }
 
-// SawCached reports whether [Start.Saw] has recorded a value other than nil.
+// SawCached reports whether [Start.RecordStorageValue] has recorded a value other than nil.
 func (s *Start) SawCached() bool {
 	for _, value := range s.values.Range {
 		if value.([]byte) != nil {
@@ -19,7 +19,7 @@ func (s *Start) SawCached() bool {
 	return false
 }
 
-// Cached returns what [Start.Saw] has recorded, unless it has expired for this run.
+// Cached returns what [Start.RecordStorageValue] has recorded, unless it has expired for this run.
 func (r *Run) Cached(key any) []byte {
 	seen, _ := r.Start.values.Load(key)
 	value, _ := seen.([]byte)

@@ -18,7 +18,7 @@ type Start struct {
 	// Secrets collects, as its keys, the secret values that replays read, so that reports can hide them. It may be nil.
 	Secrets *sync.Map
 
-	values sync.Map // see [Start.Saw]
+	values sync.Map // see [Start.RecordStorageValue]
 	limits decisions
 }
 
@@ -42,8 +42,8 @@ type Effect struct {
 	Setting bool
 }
 
-// Did records an effect.
-func (r *Run) Did(e Effect) {
+// RecordEffect records an effect.
+func (r *Run) RecordEffect(e Effect) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.effects = append(r.effects, e)

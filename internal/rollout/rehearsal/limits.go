@@ -66,7 +66,7 @@ func Decide(ctx context.Context, l *ratelimit.Limiter, claim *ratelimit.Claim) r
 func (r *Run) decide(claim *ratelimit.Claim) ratelimit.Decision {
 	if claim.Mode == ratelimit.Count || claim.Mode == ratelimit.Below {
 		// The decisions alone would not show that a change resets a quota, or shares one that is used up.
-		r.Did(Effect{Kind: "the counter of a rate limit", Value: claim.Key})
+		r.RecordEffect(Effect{Kind: "the counter of a rate limit", Value: claim.Key})
 	}
 
 	id := claimIDOf(claim)

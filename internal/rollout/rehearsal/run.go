@@ -1,5 +1,5 @@
 // Package rehearsal marks the context of requests that are replayed without any effect: no other server is called, and
-// nothing is stored or counted for other requests. Code that cannot work without an effect calls [Run.Undecided].
+// nothing is stored or counted for other requests. Code that cannot work without an effect calls [Run.MarkUndecided].
 //
 // run.go has the replay and its random numbers, effects.go the writes that it would have made, cache.go the values of
 // dgate/storage that it reads, and limits.go the decisions of rate limits. The findings are counted in package
@@ -51,15 +51,15 @@ func Of(ctx context.Context) *Run {
 	return r
 }
 
-// Undecided notes why the request cannot be decided. The first reason counts.
-func (r *Run) Undecided(why string) {
+// MarkUndecided notes why the request cannot be decided. The first reason counts.
+func (r *Run) MarkUndecided(why string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.undecidedReason = cmp.Or(r.undecidedReason, why)
 }
 
-// Why returns the reason that [Run.Undecided] has recorded, or "".
-func (r *Run) Why() string {
+// UndecidedReason returns the reason that [Run.MarkUndecided] has recorded, or "".
+func (r *Run) UndecidedReason() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.undecidedReason

@@ -117,8 +117,8 @@ var (
 	errDamaged = errors.New("the ciphertext is damaged or belongs to another resource")
 )
 
-// Locked reports whether err means that the KEK which encrypted a value is not available.
-func Locked(err error) bool { return errors.Is(err, errLocked) }
+// IsMissingKEK reports whether err means that the KEK which encrypted a value is not available.
+func IsMissingKEK(err error) bool { return errors.Is(err, errLocked) }
 
 // nextName returns the name for the data key that follows records. Names are consecutive numbers, so two nodes that
 // create the next key at the same time choose the same name, and only one of them succeeds.

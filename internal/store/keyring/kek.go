@@ -65,7 +65,7 @@ func ParseKEK(key string) (*KEK, error) {
 		return nil, err
 	}
 
-	word := strings.TrimSuffix(text.Word(key), ",") // as between two keys in a Caddyfile
+	word := strings.TrimSuffix(text.CleanCredential(key), ",") // as between two keys in a Caddyfile
 	if plain, err := parseLiteralKEK(word); err == nil && word != key {
 		kek.variants = append(kek.variants, plain)
 	}

@@ -69,7 +69,7 @@ func (k *Keyring) Seal(ctx context.Context, key resource.Key, field, plain strin
 }
 
 // Open decrypts a result of Seal for the same field of the same resource. It reads only local state. The error has the
-// code conflict and explains the cause; see also [Locked].
+// code conflict and explains the cause; see also [IsMissingKEK].
 func (k *Keyring) Open(key resource.Key, field, text string) (string, error) {
 	db, err := k.db()
 	if err != nil {
@@ -126,7 +126,7 @@ func (k *Keyring) decryptCached(db *state.DB, rec state.Record) (*dataKey, error
 		return nil, err
 	}
 	if dk, err = decryptDataKey(rec.Data, keks, db.SealID(), rec.Key.Name); err != nil {
-		if Locked(err) && len(keks) == 0 && k.source.File != "" {
+		if IsMissingKEK(err) && len(keks) == 0 && k.source.File != "" {
 			err = fmt.Errorf("%w (%s does not exist)", err, k.source.File)
 		}
 		return nil, err
@@ -136,9 +136,9 @@ func (k *Keyring) decryptCached(db *state.DB, rec state.Record) (*dataKey, error
 	return dk, nil
 }
 
-// Learn decrypts the data keys that keks can decrypt but the source's KEKs cannot, and keeps them in memory.
-// [Keyring.Watch] or the next Unlock then re-encrypts them with the source's first KEK.
-func (k *Keyring) Learn(keks []*KEK) error {
+// DecryptWithExtraKEKs decrypts the data keys that keks can decrypt but the source's KEKs cannot, and keeps them in
+// memory. [Keyring.Watch] or the next Unlock then re-encrypts them with the source's first KEK.
+func (k *Keyring) DecryptWithExtraKEKs(keks []*KEK) error {
 	db, err := k.db()
 	if err != nil {
 		return err
@@ -276,7 +276,8 @@ func (k *Keyring) storeDataKey(
 // Unlock decrypts all data keys, so that later calls find them in memory. It re-encrypts those that use an older KEK
 // with the first KEK, and returns their number. If it succeeds, the older KEKs are no longer needed.
 //
-// If a data key is in use and no KEK decrypts it, [Locked] reports true for the error. The other data keys still work.
+// If a data key is in use and no KEK decrypts it, [IsMissingKEK] reports true for the error. The other data keys still
+// work.
 func (k *Keyring) Unlock(ctx context.Context) (renewed int, err error) {
 	db, err := k.db()
 	if err != nil {
@@ -303,7 +304,7 @@ func (k *Keyring) unlockAll(
 			problems = append(problems, fmt.Errorf(
 				"data key %s of %s: %w", rec.Key.Name, rec.CreatedAt.Format(time.DateOnly), err,
 			))
-			needsRetry = needsRetry || !Locked(err)
+			needsRetry = needsRetry || !IsMissingKEK(err)
 		}
 		if changed {
 			renewed++

@@ -47,15 +47,15 @@ func TestAnotherKEK(t *testing.T) {
 			k := keyring.New(store, source)
 			_, err := k.Open(secret, "data", text)
 			want := "secret default/k cannot be read: it was encrypted with another encryption_key, or cluster secret or name, or its key file is missing: list that key after the new one in encryption_key, or put that secret in the cluster's secret_previous"
-			if err == nil || err.Error() != want || !keyring.Locked(err) {
+			if err == nil || err.Error() != want || !keyring.IsMissingKEK(err) {
 				t.Errorf("Open: error %v, want %s", err, want)
 			}
-			if _, err := k.Unlock(t.Context()); !keyring.Locked(err) {
+			if _, err := k.Unlock(t.Context()); !keyring.IsMissingKEK(err) {
 				t.Errorf("Unlock: error %v", err)
 			}
 
 			_, err = k.Seal(t.Context(), resource.Key{Kind: "secret", Namespace: "default", Name: "new"}, "data", plain)
-			if resource.CodeOf(err) != resource.Conflict || !keyring.Locked(err) ||
+			if resource.CodeOf(err) != resource.Conflict || !keyring.IsMissingKEK(err) ||
 				!strings.Contains(err.Error(), want) {
 				t.Errorf("Seal: error %v", err)
 			}

@@ -64,7 +64,7 @@ func readKey(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	key := parseKey(text.Word(string(content)))
+	key := parseKey(text.CleanCredential(string(content)))
 	if key == nil {
 		return nil, fmt.Errorf("%s does not hold 32 bytes as hex or base64; restore it from a backup", path)
 	}

@@ -119,9 +119,9 @@ func (k *Keyring) usesOnlyKeyFile(dk *dataKey, keks []*KEK) bool {
 	return ok
 }
 
-// Locked says which stored resources cannot be read because a key-encryption key (KEK) is missing, and what to do, or
-// returns "". It is meant for status pages, and is fast as long as nothing is locked.
-func (k *Keyring) Locked() string {
+// LockedReason says which stored resources cannot be read because a key-encryption key (KEK) is missing, and what to
+// do, or returns "". It is meant for status pages, and is fast as long as nothing is locked.
+func (k *Keyring) LockedReason() string {
 	db, err := k.db()
 	if err != nil {
 		return ""

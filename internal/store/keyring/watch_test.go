@@ -152,7 +152,7 @@ func TestTwoNodes(t *testing.T) {
 		synctest.Wait()
 		for _, k := range []*keyring.Keyring{first, second} {
 			opens(t, k, text)
-			if locked := k.Locked(); locked != "" {
+			if locked := k.LockedReason(); locked != "" {
 				t.Errorf("locked: %s", locked)
 			}
 		}
@@ -193,7 +193,7 @@ func TestLockedForStatus(t *testing.T) {
 	store := changetest.New(t)
 	right := keyring.New(store, configured(keyring.NewKEK()))
 	wrong := keyring.New(store, configured(keyring.NewKEK()))
-	if locked := wrong.Locked(); locked != "" {
+	if locked := wrong.LockedReason(); locked != "" {
 		t.Errorf("with nothing stored: %s", locked)
 	}
 
@@ -202,23 +202,23 @@ func TestLockedForStatus(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if locked := wrong.Locked(); locked != "" {
+	if locked := wrong.LockedReason(); locked != "" {
 		t.Errorf("with a key that nothing uses: %s", locked)
 	}
 
 	propose(t, store, state.Op{Key: file, Data: append([]byte{'s'}, text...)})
-	if locked := wrong.Locked(); !strings.Contains(locked, file.Name) ||
+	if locked := wrong.LockedReason(); !strings.Contains(locked, file.Name) ||
 		!strings.Contains(locked, "give this node the encryption_key") {
 		t.Errorf("locked: %q", locked)
 	}
-	if _, err := wrong.Seal(t.Context(), secret, "data", plain); !keyring.Locked(err) {
+	if _, err := wrong.Seal(t.Context(), secret, "data", plain); !keyring.IsMissingKEK(err) {
 		t.Errorf("a data key of its own: %v", err)
 	}
-	if locked := right.Locked(); locked != "" {
+	if locked := right.LockedReason(); locked != "" {
 		t.Errorf("with the right key: %s", locked)
 	}
 
-	if _, err := wrong.Unlock(t.Context()); !keyring.Locked(err) {
+	if _, err := wrong.Unlock(t.Context()); !keyring.IsMissingKEK(err) {
 		t.Errorf("Unlock: %v", err)
 	}
 }

@@ -84,8 +84,8 @@ func (p *plan) addExpiredDeletions() error {
 	return err
 }
 
-// Expired reports whether there are expired resources to delete. Applying any command deletes some.
-func (db *DB) Expired(now time.Time) (found bool, err error) {
+// HasExpired reports whether there are expired resources to delete. Applying any command deletes some.
+func (db *DB) HasExpired(now time.Time) (found bool, err error) {
 	err = db.View(func(r *Reader) error {
 		keys, err := expiredBy(r.tx, now, 1)
 		found = len(keys) > 0

@@ -67,14 +67,14 @@ func TestExpiry(t *testing.T) {
 	if err := s.Restore(&snapshot); err != nil {
 		t.Fatal(err)
 	}
-	if found, err := s.Expired(end); !found || err != nil {
+	if found, err := s.HasExpired(end); !found || err != nil {
 		t.Errorf("nothing has expired: %v", err)
 	}
 
 	if got := data(at(end, count(t, "a", Condition{Mode: Absent}))); got != `{"n":1}` {
 		t.Errorf("at its end it counts on: %s", got)
 	}
-	if found, err := s.Expired(end.Add(time.Hour)); found || err != nil {
+	if found, err := s.HasExpired(end.Add(time.Hour)); found || err != nil {
 		t.Errorf("the new one has the end of the old one: %v", err)
 	}
 
@@ -84,7 +84,7 @@ func TestExpiry(t *testing.T) {
 	if o.Err != nil || len(o.Results) != 1 {
 		t.Errorf("%d results, %v", len(o.Results), o.Err)
 	}
-	if found, err := s.Expired(end.Add(time.Hour)); found || err != nil {
+	if found, err := s.HasExpired(end.Add(time.Hour)); found || err != nil {
 		t.Errorf("what has expired was not removed: %v", err)
 	}
 }
@@ -154,7 +154,7 @@ func TestExpiredDoNotLink(t *testing.T) {
 	if o := s.command(Command{ID: [16]byte{4}, Time: end, Ops: []Op{remove}}); o.Err != nil {
 		t.Error(o.Err)
 	}
-	if found, err := s.Expired(end); found || err != nil {
+	if found, err := s.HasExpired(end); found || err != nil {
 		t.Errorf("documents are left: %v", err)
 	}
 }

@@ -85,7 +85,7 @@ func withoutFingerprints(refs []resource.Reference) []resource.Reference {
 // fingerprintedPart returns the word that error messages use for the part of a resource that its fingerprint covers,
 // such as the schema of a collection.
 func fingerprintedPart(kind string) string {
-	if k, ok := resource.ByName(kind); ok && k.Fingerprinted != "" {
+	if k, ok := resource.KindByName(kind); ok && k.Fingerprinted != "" {
 		return k.Fingerprinted
 	}
 	return "fingerprint"

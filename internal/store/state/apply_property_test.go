@@ -210,8 +210,8 @@ func reopened(t *testing.T, db *DB) *DB {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if db.Rebuilt() != "" {
-		t.Fatalf("rebuilt: %s", db.Rebuilt())
+	if db.RebuildReason() != "" {
+		t.Fatalf("rebuilt: %s", db.RebuildReason())
 	}
 	return db
 }

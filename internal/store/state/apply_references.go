@@ -114,7 +114,7 @@ func kindToReport(kinds map[string]bool) string {
 }
 
 func plural(kind string) string {
-	if k, ok := resource.ByName(kind); ok {
+	if k, ok := resource.KindByName(kind); ok {
 		return k.Plural
 	}
 	return kind + "s"

@@ -26,7 +26,7 @@ const levelUsage = 15
 func (db *DB) BackupWith(
 	w io.Writer, at time.Time, usage func(add func(record []byte) error) error,
 ) (SnapshotHeader, error) {
-	withUsage := usage != nil && db.UsedLevel() >= levelUsage
+	withUsage := usage != nil && db.UsedFeatureLevel() >= levelUsage
 	s, err := db.beginSnapshot()
 	if err != nil {
 		return SnapshotHeader{}, err
@@ -74,7 +74,7 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 		if key.Kind == Instances {
 			level = max(level, LevelInstances)
 		}
-		if Internal(key.Kind) {
+		if IsInternalKind(key.Kind) {
 			return nil
 		}
 

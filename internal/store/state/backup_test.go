@@ -177,7 +177,7 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 
 	to.reopen()
 	check(to)
-	if to.Hash() != hash || to.Rebuilt() != "" {
+	if to.Hash() != hash || to.RebuildReason() != "" {
 		t.Error("another state after a restart")
 	}
 	if _, err := os.Stat(to.newPath()); !errors.Is(err, os.ErrNotExist) {

@@ -60,7 +60,7 @@ type Op struct {
 	// validated them all, and the command must [Require] the [PendingSchema] that has covered them since.
 	Revalidated bool
 	// Needs lists the resources that this resource depends on. They cannot be deleted while this resource exists,
-	// unless the same command deletes it too. Needs applies only to internal kinds; see [Internal].
+	// unless the same command deletes it too. Needs applies only to internal kinds; see [IsInternalKind].
 	Needs []resource.Key
 	// Expires is when the resource ceases to exist. The zero time means never.
 	Expires time.Time
@@ -128,7 +128,7 @@ type Command struct {
 	// must support feature level [LevelAnew].
 	Anew bool
 	// Origin identifies the author of the changes. The history records only commands that have an Origin; see
-	// [Origin.Keeps]. Origin needs [LevelTrials].
+	// [Origin.KeepsInHistory]. Origin needs [LevelTrials].
 	Origin *Origin
 
 	// changes holds the operations of a decoded command in wire form, including their references and claims.
@@ -249,11 +249,11 @@ func (op Op) toChange() (change, error) {
 		return change{typ: requireResource, key: op.Key, cond: op.If}, nil
 	case op.Delete:
 		return change{typ: deleteResource, key: op.Key, cond: op.If}, nil
-	case Internal(op.Key.Kind): // such as locks and members, whose data is not a user's resource
+	case IsInternalKind(op.Key.Kind): // such as locks and members, whose data is not a user's resource
 		return change{typ: putResource, key: op.Key, data: op.Data, cond: op.If, refs: needsToRefs(op.Needs)}, nil
 	}
 
-	kind, ok := resource.ByName(op.Key.Kind)
+	kind, ok := resource.KindByName(op.Key.Kind)
 	if !ok || kind.Name != op.Key.Kind {
 		return change{}, resource.Errorf(resource.BadRequest, "no such kind: %s", op.Key.Kind)
 	}
@@ -315,7 +315,7 @@ func (c change) op() Op {
 	}
 
 	for _, r := range c.refs {
-		if Internal(c.key.Kind) {
+		if IsInternalKind(c.key.Kind) {
 			op.Needs = append(op.Needs, r.Target)
 		}
 		if r.Fingerprint != "" {

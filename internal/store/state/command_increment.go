@@ -2,9 +2,9 @@ package state
 
 import "slices"
 
-// Counted returns the new data of each document that the command incremented, keyed by operation index. The command
-// must come from [Decode].
-func (c *Command) Counted(o Outcome) (counted map[int][]byte) {
+// IncrementResults returns the new data of each document that the command incremented, keyed by operation index. The
+// command must come from [Decode].
+func (c *Command) IncrementResults(o Outcome) (counted map[int][]byte) {
 	for i, op := range c.intendedWrites() {
 		if op.isIncrement && i < len(o.Results) {
 			if counted == nil {
@@ -16,10 +16,10 @@ func (c *Command) Counted(o Outcome) (counted map[int][]byte) {
 	return counted
 }
 
-// After returns a copy of c in which each increment is replaced by a put of the resulting document. counted holds those
-// documents, as the leader's [Command.Counted] returned them. Given the copy, [DB.Outcome] can report the result of an
-// increment even if the document has changed again since.
-func (c *Command) After(counted map[int][]byte) *Command {
+// WithIncrementResults returns a copy of c in which each increment is replaced by a put of the resulting document.
+// counted holds those documents, as the leader's [Command.IncrementResults] returned them. Given the copy, [DB.Outcome]
+// can report the result of an increment even if the document has changed again since.
+func (c *Command) WithIncrementResults(counted map[int][]byte) *Command {
 	after := *c
 	after.Ops = slices.Clone(c.Ops)
 	for i, data := range counted {

@@ -130,7 +130,7 @@ func levelOfData(key resource.Key, data []byte) int {
 	if key.Kind == PendingSchema {
 		return LevelSchemas
 	}
-	if k, ok := resource.ByName(key.Kind); ok {
+	if k, ok := resource.KindByName(key.Kind); ok {
 		return k.LevelOf(data)
 	}
 	return 1
@@ -250,9 +250,9 @@ func (c *Command) Level() int {
 	return level
 }
 
-// UsedLevel returns the feature level that the cluster has enabled, which all members support. It reads this node's
-// copy of the setting, which may lag behind the leader's.
-func (db *DB) UsedLevel() int {
+// UsedFeatureLevel returns the feature level that the cluster has enabled, which all members support. It reads this
+// node's copy of the setting, which may lag behind the leader's.
+func (db *DB) UsedFeatureLevel() int {
 	level := 1
 	_ = db.View(func(r *Reader) error { // a closed database reports level 1
 		record, found, err := r.Get(resource.Key{Kind: Setting, Name: "level"})

@@ -58,7 +58,7 @@ type handle struct {
 }
 
 // Open opens or creates the state in dir, which is created with mode 0700 if needed. If state.db is damaged, or was
-// not closed by its last process, it is deleted: [DB.Rebuilt] reports this, and the caller must rebuild the state
+// not closed by its last process, it is deleted: [DB.RebuildReason] reports this, and the caller must rebuild the state
 // from a snapshot and the log. A state.db written by a newer version is an error and is left untouched. On a full
 // disk, a valid state.db is opened for reading, and writes resume once there is space.
 //
@@ -90,7 +90,7 @@ func Open(dir string, opts Options) (*DB, error) {
 	}
 
 	dirtyFileErr := db.markDirty()
-	if dirtyFileErr != nil && !NoSpace(dirtyFileErr) {
+	if dirtyFileErr != nil && !IsDiskFull(dirtyFileErr) {
 		return nil, dirtyFileErr
 	}
 	if err := db.openFile(dirtyFileErr); err != nil {
@@ -106,8 +106,8 @@ func Open(dir string, opts Options) (*DB, error) {
 func (db *DB) path() string    { return filepath.Join(db.dir, FileName) }
 func (db *DB) newPath() string { return db.path() + ".new" }
 
-// Rebuilt returns the reason that [Open] discarded the state, or "" if it was kept.
-func (db *DB) Rebuilt() string { return db.rebuildReason }
+// RebuildReason returns the reason that [Open] discarded the state, or "" if it was kept.
+func (db *DB) RebuildReason() string { return db.rebuildReason }
 
 // Applied is the index of the last applied entry.
 func (db *DB) Applied() uint64 { return db.currentMeta().index }

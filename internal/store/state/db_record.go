@@ -29,7 +29,7 @@ type Record struct {
 // Object decodes the record, and sets the object's timestamps and version. It fails if a newer release wrote a kind or
 // data that this release cannot decode.
 func (r Record) Object() (resource.Object, error) {
-	kind, ok := resource.ByName(r.Key.Kind)
+	kind, ok := resource.KindByName(r.Key.Kind)
 	if !ok {
 		return nil, fmt.Errorf("stored %s: the kind is unknown to this version", r.Key)
 	}

@@ -44,6 +44,6 @@ var (
 	clusterKinds = []string{Member, Session, Lock, Setting, Candidate, Listed, Part, PendingSchema}
 )
 
-// Internal reports whether kind is reserved for the store, as opposed to a user-facing kind registered in package
+// IsInternalKind reports whether kind is reserved for the store, as opposed to a user-facing kind registered in package
 // resource.
-func Internal(kind string) bool { return slices.Contains(internalKinds, kind) }
+func IsInternalKind(kind string) bool { return slices.Contains(internalKinds, kind) }

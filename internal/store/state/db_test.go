@@ -21,8 +21,8 @@ func TestReopen(t *testing.T) {
 	s.must(del("namespace", "default"), del("service", "a"))
 	before := s.Changelog()
 	s.reopen()
-	if s.Rebuilt() != "" || s.Changelog() != before || s.Applied() != s.index {
-		t.Errorf("rebuilt %q, %+v instead of %+v", s.Rebuilt(), s.Changelog(), before)
+	if s.RebuildReason() != "" || s.Changelog() != before || s.Applied() != s.index {
+		t.Errorf("rebuilt %q, %+v instead of %+v", s.RebuildReason(), s.Changelog(), before)
 	}
 	if _, ok := s.get(resource.Key{Kind: "namespace", Name: "default"}); ok {
 		t.Error("namespace default came back")
@@ -92,7 +92,7 @@ func TestUncleanEnd(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := db.Rebuilt(); !strings.Contains(got, tt.rebuilt) || (got == "") != (tt.rebuilt == "") {
+			if got := db.RebuildReason(); !strings.Contains(got, tt.rebuilt) || (got == "") != (tt.rebuilt == "") {
 				t.Errorf("rebuilt %q, want %q", got, tt.rebuilt)
 			}
 

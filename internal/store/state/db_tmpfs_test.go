@@ -63,7 +63,7 @@ func fill(t *testing.T, dir string, free int64) {
 }
 
 func ignoreNoSpace(err error) error {
-	if NoSpace(err) {
+	if IsDiskFull(err) {
 		return nil
 	}
 	return err
@@ -137,8 +137,8 @@ func (p *pair) reopen() {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	if db.Rebuilt() != "" {
-		p.t.Fatalf("it was thrown away: %s", db.Rebuilt())
+	if db.RebuildReason() != "" {
+		p.t.Fatalf("it was thrown away: %s", db.RebuildReason())
 	}
 
 	p.small = db
@@ -242,7 +242,7 @@ func (p *pair) step() {
 			p.t.Fatal(err)
 		}
 		if err := p.small.Restore(&snap); err != nil {
-			if !NoSpace(err) {
+			if !IsDiskFull(err) {
 				p.t.Fatal(err)
 			}
 			p.failures++

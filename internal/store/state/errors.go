@@ -36,8 +36,11 @@ func (e *StorageError) Error() string { return "write state.db: " + e.Err.Error(
 // Unwrap returns the cause.
 func (e *StorageError) Unwrap() error { return e.Err }
 
-// NoSpace reports whether err means that the disk is full. Existing data is intact, and the condition may be temporary.
-func NoSpace(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+// IsDiskFull reports whether err means that the disk is full. Existing data is intact, and the condition may be
+// temporary.
+func IsDiskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
 
 // OpError is the failure of one operation of a command. An outcome's error wraps an OpError for each reported failure,
 // and [errors.As] finds the first.
@@ -85,7 +88,7 @@ func (p *plan) joinFailures(firstOp, ops int) error {
 		if ops > 1 { // say which resource is meant
 			text = resource.ProblemOf(failed.key, text)
 			for i, f := range fields {
-				fields[i] = f.In(failed.key)
+				fields[i] = f.WithResource(failed.key)
 			}
 		}
 

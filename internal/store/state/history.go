@@ -74,7 +74,7 @@ func (b *batch) recordHistory(cmd *Command, p *plan) error {
 	seen := map[resource.Key]bool{}
 	for _, c := range cmd.changes {
 		e := p.touched[c.key]
-		if e == nil || seen[c.key] || Internal(c.key.Kind) {
+		if e == nil || seen[c.key] || IsInternalKind(c.key.Kind) {
 			continue
 		}
 		seen[c.key] = true

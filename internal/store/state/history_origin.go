@@ -27,8 +27,9 @@ type Origin struct {
 // Deploys reports whether the change comes from resource files. Any other change is a manual one.
 func (o Origin) Deploys() bool { return o.Source == "file" || o.Deployment }
 
-// AtLevel returns o without the details that nodes of a feature level cannot decode. A change is valid without them.
-func (o Origin) AtLevel(level int) Origin {
+// ForFeatureLevel returns o without the details that nodes of a feature level cannot decode. A change is valid without
+// them.
+func (o Origin) ForFeatureLevel(level int) Origin {
 	o.Deployment = o.Deployment && level >= LevelDeployments
 	if level < LevelPersons {
 		o.Person = ""
@@ -56,15 +57,15 @@ func OriginOf(ctx context.Context) Origin {
 	return o
 }
 
-// Keeps reports whether the history should record a command with origin o and these operations. Canary events and
-// changes to user-facing resources are recorded, and changes to [Internal] kinds are not. A command that changes only
-// documents is recorded only if o.Source is set, which excludes writes by modules and other programs.
-func (o Origin) Keeps(ops []Op) bool {
+// KeepsInHistory reports whether the history should record a command with origin o and these operations. Canary events
+// and changes to user-facing resources are recorded, and changes to [IsInternalKind] kinds are not. A command that
+// changes only documents is recorded only if o.Source is set, which excludes writes by modules and other programs.
+func (o Origin) KeepsInHistory(ops []Op) bool {
 	if o.Canary.ID != "" {
 		return true
 	}
 	for _, op := range ops {
-		if op.Only || Internal(op.Key.Kind) {
+		if op.Only || IsInternalKind(op.Key.Kind) {
 			continue
 		}
 		if op.Key.Kind != "document" || o.Source != "" {

@@ -24,7 +24,7 @@ func TestOriginKeeps(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			if got := (Origin{Source: tt.source}).Keeps(tt.ops); got != tt.want {
+			if got := (Origin{Source: tt.source}).KeepsInHistory(tt.ops); got != tt.want {
 				t.Errorf("got %t", got)
 			}
 		})

@@ -116,9 +116,9 @@ func (r *Reader) Get(key resource.Key) (Record, bool, error) {
 	return s.record(key), true, nil
 }
 
-// Claimant returns the resource of a kind and namespace that holds the unique value token ([resource.Claim.Token]), or
-// false if there is none. The record stays valid after the view ends.
-func (r *Reader) Claimant(kind, namespace, token string) (Record, bool, error) {
+// ClaimOwner returns the resource of a kind and namespace that holds the unique value token ([resource.Claim.Token]),
+// or false if there is none. The record stays valid after the view ends.
+func (r *Reader) ClaimOwner(kind, namespace, token string) (Record, bool, error) {
 	key := resource.Key{Kind: kind, Namespace: namespace}
 	name := r.tx.Bucket(bucketClaims).Get(claimKey(key, token))
 	if name == nil {
@@ -241,11 +241,11 @@ func (r *Reader) list(
 	}
 }
 
-// Level treats resource names as slash-separated paths, and lists the direct children of the directory prefix. It
-// yields each name that begins with prefix, cut at the first slash after prefix. A name appears twice if it is both a
-// resource and a directory. The contents of subdirectories are not read. Iteration stops with ctx's error if ctx is
+// DirectChildren treats resource names as slash-separated paths, and lists the direct children of the directory prefix.
+// It yields each name that begins with prefix, cut at the first slash after prefix. A name appears twice if it is both
+// a resource and a directory. The contents of subdirectories are not read. Iteration stops with ctx's error if ctx is
 // done.
-func (r *Reader) Level(ctx context.Context, kind, namespace, prefix string) iter.Seq2[string, error] {
+func (r *Reader) DirectChildren(ctx context.Context, kind, namespace, prefix string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		bucket := r.tx.Bucket(bucketResources).Bucket([]byte(kind))
 		if bucket == nil {

@@ -163,7 +163,7 @@ func TestUntilMissesNoChange(t *testing.T) {
 	s := open(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	looks := 0
-	err := s.Until(ctx, func() bool {
+	err := s.WaitUntil(ctx, func() bool {
 		looks++
 		if looks == 1 { // a change comes just after the condition looked, and then none
 			s.must(put(t, service("a", "http://a")))

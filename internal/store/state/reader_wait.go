@@ -90,15 +90,15 @@ func (db *DB) WaitVersion(ctx context.Context, version uint64) error {
 	if version < minJumpedVersion {
 		return db.Wait(ctx, version)
 	}
-	return db.Until(ctx, func() bool {
+	return db.WaitUntil(ctx, func() bool {
 		m := db.currentMeta()
 		return m.version(m.index) >= version
 	})
 }
 
-// Until blocks until condition returns true, calling it again whenever new log entries have been applied. An entry that
-// is applied while condition runs also triggers another call. The errors are those of [DB.Wait].
-func (db *DB) Until(ctx context.Context, condition func() bool) error {
+// WaitUntil blocks until condition returns true, calling it again whenever new log entries have been applied. An entry
+// that is applied while condition runs also triggers another call. The errors are those of [DB.Wait].
+func (db *DB) WaitUntil(ctx context.Context, condition func() bool) error {
 	for {
 		next := db.Applied() + 1
 		if condition() {

@@ -53,7 +53,7 @@ func TestViewAcrossRestore(t *testing.T) {
 	s.must(put(t, service("more", "http://a")))
 	hash := s.Hash()
 	s.reopen()
-	if s.Hash() != hash || s.Rebuilt() != "" {
+	if s.Hash() != hash || s.RebuildReason() != "" {
 		t.Error("another state after restart")
 	}
 }

@@ -11,10 +11,10 @@ import (
 // graceAfterCancel is how long a handler may still read and write after its request was canceled.
 const graceAfterCancel = time.Second
 
-// Limit returns a copy of r that is canceled when the server shuts down. Once closing is done, it calls shouldCancel
-// every interval, and cancels the request when that returns true. Blocked reads and writes then fail too. The handler
-// must call release before it returns.
-func Limit(
+// CancelOnShutdown returns a copy of r that is canceled when the server shuts down. Once closing is done, it calls
+// shouldCancel every interval, and cancels the request when that returns true. Blocked reads and writes then fail too.
+// The handler must call release before it returns.
+func CancelOnShutdown(
 	closing context.Context, w http.ResponseWriter, r *http.Request, interval time.Duration, shouldCancel func() bool,
 ) (limited *http.Request, release func()) {
 	ctx, cancel := context.WithCancel(r.Context())
@@ -65,8 +65,8 @@ func interrupt(w http.ResponseWriter) {
 	_ = control.SetWriteDeadline(time.Now())
 }
 
-// Closing returns a context that is done when a server stops accepting connections, or parent is done.
-func Closing(parent context.Context, server interface{ RegisterOnShutdown(func()) }) context.Context {
+// ShutdownContext returns a context that is done when a server stops accepting connections, or parent is done.
+func ShutdownContext(parent context.Context, server interface{ RegisterOnShutdown(func()) }) context.Context {
 	closing, cancel := context.WithCancel(parent)
 	server.RegisterOnShutdown(cancel)
 	return closing

@@ -15,7 +15,7 @@ func TestLimitEndsBlockedWrite(t *testing.T) {
 	returned := make(chan error)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked := 0
-		r, release := Limit(closing, w, r, time.Millisecond, func() bool { asked++; return asked == 3 })
+		r, release := CancelOnShutdown(closing, w, r, time.Millisecond, func() bool { asked++; return asked == 3 })
 		defer release()
 		for chunk := make([]byte, 1<<20); ; {
 			if _, err := w.Write(chunk); err != nil {

@@ -87,8 +87,8 @@ func (t *Transport) Close() {
 	t.idleHTTPS.close()
 }
 
-// LeaveTLS leaves all requests for https URLs to the fallback. It must be called before the first request.
-func (t *Transport) LeaveTLS() { t.tls = nil }
+// LeaveTLSToFallback leaves all requests for https URLs to the fallback. It must be called before the first request.
+func (t *Transport) LeaveTLSToFallback() { t.tls = nil }
 
 // RoundTrip implements [http.RoundTripper]. Ordinary requests go to an http or https URL, have a common method, and a
 // body of known length or none.

@@ -85,7 +85,7 @@ func throughProxy(
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Request, s.Answer = conn.request(), http1test.Steady(string(got))
+	s.Request, s.Answer = conn.request(), http1test.WithoutVariableHeaders(string(got))
 	return s
 }
 

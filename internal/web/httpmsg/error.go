@@ -24,8 +24,8 @@ var ErrBodyTimeout = fmt.Errorf(
 	ErrStalled,
 )
 
-// BodyTimeout returns a 408 error if a read of the client's body has failed at the server's deadline, or else nil.
-func BodyTimeout(err error) *StatusError {
+// AsBodyTimeout returns a 408 error if a read of the client's body has failed at the server's deadline, or else nil.
+func AsBodyTimeout(err error) *StatusError {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return nil
 	}

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// AcceptReadable removes the content codings that responseModifier cannot read from Accept-Encoding. Usually there are
-// none, and the header, which may be signed, stays as it is.
-func AcceptReadable(h http.Header) {
+// DropUnreadableEncodings removes the content codings that responseModifier cannot read from Accept-Encoding. Usually
+// there are none, and the header, which may be signed, stays as it is.
+func DropUnreadableEncodings(h http.Header) {
 	kept := make([]string, 0, 8)
 	removed := false
 	for _, line := range h["Accept-Encoding"] {

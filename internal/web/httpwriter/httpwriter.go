@@ -6,8 +6,8 @@ import (
 	"net/http"
 )
 
-// Final reports whether a status ends the headers of a response.
-func Final(status int) bool {
+// IsFinalStatus reports whether a status ends the headers of a response.
+func IsFinalStatus(status int) bool {
 	return status >= http.StatusOK || status == http.StatusSwitchingProtocols
 }
 
@@ -28,7 +28,7 @@ type Interceptor struct {
 // WriteHeader implements [http.ResponseWriter].
 func (w *Interceptor) WriteHeader(status int) {
 	if !w.final {
-		w.final = Final(status)
+		w.final = IsFinalStatus(status)
 		w.Hook.BeforeHeader(status)
 	}
 	if !w.Drop {
@@ -99,7 +99,7 @@ type Recorder struct {
 
 // WriteHeader implements [http.ResponseWriter].
 func (w *Recorder) WriteHeader(status int) {
-	if w.Status == 0 && Final(status) {
+	if w.Status == 0 && IsFinalStatus(status) {
 		w.Status = status
 		w.Sent = w.Header().Clone()
 	}

@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// Last returns the end of an escaped path that decodes to n bytes: for /a%20b and 2, that is %20b.
-func Last(escaped string, n int) string {
+// EscapedSuffix returns the end of an escaped path that decodes to n bytes: for /a%20b and 2, that is %20b.
+func EscapedSuffix(escaped string, n int) string {
 	start := len(escaped)
 	for ; n > 0 && start > 0; n-- {
 		if start >= 3 && encodedLen(escaped[start-3:]) == 3 {

@@ -13,10 +13,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
-// Normal returns the path of a URL in the form in which paths and patterns are compared. That form is decoded, except
+// NormalOf returns the path of a URL in the form in which paths and patterns are compared. That form is decoded, except
 // for %2F, which must not become a slash. A literal % that would look like the beginning of %2F or %25 is written as
-// %25. Use [Value] to decode a part of the result fully.
-func Normal(u *url.URL) string {
+// %25. Use [DecodeNormal] to decode a part of the result fully.
+func NormalOf(u *url.URL) string {
 	if u.RawPath != "" { // otherwise no slash is escaped
 		if escaped := u.EscapedPath(); hasEscapedSlash(escaped) {
 			return Normalize(escaped)
@@ -28,7 +28,7 @@ func Normal(u *url.URL) string {
 	return escapePercents.Replace(u.Path)
 }
 
-// Normalize is [Normal] for an escaped path, or a part of one. A % that begins no escape stands for itself.
+// Normalize is [NormalOf] for an escaped path, or a part of one. A % that begins no escape stands for itself.
 func Normalize(escaped string) string {
 	if strings.IndexByte(escaped, '%') < 0 {
 		return escaped
@@ -40,8 +40,8 @@ func Normalize(escaped string) string {
 	return strings.Join(parts, "%2F")
 }
 
-// Value decodes the escapes that remain in a part of a normal path: a%2Fb becomes a/b.
-func Value(normal string) string {
+// DecodeNormal decodes the escapes that remain in a part of a normal path: a%2Fb becomes a/b.
+func DecodeNormal(normal string) string {
 	if strings.IndexByte(normal, '%') < 0 {
 		return normal
 	}
@@ -96,9 +96,9 @@ func Set(u *url.URL, escaped string) {
 	u.RawPath = escaped
 }
 
-// Valid escapes the characters that clients send in paths although RFC 3986 forbids them, such as |. If a path has one,
-// net/url discards all of its escapes, which turns %2F into a slash.
-func Valid(escaped string) string { return text.PercentEncode(escaped, "\"#<>?\\^`{|}") }
+// EscapeInvalidChars escapes the characters that clients send in paths although RFC 3986 forbids them, such as |. If a
+// path has one, net/url discards all of its escapes, which turns %2F into a slash.
+func EscapeInvalidChars(escaped string) string { return text.PercentEncode(escaped, "\"#<>?\\^`{|}") }
 
 // Param is a parameter of a route's pattern, with its unescaped value.
 type Param struct{ Name, Value string }

@@ -36,13 +36,13 @@ func TestNormal(t *testing.T) {
 	for target, want := range tests {
 		t.Run(target, func(t *testing.T) {
 			u := parse(t, target)
-			if got := urlpath.Normal(u); got != want.normal {
+			if got := urlpath.NormalOf(u); got != want.normal {
 				t.Errorf("Normal = %q, want %q", got, want.normal)
 			}
 			if got := urlpath.Normalize(target); got != want.normal {
 				t.Errorf("Normalize = %q, want %q", got, want.normal)
 			}
-			if got := urlpath.Value(want.normal); got != want.value {
+			if got := urlpath.DecodeNormal(want.normal); got != want.value {
 				t.Errorf("Value = %q, want %q", got, want.value)
 			}
 		})
@@ -62,7 +62,7 @@ func FuzzNormal(f *testing.F) {
 			if err != nil || !strings.HasPrefix(target, "/") || strings.Contains(target, "?") {
 				t.Skip()
 			}
-			if got := urlpath.Value(urlpath.Normal(u)); got != u.Path {
+			if got := urlpath.DecodeNormal(urlpath.NormalOf(u)); got != u.Path {
 				t.Errorf("Value(Normal(%q)) = %q, want %q", target, got, u.Path)
 			}
 
@@ -75,7 +75,7 @@ func FuzzNormal(f *testing.F) {
 				all = append(all, text)
 			}
 
-			return urlpath.Normal(u), strings.Join(all, "\x00/\x00")
+			return urlpath.NormalOf(u), strings.Join(all, "\x00/\x00")
 		}
 
 		normalA, decodedA := segments(a)
@@ -124,7 +124,7 @@ func TestRespell(t *testing.T) {
 
 func TestLast(t *testing.T) {
 	for n, want := range []string{"", "b", "%2Fb", "a%2Fb", "/a%2Fb", "/a%2Fb"} {
-		if got := urlpath.Last("/a%2Fb", n); got != want {
+		if got := urlpath.EscapedSuffix("/a%2Fb", n); got != want {
 			t.Errorf("Last(%d) = %q, want %q", n, got, want)
 		}
 	}

@@ -27,7 +27,7 @@ func compactLog(d Dir) (old *bolt.DB, err error) {
 	path := d.path(LogFile)
 	temp := path + ".compact"
 
-	err = Safely(func() (err error) {
+	err = CatchPanic(func() (err error) {
 		old, err = bolt.Open(path, 0o600, LogOptions(false)) // for writing, which takes the exclusive lock
 		return err
 	})

@@ -80,7 +80,7 @@ func OpenLog(d Dir) (*Log, error) {
 	if worthCompacting(report, d.CompactSize) {
 		old, err := compactLog(d)
 		switch {
-		case state.NoSpace(err):
+		case state.IsDiskFull(err):
 			d.Logger().Warn("not enough disk space to compact the raft log; skipping", zap.Error(err))
 		case err != nil:
 			return nil, err
@@ -110,14 +110,14 @@ func OpenLog(d Dir) (*Log, error) {
 
 // openBolt opens raft.db. A new file that a full disk left incomplete is removed, because it would look damaged.
 func openBolt(d Dir, fresh bool) (opened *raftboltdb.BoltStore, err error) {
-	err = Safely(func() error {
+	err = CatchPanic(func() error {
 		opened, err = raftboltdb.New(raftboltdb.Options{Path: d.path(LogFile), BoltOptions: LogOptions(false)})
 		return err
 	})
 	switch {
 	case isLockTimeout(err):
 		return nil, inUseError(d)
-	case fresh && state.NoSpace(err):
+	case fresh && state.IsDiskFull(err):
 		err = errors.Join(err, atomicfile.Remove(d.path(LogFile)))
 	}
 	if err != nil {
@@ -142,7 +142,7 @@ func checkLog(d Dir) (report boltfile.Report, err error) {
 	}
 
 	var shared *bolt.DB
-	err = Safely(func() (err error) {
+	err = CatchPanic(func() (err error) {
 		shared, err = bolt.Open(path, 0o600, LogOptions(true)) // read-only
 		return err
 	})
@@ -181,7 +181,7 @@ func (l *Log) Close() error {
 func writePIDFile(d Dir) error {
 	text := fmt.Sprintf("%d %s\n", os.Getpid(), time.Now().UTC().Format(time.RFC3339))
 	err := atomicfile.Write(d.path(LockFile), []byte(text), false)
-	if state.NoSpace(err) {
+	if state.IsDiskFull(err) {
 		d.Logger().Warn("failed to write the PID file, which is only informational", zap.Error(err))
 		return nil
 	}

@@ -45,7 +45,7 @@ type RetryingStore struct {
 
 	mu            sync.Mutex
 	failures      []failure
-	cancelWatcher context.CancelCauseFunc // cancels the context of WhileWorking; may be nil
+	cancelWatcher context.CancelCauseFunc // cancels the context of UntilFailure; may be nil
 }
 
 // failure is an operation that is currently failing.
@@ -55,9 +55,9 @@ type failure struct {
 	since     time.Time
 }
 
-// Start enables retries, and is called just before raft starts its goroutines. Before that, a failed log or stable
-// store operation returns its error immediately.
-func (s *RetryingStore) Start() { s.running.Store(true) }
+// EnableRetries enables retries, and is called just before raft starts its goroutines. Before that, a failed log or
+// stable store operation returns its error immediately.
+func (s *RetryingStore) EnableRetries() { s.running.Store(true) }
 
 // Failed returns the current failures, or nil.
 func (s *RetryingStore) Failed() error {
@@ -75,9 +75,9 @@ func (s *RetryingStore) failedLocked() error {
 	return errors.Join(errs...)
 }
 
-// WhileWorking returns a context that is canceled on the first storage failure, with the failure as its cause. It
+// UntilFailure returns a context that is canceled on the first storage failure, with the failure as its cause. It
 // supports one caller at a time.
-func (s *RetryingStore) WhileWorking(ctx context.Context) (context.Context, context.CancelFunc) {
+func (s *RetryingStore) UntilFailure(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,9 +115,9 @@ func (s *RetryingStore) Stalled() error {
 // Options.Stall divided by this value.
 const failureStallDivisor = 8
 
-// Note records that the named operation failed with err. A nil err records that the operation works again. It logs only
-// the first failure and the recovery.
-func (s *RetryingStore) Note(operation string, err error) {
+// RecordResult records that the named operation failed with err. A nil err records that the operation works again. It
+// logs only the first failure and the recovery.
+func (s *RetryingStore) RecordResult(operation string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil && s.cancelWatcher != nil {
@@ -142,8 +142,8 @@ func (s *RetryingStore) Note(operation string, err error) {
 	}
 }
 
-// Blocked records whether writes to the state are currently failing; see [RetryingStore.Stalled].
-func (s *RetryingStore) Blocked(blocked bool) {
+// SetStateBlocked records whether writes to the state are currently failing; see [RetryingStore.Stalled].
+func (s *RetryingStore) SetStateBlocked(blocked bool) {
 	if !blocked {
 		s.blockedSince.Store(nil)
 		return
@@ -154,13 +154,13 @@ func (s *RetryingStore) Blocked(blocked bool) {
 
 // Retry runs op until it succeeds. It returns false if the store is closed first.
 func (s *RetryingStore) Retry(operation string, op func() error) bool {
-	err := Safely(op)
+	err := CatchPanic(op)
 	if err == nil {
 		return true
 	}
 
 	for pause := s.Pause; ; pause = min(2*pause, 100*s.Pause) {
-		s.Note(operation, err)
+		s.RecordResult(operation, err)
 		timer := time.NewTimer(pause)
 		select {
 		case <-timer.C:
@@ -168,15 +168,15 @@ func (s *RetryingStore) Retry(operation string, op func() error) bool {
 			timer.Stop()
 			return false
 		}
-		if err = Safely(op); err == nil {
-			s.Note(operation, nil)
+		if err = CatchPanic(op); err == nil {
+			s.RecordResult(operation, nil)
 			return true
 		}
 	}
 }
 
-// Safely turns a panic of the database into an error.
-func Safely(op func() error) (err error) {
+// CatchPanic turns a panic of the database into an error.
+func CatchPanic(op func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("panic: %v", p)
@@ -190,7 +190,7 @@ func Safely(op func() error) (err error) {
 // returned the error.
 func (s *RetryingStore) callForRaft(operation string, op func() error) error {
 	if !s.running.Load() {
-		return Safely(op)
+		return CatchPanic(op)
 	}
 
 	var result error
@@ -251,7 +251,7 @@ func (s *RetryingStore) StoreLogs(entries []*raft.Log) error {
 
 // DeleteRange implements raft.LogStore. It is not retried, because raft handles its errors without panicking.
 func (s *RetryingStore) DeleteRange(first, last uint64) error {
-	return Safely(func() error { return s.Logs.DeleteRange(first, last) })
+	return CatchPanic(func() error { return s.Logs.DeleteRange(first, last) })
 }
 
 // Set implements raft.StableStore.

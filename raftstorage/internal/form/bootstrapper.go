@@ -56,9 +56,9 @@ const (
 	statusFormed    = "formed"
 )
 
-// Round runs one step of the bootstrap protocol. It returns the reason why this server must keep waiting, or "" if
+// RunRound runs one step of the bootstrap protocol. It returns the reason why this server must keep waiting, or "" if
 // there is a cluster to join or the bootstrap has begun. It is not safe for concurrent use.
-func (b *Bootstrapper) Round(ctx context.Context, survey Survey) (string, error) {
+func (b *Bootstrapper) RunRound(ctx context.Context, survey Survey) (string, error) {
 	promised := b.pledge.Promises().Promised
 	self, _ := b.host.Self()
 	switch {
@@ -202,11 +202,11 @@ const (
 	methodStatus  = "fate"    // query a proposal's status
 )
 
-// Methods returns the RPC names that [Bootstrapper.Answer] handles. Their body is a [Proposal].
+// Methods returns the RPC names that [Bootstrapper.HandleRPC] handles. Their body is a [Proposal].
 func Methods() []string { return []string{methodPromise, methodRelease, methodStatus} }
 
-// Answer handles a bootstrap RPC from the server identified by senderID.
-func (b *Bootstrapper) Answer(method, senderID string, p Proposal) (any, error) {
+// HandleRPC handles a bootstrap RPC from the server identified by senderID.
+func (b *Bootstrapper) HandleRPC(method, senderID string, p Proposal) (any, error) {
 	switch {
 	case method == methodStatus:
 		return b.statusOf(p)
@@ -224,7 +224,7 @@ func (b *Bootstrapper) acceptProposal(proposal Proposal) error {
 	self, expect := b.host.Self()
 	listed, isListed := proposal.findServer(self.ID)
 	id, member := b.host.Cluster()
-	bound := b.pledge.Bound(id)
+	bound := b.pledge.BoundClusterID(id)
 
 	switch {
 	case member && bound == proposal.Cluster:

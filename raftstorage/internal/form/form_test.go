@@ -85,7 +85,7 @@ func (g *gathering) call(from, address, method string, in, out any) error {
 		if err := json.Unmarshal(data, &p); err != nil {
 			return nil, err
 		}
-		return s.Answer(method, from, p)
+		return s.HandleRPC(method, from, p)
 	}
 	if g.rnd.Float64() < g.loss && method == methodPromise {
 		g.late = append(g.late, func() { _, _ = handle() })
@@ -126,7 +126,7 @@ func (g *gathering) step(t *testing.T, address string) {
 		}
 	}
 
-	if _, err := s.Round(t.Context(), Survey{Waiting: waiting}); err != nil {
+	if _, err := s.RunRound(t.Context(), Survey{Waiting: waiting}); err != nil {
 		t.Error(err)
 	}
 }
@@ -188,7 +188,7 @@ func TestPromises(t *testing.T) {
 	if err := p.promise(one); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("a proposal that came late: %v", err)
 	}
-	if err := p.Join("c9"); err == nil {
+	if err := p.PromiseToJoin("c9"); err == nil {
 		t.Error("a server that has promised joins another cluster")
 	}
 
@@ -200,7 +200,7 @@ func TestPromises(t *testing.T) {
 
 	must(t, p.release("c1"))
 	must(t, p.release("c3"))
-	must(t, p.Join("c9"))
+	must(t, p.PromiseToJoin("c9"))
 	if err := p.promise(one); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("a promise while joining: %v", err)
 	}

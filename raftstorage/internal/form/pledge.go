@@ -108,9 +108,9 @@ func (p *Pledge) Promises() Promises {
 	return p.promises
 }
 
-// Bound returns the ID of the cluster that this server is in or has promised to join, or "". id is the cluster ID in
-// the server's state. While a recovery is pending, it returns the recovery's new ID instead of id.
-func (p *Pledge) Bound(id string) string {
+// BoundClusterID returns the ID of the cluster that this server is in or has promised to join, or "". id is the cluster
+// ID in the server's state. While a recovery is pending, it returns the recovery's new ID instead of id.
+func (p *Pledge) BoundClusterID(id string) string {
 	v := p.Promises()
 	return cmp.Or(v.Recovering, id, v.Cluster())
 }
@@ -206,8 +206,9 @@ func (p *Pledge) release(cluster string) error {
 	})
 }
 
-// Join durably records that this server is about to join cluster. It fails if the server has committed to another one.
-func (p *Pledge) Join(cluster string) error {
+// PromiseToJoin durably records that this server is about to join cluster. It fails if the server has committed to
+// another one.
+func (p *Pledge) PromiseToJoin(cluster string) error {
 	v := p.Promises()
 	if v.Joining == cluster || (v.Promised != nil && v.Promised.Cluster == cluster) {
 		return nil

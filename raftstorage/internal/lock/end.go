@@ -54,8 +54,8 @@ func (m *Manager) deleteSession(ctx context.Context, s *session) error {
 	}
 }
 
-// Yield releases all of this node's locks by ending its session. Unlike after Close, the Manager stays usable.
-func (m *Manager) Yield(ctx context.Context) {
+// ReleaseAll releases all of this node's locks by ending its session. Unlike after Close, the Manager stays usable.
+func (m *Manager) ReleaseAll(ctx context.Context) {
 	m.mu.Lock()
 	s := m.session
 	m.session = nil
@@ -87,7 +87,7 @@ func (m *Manager) Close() {
 	m.closed = true
 	m.mu.Unlock()
 
-	m.Yield(m.ctx)
+	m.ReleaseAll(m.ctx)
 	m.cancel(m.errClosed)
 	m.wg.Wait()
 }

@@ -14,8 +14,8 @@ type sighting struct {
 	since   time.Time
 }
 
-// Watch expires the sessions of dead nodes until stop is closed.
-func (m *Manager) Watch(stop <-chan struct{}) {
+// ExpireSessions expires the sessions of dead nodes until stop is closed.
+func (m *Manager) ExpireSessions(stop <-chan struct{}) {
 	tick := time.NewTicker(m.timing.Tick)
 	defer tick.Stop()
 	for {

@@ -53,7 +53,7 @@ func newGround(t testing.TB, timing Timing) *ground {
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
-		watching.Watch(stop)
+		watching.ExpireSessions(stop)
 	}()
 	t.Cleanup(func() { close(stop); <-stopped })
 	return g

@@ -7,9 +7,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// Reclaim releases, in the background, the locks that this node held before it restarted, so that other nodes need not
-// wait for them to expire. Call it before this node takes any lock.
-func (m *Manager) Reclaim() {
+// ReleaseFromBeforeRestart releases, in the background, the locks that this node held before it restarted, so that
+// other nodes need not wait for them to expire. Call it before this node takes any lock.
+func (m *Manager) ReleaseFromBeforeRestart() {
 	earlier := map[string]bool{}
 	server := m.serverID()
 	// This call only collects the names of this server's sessions, so it selects none.

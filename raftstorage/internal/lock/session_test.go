@@ -178,7 +178,7 @@ func TestReclaim(t *testing.T) {
 		kill(a)
 		again, side := g.node("a")
 		side.cut.Store(true)
-		again.Reclaim()
+		again.ReleaseFromBeforeRestart()
 		side.cut.Store(false)
 		mustLock(t, b, "x")
 		if _, err := g.apply(kept.Fence()); err != nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pipeline wraps raft's AppendEntries pipeline. Like [Transport.Append], it limits the size of requests and sends
+// pipeline wraps raft's AppendEntries pipeline. Like [Transport.AppendOnce], it limits the size of requests and sends
 // nothing while this node's disk is stalled.
 type pipeline struct {
 	raft.AppendPipeline

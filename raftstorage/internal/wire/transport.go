@@ -157,9 +157,9 @@ func (t *Transport) sendAsLeader(
 	return err
 }
 
-// Retain releases what the transport holds for servers that are no longer members. Raft never closes their pooled
-// connections, and can only close those of all servers, so the members are dialed again.
-func (t *Transport) Retain(isMember func(id string) bool) {
+// ForgetNonMembers releases what the transport holds for servers that are no longer members. Raft never closes their
+// pooled connections, and can only close those of all servers, so the members are dialed again.
+func (t *Transport) ForgetNonMembers(isMember func(id string) bool) {
 	for key := range t.approvedTerms.Range {
 		if id := key.(raft.ServerID); !isMember(string(id)) {
 			t.approvedTerms.Delete(id)
@@ -181,7 +181,7 @@ func (t *Transport) SetHeartbeatHandler(handler func(raft.RPC)) {
 func (t *Transport) AppendEntries(
 	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
-	err := t.Append(id, target, args, resp)
+	err := t.AppendOnce(id, target, args, resp)
 	// A heartbeat's success wakes the waiting calls. Any other call that fails waits for that, and is then repeated.
 	switch {
 	case isHeartbeat(args):
@@ -189,13 +189,13 @@ func (t *Transport) AppendEntries(
 			t.heartbeatWaiters.notify(id)
 		}
 	case err != nil && t.heartbeatWaiters.await(id, t.done):
-		return t.Append(id, target, args, resp)
+		return t.AppendOnce(id, target, args, resp)
 	}
 	return err
 }
 
-// Append is like AppendEntries but does not wait for an unreachable server to return.
-func (t *Transport) Append(
+// AppendOnce is like AppendEntries but does not wait for an unreachable server to return.
+func (t *Transport) AppendOnce(
 	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	if err := t.checkStalled(); err != nil {

@@ -320,7 +320,7 @@ func (e *entry) describe() Domain {
 	d := Domain{
 		Key:      e.res.Key(),
 		Version:  e.res.Version,
-		Port:     e.res.Scopes()[0], // the ports, or 0 if it has none
+		Port:     e.res.PortsOrZero()[0], // the ports, or 0 if it has none
 		TLS:      e.res.TLS,
 		Prefetch: e.res.Prefetch,
 		HasOwn:   e.res.Cert != "",

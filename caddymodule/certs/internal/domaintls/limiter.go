@@ -170,9 +170,10 @@ func (l *Limiter) Take(o Order, now time.Time) error {
 	return nil
 }
 
-// Failed records that an order produced no certificate, so the next order for the name counts again. The failed order
-// no longer counts against the registered domain, because CAs count only issued certificates for that limit.
-func (l *Limiter) Failed(name string) {
+// ReleaseFailedOrder records that an order produced no certificate, so the next order for the name counts again. The
+// failed order no longer counts against the registered domain, because CAs count only issued certificates for that
+// limit.
+func (l *Limiter) ReleaseFailedOrder(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 

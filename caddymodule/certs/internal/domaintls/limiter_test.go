@@ -86,7 +86,7 @@ func TestLimiterOfRegisteredDomains(t *testing.T) {
 	take("b.example.co.uk", "le", "per_registered_domain")
 	take("b.example.co.uk", "internal", "") // the third of this hour
 	take("a.other.co.uk", "le", "")
-	l.Failed("example.co.uk")
+	l.ReleaseFailedOrder("example.co.uk")
 	take("example.co.uk", "le", "") // in place of the one that has failed
 	take("c.example.co.uk", "le", "per_registered_domain")
 	take("127.0.0.1", "le", "")

@@ -36,8 +36,8 @@ type Record struct {
 	Next time.Time
 }
 
-// Log tracks the issuance state of each name. It also tracks failures that apply to a group of names; see [Scopes]. It
-// is safe for concurrent use.
+// Log tracks the issuance state of each name. It also tracks failures that apply to a group of names; see
+// [BackoffScopes]. It is safe for concurrent use.
 type Log struct {
 	mu      sync.RWMutex
 	records map[string]Record
@@ -97,14 +97,14 @@ func (l *Log) evict() {
 	delete(l.records, victim)
 }
 
-// Obtaining records the start of issuance.
-func (l *Log) Obtaining(name string, now time.Time) {
+// RecordAttempt records the start of issuance.
+func (l *Log) RecordAttempt(name string, now time.Time) {
 	l.update(name, func(r *Record) { r.Obtaining = now })
 }
 
-// GivenUp marks issuance for name as no longer in progress, without recording a failure for name. It is used when
-// the failure is recorded for a group of names instead; see [Scopes].
-func (l *Log) GivenUp(name string) {
+// EndAttempt marks issuance for name as no longer in progress, without recording a failure for name. It is used when
+// the failure is recorded for a group of names instead; see [BackoffScopes].
+func (l *Log) EndAttempt(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
@@ -117,15 +117,15 @@ func (l *Log) GivenUp(name string) {
 	}
 }
 
-// Obtained records a successful issuance.
-func (l *Log) Obtained(name string) {
+// RecordSuccess records a successful issuance.
+func (l *Log) RecordSuccess(name string) {
 	l.update(name, func(r *Record) { *r = Record{Leaf: r.Leaf} })
 }
 
-// Served records leaf as the current certificate for name, after it was served in a handshake or found in storage.
-// If leaf is the first known certificate or expires later than the previous one, issuance has succeeded, possibly on
-// another node, so any recorded failure is cleared.
-func (l *Log) Served(name string, leaf *x509.Certificate) {
+// RecordCertificate records leaf as the current certificate for name, after it was served in a handshake or found in
+// storage. If leaf is the first known certificate or expires later than the previous one, issuance has succeeded,
+// possibly on another node, so any recorded failure is cleared.
+func (l *Log) RecordCertificate(name string, leaf *x509.Certificate) {
 	l.mu.RLock()
 	known := l.records[name].Leaf
 	l.mu.RUnlock()
@@ -147,10 +147,10 @@ var retryDelays = [...]time.Duration{
 	2 * time.Minute, 15 * time.Minute, 30 * time.Minute, time.Hour, 2 * time.Hour, 4 * time.Hour, 6 * time.Hour,
 }
 
-// Failed records a failed issuance and returns the updated record. scope is one name or a group of names; see
-// [Scopes]. The next attempt is delayed according to retryDelays, or until the retry time in the issuer's message if
-// that is later.
-func (l *Log) Failed(scope string, now time.Time, f Failure) (record Record) {
+// RecordFailure records a failed issuance and returns the updated record. scope is one name or a group of names; see
+// [BackoffScopes]. The next attempt is delayed according to retryDelays, or until the retry time in the issuer's
+// message if that is later.
+func (l *Log) RecordFailure(scope string, now time.Time, f Failure) (record Record) {
 	l.update(scope, func(r *Record) {
 		r.Obtaining = time.Time{}
 		r.Failed = now
@@ -165,9 +165,9 @@ func (l *Log) Failed(scope string, now time.Time, f Failure) (record Record) {
 	return record
 }
 
-// Learn adds a failure record from storage if it is newer than the last known failure for name. The record may come
-// from another node, or from before a restart.
-func (l *Log) Learn(name string, other Record) {
+// MergeFailure adds a failure record from storage if it is newer than the last known failure for name. The record may
+// come from another node, or from before a restart.
+func (l *Log) MergeFailure(name string, other Record) {
 	l.update(name, func(r *Record) {
 		if other.Failed.After(r.Failed) {
 			other.Leaf = r.Leaf
@@ -177,9 +177,9 @@ func (l *Log) Learn(name string, other Record) {
 	})
 }
 
-// Refused records that an order was rejected locally, without contacting an issuer, and is blocked until the given
-// time.
-func (l *Log) Refused(name string, now time.Time, problem string, until time.Time, version uint64) {
+// RecordLocalRefusal records that an order was rejected locally, without contacting an issuer, and is blocked until the
+// given time.
+func (l *Log) RecordLocalRefusal(name string, now time.Time, problem string, until time.Time, version uint64) {
 	l.update(name, func(r *Record) {
 		r.Obtaining = time.Time{}
 		r.Failed = now
@@ -188,9 +188,9 @@ func (l *Log) Refused(name string, now time.Time, problem string, until time.Tim
 	})
 }
 
-// Reconsider ends the backoff for failures that no ACME server reported, such as network errors and local limits.
+// EndLocalBackoffs ends the backoff for failures that no ACME server reported, such as network errors and local limits.
 // Call it after a reload, because the new configuration may have fixed their cause.
-func (l *Log) Reconsider() {
+func (l *Log) EndLocalBackoffs() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
@@ -201,11 +201,11 @@ func (l *Log) Reconsider() {
 	}
 }
 
-// Waits reports whether issuance for name is in backoff, and returns the failure that caused the backoff. It checks
-// all [Scopes] of the name. version is the current store revision of the name's domain, and issuers identifies its
-// current issuers. A failure is ignored if either has changed since it was recorded.
-func (l *Log) Waits(name string, now time.Time, version uint64, issuers string) (Record, bool) {
-	for _, scope := range Scopes(name) {
+// InBackoff reports whether issuance for name is in backoff, and returns the failure that caused the backoff. It checks
+// all [BackoffScopes] of the name. version is the current store revision of the name's domain, and issuers identifies
+// its current issuers. A failure is ignored if either has changed since it was recorded.
+func (l *Log) InBackoff(name string, now time.Time, version uint64, issuers string) (Record, bool) {
+	for _, scope := range BackoffScopes(name) {
 		r, _ := l.Get(scope)
 		domainChanged := version > r.Version
 		issuersChanged := r.Issuers != "" && issuers != "" && r.Issuers != issuers
@@ -219,19 +219,19 @@ func (l *Log) Waits(name string, now time.Time, version uint64, issuers string) 
 // failureRetention is how long a failure record is kept after its backoff ends, unless another attempt replaces it.
 const failureRetention = 24 * time.Hour
 
-// Ended reports whether a failure is old enough to be forgotten.
-func (r Record) Ended(now time.Time) bool {
+// IsOldFailure reports whether a failure is old enough to be forgotten.
+func (r Record) IsOldFailure(now time.Time) bool {
 	return !r.Failed.IsZero() && now.Sub(r.Next) > failureRetention
 }
 
-// Forget drops the failures for which [Record.Ended] is true.
-func (l *Log) Forget(now time.Time) {
+// ForgetOldFailures drops the failures for which [Record.IsOldFailure] is true.
+func (l *Log) ForgetOldFailures(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
 	for name, r := range l.records {
 		switch {
-		case !r.Ended(now):
+		case !r.IsOldFailure(now):
 		case r.Leaf == nil && r.Obtaining.IsZero():
 			delete(l.records, name)
 		default:

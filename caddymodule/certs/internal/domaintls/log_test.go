@@ -13,12 +13,12 @@ import (
 func TestLogEvicts(t *testing.T) {
 	t.Parallel()
 	l, now := domaintls.NewLog(), time.Now()
-	l.Failed("failed", now, domaintls.Failure{Problem: "no", Version: 1})
+	l.RecordFailure("failed", now, domaintls.Failure{Problem: "no", Version: 1})
 	for i := range 150_000 {
-		l.Obtained(fmt.Sprintf("n%d", i))
+		l.RecordSuccess(fmt.Sprintf("n%d", i))
 	}
 
-	if _, waits := l.Waits("failed", now, 1, ""); !waits {
+	if _, waits := l.InBackoff("failed", now, 1, ""); !waits {
 		t.Error("the failure is forgotten")
 	}
 	if n := len(l.All()); n > 1<<17 {
@@ -40,12 +40,12 @@ func TestLogRetries(t *testing.T) {
 			t.Errorf("attempt %d makes too many validations", i)
 		}
 
-		r := l.Failed("a", now, domaintls.Failure{Problem: "no", Type: "dns", Version: 1})
-		if _, waits := l.Waits("a", r.Next.Add(-time.Second), 1, ""); !waits || !r.Next.After(now) ||
+		r := l.RecordFailure("a", now, domaintls.Failure{Problem: "no", Type: "dns", Version: 1})
+		if _, waits := l.InBackoff("a", r.Next.Add(-time.Second), 1, ""); !waits || !r.Next.After(now) ||
 			r.Next.Sub(now) > 6*time.Hour {
 			t.Errorf("attempt %d is followed by one at %v", i, r.Next)
 		}
-		if _, waits := l.Waits("a", now, 2, ""); waits {
+		if _, waits := l.InBackoff("a", now, 2, ""); waits {
 			t.Error("a change of the domain does not let it be tried")
 		}
 
@@ -60,14 +60,14 @@ func TestLogSettles(t *testing.T) {
 	now := time.Now()
 	before, after := &x509.Certificate{NotAfter: now}, &x509.Certificate{NotAfter: now.Add(time.Hour)}
 	l := domaintls.NewLog()
-	l.Served("a", before)
-	l.Failed("a", now, domaintls.Failure{Problem: "no", Type: "dns", Version: 1})
-	l.Served("a", &x509.Certificate{NotAfter: now}) // read again
+	l.RecordCertificate("a", before)
+	l.RecordFailure("a", now, domaintls.Failure{Problem: "no", Type: "dns", Version: 1})
+	l.RecordCertificate("a", &x509.Certificate{NotAfter: now}) // read again
 	if r, _ := l.Get("a"); r.Failed.IsZero() {
 		t.Error("the certificate from before ends the failure")
 	}
 
-	l.Served("a", after)
+	l.RecordCertificate("a", after)
 	if r, _ := l.Get("a"); !r.Failed.IsZero() || !r.Next.IsZero() || r.Leaf != after {
 		t.Errorf("the record is %+v", r)
 	}
@@ -79,22 +79,22 @@ func TestLogLearnsAndReconsiders(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	l := domaintls.NewLog()
-	l.Learn("a", domaintls.Record{
+	l.MergeFailure("a", domaintls.Record{
 		Failed: now, Next: now.Add(time.Hour), Failure: domaintls.Failure{Problem: "later", Type: "dns", Version: 1},
 	})
 
-	l.Learn("a", domaintls.Record{
+	l.MergeFailure("a", domaintls.Record{
 		Failed: now.Add(-time.Hour), Failure: domaintls.Failure{Problem: "earlier", Version: 1},
 	})
-	l.Refused("limited", now, "too many", now.Add(time.Hour), 1)
-	l.Failed("local", now, domaintls.Failure{Problem: "cannot connect", Version: 1})
-	l.Reconsider()
-	if r, waits := l.Waits("a", now, 1, ""); !waits || r.Problem != "later" {
+	l.RecordLocalRefusal("limited", now, "too many", now.Add(time.Hour), 1)
+	l.RecordFailure("local", now, domaintls.Failure{Problem: "cannot connect", Version: 1})
+	l.EndLocalBackoffs()
+	if r, waits := l.InBackoff("a", now, 1, ""); !waits || r.Problem != "later" {
 		t.Errorf("the record is %+v", r)
 	}
 
 	for _, name := range []string{"limited", "local"} {
-		if r, waits := l.Waits(name, now, 1, ""); waits || !r.Failed.IsZero() {
+		if r, waits := l.InBackoff(name, now, 1, ""); waits || !r.Failed.IsZero() {
 			t.Errorf("%s: %+v", name, r)
 		}
 	}

@@ -16,9 +16,9 @@ const RateLimited = "urn:ietf:params:acme:error:rateLimited"
 // account.
 const allNamesScope = "*"
 
-// Scopes returns the groups of names that an issuer's rejection of name may apply to. From narrowest to widest, they
-// are the name itself, its registered domain (written *.example.com), and all names.
-func Scopes(name string) []string {
+// BackoffScopes returns the groups of names that an issuer's rejection of name may apply to. From narrowest to widest,
+// they are the name itself, its registered domain (written *.example.com), and all names.
+func BackoffScopes(name string) []string {
 	if registered := registeredDomain(name); registered != "" {
 		return []string{name, "*." + registered, allNamesScope}
 	}
@@ -41,15 +41,15 @@ func registeredDomain(name string) string {
 	return registered
 }
 
-// ScopeOf determines which of the [Scopes] of name an ACME problem applies to. Only rate limits can apply to more than
-// one name. ACME has no field for the scope, so it is inferred from the wording of Let's Encrypt's messages. An
-// unrecognized rate limit is assumed to apply to the registered domain.
+// ScopeOf determines which of the [BackoffScopes] of name an ACME problem applies to. Only rate limits can apply to
+// more than one name. ACME has no field for the scope, so it is inferred from the wording of Let's Encrypt's messages.
+// An unrecognized rate limit is assumed to apply to the registered domain.
 func ScopeOf(name, problemType, problem string) string {
 	if problemType != RateLimited {
 		return name
 	}
 
-	scopes := Scopes(name)
+	scopes := BackoffScopes(name)
 	text := strings.ToLower(problem)
 	switch {
 	case strings.Contains(text, "from this "): // the limit is per account, IP address or subnet

@@ -65,7 +65,7 @@ func TestLogScopes(t *testing.T) {
 	t.Parallel()
 	now, until := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(2030, 1, 5, 3, 4, 5, 0, time.UTC)
 	l := domaintls.NewLog()
-	l.Failed("*.example.com", now, domaintls.Failure{
+	l.RecordFailure("*.example.com", now, domaintls.Failure{
 		Problem: "too many, retry after 2030-01-05 03:04:05 UTC", Issuers: "le", Version: 7,
 	})
 
@@ -85,7 +85,7 @@ func TestLogScopes(t *testing.T) {
 	}
 
 	for name, tt := range tests {
-		if _, waits := l.Waits(tt.name, tt.at, tt.version, tt.issuers); waits != tt.want {
+		if _, waits := l.InBackoff(tt.name, tt.at, tt.version, tt.issuers); waits != tt.want {
 			t.Errorf("%s waits: %v", name, waits)
 		}
 	}
@@ -93,12 +93,12 @@ func TestLogScopes(t *testing.T) {
 	if all := l.All(); len(all) != 0 {
 		t.Errorf("there are names: %v", all)
 	}
-	l.Forget(until.Add(time.Hour))
+	l.ForgetOldFailures(until.Add(time.Hour))
 	if _, ok := l.Get("*.example.com"); !ok {
 		t.Error("the failure is forgotten too early")
 	}
 
-	l.Forget(until.Add(25 * time.Hour))
+	l.ForgetOldFailures(until.Add(25 * time.Hour))
 	if _, ok := l.Get("*.example.com"); ok {
 		t.Error("the failure does not end")
 	}

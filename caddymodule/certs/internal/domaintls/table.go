@@ -79,7 +79,7 @@ func newTables(entries map[resource.Key]*entry) *tables {
 
 	domainsByPort := map[int][]*entry{}
 	for _, e := range all {
-		for _, port := range e.res.Scopes() { // its ports, or 0 if it has none
+		for _, port := range e.res.PortsOrZero() { // its ports, or 0 if it has none
 			domainsByPort[port] = append(domainsByPort[port], e)
 		}
 	}

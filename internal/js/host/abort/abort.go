@@ -16,20 +16,20 @@ import (
 //go:embed abort.js
 var code string
 
-var script = native.NewScript("AbortSignal", code, native.Needs(
+var script = native.NewScript("AbortSignal", code, native.PassAsObject(
 	native.Function("setTimeout", 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-		js.SetCallTimeout(vm, native.Callback(vm, "setTimeout", call.Argument(0)), call.Argument(1))
+		js.SetCallTimeout(vm, native.RequireFunction(vm, "setTimeout", call.Argument(0)), call.Argument(1))
 		return goja.Undefined()
 	}),
 	native.Function("retire", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
-		js.Retire(vm)
+		js.DiscardAfterUse(vm)
 		return goja.Undefined()
 	}),
 	native.Function("exception", 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 		return domexception.New(vm, call.Argument(0).String(), call.Argument(1).String())
 	}),
 	native.Function("call", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
-		return vm.Runtime().ToValue(vm.Call())
+		return vm.Runtime().ToValue(vm.CallNumber())
 	}),
 ))
 

@@ -15,7 +15,7 @@ var code string
 
 // Module returns the module "async_hooks".
 func Module() js.Module {
-	script := native.NewScript("async_hooks", code, native.Needs(
+	script := native.NewScript("async_hooks", code, native.PassAsObject(
 		native.Function("get", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
 			if v := vm.AsyncContext(); v != nil {
 				return v
@@ -31,7 +31,7 @@ func Module() js.Module {
 			return goja.Undefined()
 		}),
 		native.Function("call", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
-			return vm.Runtime().ToValue(vm.Call())
+			return vm.Runtime().ToValue(vm.CallNumber())
 		}),
 	))
 	return js.Module{Name: "async_hooks", Exports: script.Exports("AsyncLocalStorage", "AsyncResource")}

@@ -18,11 +18,11 @@ import (
 //go:embed blob.js
 var source string
 
-var script = native.NewScript("Blob", source, native.Needs(
+var script = native.NewScript("Blob", source, native.PassAsObject(
 	native.Function("bytes", 1, toBytes),
 	native.Function("join", 1, join),
 	native.Function("text", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-		return vm.Runtime().ToValue(native.UTF8(bytesOrNil(vm, call.Argument(0))))
+		return vm.Runtime().ToValue(native.DecodeUTF8(bytesOrNil(vm, call.Argument(0))))
 	}),
 	native.Function("stream", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 		return stream.New(vm, io.NopCloser(bytes.NewReader(bytesOrNil(vm, call.Argument(0)))), nil)
@@ -58,7 +58,7 @@ func join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	})
 
 	var joined []byte
-	vm.Work(size, func() { joined = bytes.Join(parts, nil) })
+	vm.RunOutsideCPULimit(size, func() { joined = bytes.Join(parts, nil) })
 	return native.Uint8Array(vm, joined)
 }
 

@@ -33,7 +33,7 @@ func encodeMultipart(vm *js.VM, form goja.Value) (data []byte, contentType strin
 
 		header := textproto.MIMEHeader{}
 		disposition := fmt.Sprintf(`form-data; name="%s"`, escape.Replace(entry.Get("0").String()))
-		if name := entry.Get("2"); !native.Missing(name) {
+		if name := entry.Get("2"); !native.IsNullish(name) {
 			disposition += fmt.Sprintf(`; filename="%s"`, escape.Replace(name.String()))
 			header.Set("Content-Type", entry.Get("3").String())
 		}
@@ -42,7 +42,7 @@ func encodeMultipart(vm *js.VM, form goja.Value) (data []byte, contentType strin
 		part, err := w.CreatePart(header)
 		vm.Must(err)
 		value := bytesOrNil(vm, entry.Get("1"))
-		vm.Work(len(value), func() { _, err = part.Write(value) })
+		vm.RunOutsideCPULimit(len(value), func() { _, err = part.Write(value) })
 		vm.Must(err)
 		return true
 	})
@@ -59,7 +59,7 @@ var bareBoundary = regexp.MustCompile(`(?i)(;\s*boundary=)([^";\s]+)`)
 // for any other type and for a malformed multipart body.
 func Form(vm *js.VM, data []byte, contentType string) goja.Value {
 	form := native.Rethrow(vm.Runtime().New(script.Object(vm).Get("FormData")))
-	add := native.Callback(vm, "append", form.Get("append"))
+	add := native.RequireFunction(vm, "append", form.Get("append"))
 	toValue := vm.Runtime().ToValue
 
 	media, params, err := mime.ParseMediaType(bareBoundary.ReplaceAllString(contentType, `$1"$2"`))
@@ -102,7 +102,7 @@ func Form(vm *js.VM, data []byte, contentType string) goja.Value {
 			vm.ThrowType("formData: a part of the body has no name")
 		}
 
-		value := toValue(native.UTF8(content))
+		value := toValue(native.DecodeUTF8(content))
 		if file, ok := disposition["filename"]; ok {
 			value = script.Call(
 				vm, "file", native.Uint8Array(vm, content), toValue(unescape.Replace(file)),

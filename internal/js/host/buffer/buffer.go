@@ -21,8 +21,8 @@ func Global() js.Global {
 func Module(extra ...js.Export) js.Module {
 	constants := func(vm *js.VM) goja.Value {
 		obj := vm.Runtime().NewObject()
-		native.Define(vm, obj, "MAX_LENGTH", maxLength(vm))
-		native.Define(vm, obj, "MAX_STRING_LENGTH", vm.Runtime().ToValue(maxText))
+		native.DefineMember(vm, obj, "MAX_LENGTH", maxLength(vm))
+		native.DefineMember(vm, obj, "MAX_STRING_LENGTH", vm.Runtime().ToValue(maxText))
 		return obj
 	}
 	return js.Module{Name: "buffer", Exports: append([]js.Export{
@@ -68,12 +68,12 @@ func newClass(vm *js.VM) *class {
 	shared := native.Methods(vm, c, methods)
 	proto := rt.CreateObject(shared)
 
-	native.Define(vm, proto, "constructor", c.ctor)
-	native.Define(vm, c.ctor, "name", rt.ToValue("Buffer"))
+	native.DefineMember(vm, proto, "constructor", c.ctor)
+	native.DefineMember(vm, c.ctor, "name", rt.ToValue("Buffer"))
 	c.vm.Must(c.ctor.DefineDataProperty("prototype", proto, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE))
 
 	// Packages such as cbor-x call this function with "new".
-	native.Define(vm, c.ctor, "allocUnsafeSlow", rt.ToValue(func(call goja.ConstructorCall) *goja.Object {
+	native.DefineMember(vm, c.ctor, "allocUnsafeSlow", rt.ToValue(func(call goja.ConstructorCall) *goja.Object {
 		return alloc("Buffer.allocUnsafeSlow")(c, goja.FunctionCall{Arguments: call.Arguments}).ToObject(rt)
 	}))
 
@@ -144,7 +144,7 @@ func (c *class) throwRange(format string, args ...any) {
 // clampIndex converts v, an optional index argument, to an integer clamped to [0, limit], as Node.js does. It returns
 // fallback if v is missing.
 func clampIndex(v goja.Value, fallback, limit int) int {
-	if native.Missing(v) {
+	if native.IsNullish(v) {
 		return fallback
 	}
 	f := v.ToFloat()

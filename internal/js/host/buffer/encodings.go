@@ -29,7 +29,7 @@ var encodings = []encoding{
 	{
 		names:        []string{"utf8", "utf-8"},
 		toBytes:      func(s goja.String) []byte { return []byte(s.String()) },
-		toString:     asJSString(native.UTF8),
+		toString:     asJSString(native.DecodeUTF8),
 		unitsPerByte: 1,
 	},
 	{names: []string{"hex"}, toBytes: fromHex, toString: asJSString(hex.EncodeToString), unitsPerByte: 2, charSize: 1},
@@ -71,7 +71,7 @@ func findEncoding(name goja.Value) *encoding {
 
 // encodingOf returns the encoding that v names, or UTF-8 if v is missing.
 func (c *class) encodingOf(v goja.Value) *encoding {
-	if native.Missing(v) {
+	if native.IsNullish(v) {
 		return &encodings[0]
 	}
 	e := findEncoding(v)

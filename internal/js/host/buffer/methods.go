@@ -97,7 +97,7 @@ func (c *class) write(call goja.FunctionCall) goja.Value {
 	}
 	args = append(args, goja.Undefined(), goja.Undefined()) // so that offset and length can be indexed
 
-	if offset := args[1]; !native.Missing(offset) && !(offset.ToFloat() >= 0 && offset.ToFloat() <= float64(len(b))) {
+	if offset := args[1]; !native.IsNullish(offset) && !(offset.ToFloat() >= 0 && offset.ToFloat() <= float64(len(b))) {
 		c.throwRange("write: the offset %v is out of range, expected 0 to %d", offset, len(b))
 	}
 	b = b[clampIndex(args[1], 0, len(b)):]
@@ -172,7 +172,7 @@ func (c *class) pattern(v, encodingName goja.Value) []byte {
 func (c *class) slice(call goja.FunctionCall) goja.Value {
 	c.thisBytes(call) // throws unless the receiver is binary data
 	this := call.This.(*goja.Object)
-	return native.Invoke(native.Callback(c.vm, "subarray", this.Get("subarray")), this, call.Arguments...)
+	return native.Invoke(native.RequireFunction(c.vm, "subarray", this.Get("subarray")), this, call.Arguments...)
 }
 
 // indexMethod returns the implementation of indexOf(value, from, encoding), or of lastIndexOf if fromEnd is true.
@@ -191,7 +191,7 @@ func indexMethod(fromEnd bool) func(*class, goja.FunctionCall) goja.Value {
 			at = len(b)
 		}
 
-		if f := from.ToFloat(); !native.Missing(from) && f == f { // f == f excludes NaN
+		if f := from.ToFloat(); !native.IsNullish(from) && f == f { // f == f excludes NaN
 			if f < 0 { // a negative position counts from the end
 				f += float64(len(b))
 			}

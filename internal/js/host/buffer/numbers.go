@@ -132,7 +132,7 @@ func (c *class) numberBytes(name string, b []byte, size int, offset, length goja
 	}
 
 	at := 0.0
-	if !native.Missing(offset) {
+	if !native.IsNullish(offset) {
 		at = offset.ToFloat()
 	}
 	if at != math.Trunc(at) || at < 0 || at+float64(size) > float64(len(b)) {

@@ -76,7 +76,7 @@ func (c *class) fromPlain(call goja.FunctionCall) goja.Value {
 
 	// This is the form that toJSON returns.
 	list, ok := obj.Get("data").(*goja.Object)
-	if ok && jsjson.ClassName(list) == "Array" && native.Text(obj.Get("type")) == "Buffer" {
+	if ok && jsjson.ClassName(list) == "Array" && native.StringOrEmpty(obj.Get("type")) == "Buffer" {
 		return c.newBuffer(c.bytesFromList(list, list.Get("length")))
 	}
 	return nil
@@ -103,7 +103,7 @@ func (c *class) bytesFromList(obj *goja.Object, length goja.Value) []byte {
 func alloc(name string) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
 		b := make([]byte, c.sizeArg(name, call.Argument(0)))
-		if v := call.Argument(1); !native.Missing(v) {
+		if v := call.Argument(1); !native.IsNullish(v) {
 			c.fillWith(b, v, call.Argument(2))
 		}
 		return c.newBuffer(b)
@@ -127,7 +127,7 @@ func (c *class) concat(call goja.FunctionCall) goja.Value {
 		return true
 	})
 
-	if v := call.Argument(1); !native.Missing(v) {
+	if v := call.Argument(1); !native.IsNullish(v) {
 		total = c.sizeArg("Buffer.concat", v)
 	}
 

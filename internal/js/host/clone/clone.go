@@ -58,7 +58,7 @@ func kindOf(v goja.Value) string {
 
 	// goja reports the class "Object" for many built-in types, so the Go type that it would export tells them apart.
 	class := obj.ClassName()
-	tag := native.Text(obj.GetSymbol(goja.SymToStringTag))
+	tag := native.StringOrEmpty(obj.GetSymbol(goja.SymToStringTag))
 	switch t := obj.ExportType(); t {
 	case reflect.TypeFor[goja.ArrayBuffer]():
 		return "ArrayBuffer"

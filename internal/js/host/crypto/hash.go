@@ -51,7 +51,9 @@ func algorithmArg(vm *js.VM, what string, v goja.Value) algorithm {
 }
 
 // writeToHash hashes data. The time for large inputs is not charged to the CPU limit.
-func writeToHash(vm *js.VM, h hash.Hash, data []byte) { vm.Work(len(data), func() { h.Write(data) }) }
+func writeToHash(vm *js.VM, h hash.Hash, data []byte) {
+	vm.RunOutsideCPULimit(len(data), func() { h.Write(data) })
+}
 
 // encodeDigest returns sum as a string in the requested encoding, or as an ArrayBuffer if the encoding is missing or
 // unknown.
@@ -107,7 +109,7 @@ func newHasher(vm *js.VM, h hash.Hash) goja.Value {
 }
 
 func hasherOf(vm *js.VM, this goja.Value) *hasher {
-	if h, ok := native.Data[*hasher](this); ok {
+	if h, ok := native.GoData[*hasher](this); ok {
 		return h
 	}
 	vm.ThrowType("this method must be called on the result of createHash or createHmac")

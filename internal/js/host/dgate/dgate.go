@@ -28,7 +28,7 @@ func Module(modules []js.Module, extra ...js.Export) js.Module {
 	for _, m := range modules {
 		if name, ok := strings.CutPrefix(m.Name, "dgate/"); ok {
 			exports = append(exports, js.Export{
-				Name: name, New: func(vm *js.VM) goja.Value { return vm.Lazy(m.Exports) },
+				Name: name, New: func(vm *js.VM) goja.Value { return vm.NewLazyObject(m.Exports) },
 			})
 		}
 	}
@@ -50,7 +50,7 @@ func (f failure) Object(vm *js.VM) *goja.Object {
 
 // fail implements fail(message), which throws a GoError.
 func fail(vm *js.VM, call goja.FunctionCall) goja.Value {
-	vm.Throw(failure(cmp.Or(native.Text(call.Argument(0)), "failed")))
+	vm.Throw(failure(cmp.Or(native.StringOrEmpty(call.Argument(0)), "failed")))
 	return nil
 }
 
@@ -69,17 +69,17 @@ func pause(ctx context.Context, d time.Duration) error {
 
 // sleep blocks the script for the given duration.
 func sleep(vm *js.VM, call goja.FunctionCall) goja.Value {
-	d := native.Duration(vm, "sleep", call.Argument(0))
+	d := native.DurationArg(vm, "sleep", call.Argument(0))
 	ctx := vm.Context()
 	var err error
-	vm.Blocking(func() { err = pause(ctx, d) })
+	vm.RunBlocking(func() { err = pause(ctx, d) })
 	vm.Must(err)
 	return goja.Undefined()
 }
 
 // asyncSleep returns a promise that is fulfilled after the given duration.
 func asyncSleep(vm *js.VM, call goja.FunctionCall) goja.Value {
-	d := native.Duration(vm, "asyncSleep", call.Argument(0))
+	d := native.DurationArg(vm, "asyncSleep", call.Argument(0))
 	// js.Sleep uses a timer. A timer below one millisecond could fire without the script ever yielding, so such short
 	// sleeps wait on a goroutine instead.
 	if d >= time.Millisecond {

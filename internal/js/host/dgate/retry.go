@@ -30,7 +30,7 @@ func retry(vm *js.VM, call goja.FunctionCall) goja.Value {
 		vm.ThrowType("retry: expected a number of attempts from 1 to %d, got %s", maxRetries, call.Argument(0))
 	}
 
-	r := &retrier{vm: vm, attempts: int(n), callback: native.Callback(vm, "retry", call.Argument(1))}
+	r := &retrier{vm: vm, attempts: int(n), callback: native.RequireFunction(vm, "retry", call.Argument(1))}
 	v := r.run()
 	switch {
 	case v == nil:
@@ -86,7 +86,7 @@ func (r *retrier) continueAsync(first goja.Value) goja.Value {
 		case v == nil:
 			reject(r.lastException)
 		case native.IsPromise(v):
-			native.Invoke(native.Callback(r.vm, "retry", v.(*goja.Object).Get("then")), v, onFulfilled, onRejected)
+			native.Invoke(native.RequireFunction(r.vm, "retry", v.(*goja.Object).Get("then")), v, onFulfilled, onRejected)
 		default:
 			resolve(v)
 		}

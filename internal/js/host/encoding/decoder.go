@@ -74,7 +74,7 @@ func decodeUTF8(data []byte, final bool) (text string, rest []byte, ok bool) {
 			}
 		}
 	}
-	return native.UTF8(data), rest, utf8.Valid(data)
+	return native.DecodeUTF8(data), rest, utf8.Valid(data)
 }
 
 // decodeUTF16 returns the decode function of the charset UTF-16 with the given byte order.
@@ -163,15 +163,15 @@ func newTextDecoder(vm *js.VM) any {
 		return native.Instance(vm, class, call, d, decoderProperties)
 	}).(*goja.Object)
 
-	native.Define(vm, class, "name", rt.ToValue("TextDecoder"))
+	native.DefineMember(vm, class, "name", rt.ToValue("TextDecoder"))
 	decode := func(call goja.FunctionCall) goja.Value {
-		if d, ok := native.Data[*decoder](call.This); ok {
+		if d, ok := native.GoData[*decoder](call.This); ok {
 			return d.decode(call)
 		}
 		vm.ThrowType("decode must be called on a TextDecoder")
 		return nil
 	}
-	native.Define(vm, class.Get("prototype").(*goja.Object), "decode", vm.Func("decode", 1, decode))
+	native.DefineMember(vm, class.Get("prototype").(*goja.Object), "decode", vm.Func("decode", 1, decode))
 	return class
 }
 
@@ -217,7 +217,7 @@ func (d *decoder) decode(call goja.FunctionCall) goja.Value {
 		rest []byte
 		ok   bool
 	)
-	d.vm.Work(len(data), func() { text, rest, ok = d.charset.decode(data, !stream) })
+	d.vm.RunOutsideCPULimit(len(data), func() { text, rest, ok = d.charset.decode(data, !stream) })
 
 	if d.fatal && !ok {
 		d.incompleteTail = nil

@@ -96,10 +96,10 @@ func newTextEncoder(vm *js.VM) any {
 	rt := vm.Runtime()
 	class := rt.ToValue(func(goja.ConstructorCall) *goja.Object { return nil }).(*goja.Object)
 	proto := class.Get("prototype").(*goja.Object)
-	native.Define(vm, class, "name", rt.ToValue("TextEncoder"))
-	native.Define(vm, proto, "encoding", rt.ToValue("utf-8"))
+	native.DefineMember(vm, class, "name", rt.ToValue("TextEncoder"))
+	native.DefineMember(vm, proto, "encoding", rt.ToValue("utf-8"))
 
-	native.Define(vm, proto, "encode", vm.Func("encode", 0, func(call goja.FunctionCall) goja.Value {
+	native.DefineMember(vm, proto, "encode", vm.Func("encode", 0, func(call goja.FunctionCall) goja.Value {
 		text := ""
 		if v := call.Argument(0); !goja.IsUndefined(v) {
 			text = v.String()
@@ -107,7 +107,7 @@ func newTextEncoder(vm *js.VM) any {
 		return native.Uint8Array(vm, []byte(text))
 	}))
 
-	native.Define(vm, proto, "encodeInto", vm.Func("encodeInto", 2, func(call goja.FunctionCall) goja.Value {
+	native.DefineMember(vm, proto, "encodeInto", vm.Func("encodeInto", 2, func(call goja.FunctionCall) goja.Value {
 		target, ok := call.Argument(1).(*goja.Object)
 		if !ok {
 			vm.ThrowType("encodeInto: expected a Uint8Array, got %s", native.TypeName(call.Argument(1)))

@@ -45,7 +45,7 @@ var ErrNetwork = errors.New("the response is a Response.error()")
 // If v replaces another response, replaced holds the Content-Encoding values of that response. If v has the same
 // values, the script probably copied the headers, so Content-Encoding may not describe v's body.
 func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, error) {
-	r, ok := native.Data[*Response](v)
+	r, ok := native.GoData[*Response](v)
 	if !ok {
 		return nil, nil //nolint:nilnil // nil means not a Response
 	}
@@ -122,21 +122,21 @@ func (a *Answer) setContent(ctx context.Context, vm *js.VM, b *body) {
 	a.Size = b.size()
 }
 
-// Buffered reports whether all of the content is in memory.
-func (a *Answer) Buffered() bool {
+// IsInMemory reports whether all of the content is in memory.
+func (a *Answer) IsInMemory() bool {
 	_, streamed := a.Body.(*source)
 	return !streamed && a.stream == nil && a.Socket == nil
 }
 
-// Echoes reports whether Body reads directly from the body of the incoming request, as after new
+// EchoesRequestBody reports whether Body reads directly from the body of the incoming request, as after new
 // Response(request.body).
-func (a *Answer) Echoes() bool {
+func (a *Answer) EchoesRequestBody() bool {
 	s, ok := a.Body.(*source) // a source without an exchange was not fetched
 	return ok && s.exchange == nil
 }
 
-// Scripted reports whether the script streams the content, so that the caller must use Pump.
-func (a *Answer) Scripted() bool { return a.stream != nil }
+// IsStreamedByScript reports whether the script streams the content, so that the caller must use Pump.
+func (a *Answer) IsStreamedByScript() bool { return a.stream != nil }
 
 // Pump passes each chunk that the script produces to write, on the VM's goroutine. write must not retain the chunk.
 // Pump may change Header and Size until the first write.
@@ -164,7 +164,7 @@ func (a *Answer) Pump(vm *js.VM, write func([]byte) error) goja.Value {
 		send = (&encoder{vm: vm, answer: a, emit: write}).write
 	}
 
-	return stream.Each(vm, a.stream, func(data []byte) goja.Value {
+	return stream.ForEachChunk(vm, a.stream, func(data []byte) goja.Value {
 		vm.Must(send(data, false))
 		return goja.Undefined()
 	}, func() goja.Value {

@@ -48,7 +48,7 @@ func (b *body) checkUsable(vm *js.VM) error {
 // bodyOf converts v, a body that a script has supplied. contentType is the Content-Type that the type of v implies, or
 // "" if it implies none.
 func (c *classes) bodyOf(what string, v goja.Value) (b *body, contentType string) {
-	if native.Missing(v) {
+	if native.IsNullish(v) {
 		return nil, ""
 	}
 
@@ -88,7 +88,7 @@ func (b *body) readableStream(vm *js.VM) *goja.Object {
 	case b.stream != nil:
 	case b.consumed:
 		b.stream = stream.New(vm, memoryReader{bytes.NewReader(nil), nil}, nil)
-		stream.Take(vm, b.stream) // the body is already used, so its new stream must appear used too
+		stream.TakeReader(vm, b.stream) // the body is already used, so its new stream must appear used too
 	case b.src != nil:
 		b.stream = stream.New(vm, b.src, b.src.throw)
 		stream.SetLength(vm, b.stream, b.src.size)
@@ -124,7 +124,7 @@ func (b *body) take(vm *js.VM) (*body, error) {
 	}
 
 	// If the script has not read from a stream that wraps a Go reader, the new body can use that reader directly.
-	r, _ := stream.Take(vm, b.stream)
+	r, _ := stream.TakeReader(vm, b.stream)
 	switch r := r.(type) {
 	case memoryReader:
 		return &body{data: r.data, shared: b.shared}, nil
@@ -189,7 +189,7 @@ func bodyMethod(convert func(*js.VM, []byte) goja.Value) native.Method[*classes]
 func textMethod(convert func(*js.VM, []byte) goja.Value) native.Method[*classes] {
 	read := bodyMethod(convert).Call
 	return native.Method[*classes]{Call: func(c *classes, call goja.FunctionCall) goja.Value {
-		if r, ok := native.Data[*Response](call.This); ok && r.exchange != nil && r.body != nil {
+		if r, ok := native.GoData[*Response](call.This); ok && r.exchange != nil && r.body != nil {
 			if _, err := Codings(r.header["Content-Encoding"]); err != nil {
 				return rejectedPromise(c.vm, c.vm.Error(typeError("read the response's body: "+err.Error())))
 			}
@@ -202,7 +202,7 @@ func textMethod(convert func(*js.VM, []byte) goja.Value) native.Method[*classes]
 func typedBodyMethod(convert func(vm *js.VM, data []byte, contentType string) goja.Value) native.Method[*classes] {
 	return native.Method[*classes]{Call: func(c *classes, call goja.FunctionCall) goja.Value {
 		vm := c.vm
-		return native.Promise(vm, func() goja.Value {
+		return native.ResultAsPromise(vm, func() goja.Value {
 			m := c.messageOf(call.This)
 			b, err := m.body.take(vm)
 			vm.Must(err)
@@ -221,14 +221,14 @@ func (b *body) readAll(vm *js.VM, convert func(*js.VM, []byte) goja.Value) goja.
 		return convertNow(vm, nil, convert)
 	case b.stream != nil:
 		var data []byte
-		return stream.Each(vm, b.stream, func(chunk []byte) goja.Value {
+		return stream.ForEachChunk(vm, b.stream, func(chunk []byte) goja.Value {
 			data = append(data, chunk...)
 			if int64(len(data)) > limit {
 				vm.Throw(tooLarge(limit))
 			}
 			// A large body counts against the memory budget for bodies.
 			if vm.BodiesFor(int64(len(data))) != nil {
-				vm.Buffered(len(chunk))
+				vm.CountBufferedBytes(len(chunk))
 			}
 			return goja.Undefined()
 		}, func() goja.Value { return convert(vm, data) })
@@ -248,7 +248,7 @@ func rejectedPromise(vm *js.VM, v goja.Value) goja.Value {
 
 // convertNow calls convert immediately and returns its result or exception as a promise.
 func convertNow(vm *js.VM, data []byte, convert func(*js.VM, []byte) goja.Value) goja.Value {
-	return native.Promise(vm, func() goja.Value { return convert(vm, data) })
+	return native.ResultAsPromise(vm, func() goja.Value { return convert(vm, data) })
 }
 
 // methods holds the JavaScript methods that Request and Response have in common.
@@ -259,7 +259,7 @@ var methods = map[string]native.Method[*classes]{
 	"blob":        typedBodyMethod(blob.New),
 	"formData":    typedBodyMethod(blob.Form),
 	"text": textMethod(func(vm *js.VM, data []byte) goja.Value {
-		return vm.Runtime().ToValue(native.UTF8(bytes.TrimPrefix(data, []byte("\ufeff"))))
+		return vm.Runtime().ToValue(native.DecodeUTF8(bytes.TrimPrefix(data, []byte("\ufeff"))))
 	}),
 	"json": textMethod(func(vm *js.VM, data []byte) goja.Value {
 		return native.ParseJSON(vm, bytes.TrimPrefix(data, []byte("\ufeff")))

@@ -64,7 +64,7 @@ func (c *classes) pipeRequestBody(x *exchange, b *body) io.ReadCloser {
 	// readerGone is set once net/http has stopped reading r.
 	readerGone := false
 	x.sendingRequestStream = true
-	sent := stream.Each(vm, b.stream, func(data []byte) goja.Value {
+	sent := stream.ForEachChunk(vm, b.stream, func(data []byte) goja.Value {
 		chunk := slices.Clone(data)
 		return js.Async(vm, func(context.Context) (writeErr, err error) {
 			_, writeErr = w.Write(chunk) // cannot block forever: r is closed when x.ctx is done

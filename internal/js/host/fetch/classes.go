@@ -83,7 +83,7 @@ type message struct {
 func (m *message) get(key string) goja.Value {
 	switch key {
 	case "headers":
-		return m.view.Web(m.classes.vm, m.header)
+		return m.view.OpenStandard(m.classes.vm, m.header)
 	case "body":
 		if m.body == nil {
 			return goja.Null()
@@ -107,10 +107,10 @@ func (m *message) rejectAssignment(className string, builtin bool, key string) b
 // messageOf returns the message embedded in the Request or Response on which a method was called. It throws for any
 // other receiver.
 func (c *classes) messageOf(this goja.Value) *message {
-	if r, ok := native.Data[*Response](this); ok {
+	if r, ok := native.GoData[*Response](this); ok {
 		return &r.message
 	}
-	if r, ok := native.Data[*Request](this); ok {
+	if r, ok := native.GoData[*Request](this); ok {
 		return &r.message
 	}
 	c.vm.ThrowType("this method must be called on a Request or a Response, as in response.text()")
@@ -127,12 +127,12 @@ func clone(c *classes, call goja.FunctionCall) goja.Value {
 	copied := message{classes: c, header: m.header.Clone(), body: b}
 	copied.view.Incoming = m.view.Incoming
 
-	if r, ok := native.Data[*Request](call.This); ok {
+	if r, ok := native.GoData[*Request](call.This); ok {
 		other := *r
 		other.message = copied
 		return c.request.Object(&other)
 	}
-	r, _ := native.Data[*Response](call.This)
+	r, _ := native.GoData[*Response](call.This)
 	other := *r
 	other.message = copied
 	return c.response.Object(&other)

@@ -34,13 +34,13 @@ func (c *Client) newRules(opts Options) *rules {
 		MaxResponseHeaderBytes: maxHeader,
 	}}
 	if opts.Network != nil {
-		Connect(r.transport, opts.Network)
+		DialThrough(r.transport, opts.Network)
 	}
 	return r
 }
 
-// Connect makes t dial only through n.
-func Connect(t *http.Transport, n Network) {
+// DialThrough makes t dial only through n.
+func DialThrough(t *http.Transport, n Network) {
 	t.Proxy = nil
 	t.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) {
 		return n.Dial(ctx, address, false) // without TLS

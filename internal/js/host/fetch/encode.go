@@ -47,7 +47,7 @@ func (e *encoder) write(p []byte, last bool) error {
 
 	if e.compressor != nil {
 		e.compressed.Reset()
-		e.vm.Work(len(p), func() {
+		e.vm.RunOutsideCPULimit(len(p), func() {
 			_, _ = e.compressor.Write(p)
 			if last { // writing to a bytes.Buffer cannot fail
 				_ = e.compressor.Close()

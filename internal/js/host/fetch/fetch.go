@@ -178,7 +178,7 @@ func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.V
 
 	switch {
 	case vm.Scope() != nil: // a hook is running
-	case vm.Call() != 0: // a call without a scope is the top-level code
+	case vm.CallNumber() != 0: // a call without a scope is the top-level code
 		vm.ThrowType("fetch is not available while a module is being loaded: call it in a hook")
 	default: // this callback belongs to a hook call that has already ended
 		return rejectedPromise(vm, vm.Error(typeError("request is finished")))

@@ -24,7 +24,7 @@ func ServiceName(v goja.Value) string {
 
 // IsRequest reports whether v is a Request.
 func IsRequest(v goja.Value) bool {
-	_, ok := native.Data[*Request](v)
+	_, ok := native.GoData[*Request](v)
 	return ok
 }
 

@@ -117,7 +117,7 @@ var responseStatic = map[string]native.Method[*classes]{
 // readResponse creates a response from the options of the Response constructor.
 func (c *classes) readResponse(what string, options goja.Value) *Response {
 	r := &Response{message: message{classes: c, header: make(http.Header)}, status: http.StatusOK, kind: "default"}
-	if native.Missing(options) {
+	if native.IsNullish(options) {
 		return r
 	}
 
@@ -126,7 +126,7 @@ func (c *classes) readResponse(what string, options goja.Value) *Response {
 		c.vm.ThrowType("%s: expected an options object, got %s", what, native.TypeName(options))
 	}
 
-	if from, ok := native.Data[*Response](obj); ok && from.status == http.StatusSwitchingProtocols {
+	if from, ok := native.GoData[*Response](obj); ok && from.status == http.StatusSwitchingProtocols {
 		// Frameworks call new Response(body, response) to change the headers of a response. The copy must keep the
 		// upgraded connection, which from.exchange holds.
 		r.status = from.status
@@ -136,9 +136,9 @@ func (c *classes) readResponse(what string, options goja.Value) *Response {
 	}
 
 	if v := obj.Get("statusText"); v != nil && !goja.IsUndefined(v) {
-		r.statusText = headers.Line(v.String())
+		r.statusText = headers.ReplaceControlCharacters(v.String())
 	}
-	if v := obj.Get("headers"); !native.Missing(v) {
+	if v := obj.Get("headers"); !native.IsNullish(v) {
 		r.header = headers.From(c.vm, what, v)
 	}
 	return r
@@ -168,7 +168,7 @@ var nullBodyStatuses = []int{
 
 // setContent sets r's body to v. It throws if v is not empty and r.status allows no body.
 func (r *Response) setContent(what string, v goja.Value) {
-	if native.Missing(v) {
+	if native.IsNullish(v) {
 		return
 	}
 	r.setBody(what, v)
@@ -222,7 +222,7 @@ func responseRedirect(c *classes, call goja.FunctionCall) goja.Value {
 	}
 
 	target := call.Argument(0)
-	if native.Missing(target) {
+	if native.IsNullish(target) {
 		c.vm.ThrowType("Response.redirect: expected a URL, got %s", native.TypeName(target))
 	}
 

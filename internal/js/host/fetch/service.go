@@ -60,7 +60,7 @@ func (c *Client) Service() js.Export {
 func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCall) (*Request, *service) {
 	what := "service(" + strconv.Quote(name) + ").fetch"
 	input := call.Argument(0)
-	namespace := native.Namespace(vm, what)
+	namespace := native.RequireNamespace(vm, what)
 
 	if c.Services == nil {
 		vm.ThrowType("%s: services are not available here", what)
@@ -71,7 +71,7 @@ func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCa
 	}
 
 	vmClasses := classesOf(vm)
-	if _, isRequest := native.Data[*Request](input); !isRequest && !isIncoming(vm, input) {
+	if _, isRequest := native.GoData[*Request](input); !isRequest && !isIncoming(vm, input) {
 		if !goja.IsString(input) || !strings.HasPrefix(input.String(), "/") {
 			vm.ThrowType("%s: expected a path such as \"/orders/7\", or a Request", what)
 		}

@@ -168,7 +168,7 @@ func (s *source) readAsync(vm *js.VM, limit int64, convert func(*js.VM, []byte) 
 	// bodies is nil for a small body. A large one may have to wait for memory.
 	mayReadInline := ok && bodies == nil && s.exchange != nil
 	if mayReadInline && s.exchange.ctx.Err() == nil && body.Arrived() {
-		return native.Promise(vm, func() goja.Value { // the body has already arrived, so no goroutine is needed
+		return native.ResultAsPromise(vm, func() goja.Value { // the body has already arrived, so no goroutine is needed
 			data, err := s.readAll(limit, nil)
 			if err != nil {
 				s.throw(vm, err)
@@ -199,7 +199,7 @@ func (s *source) throw(vm *js.VM, err error) {
 	// A canceled read means that the script cached this response during a hook call that has since ended. Retire the
 	// VM, so that later requests do not find the unreadable response too.
 	if errors.Is(err, context.Canceled) {
-		js.Retire(vm)
+		js.DiscardAfterUse(vm)
 	}
 	vm.Throw(err)
 }

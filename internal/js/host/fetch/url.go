@@ -46,7 +46,7 @@ func parseURL(raw string) (*url.URL, error) {
 func escapeReference(reference string) string {
 	rest, fragment, hasFragment := strings.Cut(reference, "#")
 	href, query, hasQuery := strings.Cut(rest, "?")
-	href = urlpath.Valid(escapeStrict(href))
+	href = urlpath.EscapeInvalidChars(escapeStrict(href))
 
 	if hasQuery {
 		href += "?" + query

@@ -42,9 +42,9 @@ func cacheOf(vm *js.VM) *cache {
 	}).(*cache)
 }
 
-// Forget drops the VM's reference to the most recently used View. Call it when a hook call has ended, so that an idle
-// VM does not keep the last request in memory.
-func Forget(vm *js.VM) { cacheOf(vm).lastUsedView = nil }
+// ForgetLastView drops the VM's reference to the most recently used View. Call it when a hook call has ended, so that
+// an idle VM does not keep the last request in memory.
+func ForgetLastView(vm *js.VM) { cacheOf(vm).lastUsedView = nil }
 
 // prototype returns the prototype for [View.Open]. Before edition 2027, a program has no standard objects, such as
 // Headers. The prototype then only provides Symbol.iterator, because goja's dynamic objects cannot have symbol keys.
@@ -101,7 +101,7 @@ func Name(vm *js.VM, what string, v goja.Value) string {
 // Value converts v to a header value: one line, without whitespace at either end. It throws for a symbol.
 func Value(vm *js.VM, v goja.Value) string {
 	refuseSymbol(vm, v)
-	return strings.Trim(Line(native.Text(v)), " \t")
+	return strings.Trim(ReplaceControlCharacters(native.StringOrEmpty(v)), " \t")
 }
 
 // Location percent-encodes the spaces, control characters and non-ASCII bytes in a redirect target, because a URI
@@ -116,8 +116,8 @@ func refuseSymbol(vm *js.VM, v goja.Value) {
 	}
 }
 
-// Line makes s a valid header value by replacing each control character except tab with a space.
-func Line(s string) string {
+// ReplaceControlCharacters makes s a valid header value by replacing each control character except tab with a space.
+func ReplaceControlCharacters(s string) string {
 	if httpguts.ValidHeaderFieldValue(s) {
 		return s
 	}
@@ -148,12 +148,12 @@ func (c *cache) toValues(v goja.Value) []string {
 // record. The parameter "what" is the prefix of error messages.
 func From(vm *js.VM, what string, v goja.Value) http.Header {
 	h := make(http.Header)
-	if native.Missing(v) {
+	if native.IsNullish(v) {
 		return h
 	}
 
 	c := cacheOf(vm)
-	if view, ok := native.Data[*View](v); ok {
+	if view, ok := native.GoData[*View](v); ok {
 		view.checkAccess()
 		// Count every header as read, because the copy may not be marked as Incoming.
 		for name := range view.header {
@@ -167,10 +167,10 @@ func From(vm *js.VM, what string, v goja.Value) http.Header {
 		vm.ThrowType("%s: expected an object of headers, got %s", what, native.TypeName(v))
 	}
 
-	if !native.Missing(obj.GetSymbol(goja.SymIterator)) {
+	if !native.IsNullish(obj.GetSymbol(goja.SymIterator)) {
 		vm.Runtime().ForOf(obj, func(item goja.Value) bool {
 			pair, ok := item.(*goja.Object)
-			if !ok || native.Missing(pair.Get("0")) || pair.Get("1") == nil {
+			if !ok || native.IsNullish(pair.Get("0")) || pair.Get("1") == nil {
 				vm.ThrowType("%s: expected pairs of name and value", what)
 			}
 			name := c.checkName(what, pair.Get("0").String())

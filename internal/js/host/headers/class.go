@@ -16,9 +16,9 @@ func Global() js.Global {
 	return js.Global{Name: "Headers", New: func(vm *js.VM) goja.Value { return cacheOf(vm).headersClass().Constructor }}
 }
 
-// Web binds the View to h and returns its JavaScript object, an instance of the standard Headers class. If an earlier
-// call of Web or Open has already created the object, Web returns that object and ignores vm.
-func (v *View) Web(vm *js.VM, h http.Header) *goja.Object {
+// OpenStandard binds the View to h and returns its JavaScript object, an instance of the standard Headers class. If an
+// earlier call of Web or Open has already created the object, Web returns that object and ignores vm.
+func (v *View) OpenStandard(vm *js.VM, h http.Header) *goja.Object {
 	if v.obj == nil {
 		v.cache = cacheOf(vm)
 		v.isStandard = true
@@ -36,7 +36,7 @@ func (c *cache) headersClass() *native.VMClass {
 			New: func(c *cache, call goja.ConstructorCall) goja.DynamicObject {
 				init := call.Argument(0)
 				h := From(c.vm, "Headers", init)
-				if original, ok := native.Data[*View](init); ok {
+				if original, ok := native.GoData[*View](init); ok {
 					original.addHostToCopy(h)
 				}
 				return &View{cache: c, isStandard: true, header: h, Incoming: AreIncoming(init)}

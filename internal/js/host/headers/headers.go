@@ -61,8 +61,8 @@ var _ goja.DynamicObject = (*View)(nil)
 // Open binds the View to h and returns its JavaScript object. Only the first call uses vm and checker; later calls
 // reuse the object. checker may be nil.
 //
-// If the VM's program has standard objects, the object is a Headers. Unlike that of [View.Web], it takes no properties
-// with symbols or descriptors, which saves a Proxy for each request.
+// If the VM's program has standard objects, the object is a Headers. Unlike that of [View.OpenStandard], it takes no
+// properties with symbols or descriptors, which saves a Proxy for each request.
 func (v *View) Open(vm *js.VM, checker AccessChecker, h http.Header) *goja.Object {
 	if v.obj == nil {
 		v.cache = cacheOf(vm)
@@ -77,7 +77,7 @@ func (v *View) Open(vm *js.VM, checker AccessChecker, h http.Header) *goja.Objec
 
 // AreIncoming reports whether v is a [View] that is marked as Incoming.
 func AreIncoming(v goja.Value) bool {
-	view, ok := native.Data[*View](v)
+	view, ok := native.GoData[*View](v)
 	return ok && view.Incoming
 }
 
@@ -318,7 +318,7 @@ func (c *cache) viewOf(this goja.Value) *View {
 		return v
 	}
 
-	v, ok := native.Data[*View](this)
+	v, ok := native.GoData[*View](this)
 	if !ok {
 		c.vm.ThrowType("this method must be called on headers, as in headers.get(name)")
 	}

@@ -55,7 +55,7 @@ func init() {
 
 func forEach(c *cache, call goja.FunctionCall) goja.Value {
 	v := c.viewOf(call.This)
-	fn := native.Callback(c.vm, "headers.forEach", call.Argument(0))
+	fn := native.RequireFunction(c.vm, "headers.forEach", call.Argument(0))
 	rt := c.vm.Runtime()
 	v.each(func(name, value string) {
 		native.Invoke(fn, call.Argument(1), rt.ToValue(value), rt.ToValue(name), call.This)

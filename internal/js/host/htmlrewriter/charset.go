@@ -42,7 +42,7 @@ func (c charset) decode(s string) string {
 	case c.nonUTF8 == nil && utf8.ValidString(s):
 		return s
 	case c.nonUTF8 == nil:
-		return native.UTF8([]byte(s))
+		return native.DecodeUTF8([]byte(s))
 	}
 	s, _ = c.nonUTF8.NewDecoder().String(s) // cannot fail: invalid bytes become U+FFFD
 	return s

@@ -16,7 +16,7 @@ import (
 //go:embed htmlrewriter.js
 var source string
 
-var script = native.NewScript("HTMLRewriter", source, native.Needs(
+var script = native.NewScript("HTMLRewriter", source, native.PassAsObject(
 	native.Function("rule", 2, newRule),
 	native.Function("open", 3, open),
 	native.Function("write", 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
@@ -40,7 +40,7 @@ var script = native.NewScript("HTMLRewriter", source, native.Needs(
 	}),
 	native.Function("run", 1, func(_ *js.VM, call goja.FunctionCall) goja.Value { return sessionOf(call).run() }),
 	native.Function("take", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-		if out := sessionOf(call).doc.Take(); len(out) > 0 {
+		if out := sessionOf(call).doc.TakeOutput(); len(out) > 0 {
 			return native.Uint8Array(vm, out)
 		}
 		return goja.Undefined()
@@ -89,8 +89,8 @@ func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 	// Each kind is one bit, so this visits all of them.
 	for kind := markup.Element; kind <= markup.End; kind <<= 1 {
 		if name := names[kind]; name != "" {
-			if v := obj.Get(name); !native.Missing(v) {
-				r.handlers[kind] = native.Callback(vm, what+": "+name, v)
+			if v := obj.Get(name); !native.IsNullish(v) {
+				r.handlers[kind] = native.RequireFunction(vm, what+": "+name, v)
 				r.Kinds |= kind
 			}
 		}
@@ -116,21 +116,21 @@ type session struct {
 }
 
 func sessionOf(call goja.FunctionCall) *session {
-	s, _ := native.Data[*session](call.Argument(0))
+	s, _ := native.GoData[*session](call.Argument(0))
 	return s
 }
 
 // open implements open(rules, contentType, read) for htmlrewriter.js. It returns a session that rewrites one document.
 func open(vm *js.VM, call goja.FunctionCall) goja.Value {
-	s := &session{vm: vm, classes: classesOf(vm), readInserted: native.Callback(vm, "read", call.Argument(2))}
+	s := &session{vm: vm, classes: classesOf(vm), readInserted: native.RequireFunction(vm, "read", call.Argument(2))}
 	var err error
-	if s.charset, err = charsetOf(native.Text(call.Argument(1))); err != nil {
+	if s.charset, err = charsetOf(native.StringOrEmpty(call.Argument(1))); err != nil {
 		vm.ThrowType("HTMLRewriter.transform: %v", err)
 	}
 
 	var rules []markup.Rule
 	vm.Runtime().ForOf(call.Argument(0), func(v goja.Value) bool {
-		r, _ := native.Data[*rule](v)
+		r, _ := native.GoData[*rule](v)
 		s.rules = append(s.rules, r)
 		rules = append(rules, r.Rule)
 		return true
@@ -170,7 +170,7 @@ func (s *session) run() goja.Value {
 		case s.unit != nil: // a unit for the handlers
 		case s.doc.Done():
 			return s.vm.Runtime().ToValue("done")
-		case s.doc.Hungry():
+		case s.doc.NeedsInput():
 			return s.vm.Runtime().ToValue("input")
 		default:
 			return s.vm.Runtime().ToValue("output")
@@ -207,7 +207,7 @@ func (s *session) advance() {
 	}
 
 	var err error
-	s.vm.Work(size, func() { s.unit, err = s.doc.Next() })
+	s.vm.RunOutsideCPULimit(size, func() { s.unit, err = s.doc.Next() })
 	if err != nil {
 		s.vm.Throw(&js.LimitError{Kind: js.Body, Message: "HTMLRewriter: " + err.Error()})
 	}

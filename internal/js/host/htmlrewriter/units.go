@@ -71,8 +71,8 @@ func newPrototype(vm *js.VM, kind markup.Kind) *goja.Object {
 
 	for _, name := range shape.methods {
 		method := methods[name]
-		native.Define(vm, proto, name, vm.Func(name, 0, func(call goja.FunctionCall) goja.Value {
-			v, ok := native.Data[*view](call.This)
+		native.DefineMember(vm, proto, name, vm.Func(name, 0, func(call goja.FunctionCall) goja.Value {
+			v, ok := native.GoData[*view](call.This)
 			if !ok || v.Kind != kind {
 				vm.ThrowType("HTMLRewriter: %s must be called on its %s", name, shape.name)
 			}
@@ -118,7 +118,7 @@ var methods = map[string]func(*view, goja.FunctionCall) goja.Value{
 			v.session.vm.ThrowType("HTMLRewriter: onEndTag: <%s> has no end tag: check canHaveContent first", v.Name)
 		}
 		list, _ := v.OnEndTag.([]goja.Callable)
-		v.OnEndTag = append(list, native.Callback(v.session.vm, "HTMLRewriter: onEndTag", call.Argument(0)))
+		v.OnEndTag = append(list, native.RequireFunction(v.session.vm, "HTMLRewriter: onEndTag", call.Argument(0)))
 		return goja.Undefined()
 	},
 }
@@ -131,7 +131,7 @@ func insertMethod(insert func(*markup.Unit, *markup.Content)) func(*view, goja.F
 		s := v.session
 		content := new(markup.Content)
 		options, ok := call.Argument(1).(*goja.Object)
-		if !ok && !native.Missing(call.Argument(1)) {
+		if !ok && !native.IsNullish(call.Argument(1)) {
 			s.vm.ThrowType(
 				"HTMLRewriter: expected options such as { html: true }, got %s", native.TypeName(call.Argument(1)),
 			)
@@ -152,7 +152,7 @@ func insertMethod(insert func(*markup.Unit, *markup.Content)) func(*view, goja.F
 				fill(call.Argument(0))
 				return goja.Undefined()
 			})
-			if promise := native.Invoke(s.readInserted, goja.Undefined(), obj, fillFunc); !native.Missing(promise) {
+			if promise := native.Invoke(s.readInserted, goja.Undefined(), obj, fillFunc); !native.IsNullish(promise) {
 				s.pendingReads = append(s.pendingReads, promise)
 			}
 		} else {

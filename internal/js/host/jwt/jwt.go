@@ -33,7 +33,7 @@ const (
 // Module returns the module "dgate/jwt". It fetches the public keys of token issuers through transport, and reports
 // failures to events, which may be nil.
 func Module(transport http.RoundTripper, events *event.Log) js.Module {
-	cache := &keyCache{client: jwt.Client(transport), events: events, remotes: map[string]*jwt.Remote{}}
+	cache := &keyCache{client: jwt.NewIssuerClient(transport), events: events, remotes: map[string]*jwt.Remote{}}
 	return js.Module{
 		Name:    "dgate/jwt",
 		Exports: []js.Export{native.Function("verify", 2, cache.verify), native.Function("sign", 2, sign)},
@@ -84,7 +84,7 @@ func (c *keyCache) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 		opts.throw("%s", err)
 	}
 
-	if !native.Missing(opts.obj.Get("leeway")) {
+	if !native.IsNullish(opts.obj.Get("leeway")) {
 		rules.Leeway = opts.duration("leeway")
 	}
 	for _, name := range opts.texts("algorithms") {
@@ -113,7 +113,7 @@ func (c *keyCache) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 		}
 
 		if invalid, ok := errors.AsType[*jwt.InvalidError](err); ok {
-			return nil, native.Coded(resource.Errorf(resource.Unauthorized, "%s", invalid.Reason))
+			return nil, native.WithErrorCode(resource.Errorf(resource.Unauthorized, "%s", invalid.Reason))
 		}
 		if err != nil {
 			return nil, err
@@ -127,11 +127,11 @@ func (c *keyCache) keySource(o options) (keys jwt.Keys) {
 	var err error
 	switch o.oneOf("secret", "pem", "jwks") {
 	case "secret":
-		if keys, err = jwt.Secret(o.bytes("secret")); err != nil {
+		if keys, err = jwt.NewSecretKeys(o.bytes("secret")); err != nil {
 			o.throw("secret: %s", err)
 		}
 	case "pem":
-		if keys, err = jwt.Public(o.pem()); err != nil {
+		if keys, err = jwt.ParsePublicKey(o.pem()); err != nil {
 			o.throw("pem %s", err)
 		}
 	case "jwks":
@@ -156,14 +156,14 @@ func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
 	var err error
 	switch o.oneOf("secret", "pem") {
 	case "secret":
-		keys, secretErr := jwt.Secret(o.bytes("secret"))
+		keys, secretErr := jwt.NewSecretKeys(o.bytes("secret"))
 		if secretErr != nil {
 			o.throw("secret: %s", secretErr)
 		}
 		key = slices.Clone(o.bytes("secret"))
 		algorithms = keys.Algorithms()
 	case "pem":
-		if key, algorithms, err = jwt.Private(o.pem()); err != nil {
+		if key, algorithms, err = jwt.ParsePrivateKey(o.pem()); err != nil {
 			o.throw("pem %s", err)
 		}
 	default:
@@ -176,7 +176,7 @@ func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
 	}
 
 	var token string
-	vm.Blocking(func() { token, err = jwt.Sign(payload, key, algorithm) })
+	vm.RunBlocking(func() { token, err = jwt.Sign(payload, key, algorithm) })
 	vm.Must(err)
 	return vm.Runtime().ToValue(token)
 }
@@ -198,7 +198,7 @@ func (o options) claimsJSON(v goja.Value) []byte {
 	if _, ok := claims["iat"]; !ok {
 		claims["iat"] = now.Unix()
 	}
-	if !native.Missing(o.obj.Get("expiresIn")) {
+	if !native.IsNullish(o.obj.Get("expiresIn")) {
 		claims["exp"] = now.Add(o.duration("expiresIn")).Unix()
 	}
 	if _, ok := claims["exp"]; !ok {

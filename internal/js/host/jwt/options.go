@@ -119,7 +119,7 @@ func (o options) duration(name string) time.Duration {
 // algorithm returns name as a signature algorithm. It throws unless name is among the algorithms that the key supports.
 func (o options) algorithm(option, name string, supported []jose.SignatureAlgorithm) jose.SignatureAlgorithm {
 	if !slices.Contains(supported, jose.SignatureAlgorithm(name)) {
-		o.throw("%s: %q does not match this key type, which supports %s", option, name, jwt.Names(supported))
+		o.throw("%s: %q does not match this key type, which supports %s", option, name, jwt.FormatAlgorithms(supported))
 	}
 	return jose.SignatureAlgorithm(name)
 }

@@ -36,7 +36,7 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	rule, window := newRule(vm, limit, call.Argument(2), opts)
 
 	claim := ratelimit.Claim{
-		Key:  ratelimit.NewKey("dgate/limit", native.Namespace(vm, "take"), window, key.String()),
+		Key:  ratelimit.NewKey("dgate/limit", native.RequireNamespace(vm, "take"), window, key.String()),
 		Rule: rule,
 		Cost: opts.cost,
 	}
@@ -50,7 +50,7 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	// arguments of take, so that a changed limit is reported. The responses alone may not differ: a rehearsal's
 	// counters start at zero, so the replayed requests may reach neither limit.
 	if run := rehearsal.Of(vm.Context()); run != nil {
-		run.Did(rehearsal.Effect{
+		run.RecordEffect(rehearsal.Effect{
 			Kind: "dgate/limit calls", Value: []any{key.String(), limit, window, opts.burst, opts.cost, opts.timezone},
 		})
 	}
@@ -82,7 +82,7 @@ func readOptions(vm *js.VM, v goja.Value, limit int) options {
 	o := options{cost: 1}
 	object, ok := v.(*goja.Object)
 	if !ok {
-		if !native.Missing(v) {
+		if !native.IsNullish(v) {
 			o.burst = integerArg(vm, "burst", v, 1, limit)
 		}
 		return o
@@ -92,7 +92,7 @@ func readOptions(vm *js.VM, v goja.Value, limit int) options {
 		switch value := object.Get(name); {
 		case name != "burst" && name != "cost" && name != "timezone":
 			vm.ThrowType("take: unknown option %.100q; there are burst, cost and timezone", name)
-		case native.Missing(value):
+		case native.IsNullish(value):
 		case name == "burst":
 			o.burst = integerArg(vm, name, value, 1, limit)
 		case name == "cost":

@@ -43,11 +43,11 @@ func (class *Class[C]) Make(vm *js.VM, c C) *VMClass {
 	}).(*goja.Object)
 
 	proto, _ := ctor.Get("prototype").(*goja.Object)
-	Define(vm, ctor, "name", rt.ToValue(class.Name))
-	Define(vm, ctor, "length", rt.ToValue(class.Arity))
+	DefineMember(vm, ctor, "name", rt.ToValue(class.Name))
+	DefineMember(vm, ctor, "length", rt.ToValue(class.Arity))
 	for name, m := range class.Static {
 		fn := vm.Func(name, m.Arity, func(call goja.FunctionCall) goja.Value { return m.Call(c, call) })
-		Define(vm, ctor, name, fn)
+		DefineMember(vm, ctor, name, fn)
 	}
 
 	methods := Methods(vm, c, class.Methods)
@@ -71,8 +71,8 @@ func defineSymbol(vm *js.VM, obj *goja.Object, name *goja.Symbol, v goja.Value) 
 	vm.Must(obj.DefineDataPropertySymbol(name, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE))
 }
 
-// Data returns the Go data behind the instance v, if it has type T.
-func Data[T goja.DynamicObject](v goja.Value) (data T, ok bool) {
+// GoData returns the Go data behind the instance v, if it has type T.
+func GoData[T goja.DynamicObject](v goja.Value) (data T, ok bool) {
 	if obj, isObject := v.(*goja.Object); isObject && obj.ExportType() == reflect.TypeFor[T]() {
 		data, ok = obj.Export().(T)
 	} else {

@@ -7,13 +7,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Coded wraps err so that scripts see an Error whose code property is [resource.CodeOf] of err, such as "not_found". If
-// err reports invalid fields, the Error lists them in a fields property.
-func Coded(err error) error { return &codedError{err} }
+// WithErrorCode wraps err so that scripts see an Error whose code property is [resource.CodeOf] of err, such as
+// "not_found". If err reports invalid fields, the Error lists them in a fields property.
+func WithErrorCode(err error) error { return &codedError{err} }
 
 type codedError struct{ error }
 
-// Unwrap returns the error that was passed to [Coded].
+// Unwrap returns the error that was passed to [WithErrorCode].
 func (e *codedError) Unwrap() error { return e.error }
 
 // Object returns the JavaScript error object, for js.VM.Error.

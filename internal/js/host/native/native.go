@@ -67,8 +67,8 @@ func Function(name string, arity int, fn func(*js.VM, goja.FunctionCall) goja.Va
 	}}
 }
 
-// Callback returns v as a function, or throws a TypeError.
-func Callback(vm *js.VM, what string, v goja.Value) goja.Callable {
+// RequireFunction returns v as a function, or throws a TypeError.
+func RequireFunction(vm *js.VM, what string, v goja.Value) goja.Callable {
 	fn, ok := goja.AssertFunction(v)
 	if !ok {
 		vm.ThrowType("%s: expected a function, got %s", what, TypeName(v))
@@ -106,9 +106,9 @@ func ParseJSON(vm *js.VM, data []byte) goja.Value {
 	return v
 }
 
-// Promise calls fn and returns a promise of its result or exception. If fn returns a promise, Promise returns it
-// unchanged.
-func Promise(vm *js.VM, fn func() goja.Value) goja.Value {
+// ResultAsPromise calls fn and returns a promise of its result or exception. If fn returns a promise, Promise returns
+// it unchanged.
+func ResultAsPromise(vm *js.VM, fn func() goja.Value) goja.Value {
 	var v goja.Value
 	thrown := vm.Runtime().Try(func() { v = fn() })
 	if thrown == nil && IsPromise(v) {
@@ -129,7 +129,7 @@ func Promise(vm *js.VM, fn func() goja.Value) goja.Value {
 // properties.
 func Entries(vm *js.VM, obj *goja.Object, fn func(name, v goja.Value)) {
 	class, _ := vm.Runtime().GlobalObject().Get("Object").(*goja.Object)
-	list := Invoke(Callback(vm, "Object.entries", class.Get("entries")), class, obj)
+	list := Invoke(RequireFunction(vm, "Object.entries", class.Get("entries")), class, obj)
 	vm.Runtime().ForOf(list, func(item goja.Value) bool {
 		pair, _ := item.(*goja.Object)
 		fn(pair.Get("0"), pair.Get("1"))
@@ -149,7 +149,7 @@ func Iterable(vm *js.VM, entries func(goja.FunctionCall) goja.Value) *goja.Objec
 
 // Iterate returns an iterator over an array.
 func Iterate(vm *js.VM, list *goja.Object) goja.Value {
-	return Invoke(Callback(vm, "Array.prototype.values", list.Get("values")), list)
+	return Invoke(RequireFunction(vm, "Array.prototype.values", list.Get("values")), list)
 }
 
 // Strings converts list to a JavaScript array.
@@ -161,14 +161,14 @@ func Strings(vm *js.VM, list []string) goja.Value {
 	return vm.Runtime().NewArray(items...)
 }
 
-// Missing reports whether v is undefined, null or nil.
-func Missing(v goja.Value) bool {
+// IsNullish reports whether v is undefined, null or nil.
+func IsNullish(v goja.Value) bool {
 	return v == nil || goja.IsUndefined(v) || goja.IsNull(v)
 }
 
-// Text converts v to a string. It returns "" for undefined and null.
-func Text(v goja.Value) string {
-	if Missing(v) {
+// StringOrEmpty converts v to a string. It returns "" for undefined and null.
+func StringOrEmpty(v goja.Value) string {
+	if IsNullish(v) {
 		return ""
 	}
 	return v.String()
@@ -183,16 +183,16 @@ func IsPromise(v goja.Value) bool {
 // Catch registers fn as a rejection handler of a native promise.
 func Catch(vm *js.VM, promise goja.Value, fn func(reason goja.Value)) {
 	obj, _ := promise.(*goja.Object)
-	catch := Callback(vm, "Promise.prototype.catch", obj.Get("catch"))
+	catch := RequireFunction(vm, "Promise.prototype.catch", obj.Get("catch"))
 	Invoke(catch, obj, vm.Func("catch", 1, func(call goja.FunctionCall) goja.Value {
 		fn(call.Argument(0))
 		return goja.Undefined()
 	}))
 }
 
-// WarnUnknown logs a warning if options has a property other than the given ones. The message omits that property,
-// because [js.WarnOnce] keeps every distinct message in memory.
-func WarnUnknown(vm *js.VM, what string, options *goja.Object, names ...string) {
+// WarnOfUnknownOptions logs a warning if options has a property other than the given ones. The message omits that
+// property, because [js.WarnOnce] keeps every distinct message in memory.
+func WarnOfUnknownOptions(vm *js.VM, what string, options *goja.Object, names ...string) {
 	if slices.ContainsFunc(options.Keys(), func(key string) bool { return !slices.Contains(names, key) }) {
 		js.WarnOnce(vm, what+": an unknown option is ignored: expected only "+strings.Join(names, ", "))
 	}
@@ -242,12 +242,12 @@ type NamespacedScope interface {
 	Namespace() string
 }
 
-// Namespace returns the namespace of the running script. It throws outside a hook, where there is no namespace. The
-// parameter "what" names the calling function in the error message.
-func Namespace(vm *js.VM, what string) string {
+// RequireNamespace returns the namespace of the running script. It throws outside a hook, where there is no namespace.
+// The parameter "what" names the calling function in the error message.
+func RequireNamespace(vm *js.VM, what string) string {
 	scope := vm.Scope()
 	switch {
-	case scope == nil && vm.Call() != 0: // a call without a scope is the top-level code
+	case scope == nil && vm.CallNumber() != 0: // a call without a scope is the top-level code
 		vm.ThrowType("%s is not available while a module is being loaded: call it in a hook", what)
 	case scope == nil:
 		vm.ThrowType("request is finished")
@@ -260,8 +260,8 @@ func Namespace(vm *js.VM, what string) string {
 	return ""
 }
 
-// Duration parses a number of seconds or a duration string.
-func Duration(vm *js.VM, what string, v goja.Value) time.Duration {
+// DurationArg parses a number of seconds or a duration string.
+func DurationArg(vm *js.VM, what string, v goja.Value) time.Duration {
 	switch {
 	case goja.IsNumber(v):
 		seconds := v.ToFloat()

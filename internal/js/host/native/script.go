@@ -23,10 +23,10 @@ func NewScript(name, source string, args func(*js.VM) []goja.Value) *Script {
 	return &Script{name: name, program: program, args: args}
 }
 
-// Needs returns an args function for [NewScript] that passes a single argument to the script: an object with one
+// PassAsObject returns an args function for [NewScript] that passes a single argument to the script: an object with one
 // property for each of the given exports.
-func Needs(exports ...js.Export) func(*js.VM) []goja.Value {
-	return func(vm *js.VM) []goja.Value { return []goja.Value{vm.Lazy(exports)} }
+func PassAsObject(exports ...js.Export) func(*js.VM) []goja.Value {
+	return func(vm *js.VM) []goja.Value { return []goja.Value{vm.NewLazyObject(exports)} }
 }
 
 // scriptResult caches the object that a Script's function returned on one VM. Object is nil until the function has run.
@@ -46,7 +46,7 @@ func (s *Script) Object(vm *js.VM) *goja.Object {
 		}
 		fn, err := vm.Runtime().RunProgram(s.program())
 		vm.Must(err)
-		cached.Object = Invoke(Callback(vm, s.name, fn), goja.Undefined(), args...).ToObject(vm.Runtime())
+		cached.Object = Invoke(RequireFunction(vm, s.name, fn), goja.Undefined(), args...).ToObject(vm.Runtime())
 	}
 	return cached.Object
 }
@@ -62,7 +62,7 @@ func (s *Script) Exports(names ...string) []js.Export {
 
 // Call calls the function in the named property of [Script.Object].
 func (s *Script) Call(vm *js.VM, name string, args ...goja.Value) goja.Value {
-	return Invoke(Callback(vm, name, s.Object(vm).Get(name)), goja.Undefined(), args...)
+	return Invoke(RequireFunction(vm, name, s.Object(vm).Get(name)), goja.Undefined(), args...)
 }
 
 // Is calls one of the script's type predicates on v. test is the name of the predicate. If the script has not run yet,
@@ -72,8 +72,8 @@ func (s *Script) Is(vm *js.VM, test string, v goja.Value) bool {
 	return ok && s.result(vm).Object != nil && s.Call(vm, test, v).ToBoolean()
 }
 
-// Define defines a non-enumerable property, like a class member.
-func Define(vm *js.VM, obj *goja.Object, name string, v goja.Value) {
+// DefineMember defines a non-enumerable property, like a class member.
+func DefineMember(vm *js.VM, obj *goja.Object, name string, v goja.Value) {
 	vm.Must(obj.DefineDataProperty(name, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE))
 }
 

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-// UTF8 decodes b as the Encoding standard specifies: each maximal invalid subsequence becomes one U+FFFD.
-func UTF8(b []byte) string {
+// DecodeUTF8 decodes b as the Encoding standard specifies: each maximal invalid subsequence becomes one U+FFFD.
+func DecodeUTF8(b []byte) string {
 	if utf8.Valid(b) {
 		return string(b)
 	}
@@ -61,5 +61,5 @@ func FormDecode(s string) string {
 			b = append(b, s[i])
 		}
 	}
-	return UTF8(b)
+	return DecodeUTF8(b)
 }

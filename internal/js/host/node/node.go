@@ -40,7 +40,7 @@ func Modules(dgateCrypto []js.Export, webCrypto js.Global) []js.Module {
 			},
 		},
 		{name: "events", exports: []string{"EventEmitter", "once"}},
-		{name: "assert", needs: nodeutil.Comparing(), exports: []string{
+		{name: "assert", needs: nodeutil.AssertDependencies(), exports: []string{
 			"AssertionError", "deepEqual", "deepStrictEqual", "doesNotThrow", "equal", "fail", "match",
 			"notDeepStrictEqual", "notEqual",
 			"notStrictEqual", "ok", "rejects", "strict", "strictEqual", "throws",
@@ -71,7 +71,7 @@ func Modules(dgateCrypto []js.Export, webCrypto js.Global) []js.Module {
 // toJSModule converts m to a js.Module. The object that m's JavaScript source returns becomes the default export.
 func (m module) toJSModule() js.Module {
 	source, _ := files.ReadFile(path.Base(m.name) + ".js") // cannot fail: the file is embedded
-	script := native.NewScript(m.name, string(source), native.Needs(m.needs...))
+	script := native.NewScript(m.name, string(source), native.PassAsObject(m.needs...))
 	exports := []js.Export{{Name: "default", New: func(vm *js.VM) goja.Value { return script.Object(vm) }}}
 	return js.Module{Name: m.name, Exports: append(exports, script.Exports(m.exports...)...)}
 }

@@ -26,12 +26,13 @@ func Module(extra ...js.Export) js.Module {
 			return vm.Runtime().ToValue(vm.FormatUpTo(call.Arguments, maxText))
 		}),
 		{Name: "inspect", New: newInspect},
-		{Name: "types", New: func(vm *js.VM) goja.Value { return vm.Lazy(types()) }},
+		{Name: "types", New: func(vm *js.VM) goja.Value { return vm.NewLazyObject(types()) }},
 	}, script.Exports("promisify", "inherits", "callbackify", "debuglog", "deprecate", "isDeepStrictEqual"), extra)}
 }
 
-// Comparing returns the two functions that the "assert" module depends on: inspect(value) and same(a, b, strict).
-func Comparing() []js.Export {
+// AssertDependencies returns the two functions that the "assert" module depends on: inspect(value) and same(a, b,
+// strict).
+func AssertDependencies() []js.Export {
 	return append([]js.Export{{Name: "inspect", New: newInspect}}, script.Exports("same")...)
 }
 
@@ -50,7 +51,7 @@ func newInspect(vm *js.VM) goja.Value {
 		}
 		return vm.Runtime().ToValue(inspect(vm, call.Argument(0), depth))
 	})
-	native.Define(vm, fn, "custom", script.Object(vm).Get("custom"))
+	native.DefineMember(vm, fn, "custom", script.Object(vm).Get("custom"))
 	return fn
 }
 
@@ -91,7 +92,7 @@ func types() []js.Export {
 		}},
 		{"isTypedArray", func(_ *goja.Object, t reflect.Type) bool { return isTypedArray(t) }},
 		{"isUint8Array", func(obj *goja.Object, t reflect.Type) bool {
-			return isTypedArray(t) && native.Text(obj.GetSymbol(goja.SymToStringTag)) == "Uint8Array"
+			return isTypedArray(t) && native.StringOrEmpty(obj.GetSymbol(goja.SymToStringTag)) == "Uint8Array"
 		}},
 	}
 

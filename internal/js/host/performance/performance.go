@@ -14,7 +14,7 @@ import (
 // Global returns the global performance.
 func Global() js.Global {
 	return js.Global{Name: "performance", New: func(vm *js.VM) goja.Value {
-		return vm.Lazy([]js.Export{
+		return vm.NewLazyObject([]js.Export{
 			native.Function("now", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
 				if vm.Replaying() {
 					return vm.Runtime().ToValue(inMilliseconds(vm.Now().Sub(timeOrigin()).Abs()))

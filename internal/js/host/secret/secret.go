@@ -46,7 +46,7 @@ func exists(vm *js.VM, src Source, name string) (found bool) {
 	if scope, ok := vm.Scope().(native.NamespacedScope); ok && src != nil && scope.Namespace() != "" {
 		namespace := scope.Namespace()
 		ctx := vm.Context()
-		vm.Blocking(func() { _, found, _ = src.Secret(ctx, namespace, name) })
+		vm.RunBlocking(func() { _, found, _ = src.Secret(ctx, namespace, name) })
 	}
 	return found
 }
@@ -57,7 +57,7 @@ func getSecret(vm *js.VM, src Source, observe Observer, name goja.Value) goja.Va
 		vm.ThrowType("getSecret: expected the name of a secret, a string, got %s", native.TypeName(name))
 	}
 
-	namespace := native.Namespace(vm, "getSecret")
+	namespace := native.RequireNamespace(vm, "getSecret")
 	ctx := vm.Context()
 	if src == nil {
 		return goja.Null()
@@ -68,14 +68,14 @@ func getSecret(vm *js.VM, src Source, observe Observer, name goja.Value) goja.Va
 	var err error
 	record := readRecordOf(vm, src)
 	id := secretID{namespace, name.String()}
-	vm.Blocking(func() { value, ok, err = record.readAndRecord(ctx, id) })
+	vm.RunBlocking(func() { value, ok, err = record.readAndRecord(ctx, id) })
 	if observe != nil {
 		observe(vm, namespace, id.name, ok)
 	}
 
 	switch {
 	case err != nil:
-		vm.Throw(native.Coded(err))
+		vm.Throw(native.WithErrorCode(err))
 	case !ok:
 		return goja.Null()
 	}

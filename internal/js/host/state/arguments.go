@@ -54,7 +54,7 @@ func (a *arguments) object(i int, expected string) properties {
 
 // options returns argument i, an optional object. name is the only option that it is expected to have.
 func (a *arguments) options(i int, knownOption string) properties {
-	if native.Missing(a.call.Argument(i)) {
+	if native.IsNullish(a.call.Argument(i)) {
 		return properties{a, nil}
 	}
 	return a.object(i, "{ option: value }").warnOfUnknownProperties(knownOption)
@@ -86,7 +86,7 @@ func (p properties) get(name string) goja.Value {
 	if p.obj == nil {
 		return nil
 	}
-	if v := p.obj.Get(name); !native.Missing(v) {
+	if v := p.obj.Get(name); !native.IsNullish(v) {
 		return v
 	}
 	return nil

@@ -26,8 +26,8 @@ func Module(store Store) js.Module {
 	m := module{store}
 	function := func(name string, arity int, fn func(*arguments) goja.Value) js.Export {
 		return native.Function(name, arity, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			a := &arguments{vm: vm, what: name, namespace: native.Namespace(vm, name), call: call}
-			return native.Promise(vm, func() goja.Value { return fn(a) })
+			a := &arguments{vm: vm, what: name, namespace: native.RequireNamespace(vm, name), call: call}
+			return native.ResultAsPromise(vm, func() goja.Value { return fn(a) })
 		})
 	}
 
@@ -138,9 +138,9 @@ func (m module) deleteCollection(a *arguments) goja.Value {
 func (a *arguments) readFromStore(fn func(context.Context) error) {
 	ctx := a.vm.Context()
 	var err error
-	a.vm.Blocking(func() { err = fn(ctx) })
+	a.vm.RunBlocking(func() { err = fn(ctx) })
 	if err != nil {
-		a.vm.Throw(native.Coded(err))
+		a.vm.Throw(native.WithErrorCode(err))
 	}
 }
 
@@ -149,7 +149,7 @@ func startWrite[T any](a *arguments, work func(context.Context) (T, error), conv
 	return js.Async(a.vm, func(ctx context.Context) (T, error) {
 		v, err := work(ctx)
 		if err != nil {
-			err = native.Coded(err)
+			err = native.WithErrorCode(err)
 		}
 		return v, err
 	}, convert)

@@ -31,8 +31,8 @@ type Caller struct {
 
 type callerKey struct{}
 
-// With returns a context for the caller's scripts. Ordinary requests need none: their scope has the table.
-func (c Caller) With(ctx context.Context) context.Context {
+// AddToContext returns a context for the caller's scripts. Ordinary requests need none: their scope has the table.
+func (c Caller) AddToContext(ctx context.Context) context.Context {
 	if c.Canary != "" {
 		c.readCanary = new(atomic.Bool)
 	}

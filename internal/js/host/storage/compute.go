@@ -18,7 +18,7 @@ var computeSource string
 
 // getOrSetCache returns the export of that name.
 func (c *Cache) getOrSetCache() js.Export {
-	needs := native.Needs(native.Function("join", 3, c.join), domexception.Global())
+	needs := native.PassAsObject(native.Function("join", 3, c.join), domexception.Global())
 	return native.NewScript("dgate/storage", computeSource, needs).Exports(getOrSet)[0]
 }
 
@@ -33,7 +33,7 @@ func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	a := c.accessOf(vm, shared)
 	k := a.keyOf(vm, getOrSet, call.Argument(0))
 	noteLookup(vm, k)
-	native.Callback(vm, getOrSet, call.Argument(1)) // throws unless the argument is a function
+	native.RequireFunction(vm, getOrSet, call.Argument(1)) // throws unless the argument is a function
 
 	if _, isFunc := goja.AssertFunction(ttl); !isFunc {
 		parseTTL(vm, getOrSet, ttl) // an invalid option also fails when the value is cached
@@ -91,7 +91,7 @@ func (l *leader) finish(call goja.FunctionCall) goja.Value {
 	data := encodeValue(vm, getOrSet, call.Argument(0))
 	if fn, ok := goja.AssertFunction(ttl); ok {
 		ttl = native.Invoke(fn, goja.Undefined(), call.Argument(0))
-		if native.Missing(ttl) {
+		if native.IsNullish(ttl) {
 			vm.ThrowType("%s: the ttl function returned %s, expected a number of seconds", getOrSet, ttl)
 		}
 	}

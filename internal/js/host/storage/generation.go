@@ -34,9 +34,9 @@ func moduleKey(namespace, name string) resource.Key {
 // maxSecrets bounds the number of missing secrets that are recorded for a module, which may take names from requests.
 const maxSecrets = 256
 
-// NoteSecret records that the running module has read a secret. Later versions of the module inherit that record, as
-// they inherit its cached values. c may be nil.
-func (c *Cache) NoteSecret(vm *js.VM, namespace, name string, exists bool) {
+// NoteSecretRead records that the running module has read a secret. Later versions of the module inherit that record,
+// as they inherit its cached values. c may be nil.
+func (c *Cache) NoteSecretRead(vm *js.VM, namespace, name string, exists bool) {
 	if c == nil || c.replayOf != nil {
 		return
 	}
@@ -108,7 +108,7 @@ func (c *Cache) Undo(changed map[resource.Key]bool, table uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for key := range changed {
-		if Affects(key) {
+		if CanAffectValues(key) {
 			c.undone[key] = table
 			c.lastUndo = table
 		}
@@ -119,8 +119,8 @@ func (c *Cache) Undo(changed map[resource.Key]bool, table uint64) {
 	}
 }
 
-// Affects reports whether changing a resource can affect the cached values of a module.
-func Affects(key resource.Key) bool { return key.Kind == "module" || key.Kind == "secret" }
+// CanAffectValues reports whether changing a resource can affect the cached values of a module.
+func CanAffectValues(key resource.Key) bool { return key.Kind == "module" || key.Kind == "secret" }
 
 // PlanUndo counts the values that [Cache.Undo] would drop, by the NAMESPACE/NAME of the module that wrote them last.
 func (c *Cache) PlanUndo(changed map[resource.Key]bool) map[string]int {

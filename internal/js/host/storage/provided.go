@@ -25,7 +25,7 @@ func noteLookup(vm *js.VM, k key) {
 
 // isProvided reports whether a value that setCache stores under k is provided.
 func isProvided(vm *js.VM, k key, options goja.Value) bool {
-	if obj, ok := options.(*goja.Object); ok && !native.Missing(obj.Get("shared")) {
+	if obj, ok := options.(*goja.Object); ok && !native.IsNullish(obj.Get("shared")) {
 		return false
 	}
 	scope, ok := vm.Scope().(LookupScope)

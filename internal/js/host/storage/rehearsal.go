@@ -22,16 +22,16 @@ type store interface {
 	flights() *flights
 }
 
-// Replayed returns a view of c for rehearsals, which replay recorded requests to test a change. A replayed request sees
-// the values that the original request saw, and its writes never reach c.
-func (c *Cache) Replayed() *Cache { return &Cache{replayOf: c} }
+// ReplayView returns a view of c for rehearsals, which replay recorded requests to test a change. A replayed request
+// sees the values that the original request saw, and its writes never reach c.
+func (c *Cache) ReplayView() *Cache { return &Cache{replayOf: c} }
 
 // storeFor returns the store through which the running call must access k. If the request is being recorded for a
 // rehearsal, storeFor also saves the current value of k, so that replays of the request read the same value.
 func (a *access) storeFor(vm *js.VM, k key) store {
 	if a.replayOf == nil {
 		if start, ok := vm.ContextValue(rehearsal.StartKey{}).(*rehearsal.Start); ok {
-			start.Saw(k, a.peek(k))
+			start.RecordStorageValue(k, a.peek(k))
 		}
 		return a
 	}
@@ -63,13 +63,13 @@ func (r replay) get(k key) []byte {
 	}
 	// If no value of k was recorded for this request, record the live value now. Saw never overwrites a recorded value,
 	// so all replays of the request read the same one.
-	r.run.Start.Saw(k, r.live.peek(k))
+	r.run.Start.RecordStorageValue(k, r.live.peek(k))
 	return r.run.Cached(k)
 }
 
 func (r replay) set(k key, value []byte, expires time.Time) {
 	r.written.Store(k, value)
-	r.run.Did(rehearsal.Effect{
+	r.run.RecordEffect(rehearsal.Effect{
 		Kind: "dgate/storage writes", Target: k.id, Value: []any{k.id, json.RawMessage(value), expires},
 	})
 }

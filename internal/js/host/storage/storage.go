@@ -45,10 +45,10 @@ func (a *access) keyOf(vm *js.VM, what string, id goja.Value) key {
 	}
 
 	if len(name) > maxID {
-		vm.Work(len(name), func() { name = fmt.Sprintf("%s%x", name[:maxID], sha256.Sum256([]byte(name))) })
+		vm.RunOutsideCPULimit(len(name), func() { name = fmt.Sprintf("%s%x", name[:maxID], sha256.Sum256([]byte(name))) })
 	}
 
-	namespace := native.Namespace(vm, what)
+	namespace := native.RequireNamespace(vm, what)
 	a.caller.noteSharedUse(namespace)
 	return a.currentKey(key{namespace: namespace, id: name})
 }
@@ -100,7 +100,7 @@ func save(vm *js.VM, s store, k key, data []byte, duration time.Duration) {
 
 // readOptions returns the properties of an options argument. ttl may be nil.
 func readOptions(vm *js.VM, what string, options goja.Value) (ttl goja.Value, shared bool) {
-	if native.Missing(options) {
+	if native.IsNullish(options) {
 		return nil, false
 	}
 	obj, ok := options.(*goja.Object)
@@ -108,8 +108,8 @@ func readOptions(vm *js.VM, what string, options goja.Value) (ttl goja.Value, sh
 		vm.ThrowType("%s: expected options like { ttl: 60 }, got %s", what, native.TypeName(options))
 	}
 
-	native.WarnUnknown(vm, what, obj, "ttl", "shared")
-	if v := obj.Get("shared"); !native.Missing(v) {
+	native.WarnOfUnknownOptions(vm, what, obj, "ttl", "shared")
+	if v := obj.Get("shared"); !native.IsNullish(v) {
 		shared = v.ToBoolean()
 		if !v.StrictEquals(vm.Runtime().ToValue(shared)) {
 			vm.ThrowType("%s: expected shared as true or false, got %s", what, native.TypeName(v))
@@ -121,7 +121,7 @@ func readOptions(vm *js.VM, what string, options goja.Value) (ttl goja.Value, sh
 // parseTTL parses a ttl. A negative result means no expiry.
 func parseTTL(vm *js.VM, what string, v goja.Value) time.Duration {
 	const forever = -1
-	if native.Missing(v) {
+	if native.IsNullish(v) {
 		return forever
 	}
 

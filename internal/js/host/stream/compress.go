@@ -85,7 +85,7 @@ func newCodec(vm *js.VM, call goja.FunctionCall) goja.Value {
 		})
 	}
 
-	return vm.Lazy([]js.Export{
+	return vm.NewLazyObject([]js.Export{
 		{Name: "readable", New: func(vm *js.VM) goja.Value { return New(vm, out, nil) }},
 		{Name: "write", New: func(*js.VM) goja.Value {
 			return asyncMethod("write", func(data []byte) error {

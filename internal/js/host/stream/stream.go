@@ -33,7 +33,7 @@ var transformSource string
 // The scripts of this package. Each may depend on the scripts declared before it.
 var (
 	piping   = native.NewScript("pipeTo", pipeSource, nil)
-	readable = native.NewScript("ReadableStream", readableSource, native.Needs(
+	readable = native.NewScript("ReadableStream", readableSource, native.PassAsObject(
 		js.Export{Name: "piping", New: func(vm *js.VM) goja.Value { return piping.Object(vm) }},
 		native.Function("pull", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			return sourceArg(call).pull(vm)
@@ -62,7 +62,7 @@ var (
 	})
 	compression = native.NewScript("CompressionStream", compressSource, func(vm *js.VM) []goja.Value {
 		return []goja.Value{
-			readable.Object(vm), writable.Object(vm), vm.Lazy([]js.Export{native.Function("codec", 2, newCodec)}),
+			readable.Object(vm), writable.Object(vm), vm.NewLazyObject([]js.Export{native.Function("codec", 2, newCodec)}),
 		}
 	})
 )
@@ -90,7 +90,7 @@ type source struct {
 }
 
 func sourceArg(call goja.FunctionCall) *source {
-	s, _ := native.Data[*source](call.Argument(0))
+	s, _ := native.GoData[*source](call.Argument(0))
 	return s
 }
 
@@ -157,8 +157,8 @@ func Length(vm *js.VM, stream *goja.Object) int64 {
 	return readable.Call(vm, "length", stream).ToInteger()
 }
 
-// Cancel cancels a stream that will not be read any further. If [Each] is reading the stream, the promise that Each
-// returned is rejected.
+// Cancel cancels a stream that will not be read any further. If [ForEachChunk] is reading the stream, the promise that
+// Each returned is rejected.
 func Cancel(vm *js.VM, stream *goja.Object) { readable.Call(vm, "cancel", stream) }
 
 // Is reports whether v is a ReadableStream.
@@ -174,10 +174,10 @@ func Locked(vm *js.VM, stream *goja.Object) bool {
 	return readable.Call(vm, "locked", stream).ToBoolean()
 }
 
-// Take locks an unread stream created by [New] and returns its underlying reader. It returns false for any other
+// TakeReader locks an unread stream created by [New] and returns its underlying reader. It returns false for any other
 // stream.
-func Take(vm *js.VM, stream *goja.Object) (io.ReadCloser, bool) {
-	s, ok := native.Data[*source](readable.Call(vm, "take", stream))
+func TakeReader(vm *js.VM, stream *goja.Object) (io.ReadCloser, bool) {
+	s, ok := native.GoData[*source](readable.Call(vm, "take", stream))
 	if !ok {
 		return nil, false
 	}
@@ -191,10 +191,10 @@ func Tee(vm *js.VM, stream *goja.Object) (a, b *goja.Object) {
 	return pair.Get("0").ToObject(rt), pair.Get("1").ToObject(rt)
 }
 
-// Each locks a stream and calls write for every chunk, on the VM's goroutine. write must not retain the bytes. If write
-// returns a promise, the next read waits for that promise. At the end of the stream, done is called, and its result
-// resolves the promise that Each returns. A chunk that is neither a buffer nor a string is an error.
-func Each(vm *js.VM, stream *goja.Object, write func([]byte) goja.Value, done func() goja.Value) goja.Value {
+// ForEachChunk locks a stream and calls write for every chunk, on the VM's goroutine. write must not retain the bytes.
+// If write returns a promise, the next read waits for that promise. At the end of the stream, done is called, and its
+// result resolves the promise that Each returns. A chunk that is neither a buffer nor a string is an error.
+func ForEachChunk(vm *js.VM, stream *goja.Object, write func([]byte) goja.Value, done func() goja.Value) goja.Value {
 	return readable.Call(vm, "each", stream,
 		vm.Func("write", 1, func(call goja.FunctionCall) goja.Value {
 			data, ok := vm.Bytes(call.Argument(0))

@@ -41,25 +41,25 @@ var (
 	//go:embed expect.js
 	expectSource string
 
-	tests  = native.NewScript("tests", testsSource, native.Needs(nodeutil.Comparing()...))
+	tests  = native.NewScript("tests", testsSource, native.PassAsObject(nodeutil.AssertDependencies()...))
 	expect = native.NewScript(
-		"expect", expectSource, native.Needs(append(nodeutil.Comparing(), native.Function("compare", 2, compare))...),
+		"expect", expectSource, native.PassAsObject(append(nodeutil.AssertDependencies(), native.Function("compare", 2, compare))...),
 	)
 )
 
 // Runner returns the module that the test runner imports.
 func Runner() js.Module { return js.Module{Name: Name + "/runner", Exports: tests.Exports(Run)} }
 
-// UnderWay exports the JavaScript Set of pending operations that a test must await. Each operation is represented by an
-// Error whose stack shows where the operation began.
-func UnderWay() js.Export { return tests.Exports("underWay")[0] }
+// PendingOperations exports the JavaScript Set of pending operations that a test must await. Each operation is
+// represented by an Error whose stack shows where the operation began.
+func PendingOperations() js.Export { return tests.Exports("underWay")[0] }
 
 // Module returns the module "dgate/test". The gateway parameter implements the module's export of the same name.
 func Module(gateway func(*js.VM, goja.FunctionCall) goja.Value) js.Module {
 	exports := append(tests.Exports("test", "describe", "beforeEach", "afterEach"),
 		js.Export{Name: "expect", New: func(vm *js.VM) goja.Value { return expect.Object(vm) }},
 		js.Export{Name: "clock", New: func(vm *js.VM) goja.Value {
-			return vm.Lazy([]js.Export{
+			return vm.NewLazyObject([]js.Export{
 				native.Function("set", 1, setClock), native.Function("advance", 1, advanceClock),
 			})
 		}},
@@ -92,7 +92,7 @@ func setClock(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 // advanceClock implements clock.advance(duration), which accepts a number of seconds or a duration string.
 func advanceClock(vm *js.VM, call goja.FunctionCall) goja.Value {
-	by := native.Duration(vm, "clock.advance", call.Argument(0))
+	by := native.DurationArg(vm, "clock.advance", call.Argument(0))
 	clock.Set(clock.Now().Add(by))
 	return goja.Undefined()
 }

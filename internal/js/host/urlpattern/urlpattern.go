@@ -26,7 +26,7 @@ const (
 //go:embed urlpattern.js
 var source string
 
-var script = native.NewScript("URLPattern", source, native.Needs(
+var script = native.NewScript("URLPattern", source, native.PassAsObject(
 	native.Function("compile", 3, compile),
 	native.Function("test", 3, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 		_, result := match(vm, call)
@@ -121,7 +121,7 @@ func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 // match matches a URL against a pattern. The JavaScript arguments are (pattern, input, base). The match result is nil
 // if the URL does not match.
 func match(vm *js.VM, call goja.FunctionCall) (*pattern, *spec.URLPatternResult) {
-	p, _ := native.Data[*pattern](call.Argument(0))
+	p, _ := native.GoData[*pattern](call.Argument(0))
 	if init, ok := call.Argument(1).(*goja.Object); ok {
 		return p, p.spec.ExecInit(readInit(vm, init, maxInput))
 	}
@@ -162,7 +162,7 @@ func exec(vm *js.VM, call goja.FunctionCall) goja.Value {
 // readInit converts an object with URL components, each of at most limit bytes.
 func readInit(vm *js.VM, obj *goja.Object, limit int) *spec.URLPatternInit {
 	field := func(name string, limit int) *string {
-		if v := obj.Get(name); !native.Missing(v) {
+		if v := obj.Get(name); !native.IsNullish(v) {
 			return new(boundedText(vm, name, v, limit))
 		}
 		return nil
@@ -187,7 +187,7 @@ func readInit(vm *js.VM, obj *goja.Object, limit int) *spec.URLPatternInit {
 // boundedText converts v to a string, and throws if it exceeds limit bytes. Treating an oversized URL as a mismatch
 // instead would let it bypass a script that blocks matching URLs.
 func boundedText(vm *js.VM, what string, v goja.Value, limit int) string {
-	s := native.Text(v)
+	s := native.StringOrEmpty(v)
 	if len(s) > limit {
 		vm.Throw(&js.RangeError{
 			Message: fmt.Sprintf("URLPattern: %s must have at most %d bytes, got %d", what, limit, len(s)),

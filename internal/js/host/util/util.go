@@ -42,7 +42,7 @@ var script = native.NewScript("dgate/util", source, func(vm *js.VM) []goja.Value
 				"readWriteBody: expected ctx.upstream() or ctx.request(), got %s", native.TypeName(call.Argument(0)),
 			)
 		}
-		native.Callback(vm, "readWriteBody", call.Argument(1))
+		native.RequireFunction(vm, "readWriteBody", call.Argument(1))
 		return goja.Undefined()
 	})
 	return []goja.Value{text, check}

@@ -82,7 +82,7 @@ func (p params) hash() string { return hashOf(p.vm, p.what, p.get("hash")) }
 
 // hashOf returns the canonical name of the hash algorithm v, or throws.
 func hashOf(vm *js.VM, what string, v goja.Value) string {
-	if native.Missing(v) {
+	if native.IsNullish(v) {
 		vm.ThrowType("%s: the algorithm needs a hash", what)
 	}
 
@@ -98,7 +98,7 @@ func hashOf(vm *js.VM, what string, v goja.Value) string {
 
 // curve returns the algorithm's "namedCurve" parameter, such as "P-256". It throws if the curve is not supported.
 func (p params) curve() string {
-	name := native.Text(p.get("namedCurve"))
+	name := native.StringOrEmpty(p.get("namedCurve"))
 	if curves[name] == nil {
 		p.throwUnsupported("curve", name, []string{"P-256", "P-384", "P-521"})
 	}
@@ -112,7 +112,7 @@ func (p params) bytes(name string) []byte { return bytesOf(p.vm, p.what+": "+nam
 func (p params) integer(name string, low, high int) int {
 	v := p.get(name)
 	f := v.ToFloat()
-	isInteger := !native.Missing(v) && f == float64(int(f))
+	isInteger := !native.IsNullish(v) && f == float64(int(f))
 	if !isInteger || f < float64(low) || f > float64(high) {
 		domexception.Throw(
 			p.vm, "OperationError", "%s: %s is %s, expected an integer from %d to %d", p.what, name, v, low, high,

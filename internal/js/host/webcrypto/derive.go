@@ -36,7 +36,7 @@ func digest(vm *js.VM, args []goja.Value) job {
 // deriveBits implements deriveBits(algorithm, key, length). length is in bits.
 func deriveBits(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "deriveBits", args[0])
-	if native.Missing(args[2]) && strings.EqualFold(p.name, "ECDH") {
+	if native.IsNullish(args[2]) && strings.EqualFold(p.name, "ECDH") {
 		return derivation(p, usableKeyArg(p, args[1]), 0) // 0: the whole shared secret
 	}
 

@@ -88,7 +88,7 @@ func usableKeyArg(p params, v goja.Value) *key {
 }
 
 func keyOf(vm *js.VM, what string, v goja.Value) *key {
-	if k, ok := native.Data[*key](v); ok {
+	if k, ok := native.GoData[*key](v); ok {
 		return k
 	}
 	vm.ThrowType("%s: expected a CryptoKey, got %s", what, native.TypeName(v))
@@ -109,7 +109,7 @@ func keyClassOf(vm *js.VM) *keyClass {
 			vm.ThrowType("CryptoKey: keys come from crypto.subtle.importKey and generateKey")
 			return nil
 		}).(*goja.Object)
-		native.Define(vm, class, "name", vm.Runtime().ToValue("CryptoKey"))
+		native.DefineMember(vm, class, "name", vm.Runtime().ToValue("CryptoKey"))
 		proto := class.Get("prototype").(*goja.Object)
 		vm.Must(proto.SetSymbol(goja.SymToStringTag, "CryptoKey"))
 		return &keyClass{vm: vm, class: class, proto: proto}

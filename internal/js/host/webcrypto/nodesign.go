@@ -30,9 +30,9 @@ func nodeSign(vm *js.VM, call goja.FunctionCall) goja.Value {
 	var signature any
 	var err error
 	if s.key.scheme.isSlow {
-		vm.Blocking(func() { signature, err = runThrottled(ctx, do) })
+		vm.RunBlocking(func() { signature, err = runThrottled(ctx, do) })
 	} else {
-		vm.Work(len(data), func() { signature, err = do() })
+		vm.RunOutsideCPULimit(len(data), func() { signature, err = do() })
 	}
 	vm.Must(err)
 	return resultValue(vm, signature)
@@ -46,7 +46,7 @@ func nodeVerify(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 	var valid bool
 	var err error
-	vm.Work(len(data), func() { valid, err = s.key.scheme.verify(s, signature, data) })
+	vm.RunOutsideCPULimit(len(data), func() { valid, err = s.key.scheme.verify(s, signature, data) })
 	vm.Must(err)
 	return vm.Runtime().ToValue(valid)
 }
@@ -63,11 +63,11 @@ func readNodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
 
 	switch k.scheme.jwkType {
 	case "OKP": // Ed25519
-		if !native.Missing(algorithm) {
+		if !native.IsNullish(algorithm) {
 			vm.ThrowType("%s: an Ed25519 key takes no hash: call crypto.%[1]s with the algorithm null", what)
 		}
 	case "EC":
-		if encoding := options.get("dsaEncoding"); native.Missing(encoding) || encoding.String() == "der" {
+		if encoding := options.get("dsaEncoding"); native.IsNullish(encoding) || encoding.String() == "der" {
 			k.scheme = &scheme{sign: signASN1, verify: verifyASN1}
 		} else if encoding.String() != "ieee-p1363" {
 			options.throwUnsupported("dsaEncoding", encoding.String(), []string{"der", "ieee-p1363"})
@@ -76,7 +76,7 @@ func readNodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
 		if padding := options.get("padding"); padding.ToInteger() == paddingPSS {
 			k.scheme = schemeNamed("RSA-PSS")
 			s.saltLength = nodeSalt(options)
-		} else if !native.Missing(padding) && padding.ToInteger() != paddingPKCS1 {
+		} else if !native.IsNullish(padding) && padding.ToInteger() != paddingPKCS1 {
 			options.throwUnsupported(
 				"padding", padding.String(), []string{"RSA_PKCS1_PADDING", "RSA_PKCS1_PSS_PADDING"},
 			)
@@ -87,7 +87,7 @@ func readNodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
 
 // nodeHash returns the hash for a name of OpenSSL's, such as sha256 or RSA-SHA256.
 func nodeHash(p params, algorithm goja.Value) gocrypto.Hash {
-	if native.Missing(algorithm) {
+	if native.IsNullish(algorithm) {
 		return gocrypto.SHA256
 	}
 
@@ -104,7 +104,7 @@ func nodeHash(p params, algorithm goja.Value) gocrypto.Hash {
 // nodeSalt converts the option saltLength to the SaltLength of [rsa.PSSOptions].
 func nodeSalt(options params) int {
 	switch length := options.get("saltLength"); {
-	case native.Missing(length), length.ToInteger() == saltAuto:
+	case native.IsNullish(length), length.ToInteger() == saltAuto:
 		return rsa.PSSSaltLengthAuto
 	case length.ToInteger() == rsa.PSSSaltLengthEqualsHash: // RSA_PSS_SALTLEN_DIGEST has the same value
 		return rsa.PSSSaltLengthEqualsHash

@@ -40,7 +40,7 @@ func Scrypt() []js.Export {
 			ctx := vm.Context()
 			var key any
 			var err error
-			vm.Blocking(func() { key, err = params.derive(ctx) })
+			vm.RunBlocking(func() { key, err = params.derive(ctx) })
 			vm.Must(err)
 			return resultValue(vm, key)
 		}),
@@ -92,7 +92,7 @@ func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 	}
 
 	options, ok := call.Argument(3).(*goja.Object)
-	if !ok && !native.Missing(call.Argument(3)) {
+	if !ok && !native.IsNullish(call.Argument(3)) {
 		vm.ThrowType("scrypt: expected an options object, got %s", native.TypeName(call.Argument(3)))
 	}
 
@@ -101,7 +101,7 @@ func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 		n := int64(0)
 		seen := false
 		for _, name := range names {
-			if options == nil || native.Missing(options.Get(name)) {
+			if options == nil || native.IsNullish(options.Get(name)) {
 				continue
 			}
 			if seen {

@@ -33,12 +33,12 @@ import (
 func Globals() []js.Global {
 	return []js.Global{
 		{Name: "crypto", New: func(vm *js.VM) goja.Value {
-			return vm.Lazy([]js.Export{
+			return vm.NewLazyObject([]js.Export{
 				native.Function("getRandomValues", 1, randomValues),
 				native.Function("randomUUID", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
 					return vm.Runtime().ToValue(uuid.Must(uuid.NewRandomFromReader(vm.Random("uuid"))).String())
 				}),
-				{Name: "subtle", New: func(vm *js.VM) goja.Value { return vm.Lazy(subtle()) }},
+				{Name: "subtle", New: func(vm *js.VM) goja.Value { return vm.NewLazyObject(subtle()) }},
 			})
 		}},
 		{Name: "CryptoKey", New: func(vm *js.VM) goja.Value { return keyClassOf(vm).class }},
@@ -136,7 +136,7 @@ func operation(name string, arity int, prepare func(*js.VM, []goja.Value) job) j
 		// The job is quick, so run it now and settle the promise at once.
 		var v any
 		var err error
-		vm.Work(j.size, func() { v, err = j.do() })
+		vm.RunOutsideCPULimit(j.size, func() { v, err = j.do() })
 		if err != nil {
 			reject(vm.Error(err))
 		} else if ex := vm.Runtime().Try(func() { resolve(resultValue(vm, v)) }); ex != nil {

@@ -27,13 +27,13 @@ func Globals(client *fetch.Client) []js.Global {
 	needs := slices.Concat(abort.Globals(), []js.Export{
 		domexception.Global(),
 		native.Function("call", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
-			return vm.Runtime().ToValue(vm.Call())
+			return vm.Runtime().ToValue(vm.CallNumber())
 		}),
 		native.Function("connect", 3, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			return connect(vm, client, call)
 		}),
 	})
-	return native.NewScript("WebSocket", code, native.Needs(needs...)).Exports(
+	return native.NewScript("WebSocket", code, native.PassAsObject(needs...)).Exports(
 		"WebSocket", "MessageEvent", "CloseEvent", "ErrorEvent",
 	)
 }
@@ -43,7 +43,7 @@ func Globals(client *fetch.Client) []js.Global {
 func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value {
 	switch {
 	case vm.Scope() != nil: // a hook is running
-	case vm.Call() != 0: // a call without a scope is the top-level code
+	case vm.CallNumber() != 0: // a call without a scope is the top-level code
 		vm.ThrowType("WebSocket is not available while a module is being loaded: connect in a hook")
 	default:
 		vm.ThrowType("request is finished")
@@ -58,7 +58,7 @@ func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value
 	})
 	rt.ForOf(call.Argument(2), func(v goja.Value) bool {
 		pair := v.ToObject(rt)
-		options.HTTPHeader.Add(native.Text(pair.Get("0")), native.Text(pair.Get("1")))
+		options.HTTPHeader.Add(native.StringOrEmpty(pair.Get("0")), native.StringOrEmpty(pair.Get("1")))
 		return true
 	})
 
@@ -121,7 +121,7 @@ func messageOf(vm *js.VM, v goja.Value) message {
 func messageValue(vm *js.VM, m message) goja.Value {
 	switch {
 	case m.closeFrame != nil:
-		return vm.Runtime().NewArray(int(m.closeFrame.Code), native.UTF8([]byte(m.closeFrame.Reason)))
+		return vm.Runtime().NewArray(int(m.closeFrame.Code), native.DecodeUTF8([]byte(m.closeFrame.Reason)))
 	case m.kind == websocket.MessageText:
 		return vm.Runtime().ToValue(string(m.data))
 	}

@@ -109,19 +109,19 @@ func (c *classes) paramsFrom(v goja.Value) []param {
 		}
 		return parseQuery(strings.TrimPrefix(v.String(), "?"))
 	}
-	if p, ok := native.Data[*params](v); ok {
+	if p, ok := native.GoData[*params](v); ok {
 		return slices.Clone(p.list)
 	}
 
 	var list []param
-	if it := obj.GetSymbol(goja.SymIterator); native.Missing(it) {
+	if it := obj.GetSymbol(goja.SymIterator); native.IsNullish(it) {
 		native.Entries(c.vm, obj, func(name, v goja.Value) { list = append(list, param{name.String(), v.String()}) })
 		return list
 	}
 
 	c.vm.Runtime().ForOf(obj, func(item goja.Value) bool {
 		pair, ok := item.(*goja.Object)
-		if !ok || native.Missing(pair.Get("length")) || pair.Get("length").ToInteger() != 2 {
+		if !ok || native.IsNullish(pair.Get("length")) || pair.Get("length").ToInteger() != 2 {
 			c.vm.ThrowType("URLSearchParams: expected pairs of name and value")
 		}
 		// Get returns nil for a hole in an array.
@@ -135,7 +135,7 @@ func (c *classes) paramsFrom(v goja.Value) []param {
 
 // paramsOf returns the URLSearchParams instance on which a method was called.
 func (c *classes) paramsOf(this goja.Value) *params {
-	if p, ok := native.Data[*params](this); ok {
+	if p, ok := native.GoData[*params](this); ok {
 		return p
 	}
 	c.vm.ThrowType("this method must be called on a URLSearchParams")
@@ -224,7 +224,7 @@ var paramsMethods = map[string]native.Method[*classes]{
 	"forEach": {Arity: 1, Call: func(c *classes, call goja.FunctionCall) goja.Value {
 		p := c.paramsOf(call.This)
 		rt := c.vm.Runtime()
-		fn := native.Callback(c.vm, "URLSearchParams.forEach", call.Argument(0))
+		fn := native.RequireFunction(c.vm, "URLSearchParams.forEach", call.Argument(0))
 		for _, q := range slices.Clone(p.list) {
 			native.Invoke(fn, call.Argument(1), rt.ToValue(q.value), rt.ToValue(q.name), call.This)
 		}

@@ -35,7 +35,7 @@ func (t *Trace) Has(v goja.Value) bool {
 		return false
 	}
 	if !goja.IsString(v) {
-		w, ok := native.Data[*webURL](v)
+		w, ok := native.GoData[*webURL](v)
 		return ok && w.trace == t
 	}
 

@@ -48,11 +48,11 @@ func (c *classes) newClass(
 	}).(*goja.Object)
 
 	proto = class.Get("prototype").(*goja.Object)
-	native.Define(c.vm, class, "name", c.vm.Runtime().ToValue(name))
+	native.DefineMember(c.vm, class, "name", c.vm.Runtime().ToValue(name))
 	c.vm.Must(proto.SetSymbol(goja.SymToStringTag, name))
 
 	for method, m := range methods {
-		native.Define(c.vm, proto, method, c.vm.Func(method, m.Arity, func(call goja.FunctionCall) goja.Value {
+		native.DefineMember(c.vm, proto, method, c.vm.Func(method, m.Arity, func(call goja.FunctionCall) goja.Value {
 			if len(call.Arguments) < m.Arity {
 				c.vm.ThrowType(
 					"%s.%s: not enough arguments, expected %d, got %d", name, method, m.Arity, len(call.Arguments),
@@ -80,11 +80,11 @@ func (c *classes) urlClass() *goja.Object {
 		"toString": {Call: hrefOf}, "toJSON": {Call: hrefOf},
 	})
 
-	native.Define(c.vm, c.url, "canParse", c.vm.Func("canParse", 1, func(call goja.FunctionCall) goja.Value {
+	native.DefineMember(c.vm, c.url, "canParse", c.vm.Func("canParse", 1, func(call goja.FunctionCall) goja.Value {
 		_, err := c.parse("URL.canParse", call.Arguments)
 		return c.vm.Runtime().ToValue(err == nil)
 	}))
-	native.Define(c.vm, c.url, "parse", c.vm.Func("parse", 1, func(call goja.FunctionCall) goja.Value {
+	native.DefineMember(c.vm, c.url, "parse", c.vm.Func("parse", 1, func(call goja.FunctionCall) goja.Value {
 		u, err := c.parse("URL.parse", call.Arguments)
 		if err != nil {
 			return goja.Null()
@@ -117,7 +117,7 @@ func (c *classes) throwInvalid(v goja.Value, err error) {
 }
 
 func hrefOf(c *classes, call goja.FunctionCall) goja.Value {
-	if u, ok := native.Data[*webURL](call.This); ok {
+	if u, ok := native.GoData[*webURL](call.This); ok {
 		return u.Get("href")
 	}
 	c.vm.ThrowType("this method must be called on a URL")

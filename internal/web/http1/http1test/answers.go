@@ -74,6 +74,8 @@ var Requests = map[string]string{
 
 var variableHeaders = regexp.MustCompile(`\r\n(Date: [^\r]*|Content-Type: text/[^\r]*; charset=utf-8)`)
 
-// Steady removes from a raw response the headers that vary between runs: Date, and the Content-Type that a server
-// sniffs if there is none. For a response of unknown length, whether it sniffs depends on the scheduler.
-func Steady(response string) string { return variableHeaders.ReplaceAllString(response, "") }
+// WithoutVariableHeaders removes from a raw response the headers that vary between runs: Date, and the Content-Type
+// that a server sniffs if there is none. For a response of unknown length, whether it sniffs depends on the scheduler.
+func WithoutVariableHeaders(response string) string {
+	return variableHeaders.ReplaceAllString(response, "")
+}

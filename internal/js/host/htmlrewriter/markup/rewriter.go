@@ -85,8 +85,8 @@ func (r *Rewriter) documentRules(kind Kind) (list []int) {
 	return list
 }
 
-// Hungry reports whether Next needs a Write or Close to continue.
-func (r *Rewriter) Hungry() bool { return r.needsInput }
+// NeedsInput reports whether Next needs a Write or Close to continue.
+func (r *Rewriter) NeedsInput() bool { return r.needsInput }
 
 // Done reports whether all output has been produced.
 func (r *Rewriter) Done() bool { return r.ended && r.current == nil }
@@ -94,20 +94,20 @@ func (r *Rewriter) Done() bool { return r.ended && r.current == nil }
 // Buffered returns the number of input bytes that wait to be scanned.
 func (r *Rewriter) Buffered() int { return len(r.in.buf) - r.in.pos }
 
-// Write adds a copy of p to the input. It may be called only when [Rewriter.Hungry] reports true.
+// Write adds a copy of p to the input. It may be called only when [Rewriter.NeedsInput] reports true.
 func (r *Rewriter) Write(p []byte) {
 	r.in.write(p)
 	r.needsInput = false
 }
 
-// Close marks the end of the input. It may be called only when [Rewriter.Hungry] reports true.
+// Close marks the end of the input. It may be called only when [Rewriter.NeedsInput] reports true.
 func (r *Rewriter) Close() {
 	r.in.eof = true
 	r.needsInput = false
 }
 
-// Take returns the output produced since the previous call of Take.
-func (r *Rewriter) Take() []byte {
+// TakeOutput returns the output produced since the previous call of Take.
+func (r *Rewriter) TakeOutput() []byte {
 	out := r.out
 	r.out = nil
 	return out

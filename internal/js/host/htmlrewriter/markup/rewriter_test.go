@@ -26,14 +26,14 @@ func rewrite(rules []markup.Rule, chunks []string, limit int64, handle func(*mar
 			return "", err
 		case u != nil:
 			handle(u)
-		case r.Hungry() && len(chunks) > 0:
+		case r.NeedsInput() && len(chunks) > 0:
 			r.Write([]byte(chunks[0]))
 			chunks = chunks[1:]
-		case r.Hungry():
+		case r.NeedsInput():
 			r.Close()
 		}
 
-		out = append(out, r.Take()...)
+		out = append(out, r.TakeOutput()...)
 	}
 
 	return string(out), nil
