@@ -54,7 +54,10 @@ func (g RoleGrant) validate() error {
 }
 
 func (g RoleGrant) matches(claims identity.Claims) bool {
-	return slices.ContainsFunc(claims.GrantedValues(g.Claim), func(item string) bool { return slices.Contains(g.Values, item) })
+	return slices.ContainsFunc(
+		claims.GrantedValues(g.Claim),
+		func(item string) bool { return slices.Contains(g.Values, item) },
+	)
 }
 
 func (s *Site) checkRoles() error {

@@ -184,7 +184,10 @@ func (s *Site) admit(r *http.Request) (siteCredentials, error) {
 				"where Caddy's admin endpoint needs none: dgate-cli token create <name> role=admin",
 		)
 	}
-	return siteCredentials{}, resource.Errorf(resource.Unauthorized, "a bearer token is needed: Authorization: Bearer <token>")
+	return siteCredentials{}, resource.Errorf(
+		resource.Unauthorized,
+		"a bearer token is needed: Authorization: Bearer <token>",
+	)
 }
 
 // fromBrowser reports whether a request has an Origin or Sec-Fetch-Site header. Browsers send at least one of these

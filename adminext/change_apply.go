@@ -91,7 +91,11 @@ func (c *call) planChanges(changes []change.Change) (body adminapi.Applied, warn
 // planBody builds the response body for changes that were not applied.
 func (c *call) planBody(changes []change.Change, plan change.Plan) adminapi.Applied {
 	c.index = max(c.index, plan.Index)
-	body := adminapi.Applied{Index: c.db.VersionOf(plan.Index), Results: []adminapi.Effect{}, ReadOnly: c.isDryRunByReader}
+	body := adminapi.Applied{
+		Index:    c.db.VersionOf(plan.Index),
+		Results:  []adminapi.Effect{},
+		ReadOnly: c.isDryRunByReader,
+	}
 
 	for i, planned := range plan.Each {
 		effect := effectOf(changes[i], planned.Created, planned.Changed)

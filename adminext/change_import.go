@@ -303,7 +303,11 @@ func (u upload) fromResourceFile() (conversion, error) {
 		err = listed.CheckGuards(func() (*resource.Namespace, error) { return &u.storedNamespace, nil })
 	}
 
-	conv := conversion{format: "resources", requiredNamespaces: listed.Resources.RequiredNamespaces(), warnings: listed.Warnings}
+	conv := conversion{
+		format:             "resources",
+		requiredNamespaces: listed.Resources.RequiredNamespaces(),
+		warnings:           listed.Warnings,
+	}
 	for _, r := range listed.Resources {
 		conv.objects = append(conv.objects, r.Object)
 	}

@@ -120,7 +120,6 @@ func (c *call) restore(keepInstances bool) (*reply, error) {
 		<-done
 		return err
 	})
-
 	if err != nil {
 		return c.operationReply(err)
 	}

@@ -107,10 +107,16 @@ func (c *call) resolveMemberID(name string) (string, error) {
 		return matchingIDs[0], nil
 	case 0:
 		return "", resource.Errorf(
-			resource.NotFound, "no member has the id, name or address %q; members: %s", name, strings.Join(descriptions, ", "),
+			resource.NotFound,
+			"no member has the id, name or address %q; members: %s",
+			name,
+			strings.Join(descriptions, ", "),
 		)
 	}
 	return "", resource.Errorf(
-		resource.BadRequest, "%q is the name of several members: specify one of %s", name, strings.Join(matchingIDs, ", "),
+		resource.BadRequest,
+		"%q is the name of several members: specify one of %s",
+		name,
+		strings.Join(matchingIDs, ", "),
 	)
 }

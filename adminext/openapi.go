@@ -111,7 +111,12 @@ func openAPI(c *call) (*reply, error) {
 
 		op, ok := operations[method+" "+cmp.Or(path, "/")]
 		if !ok {
-			return nil, errorWithStatus(http.StatusInternalServerError, resource.Internal, "%s has no OpenAPI operation", name)
+			return nil, errorWithStatus(
+				http.StatusInternalServerError,
+				resource.Internal,
+				"%s has no OpenAPI operation",
+				name,
+			)
 		}
 		full := "/" + pathPrefix + path
 		if paths[full] == nil {

@@ -76,15 +76,25 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 	status := d.okResponses(Status{})
 	report := d.okResponses(candidate.Report{})
 	probe := responses{
-		200: jsonContent(d.OutputOf(health{})), 503: jsonContent(schemas.AnyOf(d.OutputOf(health{}), d.OutputOf(errorBody{}))),
+		200: jsonContent(
+			d.OutputOf(health{}),
+		),
+		503: jsonContent(schemas.AnyOf(d.OutputOf(health{}), d.OutputOf(errorBody{}))),
 	}
 	anyObject := jsonContent(schemas.AnyObject())
 	binary := object{"application/octet-stream": object{}}
 	backup := object{"required": true, "content": binary}
-	quotas := responses{200: d.envelopeContent(schemas.Array(schemas.AnyOf(d.OutputOf(Quota{}), d.OutputOf(modelRow{}))))}
+	quotas := responses{
+		200: d.envelopeContent(schemas.Array(schemas.AnyOf(d.OutputOf(Quota{}), d.OutputOf(modelRow{})))),
+	}
 	billing := d.okResponses([]ratelimit.PeriodUsage{})
 	billing[200]["text/csv"] = object{}
-	test := d.Input(moduleTestRequest{}, object{"module": d.InputResource(resource.MustKind("module"))}, "module", "request")
+	test := d.Input(
+		moduleTestRequest{},
+		object{"module": d.InputResource(resource.MustKind("module"))},
+		"module",
+		"request",
+	)
 
 	// Each entry lists the fields of [operation] in order: ID, summary, parameters, request body and responses.
 	all := map[string]operation{
@@ -128,7 +138,13 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			"listUnlisted", "Find what resource files no longer list", "",
 			d.requestBody(adminapi.Listing{}, "listed"), applied,
 		},
-		"GET /api/v1/project": {"listProjects", "List the projects", "namespace", nil, d.okResponses([]projectSummary{})},
+		"GET /api/v1/project": {
+			"listProjects",
+			"List the projects",
+			"namespace",
+			nil,
+			d.okResponses([]projectSummary{}),
+		},
 		"POST /api/v1/import": {
 			"importFile",
 			"Import an OpenAPI, Kong or resource file",
@@ -159,7 +175,11 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		},
 		"GET /api/v1/schedule": {"listSchedules", "List scheduled jobs", "", nil, d.okResponses([]Schedule{})},
 		"POST /api/v1/schedule/run": {
-			"runSchedule", "Run a scheduled job now", "", d.requestBody(runRequest{}, "module"), d.okResponses(struct{}{}),
+			"runSchedule",
+			"Run a scheduled job now",
+			"",
+			d.requestBody(runRequest{}, "module"),
+			d.okResponses(struct{}{}),
 		},
 
 		"GET /api/v1/instances": {
@@ -246,9 +266,19 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			responses{200: {"application/x-ndjson": object{"schema": d.OutputOf(tail.Batch{})}}},
 		},
 		"GET /stats": {
-			"getStats", "Get traffic over time", periodParams + "route service step", nil, d.okResponses(traffic.Series{}),
+			"getStats",
+			"Get traffic over time",
+			periodParams + "route service step",
+			nil,
+			d.okResponses(traffic.Series{}),
 		},
-		"GET /stats/routes": {"rankRoutes", "Rank routes", periodParams + "sort limit", nil, d.okResponses(traffic.Ranking{})},
+		"GET /stats/routes": {
+			"rankRoutes",
+			"Rank routes",
+			periodParams + "sort limit",
+			nil,
+			d.okResponses(traffic.Ranking{}),
+		},
 		"GET /stats/services": {
 			"rankServices", "Rank services", periodParams + "sort limit", nil, d.okResponses(traffic.Ranking{}),
 		},
@@ -260,10 +290,18 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			d.okResponses(traffic.Ranking{}),
 		},
 		"GET /stats/consumers": {
-			"rankConsumers", "List the busiest consumers", periodParams + "route service", nil, d.okResponses(traffic.Consumers{}),
+			"rankConsumers",
+			"List the busiest consumers",
+			periodParams + "route service",
+			nil,
+			d.okResponses(traffic.Consumers{}),
 		},
 		"GET /stats/keys": {
-			"listKeyUses", "List when keys were last used", "namespace consumer key", nil, d.okResponses(traffic.KeyUses{}),
+			"listKeyUses",
+			"List when keys were last used",
+			"namespace consumer key",
+			nil,
+			d.okResponses(traffic.KeyUses{}),
 		},
 		"GET /stats/failures": {
 			"listFailures",
@@ -273,19 +311,35 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			d.okResponses(traffic.Failures{}),
 		},
 		"GET /stats/events": {
-			"listEvents", "List events, and what is failing now", periodParams + "limit", nil, d.okResponses(traffic.Events{}),
+			"listEvents",
+			"List events, and what is failing now",
+			periodParams + "limit",
+			nil,
+			d.okResponses(traffic.Events{}),
 		},
 		"GET /stats/runs": {
-			"listRuns", "List the last runs of scheduled modules", "namespace module limit", nil, d.okResponses(traffic.Runs{}),
+			"listRuns",
+			"List the last runs of scheduled modules",
+			"namespace module limit",
+			nil,
+			d.okResponses(traffic.Runs{}),
 		},
 		"GET /stats/upstreams": {
 			"listUpstreamAlerts", "List unhealthy upstreams", "namespace", nil, d.okResponses(traffic.Upstreams{}),
 		},
 		"GET /stats/certificates": {
-			"listCertificateAlerts", "List expiring certificates", "namespace", nil, d.okResponses(traffic.Certificates{}),
+			"listCertificateAlerts",
+			"List expiring certificates",
+			"namespace",
+			nil,
+			d.okResponses(traffic.Certificates{}),
 		},
 		"GET /stats/quotas": {
-			"listQuotaAlerts", "List consumers near their quotas", "namespace limit", nil, d.okResponses(traffic.Quotas{}),
+			"listQuotaAlerts",
+			"List consumers near their quotas",
+			"namespace limit",
+			nil,
+			d.okResponses(traffic.Quotas{}),
 		},
 
 		"GET /cluster/status": {"getStatus", "Get the status of the node and its cluster", "", nil, status},
@@ -394,7 +448,13 @@ func (d schemaDescriber) addKindOperations(all map[string]operation, kind *resou
 	}
 
 	// For a global kind, the full and short paths are the same, so these entries replace the two above.
-	all["GET "+fullPath] = operation{"get" + name, "Get" + aKind, readParams, nil, responses{200: oneResource, 304: nil}}
+	all["GET "+fullPath] = operation{
+		"get" + name,
+		"Get" + aKind,
+		readParams,
+		nil,
+		responses{200: oneResource, 304: nil},
+	}
 	all["PUT "+fullPath] = operation{
 		"put" + name, "Create or replace" + aKind, writeParams, body, responses{200: oneResource, 201: oneResource},
 	}
@@ -436,6 +496,10 @@ func (d schemaDescriber) addKindOperations(all map[string]operation, kind *resou
 		responses{201: oneResource},
 	}
 	all["PUT "+fullPath] = operation{
-		"putDocument", "Create or replace" + aKind, "expiresAt" + writeParams, data, responses{200: oneResource, 201: oneResource},
+		"putDocument",
+		"Create or replace" + aKind,
+		"expiresAt" + writeParams,
+		data,
+		responses{200: oneResource, 201: oneResource},
 	}
 }

@@ -85,7 +85,13 @@ func adapt(t *testing.T, file, source string) string {
 
 func TestReplacedOptions(t *testing.T) {
 	before := App{DataDir: "a", Storage: storageMemory, Tags: []string{"a"}, ResourcesDigest: "a"}
-	after := App{DataDir: "b", Storage: storageMemory, Tags: []string{"a", "b"}, ResourcesDigest: "b", Limits: &Limits{}}
+	after := App{
+		DataDir:         "b",
+		Storage:         storageMemory,
+		Tags:            []string{"a", "b"},
+		ResourcesDigest: "b",
+		Limits:          &Limits{},
+	}
 	if diff := cmp.Diff(
 		[]string{"data_dir"}, replacedOptions(caddyconfig.JSON(&before, nil), caddyconfig.JSON(&after, nil)),
 	); diff != "" {

@@ -344,7 +344,11 @@ func (a *App) logSkipped(skipped []change.Listed) {
 func (a *App) logFileWarnings(warnings lint.Findings) {
 	places := a.fileResources.Places()
 	for _, warning := range warnings {
-		a.logger.Warn("resource file", zap.String("warning", places.WithPlace(warning).Message), ruleField(warning.Rule))
+		a.logger.Warn(
+			"resource file",
+			zap.String("warning", places.WithPlace(warning).Message),
+			ruleField(warning.Rule),
+		)
 	}
 }
 

@@ -85,7 +85,8 @@ func TestScriptErrors(t *testing.T) {
 				t.Fatal(err)
 			}
 			err := caddy.Validate(&config)
-			if (tt.want == "" && err != nil) || (tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
+			if (tt.want == "" && err != nil) ||
+				(tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
 				t.Errorf("error %v, want %q", err, tt.want)
 			}
 			if _, err := os.Stat(filepath.Join(dir, "caddy", "dgate")); !os.IsNotExist(err) {

@@ -29,7 +29,10 @@ func (a *App) validateResourceFiles() error {
 	warnings, err := a.planOffline(a.ctx, changes)
 	// A stored namespace may have the guard that a route lacks, so check again without deny-by-default.
 	if err != nil && len(implied) > 0 && a.mayHaveStoredResources() {
-		caveat := lint.FileNotChecked.New("valid only if the stored namespace has a guard: %v", a.fileResources.Locate(err))
+		caveat := lint.FileNotChecked.New(
+			"valid only if the stored namespace has a guard: %v",
+			a.fileResources.Locate(err),
+		)
 		for _, namespace := range implied {
 			namespace.Object.(*resource.Namespace).DenyByDefault = false
 		}

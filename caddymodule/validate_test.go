@@ -60,7 +60,9 @@ func TestTryResourcesInBatches(t *testing.T) {
 
 func TestValidationSkipsDependents(t *testing.T) {
 	a := &App{
-		logger: zap.NewNop(), cluster: &raftstorage.Cluster{Join: []string{"peer:7373"}}, fileResources: manifest.Resources{
+		logger:  zap.NewNop(),
+		cluster: &raftstorage.Cluster{Join: []string{"peer:7373"}},
+		fileResources: manifest.Resources{
 			{Object: &resource.Route{Name: "r", Namespace: "default", Service: "s"}},
 			{Object: &resource.Service{Name: "s", Namespace: "default", Use: []byte(`[{"module": "stored"}]`)}},
 			{Object: &resource.Consumer{Name: "c", Namespace: "default"}},

@@ -115,7 +115,8 @@ func TestDirectives(t *testing.T) {
 			err := errors.Join(tt.allowed.Check(), p.Try("use[0]", resource.Step{
 				Policy: "caddy", Options: []byte(strconv.Quote(tt.lines)),
 			}))
-			if (tt.want == "" && err != nil) || (tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
+			if (tt.want == "" && err != nil) ||
+				(tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
 				t.Errorf("got %v\nwant %s", err, tt.want)
 			}
 		})

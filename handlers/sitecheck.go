@@ -79,7 +79,12 @@ func checkSites(ctx caddy.Context) []siteFinding {
 	if c == nil {
 		return nil
 	}
-	return slices.Concat(c.findHiddenDirectives(), c.findRoutesSkippingProxyRules(), c.findUnguardedProxies(), c.findUnequallyProtectedRoutes())
+	return slices.Concat(
+		c.findHiddenDirectives(),
+		c.findRoutesSkippingProxyRules(),
+		c.findUnguardedProxies(),
+		c.findUnequallyProtectedRoutes(),
+	)
 }
 
 // WarnOfOpenSites logs how sites let requests avoid their own rules, or the guards of routes. The dgate app calls it

@@ -152,7 +152,10 @@ func (p *proxyProbe) isDeclaredPublic(host, path string) bool {
 
 // routeMayMatchPath reports whether one of the route's patterns may match path.
 func (p *proxyProbe) routeMayMatchPath(path string) bool {
-	return slices.ContainsFunc(p.route.Resource.Paths, func(pattern string) bool { return patternMayMatch(pattern, path) })
+	return slices.ContainsFunc(
+		p.route.Resource.Paths,
+		func(pattern string) bool { return patternMayMatch(pattern, path) },
+	)
 }
 
 // isProxyTo reports whether a request that is followed through a site reaches, at this stop, a reverse_proxy that dials

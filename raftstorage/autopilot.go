@@ -355,7 +355,11 @@ func (a *autopilot) reachProblemOf(
 
 // raiseFeatureLevel raises the feature level to the highest that all members support. It is never lowered, because
 // entries written at that level remain.
-func (a *autopilot) raiseFeatureLevel(ctx context.Context, servers []raft.Server, records map[string]memberRecord) error {
+func (a *autopilot) raiseFeatureLevel(
+	ctx context.Context,
+	servers []raft.Server,
+	records map[string]memberRecord,
+) error {
 	common := a.commonFeatureLevel(servers, records)
 	if common <= a.usedFeatureLevel() {
 		return nil

@@ -291,7 +291,6 @@ func (r *restorer) deleteAbandonedParts(ctx context.Context) error {
 		old, err = partDeletionOpsIn(reader, "") // of all restores
 		return err
 	})
-
 	if err != nil {
 		return err
 	}

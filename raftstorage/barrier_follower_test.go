@@ -18,7 +18,13 @@ func TestServiceHereRouteThere(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	l, f := c.leads(), c.follower()
-	leader, follower := &change.Writer{Trusted: true, Store: c.nodes[l]}, &change.Writer{Trusted: true, Store: c.nodes[f]}
+	leader, follower := &change.Writer{
+		Trusted: true,
+		Store:   c.nodes[l],
+	}, &change.Writer{
+		Trusted: true,
+		Store:   c.nodes[f],
+	}
 
 	// A writer that hears of no leader for 2 s answers as its node sees things: then it is asked again.
 	step := func(do func() error) {

@@ -127,7 +127,6 @@ func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
 		}
 		return nil
 	})
-
 	if err != nil {
 		return 0, d.cfg.dir().DamagedLog(err)
 	}

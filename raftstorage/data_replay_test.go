@@ -51,7 +51,10 @@ func TestReplayWithoutLeader(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			cfg, cluster := c.cfgs[0], *c.cfgs[0].Cluster
 			cluster.Listen = "127.0.0.1:0"
-			cfg.Dir, cfg.Cluster, cfg.timing, cfg.checkLink = copyDir(t, cfg.Dir), &cluster, brisk(), func(string) error {
+			cfg.Dir, cfg.Cluster, cfg.timing, cfg.checkLink = copyDir(
+				t,
+				cfg.Dir,
+			), &cluster, brisk(), func(string) error {
 				return errCut
 			}
 

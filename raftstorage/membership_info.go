@@ -74,8 +74,17 @@ func (ms *membership) serveHello(_ context.Context, _ peer.Identity, _ *http.Req
 func (ms *membership) nodeInfo() nodeInfo {
 	c := ms.clusterConfig()
 	info := nodeInfo{
-		ID: string(ms.id()), Address: ms.advertisedAddress(), Cluster: ms.boundClusterID(), Level: ms.supportedLevel, Nonce: ms.nonce,
-		Contact: -1, Untouched: ms.isDiscardable(), Clock: ms.now(), Exiting: ms.exiting(),
+		ID: string(
+			ms.id(),
+		),
+		Address:   ms.advertisedAddress(),
+		Cluster:   ms.boundClusterID(),
+		Level:     ms.supportedLevel,
+		Nonce:     ms.nonce,
+		Contact:   -1,
+		Untouched: ms.isDiscardable(),
+		Clock:     ms.now(),
+		Exiting:   ms.exiting(),
 	}
 	info.Applied, info.Hash = ms.db.AppliedHash()
 	if c != nil {

@@ -94,7 +94,15 @@ func TestConfigureRefused(t *testing.T) {
 	must(t, err)
 	defer taken.Close()
 	n := start(
-		t, quiet(Config{Dir: t.TempDir(), timing: brisk(), noBackgroundTasks: true, Cluster: &Cluster{Listen: "127.0.0.1:0"}}),
+		t,
+		quiet(
+			Config{
+				Dir:               t.TempDir(),
+				timing:            brisk(),
+				noBackgroundTasks: true,
+				Cluster:           &Cluster{Listen: "127.0.0.1:0"},
+			},
+		),
 	)
 
 	address := n.Status().Address
@@ -132,7 +140,15 @@ func TestConfigureRefused(t *testing.T) {
 func TestOwnPortInTheWay(t *testing.T) {
 	t.Parallel()
 	n := start(
-		t, quiet(Config{Dir: t.TempDir(), timing: brisk(), noBackgroundTasks: true, Cluster: &Cluster{Listen: "127.0.0.1:0"}}),
+		t,
+		quiet(
+			Config{
+				Dir:               t.TempDir(),
+				timing:            brisk(),
+				noBackgroundTasks: true,
+				Cluster:           &Cluster{Listen: "127.0.0.1:0"},
+			},
+		),
 	)
 
 	address := n.Status().Address

@@ -92,7 +92,10 @@ func (ms *membership) checkNoPeerHasLeader(ctx context.Context, join []string) e
 	resolveCtx, cancel := context.WithTimeout(ctx, ms.timing.query/2)
 	defer cancel()
 	listed, _ := resolveJoin(resolveCtx, ms.resolver, join) // partial results are enough
-	addresses := slices.DeleteFunc(ms.memberAddresses(listed), func(a string) bool { return a == ms.advertisedAddress() })
+	addresses := slices.DeleteFunc(
+		ms.memberAddresses(listed),
+		func(a string) bool { return a == ms.advertisedAddress() },
+	)
 	infos, errs := ms.queryAll(ctx, addresses)
 
 	var responded bool

@@ -88,10 +88,18 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 		rn.transport = &loopback{InmemTransport: inmem, starting: rn.retryingLog.EnableRetries}
 	} else {
 		rn.transport = wire.New(wire.Options{
-			Port: ep.port.Raft(), Advertise: rn.address, Addresses: &s.addresses, Self: s.id,
-			Cluster: s.membership.boundClusterID, Foreign: s.logForeignPeer, MayLead: rn.mayLead,
-			Starting: rn.retryingLog.EnableRetries, Stalled: rn.retryingLog.Stalled, Link: s.cfg.checkLink, Done: rn.ctx.Done(),
-			Logger: newLogger(s.cfg.Logger),
+			Port:      ep.port.Raft(),
+			Advertise: rn.address,
+			Addresses: &s.addresses,
+			Self:      s.id,
+			Cluster:   s.membership.boundClusterID,
+			Foreign:   s.logForeignPeer,
+			MayLead:   rn.mayLead,
+			Starting:  rn.retryingLog.EnableRetries,
+			Stalled:   rn.retryingLog.Stalled,
+			Link:      s.cfg.checkLink,
+			Done:      rn.ctx.Done(),
+			Logger:    newLogger(s.cfg.Logger),
 		})
 	}
 

@@ -55,7 +55,8 @@ func TestRecover(t *testing.T) {
 	members, err := c.nodes[0].Members(t.Context())
 	must(t, err)
 	for _, m := range members {
-		if there := m.ID == now.ID; m.Reachable == there || (m.Leader && there) || there != (m.Cluster == now.ClusterID) {
+		if there := m.ID == now.ID; m.Reachable == there || (m.Leader && there) ||
+			there != (m.Cluster == now.ClusterID) {
 			t.Errorf("the old cluster has the member %+v", m)
 		}
 	}

@@ -40,7 +40,10 @@ func (*Permission) CaddyModule() caddy.ModuleInfo {
 //
 //	permission dgate
 func (*Permission) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
-	return rejectOptions(d, "permission dgate takes no options; set limits with the certificates option of the dgate block")
+	return rejectOptions(
+		d,
+		"permission dgate takes no options; set limits with the certificates option of the dgate block",
+	)
 }
 
 // rejectOptions parses the Caddyfile tokens of a module that takes no arguments or block. blockError is the error
@@ -138,7 +141,12 @@ func (k *Keeper) allowingDomain(ctx context.Context, name string) (resource.Key,
 
 // reserveNewOrder counts an order for name against the issuance limits. It fails instead if the name is in backoff
 // after a failure, if the storage has no leader, or if a limit is reached.
-func (k *Keeper) reserveNewOrder(ctx context.Context, storage certmagic.Storage, name string, domain resource.Key) error {
+func (k *Keeper) reserveNewOrder(
+	ctx context.Context,
+	storage certmagic.Storage,
+	name string,
+	domain resource.Key,
+) error {
 	now := time.Now()
 	// Check the backoff that this node knows of, and then again with the failures that other nodes have stored.
 	if record, inBackoff := k.backoffOf(name, domain, now); inBackoff {

@@ -122,7 +122,11 @@ func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 
 // validateBackupResources validates the resources of a backup in batches. Later batches may refer to earlier ones, so a
 // batch is stored even if it has errors. An upgraded node would keep those resources too.
-func validateBackupResources(ctx context.Context, objs []resource.Object, env []string) (findings []finding, err error) {
+func validateBackupResources(
+	ctx context.Context,
+	objs []resource.Object,
+	env []string,
+) (findings []finding, err error) {
 	batches, err := divide.SplitObjects(objs)
 	if err != nil {
 		return nil, err

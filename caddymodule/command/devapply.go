@@ -27,7 +27,9 @@ func (d *dev) apply(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
-	results.Warnings = append(results.Warnings, manifest.UnreadFileWarnings([]string{d.dir})...) // warn of files that were not read
+	results.Warnings = append(
+		results.Warnings,
+		manifest.UnreadFileWarnings([]string{d.dir})...) // warn of files that were not read
 
 	d.screen.mu.Lock()
 	defer d.screen.mu.Unlock()
@@ -91,7 +93,10 @@ func (d *dev) syncStore(
 
 // changesToMatchFiles returns the changes that make the store match the files, and warnings about unlisted resources
 // that are kept.
-func changesToMatchFiles(db *state.DB, files manifest.Files) (changes []change.Change, keptWarnings lint.Findings, err error) {
+func changesToMatchFiles(
+	db *state.DB,
+	files manifest.Files,
+) (changes []change.Change, keptWarnings lint.Findings, err error) {
 	listed := map[resource.Key]bool{}
 	for _, r := range files.Resources {
 		listed[r.Key()] = true
@@ -117,12 +122,18 @@ func changesToMatchFiles(db *state.DB, files manifest.Files) (changes []change.C
 		return nil, nil, err
 	}
 	renameWarnings, err := projectRenameWarnings(db, files.Project, listed)
-	return changes, slices.Concat(keptWarnings, requiredWarnings, renameWarnings).LimitPerRule(), err // Few shortens a long list
+	return changes, slices.Concat(keptWarnings, requiredWarnings, renameWarnings).
+			LimitPerRule(),
+		err // Few shortens a long list
 }
 
 // projectRenameWarnings warns about the unlisted resources of other projects from which the files take over resources.
 // Renaming a project leaves such resources behind.
-func projectRenameWarnings(db *state.DB, project string, listed map[resource.Key]bool) (found lint.Findings, err error) {
+func projectRenameWarnings(
+	db *state.DB,
+	project string,
+	listed map[resource.Key]bool,
+) (found lint.Findings, err error) {
 	var formerProjects []string
 	unlisted := map[string][]resource.Key{}
 	err = change.EachMember(db, func(owner string, rec state.Record) {

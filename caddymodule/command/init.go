@@ -114,7 +114,9 @@ func writeProject(dir string) (names []string, err error) {
 	}
 	if len(existing) > 0 {
 		return nil, fmt.Errorf(
-			"%s already contains %s, so nothing was written; choose another directory", dir, strings.Join(existing, ", "),
+			"%s already contains %s, so nothing was written; choose another directory",
+			dir,
+			strings.Join(existing, ", "),
 		)
 	}
 

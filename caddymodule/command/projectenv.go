@@ -54,7 +54,6 @@ func readProjectEnv(file string, warn func(lint.Findings)) map[string]string {
 		values[name] = value
 		return nil
 	})
-
 	if err != nil {
 		warnings = append(warnings, "ignoring .env: "+err.Error())
 	}

@@ -15,7 +15,10 @@ func markAllCode(routes []storedRoute, objs []resource.Object, modules map[resou
 		key := obj.Key()
 		for _, name := range moduleNames(obj) {
 			// A namespace has no namespace of its own, so its modules are found by its name.
-			modulesOf[key] = append(modulesOf[key], resource.MustKind("module").KeyOf(cmp.Or(key.Namespace, key.Name), name))
+			modulesOf[key] = append(
+				modulesOf[key],
+				resource.MustKind("module").KeyOf(cmp.Or(key.Namespace, key.Name), name),
+			)
 		}
 		if key.Kind == "service" && modulesOf[key] != nil {
 			services[key.Namespace] = append(services[key.Namespace], key)

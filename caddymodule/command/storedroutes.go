@@ -208,7 +208,10 @@ func markInstances(routes []storedRoute, services map[resource.Key]*resource.Ser
 func markBypassableGuards(routes []storedRoute) {
 	type stepInNamespace struct{ namespace, step string }
 	stepID := func(r storedRoute, s storedStep) stepInNamespace {
-		return stepInNamespace{r.Namespace, strings.Join([]string{s.Policy, s.Module, s.When, string(s.Options)}, "\x00")}
+		return stepInNamespace{
+			r.Namespace,
+			strings.Join([]string{s.Policy, s.Module, s.When, string(s.Options)}, "\x00"),
+		}
 	}
 
 	patternRoutes := map[string]int{}              // the number of routes with a parameter or wildcard, by namespace

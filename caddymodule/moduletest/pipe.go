@@ -45,7 +45,12 @@ func (p *pipe) fill(vm *js.VM, a *fetch.Answer) goja.Value {
 		})
 	}
 	// This is promise.then(onSuccess, onFailure).
-	native.Invoke(native.RequireFunction(vm, "then", promise.Get("then")), promise, end(io.EOF), end(io.ErrUnexpectedEOF))
+	native.Invoke(
+		native.RequireFunction(vm, "then", promise.Get("then")),
+		promise,
+		end(io.EOF),
+		end(io.ErrUnexpectedEOF),
+	)
 	return goja.Undefined()
 }
 

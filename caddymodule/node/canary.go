@@ -73,7 +73,10 @@ func (c *canaryController) advance(ctx context.Context, rec *candidate.Record, r
 }
 
 // trafficBeforeCandidate returns the request counts of the busiest routes for the 15 minutes before a canary began.
-func (n *Node) trafficBeforeCandidate(ctx context.Context, rec *candidate.Record) map[candidate.Route]candidate.Earlier {
+func (n *Node) trafficBeforeCandidate(
+	ctx context.Context,
+	rec *candidate.Record,
+) map[candidate.Route]candidate.Earlier {
 	ctx, cancel := context.WithTimeout(ctx, countsInterval)
 	defer cancel()
 

@@ -222,7 +222,9 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 func (n *Node) changesInUse(ctx context.Context, cand *gateway.Candidate) []int {
 	routed := n.Gateway.InUse(ctx)
 	isRead, err := n.Data.InUse(ctx, cand.Record.Namespace)
-	return cand.Overlay.PositionsOfChanges(func(key resource.Key) bool { return err != nil || routed[key] || isRead(key) })
+	return cand.Overlay.PositionsOfChanges(
+		func(key resource.Key) bool { return err != nil || routed[key] || isRead(key) },
+	)
 }
 
 // inFlightGrace is how long a rehearsal that has ended still waits for in-flight requests before its counts become

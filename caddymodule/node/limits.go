@@ -54,7 +54,9 @@ func (n *Node) loadLimits() (keepSaving func(context.Context), _ error) {
 func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)) {
 	// During a rolling upgrade, the limiter must not record which IDs belong to a user (owners), and must count users
 	// under the names that older nodes know.
-	n.Limiter.SkipOwnersWhile(func() bool { return ctx.Err() == nil && n.Store.DB().UsedFeatureLevel() < state.LevelDeny })
+	n.Limiter.SkipOwnersWhile(
+		func() bool { return ctx.Err() == nil && n.Store.DB().UsedFeatureLevel() < state.LevelDeny },
+	)
 	billingCtx := n.contextUntilTotalsFinal(ctx)
 	n.Limiter.UseFormerNamesWhile(func() bool {
 		return billingCtx.Err() == nil && n.Store.DB().UsedFeatureLevel() < levelUserKeys

@@ -17,7 +17,10 @@ const maxCopiedPerKind = 1000
 
 // copyChangesFor returns changes that copy module, and the resources that it needs, into a test gateway. If no route
 // uses the module, it adds a route and returns it as testRoute.
-func copyChangesFor(db *state.DB, module *resource.Module) (changes []change.Change, testRoute *resource.Route, err error) {
+func copyChangesFor(
+	db *state.DB,
+	module *resource.Module,
+) (changes []change.Change, testRoute *resource.Route, err error) {
 	c := copier{found: map[resource.Key]resource.Object{module.Key(): module}}
 	err = db.View(func(r *state.Reader) error {
 		c.reader = r

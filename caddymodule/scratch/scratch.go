@@ -90,7 +90,11 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *a
 		}
 	}
 
-	result = &adminext.ModuleTestResult{OwnRoute: testRoute != nil, Lines: []adminext.ModuleLine{}, Steps: []tail.Step{}}
+	result = &adminext.ModuleTestResult{
+		OwnRoute: testRoute != nil,
+		Lines:    []adminext.ModuleLine{},
+		Steps:    []tail.Step{},
+	}
 	if test.Module.Schedule != "" || slices.Contains(hooks, "scheduled") {
 		result.Lines = append(result.Lines, adminext.ModuleLine{Level: "warn", Text: scheduledNotice})
 	}

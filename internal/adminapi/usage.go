@@ -40,12 +40,44 @@ func UsageCells(u *ratelimit.PeriodUsage) []string {
 
 	if u.ModelUsage == nil { // the row of a quota, not of a model
 		return []string{
-			u.Consumer, u.Plan, u.Quota, "", u.Window, start, end, u.Count, formatAmount(int64(u.Limit)), formatAmount(u.Used),
-			"", "", "", "", "", u.Issuer, u.User,
+			u.Consumer,
+			u.Plan,
+			u.Quota,
+			"",
+			u.Window,
+			start,
+			end,
+			u.Count,
+			formatAmount(int64(u.Limit)),
+			formatAmount(u.Used),
+			"",
+			"",
+			"",
+			"",
+			"",
+			u.Issuer,
+			u.User,
 		}
 	}
 	return []string{
-		u.Consumer, u.Plan, "", u.Model, u.Window, start, end, u.Count, "", formatAmount(u.Used), formatAmount(u.Input),
-		formatAmount(u.Cached), formatAmount(u.Output), formatAmount(u.CacheWrite), formatAmount(u.Estimated), u.Issuer, u.User,
+		u.Consumer,
+		u.Plan,
+		"",
+		u.Model,
+		u.Window,
+		start,
+		end,
+		u.Count,
+		"",
+		formatAmount(u.Used),
+		formatAmount(u.Input),
+		formatAmount(
+			u.Cached,
+		),
+		formatAmount(u.Output),
+		formatAmount(u.CacheWrite),
+		formatAmount(u.Estimated),
+		u.Issuer,
+		u.User,
 	}
 }

@@ -307,7 +307,12 @@ func (l *loader) addRecordOp(key resource.Key, old state.Record, value any) erro
 
 // decideAndRecord reports whether to apply a resource, by the four cases described at [loader]. It updates the listing,
 // and sets the node's serial in l.newSerials.
-func (l *loader) decideAndRecord(ctx context.Context, it resourceDecision, list *listing, name string) (apply bool, err error) {
+func (l *loader) decideAndRecord(
+	ctx context.Context,
+	it resourceDecision,
+	list *listing,
+	name string,
+) (apply bool, err error) {
 	key := listingKey(parseListingName(name))
 	publicDigest := it.digest
 	secretDigest := it.secretDigest
@@ -383,7 +388,11 @@ func (l *loader) decideAndRecord(ctx context.Context, it resourceDecision, list 
 // findEdition returns the index of the edition with the given digests, or -1. A restore can replace the key that
 // [edition.Secrets] was encrypted with. If no edition is known to match, it returns one that may match, with
 // isCertainMatch false: the one that the node loaded last, or else the latest.
-func (l *loader) findEdition(key resource.Key, list *listing, publicDigest, secretDigest string) (index int, isCertainMatch bool) {
+func (l *loader) findEdition(
+	key resource.Key,
+	list *listing,
+	publicDigest, secretDigest string,
+) (index int, isCertainMatch bool) {
 	index = -1
 	for i, e := range slices.Backward(list.Editions) {
 		if e.Digest != publicDigest || (e.Secrets == "") != (secretDigest == "") {

@@ -107,7 +107,10 @@ func (l *loader) decideRequirement(ctx context.Context, n required.Namespace) (m
 	}
 
 	// A requirement has no content, so a constant serves as its digest.
-	it := resourceDecision{digest: requirementKind, projectStatus: &projectStatus{age: l.statusOf(n.Projects[currentIndex]).age}}
+	it := resourceDecision{
+		digest:        requirementKind,
+		projectStatus: &projectStatus{age: l.statusOf(n.Projects[currentIndex]).age},
+	}
 	err = l.updateListing(key, func(list *listing, name string) (err error) {
 		mustApply, err = l.decideAndRecord(ctx, it, list, name)
 		return err

@@ -175,7 +175,12 @@ func TestPromotionChecks(t *testing.T) {
 		}
 
 		f.must(f.Try(
-			change.WithStrictness(f.admin(), lint.Options{Strictness: lint.Strict}), rec, change.Change{Object: service},
+			change.WithStrictness(
+				f.admin(),
+				lint.Options{Strictness: lint.Strict},
+			),
+			rec,
+			change.Change{Object: service},
 		))
 		f.must(f.Apply(t.Context(), tt.meanwhile))
 		_, err := f.Advance(t.Context(), rec)

@@ -180,12 +180,16 @@ func TestRefusals(t *testing.T) {
 func TestApplyIsAllOrNothing(t *testing.T) {
 	store := changetest.New(t)
 	var seen []string
-	w := change.Writer{Trusted: true, Store: store, Code: code{check: func(changes []change.Change) (lint.Findings, error) {
-		for _, c := range changes {
-			seen = append(seen, c.Target().String())
-		}
-		return lint.Findings{{Message: "look at this"}}, nil
-	}}}
+	w := change.Writer{
+		Trusted: true,
+		Store:   store,
+		Code: code{check: func(changes []change.Change) (lint.Findings, error) {
+			for _, c := range changes {
+				seen = append(seen, c.Target().String())
+			}
+			return lint.Findings{{Message: "look at this"}}, nil
+		}},
+	}
 
 	ns := &resource.Namespace{Name: "ns1"}
 	inside := service("s", "http://s")

@@ -99,7 +99,10 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 		_, err = fmt.Fprintln(s.Stdout, credential)
 	} else {
 		// If the user gave no namespace, the output names the default one.
-		err = s.Print(in.kind, in.objectWithFallbacks(map[string]string{"namespace": string(display.JSONString(in.key().Namespace))}))
+		err = s.Print(
+			in.kind,
+			in.objectWithFallbacks(map[string]string{"namespace": string(display.JSONString(in.key().Namespace))}),
+		)
 	}
 	if err == nil {
 		return nil

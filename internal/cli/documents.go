@@ -39,7 +39,14 @@ func listDocuments(ctx context.Context, s *commands, client *adminclient.Client,
 	if err != nil {
 		return err
 	}
-	data, err := client.ListDocuments(ctx, namespace, collection, s.limit, s.offset, "") // "": page by offset, not by ID
+	data, err := client.ListDocuments(
+		ctx,
+		namespace,
+		collection,
+		s.limit,
+		s.offset,
+		"",
+	) // "": page by offset, not by ID
 	if err != nil {
 		return err
 	}

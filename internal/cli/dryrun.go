@@ -19,7 +19,8 @@ import (
 
 // dryRunOperations has the verbs that take --dry-run. Each function returns the operations that its verb would perform.
 var dryRunOperations = map[string]func(context.Context, *commands, *adminclient.Client, *input) ([]adminclient.Operation, error){
-	"set": setOperations, "delete": deleteOperations,
+	"set":    setOperations,
+	"delete": deleteOperations,
 }
 
 // dryRun prints the plan of a verb. It uses the apply endpoint, because PUT and DELETE have no dry run.

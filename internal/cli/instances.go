@@ -83,7 +83,12 @@ func (s *commands) editInstancesCommand(verb, short string) *cobra.Command {
 // warnIfListUnusedOrEmptied prints a note if no service uses the list, because its name may be mistyped. That is not an
 // error, since a list is filled before a service switches to it. It also warns if a list that is in use has been
 // emptied.
-func (s *commands) warnIfListUnusedOrEmptied(ctx context.Context, client *adminclient.Client, name string, emptied bool) {
+func (s *commands) warnIfListUnusedOrEmptied(
+	ctx context.Context,
+	client *adminclient.Client,
+	name string,
+	emptied bool,
+) {
 	used := false
 	err := plan.EachResource(
 		ctx,

@@ -89,7 +89,12 @@ func policyList(all []policyinfo.Policy) string {
 	return display.AlignColumns(func(w *tabwriter.Writer) {
 		for _, p := range all {
 			firstSentence, _, _ := strings.Cut(p.Help, ". ")
-			fmt.Fprintf(w, "%s\t%s\n", display.SafeLine(p.Name), display.SafeLine(strings.TrimSuffix(firstSentence, ".")))
+			fmt.Fprintf(
+				w,
+				"%s\t%s\n",
+				display.SafeLine(p.Name),
+				display.SafeLine(strings.TrimSuffix(firstSentence, ".")),
+			)
 		}
 	})
 }

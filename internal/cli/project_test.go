@@ -34,7 +34,11 @@ func TestProjectMatchesLastVersion(t *testing.T) {
 		sh := newShell(t, nil)
 		sh.limit = limit
 		for _, obj := range changetest.Outsiders() {
-			if _, err := (&change.Writer{Trusted: true, Store: sh.store}).Put(t.Context(), obj, state.Condition{}); err != nil {
+			if _, err := (&change.Writer{Trusted: true, Store: sh.store}).Put(
+				t.Context(),
+				obj,
+				state.Condition{},
+			); err != nil {
 				t.Fatal(err)
 			}
 		}

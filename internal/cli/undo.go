@@ -28,7 +28,11 @@ func (u *undoFlags) addTo(s *commands, cmd *cobra.Command) {
 
 // previewAndApply calls undo as a dry run and shows the changes. Once the user has confirmed them, it calls undo again
 // to make them.
-func (u *undoFlags) previewAndApply(s *commands, cmd *cobra.Command, undo func(dryRun bool) (*adminclient.Effects, error)) error {
+func (u *undoFlags) previewAndApply(
+	s *commands,
+	cmd *cobra.Command,
+	undo func(dryRun bool) (*adminclient.Effects, error),
+) error {
 	effects, err := undo(true) // a dry run
 	if err != nil {
 		return err

@@ -70,7 +70,12 @@ func formatAmounts(row []byte) []byte {
 	_ = json.Unmarshal(row, &q) // any other row stays as it is
 	for memberPrefix, amount := range map[string]int64{`"limit":`: int64(q.Limit), `"used":`: q.Used, `"remaining":`: q.Remaining} {
 		// Count says what the quota counts, such as requests or cost.
-		row = bytes.Replace(row, fmt.Append(nil, memberPrefix, amount), []byte(memberPrefix+ratelimit.Format(q.Count, amount)), 1)
+		row = bytes.Replace(
+			row,
+			fmt.Append(nil, memberPrefix, amount),
+			[]byte(memberPrefix+ratelimit.Format(q.Count, amount)),
+			1,
+		)
 	}
 	return row
 }

@@ -39,7 +39,14 @@ var verbs = []verb{
 	},
 	{name: "set", short: "Update selected fields of a %s", fields: settableFields, run: runSet},
 	{name: "delete", aliases: []string{"rm"}, short: "Delete a %s", fields: keyFields, run: runDelete},
-	{name: "list", aliases: []string{"ls"}, short: "List the %s", fields: scopeFields, onManyResources: true, run: runList},
+	{
+		name:            "list",
+		aliases:         []string{"ls"},
+		short:           "List the %s",
+		fields:          scopeFields,
+		onManyResources: true,
+		run:             runList,
+	},
 	{name: getVerb, short: "Show a %s", fields: keyFields, run: runGet},
 }
 
@@ -270,14 +277,20 @@ func nameLinkedResourcesInError(ctx context.Context, client *adminclient.Client,
 	var names []string
 	// The key of a namespace has no Namespace, so its Name says where to look. Errors are ignored: a resource that
 	// cannot be read is left out.
-	_ = plan.EachResource(ctx, client.Untraced(), kind, cmp.Or(key.Namespace, key.Name), func(data json.RawMessage) error {
-		pointsToKey := func(r resource.Reference) bool { return r.Target == key }
-		obj, err := resource.Decode(kind, data, resource.Lenient)
-		if err == nil && slices.ContainsFunc(obj.References(), pointsToKey) {
-			names = append(names, display.SafeLine(obj.Key().Name))
-		}
-		return nil
-	})
+	_ = plan.EachResource(
+		ctx,
+		client.Untraced(),
+		kind,
+		cmp.Or(key.Namespace, key.Name),
+		func(data json.RawMessage) error {
+			pointsToKey := func(r resource.Reference) bool { return r.Target == key }
+			obj, err := resource.Decode(kind, data, resource.Lenient)
+			if err == nil && slices.ContainsFunc(obj.References(), pointsToKey) {
+				names = append(names, display.SafeLine(obj.Key().Name))
+			}
+			return nil
+		},
+	)
 
 	if len(names) == 0 {
 		return err

@@ -28,7 +28,14 @@ func resourcesPage() ([]byte, error) {
 	var b bytes.Buffer
 	b.WriteString(resourcesHead)
 	for _, kind := range resource.All {
-		fmt.Fprintf(&b, "| [%s](#%s) | %s | %s |\n", kind.Name, kind.Name, tableCell(kind.Help), scopeDescriptions[kind.Scope])
+		fmt.Fprintf(
+			&b,
+			"| [%s](#%s) | %s | %s |\n",
+			kind.Name,
+			kind.Name,
+			tableCell(kind.Help),
+			scopeDescriptions[kind.Scope],
+		)
 	}
 
 	for _, kind := range resource.All {

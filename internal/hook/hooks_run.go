@@ -38,7 +38,13 @@ func (s *Scope) RequestHandler(vm *js.VM) error {
 // hook gets the thrown value. Otherwise it gets an equivalent Error.
 func (s *Scope) ErrorHandler(vm *js.VM, cause error) (responded bool, err error) {
 	f := s.frameOn(vm)
-	if err := s.runHookWithArgs(f, ErrorHandler, (*frame).respondWithResult, f.ctxObject(), f.causeValue(cause)); err != nil {
+	if err := s.runHookWithArgs(
+		f,
+		ErrorHandler,
+		(*frame).respondWithResult,
+		f.ctxObject(),
+		f.causeValue(cause),
+	); err != nil {
 		return s.headerWritten, err
 	}
 	return s.sendPendingStatus(0), nil

@@ -118,6 +118,7 @@ func (c *vmCache) hookTakesEnv() bool {
 	if !ok || f.Namespace() == "" {
 		return false
 	}
-	isWorkersFetch := f.hook == RequestHandler && c.vm.IsMemberHook(RequestHandler) // Member: a method of the default export
+	isWorkersFetch := f.hook == RequestHandler &&
+		c.vm.IsMemberHook(RequestHandler) // Member: a method of the default export
 	return f.hook == Scheduled || isWorkersFetch
 }

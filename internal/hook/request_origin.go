@@ -21,7 +21,12 @@ func (f *frame) noteHostRead() {
 	s.info.State.hostRead = true
 	// The origin tells fetch which host the client has named, and where a Worker's requests to it go.
 	if f.origin == nil && (!s.info.State.hostSet() || s.ownHostTransport != nil) {
-		f.origin = &fetch.Origin{URL: absoluteURL(s.r), Route: s.info.Route, Service: s.ownHostTransport, Loops: f.cdnLoop}
+		f.origin = &fetch.Origin{
+			URL:     absoluteURL(s.r),
+			Route:   s.info.Route,
+			Service: s.ownHostTransport,
+			Loops:   f.cdnLoop,
+		}
 	}
 }
 

@@ -18,7 +18,8 @@ func (f *frame) MayUpgrade() bool {
 		return false
 	}
 	r := f.scope.r
-	return httpmsg.IsWebSocketConnect(r) || (r.ProtoMajor == 1 && strings.EqualFold(r.Header.Get("Upgrade"), "websocket"))
+	return httpmsg.IsWebSocketConnect(r) ||
+		(r.ProtoMajor == 1 && strings.EqualFold(r.Header.Get("Upgrade"), "websocket"))
 }
 
 // handshakeHeader converts the headers of an HTTP/2 or HTTP/3 WebSocket handshake (extended CONNECT) to those of an

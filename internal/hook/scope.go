@@ -114,4 +114,11 @@ func (s *Scope) writeHeaderWithLength(status int, length int64) {
 
 // FramingHeaders lists the headers for message framing and connection management. The server controls them, so values
 // that a script sets on a response are dropped.
-var FramingHeaders = [...]string{"Content-Length", "Transfer-Encoding", "Connection", "Keep-Alive", "Trailer", "Upgrade"}
+var FramingHeaders = [...]string{
+	"Content-Length",
+	"Transfer-Encoding",
+	"Connection",
+	"Keep-Alive",
+	"Trailer",
+	"Upgrade",
+}

@@ -149,7 +149,8 @@ func (c *vmCache) parseUpstreamJSON(data []byte) (goja.Value, error) {
 var upstreamMethods = withFetchBodyMethods(map[string]method{
 	"readBody": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
-		return f.mustUpstream().readAsync(f, func(data []byte) (goja.Value, error) { return f.toArrayBuffer(data), nil })
+		return f.mustUpstream().
+			readAsync(f, func(data []byte) (goja.Value, error) { return f.toArrayBuffer(data), nil })
 	}},
 	"readJson": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.currentFrame()

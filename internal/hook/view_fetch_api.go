@@ -23,7 +23,10 @@ func withFetchBodyMethods(
 		table[name] = method{Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 			f := c.currentFrame()
 			if len(call.Arguments) > 0 { // as with ctx.response().json(value)
-				c.vm.ThrowType("%s: expected no argument, because it reads the body; to replace it, call "+writeMethod, name)
+				c.vm.ThrowType(
+					"%s: expected no argument, because it reads the body; to replace it, call "+writeMethod,
+					name,
+				)
 			}
 			return native.ResultAsPromise(c.vm, func() goja.Value {
 				return read(f, func(data []byte) (goja.Value, error) { return convert(c, data) })

@@ -71,7 +71,7 @@ func (vm *VM) limitRecursion(o *goja.Object, name string, check func(name string
 	})
 }
 
-// toString implements ToString of ECMA-262. Unlike [VM.text], it throws for a symbol.
+// toString implements ToString of ECMA-262. It throws for a symbol.
 func (vm *VM) toString(v goja.Value) goja.String {
 	v = v.ToString()
 	if _, ok := v.(*goja.Symbol); ok {

@@ -32,7 +32,10 @@ func withCheck(check func(vm *VM, name string, call *goja.FunctionCall), names .
 // depthLimited returns a builtinLimit that restricts recursion depth. It is for built-ins that can recurse without
 // running JavaScript.
 func depthLimited(name string) builtinLimit {
-	return builtinLimit{name, func(vm *VM, o *goja.Object, name string) error { return vm.limitRecursion(o, name, nil) }}
+	return builtinLimit{
+		name,
+		func(vm *VM, o *goja.Object, name string) error { return vm.limitRecursion(o, name, nil) },
+	}
 }
 
 // replaced returns a builtinLimit that replaces the named built-in with fn.
@@ -116,7 +119,10 @@ var builtinLimits = map[string][]builtinLimit{
 		),
 	),
 	"Array": append(
-		withCheck(func(vm *VM, name string, call *goja.FunctionCall) { vm.checkLengthProperty(name, call.Argument(0)) }, "from"),
+		withCheck(
+			func(vm *VM, name string, call *goja.FunctionCall) { vm.checkLengthProperty(name, call.Argument(0)) },
+			"from",
+		),
 		builtinLimit{"fromAsync", (*VM).addFromAsync},
 	),
 	"String": withCheck((*VM).checkRaw, "raw"),

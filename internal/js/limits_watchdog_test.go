@@ -47,14 +47,22 @@ func TestOnlyOwnComputingIsCharged(t *testing.T) {
 		moment
 		min, max time.Duration // after a hundred
 	}{
-		"alone":                          {alone, 500 * ms, 500 * ms},
-		"beside another":                 {moment{passed: 5 * ms, cpu: 10 * ms, wanted: 2}, 500 * ms, 500 * ms},
-		"others take the processors":     {moment{passed: 5 * ms, cpu: ms, wanted: 2}, 50 * ms, 50 * ms},
-		"hundreds wait for their turn":   {moment{passed: 5 * ms, cpu: 10 * ms, wanted: 300, waiting: true}, 0, timeSlice},
-		"the process is throttled":       {moment{passed: 100 * ms, cpu: ms, wanted: 1}, 100 * ms, 100 * ms},
-		"the process was stopped":        {moment{passed: time.Minute, wanted: 1}, 0, 0},
-		"the machine was, unknown to us": {moment{passed: time.Minute, cpu: time.Minute, wanted: 1}, 0, 100 * timeSlice},
-		"the watchdog is late":           {moment{passed: 50 * ms, cpu: 100 * ms, wanted: 3}, 0, 100 * timeSlice},
+		"alone":                      {alone, 500 * ms, 500 * ms},
+		"beside another":             {moment{passed: 5 * ms, cpu: 10 * ms, wanted: 2}, 500 * ms, 500 * ms},
+		"others take the processors": {moment{passed: 5 * ms, cpu: ms, wanted: 2}, 50 * ms, 50 * ms},
+		"hundreds wait for their turn": {
+			moment{passed: 5 * ms, cpu: 10 * ms, wanted: 300, waiting: true},
+			0,
+			timeSlice,
+		},
+		"the process is throttled": {moment{passed: 100 * ms, cpu: ms, wanted: 1}, 100 * ms, 100 * ms},
+		"the process was stopped":  {moment{passed: time.Minute, wanted: 1}, 0, 0},
+		"the machine was, unknown to us": {
+			moment{passed: time.Minute, cpu: time.Minute, wanted: 1},
+			0,
+			100 * timeSlice,
+		},
+		"the watchdog is late": {moment{passed: 50 * ms, cpu: 100 * ms, wanted: 3}, 0, 100 * timeSlice},
 	}
 
 	for name, tt := range tests {

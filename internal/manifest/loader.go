@@ -86,7 +86,8 @@ func (l *loader) loadFile(f inputFile) {
 	}
 
 	trees, err := parse(data)
-	belongsToOtherProgram := isForeignFile(trees) || (foreignFileName.MatchString(filepath.Base(f.name)) && !hasOnlyLists(trees))
+	belongsToOtherProgram := isForeignFile(trees) ||
+		(foreignFileName.MatchString(filepath.Base(f.name)) && !hasOnlyLists(trees))
 	if err != nil { // the file cannot be parsed, so judge by its text
 		belongsToOtherProgram = !kindKeyPattern.Match(data)
 	}

@@ -14,7 +14,7 @@
 //	    data: "{env.API_KEY}"
 //
 // Every error is reported with its file, line and field. The package does not know what is stored. Whether references
-// exist and modules compile is checked only when the resources are stored. [Write] turns resources into a file.
+// exist and modules compile is checked only when the resources are stored. [Writer.Write] turns resources into a file.
 //
 // # Source files
 //

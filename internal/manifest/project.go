@@ -164,7 +164,12 @@ func (l *loader) shareNamespaces() {
 		case kept[i].Metadata().Project == r.Metadata().Project:
 			l.recordErrorFor(r, "%s is already defined at %s", r.Key(), kept[i].Place)
 		case !equalExceptProject(kept[i].Object, r.Object):
-			l.recordErrorFor(r, "%s has other settings at %s; make them equal, or remove one entry", r.Key(), kept[i].Place)
+			l.recordErrorFor(
+				r,
+				"%s has other settings at %s; make them equal, or remove one entry",
+				r.Key(),
+				kept[i].Place,
+			)
 		case kept[i].Metadata().Project == resource.PackagedProject:
 			kept[i] = r
 		}

@@ -42,7 +42,9 @@ func (l *Limiter) handOverRest(b *bundler) error {
 	}
 
 	now := clock.Now()
-	relayed := partsWhere(func(key *totalKey, p *totalPart) bool { return p.node() != l.processID && !key.isPastNextPeriod(now) })
+	relayed := partsWhere(
+		func(key *totalKey, p *totalPart) bool { return p.node() != l.processID && !key.isPastNextPeriod(now) },
+	)
 	if err := b.finish(l.totals.encode(b.add, relayed)); err != nil || b.level < levelBundles {
 		return err
 	}

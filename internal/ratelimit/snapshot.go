@@ -32,7 +32,12 @@ func (c *counter) isSettled(now int64) bool {
 
 // encodeSnapshot encodes the counts of the process source, or of [allNodes], in the selected counters. It also drops
 // idle counters. Unless the kind is legacy, it begins with the positions and the names of models.
-func (l *Limiter) encodeSnapshot(k kind, source uint64, selected func(*counter) bool, emit func(message []byte) error) error {
+func (l *Limiter) encodeSnapshot(
+	k kind,
+	source uint64,
+	selected func(*counter) bool,
+	emit func(message []byte) error,
+) error {
 	if k != kindLegacy {
 		for _, message := range append(l.positionMessages(), l.modelMessages()...) {
 			if err := emit(message); err != nil {

@@ -44,7 +44,10 @@ func fieldDetails(name string, before, after json.RawMessage) []Difference {
 		return []Difference{{Field: name}}
 	}
 	if more := len(diffs) - maxDiffLines; more > 0 {
-		diffs = append(diffs[:maxDiffLines], Difference{Field: name, Lines: fmt.Sprintf("… and %d more changes\n", more)})
+		diffs = append(
+			diffs[:maxDiffLines],
+			Difference{Field: name, Lines: fmt.Sprintf("… and %d more changes\n", more)},
+		)
 	}
 	return diffs
 }

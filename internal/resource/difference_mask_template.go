@@ -33,7 +33,8 @@ func (t Template) MaskVariableValues(differences []Difference) []Difference {
 
 		shownPath, memberNames, written := t.writtenValueAt(d.Field)
 		// Leave alone what was removed, what is masked already, and what has no variable.
-		if (removed && shownPath == d.Field) || isCredentialPath(memberNames) || !strings.Contains(written, variablePrefix) {
+		if (removed && shownPath == d.Field) || isCredentialPath(memberNames) ||
+			!strings.Contains(written, variablePrefix) {
 			continue
 		}
 

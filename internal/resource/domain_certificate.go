@@ -68,7 +68,11 @@ func (d *Domain) checkCertificate(patterns []HostPattern) []error {
 	}
 	if len(uncovered) > 0 {
 		errs = append(errs, Invalid(
-			"cert", "", "does not cover %s, only %s", truncateMessage(strings.Join(uncovered, ", ")), listCertificateNames(leaf),
+			"cert",
+			"",
+			"does not cover %s, only %s",
+			truncateMessage(strings.Join(uncovered, ", ")),
+			listCertificateNames(leaf),
 		))
 	}
 	return errs

@@ -91,7 +91,12 @@ func taggedUnionShape(tag string, variants map[string]shape) shape {
 				return errorAt(at+"."+tag, "is required; available: %s", strings.Join(sortedKeys(variants), ", "))
 			}
 			return []error{
-				Invalid(at+"."+tag, variantName, "is not supported here%s", Hint(variantName, "available:", sortedKeys(variants))),
+				Invalid(
+					at+"."+tag,
+					variantName,
+					"is not supported here%s",
+					Hint(variantName, "available:", sortedKeys(variants)),
+				),
 			}
 		}
 

@@ -118,7 +118,8 @@ func hasHugeNumber(data []byte) bool {
 			}
 
 			exponentStart := bytes.IndexAny(number, "eE")
-			hugeExponent := exponentStart >= 0 && len(bytes.TrimLeft(number[exponentStart+1:], "+-0")) > maxExponentDigits
+			hugeExponent := exponentStart >= 0 &&
+				len(bytes.TrimLeft(number[exponentStart+1:], "+-0")) > maxExponentDigits
 			if len(number) > maxNumberLength || hugeExponent {
 				return true
 			}

@@ -83,7 +83,10 @@ func (m *Module) Validate() error {
 	case len(m.Payload) > MaxModuleSize:
 		errs = append(errs, Invalid("payload", "", "must not be larger than %d bytes", MaxModuleSize))
 	}
-	errs = append(errs, normalizeEnum("moduleType", &m.Type, "must be typescript or javascript", TypeScript, JavaScript))
+	errs = append(
+		errs,
+		normalizeEnum("moduleType", &m.Type, "must be typescript or javascript", TypeScript, JavaScript),
+	)
 	errs = append(errs, CheckEdition(m.Edition))
 
 	// The schedule is stored in a form that older releases parse too.

@@ -6,9 +6,14 @@ import (
 )
 
 var namespaceKind = Kind{
-	Name: "namespace", Plural: "namespaces", Aliases: []string{"ns"}, Scope: Global, Routed: true, MaxBody: defaultMaxBody,
-	Help: "A scope for resource names; each request is routed within one namespace.",
-	New:  func() Object { return new(Namespace) },
+	Name:    "namespace",
+	Plural:  "namespaces",
+	Aliases: []string{"ns"},
+	Scope:   Global,
+	Routed:  true,
+	MaxBody: defaultMaxBody,
+	Help:    "A scope for resource names; each request is routed within one namespace.",
+	New:     func() Object { return new(Namespace) },
 	Examples: map[string][]string{
 		"create": {"shop tags=eu"},
 		"set":    {"shop tags=eu,us"},

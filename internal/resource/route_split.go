@@ -92,7 +92,9 @@ func splitShape() shape {
 		check:  func(string, any) []error { return nil },
 	}
 	anyName := stringShape(func(string) string { return "" })
-	return listShape(objectShape(map[string]shape{"service": anyName, "weight": intRangeShape(0, maxWeight), "use": steps}))
+	return listShape(
+		objectShape(map[string]shape{"service": anyName, "weight": intRangeShape(0, maxWeight), "use": steps}),
+	)
 }
 
 // normalizeSplit validates the field split. An empty list is the same as none.

@@ -81,7 +81,7 @@ func (f *errorFormatter) memberErrors(e *jsonschema.ValidationError, names []str
 	return errs
 }
 
-// forAlternatives returns one error that summarizes how a value fails each alternative of anyOf or oneOf.
+// alternativesError returns one error that summarizes how a value fails each alternative of anyOf or oneOf.
 func (f *errorFormatter) alternativesError(e *jsonschema.ValidationError, text string) []*FieldError {
 	path := f.pathOf(e)
 	var reasons, types []string

@@ -232,7 +232,9 @@ func TestCheck(t *testing.T) {
 }
 
 func TestManyMistakes(t *testing.T) {
-	got := texts(collection(`{"items":{"type":"string"}}`).CheckDocument(document(`[` + strings.Repeat("1,", 150) + `"x"]`)))
+	got := texts(
+		collection(`{"items":{"type":"string"}}`).CheckDocument(document(`[` + strings.Repeat("1,", 150) + `"x"]`)),
+	)
 	if len(got) != maxReportedErrors+1 || got[maxReportedErrors] != "data has 50 more errors" {
 		t.Errorf("%d mistakes, the last one: %q", len(got), got[len(got)-1])
 	}
@@ -375,7 +377,8 @@ func TestHostileSchemas(t *testing.T) {
 			}
 			err := c.CheckDocument(d)
 			t.Logf("compiled in %s, checked in %s", compiled, time.Since(begin)-compiled)
-			if (tt.want == "" && err != nil) || (tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
+			if (tt.want == "" && err != nil) ||
+				(tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
 				t.Errorf("%.300v, want %q", err, tt.want)
 			}
 		})

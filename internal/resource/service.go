@@ -10,9 +10,14 @@ import (
 )
 
 var serviceKind = Kind{
-	Name: "service", Plural: "services", Aliases: []string{"svc"}, Scope: InNamespace, Routed: true, MaxBody: defaultMaxBody,
-	Help: "One or more upstream URLs that routes proxy to.",
-	New:  func() Object { return &Service{Retries: 3} },
+	Name:    "service",
+	Plural:  "services",
+	Aliases: []string{"svc"},
+	Scope:   InNamespace,
+	Routed:  true,
+	MaxBody: defaultMaxBody,
+	Help:    "One or more upstream URLs that routes proxy to.",
+	New:     func() Object { return &Service{Retries: 3} },
 	Examples: map[string][]string{
 		"create": {"users urls=http://10.0.0.1:8080,http://10.0.0.2:8080 retryTimeout=50ms"},
 		"set":    {"users retries=5 requestTimeout=10s", "users retryOn=429,503 totalTimeout=20s"},
@@ -101,7 +106,8 @@ func (s *Service) Validate() error {
 	errs = append(errs, s.checkAltNames()...)
 	errs = append(errs, s.checkIdentityHeaders()...)
 	errs = append(errs, s.checkInstances(), s.checkSockets())
-	return errors.Join(slices.Concat(errs, s.normalizeProxy(), s.normalizeRetryOn(), s.checkAuth(), s.checkDiscovery())...)
+	return errors.Join(
+		slices.Concat(errs, s.normalizeProxy(), s.normalizeRetryOn(), s.checkAuth(), s.checkDiscovery())...)
 }
 
 // normalizeRetryOn validates `retryOn`, and sorts it if it is valid.

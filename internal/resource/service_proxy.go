@@ -113,7 +113,8 @@ func (s *Service) checkProxyCombinations(proxy map[string]any) (errs []error) {
 		}
 	}
 
-	if memberAt("transport", "tls") != nil && !slices.ContainsFunc(s.URLs, usesTLS) && s.activeCheckScheme() != "https" {
+	if memberAt("transport", "tls") != nil && !slices.ContainsFunc(s.URLs, usesTLS) &&
+		s.activeCheckScheme() != "https" {
 		errs = append(errs, Invalid("proxy.transport.tls", "", "has no effect: none of urls begins with https or wss"))
 	}
 	return errs
@@ -206,7 +207,9 @@ var proxyShape = objectShape(map[string]shape{
 		"read_timeout":             span(0),
 		"write_timeout":            span(0),
 		"versions":                 listShape(enumShape("1.1", "2", "h2c")),
-		"resolver":                 objectShape(map[string]shape{"addresses": listShape(stringShape(ipAddressProblem))}),
+		"resolver": objectShape(
+			map[string]shape{"addresses": listShape(stringShape(ipAddressProblem))},
+		),
 	})}),
 	"headers": objectShape(map[string]shape{
 		"request": objectShape(map[string]shape{
@@ -221,7 +224,9 @@ var proxyShape = objectShape(map[string]shape{
 			"delete":   listShape(stringShape(httpTokenProblem)),
 			"replace":  headerReplacementsShape,
 			"deferred": booleanShape,
-			"require":  objectShape(map[string]shape{"status_code": listShape(statusCodeShape), "headers": headerValuesShape}),
+			"require": objectShape(
+				map[string]shape{"status_code": listShape(statusCodeShape), "headers": headerValuesShape},
+			),
 		}),
 	}),
 	"flush_interval":     span(math.MinInt64),
@@ -244,12 +249,19 @@ func selectionPolicyShape() shape {
 	noOptions := objectShape(nil)
 
 	return taggedUnionShape("policy", map[string]shape{
-		"random": noOptions, "least_conn": noOptions, "round_robin": noOptions, "first": noOptions,
-		"ip_hash": noOptions, "client_ip_hash": noOptions, "uri_hash": noOptions,
+		"random":               noOptions,
+		"least_conn":           noOptions,
+		"round_robin":          noOptions,
+		"first":                noOptions,
+		"ip_hash":              noOptions,
+		"client_ip_hash":       noOptions,
+		"uri_hash":             noOptions,
 		"random_choose":        objectShape(map[string]shape{"choose": intRangeShape(2, MaxURLs)}),
 		"weighted_round_robin": objectShape(map[string]shape{"weights": listShape(intRangeShape(0, math.MaxInt16))}),
 		"query":                objectShape(map[string]shape{"key": stringShape(literalProblem), "fallback": fallback}),
-		"header":               objectShape(map[string]shape{"field": stringShape(httpTokenProblem), "fallback": fallback}),
+		"header": objectShape(
+			map[string]shape{"field": stringShape(httpTokenProblem), "fallback": fallback},
+		),
 		"cookie": objectShape(map[string]shape{
 			"name": stringShape(httpTokenProblem), "max_age": span(0), "fallback": fallback,
 		}),

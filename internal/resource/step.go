@@ -163,7 +163,11 @@ func ServiceUses(holder PolicyHolder) (refs []Reference) {
 
 		add := func(field, name string) {
 			if name != "" {
-				target := Key{Kind: "service", Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name), Name: name} // a namespace has only a name
+				target := Key{
+					Kind:      "service",
+					Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name),
+					Name:      name,
+				} // a namespace has only a name
 				refs = append(refs, Reference{Field: at + "." + step.Policy + "." + field, Target: target})
 			}
 		}

@@ -198,7 +198,11 @@ func (c *Client) call(ctx context.Context, op string, req socketRequest) (socket
 
 // request sends q to the process that has the store open. op names the operation, such as "load". The caller must close
 // body if it is not nil, even after an error.
-func (c *Client) request(ctx context.Context, op string, q socketRequest) (res socketResponse, body io.Closer, err error) {
+func (c *Client) request(
+	ctx context.Context,
+	op string,
+	q socketRequest,
+) (res socketResponse, body io.Closer, err error) {
 	data, err := json.Marshal(q)
 	if err != nil {
 		return res, nil, err

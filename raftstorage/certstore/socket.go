@@ -52,7 +52,6 @@ func listen(dir string) (l net.Listener, err error) {
 		}
 		return nil
 	})
-
 	if err != nil {
 		return nil, fmt.Errorf("socket for other processes: %w", err)
 	}

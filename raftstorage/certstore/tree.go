@@ -150,7 +150,6 @@ func (s *Storage) Stat(_ context.Context, key string) (certmagic.KeyInfo, error)
 		}
 		return nil
 	})
-
 	if err != nil {
 		return info, fmt.Errorf("stat %s: %w", name, err)
 	}

@@ -69,7 +69,11 @@ func classifyInbound(err error) *refusal {
 		return r
 	}
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
-		return &refusal{reason: reasonPlain, text: "it does not speak TLS; this port is for nodes of the cluster only", err: err}
+		return &refusal{
+			reason: reasonPlain,
+			text:   "it does not speak TLS; this port is for nodes of the cluster only",
+			err:    err,
+		}
 	}
 	if isTimeout(err) {
 		return &refusal{reason: reasonSilent, text: "it did not finish the handshake in time", err: err}
@@ -82,7 +86,11 @@ func classifyInbound(err error) *refusal {
 	text := err.Error()
 	switch {
 	case strings.Contains(text, "application protocol"):
-		return &refusal{reason: reasonProtocol, text: "it speaks none of the protocols " + RaftProtocol + " and " + RPCProtocol, err: err}
+		return &refusal{
+			reason: reasonProtocol,
+			text:   "it speaks none of the protocols " + RaftProtocol + " and " + RPCProtocol,
+			err:    err,
+		}
 	case strings.Contains(text, "remote error"):
 		return &refusal{
 			reason: reasonRefusedByPeer,
@@ -103,7 +111,9 @@ func classifyOutbound(err error) error {
 	}
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 		return &refusal{
-			reason: reasonPlain, text: "it does not speak TLS; is this the cluster port (option listen of the cluster block)?", err: err,
+			reason: reasonPlain,
+			text:   "it does not speak TLS; is this the cluster port (option listen of the cluster block)?",
+			err:    err,
 		}
 	}
 	if isConnClosed(err) {
@@ -119,7 +129,9 @@ func classifyOutbound(err error) error {
 	switch {
 	case strings.Contains(text, "no application protocol"):
 		return &refusal{
-			reason: reasonProtocol, text: "it speaks TLS, but is not a cluster port (option listen of the cluster block)", err: err,
+			reason: reasonProtocol,
+			text:   "it speaks TLS, but is not a cluster port (option listen of the cluster block)",
+			err:    err,
 		}
 	case strings.Contains(text, "remote error"):
 		return &refusal{

@@ -95,7 +95,9 @@ func (c *Credentials) reloadFiles(now time.Time) {
 		for p := range c.ports {
 			p.startGoroutine(func() {
 				p.logRejection(nil, &refusal{
-					reason: reasonFiles, text: "failed to reload changed certificates; keeping the previous ones", err: err,
+					reason: reasonFiles,
+					text:   "failed to reload changed certificates; keeping the previous ones",
+					err:    err,
 				})
 			})
 		}
@@ -194,7 +196,11 @@ func (f Files) load(cluster string, now time.Time) (*trust, *tls.Certificate, er
 	}
 
 	t := &trust{
-		cluster: cluster, rootPool: x509.NewCertPool(), customPKI: true, requiredName: f.VerifyName, roots: map[string]bool{},
+		cluster:      cluster,
+		rootPool:     x509.NewCertPool(),
+		customPKI:    true,
+		requiredName: f.VerifyName,
+		roots:        map[string]bool{},
 	}
 	for _, root := range authorities {
 		t.rootPool.AddCert(root)

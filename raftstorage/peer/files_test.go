@@ -316,7 +316,8 @@ func TestFilesErrors(t *testing.T) {
 				tt.change(&f)
 			}
 			err := NewCredentials("prod", "a").UseFiles(f)
-			if (tt.err == "" && err != nil) || (tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err))) {
+			if (tt.err == "" && err != nil) ||
+				(tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err))) {
 				t.Errorf("error is %v, want %q in it", err, tt.err)
 			}
 		})

@@ -221,7 +221,8 @@ func TestCandidateCredentials(t *testing.T) {
 			r := g.AwaitReport(id, func(r *candidate.Report) bool {
 				return r.Decided+r.Canary.Requests+r.Live.Requests+fixture.Undecided(r) == 1
 			})
-			if r.Touched != 1 || (r.Mode == candidate.Rehearsal && !strings.HasPrefix(fixture.OutcomeOf(r), tt.finding)) {
+			if r.Touched != 1 ||
+				(r.Mode == candidate.Rehearsal && !strings.HasPrefix(fixture.OutcomeOf(r), tt.finding)) {
 				t.Errorf("%s, %s: %+v", name, mode[0], r)
 			}
 			g.CLI("candidate", "abort")

@@ -44,10 +44,16 @@ func (c *Controller) newLeader(recorder record.EventRecorder) *leader {
 	instances := dgate.NewInstances(c.client, c.cluster.slicesOf)
 	services := newServices(c)
 	return &leader{
-		Controller: c, instances: instances, syncer: dgate.NewSyncer(c.client, instances), services: services,
-		statuses:  &statusWriter{Controller: c, queue: newQueue()},
-		events:    &eventWriter{objects: c.cluster, recorder: recorder},
-		endpoints: newQueue(), configuration: newQueue(), ports: services.recoverPorts(), changed: map[object.Ref]bool{},
+		Controller:    c,
+		instances:     instances,
+		syncer:        dgate.NewSyncer(c.client, instances),
+		services:      services,
+		statuses:      &statusWriter{Controller: c, queue: newQueue()},
+		events:        &eventWriter{objects: c.cluster, recorder: recorder},
+		endpoints:     newQueue(),
+		configuration: newQueue(),
+		ports:         services.recoverPorts(),
+		changed:       map[object.Ref]bool{},
 	}
 }
 

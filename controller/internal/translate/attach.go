@@ -89,7 +89,10 @@ func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment 
 			continue
 		}
 		admitted = true
-		if slices.ContainsFunc(r.ruleGroups, func(s ruleGroup) bool { return commonHosts(l.host, s.hostnames) != nil }) {
+		if slices.ContainsFunc(
+			r.ruleGroups,
+			func(s ruleGroup) bool { return commonHosts(l.host, s.hostnames) != nil },
+		) {
 			a.listeners = append(a.listeners, l)
 		}
 	}

@@ -117,7 +117,11 @@ type serviceBody struct {
 
 // serviceResources returns the resources that a backend needs. The last of them is its DGate service. Those for
 // backends without special settings are cached.
-func (g *gateway) serviceResources(from object.Ref, to gatewayv1.BackendObjectReference, f forwarding) ([]*Resource, *problem) {
+func (g *gateway) serviceResources(
+	from object.Ref,
+	to gatewayv1.BackendObjectReference,
+	f forwarding,
+) ([]*Resource, *problem) {
 	service, port, missing := g.findPort(from, to)
 	if missing != nil {
 		return nil, missing

@@ -107,7 +107,10 @@ func readUsers(secret *corev1.Secret, ref object.Ref, secretType string) (lines 
 	}
 
 	if lines == nil {
-		return nil, unsupportedf("%s needs the key auth with the output of htpasswd, or auth-secret-type: auth-map", ref)
+		return nil, unsupportedf(
+			"%s needs the key auth with the output of htpasswd, or auth-secret-type: auth-map",
+			ref,
+		)
 	}
 	return lines, nil
 }

@@ -93,7 +93,12 @@ func (g *gateway) prepareTLS(l *listener) {
 	for i, ref := range config.CertificateRefs {
 		pair, invalid := g.readKeyPair(l.owner, ref, "InvalidCertificateRef")
 		if pair != nil && !pair.isValidFor(l.host) {
-			g.statuses[l.owner].addWarning("%s: the certificate in %s is not valid for %s", l.place(), pair.secret, l.host)
+			g.statuses[l.owner].addWarning(
+				"%s: the certificate in %s is not valid for %s",
+				l.place(),
+				pair.secret,
+				l.host,
+			)
 			if l.owner != g.Ref { // a ListenerSet
 				pair = nil // it could serve only the hosts of others
 			}

@@ -61,7 +61,11 @@ func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, 
 		summary.anyValid = summary.anyValid || (invalid == nil && rejected == nil)
 	}
 
-	summary.unresolved = cmp.Or(summary.unresolved, a.unresolved.withPlace(rule.place), a.badReference.withPlace(rule.place))
+	summary.unresolved = cmp.Or(
+		summary.unresolved,
+		a.unresolved.withPlace(rule.place),
+		a.badReference.withPlace(rule.place),
+	)
 	summary.anyWaiting = summary.anyWaiting || a.badReference != nil
 }
 
@@ -114,7 +118,12 @@ func (g *gateway) addErrorDraft(c routeDraft, fault *problem) {
 
 	// DGate has rejected even that, perhaps because a hand-made route has one of the patterns. Try each on its own.
 	for _, pattern := range c.patterns {
-		c.match = match{patterns: []string{pattern}, rank: rankWidened, anyCaseStart: c.anyCaseStart, when: c.startCondition()}
+		c.match = match{
+			patterns:     []string{pattern},
+			rank:         rankWidened,
+			anyCaseStart: c.anyCaseStart,
+			when:         c.startCondition(),
+		}
 		g.addDraftUnlessRejected(c)
 	}
 }

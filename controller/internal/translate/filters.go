@@ -17,7 +17,11 @@ var proxyOwnHeaders = []string{"Host", "X-Forwarded-For", "X-Forwarded-Host", "X
 
 // translateFilters returns the steps for the filters of a rule or of a backend. backendPlace is the backend's place in
 // messages, such as "backendRefs[0].", or "" for a rule.
-func (a *action) translateFilters(backendPlace string, filters []gatewayv1.HTTPRouteFilter, f *forwarding) (steps []fields) {
+func (a *action) translateFilters(
+	backendPlace string,
+	filters []gatewayv1.HTTPRouteFilter,
+	f *forwarding,
+) (steps []fields) {
 	for i, filter := range filters {
 		filterSteps, invalid := a.translateFilter(filter, backendPlace != "", f)
 		if invalid != nil && a.route.Kind != "Ingress" { // the filters of an Ingress are not in its manifest

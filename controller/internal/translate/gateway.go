@@ -71,7 +71,8 @@ func (g *gateway) status() *Status { return g.statusOf("Gateway", g.Object) }
 func (g *gateway) outlivesClass() bool {
 	for _, user := range g.Input.Ports {
 		if user.Namespace == g.Namespace {
-			g.status().addWarning("GatewayClass %s does not exist, but DGate keeps serving", g.Object.Spec.GatewayClassName)
+			g.status().
+				addWarning("GatewayClass %s does not exist, but DGate keeps serving", g.Object.Spec.GatewayClassName)
 			return true
 		}
 	}
@@ -119,7 +120,10 @@ func (g *gateway) writeStatus() {
 	for _, l := range g.listenersOf(g.Ref) {
 		status.Listeners = append(status.Listeners, l.status(g.closedBecause))
 		refused = cmp.Or(refused, l.refused.withPlace(l.place()).withReason("ListenersNotValid"))
-		unresolved = cmp.Or(unresolved, cmp.Or(l.badCertificate, l.badKinds).withPlace(l.place()).withReason("ListenersNotResolved"))
+		unresolved = cmp.Or(
+			unresolved,
+			cmp.Or(l.badCertificate, l.badKinds).withPlace(l.place()).withReason("ListenersNotResolved"),
+		)
 	}
 
 	if !slices.ContainsFunc(g.listeners, func(l *listener) bool { return l.refused == nil }) {

@@ -90,12 +90,18 @@ func (t *translation) ingressRuleGroups(ingress *networkingv1.Ingress) (groups [
 			group.hostnames = []gatewayv1.Hostname{gatewayv1.Hostname(ingressRule.Host)}
 		}
 		if strings.HasPrefix(ingressRule.Host, "*") { // in an Ingress, * stands for exactly one label
-			group.when = fmt.Sprintf("{host}.matches('^[^.]+([.][^.]+){%d}[.]?$')", strings.Count(ingressRule.Host, "."))
+			group.when = fmt.Sprintf(
+				"{host}.matches('^[^.]+([.][^.]+){%d}[.]?$')",
+				strings.Count(ingressRule.Host, "."),
+			)
 		}
 
 		if ingressRule.HTTP != nil {
 			for j, path := range ingressRule.HTTP.Paths {
-				group.rules = append(group.rules, t.ingressRule(ingress, fmt.Sprintf("rules[%d].http.paths[%d]", i, j), path))
+				group.rules = append(
+					group.rules,
+					t.ingressRule(ingress, fmt.Sprintf("rules[%d].http.paths[%d]", i, j), path),
+				)
 			}
 		}
 		// The default backend covers only the hosts of its own Ingress, which leaves those of other teams alone.
@@ -227,7 +233,12 @@ func tlsHosts(entry networkingv1.IngressTLS, s ruleGroup) (hosts []string) {
 
 // assignCertificateOnListeners gives a host a certificate on each of the HTTPS listeners that serves it. A nil pair
 // asks for an automatic one.
-func (g *gateway) assignCertificateOnListeners(listeners []*listener, owner object.Ref, host string, pair *keyPair) (failed *problem) {
+func (g *gateway) assignCertificateOnListeners(
+	listeners []*listener,
+	owner object.Ref,
+	host string,
+	pair *keyPair,
+) (failed *problem) {
 	found := false
 	for _, l := range listeners {
 		suits := l.port.Protocol == "HTTPS" && l.isUsable() && (l.automatic || pair != nil)

@@ -83,7 +83,13 @@ func (g *gateway) boundMiddleware(o *object.Middleware) *middleware {
 // lastValidSources has module sources to use instead of the current ones, and may be nil.
 func (g *gateway) bindMiddleware(o *object.Middleware, lastValidSources map[string]string) *middleware {
 	ref := object.RefOf("Middleware", o)
-	m := &middleware{gateway: g, ref: ref, edition: o.Spec.Edition, sources: map[string]string{}, lastValidSources: lastValidSources}
+	m := &middleware{
+		gateway:          g,
+		ref:              ref,
+		edition:          o.Spec.Edition,
+		sources:          map[string]string{},
+		lastValidSources: lastValidSources,
+	}
 	if !slices.Contains([]int{0, 2026, 2027}, m.edition) { // 0 means not set
 		m.invalid = unsupportedf("edition must be 2027, or 2026 for the older behavior")
 	}

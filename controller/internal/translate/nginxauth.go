@@ -30,7 +30,9 @@ func (p *nginxPath) authSteps(a *action) []fields {
 	}
 
 	if err != nil || target.User != nil || target.Host == "" || strings.Contains(target.Host, "$") {
-		a.invalidate(unsupportedf("%s must be a URL without a user, and can have $host only in a rule for one host", place))
+		a.invalidate(
+			unsupportedf("%s must be a URL without a user, and can have $host only in a rule for one host", place),
+		)
 		return nil
 	}
 
@@ -45,7 +47,8 @@ func (p *nginxPath) authSteps(a *action) []fields {
 
 // hasLogin reports whether an Ingress asks who the client is. A Middleware may do so.
 func (n *nginxIngress) hasLogin() bool {
-	return n.nginxValues["auth-url"] != "" || n.nginxValues["auth-type"] != "" || n.Annotations[middlewareAnnotation] != ""
+	return n.nginxValues["auth-url"] != "" || n.nginxValues["auth-type"] != "" ||
+		n.Annotations[middlewareAnnotation] != ""
 }
 
 // signInURL returns the URL of the login page, with the parameter that leads back from it.

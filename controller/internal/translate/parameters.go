@@ -53,7 +53,9 @@ func (g *gateway) addNamespace() {
 		// The parameters may have had a guard for all routes, so all requests get 500.
 		g.closedBecause = g.badParameters
 		g.settings.SafeDefaults = false
-		namespace := g.namespaceResource([]fields{errorStep(http.StatusInternalServerError)}, reasonTags(g.closedBecause)...)
+		namespace := g.namespaceResource(
+			[]fields{errorStep(http.StatusInternalServerError)},
+			reasonTags(g.closedBecause)...)
 		namespace.Filler = true
 		g.addResources(namespace)
 	}
@@ -82,7 +84,12 @@ func (g *gateway) useParameters(o *object.Middleware, m *middleware) *problem {
 	if g.settings.KeepServing && !g.Offline {
 		content := lastValid{Name: o.Name, UID: o.UID, Spec: o.Spec, Sources: m.sources}
 		payload := append([]byte(lastValidPrefix), encode(content)...)
-		record := g.namedResource("module", LastValidModule, m.ref, fields{"payload": payload, "moduleType": "javascript"})
+		record := g.namedResource(
+			"module",
+			LastValidModule,
+			m.ref,
+			fields{"payload": payload, "moduleType": "javascript"},
+		)
 		if rejected := g.earlierRejection(record); rejected != nil {
 			g.status().addWarning("keepServing cannot record the Middleware: %s", rejected.message)
 		} else {

@@ -67,7 +67,14 @@ func newRoute(
 		s.rules = append(s.rules, rule{HTTPRouteRule: &rules[i], place: "rules[" + strconv.Itoa(i) + "]"})
 	}
 	return &route{
-		ref: object.RefOf(kind, o), object: o, parents: parents, ruleGroups: []ruleGroup{s}, invalid: checkRouteAnnotations(o),
+		ref: object.RefOf(
+			kind,
+			o,
+		),
+		object:     o,
+		parents:    parents,
+		ruleGroups: []ruleGroup{s},
+		invalid:    checkRouteAnnotations(o),
 	}
 }
 

@@ -148,7 +148,12 @@ func (c *compiled) Formatted(r *http.Request) bool { return c.errorWriter(r) != 
 // prepareRequest prepares a request for the first step: it sets the placeholders of the route, and removes the identity
 // and reserved headers that the client has sent. It returns the reserved headers that must stay until the last step,
 // because they carry credentials.
-func (s *Set) prepareRequest(c *compiled, chain *request.Chain, state *request.State, r *http.Request) (reserved []string) {
+func (s *Set) prepareRequest(
+	c *compiled,
+	chain *request.Chain,
+	state *request.State,
+	r *http.Request,
+) (reserved []string) {
 	state.Chain = chain
 	state.Index = 0
 	if when := chain.Source.Captures; when != nil && c.readsCaptures {
@@ -293,7 +298,9 @@ func (l *link) finishChain(w http.ResponseWriter, r *http.Request, state *reques
 		return l.last.ServeHTTP(w, r)
 	}
 
-	if err := state.Script.RunFinalCheck(r); err != nil { // also here, because a module may respond in place of the proxy
+	if err := state.Script.RunFinalCheck(
+		r,
+	); err != nil { // also here, because a module may respond in place of the proxy
 		return err
 	}
 	if extra.BeforeProxy != nil {

@@ -56,7 +56,10 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 	gatewayCredentials := e.gatewayCredentials(StateOf(r), user)
 	mustWithhold := func(name, value string, known []string) bool {
 		return (serviceHasCredential && isCredentialName(name, known)) ||
-			slices.ContainsFunc(gatewayCredentials, func(credential string) bool { return strings.Contains(value, credential) })
+			slices.ContainsFunc(
+				gatewayCredentials,
+				func(credential string) bool { return strings.Contains(value, credential) },
+			)
 	}
 
 	r.Header = r.Header.Clone()

@@ -69,7 +69,13 @@ func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
 
 	if entry := log.Check(level, "a request failed"); entry != nil {
 		entry.Write(
-			zap.Int("status", status), zap.String("error", Reason(err)), zap.Object("dgate", state), redact.RequestField(r),
+			zap.Int(
+				"status",
+				status,
+			),
+			zap.String("error", Reason(err)),
+			zap.Object("dgate", state),
+			redact.RequestField(r),
 		)
 	}
 }

@@ -272,7 +272,11 @@ func upstreamParts(live, cand *outcome) (names []string) {
 			return !slices.Contains(unexplained, name)
 		})
 	}
-	return slices.Concat(names, live.sendingParts.differingNames(cand.sendingParts), live.settings.differingNames(cand.settings))
+	return slices.Concat(
+		names,
+		live.sendingParts.differingNames(cand.sendingParts),
+		live.settings.differingNames(cand.settings),
+	)
 }
 
 func differs(d candidate.Difference) bool {

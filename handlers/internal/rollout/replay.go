@@ -118,7 +118,13 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 
 	state := request.StateOf(r)
 	m := rp.rehearser.ReplayableMatch(rp.candidate, matched.Match)
-	upstream := &replayProxy{outcome: result, recording: rec, run: run, baseline: baseline, clientGotBody: &recorder.begun}
+	upstream := &replayProxy{
+		outcome:       result,
+		recording:     rec,
+		run:           run,
+		baseline:      baseline,
+		clientGotBody: &recorder.begun,
+	}
 	upstream.upload, _ = r.Body.(*replayBody)
 	end := &chain.End{Chains: rp.state.policies, Gateway: rp.rehearser.Gateway(), Match: m, Forwarder: upstream}
 	serve := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
@@ -220,7 +226,12 @@ func (rp *replayer) awaitEffects(ctx context.Context, run *rehearsal.Run) (write
 }
 
 // serveRecovering runs the chain and next, and converts the panic of an aborted response to an error.
-func (rp *replayer) serveRecovering(m gateway.Match, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
+func (rp *replayer) serveRecovering(
+	m gateway.Match,
+	w http.ResponseWriter,
+	r *http.Request,
+	next caddyhttp.Handler,
+) (err error) {
 	defer func() {
 		if panicValue := recover(); panicValue != nil {
 			err = fmt.Errorf("the response was aborted: %v", panicValue)

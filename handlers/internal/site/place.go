@@ -129,7 +129,9 @@ func (t tree) locate(routes caddyhttp.RouteList, selects func(caddyhttp.Middlewa
 // before and after that handler.
 func (p position) extendedOutward(routes caddyhttp.RouteList, routeIndex, handlerIndex int) position {
 	own := routes[routeIndex]
-	outer := position{later: append(p.later, caddyhttp.Route{Handlers: own.Handlers[handlerIndex+1:], Terminal: own.Terminal})}
+	outer := position{
+		later: append(p.later, caddyhttp.Route{Handlers: own.Handlers[handlerIndex+1:], Terminal: own.Terminal}),
+	}
 
 	for k, other := range routes {
 		switch {

@@ -54,7 +54,12 @@ func hmacToken(t *testing.T, claims string) string {
 
 func preparedRequest() (*http.Request, *caddy.Replacer) {
 	repl := caddy.NewReplacer()
-	return caddyhttp.PrepareRequest(httptest.NewRequest(http.MethodGet, "/", nil), repl, request.DiscardWriter(), nil), repl
+	return caddyhttp.PrepareRequest(
+		httptest.NewRequest(http.MethodGet, "/", nil),
+		repl,
+		request.DiscardWriter(),
+		nil,
+	), repl
 }
 
 // statusAfter returns 200 if a handler admits a request, else the status of its error.

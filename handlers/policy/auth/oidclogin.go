@@ -176,7 +176,13 @@ func (c *oauthClient) finishLogin(w http.ResponseWriter, r *http.Request) error 
 		))
 	}
 
-	s, err := c.provider.exchangeCode(r.Context(), c.oauthConfig(origin(r)+c.Callback), query.Get("code"), pending, c.Tenants)
+	s, err := c.provider.exchangeCode(
+		r.Context(),
+		c.oauthConfig(origin(r)+c.Callback),
+		query.Get("code"),
+		pending,
+		c.Tenants,
+	)
 	if _, ok := errors.AsType[*jwt.InvalidError](err); ok {
 		return caddyhttp.Error(http.StatusForbidden, err)
 	}

@@ -58,10 +58,24 @@ func (c clientCookies) setLogin(w http.ResponseWriter, r *http.Request, callback
 
 	page, _, _ := strings.Cut(l.Return, "?")
 	marker := loginMarker{pageChecksum: crc32.ChecksumIEEE([]byte(page)), path: c.loginCookiePath(callback)}
-	marker.size = len(c.loginCookieName(state)) + len(value) + len(c.markerCookieName(state)) + len(marker.path) + markerOverhead
+	marker.size = len(
+		c.loginCookieName(state),
+	) + len(
+		value,
+	) + len(
+		c.markerCookieName(state),
+	) + len(
+		marker.path,
+	) + markerOverhead
 
 	c.set(w, c.loginCookieName(state), marker.path, value, maxAge)
-	c.set(w, c.markerCookieName(state), "/", fmt.Sprintf(markerFormat, marker.size, marker.pageChecksum, marker.path), maxAge)
+	c.set(
+		w,
+		c.markerCookieName(state),
+		"/",
+		fmt.Sprintf(markerFormat, marker.size, marker.pageChecksum, marker.path),
+		maxAge,
+	)
 	c.evictLogins(w, r, marker)
 }
 

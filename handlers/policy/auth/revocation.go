@@ -40,7 +40,10 @@ func (k *KeyAuth) serveUntilRevoked(
 	watch.consumer = consumer
 
 	watch.ctx, watch.cancel = context.WithCancel(r.Context())
-	watch.writer = &revocationWriter{ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, policy: k}
+	watch.writer = &revocationWriter{
+		ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w},
+		policy:                k,
+	}
 	watch.timer.Reset(recheckInterval)
 
 	defer func() {

@@ -120,7 +120,10 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 // userOf returns the user that earlier steps have identified for a request.
 func userOf(r *http.Request, state *request.State) user {
 	u := user{
-		id: request.IdentityOf(r).Key(), identityHash: state.IdentityHash(), certificateHash: request.CertificateHash(r),
+		id: request.IdentityOf(r).
+			Key(),
+		identityHash:      state.IdentityHash(),
+		certificateHash:   request.CertificateHash(r),
 		mayBeSeveralUsers: state.Script.Examined, // earlier code has looked at the client, maybe without naming a user
 	}
 	if r.Header["Authorization"] != nil && u != (user{}) {

@@ -103,7 +103,12 @@ func TestCachePartitions(t *testing.T) {
 		}
 	}
 
-	r := caddyhttp.PrepareRequest(httptest.NewRequest("GET", "/me", nil), caddy.NewReplacer(), request.DiscardWriter(), nil)
+	r := caddyhttp.PrepareRequest(
+		httptest.NewRequest("GET", "/me", nil),
+		caddy.NewReplacer(),
+		request.DiscardWriter(),
+		nil,
+	)
 	steps{route("a", "/b"), userID("ada"), consumer(a, "ada"), token(b, `{"sub":"ada","roles":["a",1]}`)}.run(r)
 	if n := testing.AllocsPerRun(100, func() { keyOf(r, request.StateOf(r)) }); n > 0 {
 		t.Errorf("a key takes %v allocations", n)

@@ -127,7 +127,10 @@ func (h *Handler) AdjustTraits(t *policy.Traits) {
 	}
 
 	t.Rehearsal = policy.Run
-	t.KeepsRequest = !slices.ContainsFunc(used, func(name string) bool { return slices.Contains(rewritingDirectives, name) })
+	t.KeepsRequest = !slices.ContainsFunc(
+		used,
+		func(name string) bool { return slices.Contains(rewritingDirectives, name) },
+	)
 	t.CacheSafe = !slices.Contains(used, "basic_auth") && !variesByRequest(h.text)
 	t.Rejects = slices.Contains(used, "request_body")
 	if !slices.ContainsFunc(used, func(name string) bool { return slices.Contains(respondingDirectives, name) }) {

@@ -114,7 +114,8 @@ func (e *eventReader) countEvent(event []byte) (onlyUsage bool) {
 
 	// The text is probably complete if an event brings no more of it, or has a finish_reason.
 	outputStopped := size == 0 && c.outputEstimate > 0
-	c.awaitsUsage = !c.isFinal && (outputStopped || bytes.HasPrefix(afterMemberName(event, `finish_reason"`), []byte(`"`)))
+	c.awaitsUsage = !c.isFinal &&
+		(outputStopped || bytes.HasPrefix(afterMemberName(event, `finish_reason"`), []byte(`"`)))
 
 	// Nearly all events have only output, and need not be parsed.
 	if size > 0 && !e.mayHaveCounts(event) {

@@ -195,7 +195,11 @@ func (x *exchange) chargeIfTimedOut(r *http.Request, earlier *services.Fault) {
 func (x *exchange) reserveBudgets(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
 	if body := x.call.original.Load(); body != nil && !x.allowsStored() {
 		if err := cmp.Or(
-			x.rejectForeignPath(r, x.call.kind), x.rejectForeignReferences(gjson.ParseBytes(*body), x.objectOwnerOf(r), 0),
+			x.rejectForeignPath(
+				r,
+				x.call.kind,
+			),
+			x.rejectForeignReferences(gjson.ParseBytes(*body), x.objectOwnerOf(r), 0),
 		); err != nil {
 			return err
 		}

@@ -86,7 +86,11 @@ func Spec() policy.Spec {
 		},
 		Counters: []policy.Counter{
 			{Name: inputTokensCounter, Label: "model", Help: "Input tokens, including cached ones, by model."},
-			{Name: cachedTokensCounter, Label: "model", Help: "Input tokens that the provider read from its cache, by model."},
+			{
+				Name:  cachedTokensCounter,
+				Label: "model",
+				Help:  "Input tokens that the provider read from its cache, by model.",
+			},
 			{Name: outputTokensCounter, Label: "model", Help: "Output tokens, including reasoning, by model."},
 			{Name: consumerTokensCounter, Label: "consumer", Help: "Input and output tokens, by consumer or user."},
 			{Name: estimatesCounter, Label: "model", Help: "Requests whose tokens were estimated, by model."},

@@ -95,7 +95,12 @@ func (l *RateLimit) addHeaders(header http.Header, rule limitRule, d ratelimit.D
 
 // decideAlreadyCounted decides about a request that an earlier step has counted on the same counter. It applies this
 // step's limit without counting again, and then its burst, which has its own token bucket.
-func (l *RateLimit) decideAlreadyCounted(r *http.Request, claim *ratelimit.Claim, where place, cl client) ratelimit.Decision {
+func (l *RateLimit) decideAlreadyCounted(
+	r *http.Request,
+	claim *ratelimit.Claim,
+	where place,
+	cl client,
+) ratelimit.Decision {
 	if l.countsByPosition() {
 		claim.Also = nil // each step has its own counter
 		return rehearsal.Decide(r.Context(), l.env.Limiter, claim)

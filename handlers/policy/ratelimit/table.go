@@ -44,7 +44,8 @@ func limitsInChains(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[l
 					}
 					decoded[string(step.Options)] = l
 				}
-				if l != nil && !yield(limitInChain{RateLimit: l, place: placeOf(chain, i), afterKeyAuth: afterKeyAuth}) {
+				if l != nil &&
+					!yield(limitInChain{RateLimit: l, place: placeOf(chain, i), afterKeyAuth: afterKeyAuth}) {
 					return
 				}
 			}

@@ -52,7 +52,8 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 		normalized := request.BracketName(key)
 		name, _, _ := strings.Cut(normalized, "[")
 		// Such as b[] for the member b of an exploded object.
-		extendsMember := key != name && s.properties[name] == nil && s.isExplodedMember(name) && !s.isExplodedMember(key)
+		extendsMember := key != name && s.properties[name] == nil && s.isExplodedMember(name) &&
+			!s.isExplodedMember(key)
 		if declaredAsSent := s.properties[key] != nil; declaredAsSent {
 			continue
 		}

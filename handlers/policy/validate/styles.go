@@ -77,7 +77,11 @@ func (v *Validate) provisionStyles() error {
 			errs = append(
 				errs,
 				errors.New(
-					option+".style is not a style of the "+part+resource.Hint(style.Style, "the styles are", allowedStyles),
+					option+".style is not a style of the "+part+resource.Hint(
+						style.Style,
+						"the styles are",
+						allowedStyles,
+					),
 				),
 			)
 			continue

@@ -86,7 +86,11 @@ func TestCacheMemory(t *testing.T) {
 // Caches share memory, but a token that one has accepted is unknown to another.
 func TestCachesShareNoTokens(t *testing.T) {
 	lenient := Rules{Keys: sharedSecret(cacheSecret), Cache: NewCache()}
-	strict := Rules{Keys: sharedSecret(cacheSecret), Algorithms: []jose.SignatureAlgorithm{jose.HS512}, Cache: NewCache()}
+	strict := Rules{
+		Keys:       sharedSecret(cacheSecret),
+		Algorithms: []jose.SignatureAlgorithm{jose.HS512},
+		Cache:      NewCache(),
+	}
 	if lenient.Cache.store != strict.Cache.store {
 		t.Error("each cache has its own limit")
 	}

@@ -11,7 +11,11 @@ import (
 
 // instanceWarnings warns about the lists of instances that a restore changes. backup has the data of the backup's
 // lists, and is modified. With keepInstances, the restore leaves the lists that are stored now as they are.
-func instanceWarnings(db *state.DB, backup map[resource.Key][]byte, keepInstances bool) (warnings lint.Findings, err error) {
+func instanceWarnings(
+	db *state.DB,
+	backup map[resource.Key][]byte,
+	keepInstances bool,
+) (warnings lint.Findings, err error) {
 	var replaced, refilled []string
 	err = db.View(func(r *state.Reader) error {
 		for current, err := range r.List(state.Instances, "") {

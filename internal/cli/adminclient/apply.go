@@ -108,7 +108,12 @@ func IsUnsupportedEndpoint(err error) bool {
 }
 
 // postOperations posts operations to an endpoint, and checks that the response has an effect for each.
-func (c *Client) postOperations(ctx context.Context, endpoint string, ops []Operation, query url.Values) (*Effects, error) {
+func (c *Client) postOperations(
+	ctx context.Context,
+	endpoint string,
+	ops []Operation,
+	query url.Values,
+) (*Effects, error) {
 	effects, response, err := c.fetchEffects(ctx, Call{
 		Method: http.MethodPost,
 		Path:   []string{"api", "v1", endpoint},
@@ -191,7 +196,13 @@ func (c *Client) Rollback(ctx context.Context, key resource.Key, version uint64,
 	return c.postUndo(ctx, []string{"history", "rollback"}, url.Values{}, body, dryRun)
 }
 
-func (c *Client) postUndo(ctx context.Context, path []string, query url.Values, body any, dryRun bool) (*Effects, error) {
+func (c *Client) postUndo(
+	ctx context.Context,
+	path []string,
+	query url.Values,
+	body any,
+	dryRun bool,
+) (*Effects, error) {
 	if dryRun {
 		query.Set("dryRun", "true")
 	}

@@ -85,7 +85,12 @@ func fileCompletion(*cobra.Command, []string, string) ([]cobra.Completion, cobra
 }
 
 // downloadBackup downloads a backup to w. It encrypts it if there are recipients.
-func (s *commands) downloadBackup(cmd *cobra.Command, client *adminclient.Client, recipients []age.Recipient, w io.Writer) error {
+func (s *commands) downloadBackup(
+	cmd *cobra.Command,
+	client *adminclient.Client,
+	recipients []age.Recipient,
+	w io.Writer,
+) error {
 	progress := s.newByteCounter("backup")
 	defer progress.Clear()
 

@@ -208,7 +208,8 @@ must list this node, or they can start an empty cluster of their own.`,
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the other voters are permanently lost")
-	cmd.Flags().Uint64Var(&lastIndex, "last-index", 0, "highest `index` seen on any node; fail if this node is behind it")
+	cmd.Flags().
+		Uint64Var(&lastIndex, "last-index", 0, "highest `index` seen on any node; fail if this node is behind it")
 	return cmd
 }
 

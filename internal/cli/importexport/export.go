@@ -119,7 +119,11 @@ func (e *exporter) exportWithRetries(ctx context.Context, s *commands, client *a
 
 // readResources calls write with each resource that is to be exported. The kinds are listed one after the other, so a
 // resource can refer to one that was created after its kind was listed. It then returns [errInconsistent].
-func (e *exporter) readResources(ctx context.Context, client *adminclient.Client, write func(resource.Object) error) error {
+func (e *exporter) readResources(
+	ctx context.Context,
+	client *adminclient.Client,
+	write func(resource.Object) error,
+) error {
 	var collections []resource.Key
 	seen := map[resource.Key]bool{}
 	forwardRefs := map[resource.Key]resource.Key{} // for a target that was not seen yet, a resource that refers to it

@@ -117,7 +117,10 @@ func (s *commands) writeDir(dir, project string, objs []resource.Object) error {
 
 func inDependencyOrder(objs []resource.Object) []resource.Object {
 	kindPosition := func(obj resource.Object) int { return slices.Index(resource.All, resource.MustKind(obj.Key().Kind)) }
-	return slices.SortedStableFunc(slices.Values(objs), func(a, b resource.Object) int { return kindPosition(a) - kindPosition(b) })
+	return slices.SortedStableFunc(
+		slices.Values(objs),
+		func(a, b resource.Object) int { return kindPosition(a) - kindPosition(b) },
+	)
 }
 
 // replaceFile writes a file completely, or leaves the previous one. An existing file keeps its permissions.

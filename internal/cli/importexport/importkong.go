@@ -226,7 +226,12 @@ func (im *importer) storeKong(
 		return nil, err
 	}
 
-	if err := checkKongOperations(cmd.Context(), client, putAndDeleteOperations(change.Put, change.Delete), result); err != nil {
+	if err := checkKongOperations(
+		cmd.Context(),
+		client,
+		putAndDeleteOperations(change.Put, change.Delete),
+		result,
+	); err != nil {
 		return nil, err
 	}
 	if err := im.planAndStore(cmd, change.Put, change.Delete...); err != nil {
@@ -254,7 +259,8 @@ func (t *importTarget) checkUnsetKeys(result *kong.Result) error {
 
 	for _, k := range reimport.OfType[*resource.APIKey](t.stored) {
 		// Only keys that an earlier import of these files has made, and that are still valid, can be lost.
-		if unsetVariable := result.UnsetKeys[k.Consumer]; unsetVariable != "" && t.Owns(k.Key()) && !k.ExpiresAt.Passed(time.Now()) {
+		if unsetVariable := result.UnsetKeys[k.Consumer]; unsetVariable != "" && t.Owns(k.Key()) &&
+			!k.ExpiresAt.Passed(time.Now()) {
 			keyBalance[k.Consumer]--
 			if keyBalance[k.Consumer] < 0 {
 				return fmt.Errorf(

@@ -70,7 +70,12 @@ func (n projectNames) renameClashing(services []*resource.Service, routes []*res
 // claimName returns the name for an imported resource, and marks it as taken. That is its plain name, the name with the
 // project's as a prefix, or previousName, the name of the stored resource that now serves its requests ("" if none).
 // mayTakeOver is true if the stored resource with the plain name is a version of this one, whoever owns it.
-func (n projectNames) claimName(key resource.Key, previousName string, mayTakeOver bool, taken map[resource.Key]bool) string {
+func (n projectNames) claimName(
+	key resource.Key,
+	previousName string,
+	mayTakeOver bool,
+	taken map[resource.Key]bool,
+) string {
 	prefixed := key
 	prefixed.Name = path.Base(n.project) + "-" + key.Name
 	prefixed.Name = prefixed.Name[:min(len(prefixed.Name), resource.MaxNameLength)]

@@ -67,7 +67,11 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	if err != nil {
 		return err
 	}
-	if err := target.identifyEarlierImport(reimport.OpenAPI, file, servicesAndRoutes(found.Services(), found)); err != nil {
+	if err := target.identifyEarlierImport(
+		reimport.OpenAPI,
+		file,
+		servicesAndRoutes(found.Services(), found),
+	); err != nil {
 		return err
 	}
 
@@ -156,9 +160,12 @@ func (im *importer) mergeServices(
 	target *importTarget, found *openapi.Found, isReimport bool,
 ) (services []*resource.Service, _ error) {
 	// A new server or title must not let requests bypass the steps that the user has put on the API's service.
-	servicesWithSteps := slices.DeleteFunc(reimport.OfType[*resource.Service](target.stored), func(s *resource.Service) bool {
-		return len(s.Steps()) == 0 || (s.Name != found.Service.Name && !target.Owns(s.Key()))
-	})
+	servicesWithSteps := slices.DeleteFunc(
+		reimport.OfType[*resource.Service](target.stored),
+		func(s *resource.Service) bool {
+			return len(s.Steps()) == 0 || (s.Name != found.Service.Name && !target.Owns(s.Key()))
+		},
+	)
 
 	for _, service := range found.Services() {
 		effective, exists := target.Stored(service.Key()).(*resource.Service)
@@ -250,7 +257,6 @@ func (im *importer) readOpenAPI(file string) (*openapi.Found, error) {
 		Name:      filepath.Base(file), Load: im.referenceLoader(filepath.Dir(file)),
 		Service: im.service, Security: im.security, Issuer: im.issuer, Audience: im.audience,
 	})
-
 	if err != nil {
 		lines := strings.Split(err.Error(), "\n")
 		for i, text := range lines {

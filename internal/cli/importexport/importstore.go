@@ -173,7 +173,10 @@ func splitDocuments(documents []documentWithParents) (batches [][]resource.Objec
 func (im *importer) planSkippingRejected(
 	ctx context.Context, client *adminclient.Client, objs []resource.Object, deleted ...resource.Key,
 ) (*plan.Plan, error) {
-	p := &plan.Plan{Ops: putAndDeleteOperations(objs, deleted), Effects: &adminclient.Effects{JSON: []byte(`{"results":[]}`)}}
+	p := &plan.Plan{
+		Ops:     putAndDeleteOperations(objs, deleted),
+		Effects: &adminclient.Effects{JSON: []byte(`{"results":[]}`)},
+	}
 	for i := range p.Ops { // the collections of documents are planned before they are adopted
 		p.Ops[i].Adopt = im.adopt
 	}

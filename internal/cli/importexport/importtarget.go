@@ -33,7 +33,12 @@ func newNamespace(name string) *resource.Namespace {
 }
 
 // readTargetNamespace reads a namespace, which may not exist, and its resources of some kinds.
-func readTargetNamespace(ctx context.Context, client *adminclient.Client, name string, kinds ...string) (*importTarget, error) {
+func readTargetNamespace(
+	ctx context.Context,
+	client *adminclient.Client,
+	name string,
+	kinds ...string,
+) (*importTarget, error) {
 	t := &importTarget{client: client, namespace: newNamespace(name)}
 	data, err := client.Get(ctx, t.namespace.Key())
 	if resource.CodeOf(err) == resource.NotFound {

@@ -14,7 +14,12 @@ import (
 )
 
 // checkGuardsInStoredNamespace checks the guards in the files against the stored namespace that -n selects.
-func checkGuardsInStoredNamespace(ctx context.Context, s *session.Session, client *adminclient.Client, files manifest.Files) error {
+func checkGuardsInStoredNamespace(
+	ctx context.Context,
+	s *session.Session,
+	client *adminclient.Client,
+	files manifest.Files,
+) error {
 	return files.CheckGuards(func() (*resource.Namespace, error) {
 		namespace := &resource.Namespace{Name: s.Flags.Namespace}
 		data, err := client.Get(ctx, namespace.Key())

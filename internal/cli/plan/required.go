@@ -21,7 +21,11 @@ type requiredNamespace struct {
 }
 
 // readRequiredNamespaces fetches the stored state of each namespace that the files require.
-func readRequiredNamespaces(ctx context.Context, client *adminclient.Client, files manifest.Files) ([]requiredNamespace, error) {
+func readRequiredNamespaces(
+	ctx context.Context,
+	client *adminclient.Client,
+	files manifest.Files,
+) ([]requiredNamespace, error) {
 	var requirements []requiredNamespace
 	for _, n := range files.Resources.RequiredNamespaces() {
 		data, err := client.Get(ctx, n.Key())

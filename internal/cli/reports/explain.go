@@ -58,14 +58,22 @@ original request, without changes made by earlier steps.`,
 func formatExplanation(answer explain.Answer) string {
 	text := answer.Method + " " + display.SafeLine(answer.URL) + "\n"
 	if answer.Error != "" {
-		text += fmt.Sprintf("%d %s: %s\n", answer.Status, http.StatusText(answer.Status), display.SafeLine(answer.Error))
+		text += fmt.Sprintf(
+			"%d %s: %s\n",
+			answer.Status,
+			http.StatusText(answer.Status),
+			display.SafeLine(answer.Error),
+		)
 	}
 
 	text += "\n" + display.AlignColumns(func(w *tabwriter.Writer) {
 		// A row without a value is left out.
 		row := func(name, value, detail string) {
 			if value != "" {
-				fmt.Fprintln(w, strings.TrimRight(name+"\t"+display.SafeLine(value)+"\t"+display.SafeLine(detail), "\t"))
+				fmt.Fprintln(
+					w,
+					strings.TrimRight(name+"\t"+display.SafeLine(value)+"\t"+display.SafeLine(detail), "\t"),
+				)
 			}
 		}
 

@@ -55,18 +55,52 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 		return session.DecodeThen(func(r traffic.Ranking) error { return s.printRanking(firstColumns, r) })
 	}
 	stats.AddCommand(
-		s.statsSubcommand("routes", "List the routes that fail most", rankingPrinter("ROUTE"), "since", "until", "sort", "limit"),
 		s.statsSubcommand(
-			"services", "List the services that fail most", rankingPrinter("SERVICE"), "since", "until", "sort", "limit",
+			"routes",
+			"List the routes that fail most",
+			rankingPrinter("ROUTE"),
+			"since",
+			"until",
+			"sort",
+			"limit",
 		),
 		s.statsSubcommand(
-			"instances", "List errors and latency for each upstream of a service", rankingPrinter("SERVICE\tADDRESS"), "since",
-			"until", "service", "sort", "limit",
+			"services",
+			"List the services that fail most",
+			rankingPrinter("SERVICE"),
+			"since",
+			"until",
+			"sort",
+			"limit",
 		),
-		s.statsSubcommand("keys", "List when API keys were last used", session.DecodeThen(s.printKeyUses), "consumer", "key"),
 		s.statsSubcommand(
-			"failures", "List failed requests", session.DecodeThen(s.printFailures), "since", "until", "route", "service",
-			"consumer", "status", "limit",
+			"instances",
+			"List errors and latency for each upstream of a service",
+			rankingPrinter("SERVICE\tADDRESS"),
+			"since",
+			"until",
+			"service",
+			"sort",
+			"limit",
+		),
+		s.statsSubcommand(
+			"keys",
+			"List when API keys were last used",
+			session.DecodeThen(s.printKeyUses),
+			"consumer",
+			"key",
+		),
+		s.statsSubcommand(
+			"failures",
+			"List failed requests",
+			session.DecodeThen(s.printFailures),
+			"since",
+			"until",
+			"route",
+			"service",
+			"consumer",
+			"status",
+			"limit",
 		),
 		s.statsSubcommand(
 			"events", "List reloads, and background tasks that failed or recovered", session.DecodeThen(s.printEvents),
@@ -78,7 +112,11 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 		s.statsSubcommand(
 			"upstreams", "List the upstreams that are unhealthy on any node", session.DecodeThen(s.printUpstreams),
 		),
-		s.statsSubcommand("certificates", "List the certificates that expire soon", session.DecodeThen(s.printCertificates)),
+		s.statsSubcommand(
+			"certificates",
+			"List the certificates that expire soon",
+			session.DecodeThen(s.printCertificates),
+		),
 		s.statsSubcommand(
 			"quotas", "List the consumers that have used 80% of a quota", session.DecodeThen(s.printQuotas), "limit",
 		),

@@ -302,7 +302,10 @@ func (s *commands) rejectedLine(n candidate.ByGroup, limit *float64) string {
 			n.Canary, n.Live,
 		)
 	}
-	label := s.ForTerminalOrPipe("4xx responses (not counted as errors)", "responses with status 4xx, which are no failures")
+	label := s.ForTerminalOrPipe(
+		"4xx responses (not counted as errors)",
+		"responses with status 4xx, which are no failures",
+	)
 	return fmt.Sprintf("%s: %d with the changes, %d without\n", label, n.Canary, n.Live)
 }
 
@@ -320,11 +323,15 @@ func (s *commands) rehearsalLines(r *candidate.Report) string {
 		text.WriteString("no request was decided\n")
 	case r.Changed == 0:
 		fmt.Fprintf(
-			&text, s.ForTerminalOrPipe("0 of %d requests would change\n", "of %d requests none would change\n"), r.Decided,
+			&text,
+			s.ForTerminalOrPipe("0 of %d requests would change\n", "of %d requests none would change\n"),
+			r.Decided,
 		)
 	default:
 		fmt.Fprintf(
-			&text, s.ForTerminalOrPipe("%[2]d of %[1]d requests would change:\n", "of %d requests %d would change:\n"), r.Decided,
+			&text,
+			s.ForTerminalOrPipe("%[2]d of %[1]d requests would change:\n", "of %d requests %d would change:\n"),
+			r.Decided,
 			r.Changed,
 		)
 	}
@@ -367,7 +374,11 @@ func findingLines(r *candidate.Report) string {
 
 		fmt.Fprintf(section, "%7d  %s\n", f.Count, display.SafeLine(f.Text))
 		for _, e := range f.Examples {
-			fmt.Fprintf(section, "         %s\n", display.SafeLine(strings.TrimSuffix(e.Method+" "+e.URL+": "+e.Detail, ": ")))
+			fmt.Fprintf(
+				section,
+				"         %s\n",
+				display.SafeLine(strings.TrimSuffix(e.Method+" "+e.URL+": "+e.Detail, ": ")),
+			)
 			if e.Body != (candidate.BodyDiff{}) {
 				fmt.Fprintf(section, "           - %s\n           + %s\n", bodyLine(e.Body.Old), bodyLine(e.Body.New))
 			}

@@ -73,8 +73,14 @@ func (d *deployment) runCanary(ctx context.Context) error {
 // canaryQuery returns the options with which the server starts the canary.
 func (d *deployment) canaryQuery() url.Values {
 	query := url.Values{
-		"canary": {deployShares}, "canaryBy": {d.canaryBy}, "step": {d.stageDuration.String()}, "expect": d.expectedResponses(),
-		"max4xx": {candidate.Percent(deployMax4xx)}, "maxLatency": {d.maxLatency.String()},
+		"canary": {
+			deployShares,
+		},
+		"canaryBy":   {d.canaryBy},
+		"step":       {d.stageDuration.String()},
+		"expect":     d.expectedResponses(),
+		"max4xx":     {candidate.Percent(deployMax4xx)},
+		"maxLatency": {d.maxLatency.String()},
 	}
 	if len(d.changesNeedingRequests()) == 0 {
 		query.Set("minRequests", "0")

@@ -93,7 +93,10 @@ func (d *deployment) addReasonsForChangedResponses(r *candidate.Report) {
 	}
 
 	if unlisted > 0 {
-		d.addStopReason("response:unlisted", fmt.Sprintf("%d responses change in more ways than a report lists", unlisted))
+		d.addStopReason(
+			"response:unlisted",
+			fmt.Sprintf("%d responses change in more ways than a report lists", unlisted),
+		)
 	}
 }
 
@@ -139,7 +142,10 @@ func (d *deployment) addReasonsForUntestedChanges(r *candidate.Report) {
 		dropped := strings.Join(droppedMatches(d.plan, key), ", ")
 		switch {
 		case inUse && dropped != "":
-			d.addStopReason("untested:"+d.nameForAccept(key), key.String()+" is in use, and would no longer serve "+dropped)
+			d.addStopReason(
+				"untested:"+d.nameForAccept(key),
+				key.String()+" is in use, and would no longer serve "+dropped,
+			)
 		case reached: // tested
 		case slices.Contains(r.Coverage.Shadowing, i):
 			d.stopReasons = append(d.stopReasons, d.shadowingReason(key))
@@ -164,7 +170,10 @@ func (d *deployment) addUntested(key resource.Key, action string) {
 // untestedReason is the reason to stop for a change that has had too few requests.
 func (d *deployment) untestedReason(key resource.Key, action string) stopReason {
 	if action == adminapi.Deleted {
-		return stopReason{text: key.String() + " is in use, and would be deleted", value: "deleted:" + d.nameForAccept(key)}
+		return stopReason{
+			text:  key.String() + " is in use, and would be deleted",
+			value: "deleted:" + d.nameForAccept(key),
+		}
 	}
 
 	r := stopReason{

@@ -258,7 +258,11 @@ func (w *waiter) printCanaryResult(lastRunning *candidate.Report) error {
 	w.served = max(lastRunning.Canary.Requests, r.Canary.Requests)
 
 	if r.State == candidate.Promoted {
-		fmt.Fprint(w.NotesWriter(w.cmd), w.rejectedLine(lastRunning.Rejected, lastRunning.Max4xx), latencyLine(lastRunning))
+		fmt.Fprint(
+			w.NotesWriter(w.cmd),
+			w.rejectedLine(lastRunning.Rejected, lastRunning.Max4xx),
+			latencyLine(lastRunning),
+		)
 		for _, doubt := range lastRunning.Doubts {
 			w.Warn(lint.CanaryInconclusive.New("promoted although %s; see --conclusive", display.SafeLine(doubt)))
 		}

@@ -113,7 +113,9 @@ func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (end
 		}
 
 		endpoint.Access, endpoint.Caveat = c.accessInOrder(route, n.Resource, program)
-		findings := append(c.lateGuardFindings(route, n.Resource, program), c.anonymousQuotaFindings(route, isLimitByUser)...)
+		findings := append(
+			c.lateGuardFindings(route, n.Resource, program),
+			c.anonymousQuotaFindings(route, isLimitByUser)...)
 		for _, f := range findings.Unique() {
 			endpoint.Caveat = strings.TrimPrefix(endpoint.Caveat+"; "+f.Message, "; ")
 			weakensGuard := f.Rule == lint.AvoidableGuard || f.Rule == lint.ModuleBeforeGuard

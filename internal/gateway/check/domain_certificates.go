@@ -36,7 +36,8 @@ func (c *checker) checkCertificateDates() {
 			}
 		}
 		if problem == "" {
-			c.warn(lint.CertificateFindings(chain[0], c.now).UnderField("", "its certificate ").AttributedTo(d.Key())...)
+			c.warn(
+				lint.CertificateFindings(chain[0], c.now).UnderField("", "its certificate ").AttributedTo(d.Key())...)
 			continue
 		}
 

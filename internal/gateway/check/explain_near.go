@@ -53,7 +53,10 @@ func explainNearRoutes(
 	}
 
 	slices.SortFunc(found, func(a, b neighbour) int {
-		return cmp.Or(cmp.Compare(b.similarity(), a.similarity()), cmp.Compare(a.route.Resource.Name, b.route.Resource.Name))
+		return cmp.Or(
+			cmp.Compare(b.similarity(), a.similarity()),
+			cmp.Compare(a.route.Resource.Name, b.route.Resource.Name),
+		)
 	})
 
 	for _, near := range found[:min(len(found), maxExamined)] {

@@ -377,7 +377,11 @@ func (e *exposure) stepsBefore(route *router.Route, i int) []resource.Step {
 }
 
 // rewritingSteps returns those of a route's steps that can alter what a later condition or module sees.
-func (e *exposure) rewritingSteps(route *router.Route, steps []resource.Step, program programOf) (found []router.Guard) {
+func (e *exposure) rewritingSteps(
+	route *router.Route,
+	steps []resource.Step,
+	program programOf,
+) (found []router.Guard) {
 	for _, step := range steps {
 		if step.NeverGuards {
 			continue

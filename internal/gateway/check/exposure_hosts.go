@@ -167,7 +167,10 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 		to := pair[1]
 		// The search excludes hosts until it finds one that went to from, and now goes to to.
 		rival := func(host string) *overlap.Set {
-			return cmp.Or(from.hostsGoingElsewhere(before, oldFallback, host), to.hostsGoingElsewhere(after, newFallback, host))
+			return cmp.Or(
+				from.hostsGoingElsewhere(before, oldFallback, host),
+				to.hostsGoingElsewhere(after, newFallback, host),
+			)
 		}
 		host, ok := overlap.Find(overlap.Host(from.pattern), overlap.Host(to.pattern), &e.budget, rival)
 		if !ok {
@@ -197,7 +200,10 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 
 // partitionDomains groups domains by what happens to their claims. A domain whose claims change is both removed and
 // added. It modifies changed.
-func partitionDomains(d *router.Domains, changed map[resource.Key]*router.Domain) (removed, kept, added []*router.Domain) {
+func partitionDomains(
+	d *router.Domains,
+	changed map[resource.Key]*router.Domain,
+) (removed, kept, added []*router.Domain) {
 	for _, old := range d.Ranked {
 		key := old.Resource.Key()
 		if next, ok := changed[key]; ok && (next == nil || !sameClaims(old.Resource, next.Resource)) {

@@ -374,13 +374,22 @@ func TestExposureWaitsForTable(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		gatewaytest.Apply(t, &change.Writer{Trusted: true, Store: store}, gatewaytest.ParseChanges("route a GET /a login")...)
+		gatewaytest.Apply(
+			t,
+			&change.Writer{Trusted: true, Store: store},
+			gatewaytest.ParseChanges("route a GET /a login")...)
 		go func() {
 			synctest.Wait()
 			follower.Follow(t.Context())
 		}()
 
-		if got := plannedExposure(t, &change.Writer{Trusted: true, Store: store, Code: Changes{g}}, "route a GET /a"); len(got) != 1 {
+		if got := plannedExposure(
+			t,
+			&change.Writer{Trusted: true, Store: store, Code: Changes{g}},
+			"route a GET /a",
+		); len(
+			got,
+		) != 1 {
 			t.Errorf("%q", got)
 		}
 	})

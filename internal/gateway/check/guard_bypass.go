@@ -55,7 +55,11 @@ func (d *namespaceDraft) neighborhoodOfChange() *neighborhood {
 		}
 
 		rerouted := from == nil || !router.SameRequests(from.Resource, to.Resource) ||
-			!slices.EqualFunc(from.ServingRoutes(), to.ServingRoutes(), sameService) // Ways are the shares of a split, or else the route
+			!slices.EqualFunc(
+				from.ServingRoutes(),
+				to.ServingRoutes(),
+				sameService,
+			) // Ways are the shares of a split, or else the route
 		if rerouted || d.gainsGuard(to) {
 			changed = append(changed, to)
 		}
@@ -76,7 +80,10 @@ func (d *namespaceDraft) neighborhoodOfChange() *neighborhood {
 
 	var near []*router.Route
 	for _, name := range slices.Compact(names) {
-		if p := d.routeAfter(name); p != nil && prefixesOverlap(n.prefix, spellingPrefix(commonPathPrefix([]*router.Route{p}))) {
+		if p := d.routeAfter(
+			name,
+		); p != nil &&
+			prefixesOverlap(n.prefix, spellingPrefix(commonPathPrefix([]*router.Route{p}))) {
 			near = append(near, p)
 		}
 	}
@@ -167,7 +174,10 @@ func (d *namespaceDraft) shareAvoidsGuard(route, other *router.Route) bool {
 	sameUpstream := service == otherService || sameList ||
 		slices.ContainsFunc(service.URLs, func(u string) bool { return slices.Contains(otherService.URLs, u) })
 	return sameUpstream &&
-		slices.ContainsFunc(d.traits.denyByDefaultGuards(route), func(g router.Guard) bool { return !other.Enforces(g) })
+		slices.ContainsFunc(
+			d.traits.denyByDefaultGuards(route),
+			func(g router.Guard) bool { return !other.Enforces(g) },
+		)
 }
 
 // findBypass looks for another spelling of a route's i-th path that goes to a route which avoids its guards, unless

@@ -56,9 +56,14 @@ func (c *checker) warnOfSkippedServiceSteps(holder resource.Key, steps []resourc
 		sameStep := func(own resource.Step) bool { return asGuard(own) == asGuard(step) }
 		if protects && !slices.ContainsFunc(steps, sameStep) {
 			c.warn(lint.GuardDetour.At(
-				holder, ref.Field,
-				"%s %s: %s: requests reach service %s without its step %s: list that step here too", holder.Kind, holder.Name,
-				ref.Field, ref.Target.Name, step.Policy+step.Module,
+				holder,
+				ref.Field,
+				"%s %s: %s: requests reach service %s without its step %s: list that step here too",
+				holder.Kind,
+				holder.Name,
+				ref.Field,
+				ref.Target.Name,
+				step.Policy+step.Module,
 			))
 		}
 	}

@@ -82,7 +82,10 @@ func (c traitCache) avoidedServiceGuards(
 }
 
 // anonymousQuotaFindings reports a per-user quota that runs before all authentication.
-func (c traitCache) anonymousQuotaFindings(route *router.Route, isQuota func(resource.Step) bool) (found lint.Findings) {
+func (c traitCache) anonymousQuotaFindings(
+	route *router.Route,
+	isQuota func(resource.Step) bool,
+) (found lint.Findings) {
 	login := slices.IndexFunc(route.Steps, func(step resource.Step) bool {
 		return c.traitsOf(asGuard(step)).Identifies
 	})

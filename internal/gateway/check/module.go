@@ -68,7 +68,12 @@ func (c *checker) compileModules() {
 		}
 
 		c.reject(m.Key(), c.options.MaxLimits.Check(resource.LimitsOf(m)))
-		warnings, err := c.engine.CheckWithSecrets(c.ctx, script.Source(m), c.options.LimitsOf(m), c.secretExistsFunc(m))
+		warnings, err := c.engine.CheckWithSecrets(
+			c.ctx,
+			script.Source(m),
+			c.options.LimitsOf(m),
+			c.secretExistsFunc(m),
+		)
 		if err != nil {
 			c.invalidModules[m.Key()] = true
 			c.rejectCode(m.Key(), "payload", "", err)
@@ -171,7 +176,12 @@ func (c *checker) compileBundle(route *resource.Route, field, entry string) ([]*
 	case c.changed[route.Key()]:
 		c.rejectCode(route.Key(), field, "", err)
 	default:
-		c.rejectCode(c.changedModuleOrHolder(route.Key(), modules), "payload", fmt.Sprintf("breaks route %s: ", route.Name), err)
+		c.rejectCode(
+			c.changedModuleOrHolder(route.Key(), modules),
+			"payload",
+			fmt.Sprintf("breaks route %s: ", route.Name),
+			err,
+		)
 	}
 	return nil, nil
 }

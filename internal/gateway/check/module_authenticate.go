@@ -103,7 +103,8 @@ func (c *checker) checkSkippedHooks() {
 				key.Name, module, authenticateAdvice(module),
 			)
 			stored := d.routeBefore(key.Name)
-			isNew := c.changed[key] || stored == nil || guardModuleWithSkippedAuth(stored, c.exposure.programs.before) != module
+			isNew := c.changed[key] || stored == nil ||
+				guardModuleWithSkippedAuth(stored, c.exposure.programs.before) != module
 			if d.after.StrictGuards && isNew {
 				c.rejectSteps(key, problem)
 				return f, false

@@ -142,7 +142,8 @@ func (c *checker) warnOfForgeableHeaders(
 
 // forwardsHeader reports whether a client's value of a header may pass the steps of a route.
 func (c traitCache) forwardsHeader(p *router.Route, header string) bool {
-	if c.deniesAllRequests(p) || slices.ContainsFunc(p.Protections, func(g router.Guard) bool { return g.Header() == header }) {
+	if c.deniesAllRequests(p) ||
+		slices.ContainsFunc(p.Protections, func(g router.Guard) bool { return g.Header() == header }) {
 		return false
 	}
 

@@ -190,7 +190,8 @@ func (c *checker) stepWarnings() {
 			steps[i].Holder = place.holder
 			steps[i].Field = place.field
 		}
-		c.warn(lint.StepFindings(steps, hasRoute != nil).AttributedTo(list.holder.Key())...) // only a route has hasRoute
+		c.warn(
+			lint.StepFindings(steps, hasRoute != nil).AttributedTo(list.holder.Key())...) // only a route has hasRoute
 	}
 }
 

@@ -64,7 +64,12 @@ func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program 
 
 // mayServeContent reports whether a step can respond with content. beforeAnyGuard is true if denyByDefault has yet to
 // see a guard, and so runs neither a requestHandler nor a step that may reach an upstream.
-func (c traitCache) mayServeContent(route *router.Route, step resource.Step, beforeAnyGuard bool, program programOf) bool {
+func (c traitCache) mayServeContent(
+	route *router.Route,
+	step resource.Step,
+	beforeAnyGuard bool,
+	program programOf,
+) bool {
 	g := asGuard(step)
 	if step.Module != "" {
 		prog := program(route, step.Module)
@@ -99,9 +104,15 @@ func (c *checker) checkResponders() {
 			}
 			c.rejectSteps(key, problem)
 		case order.lastRequiredGuard >= 0 || route.NeedsGuard():
-			return lint.EarlyResponse.At(key, "use",
+			return lint.EarlyResponse.At(
+				key,
+				"use",
 				"route %s: %s can respond before %s has accepted the request: set strictGuards on namespace %s",
-				key.Name, asGuard(route.Steps[order.mayRespond]), asGuard(route.Steps[order.lastGuard]), key.Namespace), true
+				key.Name,
+				asGuard(route.Steps[order.mayRespond]),
+				asGuard(route.Steps[order.lastGuard]),
+				key.Namespace,
+			), true
 		}
 		return f, false
 	})

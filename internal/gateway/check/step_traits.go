@@ -46,7 +46,10 @@ func (c traitCache) isCertainGuard(p *router.Route, g router.Guard) bool {
 
 // denyByDefaultGuards returns the guards of a route that count for denyByDefault.
 func (c traitCache) denyByDefaultGuards(p *router.Route) []router.Guard {
-	return slices.DeleteFunc(slices.Clone(p.Guards), func(g router.Guard) bool { return !c.countsForDenyByDefault(p, g) })
+	return slices.DeleteFunc(
+		slices.Clone(p.Guards),
+		func(g router.Guard) bool { return !c.countsForDenyByDefault(p, g) },
+	)
 }
 
 // deniesUnguarded reports whether denyByDefault rejects requests of a route for which no guard runs.

@@ -217,7 +217,12 @@ func (s *search) requireMissingSteps(m *Match, servingEntry *Entry, method, read
 }
 
 // requireSteps is like requireMissingSteps, for only the given steps of servingEntry.
-func (s *search) requireSteps(m *Match, servingEntry *Entry, steps []Guard, method, reading string) *httpmsg.StatusError {
+func (s *search) requireSteps(
+	m *Match,
+	servingEntry *Entry,
+	steps []Guard,
+	method, reading string,
+) *httpmsg.StatusError {
 	// A route that splits its traffic has its steps in the chains of its shares, so check each of those.
 	if servingEntry.Route.Shares != nil {
 		for _, share := range servingEntry.Route.Shares {
@@ -254,7 +259,12 @@ func (s *search) requireSteps(m *Match, servingEntry *Entry, steps []Guard, meth
 			)
 		} else if method != anyMethod && method != httpmsg.Method(s.request) && reading == urlpath.Normalize(m.Path) {
 			err = httpmsg.Errorf(
-				http.StatusBadRequest, "ambiguous method: "+problem, m.Path, method, reading, servingEntry.Route.Resource.Name,
+				http.StatusBadRequest,
+				"ambiguous method: "+problem,
+				m.Path,
+				method,
+				reading,
+				servingEntry.Route.Resource.Name,
 				g,
 			)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 )
 
-// guardedRoutes makes routes from lines of the form "name method pattern [setStrippedRest] [key] [admin] [identify]
+// guardedRoutes makes routes from lines of the form "name method pattern [strip] [key] [admin] [identify]
 // [check] [public] [>service]". If one is public, all are under denyByDefault.
 func guardedRoutes(t *testing.T, lines ...string) map[string]*Route {
 	t.Helper()

@@ -28,7 +28,8 @@ func (s *search) resolveDots(m *Match, entry *Entry, method, sent string) (path 
 	s.reading = ""
 
 	// The dots must be resolved if the resolved path has other guards, or if a condition has looked at the path.
-	guardedElsewhere := entry.Route.escapesPublicPart(servingEntry) || (servingEntry != nil && lacksGuard(entry.Route, servingEntry.Route))
+	guardedElsewhere := entry.Route.escapesPublicPart(servingEntry) ||
+		(servingEntry != nil && lacksGuard(entry.Route, servingEntry.Route))
 	dotsMatter := guardedElsewhere || s.testedPath
 	switch {
 	case entry.Route.keepsDots && !dotsMatter:

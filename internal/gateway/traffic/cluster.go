@@ -335,7 +335,10 @@ func (r *Reporter) Ranking(ctx context.Context, q Query) Ranking {
 		to = max(to, n.Ranking.To)
 	}
 
-	out := Ranking{Range: Range{From: unixTime(from), To: unixTime(to), Missing: cq.missingNodes}, Rows: make([]Row, len(rows))}
+	out := Ranking{
+		Range: Range{From: unixTime(from), To: unixTime(to), Missing: cq.missingNodes},
+		Rows:  make([]Row, len(rows)),
+	}
 	for i, row := range rows {
 		out.Rows[i] = Row{
 			Namespace: row.Key.Namespace,

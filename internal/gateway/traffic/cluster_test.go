@@ -106,7 +106,9 @@ func TestRankingIsExact(t *testing.T) {
 func TestFailuresOfNodes(t *testing.T) {
 	nodes := newCluster("a", "b")
 	for i, id := range []string{"a", "b", "b", "a", "b", "a"} {
-		nodes[id].Recorder.RecordFailure(&tail.Event{Time: unixTime(epoch), Took: time.Duration(i) * time.Second, Status: 500 + i})
+		nodes[id].Recorder.RecordFailure(
+			&tail.Event{Time: unixTime(epoch), Took: time.Duration(i) * time.Second, Status: 500 + i},
+		)
 	}
 	got := nodes["a"].Failures(t.Context(), Query{From: unixTime(epoch + 1), To: unixTime(epoch + 5), Limit: 2})
 	if e := got.Events; len(e) != 2 || e[0].Status != 504 || e[0].Node != "b" || e[1].Status != 503 ||

@@ -101,7 +101,10 @@ func (c *converter) convertConsumers() {
 			c.groupsDiffer = c.groupsDiffer || len(cons.groups) > 1 || cons.groups[0] != o.text("group")
 		}
 
-		c.addResource(cons.start, &resource.Consumer{Name: cons.name, Namespace: c.Namespace, Tags: slices.Clone(cons.groups)})
+		c.addResource(
+			cons.start,
+			&resource.Consumer{Name: cons.name, Namespace: c.Namespace, Tags: slices.Clone(cons.groups)},
+		)
 		for _, o := range cons.credentials[keyList] {
 			c.rejectReference(o.line("key"), o.label+": key", o.credential("key"))
 			c.convertKey(cons, o, o.credential("key"), keyLines)

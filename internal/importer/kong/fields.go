@@ -79,7 +79,8 @@ var kongFields = map[string][]fieldRow{
 			omitted,
 			activePrefix + "headers" + activePrefix + "https_sni" + activePrefix + "https_verify_certificate=true" + activePrefix +
 				"healthy.http_statuses=200,302|200" +
-				activePrefix + "unhealthy.http_statuses=404,429,500,501,502,503,504,505", noActiveChecks,
+				activePrefix + "unhealthy.http_statuses=404,429,500,501,502,503,504,505",
+			noActiveChecks,
 		},
 		{
 			omitted,

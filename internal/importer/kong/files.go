@@ -74,12 +74,16 @@ func (c *converter) readFiles(files []File) (*object, error) {
 			case name == "_workspace" && c.canonicalValue(earlier) != c.canonicalValue(value):
 				file.invalid(
 					name,
-					"differs from that at "+c.formatLine(all.line(name))+"; import each workspace into its own namespace",
+					"differs from that at "+c.formatLine(
+						all.line(name),
+					)+"; import each workspace into its own namespace",
 				)
 			case c.canonicalValue(earlier) != c.canonicalValue(value):
 				file.invalid(
 					name,
-					"differs from that at "+c.formatLine(all.line(name))+"; make them equal, or import the files separately",
+					"differs from that at "+c.formatLine(
+						all.line(name),
+					)+"; make them equal, or import the files separately",
 				)
 			}
 		}

@@ -136,7 +136,9 @@ func (c *converter) compileTemplate(owner string, e edit) (code string, ok bool)
 			return string(toJSON(text))
 		}
 		// The secret comes from no environment variable ("").
-		return "secret(" + string(toJSON(c.ensureSecret(e.value.line, owner+"-"+strings.ToLower(e.name), text, ""))) + ")"
+		return "secret(" + string(
+			toJSON(c.ensureSecret(e.value.line, owner+"-"+strings.ToLower(e.name), text, "")),
+		) + ")"
 	}
 	return l.template(e.value.text)
 }

@@ -213,7 +213,8 @@ func isTriedFirst(a, b *match) bool {
 	}
 
 	longerPrefix := len(a.path.literalPrefix) > len(b.path.literalPrefix)
-	narrowerRest := a.path.literalPrefix == b.path.literalPrefix && !a.path.isPlainWildcard() && b.path.isPlainWildcard()
+	narrowerRest := a.path.literalPrefix == b.path.literalPrefix && !a.path.isPlainWildcard() &&
+		b.path.isPlainWildcard()
 	return sameHostClass(a, b) && (longerPrefix || narrowerRest)
 }
 
@@ -306,7 +307,10 @@ func (m *match) excludeEncoded(winner *match, byCondition bool) {
 	mayAvoidGuard := winner.guarded && winner.chain != m.chain
 	if mayAvoidGuard && escapes != nil && winner.path.condition != m.path.condition {
 		m.exclude(and(
-			prefixRule(winner.path.literalPrefix).condition, "{uri}.matches('(?i)^[^?]*%("+strings.Join(escapes, "|")+")')",
+			prefixRule(
+				winner.path.literalPrefix,
+			).condition,
+			"{uri}.matches('(?i)^[^?]*%("+strings.Join(escapes, "|")+")')",
 		))
 	}
 }

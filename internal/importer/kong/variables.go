@@ -50,7 +50,10 @@ func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, 
 		plain := variableReference.ReplaceAllFunc(line, c.markVariable)
 		line = plain
 		if hasContent.Match(line) {
-			line = marker.ReplaceAllFunc(line, func(found []byte) []byte { return c.renderDeckTemplate(found, offset+lines) })
+			line = marker.ReplaceAllFunc(
+				line,
+				func(found []byte) []byte { return c.renderDeckTemplate(found, offset+lines) },
+			)
 		}
 
 		rendered = append(rendered, line...)
@@ -184,7 +187,9 @@ func parseYAML(text []byte) (*yaml.Node, error) {
 	if yaml.Unmarshal(text, &document) == nil && len(document.Content) == 1 {
 		return document.Content[0], nil
 	}
-	return manifest.YAMLFromJSON(data) // a form that only manifest reads, such as a %YAML 1.2 directive, loses its lines
+	return manifest.YAMLFromJSON(
+		data,
+	) // a form that only manifest reads, such as a %YAML 1.2 directive, loses its lines
 }
 
 // expanded is a scalar with the values of its variables.

@@ -78,7 +78,10 @@ func (a *assembly) copySchema(schema any, level int) any {
 	if level > a.maxDepth {
 		a.truncated = true
 		// Even a schema that is cut off keeps readOnly.
-		if slices.ContainsFunc(applicableSchemas(from), func(keywords object) bool { return keywords["readOnly"] == true }) {
+		if slices.ContainsFunc(
+			applicableSchemas(from),
+			func(keywords object) bool { return keywords["readOnly"] == true },
+		) {
 			return object{"readOnly": true}
 		}
 		return true

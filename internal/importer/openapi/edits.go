@@ -110,7 +110,8 @@ func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key
 // isImportedGuardKind reports whether a step is of a kind that an import writes for access: authentication, or a
 // response with 501.
 func isImportedGuardKind(s step) bool {
-	return indexOfPolicy([]step{s}, authenticators...) == 0 || isDirective(closedByScheme)(s) || isDirective(closedByKong)(s)
+	return indexOfPolicy([]step{s}, authenticators...) == 0 || isDirective(closedByScheme)(s) ||
+		isDirective(closedByKong)(s)
 }
 
 // guardsOf returns the steps of the kinds that an import writes for access.

@@ -48,7 +48,10 @@ func (r *reader) reportKongExtensions(objects ...node) (mayGuard bool) {
 			case onlySettings || slices.Contains(kongHarmless, name):
 				r.warnNotImported(extension.place, "is not converted"+advice)
 			default:
-				r.warnNotImported(extension.place, "is not converted and may be a guard, so its routes respond 501"+advice)
+				r.warnNotImported(
+					extension.place,
+					"is not converted and may be a guard, so its routes respond 501"+advice,
+				)
 				mayGuard = true
 			}
 		}

@@ -101,7 +101,8 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 			f.Kept = append(f.Kept, old.Key())
 		default:
 			merged := *old
-			if follows && followsDescription(resource.Key{Kind: "service", Namespace: old.Namespace, Name: old.Service}) {
+			if follows &&
+				followsDescription(resource.Key{Kind: "service", Namespace: old.Namespace, Name: old.Service}) {
 				merged.Service = route.Service
 			}
 			f.Routes[i] = f.updatedRoute(place, merged, route, follows)

@@ -72,7 +72,11 @@ func TestMergeSteps(t *testing.T) {
 			return []*resource.Route{{Name: "a", Paths: []string{"/a"}, Methods: []string{"GET"}, Use: jsonOf(t, use)}}
 		}
 		found := &Found{
-			Routes: route(tt.imported), openToEveryone: map[*resource.Route]bool{}, hasRequirements: map[*resource.Route]bool{},
+			Routes: route(
+				tt.imported,
+			),
+			openToEveryone:  map[*resource.Route]bool{},
+			hasRequirements: map[*resource.Route]bool{},
 		}
 		found.Merge(route(tt.old), never)
 		checkUse(t, tt.old, found, tt.want, tt.warning)

@@ -55,7 +55,10 @@ func withoutQuery(template string) string {
 //
 // A parameter such as {name=shelves/*} spans several segments, which the pattern then spells out. If only its schema
 // says so, generated clients encode the slashes, and the template is a second pattern.
-func (r *reader) routePatterns(template string, op *openapi3.Operation) (patterns []string, pathParams map[string]bool) {
+func (r *reader) routePatterns(
+	template string,
+	op *openapi3.Operation,
+) (patterns []string, pathParams map[string]bool) {
 	template, _, _ = strings.Cut(template, "#") // a suffix that only distinguishes operations
 	template = withoutQuery(template)
 

@@ -14,7 +14,10 @@ import (
 // authenticationSteps returns the steps for the security requirements of an operation, and the fields that they take
 // out of requests. It fails closed: a requirement that no policy can express admits nobody. If none is left, the route
 // responds 501: without it, a wider route could take the requests.
-func (r *reader) authenticationSteps(place string, op *openapi3.Operation) (steps []object, credentials map[string]bool) {
+func (r *reader) authenticationSteps(
+	place string,
+	op *openapi3.Operation,
+) (steps []object, credentials map[string]bool) {
 	requirements := *cmp.Or(op.Security, &r.doc.Security)
 	// Each requirement is an alternative, and may combine several schemes. One with a scheme that has no step is
 	// dropped.

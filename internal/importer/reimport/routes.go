@@ -196,7 +196,11 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 		if !slices.ContainsFunc(remaining, func(s resource.Step) bool {
 			sameStep := s.Policy == step.Policy && s.Module == step.Module && s.When == step.When
 			updated := mayChange && bytes.HasPrefix(s.Options, consumerDirective)
-			equal := modernizeIdentityDirective.Replace(string(s.Options)) == modernizeIdentityDirective.Replace(string(step.Options))
+			equal := modernizeIdentityDirective.Replace(
+				string(s.Options),
+			) == modernizeIdentityDirective.Replace(
+				string(step.Options),
+			)
 			return sameStep && (updated || equal)
 		}) {
 			lostCount = i + 1

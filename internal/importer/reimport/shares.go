@@ -50,5 +50,6 @@ func (p *planner) keepLostSteps(route *resource.Route) (services []string) {
 
 // usesImportedService reports whether a route sends requests to an imported service.
 func (p *planner) usesImportedService(route *resource.Route) bool {
-	return p.imported[serviceOf(route)] != nil || slices.ContainsFunc(splitEntriesAsRoutes(route), p.usesImportedService)
+	return p.imported[serviceOf(route)] != nil ||
+		slices.ContainsFunc(splitEntriesAsRoutes(route), p.usesImportedService)
 }

@@ -45,7 +45,10 @@ type usage struct {
 // usageOf scans code for uses of identifiers. It returns nil if the code can be tokenized in several ways.
 func usageOf(code string) *usage {
 	u := &usage{
-		whole: map[string]int{}, partial: map[string]int{}, memberAccesses: map[[2]string]bool{}, thisFree: map[string]bool{},
+		whole:          map[string]int{},
+		partial:        map[string]int{},
+		memberAccesses: map[[2]string]bool{},
+		thisFree:       map[string]bool{},
 	}
 
 	var tracker functionTracker

@@ -181,7 +181,8 @@ func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 // isWordByte reports whether c begins or continues an identifier. A backslash begins an escape, and all non-ASCII bytes
 // count as letters.
 func isWordByte(c byte) bool {
-	return ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || c == '_' || c == '$' || c == '#' || c == '@' || c == '\\' ||
+	return ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || c == '_' || c == '$' || c == '#' || c == '@' ||
+		c == '\\' ||
 		c >= utf8.RuneSelf
 }
 

@@ -110,7 +110,10 @@ func (w workerChecker) differenceWarning(node any) string {
 			return "reading the request in waitUntil delays the response until the upload ends, where Workers rejects the read; await the body first"
 		}
 		if isNamed(n.Callee, "fetch") && len(n.ArgumentList) == 2 {
-			if init := objectMembers(n.ArgumentList[1]); init["redirect"] == nil && hasNamePrefix(init["body"], "body") &&
+			if init := objectMembers(
+				n.ArgumentList[1],
+			); init["redirect"] == nil &&
+				hasNamePrefix(init["body"], "body") &&
 				strings.Contains(w.textOf(init["body"]), "req") {
 				return "with a streamed body, fetch returns a 307 or 308 response, where Workers rejects; set the option redirect to \"manual\" or \"error\""
 			}

@@ -68,7 +68,8 @@ func (p *parser) numberLiteral() (literal string, isPlain bool) {
 		p.skipDigits("after decimal point in numeric literal")
 
 		// JavaScript drops trailing zeros, and writes a number below 1e-6 with an exponent.
-		isPlain = p.pos-first <= exactDigits+1 && p.text[p.pos-1] != '0' && !strings.HasPrefix(p.text[first:], "0.000000")
+		isPlain = p.pos-first <= exactDigits+1 && p.text[p.pos-1] != '0' &&
+			!strings.HasPrefix(p.text[first:], "0.000000")
 	}
 
 	if c := p.peek(); c == 'e' || c == 'E' {

@@ -94,7 +94,8 @@ func (c *Codec) defineOnLookup(target *goja.Object, d goja.PropertyDescriptor) {
 	_ = handler.Set("getOwnPropertyDescriptor", func(call goja.FunctionCall) goja.Value {
 		*target = ordinary
 		c.define(target, call.Argument(1), d)
-		return jsval.NativeFunc(c.host.Builtin("Reflect").Get("getOwnPropertyDescriptor")).Call(target, call.Argument(1))
+		return jsval.NativeFunc(c.host.Builtin("Reflect").Get("getOwnPropertyDescriptor")).
+			Call(target, call.Argument(1))
 	})
 
 	proxy, err := c.rt.New(c.host.Builtin("Proxy"), &ordinary, handler)

@@ -68,7 +68,8 @@ func (b *bundler) build(extra string) (*output, error) {
 	result := api.Build(opts)
 	if len(result.Errors) > 0 {
 		first := result.Errors[0]
-		b.failedToParse = first.Location != nil && first.Location.File == filepath.Base(b.Path) && !b.resolvedAnImport.Load()
+		b.failedToParse = first.Location != nil && first.Location.File == filepath.Base(b.Path) &&
+			!b.resolvedAnImport.Load()
 		return nil, b.convertErrors(result.Errors)
 	}
 

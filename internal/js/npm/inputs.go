@@ -67,7 +67,12 @@ func (o *inputChecker) resolve(build api.PluginBuild, key importKey) string {
 
 // recordInputs returns a new inputs, and modifies f so that bundling f records its dependencies there.
 func recordInputs(f *File, checker *inputChecker) *inputs {
-	in := &inputs{Files: map[string]string{}, Imports: map[importKey]string{}, Modules: map[string]bool{}, checker: checker}
+	in := &inputs{
+		Files:   map[string]string{},
+		Imports: map[importKey]string{},
+		Modules: map[string]bool{},
+		checker: checker,
+	}
 	module := f.Module
 	f.inputs = in
 	f.Module = func(path string) bool {

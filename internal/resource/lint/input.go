@@ -52,7 +52,10 @@ func UnknownMembers(data []byte, names []string) Findings {
 	unknown := slices.DeleteFunc(resource.MemberNames(data), func(member string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, member) })
 	})
-	return unknownFieldFindings(unknown, func(name string) string { return resource.Hint(name, "the fields are", names) })
+	return unknownFieldFindings(
+		unknown,
+		func(name string) string { return resource.Hint(name, "the fields are", names) },
+	)
 }
 
 // unknownFieldFindings reports the first names as unknown fields, and counts the others. hint returns the end of each

@@ -86,7 +86,13 @@ func (l RateLimit) Findings() (f Findings) {
 	}
 
 	for _, name := range l.Unset { // a site can define placeholders outside "http."
-		f.addIf(strings.HasPrefix(name, "http."), unknownPlaceholder, "by", unsetMessage, policyinfo.FormatPlaceholder(name))
+		f.addIf(
+			strings.HasPrefix(name, "http."),
+			unknownPlaceholder,
+			"by",
+			unsetMessage,
+			policyinfo.FormatPlaceholder(name),
+		)
 		f.addIf(name == "ip" || name == "user", unknownPlaceholder, "by",
 			"ignores {%s} in by unless the site defines it: write {client_ip} or {http.auth.user.id}", name)
 	}

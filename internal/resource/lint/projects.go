@@ -28,9 +28,11 @@ var (
 			"Pruning deletes the resources that were moved there.",
 		"Move or rename the file, or name it too. If it is not meant to be applied, ignore this warning, or begin the "+
 			"name of its directory with a dot.")
-	LeftInProject = define("left-in-project",
+	LeftInProject = define(
+		"left-in-project",
 		"Files take over some members of a project, but do not list the others. After a rename, nothing prunes those.",
-		"List the resource until the project is renamed, or delete it. Ignore this warning if both projects stay in use.")
+		"List the resource until the project is renamed, or delete it. Ignore this warning if both projects stay in use.",
+	)
 	AdoptionMovesRoute = define("adoption-moves-route",
 		"Files take over another project's route and change its paths. Two unrelated routes may just share a name.",
 		"Rename your route, and omit `--adopt`.")

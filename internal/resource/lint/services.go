@@ -89,7 +89,9 @@ func (fs *Findings) checkProxy(s *resource.Service) {
 	field := "proxy.load_balancing.selection_policy"
 	for policy := &proxy.Balancing.Policy; policy != nil; policy, field = policy.Fallback, field+".fallback" {
 		if policy.Policy == "header" {
-			*fs = append(*fs, droppedHeaderFindings(droppedHeader, "field", policy.Field).UnderField(field, field+" ")...)
+			*fs = append(
+				*fs,
+				droppedHeaderFindings(droppedHeader, "field", policy.Field).UnderField(field, field+" ")...)
 		}
 		if policy != &proxy.Balancing.Policy && policy.Weights != nil { // validation checks those of the first policy
 			fs.addIf(
@@ -102,7 +104,9 @@ func (fs *Findings) checkProxy(s *resource.Service) {
 	}
 
 	placeholders := policyinfo.ReadsOf(string(s.Proxy))
-	*fs = append(*fs, droppedHeaderFindings(droppedHeader, "", placeholders.Headers...).UnderField("proxy", "proxy ")...)
+	*fs = append(
+		*fs,
+		droppedHeaderFindings(droppedHeader, "", placeholders.Headers...).UnderField("proxy", "proxy ")...)
 
 	passive := proxy.Checks.Passive
 	hasLimits := passive.Latency > 0 || len(passive.Statuses) > 0 || passive.MaxFails > 0

@@ -111,7 +111,10 @@ func StepFindings(steps []*Step, onRoute bool) (f Findings) {
 			rest := steps[i+1:]
 			laterIndex := slices.IndexFunc(rest, func(later *Step) bool { return order.isWrong(first, later) })
 			if laterIndex >= 0 {
-				f = append(f, order.rule.At(first.Holder, first.Field, order.message, first.Name, rest[laterIndex].Name))
+				f = append(
+					f,
+					order.rule.At(first.Holder, first.Field, order.message, first.Name, rest[laterIndex].Name),
+				)
 			}
 		}
 	}

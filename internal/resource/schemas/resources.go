@@ -51,7 +51,11 @@ func (s *Set) metadataProperties(kind *resource.Kind) Schema {
 		"createdAt": s.OutputOf(time.Time{}), "updatedAt": s.OutputOf(time.Time{}),
 	}
 	if kind.Name == "route" {
-		properties[resource.HostMarker] = withDescription(s.OutputOf(true), "The route does not inherit preserveHost.", "")
+		properties[resource.HostMarker] = withDescription(
+			s.OutputOf(true),
+			"The route does not inherit preserveHost.",
+			"",
+		)
 	}
 	return properties
 }
@@ -96,7 +100,11 @@ func (s *Set) InputResource(kind *resource.Kind) Schema {
 		}
 
 		if s.forFiles {
-			properties["literal"] = withDescription(s.valueSchema("bool"), "Keep {env.NAME} as text, except in secret values.", "")
+			properties["literal"] = withDescription(
+				s.valueSchema("bool"),
+				"Keep {env.NAME} as text, except in secret values.",
+				"",
+			)
 		}
 		schema := Object(properties, required...)
 		schema["title"] = kind.Name
@@ -232,8 +240,12 @@ func (s *Set) policySchema(p policyinfo.Policy) Schema {
 			rate := s.orVariable(Schema{"type": "number"})
 			price := Schema{"input": rate, "output": rate, "cached": rate, "cache_write": rate, "cache_write_1h": rate}
 			entry := Schema{
-				"service": s.optionSchema("string"), "model": s.optionSchema("string"), "stream_options": s.valueSchema("bool"),
-				"price": Object(price, "input", "output"),
+				"service": s.optionSchema(
+					"string",
+				),
+				"model":          s.optionSchema("string"),
+				"stream_options": s.valueSchema("bool"),
+				"price":          Object(price, "input", "output"),
 			}
 			schema["additionalProperties"] = Array(Object(entry))
 		case "auth.any":

@@ -76,7 +76,10 @@ func TestOver(t *testing.T) {
 // TestExamplesAreShort: nodes tell each other all of them, whatever clients send.
 func TestExamplesAreShort(t *testing.T) {
 	tally := NewTally()
-	tally.CountDifference(Difference{}, Example{URL: "a" + strings.Repeat("é", 10_000), Detail: strings.Repeat("b", 10_000)})
+	tally.CountDifference(
+		Difference{},
+		Example{URL: "a" + strings.Repeat("é", 10_000), Detail: strings.Repeat("b", 10_000)},
+	)
 	if e := tally.Counts().Findings[0].Examples[0]; len(e.URL)+len(e.Detail) > 1000 || !utf8.ValidString(e.URL) {
 		t.Errorf("it has %d and %d bytes: %q", len(e.URL), len(e.Detail), e.URL)
 	}

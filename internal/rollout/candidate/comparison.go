@@ -136,7 +136,8 @@ func (c *comparison) showsCanaryWorse(l limits, requests uint64) bool {
 	}
 
 	alpha := alphaTotals / l.tests
-	return c.totals(l).showsCanaryWorse(l.margin, alpha) || (c.filter.isLasting() && c.burst(l).showsCanaryWorse(l.margin, alpha))
+	return c.totals(l).showsCanaryWorse(l.margin, alpha) ||
+		(c.filter.isLasting() && c.burst(l).showsCanaryWorse(l.margin, alpha))
 }
 
 // isElevated reports whether the canary is above its limit, possibly by as much as [seriousRise]. A quiet route must be
@@ -178,7 +179,8 @@ func (c *comparison) showsCanaryWorseAtEnd(l limits) bool {
 		}
 	}
 
-	clearlyWorse := p[canary].failed >= finalFailures && p.showsCanaryWorseOnce(alphaFinal/l.tests) && p.excessZScore(l.margin) > 2
+	clearlyWorse := p[canary].failed >= finalFailures && p.showsCanaryWorseOnce(alphaFinal/l.tests) &&
+		p.excessZScore(l.margin) > 2
 	return clearlyWorse || c.isFailing(l)
 }
 

@@ -361,7 +361,8 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 	}
 
 	// There is no need to wait if the calls so far have gone wrong.
-	if !hasWiderShare && len(awaiting) > 0 && j.hangingRoute(rec, true) == nil && j.describeDoubt(isBeyondChance) == "" {
+	if !hasWiderShare && len(awaiting) > 0 && j.hangingRoute(rec, true) == nil &&
+		j.describeDoubt(isBeyondChance) == "" {
 		j.heldSince = now
 		return "waiting for a successful request that uses " + strings.Join(awaiting, ", ")
 	}

@@ -384,7 +384,12 @@ func mergeRoutes(list []RouteCounts) []RouteCounts {
 	boolOrder := map[bool]int{true: 1}
 	slices.SortFunc(list, func(a, b RouteCounts) int {
 		return cmp.Or(
-			cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name), boolOrder[a.Indirect]-boolOrder[b.Indirect],
+			cmp.Compare(
+				a.Namespace,
+				b.Namespace,
+			),
+			cmp.Compare(a.Name, b.Name),
+			boolOrder[a.Indirect]-boolOrder[b.Indirect],
 		)
 	})
 

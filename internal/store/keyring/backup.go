@@ -61,7 +61,8 @@ func (k *Keyring) Unreadable(backup io.Reader) (warnings lint.Findings, err erro
 // mayBeSealed reports whether the records of a kind can have encrypted values.
 func mayBeSealed(name string) bool {
 	kind, ok := resource.KindByName(name)
-	return name == state.File || (ok && slices.ContainsFunc(kind.Fields, func(f resource.Field) bool { return f.Secret }))
+	return name == state.File ||
+		(ok && slices.ContainsFunc(kind.Fields, func(f resource.Field) bool { return f.Secret }))
 }
 
 // dataKeysOf names the data keys that encrypt the values of a record.

@@ -56,7 +56,8 @@ func TestParseKEK(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			kek, err := keyring.ParseKEK(tt.text)
-			if (tt.want == "" && (err != nil || kek == nil)) || (tt.want != "" && (err == nil || err.Error() != tt.want)) {
+			if (tt.want == "" && (err != nil || kek == nil)) ||
+				(tt.want != "" && (err == nil || err.Error() != tt.want)) {
 				t.Errorf("error %v, want %q", err, tt.want)
 			}
 		})

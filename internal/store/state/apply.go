@@ -174,7 +174,12 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 		}
 	}()
 
-	b := &batch{meta: db.currentMeta(), dedupeWindow: db.dedupeWindow, historyLimits: db.historyLimits, rewind: &db.rewind}
+	b := &batch{
+		meta:          db.currentMeta(),
+		dedupeWindow:  db.dedupeWindow,
+		historyLimits: db.historyLimits,
+		rewind:        &db.rewind,
+	}
 	var halted *HaltError
 
 	err := db.handle.bolt.Update(func(tx *bolt.Tx) error {
@@ -195,7 +200,6 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 		}
 		return b.meta.write(tx)
 	})
-
 	if err != nil {
 		failAll(outcomes, &StorageError{err})
 		return nil

@@ -68,7 +68,8 @@ func TestDeterminism(t *testing.T) {
 			one := run(t, log, func(db *DB, rest []Entry) (int, *DB) {
 				// Whatever was tried again, nothing was applied twice.
 				latest := db.currentMeta()
-				if at, ok := appliedAt[latest.latestCommandID]; ok && at != latest.latestIndex && latest.latestCommandID != [16]byte{} {
+				if at, ok := appliedAt[latest.latestCommandID]; ok && at != latest.latestIndex &&
+					latest.latestCommandID != [16]byte{} {
 					t.Errorf("the command of entry %d was applied again at %d", at, latest.latestIndex)
 				}
 

@@ -242,7 +242,13 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	}
 
 	// Record the restore in the history, and remember its command ID, as for any other command.
-	b := &batch{tx: l.tx, meta: r.meta, dedupeWindow: r.dedupeWindow, historyLimits: r.historyLimits, rewind: new(rewindLog)}
+	b := &batch{
+		tx:            l.tx,
+		meta:          r.meta,
+		dedupeWindow:  r.dedupeWindow,
+		historyLimits: r.historyLimits,
+		rewind:        new(rewindLog),
+	}
 	if r.cmd.Origin != nil {
 		if err := b.addTransaction(
 			&Transaction{Index: b.meta.version(r.entry.Index), Time: r.cmd.Time, Origin: *r.cmd.Origin}, nil,

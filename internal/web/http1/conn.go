@@ -158,7 +158,11 @@ func (c *conn) sendInOneWrite(req *http.Request, trace *httptrace.ClientTrace) e
 }
 
 // readHeaderWithTimeout is like readHeader, but limited by the ResponseHeaderTimeout.
-func (c *conn) readHeaderWithTimeout(r *bufio.Reader, req *http.Request, trace *httptrace.ClientTrace) (*http.Response, error) {
+func (c *conn) readHeaderWithTimeout(
+	r *bufio.Reader,
+	req *http.Request,
+	trace *httptrace.ClientTrace,
+) (*http.Response, error) {
 	if limit := c.t.settings.ResponseHeaderTimeout; limit > 0 {
 		timer := time.AfterFunc(limit, c.close)
 		res, err := c.readHeader(r, req, trace)

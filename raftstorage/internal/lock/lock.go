@@ -241,7 +241,12 @@ func (m *Manager) tryAcquireOnce(ctx context.Context, s *session, name string) (
 
 // proposeLockRecord proposes op, which creates a lock record. If ctx is done first, it returns while the proposal
 // continues in the background. A lock that is acquired after that is released again.
-func (m *Manager) proposeLockRecord(ctx context.Context, s *session, attempt string, op state.Op) (state.Outcome, error) {
+func (m *Manager) proposeLockRecord(
+	ctx context.Context,
+	s *session,
+	attempt string,
+	op state.Op,
+) (state.Outcome, error) {
 	type result struct {
 		outcome state.Outcome
 		err     error

@@ -186,7 +186,12 @@ func (d *Directory) AllowOn(port int, name string) (resource.Key, error) {
 	case decision.res.TLS == resource.TLSEach:
 		return resource.Key{}, fmt.Errorf("%w of %s that has no dot after its *", ErrNotEach, decision.res.Key())
 	default:
-		return resource.Key{}, fmt.Errorf("%w of %s, whose tls is %s, not each", ErrNotEach, decision.res.Key(), decision.res.TLS)
+		return resource.Key{}, fmt.Errorf(
+			"%w of %s, whose tls is %s, not each",
+			ErrNotEach,
+			decision.res.Key(),
+			decision.res.TLS,
+		)
 	}
 }
 
@@ -235,7 +240,10 @@ func (d *Directory) ElsewhereOn(port int, key resource.Key, names []string) map[
 	t := d.table.Load().forPort(port)
 	elsewhere := map[string]string{}
 	for _, name := range names {
-		if routingDomain := t.routingDomain(canonicalName(name)); routingDomain != nil && routingDomain.Namespace != key.Namespace {
+		if routingDomain := t.routingDomain(
+			canonicalName(name),
+		); routingDomain != nil &&
+			routingDomain.Namespace != key.Namespace {
 			elsewhere[name] = routingDomain.Namespace
 		}
 	}

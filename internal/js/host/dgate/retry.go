@@ -86,7 +86,12 @@ func (r *retrier) continueAsync(first goja.Value) goja.Value {
 		case v == nil:
 			reject(r.lastException)
 		case native.IsPromise(v):
-			native.Invoke(native.RequireFunction(r.vm, "retry", v.(*goja.Object).Get("then")), v, onFulfilled, onRejected)
+			native.Invoke(
+				native.RequireFunction(r.vm, "retry", v.(*goja.Object).Get("then")),
+				v,
+				onFulfilled,
+				onRejected,
+			)
 		default:
 			resolve(v)
 		}

@@ -65,7 +65,8 @@ func (m module) getDocument(a *arguments) goja.Value {
 
 // getDocuments implements getDocuments({collection, limit, offset, namespace}), which resolves to an array.
 func (m module) getDocuments(a *arguments) goja.Value {
-	q := a.object(0, "{ collection, limit, offset }").warnOfUnknownProperties("collection", "namespace", "limit", "offset")
+	q := a.object(0, "{ collection, limit, offset }").
+		warnOfUnknownProperties("collection", "namespace", "limit", "offset")
 	page := Page{
 		Collection: q.required("collection"),
 		Namespace:  q.text("namespace", a.namespace),
@@ -145,7 +146,11 @@ func (a *arguments) readFromStore(fn func(context.Context) error) {
 }
 
 // startWrite runs work on a new goroutine, and returns a promise of the result.
-func startWrite[T any](a *arguments, work func(context.Context) (T, error), convert func(*js.VM, T) goja.Value) goja.Value {
+func startWrite[T any](
+	a *arguments,
+	work func(context.Context) (T, error),
+	convert func(*js.VM, T) goja.Value,
+) goja.Value {
 	return js.Async(a.vm, func(ctx context.Context) (T, error) {
 		v, err := work(ctx)
 		if err != nil {

@@ -45,7 +45,10 @@ func (a *access) keyOf(vm *js.VM, what string, id goja.Value) key {
 	}
 
 	if len(name) > maxID {
-		vm.RunOutsideCPULimit(len(name), func() { name = fmt.Sprintf("%s%x", name[:maxID], sha256.Sum256([]byte(name))) })
+		vm.RunOutsideCPULimit(
+			len(name),
+			func() { name = fmt.Sprintf("%s%x", name[:maxID], sha256.Sum256([]byte(name))) },
+		)
 	}
 
 	namespace := native.RequireNamespace(vm, what)

@@ -62,7 +62,11 @@ var (
 	})
 	compression = native.NewScript("CompressionStream", compressSource, func(vm *js.VM) []goja.Value {
 		return []goja.Value{
-			readable.Object(vm), writable.Object(vm), vm.NewLazyObject([]js.Export{native.Function("codec", 2, newCodec)}),
+			readable.Object(
+				vm,
+			),
+			writable.Object(vm),
+			vm.NewLazyObject([]js.Export{native.Function("codec", 2, newCodec)}),
 		}
 	})
 )

@@ -43,7 +43,9 @@ var (
 
 	tests  = native.NewScript("tests", testsSource, native.PassAsObject(nodeutil.AssertDependencies()...))
 	expect = native.NewScript(
-		"expect", expectSource, native.PassAsObject(append(nodeutil.AssertDependencies(), native.Function("compare", 2, compare))...),
+		"expect",
+		expectSource,
+		native.PassAsObject(append(nodeutil.AssertDependencies(), native.Function("compare", 2, compare))...),
 	)
 )
 

@@ -106,7 +106,9 @@ func derivation(p params, k *key, size int) job {
 		}
 	default: // HKDF, the only other scheme that can derive keys
 		info := p.bytes("info")
-		return job{do: func() (any, error) { return derivationResult(hkdf.Key(h.New, secret, salt, string(info), size)) }}
+		return job{
+			do: func() (any, error) { return derivationResult(hkdf.Key(h.New, secret, salt, string(info), size)) },
+		}
 	}
 }
 

@@ -70,7 +70,9 @@ func newConn(vm *js.VM, client *fetch.Client) *conn {
 		done:    make(chan struct{}),
 		permit:  fetch.PermitOf(vm),
 	}
-	c.socketCtx, c.closeSocket = context.WithCancel(context.WithoutCancel(c.callCtx)) //nolint:gosec // dial and writeLoop call c.closeSocket
+	c.socketCtx, c.closeSocket = context.WithCancel(
+		context.WithoutCancel(c.callCtx),
+	) //nolint:gosec // dial and writeLoop call c.closeSocket
 	return c
 }
 

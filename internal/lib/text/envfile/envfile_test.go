@@ -63,7 +63,8 @@ func TestSyntax(t *testing.T) {
 				t.Errorf("%v (-want +got):\n%s", err, diff)
 			}
 			all := strings.Join(warnings, "\n")
-			if !strings.HasPrefix(all, tt.warning) || (tt.warning == "" && all != "") || strings.Contains(all, "hunter") {
+			if !strings.HasPrefix(all, tt.warning) || (tt.warning == "" && all != "") ||
+				strings.Contains(all, "hunter") {
 				t.Errorf("warnings %q, want %q", all, tt.warning)
 			}
 		})

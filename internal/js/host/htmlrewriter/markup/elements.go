@@ -79,7 +79,10 @@ func contentNamespace(u *Unit) string {
 		case "mi", "mo", "mn", "ms", "mtext":
 			return htmlNS
 		case "annotation-xml":
-			if v, _ := u.Attribute("encoding"); lowerASCII(v) == "text/html" || lowerASCII(v) == "application/xhtml+xml" {
+			if v, _ := u.Attribute(
+				"encoding",
+			); lowerASCII(v) == "text/html" ||
+				lowerASCII(v) == "application/xhtml+xml" {
 				return htmlNS
 			}
 		}

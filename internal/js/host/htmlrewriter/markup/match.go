@@ -39,7 +39,12 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 
 	r.loadAttributes(u)
 
-	m := matches{ownSteps: r.emptySet, stepsWithAncestors: parent.stepsWithAncestors, text: parent.text, comments: parent.comments}
+	m := matches{
+		ownSteps:           r.emptySet,
+		stepsWithAncestors: parent.stepsWithAncestors,
+		text:               parent.text,
+		comments:           parent.comments,
+	}
 	stepBit := -1
 	for i, rule := range r.rules {
 		if rule.Selector == nil {

@@ -69,7 +69,10 @@ func New(rules []Rule, limit int64, decode func(string) string) *Rewriter {
 		return rule.Selector != nil && rule.Selector.countsByType
 	})
 	document := matches{
-		ownSteps: r.emptySet, stepsWithAncestors: r.emptySet, text: r.documentRules(Text), comments: r.documentRules(Comment),
+		ownSteps:           r.emptySet,
+		stepsWithAncestors: r.emptySet,
+		text:               r.documentRules(Text),
+		comments:           r.documentRules(Comment),
 	}
 	r.stack = []frame{{matches: document, namespace: htmlNS, childNamespace: htmlNS}}
 	return r
