@@ -136,7 +136,7 @@ func openAPI(c *call) (*reply, error) {
 			"responses": object{
 				"Error": object{"description": "Error", "content": jsonContent(d.OutputOf(errorBody{}))},
 			},
-			// d.Output returns the schema of its argument's type, here that of an integer.
+			// d.OutputOf returns the schema of its argument's type, here that of an integer.
 			"headers": object{
 				"Index": object{"description": "The index that the response reflects.", "schema": d.OutputOf(0)},
 			},

@@ -16,7 +16,7 @@ import (
 )
 
 // schemaDescriber builds OpenAPI operations from the Go types of request and response bodies. Its methods Input and
-// Output return the schema of their argument's type, so d.Output(0) is that of an integer.
+// OutputOf return the schema of their argument's type, so d.OutputOf(0) is that of an integer.
 type schemaDescriber struct{ *schemas.Set }
 
 func jsonContent(schema object) object { return object{"application/json": object{"schema": schema}} }

@@ -74,7 +74,7 @@ func unknownFields(data []byte, t reflect.Type) (warnings lint.Findings) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		names = append(names, name)
 		if f.Type.Kind() == reflect.Struct {
-			// Under puts name in front of the nested fields and their messages.
+			// UnderField puts name in front of the nested fields and their messages.
 			warnings = append(warnings, unknownFields(members[name], f.Type).UnderField(name, name+": ")...)
 		}
 	}

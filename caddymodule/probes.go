@@ -99,8 +99,8 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 	}
 
 	// A node with a wrong cluster secret cannot compare its self-check, because its peers reject it.
-	// Apart is set if the peers are running but unusable, Keys.Locked if secrets cannot be decrypted, and Elsewhere if
-	// the cluster was recovered without this node. Ready turns each state below into its error.
+	// Apart is set if the peers are running but unusable, Keys.LockedReason if secrets cannot be decrypted, and
+	// Elsewhere if the cluster was recovered without this node. Ready turns each state below into its error.
 	s := a.node.Store.Status()
 	hasWrongSecret := s.Apart != "" && a.node.Keys.LockedReason() != ""
 	leftBehind := s.Elsewhere != "" || s.Diverged != "" || hasWrongSecret

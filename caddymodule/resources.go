@@ -168,7 +168,7 @@ func (a *App) conflictsOnlyWithStore(ctx context.Context, err error) bool {
 	if !slices.Contains(conflicts, resource.CodeOf(err)) {
 		return false
 	}
-	// Implied returns the namespaces that the files use, but do not list.
+	// ImpliedNamespaces returns the namespaces that the files use, but do not list.
 	_, err = a.planOffline(ctx, changesTo(append(a.fileResources.ImpliedNamespaces(), a.fileResources...)))
 	return err == nil
 }

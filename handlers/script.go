@@ -177,7 +177,8 @@ func (h *Script) Cleanup() error {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.Normalize(r)
-	// true: scripts run for this request. upload is nil if the body needs no guarding; Cause accepts that.
+	// true: scripts run for this request. upload is nil if the body needs no guarding; ReplaceIfBodyTimeout accepts
+	// that.
 	upload := request.GuardUpload(w, r, true)
 	if upload != nil {
 		w = upload

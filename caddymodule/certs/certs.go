@@ -14,8 +14,8 @@
 //   - handshakes.go: failing a handshake early when its certificate cannot be issued
 //   - eviction.go: replacing a cached automatic certificate with a custom one
 //   - events.go, failures.go and retryafter.go: the results of issuance, and the backoff after a failure
-//
-// - prefetch.go, watch.go and restore.go: obtaining certificates in advance, warning of expiry, and following restores
+//   - prefetch.go, watch.go and restore.go: obtaining certificates in advance, warning of expiry, and following
+//     restores
 //   - status.go and metrics.go: reports for the admin API and Prometheus
 package certs
 

@@ -168,7 +168,7 @@ func applyJoinToken(cluster *raftstorage.Cluster, given string, secret *string) 
 		return nil
 	}
 
-	token, err := peer.ParseToken(text.CleanCredential(given)) // Word strips spaces and quotes
+	token, err := peer.ParseToken(text.CleanCredential(given)) // CleanCredential strips spaces and quotes
 	if err != nil {
 		return fmt.Errorf("cluster: %w", err)
 	}

@@ -124,7 +124,7 @@ func changesToMatchFiles(
 	renameWarnings, err := projectRenameWarnings(db, files.Project, listed)
 	return changes, slices.Concat(keptWarnings, requiredWarnings, renameWarnings).
 			LimitPerRule(),
-		err // Few shortens a long list
+		err // LimitPerRule shortens a long list
 }
 
 // projectRenameWarnings warns about the unlisted resources of other projects from which the files take over resources.

@@ -19,7 +19,7 @@ import (
 )
 
 // levelUserKeys is the feature level from which all nodes know a user by the same key in limits and in llm. A cluster's
-// feature level (UsedLevel) is the newest set of formats that all of its nodes support.
+// feature level (UsedFeatureLevel) is the newest set of formats that all of its nodes support.
 const levelUserKeys = 16
 
 // loadLimits loads the saved rate limit counters and usage totals. It returns the function that keeps saving them.

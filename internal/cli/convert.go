@@ -70,7 +70,8 @@ func invalidJSONError(p pair, data []byte) error {
 		place = " in " + p.value
 	}
 
-	// Offset counts the offending byte too. NotJSON looks at the text from there on to explain common mistakes.
+	// Offset counts the offending byte too. ExplainJSONError looks at the text from there on to explain common
+	// mistakes.
 	if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok && syntaxErr.Offset > 0 {
 		before := data[:syntaxErr.Offset-1]
 		rest := data[syntaxErr.Offset-1:]

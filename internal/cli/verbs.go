@@ -161,7 +161,7 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 			if v.name == "create" {
 				s.warnIfTokenUnscoped(in)
 			}
-			// -o value, which CheckOutput rejects, is allowed only to print a generated key or token.
+			// -o value, which CheckOutputFormat rejects, is allowed only to print a generated key or token.
 			printsCredential := s.Flags.Output == session.FormatValue && v.name == "create" && in.needsGeneratedValue()
 			if err := s.CheckOutputFormat(kindWithSource); err != nil && !printsCredential {
 				return err

@@ -57,7 +57,7 @@ func (f *frame) runDecoder(run func(*js.Bodies) ([]byte, error)) (data []byte, e
 	bodies := f.vm.Bodies()
 	f.vm.RunBlocking(func() {
 		data, err = run(bodies)
-		// Only a limited number of scripts may process large bodies at once, each holding a slot. vm.Blocking has
+		// Only a limited number of scripts may process large bodies at once, each holding a slot. vm.RunBlocking has
 		// released this script's slot. bodies.Add(0) reacquires one before the script resumes, without charging memory.
 		bodies.Add(0)
 	})

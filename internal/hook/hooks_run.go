@@ -95,7 +95,7 @@ func (f *frame) finishHook(r *js.Run, onResult func(*frame, goja.Value) error) e
 		returnedPrimitive := obj == nil && v != nil && !goja.IsUndefined(v)
 		isDecision := returnedPrimitive && f.decidesAdmission()
 		mayBeResponse := obj != nil && obj != f.responseObj
-		mustReturnValue := f.hook == FetchUpstream || f.vm.IsMemberHook(f.hook) // Member: a Worker's fetch method
+		mustReturnValue := f.hook == FetchUpstream || f.vm.IsMemberHook(f.hook) // IsMemberHook: a Worker's fetch method
 		if !mayBeResponse && !isDecision && !mustReturnValue {
 			onResult = nil
 		}

@@ -119,6 +119,6 @@ func (c *vmCache) hookTakesEnv() bool {
 		return false
 	}
 	isWorkersFetch := f.hook == RequestHandler &&
-		c.vm.IsMemberHook(RequestHandler) // Member: a method of the default export
+		c.vm.IsMemberHook(RequestHandler) // IsMemberHook: a method of the default export
 	return f.hook == Scheduled || isWorkersFetch
 }

@@ -144,8 +144,8 @@ const minWork = 32 << 10
 
 // RunOutsideCPULimit calls fn on this goroutine. fn processes size bytes for the script and must not run JavaScript. If
 // size is 32 KiB or more, the time is not charged to the CPU limit; the timeout, the heap limit and the caller's
-// context still apply. Unlike with Blocking, fn may use the VM and may throw. Use Async for work that takes more than a
-// few microseconds per KiB.
+// context still apply. Unlike with RunBlocking, fn may use the VM and may throw. Use Async for work that takes more
+// than a few microseconds per KiB.
 func (vm *VM) RunOutsideCPULimit(size int, fn func()) {
 	if size < minWork || vm.slot.exempt || !vm.slot.isInScript() {
 		fn()

@@ -33,8 +33,8 @@ type Place struct {
 	personalizes bool // an earlier directive changes the request depending on the client
 }
 
-// PlaceFinder returns a function that finds the place of a handler on its first call. Call Of from Provision, and the
-// function from ServeHTTP.
+// PlaceFinder returns a function that finds the place of a handler on its first call. Call PlaceFinder from Provision,
+// and the function from ServeHTTP.
 func PlaceFinder(ctx caddy.Context, handler caddyhttp.MiddlewareHandler) func() *Place {
 	var server *caddyhttp.Server
 	if ctx.Context != nil { // a handler can be provisioned outside Caddy

@@ -15,8 +15,9 @@ import (
 const maxBrackets = 32
 
 // decoder converts the fields of a request to a JSON object.
-type decoder struct { // the schema of one part of the request, such as the query or a form
-	*partSchema
+type decoder struct {
+	*partSchema // the schema of one part of the request, such as the query or a form
+
 	data        []byte      // the result
 	violations  []violation // errors in how fields are written, found without validating against the schema
 	emptyFields []string    // the fields that are empty, and have allow_empty

@@ -44,7 +44,7 @@ func checksum(content []byte) string {
 }
 
 // readPreviousImport reads the files that the last import has written to --dir, if any. It fails if they must not be
-// replaced: if they were not generated, were generated with other arguments than these, or have been edited.
+// replaced: if they were not generated, were generated with an argument that is now missing, or have been edited.
 func (im *importer) readPreviousImport(source string) (*generatedDir, error) {
 	g := &generatedDir{arguments: im.recordedArguments(source), previousFiles: map[string][]byte{}}
 	target := filepath.Join(im.dir, kong.ResourceFile)

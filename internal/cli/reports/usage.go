@@ -56,7 +56,7 @@ The output formats are table, json and csv.`,
 				}
 			case "csv":
 				query.Set("format", "csv")
-				s.Flags.Output = session.FormatJSON // Connected accepts only the common formats
+				s.Flags.Output = session.FormatJSON // WithClient accepts only the common formats
 				printReport = nil                   // so that the server's CSV is copied unchanged
 			default:
 				return errors.New("output must be one of table, json, csv")

@@ -261,10 +261,8 @@ func (h *Hub) forward(ctx context.Context, leaseID, to string, subscription mess
 		}
 
 		// A batch that cannot be sent is reported as missed with the next one.
-		if data, err := json.Marshal(
-			message{Watch: subscription.Watch, Batch: batch},
-		); err != nil ||
-			!h.send(ctx, to, data) {
+		data, err := json.Marshal(message{Watch: subscription.Watch, Batch: batch})
+		if err != nil || !h.send(ctx, to, data) {
 			q.add(batch.Missed + uint64(len(batch.Events)))
 		}
 		waitForBatch(ctx)

@@ -140,7 +140,7 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 	before := e.before.Domains.OnPort(port)
 	changedOnPort := maps.Clone(changed)
 	for key, d := range changedOnPort {
-		if d != nil && !slices.Contains(d.Resource.PortsOrZero(), port) { // Scopes are its ports, or 0
+		if d != nil && !slices.Contains(d.Resource.PortsOrZero(), port) { // PortsOrZero are its ports, or 0
 			changedOnPort[key] = nil
 		}
 	}

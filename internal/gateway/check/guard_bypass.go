@@ -59,7 +59,7 @@ func (d *namespaceDraft) neighborhoodOfChange() *neighborhood {
 				from.ServingRoutes(),
 				to.ServingRoutes(),
 				sameService,
-			) // Ways are the shares of a split, or else the route
+			) // ServingRoutes are the shares of a split, or else the route
 		if rerouted || d.gainsGuard(to) {
 			changed = append(changed, to)
 		}

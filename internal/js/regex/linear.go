@@ -22,7 +22,8 @@ const (
 // inputs that contain U+017F or U+212A.
 //
 // Only a pattern that risks exponential backtracking is translated: it must repeat a group that contains a quantifier
-// or an alternation. Linear returns nil for other patterns, and for syntax that Go lacks or interprets differently.
+// or an alternation. CompileLinear returns nil for other patterns, and for syntax that Go lacks or interprets
+// differently.
 func CompileLinear(w Written) *regexp.Regexp {
 	source := linearSource(w)
 	if source == "" {

@@ -35,7 +35,7 @@ func randomPattern(r *rand.Rand, depth int) string {
 	return b.String()
 }
 
-// A rejection by Linear is final, so it must agree with the backtracking engine.
+// A rejection by CompileLinear is final, so it must agree with the backtracking engine.
 func TestLinearAgreesWithBacktracking(t *testing.T) {
 	mark.Bulky(t)
 	r, compared := seedtest.Rand(1, 2), 0

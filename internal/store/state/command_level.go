@@ -231,7 +231,7 @@ func (c *Command) levelWith(changes []change) int {
 
 // Level is the [FeatureLevel] that all members must have before the command can be proposed.
 func (c *Command) Level() int {
-	// Pass nil to get only the level of c.Anew and c.Origin. The code below covers the changes, even for a decoded
+	// Pass nil to get only the level of c's own fields. The code below covers the changes, even for a decoded
 	// command, because Decode copies c.changes into c.Ops, c.Restore and c.ClusterID.
 	level := c.levelWith(nil)
 	for _, op := range c.Ops {

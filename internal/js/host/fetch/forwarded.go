@@ -82,7 +82,7 @@ func (c *Client) setForwarded(vm *js.VM, r *Request) {
 		return
 	}
 
-	// Call is 0 in a callback of an earlier request, which may hold the headers of either request's peer.
+	// CallNumber is 0 in a callback of an earlier request, which may hold the headers of either request's peer.
 	if passesOnIncoming && vm.CallNumber() == 0 {
 		for _, name := range names {
 			delete(h, name)

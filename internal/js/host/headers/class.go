@@ -17,7 +17,7 @@ func Global() js.Global {
 }
 
 // OpenStandard binds the View to h and returns its JavaScript object, an instance of the standard Headers class. If an
-// earlier call of Web or Open has already created the object, Web returns that object and ignores vm.
+// earlier call of OpenStandard or Open has already created the object, OpenStandard returns that object and ignores vm.
 func (v *View) OpenStandard(vm *js.VM, h http.Header) *goja.Object {
 	if v.obj == nil {
 		v.cache = cacheOf(vm)

@@ -185,7 +185,7 @@ func (v *View) noteChange(name string) string {
 }
 
 // Get implements goja.DynamicObject. It returns the method named key, or else the values of the header key, joined with
-// commas.
+// commas. A standard Headers object leaves its methods to the prototype.
 func (v *View) Get(key string) goja.Value {
 	v.checkAccess()
 	if !v.isStandard {

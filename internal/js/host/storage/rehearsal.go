@@ -61,8 +61,8 @@ func (r replay) get(k key) []byte {
 	if value, ok := r.written.Load(k); ok {
 		return value.([]byte)
 	}
-	// If no value of k was recorded for this request, record the live value now. Saw never overwrites a recorded value,
-	// so all replays of the request read the same one.
+	// If no value of k was recorded for this request, record the live value now. RecordStorageValue never overwrites a
+	// recorded value, so all replays of the request read the same one.
 	r.run.Start.RecordStorageValue(k, r.live.peek(k))
 	return r.run.Cached(k)
 }

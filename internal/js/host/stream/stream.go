@@ -162,7 +162,7 @@ func Length(vm *js.VM, stream *goja.Object) int64 {
 }
 
 // Cancel cancels a stream that will not be read any further. If [ForEachChunk] is reading the stream, the promise that
-// Each returned is rejected.
+// ForEachChunk returned is rejected.
 func Cancel(vm *js.VM, stream *goja.Object) { readable.Call(vm, "cancel", stream) }
 
 // Is reports whether v is a ReadableStream.
@@ -197,7 +197,7 @@ func Tee(vm *js.VM, stream *goja.Object) (a, b *goja.Object) {
 
 // ForEachChunk locks a stream and calls write for every chunk, on the VM's goroutine. write must not retain the bytes.
 // If write returns a promise, the next read waits for that promise. At the end of the stream, done is called, and its
-// result resolves the promise that Each returns. A chunk that is neither a buffer nor a string is an error.
+// result resolves the promise that ForEachChunk returns. A chunk that is neither a buffer nor a string is an error.
 func ForEachChunk(vm *js.VM, stream *goja.Object, write func([]byte) goja.Value, done func() goja.Value) goja.Value {
 	return readable.Call(vm, "each", stream,
 		vm.Func("write", 1, func(call goja.FunctionCall) goja.Value {

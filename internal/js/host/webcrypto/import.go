@@ -120,7 +120,7 @@ func (k *key) checkMaterial() error {
 	return k.checkType("") // no algorithm uses this type of key
 }
 
-// checkType returns an error unless k's algorithm uses keys of the JWK key type kty.
+// checkType returns an error unless k's algorithm uses keys of the type jwkType.
 func (k *key) checkType(jwkType string) error {
 	if jwkType != k.scheme.jwkType {
 		return dataError("the key is not valid for %s", k.scheme.name)

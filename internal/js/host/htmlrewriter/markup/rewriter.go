@@ -109,7 +109,7 @@ func (r *Rewriter) Close() {
 	r.needsInput = false
 }
 
-// TakeOutput returns the output produced since the previous call of Take.
+// TakeOutput returns the output produced since the previous call of TakeOutput.
 func (r *Rewriter) TakeOutput() []byte {
 	out := r.out
 	r.out = nil
@@ -118,7 +118,7 @@ func (r *Rewriter) TakeOutput() []byte {
 
 // Next returns the next [Unit] that a rule selects, after writing the previously returned Unit to the output with the
 // caller's changes. It returns nil if more input is needed, if the document is complete, or if the caller must first
-// collect the output with Take.
+// collect the output with TakeOutput.
 func (r *Rewriter) Next() (*Unit, error) {
 	if r.current != nil {
 		r.writeUnit(r.current)
