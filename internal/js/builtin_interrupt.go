@@ -7,15 +7,15 @@ import "github.com/dop251/goja"
 // or advance an iterator. This package intercepts both operations and calls VM.stopIfInterrupted, which checks for an
 // interrupt.
 
-// interruptPanic is the panic value that unwinds a native function after an interrupt.
-type interruptPanic struct{ stack []goja.StackFrame }
+// interruptError is the panic value that unwinds a native function after an interrupt.
+type interruptError struct{ stack []goja.StackFrame }
 
-func (*interruptPanic) Error() string { return "interrupted" }
+func (*interruptError) Error() string { return "interrupted" }
 
 // stopIfInterrupted stops the script if the watchdog has interrupted it. Long-running native functions call it. It
 // costs one atomic load.
 func (vm *VM) stopIfInterrupted() {
 	if vm.interrupted.Load() {
-		panic(&interruptPanic{vm.rt.CaptureCallStack(0, nil)})
+		panic(&interruptError{vm.rt.CaptureCallStack(0, nil)})
 	}
 }

@@ -38,7 +38,7 @@ func panicError(x any) error {
 		return x
 	case *goja.Exception:
 		return x
-	case *interruptPanic:
+	case *interruptError:
 		return x
 	}
 	return &goPanicError{x, debug.Stack()}
@@ -62,7 +62,7 @@ func (vm *VM) convertError(err error, kind Kind) *Error {
 		scriptErr   *Error
 		gopanic     *goPanicError
 		interrupted *goja.InterruptedError
-		halted      *interruptPanic
+		halted      *interruptError
 		overflow    *goja.StackOverflowError
 		exception   *goja.Exception
 	)

@@ -225,7 +225,7 @@ func (r *Run) Resume() bool {
 	}
 
 	// Only a real wait resets the script's CPU time.
-	vm.slot.ctx = vm.callCtx
+	vm.slot.ctx = vm.callCtx //nolint:fatcontext // it replaces the context, and derives none
 	if r.waited {
 		vm.slot.enterScript()
 	} else {

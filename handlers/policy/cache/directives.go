@@ -61,8 +61,8 @@ func (cc cacheControl) duration(name string) (value time.Duration, present bool)
 	return value, present
 }
 
-// maxDeltaSeconds caps delta-seconds, as RFC 9111 recommends.
-const maxDeltaSeconds = 1 << 31 * time.Second
+// maxLifetime caps delta-seconds, as RFC 9111 recommends.
+const maxLifetime = 1 << 31 * time.Second
 
 // parseSeconds parses delta-seconds, such as the value of the header Age.
 func parseSeconds(text string) (span time.Duration, ok bool) {
@@ -70,8 +70,8 @@ func parseSeconds(text string) (span time.Duration, ok bool) {
 		return 0, false
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || n > int64(maxDeltaSeconds/time.Second) { // it has too many digits
-		return maxDeltaSeconds, true
+	if err != nil || n > int64(maxLifetime/time.Second) { // it has too many digits
+		return maxLifetime, true
 	}
 	return time.Duration(n) * time.Second, true
 }

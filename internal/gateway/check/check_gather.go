@@ -68,7 +68,7 @@ func (c *checker) gatherAffected(r *state.Reader) error {
 	}
 
 	for _, route := range c.routes {
-		if route == nil || !c.isValid(route) || len(route.EntryModules()) == 0 { // EntryModules are the modules that it runs
+		if route == nil || !c.isValid(route) || len(route.EntryModules()) == 0 {
 			continue
 		}
 

@@ -10,9 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// secretReaderSource defines the function with which a generated module reads secrets. It throws for a missing secret,
+// helperSource defines the function with which a generated module reads secrets. It throws for a missing secret,
 // which would otherwise compare equal to a missing header.
-const secretReaderSource = `import { getSecret } from "dgate/secret";
+const helperSource = `import { getSecret } from "dgate/secret";
 
 function secret(name: string): string {
   const value = getSecret(name);
@@ -85,7 +85,7 @@ func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []
 
 	source := "// Converted from Kong's request-transformer.\n"
 	if strings.Contains(body, "secret(") {
-		source += secretReaderSource
+		source += helperSource
 	}
 	parts := slices.DeleteFunc([]string{"headers", "query"}, func(part string) bool {
 		return !strings.Contains(body, part+".")
