@@ -107,23 +107,23 @@ var nginxTable = []valueSyntax{
 
 // unimplemented has the other annotations of ingress-nginx. That project is retired, so no more will be added. The last
 // line has those that only its releases before 1.12 read.
-var unimplemented = strings.Fields(`
-	affinity-canary-behavior auth-keepalive-share-vars auth-proxy-set-headers auth-snippet
-	auth-tls-error-page auth-tls-match-cn auth-tls-pass-certificate-to-upstream auth-tls-secret
-	auth-tls-verify-client auth-tls-verify-depth
-	canary-by-cookie canary-by-header canary-by-header-pattern canary-by-header-value canary-weight canary-weight-total
-	configuration-snippet custom-headers custom-http-errors default-backend disable-proxy-intercept-errors
-	enable-opentelemetry enable-owasp-core-rules fastcgi-index fastcgi-params-configmap
-	limit-allowlist limit-burst-multiplier limit-connections limit-rate limit-rate-after limit-rpm limit-rps
-	limit-whitelist mirror-host mirror-request-body mirror-target modsecurity-snippet modsecurity-transaction-id
-	opentelemetry-operation-name opentelemetry-trust-incoming-span
-	proxy-cookie-domain proxy-cookie-path proxy-redirect-from proxy-redirect-to
-	proxy-ssl-ciphers proxy-ssl-name proxy-ssl-protocols proxy-ssl-secret proxy-ssl-server-name proxy-ssl-verify-depth
-	relative-redirects server-alias server-snippet session-cookie-conditional-samesite-none
-	ssl-ciphers ssl-prefer-server-ciphers stream-snippet
-	upstream-hash-by upstream-hash-by-subset upstream-hash-by-subset-size use-port-in-redirects
-	global-rate-limit global-rate-limit-ignored-cidrs global-rate-limit-key global-rate-limit-window
-`)
+var unimplemented = []string{
+	"affinity-canary-behavior", "auth-keepalive-share-vars", "auth-proxy-set-headers", "auth-snippet",
+	"auth-tls-error-page", "auth-tls-match-cn", "auth-tls-pass-certificate-to-upstream", "auth-tls-secret",
+	"auth-tls-verify-client", "auth-tls-verify-depth", "canary-by-cookie", "canary-by-header",
+	"canary-by-header-pattern", "canary-by-header-value", "canary-weight", "canary-weight-total",
+	"configuration-snippet", "custom-headers", "custom-http-errors", "default-backend",
+	"disable-proxy-intercept-errors", "enable-opentelemetry", "enable-owasp-core-rules", "fastcgi-index",
+	"fastcgi-params-configmap", "limit-allowlist", "limit-burst-multiplier", "limit-connections", "limit-rate",
+	"limit-rate-after", "limit-rpm", "limit-rps", "limit-whitelist", "mirror-host", "mirror-request-body",
+	"mirror-target", "modsecurity-snippet", "modsecurity-transaction-id", "opentelemetry-operation-name",
+	"opentelemetry-trust-incoming-span", "proxy-cookie-domain", "proxy-cookie-path", "proxy-redirect-from",
+	"proxy-redirect-to", "proxy-ssl-ciphers", "proxy-ssl-name", "proxy-ssl-protocols", "proxy-ssl-secret",
+	"proxy-ssl-server-name", "proxy-ssl-verify-depth", "relative-redirects", "server-alias", "server-snippet",
+	"session-cookie-conditional-samesite-none", "ssl-ciphers", "ssl-prefer-server-ciphers", "stream-snippet",
+	"upstream-hash-by", "upstream-hash-by-subset", "upstream-hash-by-subset-size", "use-port-in-redirects",
+	"global-rate-limit", "global-rate-limit-ignored-cidrs", "global-rate-limit-key", "global-rate-limit-window",
+}
 
 // syntaxOf returns the row of [nginxTable] for a name without its prefix, or nil.
 func syntaxOf(shortName string) *valueSyntax {
