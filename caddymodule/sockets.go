@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/adminguard"
-	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 )
 
@@ -45,4 +45,4 @@ func (g egressGuard) AllowedSocket(path string) error {
 // ForbiddenSocket returns an error for Caddy's admin socket.
 func (egressGuard) ForbiddenSocket(name string) error { return adminguard.CheckSocket(name) }
 
-var _ dgateapp.SocketFilter = egressGuard{}
+var _ upstream.SocketFilter = egressGuard{}

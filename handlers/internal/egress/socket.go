@@ -8,7 +8,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 
-	"github.com/dgate-io/caddy-dgate/internal/adminapi/dgateapp"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
 // UseSocket makes a transport that has been through [Protect] send all requests to a Unix socket.
@@ -21,7 +21,7 @@ func UseSocket(t *http.Transport, filter Filter, path string) {
 			return dial(ctx, "unix", path)
 		}
 
-		sockets, ok := filter.(dgateapp.SocketFilter)
+		sockets, ok := filter.(upstream.SocketFilter)
 		if !ok {
 			return nil, reverseproxy.NewDialError(errors.New("this proxy allows no Unix sockets"))
 		}
