@@ -169,7 +169,8 @@ func TestRotation(t *testing.T) {
 		t.Skip("runs a cluster for seconds")
 	}
 	t.Parallel()
-	c := newCluster(t, 3, stableLeader)
+	// No write may fail in all this time, so the lease must outlast the longest stall of a busy machine.
+	c := newCluster(t, 3, func(_ int, cfg *Config) { cfg.timing.election = 15 * time.Second })
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 
