@@ -239,10 +239,10 @@ func (s *Set) policySchema(p policyinfo.Policy) Schema {
 		case "llm.models":
 			rate := s.orVariable(Schema{"type": "number"})
 			price := Schema{"input": rate, "output": rate, "cached": rate, "cache_write": rate, "cache_write_1h": rate}
+			price["tiers"] = Schema{"type": "object", "additionalProperties": rate}
+
 			entry := Schema{
-				"service": s.optionSchema(
-					"string",
-				),
+				"service":        s.optionSchema("string"),
 				"model":          s.optionSchema("string"),
 				"stream_options": s.valueSchema("bool"),
 				"price":          Object(price, "input", "output"),
