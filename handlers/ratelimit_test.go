@@ -190,7 +190,7 @@ func TestRateLimitCaddyfile(t *testing.T) {
 		"plan gold":                "wrong argument count or unexpected line ending after 'gold', at Testfile:2",
 		"plan gold 1\nplan gold 1": "duplicate limit for plan gold, at Testfile:3",
 		"limit 10 per":             "wrong argument count or unexpected line ending after '10', at Testfile:2",
-		"limits 10":                `unrecognized dgate_rate_limit option "limits"; there are burst, by, limit, name, plan, timezone, window, at Testfile:2`,
+		"limits 10":                `unrecognized dgate_rate_limit option "limits"; there are burst, by, limit, name, plan, skip_gateway_errors, timezone, window, at Testfile:2`,
 	} {
 		err := new(RateLimit).UnmarshalCaddyfile(caddyfile.NewTestDispenser("dgate_rate_limit {\n" + text + "\n}"))
 		if fmt.Sprint(err) != want {

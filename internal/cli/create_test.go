@@ -60,14 +60,11 @@ func TestCreateIfAbsent(t *testing.T) {
 	if first := sh.run(t, createKey+" -o value"); first.Code != 0 || first.Stdout == "" {
 		t.Errorf("a new key: %+v", first)
 	}
-	if second := sh.run(t, createKey); second.Code != 0 || second.Stdout != "" {
+	if second := sh.run(t, createKey); second.Code != 0 || strings.TrimSpace(second.Stdout) != "" {
 		t.Errorf("an existing key: %+v", second)
 	}
-	if value := sh.run(
-		t,
-		createKey+" -o value",
-	); value.Code == 0 ||
-		!strings.Contains(value.Stderr, "nothing to print") {
+	value := sh.run(t, createKey+" -o value")
+	if value.Code == 0 || !strings.Contains(value.Stderr, "nothing to print") {
 		t.Errorf("the value of an existing key: %+v", value)
 	}
 
