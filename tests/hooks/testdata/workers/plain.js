@@ -34,7 +34,9 @@ const handlers = {
     return new Response("accepted", { status: 202 });
   },
   async read({ request, ctx, up, report }) {
-    const work = fetch(up("report"), { method: "POST", body: "started" }).then(() => report(request.text()));
+    // The client leaves when it hears of the start, which would stop a Worker that has not called waitUntil yet.
+    const started = Promise.resolve().then(() => fetch(up("report"), { method: "POST", body: "started" }));
+    const work = started.then(() => report(request.text()));
     ctx.waitUntil(work);
     return work;
   },
