@@ -128,9 +128,11 @@ func (c *checker) warnOfForgeableHeaders(
 			))
 		} else if d.affects(setter) || d.affects(forgeableOn) {
 			finding := lint.ForgeableIdentity.At(service.Key(), "identityHeaders",
-				"service %s: route %s sets %s from credentials, but route %s lets clients send it",
+				"service %s: route %s sets %s from credentials, but route %s lets clients send it: "+
+					"add it to identityHeaders of the service, or remove it on that route",
 				service.Name, setter.Resource.Name, header, forgeableOn.Resource.Name)
-			c.warn(finding.WithRemedy("add it to identityHeaders of the service, or remove it on that route"))
+			finding.Remedy = "add it to identityHeaders of the service, or remove it on that route"
+			c.warn(finding)
 		}
 
 		count++

@@ -143,9 +143,10 @@ func (c *checker) warnOfSharedUpstreams(d *namespaceDraft, th trustedHeaders) {
 		}
 		reported[service.Name] = true
 		finding := lint.ForgeableIdentity.At(service.Key(), "identityHeaders",
-			"service %s: clients can send %s on route %s, and its upstream may trust that header from service %s",
-			service.Name, header, route.Resource.Name, owner)
-		c.warn(finding.WithRemedy(fix))
+			"service %s: clients can send %s on route %s, and its upstream may trust that header from service %s: %s",
+			service.Name, header, route.Resource.Name, owner, fix)
+		finding.Remedy = fix
+		c.warn(finding)
 	}
 }
 

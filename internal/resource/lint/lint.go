@@ -95,13 +95,6 @@ func (r Rule) At(key resource.Key, field, format string, args ...any) Finding {
 	return Finding{Rule: r, Resource: Resource(key), Field: field, Message: fmt.Sprintf(format, args...)}
 }
 
-// WithRemedy returns the finding with advice appended to its message, and recorded in [Finding.Remedy].
-func (f Finding) WithRemedy(remedy string) Finding {
-	f.Message += ": " + remedy
-	f.Remedy = remedy
-	return f
-}
-
 // Findings is a list of warnings, in the order in which they are shown.
 type Findings []Finding
 
