@@ -169,8 +169,11 @@ func TestRotation(t *testing.T) {
 		t.Skip("runs a cluster for seconds")
 	}
 	t.Parallel()
-	// No write may fail in all this time, so the lease must outlast the longest stall of a busy machine.
-	c := newCluster(t, 3, func(_ int, cfg *Config) { cfg.timing.election = 15 * time.Second })
+	// No write may fail, even if a busy machine stalls one for seconds.
+	c := newCluster(t, 3, func(_ int, cfg *Config) {
+		cfg.timing.election = 15 * time.Second
+		cfg.timing.localApplyWait = time.Minute
+	})
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 
