@@ -92,9 +92,9 @@ func (s *Site) rightsOfUser(r *http.Request) (*rights, error) {
 
 	for _, role := range slices.Backward(resource.Roles) {
 		var namespaces []string
-		for _, g := range s.Roles {
-			if g.Role == role && g.matches(claims) {
-				namespaces = append(namespaces, g.scope()...)
+		for _, grant := range s.Roles {
+			if grant.Role == role && grant.matches(claims) {
+				namespaces = append(namespaces, grant.scope()...)
 			}
 		}
 

@@ -38,19 +38,19 @@ func firstOIDCLogin(route caddyhttp.Route) *oidcLogin {
 	// handler's options without importing its package.
 	for _, handler := range route.Handlers {
 		if m, ok := handler.(caddy.Module); ok && m.CaddyModule().ID.Name() == "dgate_oidc" {
-			var l oidcLogin
-			if data, err := json.Marshal(handler); err == nil && json.Unmarshal(data, &l) == nil {
-				return &l
+			var login oidcLogin
+			if data, err := json.Marshal(handler); err == nil && json.Unmarshal(data, &login) == nil {
+				return &login
 			}
 		}
 	}
 
 	for _, raw := range route.HandlersRaw {
-		var l oidcLogin
-		_ = json.Unmarshal(raw, &l) // Caddy reports invalid JSON
-		switch l.Handler {
+		var login oidcLogin
+		_ = json.Unmarshal(raw, &login) // Caddy reports invalid JSON
+		switch login.Handler {
 		case "dgate_oidc":
-			return &l
+			return &login
 		case "dgate_admin":
 			return nil
 		}

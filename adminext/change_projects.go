@@ -82,13 +82,13 @@ func listUnlisted(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	var files adminapi.Listing
-	if err := resource.UnmarshalStrict(data, &files); err != nil {
+	var listing adminapi.Listing
+	if err := resource.UnmarshalStrict(data, &listing); err != nil {
 		return nil, resource.Errorf(resource.BadRequest, "invalid body: %v", err)
 	}
 
 	listed := map[resource.Key]bool{}
-	for kind, namespaces := range files.Listed {
+	for kind, namespaces := range listing.Listed {
 		if k, ok := resource.KindByName(kind); !ok || k.Name != kind {
 			return nil, resource.ValidationError(resource.Invalid("listed", kind, "is not a kind of resource"))
 		}
@@ -99,10 +99,10 @@ func listUnlisted(c *call) (*reply, error) {
 		}
 	}
 
-	if files.Project == "" {
+	if listing.Project == "" {
 		return okReply(c.unlistedFromFiles(listed))
 	}
-	project, err := resource.ProjectID(files.Project, "")
+	project, err := resource.ProjectID(listing.Project, "")
 	if err != nil {
 		return nil, resource.ValidationError(err)
 	}
@@ -112,17 +112,17 @@ func listUnlisted(c *call) (*reply, error) {
 // unlistedMembers responds with the deletions that would remove the members of a project that are not listed. A member
 // that the caller may read but not delete gets a warning instead.
 func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*reply, error) {
-	effective := c.rights
-	if effective.Role == resource.RoleRead { // a reader's diff shows what a write token would delete
-		effective.Role = resource.RoleWrite
+	deleterRights := c.rights
+	if deleterRights.Role == resource.RoleRead { // a reader's diff shows what a write token would delete
+		deleterRights.Role = resource.RoleWrite
 	}
 
 	var deniedWarnings lint.Findings
 	// The function selects the members to spare.
-	changes, keptWarnings, err := change.Prune(c.db, []string{project}, listed, func(key resource.Key) bool {
+	deletions, keptWarnings, err := change.Prune(c.db, []string{project}, listed, func(key resource.Key) bool {
 		const isChange = true
-		err := effective.checkResource(key, isChange)
-		if err != nil && effective.checkRead(key) == nil {
+		err := deleterRights.checkResource(key, isChange)
+		if err != nil && deleterRights.checkRead(key) == nil {
 			warning := lint.StillInEffect.At(key, "", "%s is not listed, but stays: %v", key, err)
 			deniedWarnings = append(deniedWarnings, warning)
 		}
@@ -132,8 +132,8 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 		return nil, err
 	}
 
-	effects := make([]adminapi.Effect, len(changes))
-	for i, ch := range changes {
+	effects := make([]adminapi.Effect, len(deletions))
+	for i, ch := range deletions {
 		const created, changed = false, true
 		effects[i] = effectOf(ch, created, changed)
 		effects[i].Version = ch.If.Version
@@ -148,30 +148,30 @@ func (c *call) unlistedFromFiles(listed map[resource.Key]bool) (adminapi.Applied
 	body := adminapi.Applied{Index: c.db.VersionOf(c.db.Applied()), Results: []adminapi.Effect{}}
 	settled := listed // the resources whose older transactions do not matter
 	err := c.db.View(func(r *state.Reader) error {
-		for t, err := range r.History(0) { // 0 starts at the newest transaction
+		for tx, err := range r.History(0) { // 0 starts at the newest transaction
 			if err != nil {
 				return err
 			}
 
-			fromFile := t.Source == "file"
-			for _, rev := range t.Changes {
-				if settled[rev.Key] {
+			fromFile := tx.Source == "file"
+			for _, revision := range tx.Changes {
+				if settled[revision.Key] {
 					continue
 				}
 				// Older transactions do not matter once the resource is known to come from a file. Nor do those before
 				// its creation, when the name belonged to another resource.
-				settled[rev.Key] = fromFile || !rev.Before.Exists()
-				if !fromFile || c.rights.checkRead(rev.Key) != nil {
+				settled[revision.Key] = fromFile || !revision.Before.Exists()
+				if !fromFile || c.rights.checkRead(revision.Key) != nil {
 					continue
 				}
 
-				rec, found, err := r.Get(rev.Key)
+				rec, found, err := r.Get(revision.Key)
 				if err != nil {
 					return err
 				}
 				if found && resource.ProjectOf(rec.Data) == "" {
 					body.Results = append(body.Results, adminapi.Effect{
-						Kind: rev.Key.Kind, Key: rev.Key.Fields(), Action: adminapi.Unchanged, Version: rec.Version,
+						Kind: revision.Key.Kind, Key: revision.Key.Fields(), Action: adminapi.Unchanged, Version: rec.Version,
 					})
 				}
 			}

@@ -102,7 +102,7 @@ func testModule(c *call) (*reply, error) {
 	}
 
 	ctx := state.WithOrigin(c.r.Context(), state.Origin{}) // the module's writes are not attributed to the caller
-	answer, err := c.app.TestModule(ctx, ModuleTest{
+	result, err := c.app.TestModule(ctx, ModuleTest{
 		Module:     module,
 		Request:    request.Request,
 		Upstream:   request.Upstream,
@@ -111,5 +111,5 @@ func testModule(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.replyWithWarnings(http.StatusOK, answer, warnings), nil
+	return c.replyWithWarnings(http.StatusOK, result, warnings), nil
 }
