@@ -118,7 +118,7 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 	}
 
 	var deniedWarnings lint.Findings
-	// The function selects the members to spare.
+	// Prune deletes nothing: it returns the deletions, and spares each member for which the callback returns true.
 	deletions, keptWarnings, err := change.Prune(c.db, []string{project}, listed, func(key resource.Key) bool {
 		const isChange = true
 		err := deleterRights.checkResource(key, isChange)
@@ -142,8 +142,8 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 	return c.replyWithWarnings(http.StatusOK, body, slices.Concat(keptWarnings, deniedWarnings).LimitPerRule()), nil
 }
 
-// unlistedFromFiles returns the unlisted resources without a project that, according to the history, were stored from
-// a resource file. It modifies listed.
+// unlistedFromFiles returns the resources that are not in listed and belong to no project, but that were stored from a
+// resource file according to the history. It adds entries to listed.
 func (c *call) unlistedFromFiles(listed map[resource.Key]bool) (adminapi.Applied, error) {
 	body := adminapi.Applied{Index: c.db.VersionOf(c.db.Applied()), Results: []adminapi.Effect{}}
 	settled := listed // the resources whose older transactions do not matter

@@ -142,7 +142,8 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 
 	// The context carries the author for the history, and the function that authorizes each change.
 	c.r = c.r.WithContext(change.WithAuthorizer(state.WithOrigin(c.r.Context(), c.origin()), c.authorizeChange))
-	// This is a header because older servers warn about an unknown query parameter, and so fail in strict mode.
+	// The client asks for values in plans with a header, because older servers warn about an unknown query parameter,
+	// and so fail in strict mode.
 	if c.r.Header.Get("X-DGate-Show-Values") == "true" {
 		c.r = c.r.WithContext(change.WithDetails(c.r.Context()))
 	}
@@ -244,13 +245,14 @@ func (c *call) awaitRoutingTable(ctx context.Context, index uint64) error {
 		return nil
 	}
 
-	// Read the changelog's last entry, to see whether the table has anything to compile for it.
+	// Read the changelog's last entry, to see whether the table has anything to compile for it. Subscribe starts after
+	// the given index.
 	changes, missed, err := c.db.Subscribe(latest - 1).Poll()
 	if err != nil || (!missed && len(changes) == 0) {
 		return err // the entry only named a new or recovered cluster, so the table skips it too
 	}
 
-	// Live waits until the change is served. Of its errors, only a timeout counts.
+	// Of the errors of this wait, only a timeout counts.
 	if compiler.Live(ctx, latest) != nil && ctx.Err() != nil {
 		return resource.Errorf(resource.IndexTimeout, "this node has index %d, but does not serve it yet", index)
 	}
@@ -260,9 +262,9 @@ func (c *call) awaitRoutingTable(ctx context.Context, index uint64) error {
 // endpoint holds the handler and the access rules for one HTTP method on one path.
 type endpoint struct {
 	run func(*call) (*reply, error)
-	// need is the permission that the caller must have.
+	// requiredPermission is the permission that the caller must have.
 	need permission
-	// dryRun is the permission that is enough for requests with dryRun=true. It is zero if the endpoint has no dry run.
+	// dryRunPermission is enough for requests with dryRun=true. It is zero if the endpoint has no dry run.
 	dryRun permission
 	// admitsKeysRole is true if the endpoint also admits [resource.RoleKeys].
 	admitsKeysRole bool
@@ -354,7 +356,8 @@ func (c *call) resolvePath(segments []string) (methods, error) {
 	return found.restrictedFor(kind.Name), err
 }
 
-// methodsOfKind returns the resource endpoints for the path in c.pathParams.
+// methodsOfKind returns the resource endpoints for the path in c.pathParams. The v1 endpoints are those of the original
+// DGate, which takes the rest of the resource's key from the query or the body.
 func (c *call) methodsOfKind(kind *resource.Kind) (methods, error) {
 	// Segments after the key fields name a subresource, such as the health of a service.
 	subresource := c.pathParams[min(len(c.pathParams), len(kind.KeyFields())):]
