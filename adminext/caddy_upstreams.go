@@ -64,14 +64,14 @@ func serveUpstreams(w http.ResponseWriter, r *http.Request, caddyHandler caddy.A
 	list = slices.DeleteFunc(list, func(up upstreamStatus) bool { return up.Address == upstream.PlaceholderAddress })
 
 	// Add the counters to the addresses that Caddy has listed, and then append the other addresses.
-	ofServices := serviceUpstreams()
+	serviceCounters := serviceUpstreams()
 	for i, up := range list {
-		list[i].Requests += ofServices[up.Address].Requests
-		list[i].Fails += ofServices[up.Address].Fails
-		delete(ofServices, up.Address)
+		list[i].Requests += serviceCounters[up.Address].Requests
+		list[i].Fails += serviceCounters[up.Address].Fails
+		delete(serviceCounters, up.Address)
 	}
-	for _, address := range slices.Sorted(maps.Keys(ofServices)) {
-		list = append(list, ofServices[address])
+	for _, address := range slices.Sorted(maps.Keys(serviceCounters)) {
+		list = append(list, serviceCounters[address])
 	}
 
 	return json.NewEncoder(w).Encode(list)

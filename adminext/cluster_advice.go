@@ -18,8 +18,8 @@ const maxListedProblems = 10
 
 // operatorAdvice returns suggested actions for the operator, most important first.
 func operatorAdvice(s Status) []string {
-	steps := []string{}
-	add := func(format string, args ...any) { steps = append(steps, fmt.Sprintf(format, args...)) }
+	advice := []string{}
+	add := func(format string, args ...any) { advice = append(advice, fmt.Sprintf(format, args...)) }
 
 	// Problems with this node's membership exclude each other, so only the most serious one is reported.
 	switch {
@@ -39,7 +39,7 @@ func operatorAdvice(s Status) []string {
 	case s.Joining != "":
 		add("%s", s.Joining)
 	case otherClusterIDs(s) != "":
-		steps = append(steps, splitBrainAdvice(s)...)
+		advice = append(advice, splitBrainAdvice(s)...)
 	}
 
 	if s.Halted != "" {
@@ -83,23 +83,23 @@ func operatorAdvice(s Status) []string {
 	}
 
 	outsideCluster := s.Superseded || s.Removed || s.Joining != ""
-	if len(steps) > 0 && outsideCluster {
-		return steps // this node's view of the other members is stale
+	if len(advice) > 0 && outsideCluster {
+		return advice // this node's view of the other members is stale
 	}
 
-	steps = append(steps, memberAdvice(s)...)
-	steps = append(steps, s.Services[:min(len(s.Services), maxListedProblems)]...)
+	advice = append(advice, memberAdvice(s)...)
+	advice = append(advice, s.Services[:min(len(s.Services), maxListedProblems)]...)
 	if more := len(s.Services) - maxListedProblems; more > 0 {
 		add("services have %d more problems: see the field services", more)
 	}
-	return steps
+	return advice
 }
 
 // memberAdvice returns the suggested actions that concern members: a missing leader, each member's own problem, mixed
 // versions, and too few voters to survive a failure.
 func memberAdvice(s Status) []string {
-	steps := []string{}
-	add := func(format string, args ...any) { steps = append(steps, fmt.Sprintf(format, args...)) }
+	advice := []string{}
+	add := func(format string, args ...any) { advice = append(advice, fmt.Sprintf(format, args...)) }
 
 	voters := 0
 	reachableVoters := 0
@@ -120,7 +120,7 @@ func memberAdvice(s Status) []string {
 		}
 	}
 
-	steps = append(steps, incompatibleMemberAdvice(s)...)
+	advice = append(advice, incompatibleMemberAdvice(s)...)
 	peerHasLeader := slices.ContainsFunc(s.Members, func(m Member) bool {
 		return adminapi.IsOtherLeaderProblem(m.Problem)
 	})
@@ -167,7 +167,7 @@ func memberAdvice(s Status) []string {
 		}
 	}
 
-	steps = append(steps, duplicateNameAdvice(s)...)
+	advice = append(advice, duplicateNameAdvice(s)...)
 	if len(versions) > 1 {
 		add("the nodes run different versions: upgrade the rest, one at a time")
 	}
@@ -179,7 +179,7 @@ func memberAdvice(s Status) []string {
 	case voters == 2:
 		add("no failure tolerance: add one more voter (use the same cluster block with join %s)", joinAddress(s))
 	}
-	return steps
+	return advice
 }
 
 // joinAddress returns this node's cluster address, which a new node can use to join, or a placeholder if it has none.

@@ -89,24 +89,24 @@ func resourceSchema(*call) (*reply, error) {
 // openAPI responds with the OpenAPI description of the admin API. It fails if openapi_operations.go does not describe
 // every endpoint.
 func openAPI(c *call) (*reply, error) {
-	d := schemaDescriber{schemas.NewSet("#/components/schemas/")}
-	if err := d.DefineSteps(); err != nil {
+	describer := schemaDescriber{schemas.NewSet("#/components/schemas/")}
+	if err := describer.DefineSteps(); err != nil {
 		return nil, err
 	}
 
-	operations := d.nodeOperations()
+	operations := describer.nodeOperations()
 	paths := map[string]object{}
 	for _, kind := range resource.All {
-		d.addKindOperations(operations, kind)
+		describer.addKindOperations(operations, kind)
 	}
 
-	for name, e := range allEndpoints() {
-		method, path, _ := strings.Cut(name, " /"+pathPrefix)
+	for methodAndPath, ep := range allEndpoints() {
+		method, path, _ := strings.Cut(methodAndPath, " /"+pathPrefix)
 		// allEndpoints labels the first path parameter {namespace}. In /api/v1/<kind>/{namespace}, however, the only
 		// parameter is really the last field of the key, such as the name (see keyV1), so rename it.
-		if list, ok := strings.CutSuffix(path, "/{namespace}"); ok {
-			fields := resource.MustKind(strings.TrimPrefix(list, "/api/v1/")).KeyFields()
-			path = list + "/{" + fields[len(fields)-1] + "}"
+		if listPath, ok := strings.CutSuffix(path, "/{namespace}"); ok {
+			fields := resource.MustKind(strings.TrimPrefix(listPath, "/api/v1/")).KeyFields()
+			path = listPath + "/{" + fields[len(fields)-1] + "}"
 		}
 
 		op, ok := operations[method+" "+cmp.Or(path, "/")]
@@ -115,14 +115,14 @@ func openAPI(c *call) (*reply, error) {
 				http.StatusInternalServerError,
 				resource.Internal,
 				"%s has no OpenAPI operation",
-				name,
+				methodAndPath,
 			)
 		}
-		full := "/" + pathPrefix + path
-		if paths[full] == nil {
-			paths[full] = object{}
+		fullPath := "/" + pathPrefix + path
+		if paths[fullPath] == nil {
+			paths[fullPath] = object{}
 		}
-		paths[full][strings.ToLower(method)] = op.describe(method, path, e)
+		paths[fullPath][strings.ToLower(method)] = op.describe(method, path, ep)
 	}
 
 	return jsonReply(http.StatusOK, object{
@@ -132,13 +132,13 @@ func openAPI(c *call) (*reply, error) {
 		// Caddy's admin endpoint needs no credentials
 		"security": []object{{"token": []string{}}, {"basic": []string{}}, {}},
 		"components": object{
-			"schemas": d.Named,
+			"schemas": describer.Named,
 			"responses": object{
-				"Error": object{"description": "Error", "content": jsonContent(d.OutputOf(errorBody{}))},
+				"Error": object{"description": "Error", "content": jsonContent(describer.OutputOf(errorBody{}))},
 			},
 			// d.OutputOf returns the schema of its argument's type, here that of an integer.
 			"headers": object{
-				"Index": object{"description": "The index that the response reflects.", "schema": d.OutputOf(0)},
+				"Index": object{"description": "The index that the response reflects.", "schema": describer.OutputOf(0)},
 			},
 			"securitySchemes": object{
 				"token": object{"type": "http", "scheme": "bearer"}, "basic": object{"type": "http", "scheme": "basic"},
@@ -161,13 +161,13 @@ func (op operation) describe(method, path string, e endpoint) object {
 	if method == http.MethodGet && !e.needsNoStore {
 		op.parameters += " consistency index"
 	}
-	headers := object{"X-DGate-Index": object{"$ref": "#/components/headers/Index"}}
+	responseHeaders := object{"X-DGate-Index": object{"$ref": "#/components/headers/Index"}}
 	for name := range strings.FieldsSeq(op.parameters) {
 		in := "query"
 		// A capitalized name is a header. The only ones are the preconditions, whose endpoints respond with an ETag.
 		if name[0] <= 'Z' {
 			in = "header"
-			headers["ETag"] = object{"schema": object{"type": "string"}}
+			responseHeaders["ETag"] = object{"schema": object{"type": "string"}}
 		}
 		params = append(params, object{
 			"name":        name,
@@ -179,7 +179,7 @@ func (op operation) describe(method, path string, e endpoint) object {
 
 	byStatus := object{"default": object{"$ref": "#/components/responses/Error"}}
 	for status, content := range op.responses {
-		response := object{"description": http.StatusText(status), "headers": headers}
+		response := object{"description": http.StatusText(status), "headers": responseHeaders}
 		byStatus[strconv.Itoa(status)] = response
 		if content != nil {
 			response["content"] = content

@@ -33,13 +33,13 @@ type statsQuery func(context.Context, *traffic.Reporter, traffic.Query) (any, er
 
 // statsEndpoint returns the endpoint for a statistics query. It accepts the query parameters in params, plus namespace,
 // consistency and index.
-func statsEndpoint(run statsQuery, params ...string) methods {
-	params = append(params, "namespace", "consistency", "index")
+func statsEndpoint(run statsQuery, allowedParams ...string) methods {
+	allowedParams = append(allowedParams, "namespace", "consistency", "index")
 	return methods{http.MethodGet: {need: permRead, run: func(c *call) (*reply, error) {
 		values := c.r.URL.Query()
 		for _, name := range slices.Sorted(maps.Keys(values)) {
-			if !slices.Contains(params, name) {
-				return nil, badParam("unknown parameter %q: use %s", name, strings.Join(params, ", "))
+			if !slices.Contains(allowedParams, name) {
+				return nil, badParam("unknown parameter %q: use %s", name, strings.Join(allowedParams, ", "))
 			}
 			if len(values[name]) > 1 {
 				return nil, badParam("%s must be given only once", name)

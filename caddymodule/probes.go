@@ -139,8 +139,8 @@ func (a *App) Started(ctx context.Context) error {
 	// Fail if a peer has fewer self-check faults than this node (Own). A follower with faults also fails if no peer
 	// was available for comparison (Unknown): its leader is running and may be healthy, so the faults may be specific
 	// to this node.
-	if c := a.node.Compare(); c.Own || (c.Unknown && a.node.Store.Follows()) {
-		return selfCheckError(c.Faults)
+	if comparison := a.node.Compare(); comparison.Own || (comparison.Unknown && a.node.Store.Follows()) {
+		return selfCheckError(comparison.Faults)
 	}
 	return nil
 }
