@@ -88,8 +88,9 @@ func operatorAdvice(s Status) []string {
 	}
 
 	advice = append(advice, memberAdvice(s)...)
-	advice = append(advice, s.Services[:min(len(s.Services), maxListedProblems)]...)
-	if more := len(s.Services) - maxListedProblems; more > 0 {
+	serviceProblems := s.Services
+	advice = append(advice, serviceProblems[:min(len(serviceProblems), maxListedProblems)]...)
+	if more := len(serviceProblems) - maxListedProblems; more > 0 {
 		add("services have %d more problems: see the field services", more)
 	}
 	return advice

@@ -138,7 +138,10 @@ func openAPI(c *call) (*reply, error) {
 			},
 			// d.OutputOf returns the schema of its argument's type, here that of an integer.
 			"headers": object{
-				"Index": object{"description": "The index that the response reflects.", "schema": describer.OutputOf(0)},
+				"Index": object{
+					"description": "The index that the response reflects.",
+					"schema":      describer.OutputOf(int(0)),
+				},
 			},
 			"securitySchemes": object{
 				"token": object{"type": "http", "scheme": "bearer"}, "basic": object{"type": "http", "scheme": "basic"},
@@ -164,8 +167,8 @@ func (op operation) describe(method, path string, e endpoint) object {
 	responseHeaders := object{"X-DGate-Index": object{"$ref": "#/components/headers/Index"}}
 	for name := range strings.FieldsSeq(op.parameters) {
 		in := "query"
-		// A capitalized name is a header. The only ones are the preconditions, whose endpoints respond with an ETag.
-		if name[0] <= 'Z' {
+		// The only header parameters are If-Match and If-None-Match, whose endpoints respond with an ETag.
+		if isCapitalized := name[0] <= 'Z'; isCapitalized {
 			in = "header"
 			responseHeaders["ETag"] = object{"schema": object{"type": "string"}}
 		}
@@ -187,7 +190,8 @@ func (op operation) describe(method, path string, e endpoint) object {
 	}
 
 	// Operations are grouped by the first segment of their path after /api/v1. The root path belongs to the console.
-	tag, _, _ := strings.Cut(cmp.Or(strings.TrimPrefix(path, "/api/v1"), "/console")[1:], "/")
+	tagPath := cmp.Or(strings.TrimPrefix(path, "/api/v1"), "/console")
+	tag, _, _ := strings.Cut(tagPath[1:], "/")
 	result := object{
 		"operationId": op.id, "summary": op.summary, "tags": []string{tag}, "parameters": params, "responses": byStatus,
 	}

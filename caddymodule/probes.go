@@ -91,26 +91,27 @@ func (a *App) checkCaughtUp(ctx context.Context, wait time.Duration) error {
 // ReadyForTraffic implements [adminext.TrafficReporter]. A node is not ready if it no longer receives changes that
 // other nodes have, because it would keep accepting revoked credentials.
 func (a *App) ReadyForTraffic(ctx context.Context) error {
-	if !a.opensStoreAtStart && !a.node.Open() {
+	if storeIsOpen := a.node.Open(); !a.opensStoreAtStart && !storeIsOpen {
 		return nil // the configuration has only scripts, which open the store on demand
 	}
 	if err := a.node.CheckServing(ctx); err != nil {
 		return err
 	}
 
-	// A node with a wrong cluster secret cannot compare its self-check, because its peers reject it.
-	// Apart is set if the peers are running but unusable, Keys.LockedReason if secrets cannot be decrypted, and
-	// Elsewhere if the cluster was recovered without this node. Ready turns each state below into its error.
-	s := a.node.Store.Status()
-	hasWrongSecret := s.Apart != "" && a.node.Keys.LockedReason() != ""
-	leftBehind := s.Elsewhere != "" || s.Diverged != "" || hasWrongSecret
-	excluded := s.Removed || s.Superseded
-	if excluded || (leftBehind && !s.Edge) { // edges are exempt, because all of them can be left behind at once
-		return a.Ready(ctx)
+	status := a.node.Store.Status()
+	peersAreUnusable := status.Apart != ""
+	recoveredWithoutThisNode := status.Elsewhere != ""
+	// A node with a wrong cluster secret cannot decrypt secrets. The comparison of self-checks below would miss that,
+	// because its peers reject it.
+	hasWrongSecret := peersAreUnusable && a.node.Keys.LockedReason() != ""
+	leftBehind := recoveredWithoutThisNode || status.Diverged != "" || hasWrongSecret
+	excluded := status.Removed || status.Superseded
+	if excluded || (leftBehind && !status.Edge) { // edges are exempt, because all of them can be left behind at once
+		return a.Ready(ctx) // returns the error that describes this state
 	}
 
 	// A node that receives no changes keeps its traffic, unless enough other nodes have newer data (Outdated).
-	stalled := s.Leader == "" || s.StorageFailed != "" || s.Halted != ""
+	stalled := status.Leader == "" || status.StorageFailed != "" || status.Halted != ""
 	if (stalled || a.checkCaughtUp(ctx, 0) != nil) && a.node.Outdated() {
 		return a.Ready(ctx)
 	}
@@ -126,8 +127,8 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 
 // Started is the startup probe. It returns nil if a rolling restart may continue with the next node.
 func (a *App) Started(ctx context.Context) error {
-	if !a.opensStoreAtStart && !a.node.Open() {
-		return nil
+	if storeIsOpen := a.node.Open(); !a.opensStoreAtStart && !storeIsOpen {
+		return nil // the configuration has only scripts, which open the store on demand
 	}
 	if err := a.ReadyForTraffic(ctx); err != nil {
 		return err
