@@ -21,7 +21,8 @@ func operatorAdvice(s Status) []string {
 	advice := []string{}
 	add := func(format string, args ...any) { advice = append(advice, fmt.Sprintf(format, args...)) }
 
-	// Problems with this node's membership exclude each other, so only the most serious one is reported.
+	// Only the most serious problem with this node's membership is reported. Here and below, a text field of the status
+	// describes a problem, and is empty if there is none.
 	switch {
 	case s.Superseded && s.Diverged != "":
 		add("this node has diverged from the leader: %s; then restart Caddy here", s.Diverged)
@@ -48,7 +49,7 @@ func operatorAdvice(s Status) []string {
 	if s.Storage != "" && s.Storage != storageOK {
 		add("this node: %s", s.Storage)
 	}
-	// A rebuild of the state may have set the old files aside.
+	// Rebuilt says why the node rebuilt its state at startup, and where it kept the old files, if it did.
 	if adminapi.MentionsKeptFiles(s.Rebuilt) {
 		add("%s. Keep them for diagnosis, or delete them", s.Rebuilt)
 	}
@@ -146,7 +147,8 @@ func memberAdvice(s Status) []string {
 	for _, m := range s.Members {
 		name := displayName(m)
 		switch {
-		// The member belongs to another cluster now, or is running but cannot communicate with this node.
+		// The member now belongs to another cluster (ClusterID), or is running but cannot communicate with this node
+		// (Apart).
 		case m.ClusterID != "", m.Apart != "":
 			continue // splitBrainAdvice or incompatibleMemberAdvice reports this member
 		case !m.Self && !m.Reachable && s.Leader == "": // do not suggest removing the member: that needs a leader

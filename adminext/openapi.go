@@ -102,8 +102,9 @@ func openAPI(c *call) (*reply, error) {
 
 	for methodAndPath, ep := range allEndpoints() {
 		method, path, _ := strings.Cut(methodAndPath, " /"+pathPrefix)
-		// allEndpoints labels the first path parameter {namespace}. In /api/v1/<kind>/{namespace}, however, the only
-		// parameter is really the last field of the key, such as the name (see keyV1), so rename it.
+		// allEndpoints always calls the first path parameter {namespace}. A path with only one parameter really takes
+		// the last field of the kind's key (see keyV1), so /api/v1/routes/{namespace} is documented as
+		// /api/v1/routes/{name}.
 		if listPath, ok := strings.CutSuffix(path, "/{namespace}"); ok {
 			fields := resource.MustKind(strings.TrimPrefix(listPath, "/api/v1/")).KeyFields()
 			path = listPath + "/{" + fields[len(fields)-1] + "}"
@@ -129,14 +130,13 @@ func openAPI(c *call) (*reply, error) {
 		"openapi": "3.1.0",
 		"info":    object{"title": "DGate admin API", "version": c.app.Version()},
 		"paths":   paths,
-		// Caddy's admin endpoint needs no credentials
+		// The empty alternative is for Caddy's admin endpoint, which needs no credentials.
 		"security": []object{{"token": []string{}}, {"basic": []string{}}, {}},
 		"components": object{
 			"schemas": describer.Named,
 			"responses": object{
 				"Error": object{"description": "Error", "content": jsonContent(describer.OutputOf(errorBody{}))},
 			},
-			// d.OutputOf returns the schema of its argument's type, here that of an integer.
 			"headers": object{
 				"Index": object{
 					"description": "The index that the response reflects.",

@@ -31,8 +31,8 @@ const (
 // statsQuery runs one kind of statistics query, and returns the data of the response.
 type statsQuery func(context.Context, *traffic.Reporter, traffic.Query) (any, error)
 
-// statsEndpoint returns the endpoint for a statistics query. It accepts the query parameters in params, plus namespace,
-// consistency and index.
+// statsEndpoint returns the endpoint for a statistics query. It accepts the query parameters in allowedParams, plus
+// namespace, consistency and index.
 func statsEndpoint(run statsQuery, allowedParams ...string) methods {
 	allowedParams = append(allowedParams, "namespace", "consistency", "index")
 	return methods{http.MethodGet: {need: permRead, run: func(c *call) (*reply, error) {
@@ -53,7 +53,7 @@ func statsEndpoint(run statsQuery, allowedParams ...string) methods {
 		if q.Namespaces, err = c.visibleNamespaces(values.Get("namespace")); err != nil {
 			return nil, err
 		}
-		q.NodeEvents = c.rights.coversAllNamespaces() // events of nodes belong to no namespace
+		q.NodeEvents = c.rights.coversAllNamespaces() // problems of nodes belong to no namespace
 
 		reporter, err := c.statsReporter()
 		if err != nil {

@@ -55,6 +55,7 @@ func (a *App) backupOptions() (backup.Options, error) {
 	} else {
 		dirErr = checkBackupDir(caddy.NewReplacer().ReplaceKnown(b.Dir, ""))
 		if dirErr == nil {
+			// Directory expands the placeholders and makes the path absolute. "backup" is the prefix of its errors.
 			options.Dir, dirErr = node.Directory("backup", b.Dir)
 		}
 	}

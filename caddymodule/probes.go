@@ -52,6 +52,7 @@ func (a *App) Ready(ctx context.Context) error {
 		return resource.Errorf(resource.NoLeader, "%s", status.LeaderUnreachable)
 	}
 
+	// A member of a cluster must have received the cluster's resources, and must not lag behind its leader.
 	if status.Members > 1 {
 		if err := a.node.CheckServing(ctx); err != nil {
 			return resource.Errorf(resource.Overloaded, "%v", err)
@@ -64,7 +65,7 @@ func (a *App) Ready(ctx context.Context) error {
 	if err := a.node.CheckCompiled(ctx); err != nil {
 		return resource.Errorf(resource.Overloaded, "%v", err)
 	}
-	// Compare this node's self-check with those of its peers.
+	// A node that fails its self-check stays ready, unless the faults seem to be specific to it.
 	switch comparison := a.node.Compare(); {
 	case comparison.Own: // some peer has fewer faults
 		return selfCheckError(comparison.Faults)
