@@ -31,22 +31,22 @@ func (c *call) checkOutsideProjects(requested *change.Change) error {
 		return err
 	}
 
-	project := resource.ProjectOf(stored.Data)
+	owningProject := resource.ProjectOf(stored.Data)
 	// If the target is a key, both its stored consumer and its new consumer count.
-	consumers := []string{gjson.GetBytes(stored.Data, "consumer").Str}
+	consumerNames := []string{gjson.GetBytes(stored.Data, "consumer").Str}
 	if key, ok := requested.Object.(*resource.APIKey); ok {
-		consumers = append(consumers, key.Consumer)
+		consumerNames = append(consumerNames, key.Consumer)
 	}
-	for _, name := range consumers {
+	for _, name := range consumerNames {
 		consumer, _, err := c.db.Get(resource.Key{Kind: "consumer", Namespace: target.Namespace, Name: name})
 		if err != nil {
 			return err
 		}
-		project = cmp.Or(project, resource.ProjectOf(consumer.Data))
+		owningProject = cmp.Or(owningProject, resource.ProjectOf(consumer.Data))
 	}
 
-	if project == "" {
+	if owningProject == "" {
 		return nil
 	}
-	return c.rights.requireFor("a change of "+target.String()+", which concerns the project "+project+",", permWrite)
+	return c.rights.requireFor("a change of "+target.String()+", which concerns the project "+owningProject+",", permWrite)
 }

@@ -84,13 +84,13 @@ func runRaftAdmin(c *call) (*reply, error) {
 				)
 			}
 
-			ignored := unknownFields(data, reflect.TypeOf(request))
+			warnings := unknownFields(data, reflect.TypeOf(request))
 			if request.PrevIndex != 0 {
-				ignored = append(ignored, lint.UnknownParameter.New(
+				warnings = append(warnings, lint.UnknownParameter.New(
 					"prev_index is ignored: the command runs even if the membership has changed",
 				))
 			}
-			if err := c.reportUnknownFields(ignored); err != nil {
+			if err := c.reportUnknownFields(warnings); err != nil {
 				return nil, err
 			}
 		}
@@ -269,10 +269,10 @@ func raftReady(c *call, _ raftRequest) (*reply, error) {
 		return nil, err
 	}
 
-	ready := "ok"
+	statusText := "ok"
 	code := http.StatusOK
 	if err := c.app.Ready(c.r.Context()); err != nil || status.Leader == "" {
-		ready = "not ready"
+		statusText = "not ready"
 		code = http.StatusServiceUnavailable
 	}
 
@@ -287,7 +287,7 @@ func raftReady(c *call, _ raftRequest) (*reply, error) {
 		LeaderAddr: status.LeaderAddress,
 		ProxyReady: code == http.StatusOK,
 		State:      capitalizeRole(status.Role),
-		Status:     ready,
+		Status:     statusText,
 	}), nil
 }
 
