@@ -69,7 +69,8 @@ func (s *Site) Provision(ctx caddy.Context) error {
 
 	repl := caddy.NewReplacer()
 	for _, token := range s.Tokens {
-		token, err := repl.ReplaceOrErr(token, true, true)
+		const errOnEmpty, errOnUnknown = true, true
+		token, err := repl.ReplaceOrErr(token, errOnEmpty, errOnUnknown)
 		if err != nil {
 			return fmt.Errorf("token: %w", err)
 		}
@@ -130,8 +131,8 @@ func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	creds, err := s.admit(r)
 	if err != nil {
 		rep, _ := errorReply(err)
-
-		rep.write(w, 0) // index 0 reveals nothing about the store
+		const hiddenIndex = 0 // a rejected caller must learn nothing about the store
+		rep.write(w, hiddenIndex)
 		return nil
 	}
 

@@ -73,7 +73,8 @@ func runRaftAdmin(c *call) (*reply, error) {
 
 	var request raftRequest
 	if c.r.Method == http.MethodPost {
-		data, err := readBodyUpTo(maxSmallBody, "", c.w, c.r)
+		const noHint = ""
+		data, err := readBodyUpTo(maxSmallBody, noHint, c.w, c.r)
 		if err != nil {
 			return nil, err
 		}

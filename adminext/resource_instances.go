@@ -125,7 +125,8 @@ func (c *call) readInstancesBody(body any) error {
 		return resource.Errorf(resource.BadRequest, "lists of instances have no ETag; use POST to change part of one")
 	}
 
-	data, err := readBodyUpTo(maxInstancesBody, "", c.w, c.r)
+	const noHint = ""
+	data, err := readBodyUpTo(maxInstancesBody, noHint, c.w, c.r)
 	if err != nil || len(data) == 0 {
 		return err
 	}
