@@ -32,7 +32,8 @@ func (c *call) checkOutsideProjects(requested *change.Change) error {
 	}
 
 	owningProject := resource.ProjectOf(stored.Data)
-	// If the target is a key, both its stored consumer and its new consumer count.
+	// If the target is a key, the projects of its stored consumer and of its new consumer both count. Other kinds have
+	// no consumer, and the empty name finds nothing.
 	consumerNames := []string{gjson.GetBytes(stored.Data, "consumer").Str}
 	if key, ok := requested.Object.(*resource.APIKey); ok {
 		consumerNames = append(consumerNames, key.Consumer)

@@ -102,7 +102,8 @@ func (s *Site) Provision(ctx caddy.Context) error {
 	return nil
 }
 
-// warnIfOpen logs who on other machines can use a site that requires no token.
+// warnIfOpen logs a warning if a site that requires no token gives full access to clients on other machines: either to
+// all of them, or to every user who can log in with dgate_oidc.
 func warnIfOpen(ctx caddy.Context, server *caddyhttp.Server) {
 	addresses := publicAddresses(server.Listen)
 	switch login := precedingOIDCLogin(ctx, server); {
@@ -160,7 +161,7 @@ func (s *Site) admit(r *http.Request) (siteCredentials, error) {
 	}
 
 	token := bearerToken(r)
-	// A page that has rebound its own host name to this server has neither a login nor a certificate.
+	// Only anonymous requests need the check for DNS rebinding, because an attacker's page has no credentials.
 	anonymous := token == "" && authenticatedUser(r) == "" && !hasClientCertificate(r)
 	switch {
 	case s.unauthenticated && anonymous && fromBrowser(r) && !isRebindingSafe(r.Host):

@@ -61,7 +61,7 @@ func raftAdminMethods(command string) methods {
 	return methods{http.MethodGet: e, http.MethodPost: e}
 }
 
-// runRaftAdmin runs the command that is the last segment of the path.
+// runRaftAdmin runs the command that is the last segment of the path. A POST may have a [raftRequest] as its body.
 func runRaftAdmin(c *call) (*reply, error) {
 	run, ok := raftAdminCommands[c.pathParams[0]]
 	if !ok {

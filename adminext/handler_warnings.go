@@ -12,8 +12,8 @@ import (
 )
 
 // applyLintOptions parses the query parameters strict and ignore, which say what to do about warnings, into
-// c.lintOptions and the request's context. In strict mode, the X-DGate-Strict response headers list the modes that this
-// server has, so that clients can detect an older one.
+// c.lintOptions and the request's context. In strict mode, the X-DGate-Strict response headers list the values of
+// strict that this server supports, so that clients can detect an older server.
 func (c *call) applyLintOptions() error {
 	query := c.r.URL.Query()
 	strictness, err := lint.ParseStrictness(query.Get("strict"))

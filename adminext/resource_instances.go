@@ -57,7 +57,7 @@ func (c *call) instancesKey() resource.Key {
 func listInstances(c *call) (*reply, error) {
 	namespace := c.r.URL.Query().Get("namespace")
 	if namespace == "" || namespace == resource.Everywhere {
-		namespace = ""
+		namespace = "" // lists all namespaces
 	} else if err := c.rights.checkNamespace(namespace); err != nil {
 		return nil, err
 	}
@@ -116,7 +116,8 @@ func editInstances(c *call) (*reply, error) {
 	return c.updateInstances(change.InstanceUpdate{Key: c.instancesKey(), Add: body.Add, Remove: body.Remove})
 }
 
-// readInstancesBody decodes the body of an update.
+// readInstancesBody checks that the caller may access the list of instances, and decodes the request's body into body.
+// It rejects conditional requests.
 func (c *call) readInstancesBody(body any) error {
 	if err := c.rights.checkRead(c.instancesKey()); err != nil {
 		return err
