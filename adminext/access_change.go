@@ -60,25 +60,25 @@ func (c *call) plan(changes []change.Change) (change.Plan, error) {
 // In a dry run, a read token counts as a write token for the same namespaces.
 func (c *call) authorizeChange(requested *change.Change) error {
 	const isChange = true
-	effective := c.rights
+	effectiveRights := c.rights
 	if c.isDryRunByReader && permissionFor(requested.Target().Kind, isChange) != permAdmin {
-		effective.Role = resource.RoleWrite
+		effectiveRights.Role = resource.RoleWrite
 	}
-	requested.Confined = !effective.coversAllNamespaces()
+	requested.Confined = !effectiveRights.coversAllNamespaces()
 
-	err := effective.checkResource(requested.Target(), isChange)
-	mayOnlyRead := err != nil && requested.Object != nil && effective.checkRead(requested.Target()) == nil
+	err := effectiveRights.checkResource(requested.Target(), isChange)
+	mayOnlyRead := err != nil && requested.Object != nil && effectiveRights.checkRead(requested.Target()) == nil
 	if mayOnlyRead && c.pinIfUnchanged(requested) {
-		return effective.require(permWrite)
+		return effectiveRights.require(permWrite)
 	}
 
 	if err != nil {
 		return err
 	}
-	if effective.Role == resource.RoleKeys {
+	if effectiveRights.Role == resource.RoleKeys {
 		return c.checkOutsideProjects(requested)
 	}
-	return effective.checkTokenExpiry(requested.Object)
+	return effectiveRights.checkTokenExpiry(requested.Object)
 }
 
 // pinIfUnchanged reports whether a change would leave the stored resource unmodified. If so, it adds a version
@@ -95,20 +95,20 @@ func (c *call) pinIfUnchanged(requested *change.Change) bool {
 		return false
 	}
 
-	before, record, err := state.Load[resource.Object](c.db, obj.Key())
-	if err != nil || before == nil {
+	stored, record, err := state.Load[resource.Object](c.db, obj.Key())
+	if err != nil || stored == nil {
 		return false
 	}
 
-	obj.Metadata().Project = before.Metadata().Project // moving it to another project would be a change
+	obj.Metadata().Project = stored.Metadata().Project // moving it to another project would be a change
 	// Compare with the stored bytes, after restoring the secrets that the caller has sent as redacted.
-	after := resource.Clone(obj)
-	for i, f := range resource.SecretFields(after) {
-		if *f.Value == resource.Redacted {
-			*f.Value = *resource.SecretFields(before)[i].Value
+	withSecrets := resource.Clone(obj)
+	for i, secret := range resource.SecretFields(withSecrets) {
+		if *secret.Value == resource.Redacted {
+			*secret.Value = *resource.SecretFields(stored)[i].Value
 		}
 	}
-	if data, err := resource.Encode(after); err != nil || !bytes.Equal(data, record.Data) {
+	if data, err := resource.Encode(withSecrets); err != nil || !bytes.Equal(data, record.Data) {
 		return false
 	}
 
@@ -117,7 +117,7 @@ func (c *call) pinIfUnchanged(requested *change.Change) bool {
 	if !c.isDryRunByReader {
 		requested.Object = obj
 	}
-	requested.Object = resource.InProject(requested.Object, before.Metadata().Project)
+	requested.Object = resource.InProject(requested.Object, stored.Metadata().Project)
 	// A change that requires absence or a version already has a precondition.
 	if requested.If.Mode != state.Absent && requested.If.Mode != state.AtVersion {
 		requested.If = state.Condition{Mode: state.AtVersion, Version: record.Version}

@@ -80,12 +80,12 @@ func applyBodyOf(changes []change.Change, results change.Results) adminapi.Appli
 
 // planChanges returns the response body and the warnings of a dry run.
 func (c *call) planChanges(changes []change.Change) (body adminapi.Applied, warnings lint.Findings, err error) {
-	planWithoutApplying, err := c.plan(changes)
+	plan, err := c.plan(changes)
 	if err == nil && change.IsUnattended(c.r.Context()) {
 		// Mark the warnings that the live configuration has too, and that the changes therefore do not cause.
-		err = change.MarkOldFindings(c.db, changes, planWithoutApplying.Warnings, c.plan)
+		err = change.MarkOldFindings(c.db, changes, plan.Warnings, c.plan)
 	}
-	return c.planBody(changes, planWithoutApplying), planWithoutApplying.Warnings, err
+	return c.planBody(changes, plan), plan.Warnings, err
 }
 
 // planBody builds the response body for changes that were not applied.

@@ -34,14 +34,14 @@ func (t etagList) matches(version uint64) bool {
 // parseETagList parses the header with the given name. It skips well-formed tags that are not resource versions.
 func parseETagList(h http.Header, name string) (etagList, error) {
 	text := strings.TrimSpace(strings.Join(h.Values(name), ","))
-	t := etagList{present: len(h.Values(name)) > 0, allStrong: true}
+	list := etagList{present: len(h.Values(name)) > 0, allStrong: true}
 	if text == "*" {
-		t.wildcard = true
-		return t, nil
+		list.wildcard = true
+		return list, nil
 	}
 
 	// Each iteration cuts one tag from the start of text. Without the header, there is nothing to parse.
-	for t.present {
+	for list.present {
 		text = strings.TrimLeft(text, " \t,")
 		if text == "" {
 			break
@@ -49,7 +49,7 @@ func parseETagList(h http.Header, name string) (etagList, error) {
 
 		if rest, weak := strings.CutPrefix(text, "W/"); weak {
 			text = rest
-			t.allStrong = false
+			list.allStrong = false
 		}
 		tag, rest, ok := cutQuoted(text)
 		if !ok {
@@ -60,10 +60,10 @@ func parseETagList(h http.Header, name string) (etagList, error) {
 
 		text = rest
 		if version, ok := parseETagVersion(tag); ok {
-			t.versions = append(t.versions, version)
+			list.versions = append(list.versions, version)
 		}
 	}
-	return t, nil
+	return list, nil
 }
 
 // cutQuoted splits a quoted entity tag from the start of a list. ok is false unless a comma or the end follows it.
@@ -127,7 +127,7 @@ func (p preconditions) checkRead(version uint64) (unchanged bool, err error) {
 // applies the change. Some preconditions, such as a list of ETags, have no equivalent Condition. They are checked here
 // against the current version, and the returned Condition requires that version.
 func (p preconditions) writeCondition(currentVersion func() (uint64, error)) (state.Condition, error) {
-	failed := resource.Errorf(resource.PreconditionFailed, "the resource is not at a version that the request allows")
+	errNotMet := resource.Errorf(resource.PreconditionFailed, "the resource is not at a version that the request allows")
 	switch {
 	case p.ifMatch.present && p.ifMatch.wildcard:
 		return state.Condition{Mode: state.Present}, nil
@@ -144,7 +144,7 @@ func (p preconditions) writeCondition(currentVersion func() (uint64, error)) (st
 	case err != nil:
 		return state.Condition{}, err
 	case p.ifMatch.present && !p.ifMatch.matches(version), p.ifNoneMatch.present && p.ifNoneMatch.matches(version):
-		return state.Condition{}, failed
+		return state.Condition{}, errNotMet
 	}
 	return state.IfVersion(version), nil
 }

@@ -68,9 +68,9 @@ func usageReport(c *call) (*reply, error) {
 
 	// A report for a given month is not ordered by the stored consumers, because deleting one would then reorder the
 	// report of a month that has ended. All of its rows come from report.Rest.
-	var page []resource.Consumer
+	var firstPage []resource.Consumer
 	if period.Month.IsZero() {
-		if page, err = c.consumersAfter(namespace, ""); err != nil {
+		if firstPage, err = c.consumersAfter(namespace, ""); err != nil {
 			return nil, err
 		}
 	}
@@ -88,7 +88,7 @@ func usageReport(c *call) (*reply, error) {
 		}
 	}
 
-	c.writeUsageReport(namespace, report, page)
+	c.writeUsageReport(namespace, report, firstPage)
 	return &reply{alreadySent: true}, nil
 }
 

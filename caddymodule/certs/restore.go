@@ -83,8 +83,8 @@ func (c *Config) loadRestored(ctx context.Context) error {
 
 	k.restores.mu.Lock()
 	defer k.restores.mu.Unlock()
-	last, _, err := k.node.Store.DB().LastRestore()
-	if err != nil || last.ID == k.restores.loadedID {
+	lastRestore, _, err := k.node.Store.DB().LastRestore()
+	if err != nil || lastRestore.ID == k.restores.loadedID {
 		return err
 	}
 
@@ -100,16 +100,16 @@ func (c *Config) loadRestored(ctx context.Context) error {
 		if c.automationPolicy(name) == nil || c.isOnDemand(name) {
 			continue
 		}
-		magic := private.Config(c.automationPolicy(name))
+		certMagicConfig := private.Config(c.automationPolicy(name))
 		if cachedManagedCertificate(name) != nil {
 			// This certificate stays in service. If the backup has none, CertMagic would have nothing to renew.
-			go magic.ObtainCertAsync(c.ctx, name) //nolint:errcheck // it logs its failures, and retries
-		} else if err := magic.ManageAsync(c.ctx, []string{name}); err != nil {
+			go certMagicConfig.ObtainCertAsync(c.ctx, name) //nolint:errcheck // it logs its failures, and retries
+		} else if err := certMagicConfig.ManageAsync(c.ctx, []string{name}); err != nil {
 			return fmt.Errorf("load the restored certificate of %s: %w", name, err)
 		}
 	}
 
-	k.restores.loadedID = last.ID
+	k.restores.loadedID = lastRestore.ID
 	return nil
 }
 
@@ -177,8 +177,8 @@ func (c *Config) evictFromOtherRoots(ca *caddypki.CA) {
 	cache := private.Cache(private.Config(automation.Policies[0]))
 	for _, cert := range private.Cached(cache) {
 		chain := cert.Certificate.Certificate
-		top, err := x509.ParseCertificate(chain[len(chain)-1])
-		if err == nil && top.CheckSignatureFrom(ca.RootCertificate()) == nil {
+		topOfChain, err := x509.ParseCertificate(chain[len(chain)-1])
+		if err == nil && topOfChain.CheckSignatureFrom(ca.RootCertificate()) == nil {
 			continue
 		}
 
