@@ -111,7 +111,7 @@ func parsePreconditions(h http.Header) (preconditions, error) {
 		// A weak tag does not guarantee identical bytes, so it cannot guard a write.
 		return preconditions{}, resource.Errorf(resource.PreconditionFailed, `If-Match needs strong ETags, without W/`)
 	}
-	return preconditions{match, noneMatch}, nil
+	return preconditions{ifMatch: match, ifNoneMatch: noneMatch}, nil
 }
 
 // checkRead evaluates the preconditions of a GET against the resource's version. If unchanged is true, the caller must

@@ -20,7 +20,8 @@ func parseAllowedDomains(texts []string, logger *zap.Logger) ([]resource.HostPat
 	var errs []error
 	for _, text := range texts {
 		// Leave unknown placeholders as they are, because the braces may belong to a regular expression.
-		expanded, err := repl.ReplaceOrErr(text, true, false)
+		const errOnEmpty, errOnUnknown = true, false
+		expanded, err := repl.ReplaceOrErr(text, errOnEmpty, errOnUnknown)
 		names := []string{expanded}
 		if err == nil && !strings.HasPrefix(expanded, "/") {
 			names = resource.SplitList(strings.Trim(expanded, ", ")) // a placeholder may expand to a list

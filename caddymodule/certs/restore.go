@@ -39,10 +39,10 @@ func (k *Keeper) followRestores(ctx context.Context) {
 	for {
 		k.loadRestoredWithRetries(ctx)
 
-		// Wait until the state has been replaced.
-		for replaced := false; !replaced; {
+		// Wait until the subscription asks for a resync, as it does when the state has been replaced.
+		for resync := false; !resync; {
 			var err error
-			if _, replaced, err = changes.Next(ctx); err != nil { // a subscription misses changes when that happens
+			if _, resync, err = changes.Next(ctx); err != nil {
 				return
 			}
 		}
@@ -144,7 +144,8 @@ func (c *Config) loadAuthority(ctx context.Context, ca *caddypki.CA) (err error)
 	}
 
 	if root != nil {
-		if _, err := ca.RootKey(); err != nil { // while the encryption key is missing, retries must not write locks
+		// Fail before taking the lock, so that retries write no locks while the encryption key is missing.
+		if _, err := ca.RootKey(); err != nil {
 			return err
 		}
 	}
