@@ -10,9 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// authorizeEndpoint returns an error unless the caller has the permission e.need. For a dry run, the lower permission
-// e.dryRun is enough, which is zero if the endpoint has no dry run. If the caller is admitted only because of e.dryRun,
-// authorizeEndpoint sets c.isDryRunByReader. It rejects a dry run that the endpoint would execute as a real change.
+// authorizeEndpoint returns an error unless the caller has the permission that the endpoint requires. For a dry run,
+// the lower e.dryRunPermission is enough. If only that permission admits the caller, authorizeEndpoint sets
+// c.isDryRunByReader. It rejects a dry run that the endpoint would execute as a real change.
 func (c *call) authorizeEndpoint(e endpoint) error {
 	err := c.rights.require(e.need)
 	if e.admitsKeysRole && c.rights.Role == resource.RoleKeys {
@@ -20,8 +20,8 @@ func (c *call) authorizeEndpoint(e endpoint) error {
 	}
 
 	dryRun, flagErr := c.boolParam("dryRun")
-	wantsDryRun := dryRun || flagErr != nil // an invalid value must not cause a real change
-	wouldChange := e.dryRun == 0 && !c.isReadOnly(e)
+	wantsDryRun := dryRun || flagErr != nil          // an invalid value must not cause a real change
+	wouldChange := e.dryRun == 0 && !c.isReadOnly(e) // 0 means that the endpoint has no dry run
 	if err == nil && wantsDryRun && wouldChange {
 		return resource.Errorf(
 			resource.BadRequest,

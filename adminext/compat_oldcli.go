@@ -48,7 +48,7 @@ func (c *call) rejectPruneByOldCLI(changes []change.Change) error {
 }
 
 // marshalListed encodes a record for a listing. For an old dgate-cli, it omits two JSON members that this client
-// rejects: the project, and [resource.HostMarker], which concerns a route's preserveHost.
+// rejects: the project, and [resource.PreserveHostMarker].
 func (c *call) marshalListed(record state.Record) (json.RawMessage, error) {
 	if !c.isFromOldCLI() {
 		return marshalRecord(record)
@@ -65,9 +65,9 @@ func (c *call) marshalListed(record state.Record) (json.RawMessage, error) {
 	return data, err
 }
 
-// marshalOne encodes a single record like [call.marshalListed], except that a route that could inherit
-// preserveHost: true keeps its marker. Otherwise "dgate-cli set" would change the Host header by sending the route
-// back.
+// marshalOne encodes a single record like [call.marshalListed], except that a route keeps its
+// [resource.PreserveHostMarker] if its namespace or service has preserveHost: true. Without the marker, a route that
+// "dgate-cli set" sends back would inherit that value, which would change the Host header.
 func (c *call) marshalOne(record state.Record) (json.RawMessage, error) {
 	if !c.isFromOldCLI() || record.Key.Kind != "route" {
 		return c.marshalListed(record)

@@ -67,7 +67,7 @@ func usageReport(c *call) (*reply, error) {
 	}
 
 	// A report for a given month is not ordered by the stored consumers, because deleting one would then reorder the
-	// report of a month that has ended. All of its rows come from report.Rest.
+	// report of a month that has ended. All of its rows come from report.RemainingRows.
 	var firstPage []resource.Consumer
 	if period.Month.IsZero() {
 		if firstPage, err = c.consumersAfter(namespace, ""); err != nil {
@@ -80,8 +80,8 @@ func usageReport(c *call) (*reply, error) {
 		return nil, errorWithStatus(http.StatusNotImplemented, resource.BadRequest, "this server keeps no usage")
 	}
 	report := app.GatherUsageIn(c.r.Context(), namespace, period)
-	// Stored totals outlive their namespace, so the namespace must exist only if nothing was used, in which case Rest
-	// is nil.
+	// RemainingRows is nil if nothing was used. Only then must the namespace exist, because stored totals outlive their
+	// namespace.
 	if report.Rest == nil {
 		if err := c.db.View(func(r *state.Reader) error { return checkNamespaceExists(r, namespace) }); err != nil {
 			return nil, err
@@ -108,7 +108,7 @@ func (c *call) writeUsageReport(namespace string, report adminapi.UsageReport, p
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("X-DGate-Index", strconv.FormatUint(c.indexForHeader(), 10))
-	for _, node := range report.Missing { // nodes whose latest counts may be absent
+	for _, node := range report.Missing { // their latest counts may be absent
 		header.Add(adminapi.MissingHeader, node)
 	}
 	for _, gap := range report.Gaps { // other reasons why the report is incomplete
@@ -135,7 +135,7 @@ func (c *call) writeUsageReport(namespace string, report adminapi.UsageReport, p
 		}
 	}
 
-	// Rest has the rows that belong to none of the consumers above.
+	// These rows belong to none of the consumers above.
 	if report.Rest != nil {
 		for row := range report.Rest {
 			write(&row)

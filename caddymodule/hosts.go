@@ -23,7 +23,7 @@ func parseAllowedDomains(texts []string, logger *zap.Logger) ([]resource.HostPat
 		const errOnEmpty, errOnUnknown = true, false
 		expanded, err := repl.ReplaceOrErr(text, errOnEmpty, errOnUnknown)
 		names := []string{expanded}
-		if err == nil && !strings.HasPrefix(expanded, "/") {
+		if err == nil && !strings.HasPrefix(expanded, "/") { // a regular expression starts with a slash
 			names = resource.SplitList(strings.Trim(expanded, ", ")) // a placeholder may expand to a list
 		}
 

@@ -95,7 +95,8 @@ func (c *Config) loadRestored(ctx context.Context) error {
 		c.evictFromOtherRoots(ca)
 	}
 
-	// Sites need their certificates again. On-demand names get theirs at the next handshake.
+	// The names that the TLS app manages need their certificates again. On-demand names get theirs at the next
+	// handshake.
 	for _, name := range private.Managing(c.tls()) {
 		if c.automationPolicy(name) == nil || c.isOnDemand(name) {
 			continue
@@ -113,7 +114,8 @@ func (c *Config) loadRestored(ctx context.Context) error {
 	return nil
 }
 
-// checkCANotReplaced keeps a CA that a restore has just replaced from adding a certificate to the restored storage.
+// loadRestoredBeforeIssuing calls loadRestored if one of Caddy's own CAs issues the certificate for name. That keeps a
+// CA that a restore has just replaced from adding a certificate to the restored storage.
 func (c *Config) checkCANotReplaced(ctx context.Context, name string) error {
 	if c != c.keeper.node.Config() || c.keeper.node.Store.DB() == nil {
 		return nil
@@ -132,7 +134,7 @@ func (c *Config) authorities() map[string]*caddypki.CA {
 	return nil
 }
 
-// loadAuthority provisions ca again if the storage has another root.
+// loadAuthority provisions ca again if the root certificate in the storage differs from the one in memory.
 func (c *Config) loadAuthority(ctx context.Context, ca *caddypki.CA) (err error) {
 	storage := c.ctx.Storage()
 	key := path.Join("pki/authorities", certmagic.StorageKeys.Safe(ca.ID), "root.crt")
@@ -150,7 +152,8 @@ func (c *Config) loadAuthority(ctx context.Context, ca *caddypki.CA) (err error)
 		}
 	}
 
-	// Start renews an intermediate that has expired since the backup. Only one node must do so, and the others load it.
+	// The PKI app's Start renews an intermediate that has expired since the backup. The lock lets only one node renew
+	// it; the other nodes then load the new one.
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	if err := storage.Lock(ctx, authorityLock); err != nil {
@@ -175,7 +178,7 @@ func (c *Config) evictFromOtherRoots(ca *caddypki.CA) {
 		return
 	}
 
-	cache := private.Cache(private.Config(automation.Policies[0]))
+	cache := private.Cache(private.Config(automation.Policies[0])) // all policies share one cache
 	for _, cert := range private.Cached(cache) {
 		chain := cert.Certificate.Certificate
 		topOfChain, err := x509.ParseCertificate(chain[len(chain)-1])
