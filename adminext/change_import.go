@@ -94,12 +94,12 @@ func importFile(c *call) (*reply, error) {
 			return nil, err
 		}
 	}
-	changes, keptWarnings, err := change.WithRequired(c.db, conv.requiredNamespaces, changes)
+	changes, namespaceWarnings, err := change.WithRequired(c.db, conv.requiredNamespaces, changes)
 	if err != nil {
 		return nil, err
 	}
 
-	conv.warnings = append(conv.warnings, keptWarnings...)
+	conv.warnings = append(conv.warnings, namespaceWarnings...)
 	if err := change.CheckStrict(c.r.Context(), conv.warnings); err != nil {
 		return nil, err
 	}
@@ -209,9 +209,9 @@ func (u upload) convert() (conv conversion, err error) {
 	case conv.format != "resources":
 		// Mark the resources as imported. Their source is recorded as "upload" rather than the file name, because two
 		// uploads with the same name may be unrelated.
-		owner := reimport.New(conv.format, "upload", nil, conv.objects) // nil: no resources of an earlier import
+		newImport := reimport.New(conv.format, "upload", nil, conv.objects) // nil: no resources of an earlier import
 		for _, obj := range conv.objects {
-			owner.Mark(obj)
+			newImport.Mark(obj)
 		}
 	}
 	return conv, nil
