@@ -266,7 +266,7 @@ func (u upload) fromOpenAPI(document json.RawMessage) (conversion, error) {
 	}
 
 	for _, w := range api.Warnings {
-		conv.warnings = append(conv.warnings, w.Finding(""))
+		conv.warnings = append(conv.warnings, w.Finding("")) // "": no prefix for the message
 	}
 	return conv, nil
 }

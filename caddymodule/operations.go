@@ -36,12 +36,13 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	raftMembers, err := o.Node.Members(ctx)
 	wg.Wait()
 	selfChecks[o.ID()] = node.PeerCheck{Failed: o.app.node.SelfCheck().Checks(), WithoutJoin: o.Status().WithoutJoin}
-	// Without a leader, every member fails the leader check. The cluster status reports that once, so the check is
-	// omitted from each member's FailedChecks below.
-	leaderless := !slices.ContainsFunc(raftMembers, func(m raftstorage.Member) bool { return m.Leader })
 	if err != nil {
 		return []adminext.Member{o.selfMember(err.Error())}, nil
 	}
+
+	// Without a leader, every member fails the leader check. The cluster status reports that once, so the check is
+	// omitted from each member's FailedChecks below.
+	leaderless := !slices.ContainsFunc(raftMembers, func(m raftstorage.Member) bool { return m.Leader })
 
 	self := o.selfMember("it is not a member")
 	members := make([]adminext.Member, 0, len(raftMembers)+1)
