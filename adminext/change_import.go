@@ -87,8 +87,8 @@ func importFile(c *call) (*reply, error) {
 		}
 	}
 
-	// WithRequired adds changes that give the namespaces which the file requires their safe defaults. Check access
-	// first, because its error would name the routes of the namespace.
+	// WithRequiredNamespaces adds changes that give safe defaults to the namespaces that the file requires. Check
+	// access first, because its error would name the routes of such a namespace.
 	for _, n := range conv.requiredNamespaces {
 		if err := c.rights.checkNamespace(n.Name); err != nil {
 			return nil, err
@@ -258,7 +258,8 @@ func (u upload) fromOpenAPI(document json.RawMessage) (conversion, error) {
 
 	api.Merge(nil, nil) // an upload has no existing routes to merge with
 	if u.storedNamespace.DenyByDefault {
-		// The namespace refuses routes without a guard, unless it has a guard of its own.
+		// The namespace refuses routes without a guard, unless it has a guard of its own. The callback reports whether
+		// the routes of a service inherit a guard.
 		api.AdaptToDenyByDefault(func(string) bool { return openapi.HasGuard(&u.storedNamespace) })
 	}
 	for _, route := range api.Routes {

@@ -46,6 +46,7 @@ func explainRequest(c *call) (*reply, error) {
 				c.rights.namespaceList(),
 			)
 		}
+		// Others are the similar resources that do not get the request.
 		answer.Others = slices.DeleteFunc(answer.Others, func(o explain.Other) bool {
 			return !c.rights.coversNamespace(o.Namespace)
 		})

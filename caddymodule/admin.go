@@ -80,13 +80,13 @@ func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 		Storage:    cmp.Or(s.StorageFailed, "ok"),
 		Joining:    s.Joining,
 		Removed:    s.Removed,
-		Superseded: s.Superseded,
-		Elsewhere:  s.Elsewhere,
-		Apart:      s.Apart,
+		Superseded: s.Superseded, // another process runs with this node's identity
+		Elsewhere:  s.Elsewhere,  // the cluster was recovered without this node
+		Apart:      s.Apart,      // why it has no leader although its peers are running
 		Diverged:   s.Diverged,
 		Halted:     s.Halted,
 		Secrets:    a.node.Keys.LockedReason(), // says which secrets cannot be decrypted, or is ""
-		Rebuilt:    s.Rebuilt,
+		Rebuilt:    s.Rebuilt,                  // why it rebuilt its state at startup
 		Backup:     a.backupStatus(),
 		Clustered:  a.cluster != nil && (a.cluster.Secret != nil || a.cluster.Files != nil),
 	}

@@ -28,7 +28,7 @@ type operations struct {
 func (a *App) Operations() adminext.Cluster { return operations{a.node.Store, a} }
 
 // Members implements [adminext.Cluster]. It combines Raft's list of members with their self-checks. The list always
-// includes this node.
+// includes this node. If Raft cannot list the members, the list has only this node, with the error as its problem.
 func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	var selfChecks map[string]node.PeerCheck
 	var wg sync.WaitGroup
@@ -44,7 +44,7 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	// omitted from each member's FailedChecks below.
 	leaderless := !slices.ContainsFunc(raftMembers, func(m raftstorage.Member) bool { return m.Leader })
 
-	self := o.selfMember("it is not a member")
+	self := o.selfMember("it is not a member") // the problem is shown only if Raft does not list this node
 	members := make([]adminext.Member, 0, len(raftMembers)+1)
 	for _, m := range raftMembers {
 		member := adminext.Member{
@@ -63,7 +63,7 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 			LastContact: m.LastContact,
 			Storage:     m.Storage,
 			Problem:     m.Problem,
-			Apart:       m.Apart,
+			Apart:       m.Apart, // why it has no leader although its peers are running
 			ClusterID:   m.Cluster,
 		}
 
@@ -74,7 +74,7 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 		if len(member.FailedChecks) > 0 && (m.Problem == "" || adminapi.IsSpareProblem(m.Problem)) {
 			member.Problem = adminapi.SelfCheckFailed(member.FailedChecks)
 		}
-		// The least serious problem is a cluster block without the option join.
+		// The least serious problem is that the member's Caddyfile has a cluster block without the option "join".
 		if member.Problem == "" && m.Storage == "ok" && selfChecks[m.ID].WithoutJoin {
 			member.Problem = adminapi.WithoutJoin
 		}
@@ -161,7 +161,7 @@ func (o operations) Unreadable(backup io.Reader) (lint.Findings, error) {
 func (o operations) Token(ctx context.Context) (string, error) {
 	conf := o.app.cluster
 	switch {
-	case conf != nil && conf.Secret == nil && conf.Files != nil:
+	case conf != nil && conf.Secret == nil && conf.Files != nil: // Files are the certificates for mutual TLS
 		return "", resource.Errorf(
 			resource.Conflict,
 			"this cluster uses mutual TLS with its own certificates instead of a secret, so there is no token: a new "+
