@@ -105,14 +105,14 @@ func (c *call) restore(keepInstances bool) (*reply, error) {
 	err := c.readBackup(func(body io.Reader) error {
 		// Compare the backup with the current state while it streams to the store. The store reads the whole backup
 		// before it changes anything, so the comparison sees the old state.
-		forwardedBody, w := io.Pipe()
+		forwardedBody, forwardWriter := io.Pipe()
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			tee := &stickyErrorReader{r: io.TeeReader(body, w)}
+			tee := &stickyErrorReader{r: io.TeeReader(body, forwardWriter)}
 			warnings, _ = c.restoreWarnings(tee, keepInstances) // Restore also detects a damaged backup
 			_, err := io.Copy(io.Discard, tee)
-			w.CloseWithError(err)
+			forwardWriter.CloseWithError(err)
 		}()
 
 		err := c.app.Operations().Restore(state.WithKeepInstances(c.r.Context(), keepInstances), forwardedBody)
@@ -143,19 +143,19 @@ func (c *call) restoreWarnings(backup io.Reader, keepInstances bool) (lint.Findi
 	}
 
 	// Both checks read the whole backup, so one of them gets a copy through a pipe.
-	var unreadable lint.Findings
-	var unreadableErr error
+	var secretWarnings lint.Findings
+	var secretsErr error
 	var wg sync.WaitGroup
-	copied, w := io.Pipe()
+	backupCopy, copyWriter := io.Pipe()
 	wg.Go(func() {
-		unreadable, unreadableErr = checker.Unreadable(copied)
-		_, _ = io.Copy(io.Discard, copied) // drain the pipe, so that an early error does not block the writer
+		secretWarnings, secretsErr = checker.Unreadable(backupCopy)
+		_, _ = io.Copy(io.Discard, backupCopy) // drain the pipe, so that an early error does not block the writer
 	})
 
-	revived, err := history.RestoreWarnings(c.db, io.TeeReader(backup, w), keepInstances)
-	_ = w.Close()
+	credentialWarnings, err := history.RestoreWarnings(c.db, io.TeeReader(backup, copyWriter), keepInstances)
+	_ = copyWriter.Close()
 	wg.Wait()
-	return append(unreadable, revived...), cmp.Or(err, unreadableErr)
+	return append(secretWarnings, credentialWarnings...), cmp.Or(err, secretsErr)
 }
 
 // stickyErrorReader remembers the first error from r, and returns it from all later reads.

@@ -63,11 +63,11 @@ func allEndpoints() map[string]endpoint {
 
 	all := map[string]endpoint{}
 	for _, path := range paths {
-		found, err := new(call).resolvePath(path)
+		byMethod, err := new(call).resolvePath(path)
 		if err != nil {
 			continue // the path does not exist for this kind
 		}
-		for method, e := range found {
+		for method, e := range byMethod {
 			all[method+" /"+strings.Join(append([]string{pathPrefix}, path...), "/")] = e
 		}
 	}

@@ -87,9 +87,9 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 	quotas := responses{
 		200: d.envelopeContent(schemas.Array(schemas.AnyOf(d.OutputOf(Quota{}), d.OutputOf(modelRow{})))),
 	}
-	billing := d.okResponses([]ratelimit.PeriodUsage{})
-	billing[200]["text/csv"] = object{}
-	test := d.Input(
+	periodUsage := d.okResponses([]ratelimit.PeriodUsage{})
+	periodUsage[200]["text/csv"] = object{}
+	moduleTestSchema := d.Input(
 		moduleTestRequest{},
 		object{"module": d.InputResource(resource.MustKind("module"))},
 		"module",
@@ -160,11 +160,11 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			d.okResponses(explain.Answer{}),
 		},
 		"POST /api/v1/module-test": {
-			"testModule", "Run an unsaved module", "", requiredBody(test), d.okResponses(ModuleTestResult{}),
+			"testModule", "Run an unsaved module", "", requiredBody(moduleTestSchema), d.okResponses(ModuleTestResult{}),
 		},
 		"GET /api/v1/audit": {"audit", "List routes and their guards", "namespace", nil, d.okResponses(audit.Report{})},
 		"GET /api/v1/usage": {
-			"listUsage", "List the usage of all consumers", "namespace period by format", nil, billing,
+			"listUsage", "List the usage of all consumers", "namespace period by format", nil, periodUsage,
 		},
 		"GET /api/v1/policy": {
 			"listPolicies",
