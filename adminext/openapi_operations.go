@@ -76,9 +76,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 	status := d.okResponses(Status{})
 	report := d.okResponses(candidate.Report{})
 	probe := responses{
-		200: jsonContent(
-			d.OutputOf(health{}),
-		),
+		200: jsonContent(d.OutputOf(health{})),
 		503: jsonContent(schemas.AnyOf(d.OutputOf(health{}), d.OutputOf(errorBody{}))),
 	}
 	anyObject := jsonContent(schemas.AnyObject())
@@ -424,41 +422,58 @@ func (d schemaDescriber) addKindOperations(all map[string]operation, kind *resou
 	}
 
 	all["GET "+base] = operation{
-		"list" + schemas.PascalCase(kind.Plural), "List " + kind.Plural, filters, nil, responses{200: list},
+		id:         "list" + schemas.PascalCase(kind.Plural),
+		summary:    "List " + kind.Plural,
+		parameters: filters,
+		responses:  responses{200: list},
 	}
 	all["PUT "+base] = operation{
-		"put" + name + "ByBody", "Store" + aKind + legacySuffix, writeParams, body, responses{201: list},
+		id:         "put" + name + "ByBody",
+		summary:    "Store" + aKind + legacySuffix,
+		parameters: writeParams,
+		request:    body,
+		responses:  responses{201: list},
 	}
 	all["DELETE "+base] = operation{
-		"delete" + name + "ByBody",
-		"Delete" + aKind + legacySuffix,
-		writeParams,
-		object{"required": true, "content": keyContent},
-		deleted,
+		id:         "delete" + name + "ByBody",
+		summary:    "Delete" + aKind + legacySuffix,
+		parameters: writeParams,
+		request:    object{"required": true, "content": keyContent},
+		responses:  deleted,
 	}
 	all["GET "+shortPath] = operation{
-		"get" + name + "ByQuery",
-		"Get" + aKind + legacySuffix,
-		scopeParams + readParams,
-		nil,
-		responses{200: oneResource, 304: nil},
+		id:         "get" + name + "ByQuery",
+		summary:    "Get" + aKind + legacySuffix,
+		parameters: scopeParams + readParams,
+		responses:  responses{200: oneResource, 304: nil},
 	}
 	all["DELETE "+shortPath] = operation{
-		"delete" + name + "ByQuery", "Delete" + aKind + legacySuffix, scopeParams + writeParams, nil, deleted,
+		id:         "delete" + name + "ByQuery",
+		summary:    "Delete" + aKind + legacySuffix,
+		parameters: scopeParams + writeParams,
+		responses:  deleted,
 	}
 
-	// For a global kind, the full and short paths are the same, so these entries replace the two above.
+	// If the key has only one field, the full and short paths are the same, so these entries replace the two above.
 	all["GET "+fullPath] = operation{
-		"get" + name,
-		"Get" + aKind,
-		readParams,
-		nil,
-		responses{200: oneResource, 304: nil},
+		id:         "get" + name,
+		summary:    "Get" + aKind,
+		parameters: readParams,
+		responses:  responses{200: oneResource, 304: nil},
 	}
 	all["PUT "+fullPath] = operation{
-		"put" + name, "Create or replace" + aKind, writeParams, body, responses{200: oneResource, 201: oneResource},
+		id:         "put" + name,
+		summary:    "Create or replace" + aKind,
+		parameters: writeParams,
+		request:    body,
+		responses:  responses{200: oneResource, 201: oneResource},
 	}
-	all["DELETE "+fullPath] = operation{"delete" + name, "Delete" + aKind, writeParams, nil, responses{204: nil}}
+	all["DELETE "+fullPath] = operation{
+		id:         "delete" + name,
+		summary:    "Delete" + aKind,
+		parameters: writeParams,
+		responses:  responses{204: nil},
+	}
 
 	if kind.Scope != resource.InCollection {
 		return
@@ -469,37 +484,43 @@ func (d schemaDescriber) addKindOperations(all map[string]operation, kind *resou
 	items := schemas.Array(d.StoredResource(kind))
 	page := jsonContent(d.Struct(documentsBody{}, object{"data": items, "documents": items}))
 	all["GET "+base+"/{namespace}/{collection}"] = operation{
-		"listDocuments", "List documents in id order", "limit offset after", nil, responses{200: list},
+		id:         "listDocuments",
+		summary:    "List documents in id order",
+		parameters: "limit offset after",
+		responses:  responses{200: list},
 	}
 	all["GET "+base] = operation{
-		"listDocumentsByQuery",
-		"List public documents" + legacySuffix,
-		scopeParams + " limit offset after",
-		nil,
-		responses{200: page},
+		id:         "listDocumentsByQuery",
+		summary:    "List public documents" + legacySuffix,
+		parameters: scopeParams + " limit offset after",
+		responses:  responses{200: page},
 	}
 	all["PUT "+base] = operation{
-		"putDocumentByBody", "Store" + aKind + legacySuffix, writeParams, body, responses{201: oneResource},
+		id:         "putDocumentByBody",
+		summary:    "Store" + aKind + legacySuffix,
+		parameters: writeParams,
+		request:    body,
+		responses:  responses{201: oneResource},
 	}
 	all["DELETE "+base] = operation{
-		"deleteDocuments",
-		"Delete the document in the body, or else all of the collection",
-		scopeParams + writeParams,
-		object{"content": keyContent},
-		deleted,
+		id:         "deleteDocuments",
+		summary:    "Delete the document in the body, or else all of the collection",
+		parameters: scopeParams + writeParams,
+		request:    object{"content": keyContent},
+		responses:  deleted,
 	}
 	all["PUT "+shortPath] = operation{
-		"putDocumentByQuery",
-		"Store" + aKind + legacySuffix,
-		scopeParams + " expiresAt" + writeParams,
-		data,
-		responses{201: oneResource},
+		id:         "putDocumentByQuery",
+		summary:    "Store" + aKind + legacySuffix,
+		parameters: scopeParams + " expiresAt" + writeParams,
+		request:    data,
+		responses:  responses{201: oneResource},
 	}
 	all["PUT "+fullPath] = operation{
-		"putDocument",
-		"Create or replace" + aKind,
-		"expiresAt" + writeParams,
-		data,
-		responses{200: oneResource, 201: oneResource},
+		id:         "putDocument",
+		summary:    "Create or replace" + aKind,
+		parameters: "expiresAt" + writeParams,
+		request:    data,
+		responses:  responses{200: oneResource, 201: oneResource},
 	}
 }
