@@ -103,15 +103,15 @@ func (c *call) restore(keepInstances bool) (*reply, error) {
 	c.logOperation("restoring a backup")
 	var warnings lint.Findings
 	err := c.readBackup(func(body io.Reader) error {
-		// Compare the backup with the current state while it streams to the store. The store reads the whole backup
-		// before it changes anything, so the comparison sees the old state.
+		// A goroutine checks the backup for warnings, and forwards what it reads to Restore through a pipe. Restore
+		// reads the whole backup before it changes anything, so the checks compare the backup with the old state.
 		forwardedBody, forwardWriter := io.Pipe()
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
 			tee := &stickyErrorReader{r: io.TeeReader(body, forwardWriter)}
 			warnings, _ = c.restoreWarnings(tee, keepInstances) // Restore also detects a damaged backup
-			_, err := io.Copy(io.Discard, tee)
+			_, err := io.Copy(io.Discard, tee)                  // forward what the checks have not read
 			forwardWriter.CloseWithError(err)
 		}()
 

@@ -28,8 +28,8 @@ func Needs() map[string]Need {
 	return all
 }
 
-// allEndpoints returns all endpoints by method and path. It routes every path that may exist, with placeholders for its
-// parameters.
+// allEndpoints returns all endpoints by method and path. It lists every path that may exist, with placeholders for its
+// parameters, and asks the router which methods each one has.
 func allEndpoints() map[string]endpoint {
 	paths := [][]string{
 		{"cluster", "members", "{id}"},

@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// schemaDescriber builds OpenAPI operations from the Go types of request and response bodies. Its methods Input and
+// schemaDescriber builds OpenAPI operations from the Go types of request and response bodies. Its methods InputOf and
 // OutputOf return the schema of their argument's type, so d.OutputOf(0) is that of an integer.
 type schemaDescriber struct{ *schemas.Set }
 
@@ -94,7 +94,8 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		"request",
 	)
 
-	// Each entry lists the fields of [operation] in order: ID, summary, parameters, request body and responses.
+	// Each entry lists the fields of [operation] in order: ID, summary, space-separated parameter names, request body
+	// (nil if there is none) and responses by status.
 	all := map[string]operation{
 		"GET /": {
 			"getBanner",
@@ -395,6 +396,7 @@ const legacySuffix = ", as in the original DGate"
 
 // addKindOperations adds the OpenAPI operations for a resource kind to all, keyed by method and path.
 func (d schemaDescriber) addKindOperations(all map[string]operation, kind *resource.Kind) {
+	// Lists of parameter names are separated by spaces. These begin with one, so that they can be appended to others.
 	const readParams = " If-Match If-None-Match"
 	const writeParams = " If-Match If-None-Match strict ignore"
 
