@@ -101,12 +101,12 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 		gauge(failingDesc, float64(n), key.Namespace, key.Name)
 	}
 
-	inHour, refused := k.limiter.Counts(time.Now())
-	for namespace, n := range inHour {
+	ordersInLastHour, refused := k.limiter.Counts(time.Now())
+	for namespace, n := range ordersInLastHour {
 		gauge(lastHourDesc, float64(n), namespace)
 	}
-	for r, n := range refused {
-		out <- prometheus.MustNewConstMetric(refusedDesc, prometheus.CounterValue, float64(n), r.Namespace, r.Limit)
+	for refusal, n := range refused {
+		out <- prometheus.MustNewConstMetric(refusedDesc, prometheus.CounterValue, float64(n), refusal.Namespace, refusal.Limit)
 	}
 }
 

@@ -88,13 +88,13 @@ func (k *Keeper) emitExpiringEvent(ctx context.Context, config *Config, d domain
 
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
-	first, err := k.node.Store.Once(
+	isFirstToday, err := k.node.Store.Once(
 		ctx, expiringEvent+"/"+d.Key.Namespace+"/"+d.Key.Name, now.UTC().Format(time.DateOnly),
 	)
 	if err != nil {
 		k.node.Logger().Warn("failed to emit the daily event "+expiringEvent, zap.Error(err))
 	}
-	if err != nil || !first {
+	if err != nil || !isFirstToday {
 		return
 	}
 

@@ -17,22 +17,22 @@ const settingsFlag = "namespace-settings"
 // has its fields in YAML or JSON, or is nil. Settings that would have no effect are an error.
 func withFlagNamespace(resources manifest.Resources, name string, settings []byte) (manifest.Resources, error) {
 	key := resource.Key{Kind: "namespace", Name: cmp.Or(name, resource.DefaultNamespace)}
-	needed := slices.ContainsFunc(resources, func(r manifest.Resource) bool {
+	isReferenced := slices.ContainsFunc(resources, func(r manifest.Resource) bool {
 		return slices.ContainsFunc(r.References(), func(ref resource.Reference) bool { return ref.Target == key })
 	})
-	listed := slices.ContainsFunc(resources, func(r manifest.Resource) bool { return r.Key() == key })
+	isListed := slices.ContainsFunc(resources, func(r manifest.Resource) bool { return r.Key() == key })
 	// A required namespace is one that the files expect to have safe defaults, without listing it.
 	isRequired := resources.RequiredNamespaces().Has(key)
-	missing := needed && !listed && !isRequired && key.Name != resource.DefaultNamespace
+	missing := isReferenced && !isListed && !isRequired && key.Name != resource.DefaultNamespace
 
 	switch {
 	case settings == nil && !missing:
 		return resources, nil
 	case settings == nil:
 		return append(manifest.Resources{{Object: &resource.Namespace{Name: name}}}, resources...), nil
-	case listed:
+	case isListed:
 		return nil, fmt.Errorf("the files list %s, so omit the flag", key)
-	case !needed:
+	case !isReferenced:
 		return nil, fmt.Errorf("no resource is in %s; name theirs with -n", key)
 	}
 

@@ -42,9 +42,9 @@ func markAllCode(routes []storedRoute, objs []resource.Object, modules map[resou
 		addModulesOf(r.Key())
 
 		// A hook that selects the upstream may choose any service of the namespace.
-		mayChooseAny := routes[i].allCode.matchAll(upstreamHook)
+		mayChooseAnyService := routes[i].allCode.matchAll(upstreamHook)
 		for _, service := range services[r.Namespace] {
-			if mayChooseAny || r.HasService(func(name string) bool { return name == service.Name }) {
+			if mayChooseAnyService || r.HasService(func(name string) bool { return name == service.Name }) {
 				addModulesOf(service)
 			}
 		}

@@ -29,8 +29,8 @@ func newPipe() *pipe {
 }
 
 // fill pumps a script-generated response body into the pipe. It runs on the VM's event loop.
-func (p *pipe) fill(vm *js.VM, a *fetch.Answer) goja.Value {
-	promise := a.Pump(vm, func(data []byte) error {
+func (p *pipe) fill(vm *js.VM, response *fetch.Answer) goja.Value {
+	promise := response.Pump(vm, func(data []byte) error {
 		p.add(data, nil)
 		return nil
 	}).ToObject(vm.Runtime())
@@ -38,7 +38,7 @@ func (p *pipe) fill(vm *js.VM, a *fetch.Answer) goja.Value {
 	// If the test ends first, the body is cut off.
 	context.AfterFunc(vm.Context(), func() { p.add(nil, io.ErrUnexpectedEOF) })
 
-	end := func(err error) goja.Value {
+	endWith := func(err error) goja.Value {
 		return vm.Func("end", 0, func(goja.FunctionCall) goja.Value {
 			p.add(nil, err)
 			return goja.Undefined()
@@ -48,8 +48,8 @@ func (p *pipe) fill(vm *js.VM, a *fetch.Answer) goja.Value {
 	native.Invoke(
 		native.RequireFunction(vm, "then", promise.Get("then")),
 		promise,
-		end(io.EOF),
-		end(io.ErrUnexpectedEOF),
+		endWith(io.EOF),
+		endWith(io.ErrUnexpectedEOF),
 	)
 	return goja.Undefined()
 }

@@ -34,14 +34,14 @@ func (n *Node) rehearsalCoverage(ctx context.Context, cand *gateway.Candidate, i
 	}
 
 	resourcesInUse := n.Gateway.InUse(ctx)
-	recent := n.trafficBeforeCandidate(ctx, cand.Record)
+	earlierTraffic := n.trafficBeforeCandidate(ctx, cand.Record)
 	shadowing := map[resource.Key]bool{}
 	for _, d := range diversions {
 		if !resourcesInUse[d.From] {
 			continue
 		}
 		coverage.Diverts = true
-		earlier := recent[candidate.Route{Namespace: d.From.Namespace, Name: d.From.Name}]
+		earlier := earlierTraffic[candidate.Route{Namespace: d.From.Namespace, Name: d.From.Name}]
 		isRarelyUsed := earlier.Requests < candidate.Enough
 		// A route shadows another if it takes requests that are too rare for the rehearsal to see.
 		if d.From.Kind == "route" && isRarelyUsed {
