@@ -249,7 +249,8 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	}
 
 	// The node outlives this configuration, but the policies and the proxy belong to it.
-	a.policies = handlers.NewPolicies(ctx, a.node.Fetch, a.node.Data, a.node.Data)
+	secrets, consumers := a.node.Data, a.node.Data // the stored data serves as both
+	a.policies = handlers.NewPolicies(ctx, a.node.Fetch, secrets, consumers)
 	a.policies.Announce = a.node.Purge // tells the other nodes of a cache purge
 	a.policies.Directives = a.Directives
 	a.policies.Values = &a.node.PolicyValues
@@ -262,12 +263,14 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 		return err
 	}
 
-	// Prepare lets other Caddy modules use the store while they are provisioned. "caddy validate" never calls Start, so
-	// it checks the resource files here.
-	if err = a.node.Prepare(a.config); err != nil || !node.IsValidating() {
+	// Prepare lets other Caddy modules use the store while they are provisioned.
+	if err = a.node.Prepare(a.config); err != nil {
 		return err
 	}
-	return a.validateResourceFiles()
+	if node.IsValidating() { // "caddy validate" never calls Start, so it checks the resource files here
+		return a.validateResourceFiles()
+	}
+	return nil
 }
 
 // storeKey returns the location of the configured store.
