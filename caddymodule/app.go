@@ -253,7 +253,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	a.policies = handlers.NewPolicies(ctx, a.node.Fetch, secrets, consumers)
 	a.policies.Announce = a.node.Purge // tells the other nodes of a cache purge
 	a.policies.Directives = a.Directives
-	a.policies.Values = &a.node.PolicyValues
+	a.policies.Values = &a.node.PolicyValues // state that policies keep across reloads
 	if a.proxy, err = handlers.NewProxy(ctx, egressGuard{a.node.Fetch, a.Sockets}); err != nil {
 		return err
 	}

@@ -90,7 +90,7 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 		gauge(expiryDesc, float64(summary.expiry.Unix()), key.Namespace, key.Name, source)
 	}
 	for d := range k.Domains() {
-		if d.Own != nil && d.Err == nil { // Own is the custom certificate
+		if d.Own != nil && d.Err == nil {
 			emitSummary(d.Key, "own", certSummary{count: 1, expiry: d.Own.NotAfter})
 		}
 	}

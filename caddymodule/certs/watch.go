@@ -57,7 +57,8 @@ func (k *Keeper) watch(ctx context.Context) {
 	}
 }
 
-// warnOfExpiry logs a warning for each domain whose custom certificate (d.Own) expires soon, at most once a day.
+// warnOfExpiry logs a warning for each domain whose custom certificate expires soon, at most once a day. It records the
+// warnings in lastWarned.
 func (k *Keeper) warnOfExpiry(
 	ctx context.Context, config *Config, now time.Time, lastWarned map[resource.Key]time.Time,
 ) {
@@ -88,6 +89,7 @@ func (k *Keeper) emitExpiringEvent(ctx context.Context, config *Config, d domain
 
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
+	// Once reports true to only one node of the cluster for each job and slot, which are the domain and the date here.
 	isFirstToday, err := k.node.Store.Once(
 		ctx, expiringEvent+"/"+d.Key.Namespace+"/"+d.Key.Name, now.UTC().Format(time.DateOnly),
 	)

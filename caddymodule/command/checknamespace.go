@@ -13,15 +13,16 @@ import (
 // settingsFlag is the flag of check that describes the namespace of -n.
 const settingsFlag = "namespace-settings"
 
-// withFlagNamespace adds the namespace given with -n, if some resource refers to it but no file defines it. settings
-// has its fields in YAML or JSON, or is nil. Settings that would have no effect are an error.
+// withFlagNamespace returns resources with the namespace given with -n in front, if some resource refers to that
+// namespace but no file defines it. settings is the value of --namespace-settings, which has the namespace's fields in
+// YAML or JSON, or nil. Settings that would have no effect are an error.
 func withFlagNamespace(resources manifest.Resources, name string, settings []byte) (manifest.Resources, error) {
 	key := resource.Key{Kind: "namespace", Name: cmp.Or(name, resource.DefaultNamespace)}
 	isReferenced := slices.ContainsFunc(resources, func(r manifest.Resource) bool {
 		return slices.ContainsFunc(r.References(), func(ref resource.Reference) bool { return ref.Target == key })
 	})
 	isListed := slices.ContainsFunc(resources, func(r manifest.Resource) bool { return r.Key() == key })
-	// A required namespace is one that the files expect to have safe defaults, without listing it.
+	// The files may require a namespace instead of listing it. They then expect it to exist and have safe defaults.
 	isRequired := resources.RequiredNamespaces().Has(key)
 	missing := isReferenced && !isListed && !isRequired && key.Name != resource.DefaultNamespace
 
@@ -38,7 +39,7 @@ func withFlagNamespace(resources manifest.Resources, name string, settings []byt
 
 	namespace, err := decodeSettings(key, settings)
 	if err == nil && isRequired {
-		namespace, _ = required.WithSafeDefaults(*namespace.(*resource.Namespace)) // adds the safe defaults
+		namespace, _ = required.WithSafeDefaults(*namespace.(*resource.Namespace))
 	}
 	return append(manifest.Resources{{Object: namespace}}, resources...), err
 }

@@ -11,19 +11,19 @@ import (
 )
 
 // rehearsalCoverage returns what the earlier traffic of this node says about the changes of a rehearsal: which routes
-// they change, and whether they divert requests, that is, move them to another route or namespace. inUse has the
-// positions of the changes whose resources this node has used. If the diversions cannot be determined, it assumes that
-// there are some.
+// they change, and whether they divert requests, that is, move them to another route or namespace. If the diversions
+// cannot be determined, it assumes that there are some. inUse has the positions, in the candidate's list of changes, of
+// those whose resources this node has used.
 func (n *Node) rehearsalCoverage(ctx context.Context, cand *gateway.Candidate, inUse []int) candidate.Coverage {
 	changes, err := change.ChangesOf(cand.Record)
 	diversions, complete := check.Changes{Gateway: n.Gateway}.Diversions(changes)
 	coverage := candidate.Coverage{InUse: inUse, Diverts: err != nil || !complete}
 
-	// Unused routes count too: the next rehearsal may see their first request.
+	// List unused routes too, because the next rehearsal may see their first request.
 	coverage.Routes = map[string]uint64{}
 	addRoute := func(key resource.Key) {
 		if cand.Record.Rules >= candidate.Rules2 { // the first version of the rules counts no routes
-			coverage.Routes[key.Namespace+"/"+key.Name] = 0 // the tally adds its requests
+			coverage.Routes[key.Namespace+"/"+key.Name] = 0 // the route's request count, filled in later
 		}
 	}
 	for _, key := range cand.ChangedRoutes(n.Gateway.Table()) {
@@ -43,7 +43,7 @@ func (n *Node) rehearsalCoverage(ctx context.Context, cand *gateway.Candidate, i
 		coverage.Diverts = true
 		earlier := earlierTraffic[candidate.Route{Namespace: d.From.Namespace, Name: d.From.Name}]
 		isRarelyUsed := earlier.Requests < candidate.Enough
-		// A route shadows another if it takes requests that are too rare for the rehearsal to see.
+		// The route d.To shadows d.From if it takes over requests that are too rare for the rehearsal to see.
 		if d.From.Kind == "route" && isRarelyUsed {
 			shadowing[d.To] = true
 			addRoute(d.From)
