@@ -86,36 +86,36 @@ func commaSeparatedArgs(d *caddyfile.Dispenser) (list []string) {
 }
 
 // parseRole parses and validates the arguments and the block of a role option.
-func parseRole(d *caddyfile.Dispenser) (g RoleGrant, err error) {
-	if !d.AllArgs(&g.Role) {
-		return g, d.Err("role takes read, write or admin, and a block with a line such as: claim groups developers")
+func parseRole(d *caddyfile.Dispenser) (grant RoleGrant, err error) {
+	if !d.AllArgs(&grant.Role) {
+		return grant, d.Err("role takes read, write or admin, and a block with a line such as: claim groups developers")
 	}
 
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		switch d.Val() {
 		case "claim":
-			if g.Claim != "" {
-				return g, d.Err("a role takes one claim; repeat the role for another")
+			if grant.Claim != "" {
+				return grant, d.Err("a role takes one claim; repeat the role for another")
 			}
-			if !d.Args(&g.Claim) {
-				return g, d.ArgErr()
+			if !d.Args(&grant.Claim) {
+				return grant, d.ArgErr()
 			}
-			g.Values = commaSeparatedArgs(d)
+			grant.Values = commaSeparatedArgs(d)
 		case "namespaces":
 			names := commaSeparatedArgs(d)
 			if len(names) == 0 {
-				return g, d.ArgErr()
+				return grant, d.ArgErr()
 			}
-			g.Namespaces = append(g.Namespaces, names...)
+			grant.Namespaces = append(grant.Namespaces, names...)
 		default:
-			return g, d.Errf("unrecognized role option %q; expected claim or namespaces", d.Val())
+			return grant, d.Errf("unrecognized role option %q; expected claim or namespaces", d.Val())
 		}
 	}
 
-	if err := g.validate(); err != nil {
-		return g, d.Errf("role %s: %v", g.Role, err)
+	if err := grant.validate(); err != nil {
+		return grant, d.Errf("role %s: %v", grant.Role, err)
 	}
-	return g, nil
+	return grant, nil
 }
 
 var _ caddyfile.Unmarshaler = (*Site)(nil)

@@ -25,7 +25,7 @@ func (c *call) namespaceOrDefault(given string) (string, error) {
 
 // replyWithResource responds with one resource and its ETag, or with 304 if the client already has that version.
 func (c *call) replyWithResource(key resource.Key) (*reply, error) {
-	pre, err := parsePreconditions(c.r.Header)
+	conditions, err := parsePreconditions(c.r.Header)
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +34,7 @@ func (c *call) replyWithResource(key resource.Key) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	unchanged, err := pre.checkRead(record.Version)
+	unchanged, err := conditions.checkRead(record.Version)
 	if err != nil {
 		return nil, err
 	}

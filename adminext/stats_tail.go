@@ -21,7 +21,7 @@ func streamTail(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	firstBatch, err := c.earlierFailuresBatch(filter, query.Get("since"))
+	buildFirstBatch, err := c.earlierFailuresBatch(filter, query.Get("since"))
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +41,7 @@ func streamTail(c *call) (*reply, error) {
 	encoder := json.NewEncoder(c.w)
 	// Ignore the error: the stream ends only when the request is canceled or the client's token becomes invalid, and in
 	// both cases there is nothing more to send.
-	_ = c.app.Tail().WatchAfter(c.r.Context(), filter, firstBatch, func(b tail.Batch) error {
+	_ = c.app.Tail().WatchAfter(c.r.Context(), filter, buildFirstBatch, func(b tail.Batch) error {
 		if err := c.recheckToken(); err != nil {
 			return err
 		}
@@ -92,25 +92,25 @@ func (c *call) earlierFailuresBatch(filter tail.Filter, since string) (func(unre
 		return nil, err
 	}
 
-	q := traffic.Query{Route: filter.Route, Limit: math.MaxInt32}
-	if q.Namespaces, err = c.visibleNamespaces(filter.Namespace); err != nil {
+	failuresQuery := traffic.Query{Route: filter.Route, Limit: math.MaxInt32}
+	if failuresQuery.Namespaces, err = c.visibleNamespaces(filter.Namespace); err != nil {
 		return nil, err
 	}
-	if q.From, err = parseTimeOrAge("since", since, time.Now()); err != nil {
+	if failuresQuery.From, err = parseTimeOrAge("since", since, time.Now()); err != nil {
 		return nil, err
 	}
 	if filter.Errors {
-		q.MinStatus = http.StatusInternalServerError
+		failuresQuery.MinStatus = http.StatusInternalServerError
 	}
 
 	return func(unreached []string) tail.Batch {
-		found := reporter.Failures(c.r.Context(), q)
-		slices.Reverse(found.Events)
+		failures := reporter.Failures(c.r.Context(), failuresQuery)
+		slices.Reverse(failures.Events)
 		for _, id := range unreached {
-			found.Missing = append(found.Missing, reporter.Cluster.NameOf(id))
+			failures.Missing = append(failures.Missing, reporter.Cluster.NameOf(id))
 		}
-		slices.Sort(found.Missing)
-		return tail.Batch{Events: found.Events, Since: found.From, Missing: slices.Compact(found.Missing)}
+		slices.Sort(failures.Missing)
+		return tail.Batch{Events: failures.Events, Since: failures.From, Missing: slices.Compact(failures.Missing)}
 	}, nil
 }
 

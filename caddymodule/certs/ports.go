@@ -90,17 +90,17 @@ func (c *Config) certificateByPort(app App, hello *tls.ClientHelloInfo, next get
 		return cert, nil
 	}
 
-	_, err := c.keeper.AllowOn(port, name)
-	if err == nil || c.providesCertificate(name) {
-		marked := *hello
-		marked.Conn = portConn{Conn: hello.Conn, port: port}
-		return next(&marked)
+	_, refusal := c.keeper.AllowOn(port, name)
+	if refusal == nil || c.providesCertificate(name) {
+		helloWithPort := *hello
+		helloWithPort.Conn = portConn{Conn: hello.Conn, port: port}
+		return next(&helloWithPort)
 	}
 
 	if cert := c.keeper.Default(port, name); cert != nil {
 		return cert, nil
 	}
-	return nil, fmt.Errorf("no certificate for %s on port %d: %w", name, port, err)
+	return nil, fmt.Errorf("no certificate for %s on port %d: %w", name, port, refusal)
 }
 
 // acceptingPort returns the port that accepted the connection of a handshake, or -1, which no domain lists.
