@@ -19,8 +19,9 @@ import (
 func (a *App) parseEncryptionKeys(texts []string) ([]*keyring.KEK, error) {
 	repl := caddy.NewReplacer()
 	keks := make([]*keyring.KEK, len(texts))
-	for i, text := range texts {
-		text, err := repl.ReplaceOrErr(text, true, true)
+	const errOnEmpty, errOnUnknown = true, true
+	for i, configured := range texts {
+		text, err := repl.ReplaceOrErr(configured, errOnEmpty, errOnUnknown)
 		if err != nil {
 			return nil, fmt.Errorf("encryption_key: %w", err)
 		}

@@ -49,7 +49,8 @@ func (c *Config) SeparatePorts(ctx caddy.Context) {
 		// serves as that hook. A handshake that gets this far would have failed anyway.
 		if len(server.TLSConnPolicies) > 0 && server.TLSConnPolicies[0].TLSConfig == nil {
 			server.TLSConnPolicies = append(server.TLSConnPolicies, &caddytls.ConnectionPolicy{
-				MatchersRaw: caddy.ModuleMap{"dgate": []byte("{}")}, Drop: true, // provisions anyHandshake
+				MatchersRaw: caddy.ModuleMap{"dgate": []byte("{}")},
+				Drop:        true,
 			})
 		}
 	}
