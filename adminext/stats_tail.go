@@ -81,8 +81,8 @@ func (c *call) parseTailFilter() (tail.Filter, error) {
 }
 
 // earlierFailuresBatch returns a function that builds the first batch of a tail: the failed requests since the given
-// time, oldest first. That function gets the IDs of the nodes that the tail could not reach, and reports them as
-// missing. The result is nil if since is empty.
+// time, oldest first. The builder gets the IDs of the nodes that the tail could not reach, and lists their names in
+// the batch's Missing field. The builder is nil if since is empty.
 func (c *call) earlierFailuresBatch(filter tail.Filter, since string) (func(unreached []string) tail.Batch, error) {
 	if since == "" {
 		return nil, nil

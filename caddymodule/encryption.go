@@ -70,7 +70,7 @@ func (a *App) provisionCluster() (err error) {
 		)
 	}
 
-	// text.CleanCredential strips what the warning names.
+	// text.CleanCredential changes a secret that has surrounding quotes or a byte-order mark.
 	if a.cluster.Secret != nil && text.CleanCredential(a.cluster.Secret.Text()) != a.cluster.Secret.Text() {
 		a.logger.Warn(
 			"the cluster secret includes surrounding quotes or a byte-order mark, so nodes whose secret lacks them cannot connect; docker run --env-file does not strip quotes",

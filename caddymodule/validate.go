@@ -27,7 +27,9 @@ func (a *App) validateResourceFiles() error {
 	implied := a.fileResources.ImpliedNamespaces() // namespaces that the files use, but do not list
 	changes := a.checkableChanges(slices.Concat(implied, a.fileResources))
 	warnings, err := a.planOffline(a.ctx, changes)
-	// A stored namespace may have the guard that a route lacks, so check again without deny-by-default.
+	// The check used new, empty stand-ins for the implied namespaces. The stored namespace may have the guard that a
+	// route lacks, so check again without deny-by-default. changes points to the namespace objects that are modified
+	// here.
 	if err != nil && len(implied) > 0 && a.mayHaveStoredResources() {
 		caveat := lint.FileNotChecked.New(
 			"valid only if the stored namespace has a guard: %v",
@@ -79,7 +81,7 @@ func (a *App) CheckResources(ctx context.Context, resources manifest.Resources) 
 	for i, batch := range batches {
 		changes := make([]change.Change, len(batch))
 		for n, obj := range batch {
-			changes[n] = change.Change{Object: obj, Kept: true} // Kept accepts redacted secrets
+			changes[n] = change.Change{Object: obj, Kept: true} // Kept: accept redacted secrets
 		}
 
 		var batchWarnings lint.Findings

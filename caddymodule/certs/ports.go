@@ -45,8 +45,9 @@ func (c *Config) SeparatePorts(ctx caddy.Context) {
 		for _, policy := range server.TLSConnPolicies {
 			c.pendingPolicies[policy] = server
 		}
-		// Caddy provisions policies after handlers, and has no hook before it listens. The matcher of one more policy
-		// serves as that hook. A handshake that gets this far would have failed anyway.
+		// The policies can only be wrapped once they are provisioned. Caddy provisions them after handlers, and has no
+		// hook before it listens, so append a policy whose matcher, anyHandshake, serves as the hook when it is
+		// provisioned. The policy drops only handshakes that match no other policy, which would have failed anyway.
 		if len(server.TLSConnPolicies) > 0 && server.TLSConnPolicies[0].TLSConfig == nil {
 			server.TLSConnPolicies = append(server.TLSConnPolicies, &caddytls.ConnectionPolicy{
 				MatchersRaw: caddy.ModuleMap{"dgate": []byte("{}")},
@@ -91,6 +92,7 @@ func (c *Config) certificateByPort(app App, hello *tls.ClientHelloInfo, next get
 		return cert, nil
 	}
 
+	// AllowOn fails unless a domain of the port allows obtaining a certificate for name.
 	_, refusal := c.keeper.AllowOn(port, name)
 	if refusal == nil || c.providesCertificate(name) {
 		helloWithPort := *hello
@@ -115,8 +117,9 @@ func acceptingPort(conn net.Conn) int {
 	return -1
 }
 
-// certificateWithoutByPort returns the certificate for a handshake on any other server. For a name that is automatic
-// only on some port, it does what CertMagic would do without that port's certificate.
+// certificateWithoutByPort returns the certificate for a handshake on a server without by_port. If only domains with
+// ports allow an on-demand certificate for the name, CertMagic may have cached one, which this server must not use.
+// The function then does what CertMagic would do without the cached certificate.
 func (c *Config) certificateWithoutByPort(hello *tls.ClientHelloInfo, next getCertificate) (*tls.Certificate, error) {
 	name := handshakeName(hello)
 	if !c.keeper.isAllowedOnlyOnPorts(name) || !c.isOnDemand(name) || c.providesCertificate(name) {
