@@ -43,23 +43,23 @@ func splitBrainAdvice(s Status) []string {
 // example because their cluster secret differs. The operator must not treat them as lost, because removing them or
 // running "cluster recover" would destroy the cluster.
 func incompatibleMemberAdvice(s Status) []string {
-	others := 0
+	otherMembers := 0
 	var incompatible []Member
 	for _, m := range s.Members {
 		switch {
 		case m.Self:
 		case m.Apart != "": // Apart says why the member cannot communicate with this node
 			incompatible = append(incompatible, m)
-			others++
+			otherMembers++
 		default:
-			others++
+			otherMembers++
 		}
 	}
 
 	const advice = "no node is lost, so do not remove or recover: fix the configuration and reload"
 
 	// If most other nodes are incompatible, the fault probably lies with this one.
-	if len(incompatible) > 1 && 2*len(incompatible) > others {
+	if len(incompatible) > 1 && 2*len(incompatible) > otherMembers {
 		var reasons []string
 		for _, m := range incompatible {
 			if text := m.Apart; !slices.Contains(reasons, text) {
@@ -70,7 +70,7 @@ func incompatibleMemberAdvice(s Status) []string {
 			fmt.Sprintf(
 				"%d of the %d other nodes are running but incompatible with this one, which is probably misconfigured: %s; %s",
 				len(incompatible),
-				others,
+				otherMembers,
 				strings.Join(reasons, "; "),
 				advice,
 			),
@@ -94,14 +94,14 @@ func isAnyNodeCutOff(s Status) bool {
 
 // duplicateNameAdvice returns advice for each name that several members share.
 func duplicateNameAdvice(s Status) []string {
-	ids := map[string][]string{}
+	idsByName := map[string][]string{}
 	var duplicates []string
 	for _, m := range s.Members {
-		if m.Name == "" || slices.Contains(ids[m.Name], m.ID) {
+		if m.Name == "" || slices.Contains(idsByName[m.Name], m.ID) {
 			continue
 		}
-		ids[m.Name] = append(ids[m.Name], m.ID)
-		if len(ids[m.Name]) == 2 { // list each name only once
+		idsByName[m.Name] = append(idsByName[m.Name], m.ID)
+		if len(idsByName[m.Name]) == 2 { // list each name only once
 			duplicates = append(duplicates, m.Name)
 		}
 	}
@@ -109,7 +109,7 @@ func duplicateNameAdvice(s Status) []string {
 	steps := []string{}
 	for _, name := range duplicates {
 		steps = append(steps, fmt.Sprintf(
-			"%s are all named %s: give each a unique node_name", strings.Join(ids[name], ", "), name,
+			"%s are all named %s: give each a unique node_name", strings.Join(idsByName[name], ", "), name,
 		))
 	}
 	return steps

@@ -229,11 +229,11 @@ const deleteBatchSize = 1000
 
 // deleteAllDocuments deletes all documents of a collection, in batches.
 func (c *call) deleteAllDocuments(key resource.Key) error {
-	pre, err := parsePreconditions(c.r.Header)
+	preconditions, err := parsePreconditions(c.r.Header)
 	switch {
 	case err != nil:
 		return err
-	case pre.ifMatch.present, pre.ifNoneMatch.present:
+	case preconditions.ifMatch.present, preconditions.ifNoneMatch.present:
 		return resource.Errorf(resource.BadRequest, "If-Match and If-None-Match apply only to a single document")
 	}
 

@@ -38,36 +38,36 @@ func serviceHealth(found upstream.Health) adminext.ServiceHealth {
 // problems and the draining requests of all nodes.
 func (a *App) ClusterHealth(ctx context.Context, namespace, service string) (adminext.ServiceHealth, error) {
 	// The first result is this node's.
-	nodes := a.node.Health(ctx, namespace, service)
-	if nodes[0].Err != nil {
-		return adminext.ServiceHealth{}, nodes[0].Err
+	reports := a.node.Health(ctx, namespace, service)
+	if reports[0].Err != nil {
+		return adminext.ServiceHealth{}, reports[0].Err
 	}
 
-	health := serviceHealth(nodes[0].Health)
+	health := serviceHealth(reports[0].Health)
 	health.Draining = map[string]int{}
-	slices.SortFunc(nodes, func(a, b node.ServiceHealth) int { return cmp.Compare(a.Node, b.Node) })
-	for _, n := range nodes {
-		if n.Err != nil {
-			health.Missing = append(health.Missing, n.Node)
+	slices.SortFunc(reports, func(a, b node.ServiceHealth) int { return cmp.Compare(a.Node, b.Node) })
+	for _, report := range reports {
+		if report.Err != nil {
+			health.Missing = append(health.Missing, report.Node)
 			continue
 		}
-		for address, requests := range n.Health.Draining {
+		for address, requests := range report.Health.Draining {
 			health.Draining[address] += requests
 		}
 
-		if n.Health.Discovery != "" {
+		if report.Health.Discovery != "" {
 			health.Problems = append(health.Problems, adminext.HealthProblem{
-				Node: n.Node, Error: "discovery: " + n.Health.Discovery,
+				Node: report.Node, Error: "discovery: " + report.Health.Discovery,
 			})
 		}
-		if n.Health.Secrets != "" {
-			health.Problems = append(health.Problems, adminext.HealthProblem{Node: n.Node, Error: n.Health.Secrets})
+		if report.Health.Secrets != "" {
+			health.Problems = append(health.Problems, adminext.HealthProblem{Node: report.Node, Error: report.Health.Secrets})
 		}
-		for _, up := range n.Health.Upstreams {
+		for _, up := range report.Health.Upstreams {
 			if !up.Healthy {
 				since := up.Since.UTC().Truncate(time.Second)
 				health.Problems = append(health.Problems, adminext.HealthProblem{
-					Node: n.Node, Address: up.Address, Since: since, Error: up.Error,
+					Node: report.Node, Address: up.Address, Since: since, Error: up.Error,
 				})
 			}
 		}
