@@ -35,8 +35,7 @@ func parseCandidateQuery(rawQuery string) (*candidate.Record, error) {
 		)
 	}
 
-	// In each pair, the first parameter needs the second.
-	for _, pair := range [...][2]string{
+	for _, param := range [...]struct{ name, requires string }{
 		{"step", "canary"},
 		{"max4xx", "canary"},
 		{"expect", "canary"},
@@ -48,8 +47,8 @@ func parseCandidateQuery(rawQuery string) (*candidate.Record, error) {
 		{"maxLatency", "canary"},
 		{"acceptUntested", "rehearse"},
 	} {
-		if query.Get(pair[0]) != "" && query.Get(pair[1]) == "" {
-			return nil, resource.Errorf(resource.BadRequest, "%s has no effect without %s", pair[0], pair[1])
+		if query.Get(param.name) != "" && query.Get(param.requires) == "" {
+			return nil, resource.Errorf(resource.BadRequest, "%s has no effect without %s", param.name, param.requires)
 		}
 	}
 

@@ -27,7 +27,8 @@ func splitBrainAdvice(s Status) []string {
 	}
 
 	for _, m := range s.Members {
-		if m.ClusterID != "" && s.Leader != "" {
+		hasMoved := m.ClusterID != "" // ClusterID is set only for a member that has joined another cluster
+		if hasMoved && s.Leader != "" {
 			steps = append(steps, fmt.Sprintf(
 				"to keep THIS cluster: stop Caddy on %s, run dgate-cli cluster remove %s here, then restart that node with an empty data_dir and join %s; data that only it has will be lost",
 				displayName(m),
@@ -46,13 +47,12 @@ func incompatibleMemberAdvice(s Status) []string {
 	otherMembers := 0
 	var incompatible []Member
 	for _, m := range s.Members {
-		switch {
-		case m.Self:
-		case m.Apart != "": // Apart says why the member cannot communicate with this node
+		if m.Self {
+			continue
+		}
+		otherMembers++
+		if m.Apart != "" { // Apart says why the member cannot communicate with this node
 			incompatible = append(incompatible, m)
-			otherMembers++
-		default:
-			otherMembers++
 		}
 	}
 
@@ -62,8 +62,8 @@ func incompatibleMemberAdvice(s Status) []string {
 	if len(incompatible) > 1 && 2*len(incompatible) > otherMembers {
 		var reasons []string
 		for _, m := range incompatible {
-			if text := m.Apart; !slices.Contains(reasons, text) {
-				reasons = append(reasons, text)
+			if !slices.Contains(reasons, m.Apart) {
+				reasons = append(reasons, m.Apart)
 			}
 		}
 		return []string{

@@ -55,13 +55,13 @@ func (a *App) ClusterHealth(ctx context.Context, namespace, service string) (adm
 			health.Draining[address] += requests
 		}
 
-		if report.Health.Discovery != "" {
+		if lookupFailure := report.Health.Discovery; lookupFailure != "" {
 			health.Problems = append(health.Problems, adminext.HealthProblem{
-				Node: report.Node, Error: "discovery: " + report.Health.Discovery,
+				Node: report.Node, Error: "discovery: " + lookupFailure,
 			})
 		}
-		if report.Health.Secrets != "" {
-			health.Problems = append(health.Problems, adminext.HealthProblem{Node: report.Node, Error: report.Health.Secrets})
+		if credentialProblem := report.Health.Secrets; credentialProblem != "" {
+			health.Problems = append(health.Problems, adminext.HealthProblem{Node: report.Node, Error: credentialProblem})
 		}
 		for _, up := range report.Health.Upstreams {
 			if !up.Healthy {
