@@ -52,8 +52,9 @@ func siteCredentialsOf(r *http.Request) (creds siteCredentials, viaSite bool) {
 
 // identifyCaller sets c.rights to the caller's permissions. A caller whose bearer token matches a token resource gets
 // that token's role and namespaces. An expired token is rejected. So is an unknown one, unless it was meant for an
-// authentication handler that runs before the [Site]. A user gets what [Site.Roles] grants. Any other caller gets full
-// access, because either it has already been authenticated or no authentication is required.
+// authentication handler that runs before the [Site]. A user whom such a handler has authenticated gets what
+// [Site.Roles] grants. Any other caller gets full access, because either it has already been authenticated or no
+// authentication is required.
 func (c *call) identifyCaller() error {
 	c.rights = rights{Author: authorName(c.r), Role: resource.RoleAdmin, Namespaces: []string{resource.Everywhere}}
 	creds, _ := siteCredentialsOf(c.r)
@@ -62,7 +63,7 @@ func (c *call) identifyCaller() error {
 	}
 
 	if claims := verifiedClaimsOf(c.r); claims != nil && !creds.hasStaticToken {
-		// dgate_oidc has removed an email address that the provider marks as unverified.
+		// The email claim can be trusted: the dgate_oidc handler removes it if the provider marks it as unverified.
 		c.rights.Person = cmp.Or(claims.Text("email"), claims.Text("preferred_username"))
 	}
 	if creds.bearer == "" {

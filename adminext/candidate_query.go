@@ -20,7 +20,8 @@ const (
 	defaultMaxErrors = 0.01
 )
 
-// parseCandidateQuery parses the rehearsal or canary parameters of a query.
+// parseCandidateQuery parses a query such as "rehearse=60s" or "canary=5,25&step=5m". It returns a record that holds
+// the settings of that rehearsal or canary.
 func parseCandidateQuery(rawQuery string) (*candidate.Record, error) {
 	query, err := url.ParseQuery(rawQuery)
 	if err != nil {
@@ -117,7 +118,7 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 		Share:            shares[0],
 		By:               query.Get("canaryBy"),
 		MaxErrors:        defaultMaxErrors,
-		DefaultMaxErrors: query.Get("maxErrors") == "",
+		DefaultMaxErrors: query.Get("maxErrors") == "", // records that the request set no limit of its own
 	}
 
 	if err := parsePercentageParam(query, "maxErrors", &record.MaxErrors); err != nil {
@@ -145,6 +146,7 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 		record.MaxLatency = limit
 	}
 
+	// Each expect parameter names responses that do not count against the canary.
 	for _, text := range query["expect"] {
 		expected, ok := candidate.ParseExpectation(text)
 		if !ok {
@@ -172,7 +174,7 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 		return nil, err
 	}
 	record.Schedule = &candidate.Schedule{Shares: shares, Step: step, MinRequests: candidate.Enough}
-	record.Awaited = query["await"] // changes that must reach an upstream before the promotion
+	record.Awaited = query["await"] // changes that the canary must have tried on an upstream before it is promoted
 
 	// A conclusive canary does not promote itself while a rate is above its limit or cannot be judged.
 	if text := query.Get("conclusive"); query.Has("conclusive") {

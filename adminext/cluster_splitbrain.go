@@ -82,7 +82,7 @@ func incompatibleMemberAdvice(s Status) []string {
 		steps = append(steps, fmt.Sprintf("%s is running but incompatible: %s; %s", displayName(m), m.Apart, advice))
 	}
 	if len(steps) == 0 && s.Apart != "" {
-		steps = append(steps, s.Apart)
+		steps = append(steps, s.Apart) // why this node has no leader although its peers are running
 	}
 	return steps
 }

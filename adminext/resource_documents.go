@@ -227,7 +227,7 @@ func (c *call) requirePublicCollection(key resource.Key) error {
 // deleteBatchSize is the number of documents deleted per transaction.
 const deleteBatchSize = 1000
 
-// deleteAllDocuments deletes all documents of a collection, in batches.
+// deleteAllDocuments deletes, in batches, all documents of the collection that key belongs to.
 func (c *call) deleteAllDocuments(key resource.Key) error {
 	preconditions, err := parsePreconditions(c.r.Header)
 	switch {

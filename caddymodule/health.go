@@ -34,8 +34,9 @@ func serviceHealth(found upstream.Health) adminext.ServiceHealth {
 	return health
 }
 
-// ClusterHealth implements [adminext.ClusterHealthReporter]. It returns this node's view of the upstreams, with the
-// problems and the draining requests of all nodes.
+// ClusterHealth implements [adminext.ClusterHealthReporter]. It returns this node's view of the service's upstreams. To
+// that it adds the problems that any node reports, and the number of requests that all nodes still have in flight to
+// upstreams that have been removed.
 func (a *App) ClusterHealth(ctx context.Context, namespace, service string) (adminext.ServiceHealth, error) {
 	// The first result is this node's.
 	reports := a.node.Health(ctx, namespace, service)
@@ -48,7 +49,7 @@ func (a *App) ClusterHealth(ctx context.Context, namespace, service string) (adm
 	slices.SortFunc(reports, func(a, b node.ServiceHealth) int { return cmp.Compare(a.Node, b.Node) })
 	for _, report := range reports {
 		if report.Err != nil {
-			health.Missing = append(health.Missing, report.Node)
+			health.Missing = append(health.Missing, report.Node) // the node did not respond
 			continue
 		}
 		for address, requests := range report.Health.Draining {
