@@ -116,9 +116,9 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 	cluster.Advertise = expand("advertise", c.Advertise)
 	secret := expand("secret", c.Secret)
 	token := expand("token", c.Token)
-	var previous []string
+	var previousSecrets []string
 	for _, text := range c.SecretPrevious {
-		previous = append(previous, expand("secret_previous", text))
+		previousSecrets = append(previousSecrets, expand("secret_previous", text))
 	}
 
 	for _, text := range c.Join {
@@ -152,7 +152,7 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 	if err := applyJoinToken(cluster, token, &secret); err != nil {
 		return nil, err
 	}
-	if err := applySecrets(cluster, secret, previous); err != nil {
+	if err := applySecrets(cluster, secret, previousSecrets); err != nil {
 		return nil, err
 	}
 	if err := checkTLSFiles(cluster.Files); err != nil {

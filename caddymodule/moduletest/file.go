@@ -162,7 +162,7 @@ func (f *file) listTests(ctx context.Context) (tests []test.Test, err error) {
 }
 
 // runTest runs the test with the given index, after resetting the clock and the rate limits.
-func (f *file) runTest(ctx context.Context, number int) error {
+func (f *file) runTest(ctx context.Context, testIndex int) error {
 	if f.vm == nil {
 		return errors.New("not run: the file could not be reloaded after an earlier test failed")
 	}
@@ -172,7 +172,7 @@ func (f *file) runTest(ctx context.Context, number int) error {
 		g.resetLimits()
 	}
 
-	run := f.vm.Start(ctx, runnerHook, scope{}, f.vm.Runtime().ToValue(number))
+	run := f.vm.Start(ctx, runnerHook, scope{}, f.vm.Runtime().ToValue(testIndex))
 	_, err := run.Wait()
 	if err == nil {
 		err = unhandledRejections(run)

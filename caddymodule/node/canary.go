@@ -80,7 +80,7 @@ func (n *Node) trafficBeforeCandidate(
 	ctx, cancel := context.WithTimeout(ctx, countsInterval)
 	defer cancel()
 
-	q := traffic.Query{
+	query := traffic.Query{
 		From:       rec.Began.Add(-15 * time.Minute),
 		To:         rec.Began,
 		Kind:       traffic.Route,
@@ -88,11 +88,11 @@ func (n *Node) trafficBeforeCandidate(
 		Limit:      traffic.MaxRows,
 	}
 	if rec.Namespace != "" {
-		q.Namespaces = []string{rec.Namespace}
+		query.Namespaces = []string{rec.Namespace}
 	}
 
 	routes := map[candidate.Route]candidate.Earlier{}
-	for _, row := range n.Stats.Ranking(ctx, q).Rows {
+	for _, row := range n.Stats.Ranking(ctx, query).Rows {
 		if row.Name != "" { // the row without a name is for unmatched requests
 			routes[candidate.Route{Namespace: row.Namespace, Name: row.Name}] = candidate.Earlier{
 				Group: candidate.Group{
@@ -128,11 +128,11 @@ func subtractCanary(earlier map[candidate.Route]candidate.Earlier, counts candid
 // whose write succeeds logs the warning and emits abortedEvent.
 func (c *canaryController) abort(ctx context.Context, rec *candidate.Record, reason string, outdated bool) {
 	n := c.node
-	first, err := n.Writer().AbortCandidate(ctx, rec.ID, reason, outdated)
+	abortedNow, err := n.Writer().AbortCandidate(ctx, rec.ID, reason, outdated)
 	c.logError(
 		"this node has stopped serving the canary, but cannot store the abort yet", err, zap.String("reason", reason),
 	)
-	if !first {
+	if !abortedNow {
 		return
 	}
 

@@ -78,7 +78,7 @@ func (n *Node) openAndServe(ctx context.Context) (opened bool, err error) {
 	if err := n.Store.Open(ctx); err != nil {
 		return false, err // the error already names the store
 	}
-	keepSavingLimits, err := n.loadLimits()
+	keepSavingRateLimits, err := n.loadLimits()
 	if err != nil {
 		return false, err
 	}
@@ -86,7 +86,7 @@ func (n *Node) openAndServe(ctx context.Context) (opened bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("read the store: %w", err)
 	}
-	followPurges, err := n.watchPurges()
+	followCachePurges, err := n.watchPurges()
 	if err != nil {
 		return false, fmt.Errorf("read the store: %w", err)
 	}
@@ -95,11 +95,11 @@ func (n *Node) openAndServe(ctx context.Context) (opened bool, err error) {
 	n.started = true
 	n.cancel = cancel
 
-	n.startLimits(runCtx, keepSavingLimits) // must run before any change is applied to the routing table
+	n.startLimits(runCtx, keepSavingRateLimits) // must run before any change is applied to the routing table
 	n.startStats(runCtx)
 	go n.followStore(runCtx, follower)
 	n.background.Go(func() { n.Keys.Watch(runCtx, n.onUnlock) })
-	n.background.Go(func() { followPurges(runCtx) })
+	n.background.Go(func() { followCachePurges(runCtx) })
 	n.startSchedules(runCtx)
 	n.background.Go(func() { n.Backups.Run(runCtx) })
 	n.background.Go(func() { n.followCandidates(runCtx) })

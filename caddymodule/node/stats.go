@@ -104,10 +104,10 @@ func (a *alerts) ExpiringCertificates(selected func(string) bool) iter.Seq[traff
 }
 
 // Keys implements [traffic.Node]. It lists the stored API keys that match the query.
-func (a *alerts) Keys(ctx context.Context, q *traffic.Query) (keys []traffic.KeyUse, err error) {
+func (a *alerts) Keys(ctx context.Context, query *traffic.Query) (keys []traffic.KeyUse, err error) {
 	namespace := "" // all
-	if len(q.Namespaces) == 1 {
-		namespace = q.Namespaces[0]
+	if len(query.Namespaces) == 1 {
+		namespace = query.Namespaces[0]
 	}
 
 	err = a.node.Store.DB().View(func(r *state.Reader) error {
@@ -116,7 +116,7 @@ func (a *alerts) Keys(ctx context.Context, q *traffic.Query) (keys []traffic.Key
 				return err
 			}
 			key := record.Key
-			if !q.SelectsNamespace(key.Namespace) || (q.APIKey != "" && q.APIKey != key.Name) {
+			if !query.SelectsNamespace(key.Namespace) || (query.APIKey != "" && query.APIKey != key.Name) {
 				continue
 			}
 
@@ -124,7 +124,7 @@ func (a *alerts) Keys(ctx context.Context, q *traffic.Query) (keys []traffic.Key
 			if err := json.Unmarshal(record.Data, &stored); err != nil {
 				return err
 			}
-			if q.Consumer == "" || q.Consumer == stored.Consumer {
+			if query.Consumer == "" || query.Consumer == stored.Consumer {
 				keys = append(keys, traffic.KeyUse{
 					Namespace: key.Namespace,
 					Name:      key.Name,
@@ -160,14 +160,14 @@ type quotaScan struct {
 
 // NearQuota implements [traffic.Node]. It returns the nearly exhausted quotas of the selected namespaces, from cached
 // scans where possible.
-func (a *alerts) NearQuota(ctx context.Context, selected func(string) bool) (all traffic.Quotas, err error) {
+func (a *alerts) NearQuota(ctx context.Context, selectsNamespace func(string) bool) (all traffic.Quotas, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	maps.DeleteFunc(a.scans, func(_ string, s quotaScan) bool { return !time.Now().Before(s.expires) })
 
 	quotas := ratelimit.QuotasOf(a.node.Limiter, a.node.Gateway.Table())
 	for _, namespace := range slices.Sorted(maps.Keys(quotas)) {
-		if !selected(namespace) {
+		if !selectsNamespace(namespace) {
 			continue
 		}
 		scan, ok := a.scans[namespace]
