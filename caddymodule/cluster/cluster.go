@@ -103,7 +103,8 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 	cluster := &raftstorage.Cluster{Expect: c.Expect, LeaveOnExit: c.LeaveOnExit, Version: version}
 	var errs []error
 	expand := func(option, text string) string {
-		value, err := caddy.NewReplacer().ReplaceOrErr(text, true, true)
+		const errOnEmpty, errOnUnknown = true, true
+		value, err := caddy.NewReplacer().ReplaceOrErr(text, errOnEmpty, errOnUnknown)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("cluster: %s: %w", option, err))
 		}
@@ -121,10 +122,9 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 		previousSecrets = append(previousSecrets, expand("secret_previous", text))
 	}
 
-	for _, text := range c.Join {
-		cluster.Join = append(cluster.Join, strings.FieldsFunc(expand("join", text), func(r rune) bool {
-			return r == ',' || r == ' ' || r == '\n' || r == '\t'
-		})...)
+	isSeparator := func(r rune) bool { return r == ',' || r == ' ' || r == '\n' || r == '\t' }
+	for _, text := range c.Join { // a placeholder may expand to several addresses
+		cluster.Join = append(cluster.Join, strings.FieldsFunc(expand("join", text), isSeparator)...)
 	}
 
 	switch role := expand("role", c.Role); role {

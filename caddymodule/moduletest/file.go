@@ -129,7 +129,9 @@ func readSource(path string) (source js.Source, err error) {
 		return source, err
 	}
 
-	code, bundled, err := npm.File{Path: path, Code: source.Code, Module: func(string) bool { return false }}.Bundle()
+	// No import refers to a stored module, so all of them are bundled.
+	isDGateModule := func(string) bool { return false }
+	code, bundled, err := npm.File{Path: path, Code: source.Code, Module: isDGateModule}.Bundle()
 	if bundled {
 		source.Code = code
 	}
@@ -186,6 +188,8 @@ func (f *file) runTest(ctx context.Context, testIndex int) error {
 
 	// Gateways that the test has created end with it. A VM that has been interrupted cannot run the next test.
 	err = cmp.Or(err, f.closeGateways(func(g *gateway) bool { return g.creatorCall == testCall }))
+
+	// A VM that has been interrupted, by a limit, a panic or cancellation, cannot run the next test.
 	switch js.KindOf(err) {
 	case js.CPU, js.Timeout, js.Heap, js.Stack, js.Panic, js.Cancelled:
 		return cmp.Or(f.replaceVM(ctx), err)

@@ -35,7 +35,8 @@ func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate
 	cand.Tally.Judge.Describe(report)
 	n.lastReportByNamespace.Store(rec.Namespace, report)
 
-	switch reason := cmp.Or(report.Stopped, decision.Abort); { // Stopped: some node has stopped it already
+	// report.Stopped is the reason of a node that has already stopped the canary on its own.
+	switch reason := cmp.Or(report.Stopped, decision.Abort); {
 	case reason != "":
 		cand.Tally.Stop(reason) // stop locally first, because storing the abort needs a leader
 		cand.Overlay.End()      // stop serving its secrets, keys and documents
@@ -96,6 +97,8 @@ func (n *Node) trafficBeforeCandidate(
 		if row.Name != "" { // the row without a name is for unmatched requests
 			routes[candidate.Route{Namespace: row.Namespace, Name: row.Name}] = candidate.Earlier{
 				Group: candidate.Group{
+					// A request that the client has canceled counts as a failure here, but as a client error in the
+					// statistics.
 					Served:   candidate.Served{Requests: row.Requests, Failures: row.Status.ServerError + row.Canceled},
 					Rejected: row.Status.ClientError - row.Canceled,
 					// Statistics do not distinguish redirects from 304 and the gateway's own, so the rate may be too
