@@ -93,8 +93,9 @@ type TLS struct {
 // kekLabel is the label for deriving the key-encryption key from the cluster secret.
 const kekLabel = "dgate/kek/v1"
 
-// Resolve expands the placeholders in c, validates it, and converts it to the store's cluster settings. It returns
-// nil if c is nil, which means a standalone node. Errors name the invalid option and never include a secret.
+// Resolve expands the placeholders in c, validates it, and converts it to the store's cluster settings. version is
+// the software version that this node reports. Resolve returns nil if c is nil, which means a standalone node. Errors
+// name the invalid option and never include a secret.
 func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 	if c == nil {
 		return nil, nil //nolint:nilnil // nil means standalone

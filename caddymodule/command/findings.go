@@ -73,7 +73,8 @@ func sortByPosition(all []finding) {
 	})
 }
 
-// errorAtCodePosition returns an error with the position in the code of a module that it names, if any.
+// errorAtCodePosition returns an error finding for text. If text names a position in the code of a module, the finding
+// has that position.
 func errorAtCodePosition(text string, places manifest.Places) finding {
 	f := finding{Level: "error", Message: text}
 	f.File, f.Line, f.Column = places.InCode(text)

@@ -163,7 +163,8 @@ func (f *file) listTests(ctx context.Context) (tests []test.Test, err error) {
 	return tests, err
 }
 
-// runTest runs the test with the given index, after resetting the clock and the rate limits.
+// runTest runs the test with the given index, after resetting the clock and the rate limits. It returns the test's
+// failure, if any. Afterwards it closes the gateways that the test has created, and replaces the VM if necessary.
 func (f *file) runTest(ctx context.Context, testIndex int) error {
 	if f.vm == nil {
 		return errors.New("not run: the file could not be reloaded after an earlier test failed")
@@ -186,7 +187,7 @@ func (f *file) runTest(ctx context.Context, testIndex int) error {
 		err = cmp.Or(err, g.fakes.takeLateFailure())
 	}
 
-	// Gateways that the test has created end with it. A VM that has been interrupted cannot run the next test.
+	// Gateways that the test has created end with it.
 	err = cmp.Or(err, f.closeGateways(func(g *gateway) bool { return g.creatorCall == testCall }))
 
 	// A VM that has been interrupted, by a limit, a panic or cancellation, cannot run the next test.

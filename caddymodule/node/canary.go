@@ -55,7 +55,8 @@ func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate
 func (c *canaryController) advance(ctx context.Context, rec *candidate.Record, report *candidate.Report) {
 	n := c.node
 	warnings, err := n.Writer().Advance(ctx, rec)
-	// After the last stage, also warn about the limits that the canary is not known to have kept.
+	// After the last stage, also warn about the report's doubts: the error or latency limits for which there is too
+	// little evidence.
 	if _, hasNextStage := rec.Schedule.After(rec.Share); err == nil && !hasNextStage {
 		doubts := lint.FromMessages(lint.CanaryInconclusive, report.Doubts)
 		warnings = append(warnings, lint.Options{Ignore: rec.Ignore}.WithoutAccepted(doubts)...)
@@ -85,7 +86,7 @@ func (n *Node) trafficBeforeCandidate(
 		From:       rec.Began.Add(-15 * time.Minute),
 		To:         rec.Began,
 		Kind:       traffic.Route,
-		ByRequests: true,
+		ByRequests: true, // rank by the number of requests
 		Limit:      traffic.MaxRows,
 	}
 	if rec.Namespace != "" {
@@ -101,8 +102,8 @@ func (n *Node) trafficBeforeCandidate(
 					// statistics.
 					Served:   candidate.Served{Requests: row.Requests, Failures: row.Status.ServerError + row.Canceled},
 					Rejected: row.Status.ClientError - row.Canceled,
-					// Statistics do not distinguish redirects from 304 and the gateway's own, so the rate may be too
-					// high.
+					// The statistics count all 3xx responses together, including 304 and the gateway's own redirects,
+					// so this number may be too high.
 					Redirected: row.Status.Redirection,
 				},
 				Latency: candidate.Latency{P50: row.P50, P95: row.P95},
@@ -113,7 +114,7 @@ func (n *Node) trafficBeforeCandidate(
 }
 
 // subtractCanary removes the canary's first requests from the earlier traffic. Statistics have steps of 10 seconds, so
-// they include what it has served by the time of the query, and its own failures would count as the usual rate.
+// the last step includes requests that the canary has served, whose failures would otherwise count as the usual rate.
 func subtractCanary(earlier map[candidate.Route]candidate.Earlier, counts candidate.Counts) {
 	for _, served := range counts.Routes {
 		route := candidate.Route{Namespace: served.Namespace, Name: served.Name}
@@ -127,8 +128,9 @@ func subtractCanary(earlier map[candidate.Route]candidate.Earlier, counts candid
 	}
 }
 
-// abort stores the abort of the canary, which ends it on all nodes. If several nodes abort it at once, only the one
-// whose write succeeds logs the warning and emits abortedEvent.
+// abort stores the abort of the canary, which ends it on all nodes. outdated says that the cause is a change to the
+// canary's resources. If several nodes abort it at once, only the one whose write succeeds logs the warning and emits
+// abortedEvent.
 func (c *canaryController) abort(ctx context.Context, rec *candidate.Record, reason string, outdated bool) {
 	n := c.node
 	abortedNow, err := n.Writer().AbortCandidate(ctx, rec.ID, reason, outdated)

@@ -63,8 +63,8 @@ func (n *Node) Start(ctx context.Context) error {
 	return err
 }
 
-// openAndServe opens the store, builds the first routing table and starts the background work. opened is false if the
-// store was already open.
+// openAndServe opens the store, builds the first routing table and starts the background work. opened reports whether
+// this call has done so: it is false after an error, or if the store was already open.
 func (n *Node) openAndServe(ctx context.Context) (opened bool, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

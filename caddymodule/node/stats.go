@@ -105,7 +105,7 @@ func (a *alerts) ExpiringCertificates(selected func(string) bool) iter.Seq[traff
 
 // Keys implements [traffic.Node]. It lists the stored API keys that match the query.
 func (a *alerts) Keys(ctx context.Context, query *traffic.Query) (keys []traffic.KeyUse, err error) {
-	namespace := "" // all
+	namespace := "" // "" lists all namespaces
 	if len(query.Namespaces) == 1 {
 		namespace = query.Namespaces[0]
 	}
@@ -179,13 +179,14 @@ func (a *alerts) NearQuota(ctx context.Context, selectsNamespace func(string) bo
 		}
 
 		all.Quotas = append(all.Quotas, scan.nearlyExhausted.Quotas...)
-		all.More += scan.nearlyExhausted.More
+		all.More += scan.nearlyExhausted.More // the number of quotas that the list omits
 		all.Incomplete = all.Incomplete || scan.nearlyExhausted.Incomplete
 	}
 	return all, nil
 }
 
-// scanQuotas checks all consumers of a namespace against its quotas.
+// scanQuotas checks the consumers of a namespace against its quotas, up to maxQuotaChecks lookups. The result has the
+// fullest of the nearly exhausted quotas, and the time until which it may be cached.
 func (a *alerts) scanQuotas(
 	ctx context.Context, namespace string, quotas ratelimit.Quotas,
 ) (scan quotaScan, err error) {
@@ -203,7 +204,7 @@ func (a *alerts) scanQuotas(
 				return err
 			}
 			consumer := &resource.Consumer{Namespace: namespace, Name: record.Key.Name, Plan: stored.Plan}
-			for _, q := range quotas.Near(consumer) {
+			for _, q := range quotas.Near(consumer) { // the quotas that it has nearly used up
 				scan.nearlyExhausted.Quotas = append(scan.nearlyExhausted.Quotas, traffic.Quota{
 					Namespace: namespace, Consumer: record.Key.Name, Plan: stored.Plan, Quota: q,
 				})
