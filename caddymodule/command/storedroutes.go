@@ -112,7 +112,7 @@ func (r storedRoute) hasOption(policy, name string) bool {
 // storedRoutes returns the routes in objs, each with its service and inherited steps. Namespaces and services must
 // precede their routes in objs.
 func storedRoutes(objs []resource.Object) (routes []storedRoute) {
-	steps := map[resource.Key][]storedStep{}
+	stepsByOwner := map[resource.Key][]storedStep{}
 	services := map[resource.Key]*resource.Service{}
 	strictPaths := map[string]bool{}
 	modules := map[resource.Key]storedModule{}
@@ -124,8 +124,8 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	}
 
 	// A namespace has no namespace of its own, so its modules are found by its name.
-	moduleOf := func(user resource.Key, module string) storedModule {
-		return modules[resource.MustKind("module").KeyOf(cmp.Or(user.Namespace, user.Name), module)]
+	moduleOf := func(referrer resource.Key, module string) storedModule {
+		return modules[resource.MustKind("module").KeyOf(cmp.Or(referrer.Namespace, referrer.Name), module)]
 	}
 
 	for _, obj := range objs {
@@ -135,7 +135,7 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 				for _, m := range s.Modules() {
 					step.code = append(step.code, moduleOf(obj.Key(), m.Name))
 				}
-				steps[obj.Key()] = append(steps[obj.Key()], step)
+				stepsByOwner[obj.Key()] = append(stepsByOwner[obj.Key()], step)
 			}
 		}
 
@@ -145,18 +145,18 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 		case *resource.Service:
 			services[o.Key()] = o
 		case *resource.Route:
-			namespace := resource.MustKind("namespace").KeyOf(o.Namespace)
-			service := resource.MustKind("service").KeyOf(o.Namespace, o.Service)
+			namespaceKey := resource.MustKind("namespace").KeyOf(o.Namespace)
+			serviceKey := resource.MustKind("service").KeyOf(o.Namespace, o.Service)
 			var routeModules moduleList
 			for _, name := range o.Modules {
 				routeModules = append(routeModules, moduleOf(o.Key(), name))
 			}
 			routes = append(routes, storedRoute{
 				Route:        o,
-				service:      services[service],
+				service:      services[serviceKey],
 				strictPaths:  strictPaths[o.Namespace],
 				routeModules: routeModules,
-				steps:        slices.Concat(steps[namespace], steps[o.Key()], steps[service]),
+				steps:        slices.Concat(stepsByOwner[namespaceKey], stepsByOwner[o.Key()], stepsByOwner[serviceKey]),
 			})
 		}
 	}
@@ -214,8 +214,8 @@ func markBypassableGuards(routes []storedRoute) {
 		}
 	}
 
-	patternRoutes := map[string]int{}              // the number of routes with a parameter or wildcard, by namespace
-	patternRoutesWith := map[stepInNamespace]int{} // how many of those have a step
+	patternRoutes := map[string]int{}                  // the number of routes with a parameter or wildcard, by namespace
+	patternRoutesWithStep := map[stepInNamespace]int{} // how many of those have a step
 	for _, r := range routes {
 		if !strings.ContainsAny(strings.Join(r.Paths, ""), "{*") {
 			continue
@@ -223,16 +223,16 @@ func markBypassableGuards(routes []storedRoute) {
 		patternRoutes[r.Namespace]++
 		seen := map[stepInNamespace]bool{}
 		for _, s := range r.steps {
-			if u := stepID(r, s); !seen[u] {
-				seen[u] = true
-				patternRoutesWith[u]++
+			if id := stepID(r, s); !seen[id] {
+				seen[id] = true
+				patternRoutesWithStep[id]++
 			}
 		}
 	}
 
 	for i, r := range routes {
 		routes[i].guardBypassable = r.countSteps(func(s storedStep) bool {
-			return s.canReject && patternRoutesWith[stepID(r, s)] < patternRoutes[r.Namespace]
+			return s.canReject && patternRoutesWithStep[stepID(r, s)] < patternRoutes[r.Namespace]
 		}) > 0
 	}
 }
@@ -268,8 +268,8 @@ func markSharedLimits(routes []storedRoute) {
 				login = s.loginID()
 			}
 
-			by := s.option("by")
-			countsUsers := s.Policy == "rate-limit" && (by == "" || by == "{http.auth.user.id}")
+			countBy := s.option("by")
+			countsUsers := s.Policy == "rate-limit" && (countBy == "" || countBy == "{http.auth.user.id}")
 			if !countsUsers || login == "" {
 				continue
 			}
@@ -284,8 +284,8 @@ func markSharedLimits(routes []storedRoute) {
 		}
 	}
 
-	for limit, all := range logins {
-		if len(slices.Compact(all)) > 1 { // not all are equal
+	for limit, limitLogins := range logins {
+		if len(slices.Compact(limitLogins)) > 1 { // not all are equal
 			for _, i := range routeIndexes[limit] {
 				routes[i].limitSpansLogins = true
 			}

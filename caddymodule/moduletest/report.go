@@ -36,23 +36,23 @@ func (r *Report) File(f File) {
 		fmt.Fprintln(r.Out, "  "+r.Style.Paint(codeframe.Gray, "no tests to run"))
 	}
 
-	for _, t := range f.Tests {
+	for _, test := range f.Tests {
 		switch {
-		case t.Skipped:
+		case test.Skipped:
 			r.skipped++
-			fmt.Fprintf(r.Out, "  %s %s\n", r.Style.Paint(codeframe.Gray, "-"), r.Style.Paint(codeframe.Gray, t.Name))
-		case t.Err != nil:
+			fmt.Fprintf(r.Out, "  %s %s\n", r.Style.Paint(codeframe.Gray, "-"), r.Style.Paint(codeframe.Gray, test.Name))
+		case test.Err != nil:
 			r.failed++
-			fmt.Fprintf(r.Out, "  %s %s\n", r.Style.Paint(codeframe.Red, "✗"), t.Name)
-			r.printFailure(f.Path, t.Err)
+			fmt.Fprintf(r.Out, "  %s %s\n", r.Style.Paint(codeframe.Red, "✗"), test.Name)
+			r.printFailure(f.Path, test.Err)
 		default:
 			r.passed++
 			fmt.Fprintf(
-				r.Out, "  %s %s %s\n", r.Style.Paint(codeframe.Green, "✓"), t.Name,
-				r.Style.Paint(codeframe.Gray, formatDuration(t.Took)),
+				r.Out, "  %s %s %s\n", r.Style.Paint(codeframe.Green, "✓"), test.Name,
+				r.Style.Paint(codeframe.Gray, formatDuration(test.Took)),
 			)
 		}
-		r.printLogLines(t.Lines, t.Err != nil)
+		r.printLogLines(test.Lines, test.Err != nil)
 	}
 
 	if f.Err != nil {

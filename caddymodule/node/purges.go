@@ -67,21 +67,21 @@ func (n *Node) loadPurges() (recent []purge, version uint64, err error) {
 // watchPurges was called are skipped, because this node is just starting and has cached nothing.
 func (n *Node) watchPurges() (follow func(context.Context), err error) {
 	db := n.Store.DB()
-	changes := db.Subscribe(db.Applied())
+	subscription := db.Subscribe(db.Applied())
 	recent, _, err := n.loadPurges()
-	handledID := ""
+	lastHandledID := ""
 	if len(recent) > 0 {
-		handledID = recent[len(recent)-1].ID
+		lastHandledID = recent[len(recent)-1].ID
 	}
 
 	return func(ctx context.Context) {
 		for {
-			list, missed, err := changes.Next(ctx)
+			changes, missed, err := subscription.Next(ctx)
 			if err != nil {
 				return
 			}
-			changesPurges := func(c state.Change) bool { return slices.Contains(c.Keys, purgesKey()) }
-			if !missed && !slices.ContainsFunc(list, changesPurges) {
+			touchesPurges := func(c state.Change) bool { return slices.Contains(c.Keys, purgesKey()) }
+			if !missed && !slices.ContainsFunc(changes, touchesPurges) {
 				continue
 			}
 
@@ -93,7 +93,7 @@ func (n *Node) watchPurges() (follow func(context.Context), err error) {
 				)
 				return
 			}
-			handledID = n.applyPurgesSince(recent, handledID)
+			lastHandledID = n.applyPurgesSince(recent, lastHandledID)
 		}
 	}, err
 }

@@ -166,15 +166,15 @@ func (d *Directory) Allow(name string) (resource.Key, error) {
 // issuance.
 func (d *Directory) AllowOn(port int, name string) (resource.Key, error) {
 	name = canonicalName(name)
-	t := d.table.Load().forPort(port)
-	if e := t.customCertDomain(name, time.Now()); e != nil {
-		if e.err != nil {
-			return resource.Key{}, fmt.Errorf("%w: %s, but %w", ErrOwn, e.res.Key(), e.err)
+	table := d.table.Load().forPort(port)
+	if custom := table.customCertDomain(name, time.Now()); custom != nil {
+		if custom.err != nil {
+			return resource.Key{}, fmt.Errorf("%w: %s, but %w", ErrOwn, custom.res.Key(), custom.err)
 		}
-		return resource.Key{}, fmt.Errorf("%w: %s", ErrOwn, e.res.Key())
+		return resource.Key{}, fmt.Errorf("%w: %s", ErrOwn, custom.res.Key())
 	}
 
-	switch decision, ok := t.decisionFor(name); {
+	switch decision, ok := table.decisionFor(name); {
 	case !ok:
 		return resource.Key{}, ErrNoDomain
 	case decision.allows && strings.IndexByte(name, '_') >= 0:
