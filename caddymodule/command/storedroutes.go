@@ -209,8 +209,8 @@ func markBypassableGuards(routes []storedRoute) {
 	type stepInNamespace struct{ namespace, step string }
 	stepID := func(r storedRoute, s storedStep) stepInNamespace {
 		return stepInNamespace{
-			r.Namespace,
-			strings.Join([]string{s.Policy, s.Module, s.When, string(s.Options)}, "\x00"),
+			namespace: r.Namespace,
+			step:      strings.Join([]string{s.Policy, s.Module, s.When, string(s.Options)}, "\x00"),
 		}
 	}
 

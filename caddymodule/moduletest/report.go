@@ -52,15 +52,17 @@ func (r *Report) File(f File) {
 				r.Style.Paint(codeframe.Gray, formatDuration(test.Took)),
 			)
 		}
-		r.printLogLines(test.Lines, test.Err != nil)
+		testFailed := test.Err != nil
+		r.printLogLines(test.Lines, testFailed)
 	}
 
-	if f.Err != nil {
+	fileFailed := f.Err != nil
+	if fileFailed {
 		r.failed++
 		fmt.Fprintf(r.Out, "  %s the file cannot be run\n", r.Style.Paint(codeframe.Red, "✗"))
 		r.printFailure(f.Path, f.Err)
 	}
-	r.printLogLines(f.Lines, f.Err != nil)
+	r.printLogLines(f.Lines, fileFailed)
 }
 
 // End prints the summary.

@@ -240,10 +240,8 @@ func (d *Directory) ElsewhereOn(port int, key resource.Key, names []string) map[
 	t := d.table.Load().forPort(port)
 	elsewhere := map[string]string{}
 	for _, name := range names {
-		if routingDomain := t.routingDomain(
-			canonicalName(name),
-		); routingDomain != nil &&
-			routingDomain.Namespace != key.Namespace {
+		routingDomain := t.routingDomain(canonicalName(name))
+		if routingDomain != nil && routingDomain.Namespace != key.Namespace {
 			elsewhere[name] = routingDomain.Namespace
 		}
 	}
