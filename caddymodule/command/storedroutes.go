@@ -22,12 +22,13 @@ type storedRoute struct {
 	// matching the other route.
 	guardBypassable bool
 	strictPaths     bool       // the setting of the route's namespace
-	routeModules    moduleList // the modules in the route's field modules
+	routeModules    moduleList // the modules that the route lists in its "modules" field
 
-	// sharesNamespaceWithOtherApp is true if a route of another service, or of none, has a path that begins with
-	// literal text.
+	// sharesNamespaceWithOtherApp is true if the namespace has a route that does not use this route's service, and
+	// whose path begins with literal text.
 	sharesNamespaceWithOtherApp bool
-	// limitSpansLogins is true if a rate limit counts this route's users, and on another route those of another login.
+	// limitSpansLogins is true if one rate limit counts both this route's users and users who authenticate in a
+	// different way on another route.
 	limitSpansLogins bool
 	// allCode has every module that may run for the route, including through an import, a split or a chosen service.
 	allCode moduleList
@@ -87,7 +88,8 @@ func (r storedRoute) hasModuleStep(patterns ...*regexp.Regexp) bool {
 	return r.countSteps(func(s storedStep) bool { return s.Module != "" && s.code.matchAll(patterns...) }) > 0
 }
 
-// hasCode is like hasModuleStep, but includes custom logins and the field modules.
+// hasCode is like hasModuleStep, but also searches the modules that policies run, and those in the route's "modules"
+// field.
 func (r storedRoute) hasCode(patterns ...*regexp.Regexp) bool {
 	return r.routeModules.matchAll(patterns...) ||
 		r.countSteps(func(s storedStep) bool { return s.code.matchAll(patterns...) }) > 0
@@ -123,7 +125,8 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 		}
 	}
 
-	// A namespace has no namespace of its own, so its modules are found by its name.
+	// moduleOf looks up a module in the namespace of the resource that refers to it. If that resource is itself a
+	// namespace, its Namespace is empty and its Name is used.
 	moduleOf := func(referrer resource.Key, module string) storedModule {
 		return modules[resource.MustKind("module").KeyOf(cmp.Or(referrer.Namespace, referrer.Name), module)]
 	}
@@ -215,7 +218,7 @@ func markBypassableGuards(routes []storedRoute) {
 	}
 
 	patternRoutes := map[string]int{}                  // the number of routes with a parameter or wildcard, by namespace
-	patternRoutesWithStep := map[stepInNamespace]int{} // how many of those have a step
+	patternRoutesWithStep := map[stepInNamespace]int{} // the number of such routes that have each step
 	for _, r := range routes {
 		if !strings.ContainsAny(strings.Join(r.Paths, ""), "{*") {
 			continue
@@ -262,7 +265,7 @@ func markSharedLimits(routes []storedRoute) {
 	logins := map[resource.Key][]string{}    // the logins whose users each limit counts
 	routeIndexes := map[resource.Key][]int{} // the routes that each limit applies to
 	for i, r := range routes {
-		var login string
+		var login string // the most recent way to authenticate among the steps so far
 		for _, s := range r.steps {
 			if s.Traits().Identifies {
 				login = s.loginID()
@@ -274,7 +277,8 @@ func markSharedLimits(routes []storedRoute) {
 				continue
 			}
 
-			// A named limit is shared within the namespace. Any other belongs to the resource that lists it.
+			// A limit with a name is shared within the namespace. An unnamed limit belongs to the resource that lists
+			// it.
 			limit := s.owner
 			if name := s.option("name"); name != "" {
 				limit = resource.Key{Namespace: r.Namespace, Name: name}
@@ -285,7 +289,7 @@ func markSharedLimits(routes []storedRoute) {
 	}
 
 	for limit, limitLogins := range logins {
-		if len(slices.Compact(limitLogins)) > 1 { // not all are equal
+		if len(slices.Compact(limitLogins)) > 1 { // the logins are not all equal
 			for _, i := range routeIndexes[limit] {
 				routes[i].limitSpansLogins = true
 			}

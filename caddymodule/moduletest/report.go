@@ -28,7 +28,7 @@ type Report struct {
 	took                    time.Duration
 }
 
-// File prints the results of one file.
+// File prints the results of one file, and adds them to the totals for [Report.End].
 func (r *Report) File(f File) {
 	fmt.Fprintln(r.Out, f.Path)
 	r.took += f.Took

@@ -27,7 +27,8 @@ type purge struct {
 	What []byte `json:"what"`
 }
 
-// Purge broadcasts a purge to the other nodes. It returns once the purge is committed.
+// Purge broadcasts a cache purge to the other nodes. what describes the responses to purge, and is passed unchanged
+// to [Settings.Purge] on each of them. Purge returns once the purge is committed.
 func (n *Node) Purge(ctx context.Context, what []byte) error {
 	if n.settings.Load().Cluster == nil {
 		return nil // a standalone node has no peers
@@ -39,6 +40,7 @@ func (n *Node) Purge(ctx context.Context, what []byte) error {
 			return err
 		}
 		recent = append(recent, purge{ID: rand.Text(), By: n.processID, What: what})
+		// Keep only the newest maxPurges, and write them only if the record has not changed since it was read.
 		data, err := json.Marshal(recent[max(0, len(recent)-maxPurges):])
 		if err != nil {
 			return err
@@ -89,7 +91,7 @@ func (n *Node) watchPurges() (follow func(context.Context), err error) {
 			if err != nil {
 				n.logger().Error(
 					"failed to read the store; cache purges from other nodes are no longer applied", zap.Error(err),
-					event.StateOf("cache purges"),
+					event.StateOf("cache purges"), // marks this task as failing in the node's events
 				)
 				return
 			}
@@ -107,7 +109,8 @@ func (n *Node) applyPurgesSince(recent []purge, handledID string) string {
 	}
 
 	applyPurge := n.settings.Load().Purge
-	// This is 0 if handledID is not in the list.
+	// firstUnseen is 0 if handledID is not in the list: either its purge has been dropped from the list, or no purge
+	// has been handled yet. In the second case, purges can have been dropped only if the list is full.
 	firstUnseen := slices.IndexFunc(recent, func(p purge) bool { return p.ID == handledID }) + 1
 	mayHaveMissedSome := firstUnseen == 0 && (handledID != "" || len(recent) == maxPurges)
 	if mayHaveMissedSome {

@@ -22,7 +22,10 @@ type Opener interface {
 }
 
 // Directory indexes the stored domains. It is safe for concurrent use, and the methods that handshakes and requests
-// call never block. A port selects the domains that list it, and 0 those without ports.
+// call never block.
+//
+// Methods with a port parameter consider only the domains that list that port. Port 0 selects the domains that list
+// no ports.
 type Directory struct {
 	keys           Opener
 	table          atomic.Pointer[tables]
@@ -136,7 +139,7 @@ func certificateWithoutKey(res *resource.Domain) *tls.Certificate {
 var (
 	// ErrNoDomain means that no domain matches the name.
 	ErrNoDomain = errors.New("no domain names it")
-	// ErrNotEach means that the name matches only a wildcard, and the domain allows certificates only for exact
+	// ErrUnderWildcard means that the name matches only a wildcard, and the domain allows certificates only for exact
 	// names.
 	ErrNotEach = errors.New("it is under a wildcard")
 	// ErrOff means that the name's domain disables issuance.
@@ -183,6 +186,8 @@ func (d *Directory) AllowOn(port int, name string) (resource.Key, error) {
 		return decision.res.Key(), nil
 	case decision.res.TLS == resource.TLSOff:
 		return resource.Key{}, fmt.Errorf("%w: %s", ErrOff, decision.res.Key())
+		// "tls each" asks for a certificate for each name under a wildcard, but does not cover a pattern such as
+		// *example.com.
 	case decision.res.TLS == resource.TLSEach:
 		return resource.Key{}, fmt.Errorf("%w of %s that has no dot after its *", ErrNotEach, decision.res.Key())
 	default:
@@ -215,7 +220,8 @@ func (d *Directory) CertificateOn(port int, name string) (cert *tls.Certificate,
 	return nil, resource.Key{}
 }
 
-// Default returns the default certificate, or nil if there is none or if name is to get a certificate of its own.
+// Default returns the default certificate. It returns nil if there is none, if a certificate may be issued for name,
+// or if a domain has a custom certificate for name.
 func (d *Directory) Default(port int, name string) *tls.Certificate {
 	cert := d.table.Load().forPort(port).defaultCert
 	if cert == nil {
@@ -292,9 +298,9 @@ type Domain struct {
 	Exact []string
 	// Prefetch is true if certificates for the names in Exact should be obtained in advance.
 	Prefetch bool
-	// HasOwn is true if the domain has a custom certificate.
+	// HasCustomCert is true if the domain has a custom certificate.
 	HasOwn bool
-	// Own is the parsed custom certificate, or nil if it is absent or unreadable.
+	// CustomCert is the parsed custom certificate, or nil if it is absent or unreadable.
 	Own *x509.Certificate
 	// Err is the reason why the custom certificate is unusable, or nil.
 	Err error
@@ -322,11 +328,12 @@ func (d *Directory) Domains() iter.Seq[Domain] {
 	}
 }
 
+// describe returns the exported view of the entry.
 func (e *entry) describe() Domain {
 	d := Domain{
 		Key:      e.res.Key(),
 		Version:  e.res.Version,
-		Port:     e.res.PortsOrZero()[0], // the ports, or 0 if it has none
+		Port:     e.res.PortsOrZero()[0], // never empty: it is [0] for a domain without ports
 		TLS:      e.res.TLS,
 		Prefetch: e.res.Prefetch,
 		HasOwn:   e.res.Cert != "",
