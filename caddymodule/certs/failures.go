@@ -145,8 +145,8 @@ const storeRetryDelay = 10 * time.Second
 // onFailed records that the given issuers failed to issue or renew the certificate for name, and starts a backoff. If
 // the CA has reported a rate limit, the backoff may cover a whole group of names.
 func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err error) {
-	domain, denied := k.Allow(name)
-	if denied != nil {
+	domain, notCoveredErr := k.Allow(name)
+	if notCoveredErr != nil {
 		return // no domain has the name, so it is Caddy's own
 	}
 
@@ -160,13 +160,13 @@ func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err e
 	k.refreshFromStorage(ctx, storage, name)
 
 	now := time.Now()
-	version := k.domainVersion(domain)
+	domainVersion := k.domainVersion(domain)
 	if resource.IsTemporary(err) {
-		k.issuances.RecordLocalRefusal(name, now, err.Error(), now.Add(storeRetryDelay), version)
+		k.issuances.RecordLocalRefusal(name, now, err.Error(), now.Add(storeRetryDelay), domainVersion)
 		return
 	}
 
-	failure := domaintls.Failure{Issuers: issuers, Version: version}
+	failure := domaintls.Failure{Issuers: issuers, Version: domainVersion}
 	failure.Problem, failure.Type = problemOf(err)
 	// The scope is the name itself, or the group of names to which the CA's rate limit applies.
 	scope := domaintls.ScopeOf(name, failure.Type, failure.Problem)

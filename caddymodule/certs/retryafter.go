@@ -32,12 +32,12 @@ func exposeRetryAfter(app *caddytls.TLS) {
 				continue
 			}
 
-			client := private.Client(acme.GetACMEIssuer())
-			if client == nil {
+			httpClient := private.Client(acme.GetACMEIssuer())
+			if httpClient == nil {
 				continue
 			}
-			if _, wrapped := client.Transport.(retryAfterTransport); !wrapped {
-				client.Transport = retryAfterTransport{client.Transport}
+			if _, wrapped := httpClient.Transport.(retryAfterTransport); !wrapped {
+				httpClient.Transport = retryAfterTransport{httpClient.Transport}
 			}
 		}
 	}

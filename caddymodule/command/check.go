@@ -27,7 +27,7 @@ const (
 
 // checkCommand validates resource files as a server would.
 func checkCommand() *cobra.Command {
-	var paths, env, envfiles []string
+	var paths, envNames, envfiles []string
 	options := lint.Options{Strictness: lint.Strict}
 	cmd := &cobra.Command{
 		Use: "check [-f <file>…]", Short: "Validate resource files and modules, or a backup", GroupID: cli.GroupAuthors,
@@ -60,7 +60,7 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 				warningPrinter(cmd)(envWarnings)
 			})
 			if err == nil {
-				err = runCheck(cmd, paths, env, namespace, options)
+				err = runCheck(cmd, paths, envNames, namespace, options)
 			}
 			// In 0.4.0, the warnings about an environment file failed apply --strict, but not check.
 			if err == nil && len(envWarnings) > 0 && options.Strictness == lint.StrictAll {
@@ -74,7 +74,7 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 		&paths, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', backup, or -; may be repeated",
 	)
 	cmd.Flags().StringSliceVar(
-		&env, "env", nil,
+		&envNames, "env", nil,
 		"environment `variable` that {env.…} may expand in any value, and that modules can read; may be repeated",
 	)
 	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfileUsage)
@@ -92,7 +92,7 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 
 // runCheck validates the resource files at paths, or a single backup, and prints the findings. env names the variables
 // that the files may expand, and namespace is the value of -n.
-func runCheck(cmd *cobra.Command, paths, env []string, namespace string, options lint.Options) error {
+func runCheck(cmd *cobra.Command, paths, envNames []string, namespace string, options lint.Options) error {
 	stdin := bufio.NewReader(cmd.InOrStdin())
 	cmd.SetIn(stdin)
 
@@ -105,11 +105,11 @@ func runCheck(cmd *cobra.Command, paths, env []string, namespace string, options
 		case fileIsBackup && cmd.Flags().Changed(settingsFlag):
 			return fmt.Errorf("%s is a backup, which contains its namespaces: omit --%s", name, settingsFlag)
 		case fileIsBackup:
-			return checkBackup(cmd, name, env, options)
+			return checkBackup(cmd, name, envNames, options)
 		}
 	}
 
-	files, warnings, err := validateFiles(cmd, paths, env, namespace)
+	files, warnings, err := validateFiles(cmd, paths, envNames, namespace)
 	warnings = append(warnings, manifest.UnreadFileWarnings(paths)...) // warn of files that were not read
 	filesNamed := cmd.Flags().NArg() > 0 || cmd.Flags().Changed("file")
 	if err == nil && len(files.Kinds) == 0 && !filesNamed {
@@ -182,11 +182,11 @@ func exitErrorFor(all []finding, options lint.Options) error {
 
 // validateFiles reads the files at paths and validates their resources against an empty store.
 func validateFiles(
-	cmd *cobra.Command, paths, env []string, namespace string,
+	cmd *cobra.Command, paths, envNames []string, namespace string,
 ) (files manifest.Files, warnings lint.Findings, err error) {
 	reader := manifest.Reader{
 		Env:             os.LookupEnv, //nolint:forbidigo // secrets may refer to environment variables
-		Listed:          env,
+		Listed:          envNames,
 		Namespace:       namespace,
 		Stdin:           cmd.InOrStdin(),
 		WithoutSecrets:  true,
@@ -198,7 +198,7 @@ func validateFiles(
 		return files, nil, err
 	}
 
-	app, err := newValidator(env)
+	app, err := newValidator(envNames)
 	if err != nil {
 		return files, nil, err
 	}
@@ -227,9 +227,9 @@ func validateFiles(
 
 // newValidator returns an in-memory dgate app for validating resources. The app is provisioned but never started. env
 // names the environment variables that modules may read.
-func newValidator(env []string) (dgateapp.Validator, error) {
+func newValidator(envNames []string) (dgateapp.Validator, error) {
 	// Only the server knows which directives it enables.
-	options, err := json.Marshal(map[string]any{"storage": "memory", "env": env, "directives": []string{"*"}})
+	options, err := json.Marshal(map[string]any{"storage": "memory", "env": envNames, "directives": []string{"*"}})
 	if err != nil {
 		return nil, err
 	}

@@ -50,7 +50,7 @@ func initCommand() *cobra.Command {
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			names, err := writeProject(args[0])
+			fileNames, err := writeProject(args[0])
 			if err != nil {
 				return err
 			}
@@ -63,12 +63,12 @@ func initCommand() *cobra.Command {
 			case err != nil:
 				return err
 			default:
-				names = append(names, ".gitignore")
+				fileNames = append(fileNames, ".gitignore")
 			}
 
 			_, err = fmt.Fprintf(
 				cmd.OutOrStdout(),
-				"%s has %s\n%s\nnext:\n%s", args[0], strings.Join(names, ", "), note, nextCommands(args[0]),
+				"%s has %s\n%s\nnext:\n%s", args[0], strings.Join(fileNames, ", "), note, nextCommands(args[0]),
 			)
 			fmt.Fprint(cmd.ErrOrStderr(), howToDeploy)
 			return err
@@ -88,8 +88,8 @@ func nextCommands(dir string) string {
 // writeProject writes the files of a new project to dir and returns their names. If any of them already exists, it
 // fails without writing anything.
 func writeProject(dir string) (names []string, err error) {
-	files := map[string][]byte{declarationsFile: []byte(types.Declarations + types.Edition2027)}
-	if files[schemas.FileName], err = schemas.File(); err != nil {
+	contents := map[string][]byte{declarationsFile: []byte(types.Declarations + types.Edition2027)}
+	if contents[schemas.FileName], err = schemas.File(); err != nil {
 		return nil, err
 	}
 	entries, err := template.ReadDir("template")
@@ -97,13 +97,13 @@ func writeProject(dir string) (names []string, err error) {
 		return nil, err
 	}
 	for _, entry := range entries {
-		if files[entry.Name()], err = template.ReadFile("template/" + entry.Name()); err != nil {
+		if contents[entry.Name()], err = template.ReadFile("template/" + entry.Name()); err != nil {
 			return nil, err
 		}
 		names = append(names, entry.Name())
 	}
 	// The template has the word PROJECT in place of the project's name.
-	files["resources.yaml"] = bytes.Replace(files["resources.yaml"], []byte("PROJECT"), []byte(projectName(dir)), 1)
+	contents["resources.yaml"] = bytes.Replace(contents["resources.yaml"], []byte("PROJECT"), []byte(projectName(dir)), 1)
 	names = append(names, declarationsFile, schemas.FileName)
 
 	var existing []string
@@ -124,7 +124,7 @@ func writeProject(dir string) (names []string, err error) {
 		return nil, err
 	}
 	for _, name := range names {
-		if err := writeNewFile(filepath.Join(dir, name), files[name]); err != nil {
+		if err := writeNewFile(filepath.Join(dir, name), contents[name]); err != nil {
 			return nil, err
 		}
 	}
