@@ -171,18 +171,18 @@ func readyz(c *call) (*reply, error) {
 	defer cancel()
 
 	// Call Ready before Status, because Ready may wait for modules to compile and Status reports the result.
-	err := c.app.Ready(ctx)
+	readyErr := c.app.Ready(ctx)
 	status, statusErr := c.app.Status(c.r.Context())
 	if statusErr != nil {
 		return c.notReady(statusErr), nil
 	}
-	if err == nil && status.Leader == "" {
-		err = resource.Errorf(resource.NoLeader, "")
+	if readyErr == nil && status.Leader == "" {
+		readyErr = resource.Errorf(resource.NoLeader, "")
 	}
 
 	rep := jsonReply(http.StatusOK, health{Status: "ok", Version: c.app.Version()})
-	if err != nil {
-		rep = c.notReady(err)
+	if readyErr != nil {
+		rep = c.notReady(readyErr)
 	} else if len(status.SelfCheck.Checks()) > 0 {
 		// The self-check found faults, but Ready succeeded, which means that no peer is healthier. Respond with 200,
 		// because repairing a fault may require a write through this node.

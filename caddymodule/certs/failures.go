@@ -95,7 +95,8 @@ func (k *Keeper) pruneFailures(ctx context.Context, storage certmagic.Storage, n
 		return
 	}
 
-	keys, err := storage.List(ctx, failuresPrefix, false)
+	const recursive = false
+	keys, err := storage.List(ctx, failuresPrefix, recursive)
 	if err != nil {
 		return // no failures are stored, or storage is unavailable
 	}
@@ -151,8 +152,9 @@ func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err e
 	}
 
 	problem, _ := problemOf(err)
-	defer k.reportResult(name, errors.New(problem)) // deferred until the old certificate is recorded
-	k.limiter.ReleaseFailedOrder(name)              // the next order for the name counts again
+	// reportResult must run after refreshFromStorage, because it looks up the certificate that the name has now.
+	defer k.reportResult(name, errors.New(problem))
+	k.limiter.ReleaseFailedOrder(name) // a retry will count as a new order against DGate's own rate limits
 
 	ctx, cancel := context.WithTimeout(context.Background(), failureTimeout)
 	defer cancel()

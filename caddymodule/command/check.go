@@ -109,15 +109,15 @@ func runCheck(cmd *cobra.Command, paths, envNames []string, namespace string, op
 		}
 	}
 
-	files, warnings, err := validateFiles(cmd, paths, envNames, namespace)
-	warnings = append(warnings, manifest.UnreadFileWarnings(paths)...) // warn of files that were not read
+	files, warnings, validationErr := validateFiles(cmd, paths, envNames, namespace)
+	warnings = append(warnings, manifest.UnreadFileWarnings(paths)...)
 	filesNamed := cmd.Flags().NArg() > 0 || cmd.Flags().Changed("file")
-	if err == nil && len(files.Kinds) == 0 && !filesNamed {
+	if validationErr == nil && len(files.Kinds) == 0 && !filesNamed {
 		warningPrinter(cmd)(options.WithoutAccepted(warnings))
 		return cli.Exit(exitErrors, "no resource files in this directory; specify them with -f <file>")
 	}
 
-	err = printReport(cmd, findingsOf(files.Resources, warnings, err), len(files.Resources), options)
+	exitErr := printReport(cmd, findingsOf(files.Resources, warnings, validationErr), len(files.Resources), options)
 	if len(files.Projects) > 0 && refersToUnlisted(files.Resources) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "if another project has the missing resources, add its files with -f")
 	}
@@ -126,7 +126,7 @@ func runCheck(cmd *cobra.Command, paths, envNames []string, namespace string, op
 			cmd.ErrOrStderr(), "not checked, because they have no value here: %s\n", strings.Join(files.Missing, ", "),
 		)
 	}
-	return err
+	return exitErr
 }
 
 // refersToUnlisted reports whether a resource refers to an unlisted one, other than its namespace.
@@ -212,7 +212,8 @@ func validateFiles(
 		return files, nil, fmt.Errorf("--%s: %w", settingsFlag, err)
 	}
 	if settings != nil { // otherwise, only the server knows the guards of the namespace
-		if err := checkGuardsAgainstNamespace(files, resources[0]); err != nil { // the namespace was put first
+		flagNamespace := resources[0] // withFlagNamespace has put it first
+		if err := checkGuardsAgainstNamespace(files, flagNamespace); err != nil {
 			return files, nil, err
 		}
 	}
