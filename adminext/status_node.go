@@ -184,8 +184,8 @@ func readyz(c *call) (*reply, error) {
 	if readyErr != nil {
 		rep = c.notReady(readyErr)
 	} else if len(status.SelfCheck.Checks()) > 0 {
-		// The self-check found faults, but Ready succeeded, which means that no peer is healthier. Respond with 200,
-		// because repairing a fault may require a write through this node.
+		// The self-check has found faults. Ready succeeds despite faults only if no peer is healthier than this node.
+		// Respond with 200, because repairing a fault may require a write through this node.
 		rep = jsonReply(http.StatusOK, health{
 			Status:  adminapi.Degraded,
 			Error:   adminapi.SelfCheckFailed(status.SelfCheck.Checks()),

@@ -122,8 +122,8 @@ func (k *Keeper) onObtained(storage certmagic.Storage, name string) {
 }
 
 // reportResult records the result of an issuance as an event in the namespace of the name's domain. Caddy itself logs
-// the result. A failure also ends when no domain has the name any more, or when this node sees a certificate that
-// another node has obtained.
+// the result. The event log also treats a failure as over once no domain covers the name, or once this node sees a
+// certificate that another node has obtained.
 func (k *Keeper) reportResult(name string, err error) {
 	domain, denied := k.Allow(name)
 	if denied != nil {
@@ -148,7 +148,7 @@ const storeRetryDelay = 10 * time.Second
 func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err error) {
 	domain, notCoveredErr := k.Allow(name)
 	if notCoveredErr != nil {
-		return // no domain has the name, so it is Caddy's own
+		return // no DGate domain covers the name, so it belongs to Caddy's own configuration
 	}
 
 	problem, _ := problemOf(err)
@@ -158,12 +158,12 @@ func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err e
 
 	ctx, cancel := context.WithTimeout(context.Background(), failureTimeout)
 	defer cancel()
-	// Record the old certificate now, so that it is not mistaken for a new one later.
+	// Record the existing certificate, if any, so that it is not mistaken for a newly issued one later.
 	k.refreshFromStorage(ctx, storage, name)
 
 	now := time.Now()
 	domainVersion := k.domainVersion(domain)
-	if resource.IsTemporary(err) {
+	if resource.IsTemporary(err) { // the store has failed, not the CA
 		k.issuances.RecordLocalRefusal(name, now, err.Error(), now.Add(storeRetryDelay), domainVersion)
 		return
 	}
@@ -180,7 +180,7 @@ func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err e
 	}
 
 	record := k.issuances.RecordFailure(scope, now, failure)
-	// A name that a domain lists exactly also gets its own copy of the group's failure.
+	// A name that a domain lists exactly, and not only by wildcard, also gets its own copy of the group's failure.
 	if scope != name && k.Exact(name) {
 		k.issuances.MergeFailure(name, record)
 	}
@@ -214,7 +214,7 @@ func (k *Keeper) refreshFromStorage(ctx context.Context, storage certmagic.Stora
 func (k *Keeper) onObtaining(storage certmagic.Storage, name string, skipBackoff bool) error {
 	domain, err := k.Allow(name)
 	if err != nil {
-		return nil // no domain has the name, so it is Caddy's own
+		return nil // no DGate domain covers the name, so it belongs to Caddy's own configuration
 	}
 
 	if !skipBackoff {

@@ -68,6 +68,7 @@ func (t retryAfterTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 		return nil, err
 	}
 
+	// Serve the rewritten problem, followed by whatever was beyond the read limit.
 	resp.Body = struct {
 		io.Reader
 		io.Closer

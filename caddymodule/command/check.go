@@ -62,7 +62,7 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 			if err == nil {
 				err = runCheck(cmd, paths, envNames, namespace, options)
 			}
-			// In 0.4.0, the warnings about an environment file failed apply --strict, but not check.
+			// For compatibility with 0.4.0, warnings about an environment file fail the check only with --strict=all.
 			if err == nil && len(envWarnings) > 0 && options.Strictness == lint.StrictAll {
 				return cli.Exit(exitWarnings, "")
 			}
@@ -90,9 +90,10 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 	return cmd
 }
 
-// runCheck validates the resource files at paths, or a single backup, and prints the findings. env names the variables
-// that the files may expand, and namespace is the value of -n.
+// runCheck validates the resource files at paths, or a single backup, and prints the findings. envNames lists the
+// environment variables that the files may expand, and namespace is the value of -n.
 func runCheck(cmd *cobra.Command, paths, envNames []string, namespace string, options lint.Options) error {
+	// Buffer stdin, so that isBackup can peek at it without consuming it.
 	stdin := bufio.NewReader(cmd.InOrStdin())
 	cmd.SetIn(stdin)
 
@@ -226,10 +227,10 @@ func validateFiles(
 	return files, warnings, err
 }
 
-// newValidator returns an in-memory dgate app for validating resources. The app is provisioned but never started. env
-// names the environment variables that modules may read.
+// newValidator returns an in-memory dgate app for validating resources. The app is provisioned but never started.
+// envNames lists the environment variables that modules may read.
 func newValidator(envNames []string) (dgateapp.Validator, error) {
-	// Only the server knows which directives it enables.
+	// Allow all Caddy directives, because only the real server knows which ones it enables.
 	options, err := json.Marshal(map[string]any{"storage": "memory", "env": envNames, "directives": []string{"*"}})
 	if err != nil {
 		return nil, err
