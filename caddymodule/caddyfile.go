@@ -21,9 +21,9 @@ func init() { httpcaddyfile.RegisterGlobalOption("dgate", parseApp) }
 // parseApp parses the global option. A second block is merged into the first.
 func parseApp(d *caddyfile.Dispenser, existing any) (any, error) {
 	a := new(App)
-	before, ok := existing.(httpcaddyfile.App)
+	earlierBlock, ok := existing.(httpcaddyfile.App)
 	if ok {
-		if err := json.Unmarshal(before.Value, a); err != nil {
+		if err := json.Unmarshal(earlierBlock.Value, a); err != nil {
 			return nil, err
 		}
 	}
@@ -32,12 +32,12 @@ func parseApp(d *caddyfile.Dispenser, existing any) (any, error) {
 	}
 
 	a.ResourcesDigest = digestResources(a.Resources, a.bundleCache())
-	after := caddyconfig.JSON(a, nil)
-	if options := replacedOptions(before.Value, after); len(options) > 0 {
+	mergedJSON := caddyconfig.JSON(a, nil)
+	if options := replacedOptions(earlierBlock.Value, mergedJSON); len(options) > 0 {
 		caddy.Log().Named("dgate").Warn("this dgate block replaces options of an earlier one; give each of them once",
 			zap.Strings("options", options), zap.String("file", d.File()), zap.Int("line", d.Line()))
 	}
-	return httpcaddyfile.App{Name: "dgate", Value: after}, nil
+	return httpcaddyfile.App{Name: "dgate", Value: mergedJSON}, nil
 }
 
 // replacedOptions returns the options that lose their value between two JSON encodings of the app. Options whose values

@@ -202,7 +202,7 @@ func (a *App) storeFilesWithRetries(ctx context.Context, mode change.LoadMode) (
 // If hasLoadRecord is false, a rolling upgrade has kept the record from being stored, and it is written once the
 // upgrade completes. The record is also rewritten whenever a backup is restored, because that replaces the data keys
 // that encrypt it. restoreID is the ID of the last restore that the caller saw.
-func (a *App) maintainLoadRecord(ctx context.Context, hasLoadRecord bool, restoreID string) error {
+func (a *App) maintainLoadRecord(ctx context.Context, hasLoadRecord bool, seenRestoreID string) error {
 	if len(a.fileResources) == 0 {
 		return nil
 	}
@@ -214,9 +214,9 @@ func (a *App) maintainLoadRecord(ctx context.Context, hasLoadRecord bool, restor
 		// The upgrade is complete when the feature level that all nodes support has reached the one that the files
 		// need.
 		justUpgraded := !hasLoadRecord && db.UsedFeatureLevel() >= a.files.Level()
-		last := a.lastRestoreID()
-		if justUpgraded || (hasLoadRecord && last != restoreID) {
-			restoreID = last
+		latestRestoreID := a.lastRestoreID()
+		if justUpgraded || (hasLoadRecord && latestRestoreID != seenRestoreID) {
+			seenRestoreID = latestRestoreID
 			hasLoadRecord, err = a.storeFilesWithRetries(ctx, change.RecordOnly)
 		}
 		if err == nil && justUpgraded && len(a.files.Projects) > 0 { // the projects can adopt their resources now

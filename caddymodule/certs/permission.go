@@ -75,17 +75,17 @@ func (p *Permission) CertificateAllowed(ctx context.Context, name string) error 
 		return err
 	}
 
-	k := p.app.Certs()
-	err := k.admitCertificate(ctx, p.storage, name)
+	keeper := p.app.Certs()
+	err := keeper.admitCertificate(ctx, p.storage, name)
 	if err == nil {
 		return nil
 	}
 
-	limited, isLimited := errors.AsType[*domaintls.LimitError](err)
-	if isLimited && k.limitWarnings.claimWarning(limited.Refusal, time.Now()) {
+	limitErr, isLimited := errors.AsType[*domaintls.LimitError](err)
+	if isLimited && keeper.limitWarnings.claimWarning(limitErr.Refusal, time.Now()) {
 		p.logger.Warn("certificate issuance limit reached",
-			zap.String("name", name), zap.String("namespace", limited.Namespace), zap.String("limit", limited.Limit),
-			zap.Int("allowed", limited.Bound), zap.Time("until", limited.Until),
+			zap.String("name", name), zap.String("namespace", limitErr.Namespace), zap.String("limit", limitErr.Limit),
+			zap.Int("allowed", limitErr.Bound), zap.Time("until", limitErr.Until),
 			zap.String(
 				"note",
 				"further names are counted by the metric dgate_domain_certificates_refused_total, and logged once a minute",

@@ -96,8 +96,8 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 // findFreeAddress returns addr if it is free to listen on. Otherwise it tries the following 100 ports, unless the user
 // chose addr explicitly.
 func findFreeAddress(addr string, isExplicit bool) (string, error) {
-	host, text, err := net.SplitHostPort(addr)
-	port, portErr := strconv.Atoi(text)
+	host, portText, err := net.SplitHostPort(addr)
+	port, portErr := strconv.Atoi(portText)
 	if err != nil || portErr != nil {
 		return "", fmt.Errorf("%q is not an address such as %s", addr, devSite)
 	}

@@ -26,7 +26,7 @@ const (
 
 // testCommand returns `caddy dgate test`, which runs the tests of modules.
 func testCommand() *cobra.Command {
-	var t testOptions
+	var opts testOptions
 	var envfiles []string
 	cmd := &cobra.Command{
 		Use: "test [file or directory...]", Short: "Run module tests without a server", GroupID: cli.GroupAuthors,
@@ -40,23 +40,23 @@ func testCommand() *cobra.Command {
 			}
 
 			var err error
-			if t.Env, err = loadEnvFiles(envfiles, warningPrinter(cmd)); err != nil {
+			if opts.Env, err = loadEnvFiles(envfiles, warningPrinter(cmd)); err != nil {
 				return cli.Exit(exitMisuse, err.Error())
 			}
 			if !cmd.Flags().Changed("envfile") {
-				t.envOf = func(file string) map[string]string {
+				opts.envOf = func(file string) map[string]string {
 					return readProjectEnv(findEnvFile(filepath.Dir(file), foldersOf(args)), warningPrinter(cmd))
 				}
 			}
-			return t.run(cmd, args)
+			return opts.run(cmd, args)
 		},
 	}
 
-	cmd.Flags().StringVar(&t.Filter, "filter", "", "run only tests whose names contain this string")
-	t.Timeout = 10 * time.Second
-	cmd.Flags().Var((*duration.Flag)(&t.Timeout), "timeout", "timeout for each test")
-	cmd.Flags().StringVar(&t.junitFile, "junit", "", "also write the results to this `file` as JUnit XML")
-	cmd.Flags().BoolVarP(&t.watch, "watch", "w", false, "run tests again when files change, until Ctrl+C")
+	cmd.Flags().StringVar(&opts.Filter, "filter", "", "run only tests whose names contain this string")
+	opts.Timeout = 10 * time.Second
+	cmd.Flags().Var((*duration.Flag)(&opts.Timeout), "timeout", "timeout for each test")
+	cmd.Flags().StringVar(&opts.junitFile, "junit", "", "also write the results to this `file` as JUnit XML")
+	cmd.Flags().BoolVarP(&opts.watch, "watch", "w", false, "run tests again when files change, until Ctrl+C")
 	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfileUsage)
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cli.Exit(exitMisuse, err.Error()) })
 	return cmd
@@ -86,28 +86,28 @@ func (t testOptions) run(cmd *cobra.Command, paths []string) error {
 }
 
 // runOnce runs the named test files and prints their results. The returned error carries the exit code.
-func (t testOptions) runOnce(ctx context.Context, out io.Writer, names []string) error {
+func (t testOptions) runOnce(ctx context.Context, out io.Writer, testFiles []string) error {
 	report := moduletest.Report{Out: out, Style: styleOf(out)}
-	var files []moduletest.File
-	for _, name := range names {
+	var results []moduletest.File
+	for _, name := range testFiles {
 		if t.envOf != nil {
 			t.Env = t.envOf(name)
 		}
-		file := t.Run(ctx, name)
+		result := t.Run(ctx, name)
 		if ctx.Err() != nil {
 			return cli.Exit(exitInterrupted, "")
 		}
-		report.File(file)
-		files = append(files, file)
+		report.File(result)
+		results = append(results, result)
 	}
 
 	if report.Empty() {
-		return cli.Exit(exitMisuse, moduletest.None(names, t.Filter).Error()) // None explains why no test was run
+		return cli.Exit(exitMisuse, moduletest.None(testFiles, t.Filter).Error()) // None explains why no test was run
 	}
 
 	report.End()
 	if t.junitFile != "" {
-		if err := moduletest.WriteJUnit(t.junitFile, files); err != nil {
+		if err := moduletest.WriteJUnit(t.junitFile, results); err != nil {
 			return cli.Exit(exitMisuse, err.Error())
 		}
 	}
