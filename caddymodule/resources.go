@@ -113,7 +113,8 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 		mode = change.Reloaded
 	}
 
-	log := a.node.Events().Watch(a.logger).With(event.StateOf(filesTask)) // its errors also mark the task as failing
+	// An error that is written to this logger also marks filesTask as failing.
+	log := a.node.Events().Watch(a.logger).With(event.StateOf(filesTask))
 	hasLoadRecord, err := a.storeResourceFiles(ctx, mode)
 
 	if mode == change.Edited && a.conflictsOnlyWithStore(ctx, err) {
@@ -265,9 +266,8 @@ func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) (rec
 
 	writer := a.Writer()
 	writer.Modules = a.moduleHashes
-	loaded, err := writer.Load(
-		state.WithOrigin(ctx, state.Origin{Source: "file"}), a.node.Store.Status().ID, files, mode,
-	)
+	nodeID := a.node.Store.Status().ID
+	loaded, err := writer.Load(state.WithOrigin(ctx, state.Origin{Source: "file"}), nodeID, files, mode)
 	if !resource.IsTemporary(err) {
 		a.logSkipped(loaded.Skipped)
 	}

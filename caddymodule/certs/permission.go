@@ -161,7 +161,8 @@ func (k *Keeper) reserveNewOrder(
 	isExactName := k.Exact(name)
 	if !k.awaitLeader(ctx, storage) {
 		if isExactName {
-			k.issuances.RecordLocalRefusal(name, now, errNoLeader.Error(), now, k.domainVersion(domain))
+			retryAt := now // this refusal causes no backoff
+			k.issuances.RecordLocalRefusal(name, now, errNoLeader.Error(), retryAt, k.domainVersion(domain))
 		}
 		return errNoLeader
 	}
