@@ -18,7 +18,8 @@ import (
 
 func init() { httpcaddyfile.RegisterGlobalOption("dgate", parseApp) }
 
-// parseApp parses the global option. A second block is merged into the first.
+// parseApp parses the global option "dgate". If the Caddyfile has an earlier dgate block, existing is the result of
+// parsing it, and the two blocks are merged.
 func parseApp(d *caddyfile.Dispenser, existing any) (any, error) {
 	a := new(App)
 	earlierBlock, ok := existing.(httpcaddyfile.App)
@@ -101,7 +102,7 @@ var repeatableOptions = []string{
 //
 // Paths are relative to the Caddyfile, except those of sockets.
 func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
-	d.Next()
+	d.Next() // consume the option's name
 	if d.NextArg() {
 		return d.Errf("dgate takes a block, not %q", d.Val())
 	}

@@ -99,15 +99,17 @@ func expandPlaceholders(option string, values []string) ([]string, error) {
 	return expanded, nil
 }
 
-// filesTask names the task in the node's events that fails for as long as Caddy runs without the resources of its
-// files.
+// filesTask is the name under which the node's events report on loading the resource files. The task counts as failing
+// for as long as Caddy runs without the resources of those files.
 const filesTask = "resource files"
 
 // applyResourceFiles applies the resources from the resource files to the store. If the store has no leader or no
-// space, the node serves the previously stored resources and retries in the background.
+// space, the node serves the previously stored resources and retries in the background. A returned error makes Caddy
+// reject the configuration.
 func (a *App) applyResourceFiles(ctx context.Context) error {
 	restoreID := a.lastRestoreID()
-	// A start applies only new and edited resources. A reload also restores those that were changed in the store.
+	// A start applies only new and edited resources. A reload, which finds the node running, also restores those that
+	// were changed in the store.
 	mode := change.Edited
 	if a.node.Running() {
 		mode = change.Reloaded
@@ -134,7 +136,7 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 	}
 
 	switch {
-	case resource.IsTemporary(err): // a temporary error, so the load is retried below
+	case resource.IsTemporary(err): // the load is retried below
 		log.Error("resource files are not stored yet", zap.Error(err))
 	case err != nil:
 		return err
@@ -145,7 +147,8 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 		}
 	}
 
-	// In the background, retry a load that has failed, and then keep the record of the applied files up to date.
+	// In the background, retry a load that has failed, and then keep the load record (which versions of the files were
+	// applied) up to date.
 	background, stop := context.WithCancel(a.ctx)
 	a.stopBackground = stop
 	a.background.Go(func() {
@@ -196,13 +199,13 @@ func (a *App) storeFilesWithRetries(ctx context.Context, mode change.LoadMode) (
 	}
 }
 
-// maintainLoadRecord updates the load record, which tells the next start which versions of the resource files were
-// already applied. It runs until ctx ends. It applies the files only after an upgrade, so that their projects adopt
-// their resources.
+// maintainLoadRecord keeps the load record up to date until ctx ends. That record tells the next start which versions
+// of the resource files were already applied. It has to be written in two cases:
 //
-// If hasLoadRecord is false, a rolling upgrade has kept the record from being stored, and it is written once the
-// upgrade completes. The record is also rewritten whenever a backup is restored, because that replaces the data keys
-// that encrypt it. restoreID is the ID of the last restore that the caller saw.
+//   - A rolling upgrade completes. While some nodes are too old, the record cannot be stored, and hasLoadRecord is
+//     false. Only in this case are the files applied too, so that their projects take ownership of their resources.
+//   - A backup is restored, because that replaces the data keys that encrypt the record. seenRestoreID is the ID of
+//     the last restore that the caller saw.
 func (a *App) maintainLoadRecord(ctx context.Context, hasLoadRecord bool, seenRestoreID string) error {
 	if len(a.fileResources) == 0 {
 		return nil
@@ -220,7 +223,7 @@ func (a *App) maintainLoadRecord(ctx context.Context, hasLoadRecord bool, seenRe
 			seenRestoreID = latestRestoreID
 			hasLoadRecord, err = a.storeFilesWithRetries(ctx, change.RecordOnly)
 		}
-		if err == nil && justUpgraded && len(a.files.Projects) > 0 { // the projects can adopt their resources now
+		if err == nil && justUpgraded && len(a.files.Projects) > 0 { // the projects can own their resources now
 			hasLoadRecord, err = a.storeFilesWithRetries(ctx, change.Edited)
 		}
 		if err == nil {
@@ -255,8 +258,8 @@ func (a *App) lastRestoreID() string {
 	return last.ID
 }
 
-// storeResourceFiles applies the resource files to the store, and logs any resources that were skipped. recorded
-// reports whether the store has a record of the applied versions; see [App.maintainLoadRecord].
+// storeResourceFiles applies the resource files to the store, and logs the warnings and any resources that were
+// skipped. recorded reports whether the store has a record of the applied versions; see [App.maintainLoadRecord].
 func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
 	files := a.files
 	files.Listed = withFileNames(a.fileResources)
@@ -275,13 +278,14 @@ func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) (rec
 		return false, a.locateError(err)
 	}
 
-	// Mark the task as working. Set reports whether it had been failing.
+	// A nil error marks the task as working. The result is true if the task had been failing.
 	applied := mode == change.Edited || mode == change.Reloaded
 	if applied && a.node.Events().Set(event.Subject{Task: filesTask}, nil, nil) {
 		a.logger.Info("resource files are stored now")
 	}
 
-	// writer.Load checks only what has changed, but a credential that could be guessed deserves a warning every time.
+	// The writer checks only what has changed, but a credential that could be guessed deserves a warning every time. So
+	// the writer's warnings of that rule are replaced by those for all resources.
 	warnings := slices.DeleteFunc(loaded.Warnings, func(f lint.Finding) bool {
 		return f.Rule == lint.GuessableCredential
 	})
@@ -309,8 +313,8 @@ func (a *App) rereadResourceFiles() (node string, listed []change.Listed, err er
 	return a.node.Store.Status().ID, withFileNames(files.Resources), err
 }
 
-// logSkipped warns, once per file, about resources that were not applied because their stored versions were changed
-// or deleted after the file was last applied.
+// logSkipped warns, once per file, about resources that were not applied because their stored versions were changed or
+// deleted after the file was last applied. Each warning includes a command that applies them anyway.
 func (a *App) logSkipped(skipped []change.Listed) {
 	byFile := map[string][]string{}
 	projectOf := map[string]string{}
@@ -321,7 +325,7 @@ func (a *App) logSkipped(skipped []change.Listed) {
 
 	for _, file := range slices.Sorted(maps.Keys(byFile)) {
 		command := "dgate-cli apply -f " + file
-		if len(a.projectFiles) == 1 { // another file may declare the project
+		if len(a.projectFiles) == 1 { // all files are needed, since another one may declare the project
 			command = "dgate-cli apply -f " + strings.Join(a.Resources, " -f ")
 		} else if files := a.projectFiles[projectOf[file]]; files != nil { // apply takes one project at a time
 			command = "dgate-cli apply -f " + strings.Join(files, " -f ")

@@ -119,8 +119,9 @@ func (k *Keeper) admitCertificate(ctx context.Context, storage certmagic.Storage
 		k.cancelHandshakeIfIssuanceFails(ctx, storage, name)
 	}
 
-	// Remember that a domain has provided this certificate. Caddy may keep serving it after the domain is gone, and
-	// [Keeper.Misdirected] then recognizes such requests. That applies only to domains without ports.
+	// Caddy may keep serving the certificate after its domain is deleted. Granted records that a domain has provided
+	// it, so that [Keeper.Misdirected] can recognize requests for the name then. Names that are allowed only by domains
+	// with specific ports are not recorded.
 	if !k.isAllowedOnlyOnPorts(name) {
 		k.Granted(name)
 	}
@@ -157,7 +158,8 @@ func (k *Keeper) reserveNewOrder(
 		return &backoffError{record}
 	}
 
-	// Clients can make up any number of names under a wildcard, so rejections are recorded only for exact names.
+	// Refusals are recorded only for names that a domain lists literally, because clients can make up any number of
+	// names under a wildcard.
 	isExactName := k.Exact(name)
 	if !k.awaitLeader(ctx, storage) {
 		if isExactName {

@@ -94,7 +94,7 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 }
 
 // findFreeAddress returns addr if it is free to listen on. Otherwise it tries the following 100 ports, unless the user
-// chose addr explicitly.
+// chose addr explicitly. The returned address is not kept open.
 func findFreeAddress(addr string, isExplicit bool) (string, error) {
 	host, portText, err := net.SplitHostPort(addr)
 	port, portErr := strconv.Atoi(portText)
@@ -129,7 +129,7 @@ type dev struct {
 	hasApplied  bool      // whether any version has been applied
 }
 
-// run starts Caddy, and applies the files whenever they change, until the process is interrupted.
+// run starts Caddy, and applies the resource files whenever they change, until the process is interrupted.
 func (d *dev) run(ctx context.Context) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -152,6 +152,7 @@ func (d *dev) run(ctx context.Context) error {
 	if d.admin != devAdmin {
 		d.screen.print("manage it with dgate-cli --admin http://" + d.admin)
 	}
+	// Note the state of the files before applying them, so that the watcher notices an edit in between.
 
 	initialStamps := d.fileStamps()
 	d.apply(ctx)
@@ -198,8 +199,9 @@ func (d *dev) prepareConfig() ([]byte, error) {
 	})
 }
 
-// fileStamps returns the stamps used to detect file changes. They cover the resource files and what those name or
-// import, even outside the directory. Other files are left out, because one of them may be this command's output.
+// fileStamps returns the stamps used to detect file changes. They cover the resource files, and the files that
+// resources name or modules import, even outside the directory. Other files are left out, because one of them may be
+// this command's output.
 func (d *dev) fileStamps() []watch.Stamp {
 	return append(watch.Below(manifest.IsResourceFileName, d.dir), d.imported.Stamps()...)
 }

@@ -43,6 +43,8 @@ func testCommand() *cobra.Command {
 			if opts.Env, err = loadEnvFiles(envfiles, warningPrinter(cmd)); err != nil {
 				return cli.Exit(exitMisuse, err.Error())
 			}
+			// Without --envfile, each test file gets the variables of the environment file that is found for its
+			// folder.
 			if !cmd.Flags().Changed("envfile") {
 				opts.envOf = func(file string) map[string]string {
 					return readProjectEnv(findEnvFile(filepath.Dir(file), foldersOf(args)), warningPrinter(cmd))
@@ -97,7 +99,7 @@ func (t testOptions) runOnce(ctx context.Context, out io.Writer, testFiles []str
 		if ctx.Err() != nil {
 			return cli.Exit(exitInterrupted, "")
 		}
-		report.File(result)
+		report.File(result) // prints the file's results
 		results = append(results, result)
 	}
 
@@ -105,7 +107,7 @@ func (t testOptions) runOnce(ctx context.Context, out io.Writer, testFiles []str
 		return cli.Exit(exitMisuse, moduletest.None(testFiles, t.Filter).Error()) // None explains why no test was run
 	}
 
-	report.End()
+	report.End() // prints the summary
 	if t.junitFile != "" {
 		if err := moduletest.WriteJUnit(t.junitFile, results); err != nil {
 			return cli.Exit(exitMisuse, err.Error())

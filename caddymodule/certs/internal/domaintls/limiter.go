@@ -150,7 +150,7 @@ func (l *Limiter) Take(o Order, now time.Time) error {
 	for _, limit := range limits {
 		orders := l.pruneGroup(group{limit.option, limit.subject}, now)
 		if limit.maxOrders > 0 && len(orders) >= limit.maxOrders {
-			// Another order fits once this one has left the window.
+			// The orders are sorted by age. There is room for a new one when the blocking order has left the window.
 			blocking := orders[len(orders)-limit.maxOrders]
 			e := &LimitError{
 				Refusal: Refusal{Namespace: o.Namespace, Limit: limit.option},
