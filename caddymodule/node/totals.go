@@ -50,17 +50,17 @@ func (n *Node) GatherTotalsIn(ctx context.Context, namespace string, span counts
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
 
-	ids := n.Store.Others()
+	peerIDs := n.Store.Others()
 	request := totalsRequest{Namespace: namespace, To: n.Store.ID(), Span: span}
-	errs := make([]error, len(ids))
+	errs := make([]error, len(peerIDs))
 	var wg sync.WaitGroup
-	for i, id := range ids {
+	for i, id := range peerIDs {
 		wg.Go(func() { errs[i] = n.Store.Ask(ctx, id, totalsSubject, request, nil) })
 	}
 	n.importLegacyCounts()
 	wg.Wait()
 
-	for i, id := range ids {
+	for i, id := range peerIDs {
 		// Only a refused connection shows that a node has stopped. A silent one may be running behind a partition.
 		stopped := errors.Is(errs[i], syscall.ECONNREFUSED) && n.Limiter.HasHandedOver(id)
 		if errs[i] != nil && !stopped {
@@ -152,11 +152,11 @@ func readPlans(r *state.Reader, table *gateway.Table, plans map[resource.Key]str
 	}
 
 	// The history is read newest first, so a deleted consumer gets the plan that it had last.
-	for t, err := range r.History(0) {
+	for tx, err := range r.History(0) {
 		if err != nil {
 			return err
 		}
-		for _, change := range t.Changes {
+		for _, change := range tx.Changes {
 			if _, known := plans[change.Key]; known || change.Key.Kind != "consumer" || change.After.Exists() {
 				continue
 			}

@@ -75,13 +75,13 @@ func parseOptions(flags *pflag.FlagSet, args []string) (opts reconcile.Options, 
 		&opts.SparePorts, "ports", 16, "how many ports the nodes have from 10000 (HTTP), and from 11000 (HTTPS)",
 	)
 	serviceType := flags.String("service-type", "LoadBalancer", "type of the Gateways' Services")
-	service := flags.String("service", "{}", "annotations and fields of the spec of the Gateways' Services, as JSON")
+	serviceJSON := flags.String("service", "{}", "annotations and fields of the spec of the Gateways' Services, as JSON")
 
 	if err := flags.Parse(args); err != nil {
 		return opts, err
 	}
 
-	if err := yaml.UnmarshalStrict([]byte(*service), &opts.Service); err != nil {
+	if err := yaml.UnmarshalStrict([]byte(*serviceJSON), &opts.Service); err != nil {
 		return opts, fmt.Errorf("--service: %w", err)
 	}
 

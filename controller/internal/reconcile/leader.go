@@ -75,21 +75,21 @@ func (l *leader) run(ctx context.Context) error {
 }
 
 // observe queues the work for an object that was added, updated or deleted. before is nil unless it was updated.
-func (l *leader) observe(kind string, before, o object.Object) {
+func (l *leader) observe(kind string, before, current object.Object) {
 	if kind == "EndpointSlice" {
-		l.endpoints.Add(serviceOf(o))
+		l.endpoints.Add(serviceOf(current))
 		if before != nil {
 			l.endpoints.Add(serviceOf(before))
 		}
 		return
 	}
 
-	ref := object.RefOf(kind, o)
+	ref := object.RefOf(kind, current)
 	if hasStatus(kind) {
 		l.statuses.queue.Add(ref)
 		// A change of only the status, such as the controller's own, needs no new translation.
-		sameSpec := before != nil && before.GetUID() == o.GetUID() && before.GetGeneration() == o.GetGeneration()
-		if sameSpec && maps.Equal(before.GetAnnotations(), o.GetAnnotations()) {
+		sameSpec := before != nil && before.GetUID() == current.GetUID() && before.GetGeneration() == current.GetGeneration()
+		if sameSpec && maps.Equal(before.GetAnnotations(), current.GetAnnotations()) {
 			return
 		}
 	}
@@ -123,37 +123,37 @@ func (l *leader) takeChanges() bool {
 func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 	defer l.configuration.AddAfter(key, time.Second)
 	// An audit is a full comparison with what DGate has stored. It is also due if a backup has been restored.
-	audit := time.Since(l.lastAudit) >= auditInterval
-	if !l.takeChanges() && !audit {
-		audit = l.syncer.BackupWasRestored(ctx)
-		if !audit {
+	isAudit := time.Since(l.lastAudit) >= auditInterval
+	if !l.takeChanges() && !isAudit {
+		isAudit = l.syncer.BackupWasRestored(ctx)
+		if !isAudit {
 			return nil
 		}
 	}
 
-	if audit {
+	if isAudit {
 		l.lastAudit = time.Now()
 	}
 
 	objects := newSnapshot(l.cluster)
-	out := l.syncer.Sync(ctx, translate.Input{
+	outcome := l.syncer.Sync(ctx, translate.Input{
 		Objects: objects, Controller: l.ControllerName, SparePorts: l.SparePorts, Ports: l.ports,
-	}, audit)
+	}, isAudit)
 	if ctx.Err() != nil {
 		return ctx.Err() // an interrupted attempt says nothing about the objects
 	}
 
-	if out.Err == nil {
+	if outcome.Err == nil {
 		l.lastSync.Store(time.Now().Unix())
 	}
 
-	exposures, err := l.services.sync(ctx, out)
-	l.statuses.publish(&report{statuses: out.Statuses, pending: out.Pending, exposures: exposures})
-	l.events.publish(out)
+	exposures, err := l.services.sync(ctx, outcome)
+	l.statuses.publish(&report{statuses: outcome.Statuses, pending: outcome.Pending, exposures: exposures})
+	l.events.publish(outcome)
 
-	l.ports = out.Ports
+	l.ports = outcome.Ports
 	l.lastRead = objects
-	if err = errors.Join(out.Err, err); err != nil {
+	if err = errors.Join(outcome.Err, err); err != nil {
 		l.lastRead = nil
 	}
 	return err

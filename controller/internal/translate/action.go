@@ -58,16 +58,16 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 	}
 
 	forward := forwarding{timeouts: ptr.Deref(r.Timeouts, gatewayv1.HTTPRouteTimeouts{})}
-	var before, after []fields
+	var stepsBefore, stepsAfter []fields
 	// An Ingress in the mode for ingress-nginx adds steps and settings from its annotations.
 	if nginxPath := r.nginx; nginxPath != nil {
 		forward = nginxPath.ingress.forwarding()
 		a.redirect = nginxPath.redirect
-		before = nginxPath.stepsBefore(a, servesACMEChallenge(r.Matches))
-		after = nginxPath.stepsAfter(a)
+		stepsBefore = nginxPath.stepsBefore(a, servesACMEChallenge(r.Matches))
+		stepsAfter = nginxPath.stepsAfter(a)
 	}
 
-	a.Use = slices.Concat(before, a.translateFilters("", r.Filters, &forward), after)
+	a.Use = slices.Concat(stepsBefore, a.translateFilters("", r.Filters, &forward), stepsAfter)
 	weighted := a.weightedBackends(r.BackendRefs, forward)
 	switch {
 	case a.redirect != nil:
@@ -118,13 +118,13 @@ func (a *action) invalidate(p *problem) { a.invalid = cmp.Or(a.invalid, p) }
 func (a *action) weightedBackends(refs []gatewayv1.HTTPBackendRef, ruleForwarding forwarding) (weighted []share) {
 	for i, ref := range refs {
 		backend := share{Weight: ptr.Deref(ref.Weight, 1)}
-		f := ruleForwarding
+		backendForwarding := ruleForwarding
 		if ref.Filters != nil {
-			f.headers = slices.Clone(f.headers)
-			backend.Use = a.translateFilters(fmt.Sprintf("backendRefs[%d].", i), ref.Filters, &f)
+			backendForwarding.headers = slices.Clone(backendForwarding.headers)
+			backend.Use = a.translateFilters(fmt.Sprintf("backendRefs[%d].", i), ref.Filters, &backendForwarding)
 		}
 
-		backend.Service = a.resolveService(ref.BackendObjectReference, f)
+		backend.Service = a.resolveService(ref.BackendObjectReference, backendForwarding)
 		if backend.Service == "" {
 			backend.Use = append(backend.Use, errorStep(http.StatusInternalServerError))
 		} else {

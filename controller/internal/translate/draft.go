@@ -29,9 +29,9 @@ type routeDraft struct {
 // summary. An invalid or rejected match gets a draft that responds with 500.
 func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, summary *ruleSummary) {
 	rule := group.rules[index]
-	a := g.newAction(r.ref, rule, scopes)
+	ruleAction := g.newAction(r.ref, rule, scopes)
 	if scopes != nil {
-		g.recordIdentityHeaders(a)
+		g.recordIdentityHeaders(ruleAction)
 	}
 
 	for _, m := range rule.allMatches() {
@@ -42,17 +42,17 @@ func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, 
 			m.anyCaseStart = ""
 		}
 
-		invalid := cmp.Or(r.invalid, cmp.Or(a.invalid, m.invalid).withPlace(rule.place))
+		invalid := cmp.Or(r.invalid, cmp.Or(ruleAction.invalid, m.invalid).withPlace(rule.place))
 		var rejected *problem
 		for _, sc := range scopes {
-			draft := routeDraft{match: m, scope: sc, route: r, ruleIndex: index, action: a}
+			draft := routeDraft{match: m, scope: sc, route: r, ruleIndex: index, action: ruleAction}
 			if invalid != nil {
 				g.addErrorDraft(draft, invalid)
 			} else if reason := g.addDraftUnlessRejected(draft); reason != "" {
-				rejected = a.explainRejection(reason).withPlace(rule.place)
+				rejected = ruleAction.explainRejection(reason).withPlace(rule.place)
 				g.addErrorDraft(draft, rejected)
-				if a.middlewares != nil {
-					a.badReference = a.explainRejection(reason).withReason(invalidMiddleware)
+				if ruleAction.middlewares != nil {
+					ruleAction.badReference = ruleAction.explainRejection(reason).withReason(invalidMiddleware)
 				}
 			}
 		}
@@ -63,10 +63,10 @@ func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, 
 
 	summary.unresolved = cmp.Or(
 		summary.unresolved,
-		a.unresolved.withPlace(rule.place),
-		a.badReference.withPlace(rule.place),
+		ruleAction.unresolved.withPlace(rule.place),
+		ruleAction.badReference.withPlace(rule.place),
 	)
-	summary.anyWaiting = summary.anyWaiting || a.badReference != nil
+	summary.anyWaiting = summary.anyWaiting || ruleAction.badReference != nil
 }
 
 // allMatches returns the matches of a rule. A rule without any matches all requests.
@@ -84,47 +84,47 @@ func (r rule) allMatches() (all []match) {
 }
 
 // addDraftUnlessRejected adds a draft, unless DGate has rejected it before. In that case, it returns DGate's reason.
-func (g *gateway) addDraftUnlessRejected(c routeDraft) (reason string) {
-	c.body = encode(c.action)
+func (g *gateway) addDraftUnlessRejected(draft routeDraft) (reason string) {
+	draft.body = encode(draft.action)
 	rewrite := ""
-	if c.action.rewrite != nil {
-		rewrite = rewriteFor("*", c.action.rewrite)
+	if draft.action.rewrite != nil {
+		rewrite = rewriteFor("*", draft.action.rewrite)
 	}
 
 	// The digest covers all that could change DGate's verdict, so that an edited rule is tried again.
-	c.cause = digestOf(
-		g.Namespace, c.route.ref.String(), strings.Join(c.hosts, " "), strings.Join(c.patterns, " "), c.when,
-		string(c.body), rewrite, c.action.revision,
+	draft.cause = digestOf(
+		g.Namespace, draft.route.ref.String(), strings.Join(draft.hosts, " "), strings.Join(draft.patterns, " "), draft.when,
+		string(draft.body), rewrite, draft.action.revision,
 	)
 
-	reason = g.Rejected[c.cause]
+	reason = g.Rejected[draft.cause]
 	if reason == "" {
-		g.drafts = append(g.drafts, &c)
+		g.drafts = append(g.drafts, &draft)
 	}
 	return reason
 }
 
 // addErrorDraft makes the requests of an invalid draft fail with 500. If the fault is in its condition, it is unknown
 // which requests those are, so it takes all requests on its path that no valid route for that same path matches.
-func (g *gateway) addErrorDraft(c routeDraft, fault *problem) {
-	c.fault = fault
-	c.action = errorAction(http.StatusInternalServerError)
-	if c.invalid != nil && !c.keepsRank {
-		c.rank = rankWidened // below the valid routes for the same path
+func (g *gateway) addErrorDraft(draft routeDraft, fault *problem) {
+	draft.fault = fault
+	draft.action = errorAction(http.StatusInternalServerError)
+	if draft.invalid != nil && !draft.keepsRank {
+		draft.rank = rankWidened // below the valid routes for the same path
 	}
-	if g.addDraftUnlessRejected(c) == "" {
+	if g.addDraftUnlessRejected(draft) == "" {
 		return
 	}
 
 	// DGate has rejected even that, perhaps because a hand-made route has one of the patterns. Try each on its own.
-	for _, pattern := range c.patterns {
-		c.match = match{
+	for _, pattern := range draft.patterns {
+		draft.match = match{
 			patterns:     []string{pattern},
 			rank:         rankWidened,
-			anyCaseStart: c.anyCaseStart,
-			when:         c.startCondition(),
+			anyCaseStart: draft.anyCaseStart,
+			when:         draft.startCondition(),
 		}
-		g.addDraftUnlessRejected(c)
+		g.addDraftUnlessRejected(draft)
 	}
 }
 

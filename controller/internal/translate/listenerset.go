@@ -32,13 +32,13 @@ func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 
 	namespaces := ptr.Deref(g.Object.Spec.AllowedListeners, gatewayv1.AllowedListeners{}).Namespaces
 	allowed := ptr.Deref(namespaces, gatewayv1.ListenerNamespaces{})
-	ok, err := g.selectsNamespace(stringOr(allowed.From, "None"), allowed.Selector, g.Ref.Namespace, set.Namespace)
+	isAllowed, err := g.selectsNamespace(stringOr(allowed.From, "None"), allowed.Selector, g.Ref.Namespace, set.Namespace)
 	if err != nil {
 		g.status().addWarning("allowedListeners.namespaces.selector: %v", err)
 	}
-	if !ok {
-		refused := problemf("NotAllowed", "allowedListeners of %s admits no ListenerSet from %s", g.Ref, set.Namespace)
-		status.Conditions = []Condition{newCondition("Accepted", refused), newCondition("Programmed", refused)}
+	if !isAllowed {
+		refusal := problemf("NotAllowed", "allowedListeners of %s admits no ListenerSet from %s", g.Ref, set.Namespace)
+		status.Conditions = []Condition{newCondition("Accepted", refusal), newCondition("Programmed", refusal)}
 		return
 	}
 

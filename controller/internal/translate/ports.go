@@ -42,13 +42,13 @@ const maxPorts = 64
 // is invalid, because a Service without ports would lose its address.
 func (t *translation) assignPorts(gateways []*gateway) Ports {
 	ports := Ports{}
-	wanted := map[PortUser]bool{}
+	currentUsers := map[PortUser]bool{}
 	maps.Copy(ports, t.Ports)
 
 	for _, g := range gateways {
 		for _, l := range g.listeners {
 			if l.refused == nil {
-				wanted[g.portUser(l)] = true
+				currentUsers[g.portUser(l)] = true
 			}
 		}
 	}
@@ -60,7 +60,7 @@ func (t *translation) assignPorts(gateways []*gateway) Ports {
 			}
 
 			user := g.portUser(l)
-			target, ok := ports.choosePort(user, wanted, int32(t.SparePorts))
+			target, ok := ports.choosePort(user, currentUsers, int32(t.SparePorts))
 			if !ok {
 				l.refused = problemf(
 					"PortUnavailable", "all %d %s ports of the nodes are in use: raise the chart's controller.ports",
@@ -90,16 +90,16 @@ func (g *gateway) portUser(l *listener) PortUser {
 
 // choosePort returns the port that a user has, or else a free one among the first count. It prefers one that has never
 // been used, because the clients of a deleted Gateway can keep their connections open.
-func (p Ports) choosePort(user PortUser, wanted map[PortUser]bool, count int32) (port int32, ok bool) {
+func (p Ports) choosePort(user PortUser, currentUsers map[PortUser]bool, count int32) (port int32, ok bool) {
 	first := int32(firstHTTPPort)
 	if user.Protocol == "HTTPS" {
 		first = firstHTTPSPort
 	}
 
 	for _, isSuitable := range []func(last PortUser) bool{
-		func(last PortUser) bool { return last == user },       // the user's own
-		func(last PortUser) bool { return last == PortUser{} }, // never used
-		func(last PortUser) bool { return !wanted[last] },      // its last user is gone
+		func(last PortUser) bool { return last == user },        // the user's own
+		func(last PortUser) bool { return last == PortUser{} },  // never used
+		func(last PortUser) bool { return !currentUsers[last] }, // its last user is gone
 	} {
 		for port := first; port < first+count; port++ {
 			if isSuitable(p[port]) {
@@ -120,9 +120,9 @@ func (g *gateway) portCondition(set portSet) string {
 	}
 
 	var targets []string
-	protocols := map[string]portSet{}
+	portsByProtocol := map[string]portSet{}
 	for i, port := range g.Ports {
-		protocols[port.Protocol] |= 1 << i
+		portsByProtocol[port.Protocol] |= 1 << i
 		if set&(1<<i) != 0 {
 			targets = append(targets, fmt.Sprint(port.Target))
 		}
@@ -130,9 +130,9 @@ func (g *gateway) portCondition(set portSet) string {
 
 	// The usual Gateway has one port for each protocol. This spelling is easier to read than the spare ports.
 	switch set {
-	case protocols["HTTP"]:
+	case portsByProtocol["HTTP"]:
 		return "protocol('http')"
-	case protocols["HTTPS"]:
+	case portsByProtocol["HTTPS"]:
 		return "protocol('https')"
 	}
 	return "{http.request.local.port} in [" + strings.Join(targets, ", ") + "]"
