@@ -61,9 +61,10 @@ func (n *Node) GatherTotalsIn(ctx context.Context, namespace string, span counts
 	wg.Wait()
 
 	for i, id := range peerIDs {
-		// Only a refused connection shows that a node has stopped. A silent one may be running behind a partition.
-		stopped := errors.Is(errs[i], syscall.ECONNREFUSED) && n.Limiter.HasHandedOver(id)
-		if errs[i] != nil && !stopped {
+		// Only a refused connection shows that a node has stopped. A silent one may be running behind a partition. A
+		// stopped node is not missing if it has sent its final totals.
+		stoppedAfterHandOver := errors.Is(errs[i], syscall.ECONNREFUSED) && n.Limiter.HasHandedOver(id)
+		if errs[i] != nil && !stoppedAfterHandOver {
 			missing = append(missing, n.Store.NameOf(id))
 		}
 	}
@@ -143,7 +144,8 @@ func (n *Node) importLegacyCounts() {
 // readPlans adds to plans the plan of each consumer that exists, or whose deletion is in the history.
 func readPlans(r *state.Reader, table *gateway.Table, plans map[resource.Key]string) error {
 	for namespace := range table.Namespaces {
-		for record, err := range r.After(context.Background(), "consumer", namespace, "", "") { // all of them
+		const anyPrefix, fromStart = "", ""
+		for record, err := range r.After(context.Background(), "consumer", namespace, anyPrefix, fromStart) {
 			if err != nil {
 				return err
 			}
@@ -157,9 +159,12 @@ func readPlans(r *state.Reader, table *gateway.Table, plans map[resource.Key]str
 			return err
 		}
 		for _, change := range tx.Changes {
-			if _, known := plans[change.Key]; known || change.Key.Kind != "consumer" || change.After.Exists() {
+			_, isKnown := plans[change.Key]
+			isDeletedConsumer := change.Key.Kind == "consumer" && !change.After.Exists()
+			if isKnown || !isDeletedConsumer {
 				continue
 			}
+
 			record, _, err := r.Content(change.Key, change.Before)
 			if err != nil {
 				return err

@@ -28,9 +28,9 @@ type action struct {
 	redirect    fields // the step that redirects, if any
 	backends    []object.Ref
 	needs       []*Resource // the resources that the route refers to
-	revision    string
-	middlewares []string
-	filler      bool // it only responds with an error, in place of a real route
+	revision    string      // changes with the settings, modules and secrets that the action depends on
+	middlewares []string    // the names of the Middleware objects that the rule uses
+	filler      bool        // it only responds with an error, in place of a real route
 	// An invalid action cannot be used. With an unresolved backend, only that backend's share of requests gets 500.
 	invalid, unresolved *problem
 	// badReference is set if the action is invalid because of another object, such as a Middleware.
@@ -67,7 +67,8 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 		stepsAfter = nginxPath.stepsAfter(a)
 	}
 
-	a.Use = slices.Concat(stepsBefore, a.translateFilters("", r.Filters, &forward), stepsAfter)
+	const noBackendPlace = "" // the filters are those of the rule itself
+	a.Use = slices.Concat(stepsBefore, a.translateFilters(noBackendPlace, r.Filters, &forward), stepsAfter)
 	weighted := a.weightedBackends(r.BackendRefs, forward)
 	switch {
 	case a.redirect != nil:
@@ -78,17 +79,21 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 	case len(weighted) == 1:
 		a.Service = weighted[0].Service
 		a.Use = append(a.Use, weighted[0].Use...)
-	case a.middlewares == nil || len(r.BackendRefs) > 0: // otherwise, a step of the Middleware is meant to respond
+	case a.middlewares == nil || len(r.BackendRefs) > 0:
+		// No backend takes requests. That is an error, unless the rule lists none and leaves the response to a
+		// Middleware.
 		a.Use = append(a.Use, errorStep(http.StatusInternalServerError))
 	}
 
-	// Nothing is forwarded.
-	if a.Service == "" && a.Split == nil {
+	// Without a Middleware, a rule has no guards. It is then declared public if it reaches no backend, and so is only a
+	// redirect or an error, or if it serves ACME challenges.
+	hasMiddleware := a.middlewares != nil
+	if forwardsNothing := a.Service == "" && a.Split == nil; forwardsNothing {
 		a.rewrite = nil
-		a.Public = a.Public || a.middlewares == nil // it is only a redirect or an error
-		a.filler = a.middlewares == nil && a.redirect == nil
+		a.Public = a.Public || !hasMiddleware
+		a.filler = !hasMiddleware && a.redirect == nil
 	}
-	a.Public = a.Public || (a.middlewares == nil && servesACMEChallenge(r.Matches))
+	a.Public = a.Public || (!hasMiddleware && servesACMEChallenge(r.Matches))
 
 	// If DGate has rejected a resource that the route needs, the action is invalid.
 	rejected := g.earlierRejection(a.needs...)
