@@ -141,6 +141,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 			healthSubject: n.serveHealth, statsSubject: n.serveStats, selfCheckSubject: n.serveSelfCheck,
 			rewrapSubject: n.serveRewrap, totalsSubject: n.serveTotals,
 		},
+		// Backups of the store include the usage that the limiter has counted.
 		BackupUsage: limiter.Backup, RestoreUsage: limiter.Restore,
 	})
 
@@ -159,10 +160,12 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 		host.Deps{Fetch: n.Fetch, Documents: n.Data, Cache: cache, Limiter: n.Limiter, Events: &recorder.Events},
 		js.Options{Failed: n.metrics.countScriptFailure},
 	)
+	// n.Data provides the secrets of upstreams. The tail hub streams live events to watchers on any node.
 	n.Gateway.Attach(n.Data, tail.New(messenger{n.Store, tailSubject}), recorder)
 	n.Gateway.Cache = cache
 	n.Events().Logger = func() *zap.Logger { return n.settings.Load().Logger }
 	n.Gateway.Scripts.Events = n.Events()
+	// Policies find the event log among their shared values.
 	n.PolicyValues.Store(event.ValueKey{}, n.Events())
 	n.Data.Traffic = n.Gateway.Traffic
 
@@ -196,7 +199,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 // the live gateway and the gateways on which rehearsals replay requests.
 func (n *Node) newGateway(deps host.Deps, o js.Options) *gateway.Gateway {
 	deps.Secrets = n.Data
-	o.Modules = append(host.Modules(deps), test.Refused()) // Refused stands in for "dgate/test" outside tests
+	o.Modules = append(host.Modules(deps), test.Refused()) // stands in for "dgate/test" outside tests
 	o.Globals = host.Globals(deps)
 	o.Env = n.scriptEnv
 	return gateway.New(o, gateway.Options{Logger: zap.NewNop()})

@@ -45,7 +45,7 @@ func (n *Node) GatherTotals(ctx context.Context, namespace string) (missing []st
 	return n.GatherTotalsIn(ctx, namespace, counts.Span{})
 }
 
-// GatherTotalsIn is like [Node.GatherTotals], but also gathers an earlier month that span names.
+// GatherTotalsIn is like [Node.GatherTotals], but also gathers the totals of an earlier month if span names one.
 func (n *Node) GatherTotalsIn(ctx context.Context, namespace string, span counts.Span) (missing []string) {
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()

@@ -44,7 +44,7 @@ func run(flags *pflag.FlagSet, args []string) error {
 	klog.SetSlogLogger(options.Log)
 	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(
 		clientcmd.NewDefaultClientConfigLoadingRules(),
-		nil,
+		nil, // no overrides
 	)
 
 	config, err := loader.ClientConfig()

@@ -147,6 +147,7 @@ func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 		l.lastSync.Store(time.Now().Unix())
 	}
 
+	// exposures says how clients reach each Gateway. It is usable even after an error.
 	exposures, err := l.services.sync(ctx, outcome)
 	l.statuses.publish(&report{statuses: outcome.Statuses, pending: outcome.Pending, exposures: exposures})
 	l.events.publish(outcome)
@@ -154,7 +155,7 @@ func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 	l.ports = outcome.Ports
 	l.lastRead = objects
 	if err = errors.Join(outcome.Err, err); err != nil {
-		l.lastRead = nil
+		l.lastRead = nil // makes takeChanges ask for another translation
 	}
 	return err
 }

@@ -133,7 +133,7 @@ func (a *action) weightedBackends(refs []gatewayv1.HTTPBackendRef, ruleForwardin
 		if backend.Service == "" {
 			backend.Use = append(backend.Use, errorStep(http.StatusInternalServerError))
 		} else {
-			// resolveService has just appended the service to a.needs.
+			// resolveService has just appended the DGate service, whose Source is the Kubernetes Service.
 			a.backends = append(a.backends, a.needs[len(a.needs)-1].Source)
 		}
 
@@ -144,8 +144,8 @@ func (a *action) weightedBackends(refs []gatewayv1.HTTPBackendRef, ruleForwardin
 	return weighted
 }
 
-// resolveService returns the name of the DGate service for a backend, and adds it to a.needs, last. If the reference
-// does not resolve, it records that and returns "".
+// resolveService returns the name of the DGate service for a backend, and adds that service to a.neededResources, last.
+// If the reference does not resolve, it records that and returns "".
 func (a *action) resolveService(ref gatewayv1.BackendObjectReference, f forwarding) string {
 	needs, unresolved := a.gateway.serviceResources(a.route, ref, f)
 	if unresolved != nil {

@@ -25,8 +25,8 @@ type routeDraft struct {
 	contested bool   // whether its name must decide between it and another draft
 }
 
-// addRule adds a draft for each match of the rule at index in a group, in each scope, and adds the rule's problems to
-// summary. An invalid or rejected match gets a draft that responds with 500.
+// addRule adds drafts for group.rules[index]: one for each of its matches in each scope. An invalid or rejected match
+// gets a draft that responds with 500. The rule's problems are added to summary.
 func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, summary *ruleSummary) {
 	rule := group.rules[index]
 	ruleAction := g.newAction(r.ref, rule, scopes)
@@ -36,7 +36,8 @@ func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, 
 
 	for _, m := range rule.allMatches() {
 		m.when = allOf(group.when, m.when)
-		// The rank orders the matches with the same host and pattern. A default backend comes after all other rules.
+		// The rank orders the matches with the same host and pattern. The last resort, which is an Ingress's default
+		// backend, comes after all other rules.
 		if rule.lastResort {
 			m.rank = rankLastResort
 			m.anyCaseStart = ""
@@ -88,7 +89,7 @@ func (g *gateway) addDraftUnlessRejected(draft routeDraft) (reason string) {
 	draft.body = encode(draft.action)
 	rewrite := ""
 	if draft.action.rewrite != nil {
-		rewrite = rewriteFor("*", draft.action.rewrite)
+		rewrite = rewriteFor("*", draft.action.rewrite) // any pattern will do: the result only goes into the digest
 	}
 
 	// The digest covers all that could change DGate's verdict, so that an edited rule is tried again.
@@ -116,7 +117,8 @@ func (g *gateway) addErrorDraft(draft routeDraft, fault *problem) {
 		return
 	}
 
-	// DGate has rejected even that, perhaps because a hand-made route has one of the patterns. Try each on its own.
+	// DGate has rejected even the error draft, perhaps because a route that the controller does not own has one of the
+	// patterns. Try each pattern on its own.
 	for _, pattern := range draft.patterns {
 		draft.match = match{
 			patterns:     []string{pattern},

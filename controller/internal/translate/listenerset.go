@@ -44,7 +44,7 @@ func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 
 	g.listenerSets = append(g.listenerSets, ref)
 	for _, entry := range set.Spec.Listeners {
-		l := newListener(ref, new(gatewayv1.Listener(entry)), nil) // nil: conflicts are checked below
+		l := newListener(ref, new(gatewayv1.Listener(entry)), nil) // no siblings: findConflict checks for conflicts
 		l.refused = cmp.Or(g.findConflict(l), l.refused)
 		g.listeners = append(g.listeners, l)
 	}

@@ -38,8 +38,9 @@ type portSet uint64
 // maxPorts is the size of a [portSet]. Only ListenerSets can ask for more.
 const maxPorts = 64
 
-// assignPorts gives a spare port to each listener that has a usable protocol. A listener keeps its port even while it
-// is invalid, because a Service without ports would lose its address.
+// assignPorts gives a spare port to each listener that has a usable protocol, and returns the new users of the spare
+// ports. It starts from t.Ports, the result of the previous translation. A listener keeps its port even while it is
+// invalid, because a Service without ports would lose its address. A listener for which no port is left is refused.
 func (t *translation) assignPorts(gateways []*gateway) Ports {
 	ports := Ports{}
 	currentUsers := map[PortUser]bool{}
@@ -112,7 +113,8 @@ func (p Ports) choosePort(user PortUser, currentUsers map[PortUser]bool, count i
 
 func (g *gateway) portSetOf(port Port) portSet { return 1 << slices.Index(g.Ports, port) }
 
-// portCondition returns the condition that a request has arrived on one of some ports, or "" if these are all.
+// portCondition returns the route condition that a request has arrived on one of the ports in set. It returns "" if set
+// has all the Gateway's ports.
 func (g *gateway) portCondition(set portSet) string {
 	allPorts := portSet(1)<<len(g.Ports) - 1
 	if set == allPorts {
