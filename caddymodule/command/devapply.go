@@ -51,9 +51,9 @@ func (d *dev) apply(ctx context.Context) {
 	isFirstApply := !d.hasApplied
 	d.hasApplied = true
 	summary := "no changes to apply"
-	for i, r := range results.Each {
-		if r.Changed || isFirstApply { // the first time, list everything
-			line := formatChange(changes[i], r.Created || isFirstApply)
+	for i, result := range results.Each {
+		if result.Changed || isFirstApply { // the first time, list everything
+			line := formatChange(changes[i], result.Created || isFirstApply)
 			fmt.Fprintln(d.screen.out, d.screen.style.Paint(codeframe.Green, line))
 			summary = fmt.Sprintf("applied in %d ms", time.Since(began).Milliseconds())
 		}
@@ -133,25 +133,25 @@ func projectRenameWarnings(
 	db *state.DB,
 	project string,
 	listed map[resource.Key]bool,
-) (found lint.Findings, err error) {
+) (warnings lint.Findings, err error) {
 	var formerProjects []string
-	unlisted := map[string][]resource.Key{}
+	unlistedByProject := map[string][]resource.Key{}
 	err = change.EachMember(db, func(owner string, rec state.Record) {
 		if !listed[rec.Key] {
-			unlisted[owner] = append(unlisted[owner], rec.Key)
+			unlistedByProject[owner] = append(unlistedByProject[owner], rec.Key)
 		} else if owner != project && !slices.Contains(formerProjects, owner) {
 			formerProjects = append(formerProjects, owner)
 		}
 	})
 
 	for _, owner := range formerProjects {
-		for _, key := range unlisted[owner] {
-			found = append(found, lint.LeftInProject.At(
+		for _, key := range unlistedByProject[owner] {
+			warnings = append(warnings, lint.LeftInProject.At(
 				key, "", "%s is not listed, and stays in project %s", key, owner,
 			))
 		}
 	}
-	return found, err
+	return warnings, err
 }
 
 // removeUnlistedRoutingChanges is for files without a project. It returns the deletions of the unlisted resources that

@@ -25,20 +25,20 @@ func (t testOptions) runAndWatch(ctx context.Context, out io.Writer, paths []str
 	folders := foldersOf(paths)
 	// A test may read any file, but a log is probably this command's output.
 	notLog := func(name string) bool { return filepath.Ext(name) != ".log" && name != "nohup.out" }
-	stamps := func() []watch.Stamp { return watch.Below(notLog, folders...) }
-	lastStamps := stamps()
+	readStamps := func() []watch.Stamp { return watch.Below(notLog, folders...) }
+	lastStamps := readStamps()
 
 	run := func(ctx context.Context, changed []string) {
-		names, err := moduletest.Find(paths)
+		testFiles, err := moduletest.Find(paths)
 		changedTests := slices.DeleteFunc(slices.Clone(changed), func(name string) bool {
-			return !slices.Contains(names, name)
+			return !slices.Contains(testFiles, name)
 		})
 		// If only test files have changed, run only those.
 		if len(changedTests) == len(changed) && len(changedTests) > 0 {
-			names = changedTests
+			testFiles = changedTests
 		}
 		if err == nil {
-			err = t.runOnce(ctx, out, names)
+			err = t.runOnce(ctx, out, testFiles)
 		}
 		if ctx.Err() == nil {
 			if err != nil && err.Error() != "" {
@@ -49,10 +49,10 @@ func (t testOptions) runAndWatch(ctx context.Context, out io.Writer, paths []str
 	}
 
 	run(ctx, nil)
-	watcher := watch.Start(testPollInterval, lastStamps, stamps, func(context.Context) {
-		now := stamps()
-		changed := watch.Changed(lastStamps, now)
-		lastStamps = now
+	watcher := watch.Start(testPollInterval, lastStamps, readStamps, func(context.Context) {
+		currentStamps := readStamps()
+		changed := watch.Changed(lastStamps, currentStamps)
+		lastStamps = currentStamps
 		fmt.Fprintf(out, "\n%s changed\n", strings.Join(changed[:min(len(changed), 3)], ", ")) // name at most 3 files
 		run(ctx, changed)
 	})

@@ -78,7 +78,7 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 
 	// If any test is marked with only, all others are skipped.
 	hasOnly := slices.ContainsFunc(tests, func(t test.Test) bool { return t.Mode == "only" })
-	for number, t := range tests {
+	for testIndex, t := range tests {
 		if !strings.Contains(t.Name, r.Filter) {
 			continue
 		}
@@ -86,7 +86,7 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 		res := Result{Name: t.Name, Skipped: t.Mode == "skip" || (hasOnly && t.Mode != "only")}
 		if !res.Skipped {
 			began := time.Now()
-			res.Err = f.runTest(ctx, number)
+			res.Err = f.runTest(ctx, testIndex)
 			res.Lines = append(takeLines(logs), f.missingValuesHint(res.Err)...)
 			res.Took = time.Since(began)
 		}

@@ -131,11 +131,11 @@ func (n *Node) runJob(ctx context.Context, module resource.Key, due time.Time) e
 	}
 
 	// If the store has no results or cannot be read, this node's own last run counts as the previous one.
-	done, _, _ := n.Store.LastRun(doneRunPrefix + jobName(module))
-	failed, _, _ := n.Store.LastRun(failedRunPrefix + jobName(module))
-	previous, _ := time.Parse(time.RFC3339, max(done, failed))
-	previousFailed := failed > done // slots sort by time
-	n.Events().RecordRun(run, previous, previousFailed)
+	lastDoneSlot, _, _ := n.Store.LastRun(doneRunPrefix + jobName(module))
+	lastFailedSlot, _, _ := n.Store.LastRun(failedRunPrefix + jobName(module))
+	previousDue, _ := time.Parse(time.RFC3339, max(lastDoneSlot, lastFailedSlot))
+	previousFailed := lastFailedSlot > lastDoneSlot // slots sort by time
+	n.Events().RecordRun(run, previousDue, previousFailed)
 	return err
 }
 
@@ -254,13 +254,13 @@ func (n *Node) Schedules() ([]adminext.Schedule, error) {
 	list := make([]adminext.Schedule, len(modules))
 	for i, m := range modules {
 		job := jobOf(m)
-		times, err := schedule.Parse(m.Schedule)
+		parsed, err := schedule.Parse(m.Schedule)
 		if err != nil {
 			return nil, fmt.Errorf("module %s: %w", m.Name, err)
 		}
 
 		list[i] = adminext.Schedule{
-			Namespace: m.Namespace, Module: m.Name, Schedule: m.Schedule, Next: times.Next(time.Now()),
+			Namespace: m.Namespace, Module: m.Name, Schedule: m.Schedule, Next: parsed.Next(time.Now()),
 		}
 
 		run, err := n.lastRun(job.Name)

@@ -70,7 +70,7 @@ func (c *copier) gather(module *resource.Module) error {
 	// Search breadth-first from the module, through those that import it, for the resources that list it.
 	usedByRoute := false
 	importers := []resource.Key{}
-	var holder resource.Key // a namespace or a service that lists the module
+	var stepOwner resource.Key // a namespace or a service that lists the module
 	for queue := []resource.Key{module.Key()}; len(queue) > 0; queue = queue[1:] {
 		for key, err := range c.reader.Referrers(queue[0]) {
 			switch {
@@ -83,8 +83,8 @@ func (c *copier) gather(module *resource.Module) error {
 					queue = append(queue, key)
 					importers = append(importers, key)
 				}
-			case holder.Kind == "":
-				holder = key
+			case stepOwner.Kind == "":
+				stepOwner = key
 			}
 			if err != nil {
 				return err
@@ -96,14 +96,14 @@ func (c *copier) gather(module *resource.Module) error {
 		return nil
 	}
 
-	if err := c.addTestRoute(module); err != nil || holder.Kind == "" {
+	if err := c.addTestRoute(module); err != nil || stepOwner.Kind == "" {
 		return err
 	}
 
 	c.testRoute.Modules = nil // holder already lists the module as a step, with options
 	// The steps of a namespace apply to the test route anyway. Those of a service are copied to it.
-	err := c.add(holder)
-	if service, ok := c.found[holder].(*resource.Service); ok {
+	err := c.add(stepOwner)
+	if service, ok := c.found[stepOwner].(*resource.Service); ok {
 		c.testRoute.Use = service.Use
 	}
 	return err

@@ -213,23 +213,23 @@ func (t *table) decisionFor(name string) (r decision, ok bool) {
 // providingPattern returns the pattern through which name gets its certificate. For an exact match, this is the name
 // itself. For a wildcard, it is the suffix after the *. ok is false if no domain matches.
 func (t *table) providingPattern(name string, now time.Time) (pattern string, ok bool) {
-	decided, ok := t.decisionFor(name)
+	provider, ok := t.decisionFor(name)
 	if e := t.customCertDomain(name, now); e != nil {
-		decided = decision{entry: e}
+		provider = decision{entry: e}
 		ok = true
 	}
-	if !ok || decided.listsExactly(name) {
+	if !ok || provider.listsExactly(name) {
 		return name, ok
 	}
 
-	for _, p := range decided.patterns {
+	for _, p := range provider.patterns {
 		if p.Form == resource.HostSuffix && p.Text[0] == '.' && p.Match(name) {
 			return p.Text, true
 		}
 	}
 
 	// A wildcard certificate covers one label.
-	if dot := strings.IndexByte(name, '.'); decided.customCert != nil && dot > 0 {
+	if dot := strings.IndexByte(name, '.'); provider.customCert != nil && dot > 0 {
 		return name[dot:], true
 	}
 	return name, true
