@@ -27,9 +27,7 @@ func (d *dev) apply(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
-	results.Warnings = append(
-		results.Warnings,
-		manifest.UnreadFileWarnings([]string{d.dir})...) // warn of files that were not read
+	results.Warnings = append(results.Warnings, manifest.UnreadFileWarnings([]string{d.dir})...)
 
 	d.screen.mu.Lock()
 	defer d.screen.mu.Unlock()
@@ -122,9 +120,8 @@ func changesToMatchFiles(
 		return nil, nil, err
 	}
 	renameWarnings, err := projectRenameWarnings(db, files.Project, listed)
-	return changes, slices.Concat(keptWarnings, requiredWarnings, renameWarnings).
-			LimitPerRule(),
-		err // LimitPerRule shortens a long list
+	allWarnings := slices.Concat(keptWarnings, requiredWarnings, renameWarnings)
+	return changes, allWarnings.LimitPerRule(), err
 }
 
 // projectRenameWarnings warns about the unlisted resources of other projects from which the files take over resources.

@@ -53,7 +53,8 @@ func (t testOptions) runAndWatch(ctx context.Context, out io.Writer, paths []str
 		currentStamps := readStamps()
 		changed := watch.Changed(lastStamps, currentStamps)
 		lastStamps = currentStamps
-		fmt.Fprintf(out, "\n%s changed\n", strings.Join(changed[:min(len(changed), 3)], ", ")) // name at most 3 files
+		const maxNamedFiles = 3
+		fmt.Fprintf(out, "\n%s changed\n", strings.Join(changed[:min(len(changed), maxNamedFiles)], ", "))
 		run(ctx, changed)
 	})
 

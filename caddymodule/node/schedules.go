@@ -53,10 +53,10 @@ func (n *Node) scheduler() *schedule.Keeper {
 			return jobs, changed
 		},
 		Claimed: n.mustSkipRun,
-		TryLock: func(ctx context.Context, job string, run func(context.Context)) (bool, error) {
+		TryLock: func(ctx context.Context, job string, run func(context.Context)) (busy bool, err error) {
 			lock, err := n.Store.TryLock(ctx, job)
 			if lock == nil {
-				return err == nil, err // reports whether the lock is busy
+				return err == nil, err // without an error, the lock is held elsewhere
 			}
 			n.runWithLock(ctx, lock, run)
 			return false, nil

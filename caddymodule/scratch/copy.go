@@ -69,8 +69,8 @@ func (c *copier) gather(module *resource.Module) error {
 
 	// Search breadth-first from the module, through those that import it, for the resources that list it.
 	usedByRoute := false
-	importers := []resource.Key{}
-	var stepOwner resource.Key // a namespace or a service that lists the module
+	importers := []resource.Key{} // the modules that have been queued
+	var stepOwner resource.Key    // the first namespace or service found that lists the module as a step
 	for queue := []resource.Key{module.Key()}; len(queue) > 0; queue = queue[1:] {
 		for key, err := range c.reader.Referrers(queue[0]) {
 			switch {

@@ -107,10 +107,13 @@ func newTable(byPriority []*entry) *table {
 		for _, p := range e.patterns {
 			switch {
 			case p.Form == resource.HostExact && !p.HasPort():
-				recordDecision(t.exact, p.Text, e, e.res.TLS != resource.TLSOff)
+				allowsIssuance := e.res.TLS != resource.TLSOff
+				recordDecision(t.exact, p.Text, e, allowsIssuance)
 			case p.Form == resource.HostSuffix:
-				// Require a dot after the *, because *shop.com also matches evilshop.com.
-				recordDecision(t.suffixes, p.Text, e, e.res.TLS == resource.TLSEach && p.Text[0] == '.')
+				// TLSEach obtains a certificate for each matching name that a client asks for. p.Text is the part after
+				// the *, and must start with a dot, because *shop.com also matches evilshop.com.
+				allowsIssuance := e.res.TLS == resource.TLSEach && p.Text[0] == '.'
+				recordDecision(t.suffixes, p.Text, e, allowsIssuance)
 			}
 		}
 		t.indexCertificate(e)
@@ -156,7 +159,7 @@ type decision struct {
 // first one that allows issuance wins.
 func recordDecision(decisions map[string]decision, text string, e *entry, allows bool) {
 	if before, ok := decisions[text]; !ok || (allows && !before.allows) {
-		decisions[text] = decision{e, allows}
+		decisions[text] = decision{entry: e, allows: allows}
 	}
 }
 
