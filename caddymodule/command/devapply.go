@@ -20,7 +20,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// apply syncs the gateway with the files, or prints the errors.
+// apply syncs the gateway with the files. It prints the warnings, and then the changes or the errors.
 func (d *dev) apply(ctx context.Context) {
 	began := time.Now()
 	files, results, changes, err := d.syncStore(ctx)
@@ -49,6 +49,7 @@ func (d *dev) apply(ctx context.Context) {
 	isFirstApply := !d.hasApplied
 	d.hasApplied = true
 	summary := "no changes to apply"
+	// results.Each has one result for each of changes, in the same order.
 	for i, result := range results.Each {
 		if result.Changed || isFirstApply { // the first time, list everything
 			line := formatChange(changes[i], result.Created || isFirstApply)
@@ -59,7 +60,8 @@ func (d *dev) apply(ctx context.Context) {
 	printGray(summary)
 }
 
-// syncStore atomically applies the differences between the files and the store.
+// syncStore atomically applies the differences between the files and the store. It returns the files as far as they
+// could be read, and the changes that it submitted, with their results.
 func (d *dev) syncStore(
 	ctx context.Context,
 ) (files manifest.Files, results change.Results, changes []change.Change, err error) {
@@ -98,11 +100,12 @@ func changesToMatchFiles(
 	listed := map[resource.Key]bool{}
 	for _, r := range files.Resources {
 		listed[r.Key()] = true
-		// The store belongs to this directory, so another project in it is an earlier name of this one.
+		// Adopt takes the resource over from any other project. The store serves only this directory, so another
+		// project in the store can only be an earlier name of the directory's project.
 		changes = append(changes, change.Change{Object: r.Object, Adopt: true})
 	}
 
-	// Required namespaces are those that the files need with safe defaults, but do not list. They are never removed.
+	// The files rely on the safe defaults of these namespaces without listing them, so they are never removed.
 	required := files.Resources.RequiredNamespaces()
 	var removals []change.Change
 	if files.Project != "" {
@@ -124,8 +127,8 @@ func changesToMatchFiles(
 	return changes, allWarnings.LimitPerRule(), err
 }
 
-// projectRenameWarnings warns about the unlisted resources of other projects from which the files take over resources.
-// Renaming a project leaves such resources behind.
+// projectRenameWarnings warns about the resources that renaming a project leaves behind. A project counts as a former
+// name if the files list one of its resources. Each of its resources that the files do not list gets a warning.
 func projectRenameWarnings(
 	db *state.DB,
 	project string,
@@ -151,9 +154,9 @@ func projectRenameWarnings(
 	return warnings, err
 }
 
-// removeUnlistedRoutingChanges is for files without a project. It returns the deletions of the unlisted resources that
-// affect routing. An unlisted namespace is kept, because it may hold documents or secrets, but its routing options are
-// reset.
+// unlistedRoutingRemovals is for files without a project. It returns the deletions of the unlisted resources that
+// affect routing and belong to no project. An unlisted namespace is kept, because it may hold documents or secrets, but
+// its routing options are reset.
 func removeUnlistedRoutingChanges(db *state.DB, listed map[resource.Key]bool) (changes []change.Change, err error) {
 	err = db.View(func(r *state.Reader) error {
 		for _, kind := range slices.Backward(resource.All) { // dependents first

@@ -25,6 +25,7 @@ func (t testOptions) runAndWatch(ctx context.Context, out io.Writer, paths []str
 	folders := foldersOf(paths)
 	// A test may read any file, but a log is probably this command's output.
 	notLog := func(name string) bool { return filepath.Ext(name) != ".log" && name != "nohup.out" }
+	// A stamp identifies one version of a file.
 	readStamps := func() []watch.Stamp { return watch.Below(notLog, folders...) }
 	lastStamps := readStamps()
 
@@ -41,6 +42,7 @@ func (t testOptions) runAndWatch(ctx context.Context, out io.Writer, paths []str
 			err = t.runOnce(ctx, out, testFiles)
 		}
 		if ctx.Err() == nil {
+			// An error without a message has nothing to add to the output of the run.
 			if err != nil && err.Error() != "" {
 				fmt.Fprintln(out, err)
 			}

@@ -121,7 +121,8 @@ func (n *Node) RunScheduled(ctx context.Context, module resource.Key) error {
 func (n *Node) runJob(ctx context.Context, module resource.Key, due time.Time) error {
 	began := time.Now()
 	err := n.Gateway.RunScheduled(ctx, module, due)
-	if n.Gateway.CheckHasSchedule(module) != nil { // deleted meanwhile, so no later run could end a failure
+	// A module that was deleted meanwhile gets no event, because no later run could report its recovery.
+	if n.Gateway.CheckHasSchedule(module) != nil {
 		return err
 	}
 

@@ -54,7 +54,7 @@ func (c *copier) gather(module *resource.Module) error {
 		return err
 	}
 	for _, kind := range resource.All {
-		if !kind.InTestRuns { // set for the kinds that are copied as a whole
+		if !kind.InTestRuns {
 			continue
 		}
 		if err := c.addAll(kind.Name, module.Namespace); err != nil {
@@ -74,7 +74,7 @@ func (c *copier) gather(module *resource.Module) error {
 	for queue := []resource.Key{module.Key()}; len(queue) > 0; queue = queue[1:] {
 		for key, err := range c.reader.Referrers(queue[0]) {
 			switch {
-			case err != nil:
+			case err != nil: // returned below
 			case key.Kind == "route":
 				usedByRoute = true
 				err = c.add(key)
@@ -100,7 +100,7 @@ func (c *copier) gather(module *resource.Module) error {
 		return err
 	}
 
-	c.testRoute.Modules = nil // holder already lists the module as a step, with options
+	c.testRoute.Modules = nil // stepOwner already lists the module as a step, with options
 	// The steps of a namespace apply to the test route anyway. Those of a service are copied to it.
 	err := c.add(stepOwner)
 	if service, ok := c.found[stepOwner].(*resource.Service); ok {

@@ -93,7 +93,7 @@ func newTables(entries map[resource.Key]*entry) *tables {
 	return t
 }
 
-// newTable indexes the patterns and custom certificates of domains.
+// newTable indexes the patterns and custom certificates of domains, which are in routing order.
 func newTable(byPriority []*entry) *table {
 	t := &table{
 		byPriority:    byPriority,
@@ -217,6 +217,7 @@ func (t *table) decisionFor(name string) (r decision, ok bool) {
 // itself. For a wildcard, it is the suffix after the *. ok is false if no domain matches.
 func (t *table) providingPattern(name string, now time.Time) (pattern string, ok bool) {
 	provider, ok := t.decisionFor(name)
+	// A domain with a custom certificate for name takes precedence over one that decides about issuance.
 	if e := t.customCertDomain(name, now); e != nil {
 		provider = decision{entry: e}
 		ok = true
