@@ -44,11 +44,11 @@ func (k *Keeper) prefetch(ctx context.Context) {
 			continue // wait for the next configuration
 		}
 
-		due, next := k.claimDueNames(ctx, config, attempts, time.Now())
+		due, untilNext := k.claimDueNames(ctx, config, attempts, time.Now())
 		if len(due) > 0 {
-			next = k.obtainAll(ctx, config, due, attempts)
+			untilNext = k.obtainAll(ctx, config, due, attempts)
 		}
-		timer.Reset(next)
+		timer.Reset(untilNext)
 	}
 }
 
@@ -94,8 +94,8 @@ func (k *Keeper) claimDueNames(
 			continue
 		}
 
-		if record, inBackoff := k.backoffOf(name, domain, now); inBackoff {
-			untilNext = min(untilNext, record.Next.Sub(now))
+		if failure, inBackoff := k.backoffOf(name, domain, now); inBackoff {
+			untilNext = min(untilNext, failure.Next.Sub(now))
 			continue
 		}
 
@@ -125,7 +125,7 @@ func (k *Keeper) prefetchNames() map[string]bool {
 // success in attempts. It returns how long the caller should wait before it looks for due names again.
 func (k *Keeper) obtainAll(
 	ctx context.Context, config *Config, due []string, attempts map[string]prefetchAttempt,
-) (next time.Duration) {
+) (untilNext time.Duration) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 

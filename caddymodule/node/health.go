@@ -39,19 +39,19 @@ func (n *Node) Health(ctx context.Context, namespace, service string) []ServiceH
 	defer cancel()
 
 	ids := append([]string{n.Store.ID()}, n.Store.Others()...)
-	all := make([]ServiceHealth, len(ids))
+	reports := make([]ServiceHealth, len(ids))
 
 	var wg sync.WaitGroup
 	for i, id := range ids {
 		wg.Go(func() {
-			all[i].Node = n.Store.NameOf(id)
+			reports[i].Node = n.Store.NameOf(id)
 			if i == 0 {
-				all[i].Health, all[i].Err = n.Gateway.Health(ctx, namespace, service)
+				reports[i].Health, reports[i].Err = n.Gateway.Health(ctx, namespace, service)
 			} else {
-				all[i].Err = n.Store.Ask(ctx, id, healthSubject, healthQuery{namespace, service}, &all[i].Health)
+				reports[i].Err = n.Store.Ask(ctx, id, healthSubject, healthQuery{namespace, service}, &reports[i].Health)
 			}
 		})
 	}
 	wg.Wait()
-	return all
+	return reports
 }

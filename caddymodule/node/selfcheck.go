@@ -172,28 +172,28 @@ type Comparison struct {
 // compareFaults compares this node's faults with the self-checks of its peers. since is the Raft log index at which
 // this node last saw its number of faults change. Peers that have not applied that index are ignored, because they may
 // not have received the faulty resource yet. pool is this node's [Node.trafficPool].
-func compareFaults(faults adminapi.Faults, since uint64, pool string, peers map[string]PeerCheck) Comparison {
-	c := Comparison{Faults: faults, Unknown: true}
-	serving := 1 // this node, and its pool's peers that are counted below
+func compareFaults(faults adminapi.Faults, faultsChangedAt uint64, pool string, peers map[string]PeerCheck) Comparison {
+	comparison := Comparison{Faults: faults, Unknown: true}
+	servingInPool := 1 // this node, and its pool's peers that are counted below
 	withFewerFaults := 0
 	for _, peer := range peers {
-		if !peer.Serving || peer.Applied < since {
+		if !peer.Serving || peer.Applied < faultsChangedAt {
 			continue
 		}
 
-		fewer := peer.Faults < len(faults)
-		c.Unknown = false
-		c.Own = c.Own || fewer
+		hasFewerFaults := peer.Faults < len(faults)
+		comparison.Unknown = false
+		comparison.Own = comparison.Own || hasFewerFaults
 		if peer.Pool == pool {
-			serving++
-			if fewer {
+			servingInPool++
+			if hasFewerFaults {
 				withFewerFaults++
 			}
 		}
 	}
 
-	c.Replaceable = 2*withFewerFaults >= serving
-	return c
+	comparison.Replaceable = 2*withFewerFaults >= servingInPool
+	return comparison
 }
 
 // probeState holds what [Node.Compare] and [Node.Rejoined] remember between health probes.
