@@ -74,7 +74,8 @@ func Addresses(ctx caddy.Context) ([]netip.AddrPort, error) {
 // resolveListenAddress resolves a Caddy listen address to IP addresses and ports. If listen is empty, defaultListen is
 // resolved instead. The result is empty for a Unix socket, whose name is recorded in adminSockets.
 func resolveListenAddress(ctx context.Context, listen, defaultListen string) ([]netip.AddrPort, error) {
-	listen, err := caddy.NewReplacer().ReplaceOrErr(listen, true, true)
+	const errOnEmpty, errOnUnknown = true, true // about placeholders, such as {env.ADMIN}
+	listen, err := caddy.NewReplacer().ReplaceOrErr(listen, errOnEmpty, errOnUnknown)
 	if err != nil {
 		return nil, err
 	}

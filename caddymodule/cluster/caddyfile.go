@@ -61,7 +61,7 @@ func Unmarshal(d *caddyfile.Dispenser) (*Cluster, error) {
 		var err error
 		switch option {
 		case "secret_previous":
-			c.SecretPrevious, err = handlers.List(d)
+			c.SecretPrevious, err = handlers.List(d) // List reads one or more arguments
 		case "join":
 			var addresses []string
 			addresses, err = handlers.List(d)

@@ -179,9 +179,10 @@ func (s *screen) printRequest(e entry) {
 		routing += ": " + text.Printable(e.DGate.Reason)
 	}
 
-	fmt.Fprintf(s.out, "%s %s %s %s\n", s.style.Paint(color, fmt.Sprint(e.Status)), e.Request.Method,
-		text.PrintableLine(e.Request.URI),
-		s.style.Paint(codeframe.Gray, fmt.Sprintf("%.1f ms, %s", e.Duration*1000, routing)))
+	status := s.style.Paint(color, fmt.Sprint(e.Status))
+	milliseconds := e.Duration * 1000 // Caddy logs seconds
+	details := s.style.Paint(codeframe.Gray, fmt.Sprintf("%.1f ms, %s", milliseconds, routing))
+	fmt.Fprintf(s.out, "%s %s %s %s\n", status, e.Request.Method, text.PrintableLine(e.Request.URI), details)
 }
 
 var (

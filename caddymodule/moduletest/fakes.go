@@ -210,7 +210,7 @@ func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResp
 				// Copy the status and headers, because Pump may modify the original.
 				head := &fetch.Answer{Status: answer.Status, Header: answer.Header.Clone()}
 				done(fakeResponse{Answer: head, body: body})
-				return body.fill(vm, answer)
+				return body.fill(vm, answer) // a promise that settles when the whole body is in the pipe
 			case answer.Body == nil:
 				done(fakeResponse{Answer: answer})
 			default:

@@ -27,10 +27,10 @@ func (s backupSource) Ready(ctx context.Context) error {
 		return err
 	}
 
-	// The node was removed or replaced, or has stopped applying changes, or its data or cluster is no longer the
-	// others'.
 	status := s.Status()
-	excluded := status.Removed || status.Superseded
+	excluded := status.Removed || status.Superseded // superseded: another process has taken this node's server ID
+	// Each of these fields is "" or describes a problem: the node no longer applies changes (Halted), its data differs
+	// from the leader's (Diverged), or its peers have moved to a new cluster (Elsewhere).
 	leftBehind := status.Halted != "" || status.Diverged != "" || status.Elsewhere != ""
 	if excluded || leftBehind {
 		return errors.New("this node does not follow its cluster")

@@ -45,7 +45,7 @@ func (n *Node) Health(ctx context.Context, namespace, service string) []ServiceH
 	for i, id := range ids {
 		wg.Go(func() {
 			reports[i].Node = n.Store.NameOf(id)
-			if i == 0 {
+			if i == 0 { // this node
 				reports[i].Health, reports[i].Err = n.Gateway.Health(ctx, namespace, service)
 			} else {
 				reports[i].Err = n.Store.Ask(ctx, id, healthSubject, healthQuery{namespace, service}, &reports[i].Health)
