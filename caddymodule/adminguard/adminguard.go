@@ -45,8 +45,10 @@ func (*Guard) Provision(ctx caddy.Context) error {
 }
 
 // Addresses returns the addresses of Caddy's admin endpoints in the configuration of ctx. It returns an error if they
-// cannot be determined, since they could then not be protected. It records Unix sockets for [CheckSocket].
+// cannot be determined, since they could then not be protected. An endpoint on a Unix socket is not in the result: its
+// name is recorded for [CheckSocket] instead.
 func Addresses(ctx caddy.Context) ([]netip.AddrPort, error) {
+	// Package private reads unexported fields of Caddy, which another version of Caddy may not have.
 	if err := private.Check(); err != nil {
 		return nil, err
 	}

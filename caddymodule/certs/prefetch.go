@@ -41,7 +41,7 @@ func (k *Keeper) prefetch(ctx context.Context) {
 
 		config := k.node.Config()
 		if config.tls() == nil {
-			continue // wait for the next configuration
+			continue // the configuration has no tls app, so wait for the next one
 		}
 
 		due, untilNext := k.claimDueNames(ctx, config, attempts, time.Now())
@@ -72,7 +72,7 @@ func (k *Keeper) claimDueNames(
 	for name := range names {
 		domain, err := k.Allow(name)
 		if err != nil {
-			continue
+			continue // no domain allows a certificate for this name
 		}
 
 		version := k.domainVersion(domain)
@@ -131,6 +131,7 @@ func (k *Keeper) obtainAll(
 
 	lockCtx, cancelLock := context.WithTimeout(ctx, waitTimeout)
 	defer cancelLock()
+	// The lock is cluster-wide. It is nil, without an error, if another node holds it.
 	lock, err := k.node.Store.TryLock(lockCtx, prefetchLock)
 	if lock == nil {
 		if err != nil {

@@ -128,7 +128,7 @@ func unmarshalTLS(d *caddyfile.Dispenser) (*TLS, error) {
 		}
 
 		if field != &t.VerifyName { // the other options are file paths
-			*field = handlers.Beside(d, *field) // relative to the Caddyfile
+			*field = handlers.Beside(d, *field) // make the path absolute, starting from the Caddyfile's directory
 		}
 	}
 	return t, nil

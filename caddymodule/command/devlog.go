@@ -91,7 +91,8 @@ func (w logWriter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// printEntry prints a log entry if it is relevant to a module author. The caller holds mu.
+// printEntry prints a log entry if it is relevant to a module author: a request, a module's console output, or an
+// error. It leaves out text that the previous entry has already shown. The caller holds mu.
 func (s *screen) printEntry(e entry) {
 	module, isFromModule := strings.CutPrefix(e.Logger, "dgate.module.")
 	text := e.Msg
@@ -105,7 +106,7 @@ func (s *screen) printEntry(e entry) {
 	s.lastError = ""
 	switch {
 	case strings.HasPrefix(e.Logger, "http.log.access"):
-		if strings.Contains(previousError, e.DGate.Reason) { // already printed above
+		if strings.Contains(previousError, e.DGate.Reason) { // the preceding error has already shown the reason
 			e.DGate.Reason = ""
 		}
 		s.printRequest(e)
@@ -113,11 +114,11 @@ func (s *screen) printEntry(e entry) {
 		_, name, _ := strings.Cut(module, ".") // the logger's name is namespace.module
 		s.printConsole(e.Level, name, text)
 	case e.Stack == "" && previousError != "" && strings.Contains(previousError, text):
-		// The server repeats the module's error.
+		// Print nothing: this entry only repeats the error that was just printed.
 	case e.Level == "error":
 		s.printProblem("error", text, e.Stack)
 		s.lastError = text
-	case isFromModule: // such as a failure to which errorHandler has responded
+	case isFromModule: // a module failed, but not fatally: for example, its errorHandler hook has responded
 		s.printProblem("warning", text, e.Stack)
 	}
 }

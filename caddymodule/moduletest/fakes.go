@@ -168,7 +168,7 @@ func (f *fakes) awaitResponse(r *http.Request) (fakeResponse, error) {
 // loop.
 func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResponse)) {
 	vm := f.vm
-	conn := offline.ConnOf(r)
+	conn := offline.ConnOf(r) // the in-memory connection, which knows the address that the gateway has dialed
 	u := &url.URL{Scheme: "http", Host: r.Host, Path: r.URL.Path, RawPath: r.URL.RawPath, RawQuery: r.URL.RawQuery}
 	if conn.Secure {
 		u.Scheme = "https"
@@ -193,10 +193,11 @@ func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResp
 		init.Size = int64(len(requestBody))
 	}
 
-	// The function call of gateway.js runs the fake, and then calls answered with its result or failed with its error.
+	// The JavaScript function "call" in gateway.js runs the fake. It passes the fake's result to "answered", or its
+	// exception to "failed". Each of these callbacks takes one argument.
 	gatewayScript.Call(vm, "call", fake, fetch.NewRequest(vm, init),
 		vm.Func("answered", 1, func(call goja.FunctionCall) goja.Value {
-			answer, err := fetch.AnswerOf(r.Context(), call.Argument(0))
+			answer, err := fetch.AnswerOf(r.Context(), call.Argument(0)) // converts a JavaScript Response to Go; nil for any other value
 			switch {
 			case errors.Is(err, fetch.ErrNetwork): // the fake simulates a network error
 				done(fakeResponse{err: err})
@@ -207,7 +208,8 @@ func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResp
 				vm.ThrowType("the fake for %s must return a Response, got %s", u, got)
 			case answer.IsStreamedByScript(): // the fake streams its body
 				body := newPipe()
-				// Copy the status and headers, because Pump may modify the original.
+				// Copy the status and headers, because reading the body (see [fetch.Answer.Pump]) may modify those of
+				// answer.
 				head := &fetch.Answer{Status: answer.Status, Header: answer.Header.Clone()}
 				done(fakeResponse{Answer: head, body: body})
 				return body.fill(vm, answer) // a promise that settles when the whole body is in the pipe

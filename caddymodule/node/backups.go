@@ -12,8 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
-// certificatesOnlyGrace is how long a store that holds only certificates is not backed up. Caddy also stores some in a
-// new cluster that is waiting for its restore, but a store that is used for nothing else needs backups too.
+// certificatesOnlyGrace is how long backups are put off while a store holds nothing but certificates. Such a store may
+// belong to a new cluster that is waiting to be restored, for which Caddy has already obtained certificates. It may
+// also be used only for certificates, and then it needs backups too.
 const certificatesOnlyGrace = 24 * time.Hour
 
 // backupSource adapts the store for scheduled backups.
@@ -36,7 +37,7 @@ func (s backupSource) Ready(ctx context.Context) error {
 		return errors.New("this node does not follow its cluster")
 	}
 
-	// Nothing needs a backup yet; see certificatesOnlyGrace.
+	// A store without resources needs no backup, unless it has certificates older than certificatesOnlyGrace.
 	if s.Untouched(time.Now().Add(-certificatesOnlyGrace)) {
 		return backup.ErrUntouched
 	}

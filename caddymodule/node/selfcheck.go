@@ -125,9 +125,9 @@ func (n *Node) serveSelfCheck(ctx context.Context, _ []byte) (any, error) {
 	return check, nil
 }
 
-// PeerChecks returns the self-checks of the peers that respond, by node ID. A peer whose release has no self-check
-// is reported as having no faults. As a result, a newly upgraded node with any fault fails its startup probe, which
-// stops the rolling upgrade.
+// PeerChecks returns the self-checks of the peers that respond, by node ID. A peer that runs a release without
+// self-checks is reported as having no faults. As a result, a newly upgraded node with any fault fails its startup
+// probe, which stops the rolling upgrade.
 func (n *Node) PeerChecks(ctx context.Context) map[string]PeerCheck {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
@@ -169,12 +169,12 @@ type Comparison struct {
 	Unknown bool
 }
 
-// compareFaults compares this node's faults with the self-checks of its peers. since is the Raft log index at which
-// this node last saw its number of faults change. Peers that have not applied that index are ignored, because they may
-// not have received the faulty resource yet. pool is this node's [Node.trafficPool].
+// compareFaults compares this node's faults with the self-checks of its peers. faultsChangedAt is the Raft log index at
+// which this node last saw its number of faults change. Peers that have not applied that index are ignored, because
+// they may not have received the faulty resource yet. pool is this node's [Node.trafficPool].
 func compareFaults(faults adminapi.Faults, faultsChangedAt uint64, pool string, peers map[string]PeerCheck) Comparison {
 	comparison := Comparison{Faults: faults, Unknown: true}
-	servingInPool := 1 // this node, and its pool's peers that are counted below
+	servingInPool := 1 // starts with this node
 	withFewerFaults := 0
 	for _, peer := range peers {
 		if !peer.Serving || peer.Applied < faultsChangedAt {
