@@ -31,24 +31,24 @@ const maxStatusNames = 1000
 func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainStatus, error) {
 	k := c.keeper
 	now := time.Now()
-	d, ok := k.Domain(key)
+	domain, ok := k.Domain(key)
 	if !ok {
 		return adminext.DomainStatus{}, resource.Errorf(resource.NotFound, "domain not found: %s", key.Name)
 	}
 
-	status := adminext.DomainStatus{TLS: d.TLS, Names: []adminext.NameStatus{}, Warnings: []string{}}
+	status := adminext.DomainStatus{TLS: domain.TLS, Names: []adminext.NameStatus{}, Warnings: []string{}}
 	var findings lint.Findings
-	if d.Own != nil {
-		status.Certificate = describeCertificate(d.Own)
-		findings = lint.CertificateFindings(d.Own, now).UnderField("", "the certificate ")
+	if domain.Own != nil {
+		status.Certificate = describeCertificate(domain.Own)
+		findings = lint.CertificateFindings(domain.Own, now).UnderField("", "the certificate ")
 	}
-	if d.Err != nil {
-		findings.Add(lint.NoCertificate, "cert", "the certificate is not served: %v", d.Err)
+	if domain.Err != nil {
+		findings.Add(lint.NoCertificate, "cert", "the certificate is not served: %v", domain.Err)
 	}
 
 	// Warn about each name whose requests go to a domain of another namespace.
-	for name, namespace := range k.ElsewhereOn(d.Port, key, d.Exact) {
-		if d.HasOwn {
+	for name, namespace := range k.ElsewhereOn(domain.Port, key, domain.Exact) {
+		if domain.HasOwn {
 			findings.Add(
 				lint.HostInOtherNamespace, "patterns",
 				"the certificate is not served for %s: requests for it are routed in the namespace %s", name, namespace,
@@ -70,13 +70,13 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 
 	storage := c.ctx.Storage()
 	issuers := issuersIn(ctx, storage)
-	names := c.statusNamesOf(ctx, d, storage, issuers)
+	names := c.statusNamesOf(ctx, domain, storage, issuers)
 	if len(names) > maxStatusNames {
 		status.More = len(names) - maxStatusNames
 		names = names[:maxStatusNames]
 	}
 	for _, name := range names {
-		status.Names = append(status.Names, c.nameStatus(ctx, name, d, storage, issuers))
+		status.Names = append(status.Names, c.nameStatus(ctx, name, domain, storage, issuers))
 	}
 	return status, ctx.Err()
 }
@@ -98,10 +98,10 @@ func (c *Config) statusNamesOf(
 	ctx context.Context, d domaintls.Domain, storage certmagic.Storage, issuers []string,
 ) []string {
 	exact := slices.Clone(d.Exact)
-	var others []string
+	var wildcardNames []string
 	addIfUnderWildcard := func(name string) {
 		if owner, err := c.keeper.AllowOn(d.Port, name); err == nil && owner == d.Key && !slices.Contains(exact, name) {
-			others = append(others, name)
+			wildcardNames = append(wildcardNames, name)
 		}
 	}
 
@@ -120,8 +120,8 @@ func (c *Config) statusNamesOf(
 		}
 	}
 
-	slices.Sort(others)
-	return append(exact, slices.Compact(others)...)
+	slices.Sort(wildcardNames)
+	return append(exact, slices.Compact(wildcardNames)...)
 }
 
 // nameStatus describes which certificate a name of domain d is served with, or why it has none.
@@ -129,45 +129,45 @@ func (c *Config) nameStatus(
 	ctx context.Context, name string, d domaintls.Domain, storage certmagic.Storage, issuers []string,
 ) adminext.NameStatus {
 	k := c.keeper
-	s := adminext.NameStatus{Name: name, Source: "none"}
+	status := adminext.NameStatus{Name: name, Source: "none"}
 	setCertificate := func(leaf *x509.Certificate) {
 		notBefore := leaf.NotBefore.UTC()
 		notAfter := leaf.NotAfter.UTC()
-		s.Issuer = leaf.Issuer.String()
-		s.Serial = leaf.SerialNumber.Text(16)
-		s.NotBefore = &notBefore
-		s.NotAfter = &notAfter
+		status.Issuer = leaf.Issuer.String()
+		status.Serial = leaf.SerialNumber.Text(16)
+		status.NotBefore = &notBefore
+		status.NotAfter = &notAfter
 	}
 
 	if customCert, customDomain := k.CertificateOn(d.Port, name); customCert != nil {
-		s.Source = "own"
-		s.Domain = customDomain.Namespace + "/" + customDomain.Name
+		status.Source = "own"
+		status.Domain = customDomain.Namespace + "/" + customDomain.Name
 		setCertificate(customCert.Leaf)
-		return s
+		return status
 	}
 
-	allowingDomain, denied := k.AllowOn(d.Port, name)
+	allowingDomain, denialErr := k.AllowOn(d.Port, name)
 	switch {
-	case denied != nil:
-		s.Reason = denied.Error()
+	case denialErr != nil:
+		status.Reason = denialErr.Error()
 	case c.providesCertificate(name):
-		s.Reason = "Caddy's own configuration has a certificate for it"
+		status.Reason = "Caddy's own configuration has a certificate for it"
 	case !c.isOnDemand(name):
-		s.Reason = "on-demand TLS is not enabled: a site for it needs tls { on_demand }"
+		status.Reason = "on-demand TLS is not enabled: a site for it needs tls { on_demand }"
 	case allowingDomain != d.Key:
-		s.Reason = "domain " + allowingDomain.Namespace + "/" + allowingDomain.Name + " takes precedence for this name"
+		status.Reason = "domain " + allowingDomain.Namespace + "/" + allowingDomain.Name + " takes precedence for this name"
 	}
 
 	leaf, issuer := loadCertificate(ctx, storage, issuers, name)
 	if leaf != nil {
-		s.Storage = path.Dir(certmagic.StorageKeys.SiteCert(issuer, name))
+		status.Storage = path.Dir(certmagic.StorageKeys.SiteCert(issuer, name))
 	}
 
 	// Bring this node's record up to date with what other nodes have stored.
 	record, _ := k.issuances.Get(name)
 	if leaf != nil && !record.Failed.IsZero() {
 		k.issuances.RecordCertificate(name, leaf) // maybe another node has succeeded
-	} else if leaf == nil && denied == nil {
+	} else if leaf == nil && denialErr == nil {
 		k.loadFailures(ctx, storage, name)
 	}
 
@@ -175,25 +175,25 @@ func (c *Config) nameStatus(
 	if leaf == nil {
 		leaf = record.Leaf // the issuer may use its own storage
 	}
-	if leaf == nil && denied == nil {
+	if leaf == nil && denialErr == nil {
 		// The backoff may be for a wider scope than this name.
 		if backoff, inBackoff := k.backoffOf(name, allowingDomain, time.Now()); inBackoff {
 			record = backoff
 		}
 	}
 
-	if leaf != nil && denied == nil {
-		s.Source = "issued"
+	if leaf != nil && denialErr == nil {
+		status.Source = "issued"
 		setCertificate(leaf)
 	}
 
-	s.Error = record.Problem
-	s.ErrorType = record.Type
-	s.ErrorTime = optionalTime(record.Failed)
-	s.Obtaining = optionalTime(record.Obtaining)
-	s.NextTry = optionalTime(record.Next)
-	s.Lock = c.lockHolder("issue_cert_" + name) // CertMagic's name for the issuance lock
-	return s
+	status.Error = record.Problem
+	status.ErrorType = record.Type
+	status.ErrorTime = optionalTime(record.Failed)
+	status.Obtaining = optionalTime(record.Obtaining)
+	status.NextTry = optionalTime(record.Next)
+	status.Lock = c.lockHolder("issue_cert_" + name) // CertMagic's name for the issuance lock
+	return status
 }
 
 // optionalTime returns t in UTC, or nil if t is zero.
@@ -257,7 +257,7 @@ const maxListedNames = 10
 func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic.Certificate] {
 	return func(yield func(traffic.Certificate) bool) {
 		now := time.Now()
-		report := func(domain resource.Key, source string, cert *x509.Certificate) bool {
+		yieldIfSelected := func(domain resource.Key, source string, cert *x509.Certificate) bool {
 			names := describeCertificate(cert).Names
 			return !selected(domain.Namespace) || yield(traffic.Certificate{
 				Namespace: domain.Namespace, Domain: domain.Name, Names: names[:min(len(names), maxListedNames)],
@@ -267,7 +267,7 @@ func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic
 
 		for d := range k.Domains() {
 			// Own is the domain's custom certificate.
-			if d.Own != nil && resource.EndsSoon(d.Own, now) && !report(d.Key, "own", d.Own) {
+			if d.Own != nil && resource.EndsSoon(d.Own, now) && !yieldIfSelected(d.Key, "own", d.Own) {
 				return
 			}
 		}
@@ -277,7 +277,7 @@ func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic
 			if record.Leaf == nil || !isRenewalOverdue(record.Leaf, now) {
 				continue
 			}
-			if domain, err := k.Allow(name); err == nil && !report(domain, "issued", record.Leaf) {
+			if domain, err := k.Allow(name); err == nil && !yieldIfSelected(domain, "issued", record.Leaf) {
 				return
 			}
 		}

@@ -59,22 +59,22 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 		in = f
 	}
 
-	objs, level, err := readBackup(in)
+	objs, featureLevel, err := readBackup(in)
 	if err != nil {
 		// An unreadable backup is reported as one error, with 0 resources.
 		return printReport(cmd, []finding{{Level: "error", File: name, Message: err.Error()}}, 0, options)
 	}
 
-	findings := findingsOf(nil, upgradeWarnings(objs, level), nil)
-	found, err := validateBackupResources(cmd.Context(), objs, env)
-	findings = append(findings, found...)
+	findings := findingsOf(nil, upgradeWarnings(objs, featureLevel), nil)
+	validationFindings, err := validateBackupResources(cmd.Context(), objs, env)
+	findings = append(findings, validationFindings...)
 	if err != nil {
 		message := "the remaining resources were not checked: " + err.Error()
 		findings = append(findings, finding{Level: "error", Message: message})
 	}
 
 	// The backup's feature level tells which release wrote it.
-	if latest := behaviorChanges[len(behaviorChanges)-1]; level < latest.level {
+	if latestChange := behaviorChanges[len(behaviorChanges)-1]; featureLevel < latestChange.level {
 		// The note is deferred, so that it follows the report.
 		defer fmt.Fprintln(
 			cmd.ErrOrStderr(),
@@ -141,7 +141,7 @@ func validateBackupResources(
 	}
 	defer func() { err = errors.Join(err, gw.Close()) }()
 
-	for n, batch := range batches {
+	for batchIndex, batch := range batches {
 		changes := make([]change.Change, len(batch))
 		ops := make([]state.Op, len(batch))
 		listed := make(manifest.Resources, len(batch))
@@ -155,11 +155,11 @@ func validateBackupResources(
 			listed[i] = manifest.Resource{Object: obj, Place: obj.Key().String()}
 		}
 
-		plan, rejected := gw.Writer().Plan(ctx, changes...)
-		if rejected != nil {
-			rejected = listed.Locate(rejected)
+		plan, planErr := gw.Writer().Plan(ctx, changes...)
+		if planErr != nil {
+			planErr = listed.Locate(planErr)
 		}
-		for _, f := range findingsOf(nil, plan.Warnings, rejected) {
+		for _, f := range findingsOf(nil, plan.Warnings, planErr) {
 			if f.File != "" && !strings.HasPrefix(f.Message, f.File) {
 				f.Message = f.File + ": " + f.Message
 			}
@@ -168,7 +168,7 @@ func validateBackupResources(
 			findings = append(findings, f)
 		}
 
-		if n < len(batches)-1 {
+		if batchIndex < len(batches)-1 {
 			if _, err := gw.Writer().Store.Propose(ctx, ops...); err != nil { // bypasses validation
 				return findings, err
 			}

@@ -55,23 +55,23 @@ func WriteJUnit(name string, files []File) error {
 			tests = append(slices.Clip(tests), Result{Name: "the file as a whole", Err: f.Err, Lines: f.Lines})
 		}
 
-		s := suite{Name: f.Path, Tests: len(tests), Time: seconds(f.Took)}
+		fileSuite := suite{Name: f.Path, Tests: len(tests), Time: seconds(f.Took)}
 		for _, t := range tests {
 			tc := testCase{Name: t.Name, Class: f.Path, File: f.Path, Time: seconds(t.Took)}
 			switch {
 			case t.Skipped:
-				s.Skipped++
+				fileSuite.Skipped++
 				tc.Skipped = new(struct{})
 			case t.Err != nil:
-				s.Failures++
+				fileSuite.Failures++
 				tc.Failure = newTestFailure(t.Err)
 			}
-			for _, line := range t.Lines {
-				tc.Output += line.Text + "\n"
+			for _, logLine := range t.Lines {
+				tc.Output += logLine.Text + "\n"
 			}
-			s.Cases = append(s.Cases, tc)
+			fileSuite.Cases = append(fileSuite.Cases, tc)
 		}
-		all.Suites = append(all.Suites, s)
+		all.Suites = append(all.Suites, fileSuite)
 	}
 
 	data, err := xml.MarshalIndent(all, "", "  ")
@@ -83,10 +83,10 @@ func WriteJUnit(name string, files []File) error {
 }
 
 func newTestFailure(err error) *testFailure {
-	p := &testFailure{Message: err.Error(), Text: err.Error()}
+	failure := &testFailure{Message: err.Error(), Text: err.Error()}
 	if failures := js.Errors(err); len(failures) > 0 {
-		p.Message = failures[0].Message
-		p.Text += "\n" + failures[0].Stack
+		failure.Message = failures[0].Message
+		failure.Text += "\n" + failures[0].Stack
 	}
-	return p
+	return failure
 }

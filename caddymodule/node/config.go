@@ -87,9 +87,9 @@ func (n *Node) NewConfigFor(ctx caddy.Context, app any) (*Config, error) {
 	}
 
 	c := &Config{node: n, ctx: ctx, events: events.(*caddyevents.App), provisionedAt: time.Now()}
-	options, err := json.Marshal(app)
+	appJSON, err := json.Marshal(app)
 	if err == nil {
-		err = json.Unmarshal(options, &c.options)
+		err = json.Unmarshal(appJSON, &c.options)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("options: %w", err)
@@ -205,16 +205,16 @@ func (n *Node) Unconfigure(c *Config) {
 	n.configuring.Lock()
 	defer n.configuring.Unlock()
 
-	remaining := slices.DeleteFunc(slices.Clone(*n.configs.Load()), func(other *Config) bool { return other == c })
-	n.configs.Store(&remaining)
-	if len(remaining) == 0 || n.settings.Load() != &c.Settings {
+	remainingConfigs := slices.DeleteFunc(slices.Clone(*n.configs.Load()), func(other *Config) bool { return other == c })
+	n.configs.Store(&remainingConfigs)
+	if len(remainingConfigs) == 0 || n.settings.Load() != &c.Settings {
 		return
 	}
 
-	if err := n.Use(&remaining[len(remaining)-1].Settings); err != nil {
+	if err := n.Use(&remainingConfigs[len(remainingConfigs)-1].Settings); err != nil {
 		c.Logger.Error("failed to restore the cluster settings after a failed config load", zap.Error(err))
 	}
-	n.Backups.Configure(remaining[len(remaining)-1].Backup)
+	n.Backups.Configure(remainingConfigs[len(remainingConfigs)-1].Backup)
 	n.Certs.Wake()
 	if n.Open() {
 		// Re-encrypt the data keys with the restored configuration's encryption key. The failed configuration may have

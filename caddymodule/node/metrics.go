@@ -61,80 +61,80 @@ func newMetrics(n *Node) *metrics {
 		}, []string{"kind", "hook"}),
 	}
 
-	d := &m.descs
-	m.requests = d.add(
+	descs := &m.descs
+	m.requests = descs.add(
 		"requests_total", "Requests handled, by route. The route is empty for unmatched requests.", "namespace",
 		"route", "code",
 	)
-	m.requestDuration = d.add(
+	m.requestDuration = descs.add(
 		"request_duration_seconds", "Request duration, until the end of the response.", "namespace", "route",
 	)
-	m.policyResponses = d.add(
+	m.policyResponses = descs.add(
 		"policy_answers_total", "Responses sent by a policy, such as rejections.", "namespace", "route", "policy",
 		"code",
 	)
 
 	m.policyCounters = map[string]*prometheus.Desc{}
 	for _, c := range policyinfo.Counters() {
-		m.policyCounters[c.Name] = d.add(c.Name, c.Help, "namespace", "route", c.Label)
+		m.policyCounters[c.Name] = descs.add(c.Name, c.Help, "namespace", "route", c.Label)
 	}
 
-	m.upstreamDuration = d.add(
+	m.upstreamDuration = descs.add(
 		"upstream_duration_seconds", "Duration of upstream attempts, until the response headers or an error.",
 		"namespace", "service",
 	)
-	m.upstreamFailures = d.add(
+	m.upstreamFailures = descs.add(
 		"upstream_failures_total", "Upstream attempts that failed without a response.", "namespace", "service",
 	)
-	m.inFlight = d.add(
+	m.inFlight = descs.add(
 		"requests_in_flight", "Requests that have not ended, including open WebSockets.", "namespace", "route",
 	)
 
 	upstreamLabels := []string{"namespace", "service", "url", "address"}
-	m.upstreamHealthy = d.add(
+	m.upstreamHealthy = descs.add(
 		"upstream_healthy",
 		"1 if the upstream gets requests, 0 if it is skipped or fails its health checks.",
 		upstreamLabels...,
 	)
-	m.upstreamInFlight = d.add(
+	m.upstreamInFlight = descs.add(
 		"upstream_requests_in_flight", "Requests to the upstream that have not ended.", upstreamLabels...,
 	)
-	m.addressFailures = d.add(
+	m.addressFailures = descs.add(
 		"upstream_address_failures_total",
 		"Attempts at the upstream that failed, or got a status of retryOn.",
 		upstreamLabels...,
 	)
 
-	m.hookDuration = d.add(
+	m.hookDuration = descs.add(
 		"hook_duration_seconds", "Hook duration, including time spent waiting.", "namespace", "module", "hook",
 	)
-	m.hookFailures = d.add("hook_failures_total", "Hooks that failed.", "namespace", "module", "hook")
-	m.vms = d.add("script_vms", "Number of JavaScript VMs.")
-	m.idleVMs = d.add("script_vms_idle", "Number of idle JavaScript VMs.")
+	m.hookFailures = descs.add("hook_failures_total", "Hooks that failed.", "namespace", "module", "hook")
+	m.vms = descs.add("script_vms", "Number of JavaScript VMs.")
+	m.idleVMs = descs.add("script_vms_idle", "Number of idle JavaScript VMs.")
 
-	m.tableIndex = d.add("table_index", "Index of the last change applied to the routing table.")
-	m.buildDuration = d.add("table_build_duration_seconds", "Time taken to compile resource changes.")
-	m.buildSuccessful = d.add(
+	m.tableIndex = descs.add("table_index", "Index of the last change applied to the routing table.")
+	m.buildDuration = descs.add("table_build_duration_seconds", "Time taken to compile resource changes.")
+	m.buildSuccessful = descs.add(
 		"table_last_build_successful",
 		"1 if routing reflects all stored resources, 0 if some failed to compile and their previous version is in use.",
 	)
-	m.selfCheck = d.add(
+	m.selfCheck = descs.add(
 		"self_check_ok",
 		"1 if this part of the node's self-check passes: secrets, modules, policies, routes or leader.",
 		"check",
 	)
 
-	m.limitCounters = d.add("rate_limit_counters", "Number of rate limit counters in memory.", "pool")
-	m.limitEvictions = d.add(
+	m.limitCounters = descs.add("rate_limit_counters", "Number of rate limit counters in memory.", "pool")
+	m.limitEvictions = descs.add(
 		"rate_limit_evictions_total", "Rate limit counters that lost their counts because their pool was full.", "pool",
 	)
-	m.usageSaved = d.add(
+	m.usageSaved = descs.add(
 		"usage_save_ok",
 		"1 unless the last attempt to save the counts of quotas and usage has failed.",
 	)
-	m.store = newStoreMetrics(d)
-	m.canaries = newCanaryMetrics(d)
-	m.backups = newBackupMetrics(d)
+	m.store = newStoreMetrics(descs)
+	m.canaries = newCanaryMetrics(descs)
+	m.backups = newBackupMetrics(descs)
 
 	m.registry.MustRegister(m)
 	return m
@@ -176,21 +176,21 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 
 // collectRoutes sends the metrics of each route. Unmatched requests have the route "".
 func (m *metrics) collectRoutes(out chan<- prometheus.Metric) {
-	for name, s := range m.node.Gateway.Routes() {
-		for response, count := range s.Responses() {
+	for name, stats := range m.node.Gateway.Routes() {
+		for response, count := range stats.Responses() {
 			out <- counter(m.requests, count, name.Namespace, name.Route, strconv.Itoa(response.Status))
 		}
-		for response, count := range s.PolicyResponses() {
+		for response, count := range stats.PolicyResponses() {
 			status := strconv.Itoa(response.Status)
 			out <- counter(m.policyResponses, count, name.Namespace, name.Route, response.Policy, status)
 		}
 
-		hasSamples := collectDurations(out, m.requestDuration, &s.Took, name.Namespace, name.Route)
-		if running := s.InFlight.Load(); name.Route != "" && (hasSamples || running > 0) {
+		hasSamples := collectDurations(out, m.requestDuration, &stats.Took, name.Namespace, name.Route)
+		if running := stats.InFlight.Load(); name.Route != "" && (hasSamples || running > 0) {
 			out <- gauge(m.inFlight, float64(running), name.Namespace, name.Route)
 		}
 
-		for series, count := range s.Counters() {
+		for series, count := range stats.Counters() {
 			if desc := m.policyCounters[series.Counter]; desc != nil {
 				out <- counter(desc, count, name.Namespace, name.Route, series.Label)
 			}
@@ -232,14 +232,14 @@ func (m *metrics) collectScripts(out chan<- prometheus.Metric) {
 // collectOpenNode sends the metrics that exist only once the store is open.
 func (m *metrics) collectOpenNode(out chan<- prometheus.Metric) {
 	g := m.node.Gateway
-	index, problem := g.Progress()
+	index, compileErr := g.Progress()
 	out <- gauge(m.tableIndex, float64(index))
 	collectDurations(out, m.buildDuration, g.Builds())
-	out <- gauge(m.buildSuccessful, boolToFloat(problem == nil))
+	out <- gauge(m.buildSuccessful, boolToFloat(compileErr == nil))
 
-	failed := m.node.SelfCheck().Checks()
+	failedChecks := m.node.SelfCheck().Checks()
 	for _, check := range adminapi.Checks {
-		out <- gauge(m.selfCheck, boolToFloat(!slices.Contains(failed, check)), check)
+		out <- gauge(m.selfCheck, boolToFloat(!slices.Contains(failedChecks, check)), check)
 	}
 	out <- gauge(m.usageSaved, boolToFloat(m.node.Limiter.FileError() == nil))
 
