@@ -60,8 +60,9 @@ func (k *Keeper) cancelHandshakeIfIssuanceFails(ctx context.Context, storage cer
 			}
 		}
 
-		// Record the reason, without a backoff and for no particular version of the domain.
-		k.issuances.RecordLocalRefusal(name, time.Now(), errNoLeader.Error(), time.Now(), 0)
+		// Record the reason. The backoff ends at once, so the next attempt need not wait.
+		const noDomainVersion = 0
+		k.issuances.RecordLocalRefusal(name, time.Now(), errNoLeader.Error(), time.Now(), noDomainVersion)
 		cancel()
 	}()
 }

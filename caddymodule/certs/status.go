@@ -100,7 +100,9 @@ func (c *Config) statusNamesOf(
 	exact := slices.Clone(d.Exact)
 	var wildcardNames []string
 	addIfUnderWildcard := func(name string) {
-		if owner, err := c.keeper.AllowOn(d.Port, name); err == nil && owner == d.Key && !slices.Contains(exact, name) {
+		// AllowOn returns the domain that allows issuance of a certificate for the name on that port.
+		allowingDomain, err := c.keeper.AllowOn(d.Port, name)
+		if err == nil && allowingDomain == d.Key && !slices.Contains(exact, name) {
 			wildcardNames = append(wildcardNames, name)
 		}
 	}
@@ -190,7 +192,7 @@ func (c *Config) nameStatus(
 	status.Error = record.Problem
 	status.ErrorType = record.Type
 	status.ErrorTime = optionalTime(record.Failed)
-	status.Obtaining = optionalTime(record.Obtaining)
+	status.Obtaining = optionalTime(record.Obtaining) // when the current attempt began
 	status.NextTry = optionalTime(record.Next)
 	status.Lock = c.lockHolder("issue_cert_" + name) // CertMagic's name for the issuance lock
 	return status

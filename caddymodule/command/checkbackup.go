@@ -65,7 +65,7 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 		return printReport(cmd, []finding{{Level: "error", File: name, Message: err.Error()}}, 0, options)
 	}
 
-	findings := findingsOf(nil, upgradeWarnings(objs, featureLevel), nil)
+	findings := findingsOf(nil, upgradeWarnings(objs, featureLevel), nil) // a backup has no files to locate them in
 	validationFindings, err := validateBackupResources(cmd.Context(), objs, env)
 	findings = append(findings, validationFindings...)
 	if err != nil {

@@ -211,11 +211,12 @@ func (n *Node) Unconfigure(c *Config) {
 		return
 	}
 
-	if err := n.Use(&remainingConfigs[len(remainingConfigs)-1].Settings); err != nil {
+	previous := remainingConfigs[len(remainingConfigs)-1]
+	if err := n.Use(&previous.Settings); err != nil {
 		c.Logger.Error("failed to restore the cluster settings after a failed config load", zap.Error(err))
 	}
-	n.Backups.Configure(remainingConfigs[len(remainingConfigs)-1].Backup)
-	n.Certs.Wake()
+	n.Backups.Configure(previous.Backup)
+	n.Certs.Wake() // rechecks all certificates
 	if n.Open() {
 		// Re-encrypt the data keys with the restored configuration's encryption key. The failed configuration may have
 		// encrypted them with its own key, which would leave secrets unreadable after a restart.
