@@ -36,7 +36,7 @@ const maxLeaderlessPolls = 3
 
 // cancelHandshakeIfIssuanceFails arranges for the handshake with context ctx to be canceled if issuance for name fails,
 // or if storage needs a Raft leader and the cluster stays without one. Otherwise the client would wait for minutes
-// while Caddy retries.
+// while Caddy retries. The first case is left to [Keeper.cancelHandshakes], which looks in k.waitingHandshakes.
 func (k *Keeper) cancelHandshakeIfIssuanceFails(ctx context.Context, storage certmagic.Storage, name string) {
 	cancel, ok := ctx.Value(cancelHandshakeKey{}).(context.CancelFunc)
 	if !ok {

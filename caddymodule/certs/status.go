@@ -26,8 +26,8 @@ import (
 // maxStatusNames bounds the names in the status of one domain.
 const maxStatusNames = 1000
 
-// Status returns the certificate status of a domain: its custom certificate (d.Own), warnings, and the state of each of
-// its names.
+// Status returns the certificate status of a domain: its custom certificate, warnings, and the state of each of its
+// names.
 func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainStatus, error) {
 	k := c.keeper
 	now := time.Now()
@@ -40,7 +40,7 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 	var findings lint.Findings
 	if domain.Own != nil {
 		status.Certificate = describeCertificate(domain.Own)
-		findings = lint.CertificateFindings(domain.Own, now).UnderField("", "the certificate ")
+		findings = lint.CertificateFindings(domain.Own, now).UnderField("", "the certificate ") // only adds a prefix to each message
 	}
 	if domain.Err != nil {
 		findings.Add(lint.NoCertificate, "cert", "the certificate is not served: %v", domain.Err)
@@ -112,7 +112,7 @@ func (c *Config) statusNamesOf(
 			addIfUnderWildcard(name)
 		}
 		for _, issuer := range issuers {
-			sites, err := storage.List(ctx, certmagic.StorageKeys.CertsPrefix(issuer), false)
+			sites, err := storage.List(ctx, certmagic.StorageKeys.CertsPrefix(issuer), false) // false: not recursive
 			if err != nil {
 				continue
 			}
@@ -148,6 +148,7 @@ func (c *Config) nameStatus(
 		return status
 	}
 
+	// Without a custom certificate, one must be issued. Find the domain that allows this, and what may prevent it.
 	allowingDomain, denialErr := k.AllowOn(d.Port, name)
 	switch {
 	case denialErr != nil:
@@ -268,7 +269,6 @@ func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic
 		}
 
 		for d := range k.Domains() {
-			// Own is the domain's custom certificate.
 			if d.Own != nil && resource.EndsSoon(d.Own, now) && !yieldIfSelected(d.Key, "own", d.Own) {
 				return
 			}
@@ -279,6 +279,7 @@ func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic
 			if record.Leaf == nil || !isRenewalOverdue(record.Leaf, now) {
 				continue
 			}
+			// Allow returns the domain that allows issuance for the name.
 			if domain, err := k.Allow(name); err == nil && !yieldIfSelected(domain, "issued", record.Leaf) {
 				return
 			}

@@ -116,7 +116,8 @@ func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 	for _, kind := range resource.All {
 		objs = append(objs, byKind[kind.Name]...)
 	}
-	// If the header has no level, estimate it from the fields that the resources use.
+	// Only releases up to LevelTokens write no level in the header. For them, estimate the level from the fields that
+	// the resources use.
 	return objs, cmp.Or(header.WriterLevel, min(level, state.LevelTokens)), err
 }
 
@@ -168,6 +169,7 @@ func validateBackupResources(
 			findings = append(findings, f)
 		}
 
+		// Store the batch, so that the later ones can refer to its resources.
 		if batchIndex < len(batches)-1 {
 			if _, err := gw.Writer().Store.Propose(ctx, ops...); err != nil { // bypasses validation
 				return findings, err

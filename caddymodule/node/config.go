@@ -76,7 +76,8 @@ type Config struct {
 // settings.
 func (n *Node) NewConfig(ctx caddy.Context) (*Config, error) { return n.NewConfigFor(ctx, struct{}{}) }
 
-// NewConfigFor is like [Node.NewConfig]. The event of a reload says which members of the JSON of app have changed.
+// NewConfigFor is like [Node.NewConfig]. It also keeps the options of app, the dgate app, so that the event that is
+// logged for a reload can say which of them have changed.
 func (n *Node) NewConfigFor(ctx caddy.Context, app any) (*Config, error) {
 	if err := ctx.GetMetricsRegistry().Register(n.metrics); err != nil {
 		return nil, err
@@ -101,6 +102,7 @@ func (n *Node) NewConfigFor(ctx caddy.Context, app any) (*Config, error) {
 			return nil, err
 		}
 	}
+	// Follow subscribes to Caddy's certificate events.
 	c.Certs, err = n.Certs.Follow(ctx, c.events)
 	return c, err
 }
@@ -222,7 +224,7 @@ func (n *Node) Unconfigure(c *Config) {
 		// encrypted them with its own key, which would leave secrets unreadable after a restart.
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
-		n.Unlock(ctx)
+		n.Unlock(ctx) // unlocks the secrets, not a mutex
 	}
 }
 
