@@ -52,7 +52,7 @@ func isGateway(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(
 // siteHidesEndpoint reports whether the site of a host would serve an endpoint, were it not for an earlier directive
 // that responds first. The endpoint's pattern is used as the request path, so a block that takes only some of its
 // paths, such as static files, does not count.
-func siteHidesEndpoint(server *caddyhttp.Server, host string, endpoint *audit.Endpoint, domains []string) bool {
+func siteHidesEndpoint(server *caddyhttp.Server, host string, endpoint *audit.Endpoint, namespaceHosts []string) bool {
 	method := http.MethodGet
 	if len(endpoint.Methods) > 0 && endpoint.Methods[0] != "*" {
 		method = endpoint.Methods[0]
@@ -68,6 +68,6 @@ func siteHidesEndpoint(server *caddyhttp.Server, host string, endpoint *audit.En
 	case hiddenGateway.Namespace != "":
 		return hiddenGateway.Namespace == endpoint.Namespace
 	default:
-		return slices.ContainsFunc(domains, overlaps)
+		return slices.ContainsFunc(namespaceHosts, overlaps)
 	}
 }

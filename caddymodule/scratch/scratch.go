@@ -135,28 +135,28 @@ func completeTestRoute(
 	ctx context.Context, gateway *offline.Gateway, route *resource.Route, request explain.Request,
 ) (hooks []string, _ error) {
 	request.Namespace = route.Namespace
-	found, err := gateway.Explain(ctx, request)
+	explanation, err := gateway.Explain(ctx, request)
 	if err != nil {
 		return nil, err
 	}
-	if slices.Contains(found.Hooks, "requestHandler") {
-		return found.Hooks, nil
+	if slices.Contains(explanation.Hooks, "requestHandler") {
+		return explanation.Hooks, nil
 	}
 
 	withService := *route
 	withService.Service = route.Name
-	if len(found.Hooks) == 0 && len(route.Modules) > 0 {
+	if len(explanation.Hooks) == 0 && len(route.Modules) > 0 {
 		// No hook runs from the field modules, so the module may have an authenticate hook, which needs a step. The
 		// gateway rejects that step if the module lacks this hook too.
-		withLogin := withService
-		withLogin.Use = fmt.Appendf(nil, `[{"authenticate": {"module": %q}}]`, route.Modules[0])
-		if _, err := gateway.Writer().Apply(ctx, change.Change{Object: &withLogin}); err == nil {
+		withAuthenticateStep := withService
+		withAuthenticateStep.Use = fmt.Appendf(nil, `[{"authenticate": {"module": %q}}]`, route.Modules[0])
+		if _, err := gateway.Writer().Apply(ctx, change.Change{Object: &withAuthenticateStep}); err == nil {
 			return nil, nil
 		}
 	}
 
 	_, err = gateway.Writer().Apply(ctx, change.Change{Object: &withService})
-	return found.Hooks, err
+	return explanation.Hooks, err
 }
 
 // errRequestDone is returned by the Watch callback in serveAndWatch to stop watching once the test request has
@@ -184,18 +184,18 @@ func serveAndWatch(
 			})
 		}
 
-		for _, e := range batch.Events {
-			if e.Method == "" { // a log line, and not a request
+		for _, event := range batch.Events {
+			if event.Method == "" { // a log line, and not a request
 				result.Lines = append(result.Lines, adminext.ModuleLine{
-					Level: e.Level, Module: e.Module, Text: e.Message,
+					Level: event.Level, Module: event.Module, Text: event.Message,
 				})
 				continue
 			}
 
-			result.Took = e.Took
-			result.Steps = append(result.Steps, e.Steps...)
-			result.Reason = e.Reason
-			result.Route = e.Route
+			result.Took = event.Took
+			result.Steps = append(result.Steps, event.Steps...)
+			result.Reason = event.Reason
+			result.Route = event.Route
 			return errRequestDone
 		}
 		return nil

@@ -60,11 +60,11 @@ func NewSyncer(client *Client, instances *Instances) *Syncer {
 
 // Sync makes DGate serve the objects. An audit, which is a periodic full check, also undoes the changes of others, and
 // offers rejected resources again, because the reason may have been outside the objects.
-func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outcome {
+func (s *Syncer) Sync(ctx context.Context, in translate.Input, isAudit bool) Outcome {
 	var readErr error
-	if audit || s.readIndex == "" {
+	if isAudit || s.readIndex == "" {
 		readErr = s.readStoredState(ctx)
-		if readErr == nil && audit {
+		if readErr == nil && isAudit {
 			clear(s.rejected)
 		}
 	}
@@ -98,7 +98,7 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outco
 	}
 
 	s.confirmAndCleanUp(ctx, &out, failures)
-	if out.Err == nil && audit {
+	if out.Err == nil && isAudit {
 		out.Err = s.instances.collectGarbage(ctx)
 	}
 	return out
@@ -204,8 +204,8 @@ func (s *Syncer) project(namespace string) *project {
 // readStoredState fetches what DGate has stored, unless nothing has been written since the last read.
 func (s *Syncer) readStoredState(ctx context.Context) error {
 	var namespaces []storedResource
-	r, err := s.client.call(ctx, http.MethodGet, "api/v1/namespace?consistency=strong", nil, &namespaces)
-	if err != nil || r.index == s.readIndex {
+	response, err := s.client.call(ctx, http.MethodGet, "api/v1/namespace?consistency=strong", nil, &namespaces)
+	if err != nil || response.index == s.readIndex {
 		return err
 	}
 
@@ -223,7 +223,7 @@ func (s *Syncer) readStoredState(ctx context.Context) error {
 	}
 
 	if err = s.instances.compareWithStored(ctx); err == nil {
-		s.readIndex = r.index
+		s.readIndex = response.index
 	}
 	return err
 }
@@ -235,8 +235,8 @@ func (s *Syncer) BackupWasRestored(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 
-	r, err := s.client.call(ctx, http.MethodGet, "api/v1/namespace", nil, nil)
-	if err != nil || r.index == s.polledIndex {
+	response, err := s.client.call(ctx, http.MethodGet, "api/v1/namespace", nil, nil)
+	if err != nil || response.index == s.polledIndex {
 		return false
 	}
 
@@ -248,7 +248,7 @@ func (s *Syncer) BackupWasRestored(ctx context.Context) bool {
 		return false
 	}
 
-	s.polledIndex = r.index
+	s.polledIndex = response.index
 	readIndex, _ := strconv.ParseUint(s.readIndex, 10, 64)
 	for _, transaction := range latest {
 		if transaction.Index > readIndex && len(transaction.Changes) == 0 {

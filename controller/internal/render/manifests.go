@@ -106,18 +106,18 @@ func (m *Manifests) add(data []byte) error {
 		return nil
 	}
 
-	o := kind.Object.DeepCopyObject().(object.Object)
-	unknownFieldErrs, err := strictjson.UnmarshalStrict(data, o)
+	obj := kind.Object.DeepCopyObject().(object.Object)
+	unknownFieldErrs, err := strictjson.UnmarshalStrict(data, obj)
 	if err = errors.Join(append(unknownFieldErrs, err)...); err != nil {
-		return fmt.Errorf("%s %s: %w", head.Kind, o.GetName(), err)
+		return fmt.Errorf("%s %s: %w", head.Kind, obj.GetName(), err)
 	}
 
-	o.SetNamespace(cmp.Or(o.GetNamespace(), m.Namespace))
+	obj.SetNamespace(cmp.Or(obj.GetNamespace(), m.Namespace))
 	if slices.Contains(clusterScoped, head.Kind) {
-		o.SetNamespace("")
+		obj.SetNamespace("")
 	}
 
-	ref := object.RefOf(head.Kind, o)
+	ref := object.RefOf(head.Kind, obj)
 	if ref.Name == "" {
 		return fmt.Errorf("the %s needs metadata.name", head.Kind)
 	}
@@ -125,6 +125,6 @@ func (m *Manifests) add(data []byte) error {
 		return fmt.Errorf("%s appears twice; for overlays, pipe in the output of kustomize", ref)
 	}
 
-	m.Objects[ref] = o
+	m.Objects[ref] = obj
 	return nil
 }

@@ -49,14 +49,14 @@ func (g *gateway) backendTLSFor(service *corev1.Service, port string) (*backendT
 
 			portName := stringOr(target.SectionName, "")
 			isTargetPort := func(p corev1.ServicePort) bool { return portName == "" || p.Name == portName }
-			var ignored *problem
+			var whyIgnored *problem
 			winners[portName] = cmp.Or(winners[portName], policy)
 			if winners[portName] != policy {
-				ignored = problemf("Conflicted", "the older policy %s has the same target", winners[portName].Name)
+				whyIgnored = problemf("Conflicted", "the older policy %s has the same target", winners[portName].Name)
 			} else if !slices.ContainsFunc(service.Spec.Ports, isTargetPort) {
-				ignored = problemf("TargetNotFound", "Service %s has no port named %s", service.Name, portName)
+				whyIgnored = problemf("TargetNotFound", "Service %s has no port named %s", service.Name, portName)
 			}
-			g.writePolicyStatus(policy, ignored)
+			g.writePolicyStatus(policy, whyIgnored)
 		}
 	}
 
@@ -97,8 +97,8 @@ func (t *translation) readPolicy(policy *gatewayv1.BackendTLSPolicy) (_ *backend
 
 	var roots [][]byte
 	for i, ref := range validation.CACertificateRefs {
-		certs, missing := t.readCA(policy.Namespace, ref)
-		unresolved = cmp.Or(unresolved, missing.withPlace(fmt.Sprintf("caCertificateRefs[%d]", i)))
+		certs, refProblem := t.readCA(policy.Namespace, ref)
+		unresolved = cmp.Or(unresolved, refProblem.withPlace(fmt.Sprintf("caCertificateRefs[%d]", i)))
 		for _, cert := range certs {
 			roots = append(roots, cert.Raw)
 		}

@@ -69,8 +69,8 @@ func headerNames(option any) (names []string) {
 func (g *gateway) recordIdentityHeaders(a *action) {
 	var use headerUse
 	use.add(a.Use...)
-	for _, s := range a.Split {
-		use.add(s.Use...)
+	for _, share := range a.Split {
+		use.add(share.Use...)
 	}
 
 	for _, name := range use.identity {
@@ -88,18 +88,18 @@ func (g *gateway) recordIdentityHeaders(a *action) {
 // protectIdentityHeaders deals with headers that the guard of one rule sets for a Service, and that clients could send
 // through another rule. With the safe defaults, it removes them from such requests. Otherwise it warns.
 func (g *gateway) protectIdentityHeaders() {
-	for _, c := range g.drafts {
-		names := g.forgeableHeaders(c.action)
+	for _, draft := range g.drafts {
+		names := g.forgeableHeaders(draft.action)
 		switch {
 		case len(names) == 0:
 		case g.settings.SafeDefaults:
-			protected := *c.action
+			protected := *draft.action
 			protected.Use = append([]fields{{"headers": fields{"request_remove": names}}}, protected.Use...)
-			c.body = encode(protected)
+			draft.body = encode(protected)
 		default:
-			g.statusOf(c.route.ref.Kind, c.route.object).addWarning(
+			g.statusOf(draft.route.ref.Kind, draft.route.object).addWarning(
 				"clients can send %s on %s, although a guard of another rule sets it for the same Service: %s",
-				strings.Join(names, ", "), c.patterns[0], IdentityRemedy,
+				strings.Join(names, ", "), draft.patterns[0], IdentityRemedy,
 			)
 		}
 	}
@@ -121,8 +121,8 @@ func (g *gateway) forgeableHeaders(a *action) (names []string) {
 	var use, shareUse headerUse
 	use.add(g.steps...)
 	use.add(a.Use...)
-	for _, s := range a.Split {
-		shareUse.add(s.Use...)
+	for _, share := range a.Split {
+		shareUse.add(share.Use...)
 	}
 
 	safe := slices.Concat(use.identity, use.overwritten, use.credentials, shareUse.credentials)
