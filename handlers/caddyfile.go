@@ -139,12 +139,8 @@ func (h *Script) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 				return d.ArgErr()
 			}
 			h.Limits = new(Limits)
-			// The text lists the valid names, for the error about an unknown one.
-			if err := EachLimit(
-				d,
-				h.Limits.Set,
-				"cpu, timeout, heap, vms and body; the fetch limit applies to all scripts and belongs in the global dgate block",
-			); err != nil {
+			const validNames = "cpu, timeout, heap, vms and body; the fetch limit applies to all scripts and belongs in the global dgate block"
+			if err := EachLimit(d, h.Limits.Set, validNames); err != nil {
 				return err
 			}
 		case "edition":

@@ -60,10 +60,13 @@ func siteHidesEndpoint(server *caddyhttp.Server, host string, endpoint *audit.En
 
 	overlaps := func(pattern string) bool { return matchesHost(pattern, host) || matchesHost(host, pattern) }
 	hiddenGateway, ok := site.Intercepted(server, isGateway, method, host, endpoint.Path).(*Gateway)
+	if !ok {
+		return false // no dgate handler is hidden
+	}
+
+	// The endpoint is affected only if the hidden handler would serve its host and namespace.
 	switch {
-	// !ok: no dgate handler is hidden. Otherwise, the endpoint is affected only if the hidden handler would serve its
-	// host and namespace.
-	case !ok, len(endpoint.Hosts) > 0 && !slices.ContainsFunc(endpoint.Hosts, overlaps):
+	case len(endpoint.Hosts) > 0 && !slices.ContainsFunc(endpoint.Hosts, overlaps):
 		return false
 	case hiddenGateway.Namespace != "":
 		return hiddenGateway.Namespace == endpoint.Namespace

@@ -74,9 +74,8 @@ func (g *gateway) recordIdentityHeaders(a *action) {
 	}
 
 	for _, name := range use.identity {
-		// placeholderName matches the plain header names, which are the only ones handled.
 		isKept := slices.Contains(nonIdentityHeaders, name) || slices.Contains(proxyOwnHeaders, name)
-		if isKept || !placeholderName.MatchString(name) {
+		if isKept || !placeholderName.MatchString(name) { // only plain header names are handled
 			continue
 		}
 		for _, service := range a.backends {
