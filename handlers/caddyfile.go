@@ -36,7 +36,7 @@ func (h *Gateway) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		return d.Errf("dgate takes a matcher and a block, not %q", d.Val())
 	}
 
-	var once Once
+	var once Once // rejects a repeated option
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		if err := once.Check(d); err != nil {
 			return err
@@ -115,15 +115,15 @@ func parseScript(h httpcaddyfile.Helper) ([]httpcaddyfile.ConfigValue, error) {
 // The first file has the hooks, the others can be imported. Paths are relative to the Caddyfile.
 func (h *Script) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	d.Next()
-	files, err := List(d)
+	files, err := List(d) // the arguments, of which there must be at least one
 	for _, file := range files {
-		h.Files = append(h.Files, Beside(d, file))
+		h.Files = append(h.Files, Beside(d, file)) // relative to the Caddyfile
 	}
 	if err != nil {
 		return d.Err("dgate_js needs a module file: dgate_js [<matcher>] <file...>")
 	}
 
-	var once Once
+	var once Once // rejects a repeated option
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		if err := once.Check(d); err != nil {
 			return err

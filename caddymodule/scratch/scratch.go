@@ -42,7 +42,8 @@ var logger = zap.New(zapcore.NewCore(
 	zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zap.DebugLevel,
 )).Named("dgate")
 
-// Run serves a request as the gateway would if the module were stored. The module's writes are discarded.
+// Run serves test.Request as the gateway would if test.Module were stored, and returns the response with the module's
+// log lines. It only reads from db: the module's writes are discarded.
 func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *adminext.ModuleTestResult, err error) {
 	ctx, cancel := context.WithTimeoutCause(
 		change.Isolated(ctx), Timeout, resource.Errorf(resource.Overloaded, "the test timed out after %s", Timeout),
@@ -60,6 +61,7 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *a
 	if err != nil {
 		return nil, err
 	}
+	// testRoute is a generated route for a module that no stored route uses. Otherwise it is nil.
 	changes, testRoute, err := copyChangesFor(db, test.Module)
 	if err != nil {
 		return nil, err
@@ -91,7 +93,7 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *a
 	}
 
 	result = &adminext.ModuleTestResult{
-		OwnRoute: testRoute != nil,
+		OwnRoute: testRoute != nil, // the request takes the generated route
 		Lines:    []adminext.ModuleLine{},
 		Steps:    []tail.Step{},
 	}
@@ -102,7 +104,7 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *a
 	if err := serveAndWatch(ctx, gateway, request, result); err != nil {
 		return nil, err
 	}
-	result.Sent = mock.requests()
+	result.Sent = mock.requests() // the outgoing requests, which were only recorded
 	return result, nil
 }
 
@@ -129,8 +131,8 @@ func storeCopies(ctx context.Context, w *change.Writer, changes []change.Change)
 	return err
 }
 
-// completeTestRoute points the generated test route at the mock upstream, unless a requestHandler hook will respond to
-// request. It returns the hooks that the module exports.
+// completeTestRoute points the generated test route at the mock upstream, which is the service with the route's name,
+// unless a requestHandler hook will respond to request. It returns the hooks that run from the route's modules field.
 func completeTestRoute(
 	ctx context.Context, gateway *offline.Gateway, route *resource.Route, request explain.Request,
 ) (hooks []string, _ error) {
@@ -146,8 +148,8 @@ func completeTestRoute(
 	withService := *route
 	withService.Service = route.Name
 	if len(explanation.Hooks) == 0 && len(route.Modules) > 0 {
-		// No hook runs from the field modules, so the module may have an authenticate hook, which needs a step. The
-		// gateway rejects that step if the module lacks this hook too.
+		// No hook runs from the route's modules field, so the module may have an authenticate hook, which runs only as
+		// a step. If the module lacks that hook too, the gateway rejects the step, and the route is stored without it.
 		withAuthenticateStep := withService
 		withAuthenticateStep.Use = fmt.Appendf(nil, `[{"authenticate": {"module": %q}}]`, route.Modules[0])
 		if _, err := gateway.Writer().Apply(ctx, change.Change{Object: &withAuthenticateStep}); err == nil {

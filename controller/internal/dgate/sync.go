@@ -58,8 +58,9 @@ func NewSyncer(client *Client, instances *Instances) *Syncer {
 	}
 }
 
-// Sync makes DGate serve the objects. An audit, which is a periodic full check, also undoes the changes of others, and
-// offers rejected resources again, because the reason may have been outside the objects.
+// Sync makes DGate serve the Kubernetes objects in the input. An audit, which is a periodic full check, also undoes
+// what other clients have changed in DGate. It sends rejected resources again too, because the reason for a rejection
+// may have been outside the objects.
 func (s *Syncer) Sync(ctx context.Context, in translate.Input, isAudit bool) Outcome {
 	var readErr error
 	if isAudit || s.readIndex == "" {
@@ -71,6 +72,7 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, isAudit bool) Out
 
 	in.Rejected = s.rejected
 	in.LastValid = map[string][]byte{}
+	// Each Gateway's last valid Middleware is recorded in a stored module, so that it outlives the controller.
 	for namespace, p := range s.projects {
 		if record := p.members[lastValidModuleKey()]; record != nil {
 			in.LastValid[namespace] = record.payload
@@ -92,7 +94,7 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, isAudit bool) Out
 			if out.Err == nil {
 				failures[g.Namespace] = s.apply(ctx, g)
 			} else if p := s.projects[g.Namespace]; p != nil && len(p.members) > 0 {
-				p.markAndDiff(g.Resources) // marks the objects that have to wait
+				p.markAndDiff(g.Resources) // only to mark the objects with changes as unconfirmed
 			}
 		}
 	}
@@ -105,9 +107,9 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, isAudit bool) Out
 }
 
 // prepare does what must happen before the resources of the Gateways are stored: it removes deleted Gateways, creates
-// namespaces, and fills the lists of instances.
+// namespaces, and writes the lists of backend instances that their routes need.
 func (s *Syncer) prepare(ctx context.Context, gateways []*translate.Gateway) error {
-	// A new Gateway may get the ports of a deleted one.
+	// Remove deleted Gateways first, because a new Gateway may get their ports.
 	for name, p := range s.projects {
 		if slices.ContainsFunc(gateways, func(g *translate.Gateway) bool { return g.Namespace == name }) {
 			continue
@@ -118,7 +120,7 @@ func (s *Syncer) prepare(ctx context.Context, gateways []*translate.Gateway) err
 		}
 	}
 
-	// Lists of instances need their namespace.
+	// A list of instances can be stored only in a namespace that exists.
 	for _, g := range gateways {
 		if p := s.project(g.Namespace); len(p.members) == 0 {
 			if err := p.commit(ctx, []operation{p.putOperation(translate.EmptyNamespace(g.Namespace))}); err != nil {
@@ -157,8 +159,9 @@ func (s *Syncer) apply(ctx context.Context, g *translate.Gateway) error {
 	return err
 }
 
-// confirmAndCleanUp waits until the nodes serve the changes, and then deletes what they no longer need. It completes
-// out. failures has the errors so far, by namespace.
+// confirmAndCleanUp waits until the nodes serve the changes, and then deletes the resources that are no longer needed.
+// It fills in out.Pending and out.Warnings, and sets out.Err to the first error. failures has the errors of storing the
+// resources, by namespace.
 func (s *Syncer) confirmAndCleanUp(ctx context.Context, out *Outcome, failures map[string]error) {
 	out.Pending = map[object.Ref]Pending{}
 	var confirmErr error
@@ -229,12 +232,13 @@ func (s *Syncer) readStoredState(ctx context.Context) error {
 }
 
 // BackupWasRestored reports whether a backup has been restored since the last audit. A restore brings back old routes
-// and the addresses of pods that are gone, so the repair cannot wait for the next audit. It is cheap enough to call
-// every second.
+// and the addresses of pods that are gone, so the repair cannot wait for the next audit. The method is cheap enough to
+// call every second.
 func (s *Syncer) BackupWasRestored(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 
+	// Only the index of the response matters: it shows whether anything has been written since the last poll.
 	response, err := s.client.call(ctx, http.MethodGet, "api/v1/namespace", nil, nil)
 	if err != nil || response.index == s.polledIndex {
 		return false

@@ -32,15 +32,16 @@ func (t *translation) indexPolicies() {
 	}
 }
 
-// backendTLSFor returns the settings for a port of a Service, or nil if it has no policy. A policy for the port takes
-// precedence over one for the whole Service, and an older one over a newer one.
+// backendTLSFor returns the TLS settings for the named port of a Service, or nil if the port has no BackendTLSPolicy.
+// The problem is nil unless that policy is invalid. A policy for the port takes precedence over one for the whole
+// Service, and an older one over a newer one. backendTLSFor also writes the status of every policy for the Service.
 func (g *gateway) backendTLSFor(service *corev1.Service, port string) (*backendTLS, *problem) {
 	policies := g.policies[object.RefOf("Service", service)]
 	if policies == nil {
 		return nil, nil
 	}
 
-	winners := map[string]*gatewayv1.BackendTLSPolicy{} // by the name of the port, or ""
+	winners := map[string]*gatewayv1.BackendTLSPolicy{} // by port name; "" stands for the whole Service
 	for _, policy := range policies {
 		for _, target := range policy.Spec.TargetRefs {
 			if target.Kind != "Service" || string(target.Name) != service.Name {
@@ -50,7 +51,7 @@ func (g *gateway) backendTLSFor(service *corev1.Service, port string) (*backendT
 			portName := stringOr(target.SectionName, "")
 			isTargetPort := func(p corev1.ServicePort) bool { return portName == "" || p.Name == portName }
 			var whyIgnored *problem
-			winners[portName] = cmp.Or(winners[portName], policy)
+			winners[portName] = cmp.Or(winners[portName], policy) // the policies are sorted oldest first
 			if winners[portName] != policy {
 				whyIgnored = problemf("Conflicted", "the older policy %s has the same target", winners[portName].Name)
 			} else if !slices.ContainsFunc(service.Spec.Ports, isTargetPort) {
@@ -86,8 +87,9 @@ func (g *gateway) writePolicyStatus(policy *gatewayv1.BackendTLSPolicy, ignored 
 	}
 }
 
-// readPolicy returns the settings of a policy. The policy stays valid as long as one of its references to a CA
-// resolves.
+// readPolicy returns the settings of a policy. invalid says why the policy cannot be used, and unresolved describes its
+// first broken reference to a CA; each is nil if there is no such problem. The policy stays valid as long as one of
+// its references to a CA resolves.
 func (t *translation) readPolicy(policy *gatewayv1.BackendTLSPolicy) (_ *backendTLS, invalid, unresolved *problem) {
 	validation := policy.Spec.Validation
 	settings := &backendTLS{transport: fields{"server_name": validation.Hostname}}

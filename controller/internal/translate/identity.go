@@ -44,7 +44,7 @@ func (u *headerUse) add(steps ...fields) {
 
 		// This is the controller's own step for external authentication.
 		if call, ok := step["options"].(authCall); ok {
-			u.identity = append(u.identity, headerNames(call.Copy)...)
+			u.identity = append(u.identity, headerNames(call.Copy)...) // Copy names the auth server's response headers that go to the backend
 		}
 	}
 }
@@ -117,6 +117,7 @@ func (g *gateway) forgeableHeaders(a *action) (names []string) {
 		return nil
 	}
 
+	// A request runs the steps of only one share of a split, so the headers that a share sets or removes are not safe.
 	var use, shareUse headerUse
 	use.add(g.steps...)
 	use.add(a.Use...)

@@ -51,15 +51,17 @@ type nginxAnnotations struct {
 	ignored     []string // names and domains that the user has declared safe to ignore
 }
 
-// readNginxAnnotations sorts the annotations of an Ingress into valid, invalid, refused and unknown ones.
+// readNginxAnnotations sorts the annotations of an Ingress into valid, invalid, refused and unknown ones. class is its
+// IngressClass, which may name further annotations to ignore.
 func readNginxAnnotations(ingress, class object.Object) *nginxAnnotations {
 	r := &nginxAnnotations{values: nginxValues{}, annotations: ingress.GetAnnotations()}
 	r.ignored = splitList(r.annotations[ignoreAnnotation] + "," + class.GetAnnotations()[ignoreAnnotation])
 
-	for _, name := range slices.Sorted(maps.Keys(r.annotations)) { // the newer prefix comes last, and wins
+	// In sorted order, nginxPrefix comes after olderNginxPrefix, so its value wins if an annotation has both.
+	for _, name := range slices.Sorted(maps.Keys(r.annotations)) {
 		domain, shortName, _ := strings.Cut(name, "/")
 		switch {
-		case isHarmless(name), slices.Contains(r.ignored, name):
+		case isHarmless(name), slices.Contains(r.ignored, name): // skipped
 		case domain+"/" == nginxPrefix:
 			r.readCurrent(name, shortName)
 		case domain+"/" == olderNginxPrefix:
@@ -86,9 +88,9 @@ func (r *nginxAnnotations) readCurrent(name, shortName string) {
 	}
 }
 
-// readOlder reads an annotation with the older prefix. ingress-nginx ignores those, so charts still carry values that
-// would break them if they took effect. But a guard is never dropped, because the flag --annotations-prefix may have
-// selected that prefix.
+// readWithOlderPrefix reads an annotation with the prefix ingress.kubernetes.io/. By default, ingress-nginx ignores
+// these, so Helm charts still carry values that would break their application if they took effect. But an annotation
+// that keeps clients out is never dropped, because the flag --annotations-prefix may have selected that prefix.
 func (r *nginxAnnotations) readOlder(name, shortName string) {
 	syntax := syntaxOf(shortName)
 	_, hasNewer := r.annotations[nginxPrefix+shortName]
