@@ -102,9 +102,9 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 			})
 		}),
 		native.Function("apply", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			more := f.parseResourceArgs(vm, call.Argument(0), g.env)
+			additional := f.parseResourceArgs(vm, call.Argument(0), g.env)
 			return g.openAndRunAsync(vm, func(ctx context.Context, inner *offline.Gateway) error {
-				return g.apply(ctx, inner, more)
+				return g.apply(ctx, inner, additional)
 			})
 		}),
 	}))
@@ -167,16 +167,16 @@ func (g *gateway) writer(ctx context.Context) (*change.Writer, error) {
 
 // apply loads the resources in r and stores them in the in-memory gateway. Their services lose their health checks
 // and are registered with g.fakes, because all upstreams are fake.
-func (g *gateway) apply(ctx context.Context, inner *offline.Gateway, r resourceArgs) error {
-	all, err := r.load()
+func (g *gateway) apply(ctx context.Context, inner *offline.Gateway, args resourceArgs) error {
+	resources, err := args.load()
 	if err != nil {
 		return err
 	}
-	if len(all) == 0 {
+	if len(resources) == 0 {
 		return nil
 	}
 
-	for _, res := range all {
+	for _, res := range resources {
 		if service, ok := res.Object.(*resource.Service); ok {
 			if err := offline.RemoveHealthChecks(service); err != nil {
 				return err
@@ -184,8 +184,8 @@ func (g *gateway) apply(ctx context.Context, inner *offline.Gateway, r resourceA
 		}
 	}
 
-	g.fakes.registerServices(all)
-	return inner.Apply(ctx, all)
+	g.fakes.registerServices(resources)
+	return inner.Apply(ctx, resources)
 }
 
 // ServeHTTP serves the test's requests.

@@ -99,7 +99,7 @@ func (n *Node) sumCounts(cand *gateway.Candidate) *candidate.Report {
 	rec := cand.Record
 	now := time.Now()
 	report := candidate.NewReport(rec, now)
-	over := rec.Over(now)
+	hasEnded := rec.Over(now)
 	if rec.Aborted == "" && cand.Problem != nil {
 		report.State = candidate.Broken
 		report.Reason = cand.Problem.Error()
@@ -108,10 +108,10 @@ func (n *Node) sumCounts(cand *gateway.Candidate) *candidate.Report {
 	// Idle means that no request of the candidate is in flight. An unattended rehearsal is not complete until its
 	// coverage, which says what it has tested, is known too.
 	idle := cand.Tally.Idle()
-	all := []candidate.Counts{cand.Tally.Counts()}
-	awaitsCoverage := rec.Unattended && rec.Mode == candidate.Rehearsal && all[0].Coverage == nil
+	countsOfNodes := []candidate.Counts{cand.Tally.Counts()}
+	awaitsCoverage := rec.Unattended && rec.Mode == candidate.Rehearsal && countsOfNodes[0].Coverage == nil
 	report.Nodes = append(report.Nodes, n.Store.ID())
-	if over && (!idle || awaitsCoverage) {
+	if hasEnded && (!idle || awaitsCoverage) {
 		report.Missing = append(report.Missing, n.Store.ID())
 	}
 
@@ -119,17 +119,17 @@ func (n *Node) sumCounts(cand *gateway.Candidate) *candidate.Report {
 	defer n.peerCounts.mu.Unlock()
 	for _, other := range n.Store.Others() {
 		received, ok := n.peerCounts.last[countsKey{other, rec.ID}]
-		if !ok || (over && !received.Final) {
+		if !ok || (hasEnded && !received.Final) {
 			report.Missing = append(report.Missing, other)
 		}
 		if ok {
 			report.Nodes = append(report.Nodes, other)
-			all = append(all, received.Counts)
+			countsOfNodes = append(countsOfNodes, received.Counts)
 		}
 	}
 
 	slices.Sort(report.Nodes)
-	report.Counts = candidate.Sum(all...)
+	report.Counts = candidate.Sum(countsOfNodes...)
 	report.Conclude(rec, now)
 	// A canary is pending if a node has stopped it, but the abort is not stored yet.
 	report.Pending = rec.Mode == candidate.Canary && rec.Aborted == "" && report.State != candidate.Running
@@ -181,10 +181,10 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 	}
 
 	if cand.Record.Mode == candidate.Rehearsal {
-		inUse := n.changesInUse(ctx, cand)
-		cand.Tally.SetInUse(inUse)
+		usedChanges := n.changesInUse(ctx, cand)
+		cand.Tally.SetInUse(usedChanges)
 		if cand.Record.Unattended {
-			cand.Tally.SetCoverage(n.rehearsalCoverage(ctx, cand, inUse))
+			cand.Tally.SetCoverage(n.rehearsalCoverage(ctx, cand, usedChanges))
 		}
 	}
 

@@ -104,8 +104,8 @@ type limitPeers struct {
 // Tell sends counts to another node. It records an event when sending to that node starts or stops failing.
 func (p limitPeers) Tell(ctx context.Context, to string, message []byte) error {
 	err := p.messenger.Tell(ctx, to, message)
-	left := err != nil && !slices.Contains(p.Others(), to)
-	if left || errors.Is(ctx.Err(), context.Canceled) { // one of the two nodes is leaving
+	peerHasLeft := err != nil && !slices.Contains(p.Others(), to)
+	if peerHasLeft || errors.Is(ctx.Err(), context.Canceled) { // one of the two nodes is leaving
 		return err
 	}
 

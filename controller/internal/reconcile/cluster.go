@@ -38,7 +38,7 @@ type cluster struct {
 }
 
 // newCluster creates a client and an informer for each kind. It does not start the informers.
-func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
+func newCluster(config *rest.Config, httpClient *http.Client) (*cluster, error) {
 	c := &cluster{
 		scheme: object.NewScheme(), clients: map[string]*rest.RESTClient{},
 		informers: map[string]cache.SharedIndexInformer{},
@@ -53,7 +53,7 @@ func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
 		if kindConfig.GroupVersion.Group == "" {
 			kindConfig.APIPath = "/api"
 		}
-		client, err := rest.RESTClientForConfigAndClient(kindConfig, transport)
+		client, err := rest.RESTClientForConfigAndClient(kindConfig, httpClient)
 		if err != nil {
 			return nil, fmt.Errorf("client for %s: %w", kind.Resource, err)
 		}
@@ -147,15 +147,15 @@ func (c *cluster) synced() bool {
 // watch reports the existing objects and all changes, until the context ends. before is nil unless it is an update.
 func (c *cluster) watch(ctx context.Context, changed func(kind string, before, o object.Object)) error {
 	for kind, informer := range c.informers {
-		report := func(o any) {
-			if missed, ok := o.(cache.DeletedFinalStateUnknown); ok {
-				o = missed.Obj
+		reportAddOrDelete := func(o any) {
+			if tombstone, ok := o.(cache.DeletedFinalStateUnknown); ok {
+				o = tombstone.Obj
 			}
 			changed(kind, nil, o.(object.Object))
 		}
 
 		registration, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
-			AddFunc: report, DeleteFunc: report,
+			AddFunc: reportAddOrDelete, DeleteFunc: reportAddOrDelete,
 			UpdateFunc: func(before, o any) { changed(kind, before.(object.Object), o.(object.Object)) },
 		})
 		if err != nil {
