@@ -85,7 +85,8 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 		{
 			Name: "state",
 			New: func(vm *js.VM) goja.Value {
-				return vm.NewLazyObject(state.Module(moduledata.New(g.writer, nil)).Exports)
+				var noSecrets moduledata.Opener
+				return vm.NewLazyObject(state.Module(moduledata.New(g.writer, noSecrets)).Exports)
 			},
 		},
 		{Name: "send", New: fetch.New(fetch.Options{Network: g.clientNet}).Global().New},
@@ -137,7 +138,7 @@ func (g *gateway) open(ctx context.Context) (*offline.Gateway, error) {
 		Env:        g.env,
 		Logger:     g.log,
 		Directives: []string{"*"}, // only the server knows which directives it enables
-		Isolated:   true,
+		Isolated:   true,          // steps with those directives fail, because they would bypass Network
 	})
 	if err == nil {
 		err = g.apply(ctx, inner, g.initial)

@@ -100,16 +100,18 @@ func (n *Node) sumCounts(cand *gateway.Candidate) *candidate.Report {
 	now := time.Now()
 	report := candidate.NewReport(rec, now)
 	hasEnded := rec.Over(now)
-	if rec.Aborted == "" && cand.Problem != nil {
+	wasAborted := rec.Aborted != ""
+	if !wasAborted && cand.Problem != nil {
 		report.State = candidate.Broken
 		report.Reason = cand.Problem.Error()
 	}
 
-	// Idle means that no request of the candidate is in flight. An unattended rehearsal is not complete until its
-	// coverage, which says what it has tested, is known too.
+	// This node's counts are final once none of the candidate's requests is in flight. An unattended rehearsal, which
+	// the deploy command starts, also needs its coverage: the summary of what it has tested.
 	idle := cand.Tally.Idle()
-	countsOfNodes := []candidate.Counts{cand.Tally.Counts()}
-	awaitsCoverage := rec.Unattended && rec.Mode == candidate.Rehearsal && countsOfNodes[0].Coverage == nil
+	ownCounts := cand.Tally.Counts()
+	countsOfNodes := []candidate.Counts{ownCounts}
+	awaitsCoverage := rec.Unattended && rec.Mode == candidate.Rehearsal && ownCounts.Coverage == nil
 	report.Nodes = append(report.Nodes, n.Store.ID())
 	if hasEnded && (!idle || awaitsCoverage) {
 		report.Missing = append(report.Missing, n.Store.ID())
@@ -203,7 +205,8 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 		if message.Final {
 			n.Gateway.EndRehearsal(id)
 		}
-		if n.broadcastCounts(ctx, message) && message.Final {
+		reachedAllNodes := n.broadcastCounts(ctx, message)
+		if reachedAllNodes && message.Final {
 			return
 		}
 

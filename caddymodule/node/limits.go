@@ -120,13 +120,13 @@ func (p limitPeers) Tell(ctx context.Context, to string, message []byte) error {
 	}
 
 	subject := event.Subject{Task: "rate limit sharing", Name: "with " + name.(string)}
-	// Set reports whether the state has changed. The failure also ends if the other node leaves the cluster.
-	if p.node.Events().Set(subject, err, func() bool { return slices.Contains(p.Others(), to) }) {
-		message := "another node receives rate limit counts again"
+	peerIsMember := func() bool { return slices.Contains(p.Others(), to) } // a failure ends when the peer leaves
+	if stateChanged := p.node.Events().Set(subject, err, peerIsMember); stateChanged {
+		logMessage := "another node receives rate limit counts again"
 		if err != nil {
-			message = "another node does not receive rate limit counts"
+			logMessage = "another node does not receive rate limit counts"
 		}
-		p.node.logger().Info(message, zap.String("node", p.NameOf(to)), zap.Error(err))
+		p.node.logger().Info(logMessage, zap.String("node", p.NameOf(to)), zap.Error(err))
 	}
 	return err
 }

@@ -14,8 +14,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
-// maxBody is how much of a body is kept, in bytes.
-const maxBody = 256 << 10
+const (
+	maxBody             = 256 << 10 // how much of a body is kept, in bytes
+	maxRecordedRequests = 100
+)
 
 // mockUpstream is the mock server for all requests from services and scripts.
 type mockUpstream struct {
@@ -34,7 +36,7 @@ func (u *mockUpstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	url := scheme + r.Host + r.URL.RequestURI()
 
 	u.mu.Lock()
-	if len(u.seen) < 100 {
+	if len(u.seen) < maxRecordedRequests {
 		u.seen = append(u.seen, r.Method+" "+url)
 	}
 	u.mu.Unlock()

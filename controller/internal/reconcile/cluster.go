@@ -109,7 +109,7 @@ func retryUntilReachable[T any](
 			select {
 			case <-ctx.Done():
 				return result, err
-			case <-time.After(wait.Jitter(time.Second, 2)):
+			case <-time.After(wait.Jitter(time.Second, 2)): // 1 to 3 seconds
 			}
 		}
 	}
