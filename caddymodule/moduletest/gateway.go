@@ -49,7 +49,7 @@ type gateway struct {
 func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 	g := &gateway{log: f.log, env: map[string]string{}, creatorCall: vm.CallNumber()}
 	maps.Copy(g.env, f.env)
-	if vm.Scope() == nil { // the file's top level has no scope
+	if vm.Scope() == nil { // the call is at the top level of the file, outside any test
 		g.creatorCall = 0
 	}
 
@@ -69,8 +69,8 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 	g.clientNet = offline.NewNetwork(g)
 	f.gateways = append(f.gateways, g)
 
-	// The function make of gateway.js builds the object that the test sees from these parts. The number after each
-	// function's name is its JavaScript length.
+	// The function make in gateway.js wraps these parts in the object that the test sees. The number after a function's
+	// name is its JavaScript length, that is, its number of parameters.
 	return gatewayScript.Call(vm, "make", vm.NewLazyObject([]js.Export{
 		{Name: "upstreams", New: func(*js.VM) goja.Value { return upstreams }},
 		native.Function("fake", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
@@ -81,7 +81,7 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 			g.fakes.byName = functions
 			return goja.Undefined()
 		}),
-		test.PendingOperations(), // the operations that the test must await
+		test.PendingOperations(), // lets gateway.js report operations that the test has not awaited
 		{
 			Name: "state",
 			New: func(vm *js.VM) goja.Value {
@@ -166,8 +166,8 @@ func (g *gateway) writer(ctx context.Context) (*change.Writer, error) {
 	return inner.Writer(), nil
 }
 
-// apply loads the resources in r and stores them in the in-memory gateway. Their services lose their health checks
-// and are registered with g.fakes, because all upstreams are fake.
+// apply loads the resources that args describes and stores them in the in-memory gateway. Services lose their health
+// checks and are registered with g.fakes, because all upstreams are fake.
 func (g *gateway) apply(ctx context.Context, inner *offline.Gateway, args resourceArgs) error {
 	resources, err := args.load()
 	if err != nil {

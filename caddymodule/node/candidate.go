@@ -158,7 +158,7 @@ func (n *Node) followCandidates(ctx context.Context) {
 			}
 		}
 
-		// Wait for the next change, and then for its routing table.
+		// Wait for the next change in the store, and then until the routing table includes it.
 		if _, _, err := changes.Next(ctx); err != nil {
 			return
 		}
@@ -173,7 +173,8 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 	id := cand.Record.ID
 	defer n.Gateway.EndRehearsal(id)
 
-	// A canary is also compared with the traffic before it. controller stays nil for a rehearsal.
+	// controller advances or aborts a running canary, which is also compared with the traffic before it began. It is
+	// nil for a rehearsal, and once the canary has ended.
 	var controller *canaryController
 	if cand.Record.Mode == candidate.Canary && cand.Record.Aborted == "" {
 		controller = &canaryController{node: n}
@@ -182,6 +183,8 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 		cand.Tally.SetEarlier(earlier)
 	}
 
+	// A rehearsal reports which of its changes affect resources in use. If the deploy command has started it, so that
+	// it is unattended, it also reports how much it has tested.
 	if cand.Record.Mode == candidate.Rehearsal {
 		usedChanges := n.changesInUse(ctx, cand)
 		cand.Tally.SetInUse(usedChanges)
@@ -190,7 +193,8 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 		}
 	}
 
-	// Look the candidate up again in each round, because the table may have been replaced.
+	// Look the candidate up again in each round, because the table may have been replaced. cand is nil once the
+	// candidate has been removed.
 	for lastRecord := cand.Record; ctx.Err() == nil; cand = n.Gateway.Table().Candidate(id) {
 		if controller != nil && (cand == nil || cand.Record.Aborted != "") {
 			controller.recordEnd(lastRecord, cand)
@@ -220,8 +224,8 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 	}
 }
 
-// changesInUse returns the positions of the changes of cand whose resources this node has used. If that cannot be
-// determined, it returns all.
+// changesInUse returns the positions, in the list of cand's changes, of those whose resources this node has used. If
+// that cannot be determined, it returns all positions.
 func (n *Node) changesInUse(ctx context.Context, cand *gateway.Candidate) []int {
 	routed := n.Gateway.InUse(ctx)
 	isRead, err := n.Data.InUse(ctx, cand.Record.Namespace)

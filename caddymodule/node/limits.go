@@ -18,8 +18,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// levelUserKeys is the feature level from which all nodes know a user by the same key in limits and in llm. A cluster's
-// feature level (UsedFeatureLevel) is the newest set of formats that all of its nodes support.
+// levelUserKeys is the feature level from which all nodes identify a user by the same key in rate limits and in the llm
+// policy. A cluster's feature level is the newest set of formats that all of its nodes support.
 const levelUserKeys = 16
 
 // loadLimits loads the saved rate limit counters and usage totals. It returns the function that keeps saving them.
@@ -31,6 +31,7 @@ func (n *Node) loadLimits() (keepSaving func(context.Context), _ error) {
 		return func(context.Context) {}, nil
 	}
 
+	// Keep loads the files now. FileError reports whether that has failed.
 	keepSaving = n.Limiter.Keep(filepath.Join(n.key.Dir, "rate-limits"), n.logger)
 	err := n.Limiter.FileError()
 	if err == nil {
@@ -52,18 +53,20 @@ func (n *Node) loadLimits() (keepSaving func(context.Context), _ error) {
 
 // startLimits starts goroutines that run keepSaving, and exchange the counters with other nodes, until ctx is done.
 func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)) {
-	// During a rolling upgrade, the limiter must not record which IDs belong to a user (owners), and must count users
-	// under the names that older nodes know.
+	// Older nodes have no room for the records of which IDs belong to a user (owners), and count users under other
+	// names. So until all nodes are upgraded, the limiter records no owners and uses the former names.
 	n.Limiter.SkipOwnersWhile(
 		func() bool { return ctx.Err() == nil && n.Store.DB().UsedFeatureLevel() < state.LevelDeny },
 	)
+	// Usage totals are saved and shared for longer than ctx lasts, until they are final.
 	billingCtx := n.contextUntilTotalsFinal(ctx)
 	n.Limiter.UseFormerNamesWhile(func() bool {
 		return billingCtx.Err() == nil && n.Store.DB().UsedFeatureLevel() < levelUserKeys
 	})
 
 	hasLegacyMembers := n.hasLegacyMembers()
-	n.Limiter.SetMixed(hasLegacyMembers) // use the older format for messages and the file
+	n.Limiter.SetMixed(hasLegacyMembers) // if so, messages and the file use the older format
+	// Older releases, and the files that they have saved, identify a rate limit by its position in a list of steps.
 	if hasLegacyMembers || n.Limiter.LoadedLegacy() {
 		ratelimit.RecordPositions(n.Limiter, n.Gateway.Table())
 	}
@@ -75,7 +78,7 @@ func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)
 	n.background.Go(func() { n.followLegacyCounts(ctx) })
 	n.background.Go(func() { keepSaving(billingCtx) })
 	n.background.Go(func() {
-		// Share sends this node's counts to the others until the totals are final.
+		// Share blocks, and sends this node's counts to the other nodes, until billingCtx is done.
 		n.Limiter.Share(billingCtx, limitPeers{limitCluster: n.limitCluster(), node: n, failing: new(sync.Map)})
 		n.handOverTotals()
 	})
@@ -98,14 +101,14 @@ func (c limitCluster) Level() int {
 type limitPeers struct {
 	limitCluster
 	node    *Node
-	failing *sync.Map // their names by ID, so that a node that returns with another name still recovers
+	failing *sync.Map // node name by ID, so that a node that returns with another name still recovers
 }
 
 // Tell sends counts to another node. It records an event when sending to that node starts or stops failing.
 func (p limitPeers) Tell(ctx context.Context, to string, message []byte) error {
 	err := p.messenger.Tell(ctx, to, message)
 	peerHasLeft := err != nil && !slices.Contains(p.Others(), to)
-	if peerHasLeft || errors.Is(ctx.Err(), context.Canceled) { // one of the two nodes is leaving
+	if peerHasLeft || errors.Is(ctx.Err(), context.Canceled) { // the peer has left, or this node is stopping
 		return err
 	}
 
@@ -151,7 +154,7 @@ func (n *Node) followUpgrade(ctx context.Context) {
 
 		table := n.Gateway.Table()
 		if !n.hasLegacyMembers() {
-			n.Limiter.SetMixed(false)
+			n.Limiter.SetMixed(false) // the cluster no longer mixes releases
 			return
 		}
 		if table.Index != recordedIndex {

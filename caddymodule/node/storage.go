@@ -53,7 +53,7 @@ func (s *Storage) selectBackend(ctx context.Context) (backend, error) {
 	if err := checkStoreExists(s.node.key); err != nil {
 		return nil, err
 	}
-	_, err := s.node.Opened(ctx)
+	_, err := s.node.Opened(ctx) // opens the store
 	if err == nil {
 		return s.local, nil
 	}

@@ -24,10 +24,10 @@ type mockUpstream struct {
 	fixedBody string // if empty, the request is echoed as JSON
 
 	mu   sync.Mutex
-	seen []string // the method and URL of the first 100 requests
+	seen []string // the method and URL of the first maxRecordedRequests requests
 }
 
-// ServeHTTP implements [http.Handler].
+// ServeHTTP implements [http.Handler]. It records the request, and responds with u.fixedBody or an echo of the request.
 func (u *mockUpstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	scheme := "http://"
 	if offline.ConnOf(r).Secure {

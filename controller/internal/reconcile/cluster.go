@@ -50,7 +50,7 @@ func newCluster(config *rest.Config, httpClient *http.Client) (*cluster, error) 
 		kindConfig.GroupVersion = new(kind.GroupVersion())
 		kindConfig.NegotiatedSerializer = codecs
 		kindConfig.APIPath = "/apis"
-		if kindConfig.GroupVersion.Group == "" {
+		if kindConfig.GroupVersion.Group == "" { // Kubernetes serves its core group under another path
 			kindConfig.APIPath = "/api"
 		}
 		client, err := rest.RESTClientForConfigAndClient(kindConfig, httpClient)
@@ -144,11 +144,12 @@ func (c *cluster) synced() bool {
 	return true
 }
 
-// watch reports the existing objects and all changes, until the context ends. before is nil unless it is an update.
+// watch calls changed for each existing object and each later change, until the context ends. o is the object that was
+// added, updated or deleted. before is its previous version for an update, and nil otherwise.
 func (c *cluster) watch(ctx context.Context, changed func(kind string, before, o object.Object)) error {
 	for kind, informer := range c.informers {
 		reportAddOrDelete := func(o any) {
-			if tombstone, ok := o.(cache.DeletedFinalStateUnknown); ok {
+			if tombstone, ok := o.(cache.DeletedFinalStateUnknown); ok { // the informer has missed the deletion itself
 				o = tombstone.Obj
 			}
 			changed(kind, nil, o.(object.Object))
@@ -161,7 +162,7 @@ func (c *cluster) watch(ctx context.Context, changed func(kind string, before, o
 		if err != nil {
 			return err
 		}
-		// It fails only for the registration of another informer.
+		// RemoveEventHandler fails only for a registration that belongs to another informer.
 		context.AfterFunc(ctx, func() { _ = informer.RemoveEventHandler(registration) })
 	}
 	return nil
