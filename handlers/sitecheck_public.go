@@ -17,14 +17,14 @@ import (
 func (c *siteCheck) findRoutesSkippingProxyRules() []siteFinding {
 	var found []siteFinding
 	for _, namespace := range slices.Sorted(maps.Keys(c.table.Namespaces)) {
-		n := c.table.Namespaces[namespace]
-		eachRoute(n, func(route *gateway.Route) {
-			if route.Service == nil || !isPublic(n, route) {
+		ns := c.table.Namespaces[namespace]
+		eachRoute(ns, func(route *gateway.Route) {
+			if route.Service == nil || !isPublic(ns, route) {
 				return
 			}
 
-			s, rule := c.findSkippedRule(route)
-			if s == nil {
+			bypassedSite, rule := c.findSkippedRule(route)
+			if bypassedSite == nil {
 				return
 			}
 
@@ -33,7 +33,7 @@ func (c *siteCheck) findRoutesSkippingProxyRules() []siteFinding {
 				message: fmt.Sprintf(
 					"on the site %s, the reverse_proxy to service %s has %s, but dgate serves a public route without it: "+
 						"give dgate the same rule. If the route is meant to be open, exclude its paths from that proxy",
-					s.Name,
+					bypassedSite.Name,
 					route.Resource.Service,
 					rule,
 				),

@@ -92,15 +92,15 @@ func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 		return res, err
 	}
 
-	p := &c.placeholders
-	p.status = res.StatusCode
-	p.reason = res.Status
-	p.header = res.Header
-	p.latency = time.Since(c.exchange.Progress().Began)
+	placeholders := &c.placeholders
+	placeholders.status = res.StatusCode
+	placeholders.reason = res.Status
+	placeholders.header = res.Header
+	placeholders.latency = time.Since(c.exchange.Progress().Began)
 
-	h := c.w.Header()
-	if res.Header["Content-Type"] == nil && res.Header["X-Content-Type-Options"] != nil && h["Content-Type"] == nil {
-		h["Content-Type"] = nil // net/http would guess a type despite nosniff
+	clientHeader := c.w.Header()
+	if res.Header["Content-Type"] == nil && res.Header["X-Content-Type-Options"] != nil && clientHeader["Content-Type"] == nil {
+		clientHeader["Content-Type"] = nil // net/http would guess a type despite nosniff
 	}
 	if c.responseBufferSize > 0 && !isOpenEnded(res) {
 		upstream.PrefetchBody(res, c.responseBufferSize)
