@@ -146,18 +146,19 @@ func selectParam(query, name string, nth int) string {
 	selected := ""
 	count, respelled := countParam(query, name)
 
+	remaining := nth // the values still to pass, including the wanted one
 	for pair := range strings.SplitSeq(query, "&") {
 		if !strings.EqualFold(queryName(pair), name) {
 			pairs = append(pairs, pair)
 		}
-		if _, value, _ := strings.Cut(pair, "="); nth > 0 && setsParam(pair, name) {
+		if _, value, _ := strings.Cut(pair, "="); remaining > 0 && setsParam(pair, name) {
 			selected = url.QueryEscape(name) + "=" + value
-			nth--
+			remaining--
 		}
 	}
 
-	// nth has been counted down, and is 0 if that value exists.
-	if count > 0 && (nth == 0 || !respelled) {
+	hasNthValue := remaining == 0
+	if count > 0 && (hasNthValue || !respelled) {
 		pairs = append(pairs, selected)
 	}
 	return strings.Join(pairs, "&")
