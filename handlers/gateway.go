@@ -90,7 +90,7 @@ type Gateway struct {
 	headers GlobalHeaders
 	logger  *zap.Logger
 	debug   bool
-	closing context.Context    // see serverClosing
+	closing context.Context    // done when the server stops accepting connections; nil without a server
 	place   func() *site.Place // the handler's position in its site; nil if offline
 	offline bool               // whether it runs outside a Caddy server, and must log errors itself
 

@@ -11,9 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// findRoutesSkippingProxyRules finds the public routes whose requests would otherwise reach the same service through a
-// reverse_proxy with an access rule. That happens when a new handle block for dgate takes them from a block with a
-// login.
+// findRoutesSkippingProxyRules finds the public routes that skip an access rule: without dgate, their requests would
+// reach the same service through a reverse_proxy that has such a rule. That happens when a new handle block for dgate
+// takes the requests from a block with a login.
 func (c *siteCheck) findRoutesSkippingProxyRules() []siteFinding {
 	var found []siteFinding
 	for _, namespace := range slices.Sorted(maps.Keys(c.table.Namespaces)) {

@@ -65,7 +65,8 @@ func newCompiled() *compiled {
 // compile builds the steps of a chain, or the condition of a route. It stores any error in the result's field err.
 func (s *Set) compile(chain *gateway.Chain) *compiled {
 	c := newCompiled()
-	// Such a chain holds only the condition of a route. "when" and "use" are the field names for error messages.
+	// A chain with When has no steps, only the condition of a route. The literals "when" here and "use" below are the
+	// field names for error messages.
 	if chain.When != "" {
 		c.when, c.err = s.loadCondition(c, "when", chain.When)
 		c.uncacheable = !dependsOnlyOnURL(c.when.Reads())
@@ -82,8 +83,8 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		steps[i].index = i
 	}
 
-	// Captures are the placeholders {re.*}. If they may vary for one URL, so may the response of a step that reads
-	// them, unless the step is a limit.
+	// Captures are the placeholders {re.*}, which regular expressions in conditions set. If they may vary for one URL,
+	// so may the response of a step that reads them, unless the step is a limit, such as a rate limit.
 	for _, st := range steps {
 		if st.when.Reads().IsKnownToRead(policyinfo.Captures) || st.traits.Reads.IsKnownToRead(policyinfo.Captures) {
 			c.readsCaptures = true
@@ -92,7 +93,8 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		}
 	}
 
-	// A cache is bypassed if a later step may respond differently to requests for the same URL.
+	// A cache is bypassed if a later step may respond differently to requests for the same URL. The loop runs backward,
+	// so that c.uncacheable covers the steps after st.
 	c.steps = groupExclusiveSteps(chain, steps)
 	for i, st := range slices.Backward(c.steps) {
 		if cacher, ok := st.handler.(policy.Cacher); ok && c.uncacheable {
@@ -136,11 +138,10 @@ func groupExclusiveSteps(chain *gateway.Chain, steps []step) []step {
 				return other.traits.Exclusive && chain.Steps[other.index].Policy == chain.Steps[st.index].Policy
 			}
 			if slices.ContainsFunc(arranged, samePolicy) {
-				continue
+				continue // the step is in the group of an earlier one
 			}
 
-			// The first chain.Inherited steps come from the namespace. They go last, so that the route's own steps
-			// override them.
+			// The leading steps come from the namespace. They go last, so that the route's own steps override them.
 			group = slices.Concat(steps[chain.Inherited:], steps[:chain.Inherited])
 			group = slices.DeleteFunc(group, func(other step) bool { return !samePolicy(other) })
 		}

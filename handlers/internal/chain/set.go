@@ -85,8 +85,8 @@ func (s *Set) Keep(chains []*gateway.Chain) {
 
 	s.keepRound++
 	for _, chain := range chains {
-		// The chain of a service that hooks may choose is compiled only when a request needs it, but is kept from then
-		// on.
+		// The chain of a service that hooks may choose is not compiled here, but when a request first needs it. From
+		// then on, it is kept like any other.
 		if !chain.OnDemand || s.chains[chain.Key] != nil {
 			s.findOrCompile(chain).lastKeepRound = s.keepRound
 		}

@@ -16,7 +16,8 @@ import (
 // uriKey is the placeholder for the whole URI, and the prefix of the placeholders for its parts.
 const uriKey = "http.request.uri"
 
-// fields finds the ways in which upstreams may understand the parts of a request that a condition reads.
+// fields lists the query parameters, headers and cookies that a condition reads. Its methods find the ways in which
+// upstreams may understand them.
 type fields struct{ policyinfo.Reads }
 
 // readsEncodedURI reports whether the condition reads the URI or the query in percent-encoded form, without itself
@@ -30,8 +31,8 @@ func (f *fields) readsEncodedURI() bool {
 // uriKey, it is the whole URI.
 type field struct{ prefix, name string }
 
-// countReadings calls report for each field that the condition reads, with the number of different values that
-// upstreams may see in it.
+// countReadings calls report for each field that the condition reads, with the number of its readings: the different
+// values that upstreams may see in it. For example, the parameter a has two readings in the query a=1&a=2.
 func (f *fields) countReadings(r *http.Request, report func(field, int)) {
 	for _, name := range f.QueryParams {
 		count, respelled := countParam(r.URL.RawQuery, name)
@@ -186,12 +187,14 @@ func cookieName(pair string) string {
 	return strings.TrimSpace(name)
 }
 
-// selectValues returns copies of a URL and a header in which each field has one value: the one that picks selects, or
-// else its nth, or its last if it has fewer.
+// selectValues returns copies of a URL and a header in which each field has one value. picks has the position of that
+// value, counting from 1, as nthCombination returns it. A field that is not in picks keeps its nth value, or its last
+// if it has fewer.
 func (f *fields) selectValues(u *url.URL, h http.Header, picks map[field]int, nth int) (*url.URL, http.Header) {
 	selected := *u
 	header := make(http.Header, len(h))
 
+	// If the condition computes the names of fields from the request, it may read any parameter.
 	if f.ComputedNames {
 		selected.RawQuery = selectPairs(u.RawQuery, "&", queryName, nth)
 	}

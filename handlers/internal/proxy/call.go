@@ -21,7 +21,7 @@ type call struct {
 	selector           *selector // nil unless the service has a `proxy` object
 	stickyCookie       string    // the Set-Cookie value that selector has added, or ""
 	responseBufferSize int64     // the option response_buffers
-	ref                ref       // on the service's proxy, if it has one
+	ref                ref       // keeps the service's proxy in use, if it has one
 	placeholders       proxyPlaceholders
 }
 
@@ -81,7 +81,6 @@ func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 	res, err := c.exchange.RoundTrip(r, &c.via)
 	c.ref.markResponded()
 
-	// The Outcome tail.Upstream means that the failure is the upstream's fault.
 	upstreamFailed := err != nil && c.exchange.Attempts.Outcome == tail.Upstream
 	upstreamDeclined := err == nil && slices.Contains(c.exchange.Service.Resource.RetryOn, res.StatusCode)
 	if upstreamFailed || upstreamDeclined {

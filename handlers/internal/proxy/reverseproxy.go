@@ -60,7 +60,8 @@ func (viaExchange) RoundTrip(r *http.Request) (*http.Response, error) {
 		repl.DeleteByPrefix(proxyPrefix + "upstream.") // they describe the dummy upstream
 	}
 
-	res, err := c.roundTrip(r.WithContext(c.out.Context())) // Caddy's transport would dial the address in ctx
+	// Use the context from before the reverse proxy, because Caddy's transport would dial the dummy address in ctx.
+	res, err := c.roundTrip(r.WithContext(c.out.Context()))
 	if info, ok := reverseproxy.GetDialInfo(ctx); ok {
 		info.Upstream.Dial = c.exchange.Progress().Address // for Caddy's log
 	}
