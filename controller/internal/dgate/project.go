@@ -97,21 +97,21 @@ func (p *project) readMembers(ctx context.Context, namespace storedResource) err
 			}
 		}
 
-		for _, s := range list {
-			if s.Project != translate.Project(p.namespace) {
+		for _, stored := range list {
+			if stored.Project != translate.Project(p.namespace) {
 				continue
 			}
 
-			key := translate.Key{Kind: kind, Name: s.Name}
-			m := &member{version: s.Version}
+			key := translate.Key{Kind: kind, Name: stored.Name}
+			m := &member{version: stored.Version}
 			// If nobody has changed the resource since, what is known about it still holds.
-			if known := p.members[key]; known != nil && known.version == s.Version {
+			if known := p.members[key]; known != nil && known.version == stored.Version {
 				m.digest = known.digest
 				m.source = known.source
 				m.filler = known.filler
 			}
 			if key == lastValidModuleKey() {
-				m.payload = s.Payload
+				m.payload = stored.Payload
 			}
 			members[key] = m
 		}
@@ -188,17 +188,17 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 		}
 	}
 
-	res, err := p.client.call(ctx, http.MethodPost, "api/v1/apply", map[string]any{"operations": ops}, &applied)
+	response, err := p.client.call(ctx, http.MethodPost, "api/v1/apply", map[string]any{"operations": ops}, &applied)
 	if err != nil {
 		return err
 	}
 
-	p.unconfirmedIndex = res.index
+	p.unconfirmedIndex = response.index
 	// A filler's step responds with 404 or 500. DGate takes it for a guard, so its warning about replacing one is
 	// dropped.
 	wasFiller := func(key translate.Key) bool { return p.members[key] != nil && p.members[key].filler }
 	namespaceWasFiller := wasFiller(translate.Key{Kind: "namespace", Name: p.namespace})
-	res.Findings = slices.DeleteFunc(res.Findings, func(f finding) bool {
+	response.Findings = slices.DeleteFunc(response.Findings, func(f finding) bool {
 		return f.Rule == "guard-removed" && (namespaceWasFiller || wasFiller(f.Resource))
 	})
 
@@ -226,7 +226,7 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 	}
 
 	// A warning is passed on to the Kubernetes object that the resource was translated from, if there is one.
-	for _, finding := range res.Findings {
+	for _, finding := range response.Findings {
 		if m := p.members[finding.Resource]; m != nil && m.source.Kind != "" && !m.filler {
 			message := finding.messageForManifests() + " [" + finding.Rule + "]"
 			p.warnings = append(p.warnings, Warning{Object: m.source, Message: message})

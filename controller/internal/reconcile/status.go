@@ -51,20 +51,20 @@ type statusBuilder struct {
 
 // statusOf returns the status that an object has, and the one that it should have. Both are nil if the controller must
 // leave it alone.
-func (r *report) statusOf(controller string, ref object.Ref, o object.Object) (current, next any) {
+func (r *report) statusOf(controller string, ref object.Ref, obj object.Object) (current, next any) {
 	b := statusBuilder{
 		report: r, Status: r.statuses[ref], controller: gatewayv1.GatewayController(controller), ref: ref,
 	}
 	isOurs := b.Status != nil
 	if !isOurs {
 		b.Status = &translate.Status{} // removes our entries from a route that has left our Gateways
-	} else if b.UID != o.GetUID() || b.Generation != o.GetGeneration() {
+	} else if b.UID != obj.GetUID() || b.Generation != obj.GetGeneration() {
 		return nil, nil // the next report will be about this generation
 	}
 
 	// Routes and policies have entries of several controllers, so they return at once, even if they are not ours. The
 	// other kinds are left alone unless they are ours.
-	switch o := o.(type) {
+	switch o := obj.(type) {
 	case *gatewayv1.HTTPRoute:
 		return o.Status.RouteStatus, gatewayv1.RouteStatus{Parents: b.parentStatuses(o.Status.Parents, maxParents)}
 	case *gatewayv1.GRPCRoute:
@@ -147,18 +147,18 @@ func (b statusBuilder) classStatus(current gatewayv1.GatewayClassStatus) (next g
 
 // gatewayStatus returns the status of a Gateway. It is programmed only once clients can reach it.
 func (b statusBuilder) gatewayStatus(current gatewayv1.GatewayStatus) (next gatewayv1.GatewayStatus) {
-	exposed := b.exposures[b.ref]
+	reachability := b.exposures[b.ref]
 	wanted := slices.Clone(b.Conditions)
 	_, isPending := b.pending[b.ref]
 	for i, c := range wanted {
 		isProgrammed := c.Type == "Programmed" && c.True && !isPending
-		if isProgrammed && exposed.reason != "" {
-			wanted[i] = translate.Condition{Type: c.Type, Reason: exposed.reason, Message: exposed.message}
+		if isProgrammed && reachability.reason != "" {
+			wanted[i] = translate.Condition{Type: c.Type, Reason: reachability.reason, Message: reachability.message}
 		}
 	}
 
 	next.Conditions = b.mergeConditions(current.Conditions, wanted, b.ref)
-	for _, address := range exposed.addresses[:min(len(exposed.addresses), maxAddresses)] {
+	for _, address := range reachability.addresses[:min(len(reachability.addresses), maxAddresses)] {
 		kind := gatewayv1.IPAddressType
 		if net.ParseIP(address) == nil {
 			kind = gatewayv1.HostnameAddressType

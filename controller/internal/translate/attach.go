@@ -53,13 +53,13 @@ func (g *gateway) addRoute(r *route) {
 	status := g.statusOf(r.ref.Kind, r.object)
 	summary := ruleSummary{invalid: r.unserved}
 	// Only an Ingress has several groups of rules, each for its own hosts.
-	for _, s := range r.ruleGroups {
-		scopes := g.resolveScopes(r, s, listeners)
+	for _, group := range r.ruleGroups {
+		scopes := g.resolveScopes(r, group, listeners)
 		if scopes == nil && len(listeners) > 0 && len(r.ruleGroups) > 1 {
-			status.addWarning("no listener of %s serves the host %v", g.Ref, s.hostnames)
+			status.addWarning("no listener of %s serves the host %v", g.Ref, group.hostnames)
 		}
-		for i := range s.rules {
-			g.addRule(r, s, i, scopes, &summary)
+		for i := range group.rules {
+			g.addRule(r, group, i, scopes, &summary)
 		}
 	}
 
@@ -114,24 +114,24 @@ func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment 
 
 // resolveScopes returns the hosts and ports on which the listeners serve a group of rules. It also requests the
 // automatic certificates that they need.
-func (g *gateway) resolveScopes(r *route, s ruleGroup, listeners []*listener) (scopes []scope) {
+func (g *gateway) resolveScopes(r *route, group ruleGroup, listeners []*listener) (scopes []scope) {
 	var hosts []string
-	ports := map[string]portSet{}
+	portsByHost := map[string]portSet{}
 	for _, l := range listeners {
-		for _, host := range commonHosts(l.host, s.hostnames) {
+		for _, host := range commonHosts(l.host, group.hostnames) {
 			if !l.isUsable() || !g.isMostSpecificFor(l, host) {
 				continue
 			}
 			hosts = appendUnique(hosts, host)
-			ports[host] |= g.portSetOf(l.port)
+			portsByHost[host] |= g.portSetOf(l.port)
 
 			// An Ingress lists the hosts that get certificates.
 			if !l.automatic || r.ref.Kind == "Ingress" || host == "" {
 				continue
 			}
-			missing := g.assignCertificate(r.ref, hostOnPort{host, l.port}, nil) // nil: an automatic one
-			if missing != nil && l.TLS.CertificateRefs == nil {
-				g.statusOf(r.ref.Kind, r.object).addWarning("%s", missing.message)
+			certProblem := g.assignCertificate(r.ref, hostOnPort{host, l.port}, nil) // nil: an automatic one
+			if certProblem != nil && l.TLS.CertificateRefs == nil {
+				g.statusOf(r.ref.Kind, r.object).addWarning("%s", certProblem.message)
 			}
 		}
 	}
@@ -139,9 +139,9 @@ func (g *gateway) resolveScopes(r *route, s ruleGroup, listeners []*listener) (s
 	// Hosts with the same ports share a scope, except for "", which stands for all hosts.
 	slices.Sort(hosts)
 	for _, host := range hosts {
-		i := slices.IndexFunc(scopes, func(s scope) bool { return s.ports == ports[host] && s.hosts[0] != "" })
+		i := slices.IndexFunc(scopes, func(s scope) bool { return s.ports == portsByHost[host] && s.hosts[0] != "" })
 		if i < 0 {
-			scopes = append(scopes, scope{hosts: []string{host}, ports: ports[host]})
+			scopes = append(scopes, scope{hosts: []string{host}, ports: portsByHost[host]})
 		} else {
 			scopes[i].hosts = append(scopes[i].hosts, host)
 		}
@@ -152,27 +152,27 @@ func (g *gateway) resolveScopes(r *route, s ruleGroup, listeners []*listener) (s
 // routeConditions returns the conditions of a route for one of its parents. refused is why it is not Accepted, and
 // unserved why it is not Programmed.
 func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) []Condition {
-	refused := a.refused
+	whyNotAccepted := a.refused
 	if !summary.anyValid {
-		refused = cmp.Or(refused, summary.invalid.withReason("UnsupportedValue"))
+		whyNotAccepted = cmp.Or(whyNotAccepted, summary.invalid.withReason("UnsupportedValue"))
 	}
-	unserved := refused
+	whyNotProgrammed := whyNotAccepted
 	if summary.anyWaiting && g.settings.KeepServing {
-		refused = a.refused // ExternalDNS deletes the records of a route that is not accepted
+		whyNotAccepted = a.refused // ExternalDNS deletes the records of a route that is not accepted
 	}
 
-	if unserved == nil && g.closedBecause != nil {
-		unserved = problemf("", "%s has invalid parameters: see its status", g.Ref)
+	if whyNotProgrammed == nil && g.closedBecause != nil {
+		whyNotProgrammed = problemf("", "%s has invalid parameters: see its status", g.Ref)
 	}
-	if unserved == nil && !slices.ContainsFunc(a.listeners, func(l *listener) bool { return g.servesAny(l, r) }) {
-		unserved = problemf("", "its listeners of %s are invalid, or more specific ones have all its hosts", g.Ref)
+	if whyNotProgrammed == nil && !slices.ContainsFunc(a.listeners, func(l *listener) bool { return g.servesAny(l, r) }) {
+		whyNotProgrammed = problemf("", "its listeners of %s are invalid, or more specific ones have all its hosts", g.Ref)
 	}
 
 	conditions := []Condition{
-		newCondition("Accepted", refused), newCondition("ResolvedRefs", summary.unresolved),
-		newCondition("Programmed", unserved.withReason("Invalid")),
+		newCondition("Accepted", whyNotAccepted), newCondition("ResolvedRefs", summary.unresolved),
+		newCondition("Programmed", whyNotProgrammed.withReason("Invalid")),
 	}
-	if refused == nil && summary.anyValid && summary.invalid != nil {
+	if whyNotAccepted == nil && summary.anyValid && summary.invalid != nil {
 		// The Gateway API prescribes the first words.
 		message := "Dropped Rule: " + summary.invalid.message
 		conditions = append(conditions, Condition{

@@ -114,38 +114,38 @@ func (g *gateway) finish() *Gateway {
 // writeStatus sets the conditions of the Gateway, of its listeners and of its ListenerSets.
 func (g *gateway) writeStatus() {
 	status := g.status()
-	// refused and unresolved are the first such problems of any listener. noneAccepted and noneServes are set only if
-	// all listeners have a problem.
-	var refused, unresolved, noneAccepted, noneServes *problem
+	// firstRefused and unresolved are the first such problems of any listener. noneAccepted and noneServes are set only
+	// if all listeners have a problem.
+	var firstRefused, firstUnresolved, whyNoneAccepted, whyNoneServes *problem
 	for _, l := range g.listenersOf(g.Ref) {
 		status.Listeners = append(status.Listeners, l.status(g.closedBecause))
-		refused = cmp.Or(refused, l.refused.withPlace(l.place()).withReason("ListenersNotValid"))
-		unresolved = cmp.Or(
-			unresolved,
+		firstRefused = cmp.Or(firstRefused, l.refused.withPlace(l.place()).withReason("ListenersNotValid"))
+		firstUnresolved = cmp.Or(
+			firstUnresolved,
 			cmp.Or(l.badCertificate, l.badKinds).withPlace(l.place()).withReason("ListenersNotResolved"),
 		)
 	}
 
 	if !slices.ContainsFunc(g.listeners, func(l *listener) bool { return l.refused == nil }) {
-		noneAccepted = refused
+		whyNoneAccepted = firstRefused
 	}
 	if !slices.ContainsFunc(g.listeners, (*listener).isUsable) {
-		noneServes = cmp.Or(refused, unresolved)
+		whyNoneServes = cmp.Or(firstRefused, firstUnresolved)
 	}
 
-	badType, unusable := g.chooseAddress()
-	g.Unaddressable = badType != nil
-	accepted := newCondition("Accepted", g.closedBecause, badType, noneAccepted)
+	badAddressType, unusableAddress := g.chooseAddress()
+	g.Unaddressable = badAddressType != nil
+	accepted := newCondition("Accepted", g.closedBecause, badAddressType, whyNoneAccepted)
 	// With some valid listeners, the Gateway is accepted, but its condition names the problem of the others.
-	if accepted.True && refused != nil {
-		accepted.Reason = refused.reason
-		accepted.Message = refused.message
+	if accepted.True && firstRefused != nil {
+		accepted.Reason = firstRefused.reason
+		accepted.Message = firstRefused.message
 	}
 
 	status.Conditions = []Condition{
 		accepted,
-		newCondition("Programmed", cmp.Or(g.closedBecause, badType, noneServes).withReason("Invalid"), unusable),
-		newCondition("ResolvedRefs", g.badParameters, g.badClientCertificate, unresolved),
+		newCondition("Programmed", cmp.Or(g.closedBecause, badAddressType, whyNoneServes).withReason("Invalid"), unusableAddress),
+		newCondition("ResolvedRefs", g.badParameters, g.badClientCertificate, firstUnresolved),
 	}
 	for _, set := range g.listenerSets {
 		g.writeListenerSetStatus(set, accepted.True)

@@ -55,33 +55,33 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 	}
 
 	listeners := g.attach(r, r.parents[0]).listeners
-	for _, s := range r.ruleGroups {
-		name := commonHosts("", s.hostnames)[0] // "" for a rule without a host
+	for _, group := range r.ruleGroups {
+		name := commonHosts("", group.hostnames)[0] // "" for a rule without a host
 		host := &nginxHost{name: name}
 		// An Ingress that may not serve a host must not affect the others there, so it gets a private nginxHost.
-		if slices.ContainsFunc(listeners, func(l *listener) bool { return g.servesRuleGroup(l, s) }) {
+		if slices.ContainsFunc(listeners, func(l *listener) bool { return g.servesRuleGroup(l, group) }) {
 			host = cmp.Or(g.nginxHosts[name], host)
 			g.nginxHosts[name] = host
 		}
 
 		n.hosts = append(n.hosts, host)
-		if guard := annotations.lostHostGuard(); guard != "" && host.lostGuard == nil {
+		if guardAnnotation := annotations.lostHostGuard(); guardAnnotation != "" && host.lostGuard == nil {
 			host.lostGuard = unsupportedf(
 				"requests get 500, because %s guards the whole host with %s, which DGate does not implement: "+
 					"protect each Ingress of the host in another way, and then remove or ignore that annotation",
-				r.ref, guard,
+				r.ref, guardAnnotation,
 			)
 		}
 
 		for _, entry := range n.Spec.TLS {
-			host.tls = host.tls || len(tlsHosts(entry, s)) > 0
+			host.tls = host.tls || len(tlsHosts(entry, group)) > 0
 		}
-		for i := range s.rules {
+		for i := range group.rules {
 			p := &nginxPath{
-				HTTPIngressPath: *s.rules[i].path, ingress: n, host: host, redirect: n.nginxValues.redirectStep(),
+				HTTPIngressPath: *group.rules[i].path, ingress: n, host: host, redirect: n.nginxValues.redirectStep(),
 			}
 			p.Path = cmp.Or(p.Path, "/")
-			s.rules[i].nginx = p
+			group.rules[i].nginx = p
 			host.paths = append(host.paths, p)
 			host.regex = host.regex || p.isExpression()
 		}
@@ -109,9 +109,9 @@ func (p *nginxPath) isExpression() bool {
 func (n *nginxIngress) applyAnnotations() {
 	n.route.unserved = n.checkPathless()
 
-	for i, s := range n.route.ruleGroups {
-		for j := range s.rules {
-			r := &s.rules[j]
+	for i, group := range n.route.ruleGroups {
+		for j := range group.rules {
+			r := &group.rules[j]
 			n.matchLikeNginx(r)
 			// While a guard of the whole host is lost, its rules respond with 500, except those that renew
 			// certificates.
@@ -126,7 +126,7 @@ func (n *nginxIngress) applyAnnotations() {
 		host := n.hosts[i]
 		if root := n.nginxValues["app-root"]; root != "" && root != "/" {
 			r := n.redirectRule("app-root", host, gatewayv1.PathMatchExact, redirectTo(root, "302"))
-			n.route.ruleGroups[i].rules = slices.Insert(s.rules, 0, r)
+			n.route.ruleGroups[i].rules = slices.Insert(group.rules, 0, r)
 		}
 
 		otherHost, hasWWW := strings.CutPrefix(host.name, "www.")
@@ -198,16 +198,16 @@ func (n *nginxIngress) matchLikeNginx(r *rule) {
 	// is refused, but must leave the requests to the Ingress that has the same paths.
 	r.invalid = nil
 	r.lastResort = n.Annotations[nginxPrefix+"canary"] == "true"
-	kind := stringOr(p.PathType, "Prefix")
+	pathType := stringOr(p.PathType, "Prefix")
 	switch {
 	case p.host.regex:
 		r.matches = []match{p.expressionMatch(p.Path)}
-		if kind == "Prefix" && !p.isExpression() && !strings.HasSuffix(p.Path, "/") {
+		if pathType == "Prefix" && !p.isExpression() && !strings.HasSuffix(p.Path, "/") {
 			r.matches = append(r.matches, p.expressionMatch(p.Path+"/")) // it is longer, and so ranks higher
 		}
-	case kind != "Exact":
+	case pathType != "Exact":
 		m := newMatch(gatewayv1.HTTPRouteMatch{Path: pathMatch(gatewayv1.PathMatchPathPrefix, p.Path)})
-		if kind == "ImplementationSpecific" && !strings.HasSuffix(p.Path, "/") {
+		if pathType == "ImplementationSpecific" && !strings.HasSuffix(p.Path, "/") {
 			m.patterns = []string{literalPattern(p.Path) + "*"}
 		}
 		r.matches = []match{m}
@@ -236,14 +236,14 @@ func (p *nginxPath) expressionMatch(path string) match {
 		m.keepsRank = true
 	}
 
-	ahead := 0 // the paths of the same length that do not rank lower
+	position := 0 // the paths of the same length that do not rank lower
 	for _, other := range p.host.paths {
 		if len(other.Path) == len(path) && other.Path >= path {
-			ahead++
+			position++
 		}
 	}
 	m.patterns = []string{"/*"}
-	m.rank = fmt.Sprintf("%s%03d", rankByLength(path), ahead)
+	m.rank = fmt.Sprintf("%s%03d", rankByLength(path), position)
 	return m
 }
 
