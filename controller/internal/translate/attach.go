@@ -157,8 +157,10 @@ func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) [
 		whyNotAccepted = cmp.Or(whyNotAccepted, summary.invalid.withReason("UnsupportedValue"))
 	}
 	whyNotProgrammed := whyNotAccepted
+	// With keepServing, a route stays accepted while it waits for another object, because ExternalDNS deletes the
+	// records of a route that is not accepted.
 	if summary.anyWaiting && g.settings.KeepServing {
-		whyNotAccepted = a.refused // ExternalDNS deletes the records of a route that is not accepted
+		whyNotAccepted = a.refused
 	}
 
 	if whyNotProgrammed == nil && g.closedBecause != nil {

@@ -194,9 +194,10 @@ func (n *nginxIngress) matchLikeNginx(r *rule) {
 		return
 	}
 
-	// The problem that setIngressPath may have found does not apply in this mode. An Ingress with the annotation canary
-	// is refused, but must leave the requests to the Ingress that has the same paths.
+	// Discard any problem that setIngressPath has found with the path: its checks do not apply to [NginxMode].
 	r.invalid = nil
+	// An Ingress with the annotation canary is refused, but must leave the requests to the Ingress that has the same
+	// paths.
 	r.lastResort = n.Annotations[nginxPrefix+"canary"] == "true"
 	pathType := stringOr(p.PathType, "Prefix")
 	switch {
