@@ -83,8 +83,8 @@ func lastValidModuleKey() translate.Key {
 	return translate.Key{Kind: "module", Name: translate.LastValidModule}
 }
 
-// readMembers fetches the stored members, so that the next apply undoes the changes of others. namespace is the
-// project's stored namespace.
+// readMembers replaces p.members with the project's resources as DGate has stored them, so that the next apply undoes
+// changes that others have made. namespace is the project's stored namespace, which the caller has already read.
 func (p *project) readMembers(ctx context.Context, namespace storedResource) error {
 	members := map[translate.Key]*member{}
 	for _, kind := range kinds {
@@ -194,14 +194,15 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 	}
 
 	p.unconfirmedIndex = response.index
-	// A filler's step responds with 404 or 500. DGate takes it for a guard, so its warning about replacing one is
-	// dropped.
+	// A filler has a step that responds with 404 or 500. DGate mistakes that step for a guard, and warns when the
+	// filler is replaced. Drop those warnings.
 	wasFiller := func(key translate.Key) bool { return p.members[key] != nil && p.members[key].filler }
 	namespaceWasFiller := wasFiller(translate.Key{Kind: "namespace", Name: p.namespace})
 	response.Findings = slices.DeleteFunc(response.Findings, func(f finding) bool {
 		return f.Rule == "guard-removed" && (namespaceWasFiller || wasFiller(f.Resource))
 	})
 
+	// There is one result for each operation, in the same order.
 	for i, result := range applied.Results {
 		resource := ops[i].resource
 		if resource == nil {

@@ -62,8 +62,8 @@ func (r *report) statusOf(controller string, ref object.Ref, obj object.Object) 
 		return nil, nil // the next report will be about this generation
 	}
 
-	// Routes and policies have entries of several controllers, so they return at once, even if they are not ours. The
-	// other kinds are left alone unless they are ours.
+	// The status of a route or policy has entries of several controllers, and ours must be updated or removed even if
+	// the object is no longer ours. Objects of the other kinds are left alone unless they are ours.
 	switch o := obj.(type) {
 	case *gatewayv1.HTTPRoute:
 		return o.Status.RouteStatus, gatewayv1.RouteStatus{Parents: b.parentStatuses(o.Status.Parents, maxParents)}
@@ -88,7 +88,7 @@ func (r *report) statusOf(controller string, ref object.Ref, obj object.Object) 
 }
 
 // mergeConditions merges the wanted conditions into the current ones, and keeps the times of those that stay the same.
-// It withholds Programmed while the nodes lack the object's resources.
+// Programmed is reported as false, with the reason Pending, while some node of gateway may lack the object's resources.
 func (b statusBuilder) mergeConditions(
 	current []metav1.Condition, wanted []translate.Condition, gateway object.Ref,
 ) []metav1.Condition {
@@ -265,7 +265,7 @@ func (b statusBuilder) ingressStatus(current networkingv1.IngressStatus) network
 	}
 
 	gateway := b.Parents[0].Gateway
-	// KeepsAddresses is set if the class lists invalid addresses.
+	// KeepsAddresses is set if the IngressClass lists invalid addresses.
 	if _, isPending := b.pending[gateway]; isPending || b.KeepsAddresses {
 		return current
 	}

@@ -125,7 +125,7 @@ func (g *gateway) resolveScopes(r *route, group ruleGroup, listeners []*listener
 			hosts = appendUnique(hosts, host)
 			portsByHost[host] |= g.portSetOf(l.port)
 
-			// An Ingress lists the hosts that get certificates.
+			// An Ingress is skipped, because it lists the hosts that get certificates itself.
 			if !l.automatic || r.ref.Kind == "Ingress" || host == "" {
 				continue
 			}
@@ -149,8 +149,7 @@ func (g *gateway) resolveScopes(r *route, group ruleGroup, listeners []*listener
 	return scopes
 }
 
-// routeConditions returns the conditions of a route for one of its parents. refused is why it is not Accepted, and
-// unserved why it is not Programmed.
+// routeConditions returns the conditions of a route for one of its parents.
 func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) []Condition {
 	whyNotAccepted := a.refused
 	if !summary.anyValid {

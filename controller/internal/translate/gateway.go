@@ -114,8 +114,8 @@ func (g *gateway) finish() *Gateway {
 // writeStatus sets the conditions of the Gateway, of its listeners and of its ListenerSets.
 func (g *gateway) writeStatus() {
 	status := g.status()
-	// firstRefused and unresolved are the first such problems of any listener. noneAccepted and noneServes are set only
-	// if all listeners have a problem.
+	// firstRefused and firstUnresolved are the first such problems of any listener. whyNoneAccepted and whyNoneServes
+	// are set only if all listeners have a problem.
 	var firstRefused, firstUnresolved, whyNoneAccepted, whyNoneServes *problem
 	for _, l := range g.listenersOf(g.Ref) {
 		status.Listeners = append(status.Listeners, l.status(g.closedBecause))
@@ -152,7 +152,8 @@ func (g *gateway) writeStatus() {
 	}
 }
 
-// chooseAddress sets the address to ask the load balancer for. A Service can ask for only one.
+// chooseAddress sets g.Address, the address to ask the load balancer for. A Service can ask for only one. badType
+// reports an address whose type is not IPAddress, and unusable one that is malformed or comes after the chosen one.
 func (g *gateway) chooseAddress() (badType, unusable *problem) {
 	for i, address := range g.Object.Spec.Addresses {
 		parsed, err := netip.ParseAddr(address.Value)

@@ -29,7 +29,7 @@ type nginxHost struct {
 	regex bool // all its paths are case-insensitive expressions
 	paths []*nginxPath
 
-	// lostGuard is set while an Ingress is refused for an annotation that guards the whole host.
+	// unsupportedGuard is set while an Ingress is refused for an annotation that guards the whole host.
 	lostGuard *problem
 }
 
@@ -113,8 +113,8 @@ func (n *nginxIngress) applyAnnotations() {
 		for j := range group.rules {
 			r := &group.rules[j]
 			n.matchLikeNginx(r)
-			// While a guard of the whole host is lost, its rules respond with 500, except those that renew
-			// certificates.
+			// If DGate does not implement an annotation that guards the whole host, all rules of the host respond with
+			// 500, except those that renew certificates.
 			if !servesACMEChallenge(r.Matches) {
 				r.invalid = cmp.Or(n.hosts[i].lostGuard, r.invalid)
 			}
@@ -229,15 +229,15 @@ func (p *nginxPath) expressionMatch(path string) match {
 		return m
 	}
 
-	// It is unknown which requests an invalid expression means, and a shorter rule may lack the guard. So the rule
-	// takes all requests that it could match, at its usual rank.
+	// The Ingress may have a guard, which a rule with a shorter path may lack, and it is unknown which requests the
+	// invalid expression means. So the invalid rule takes all requests that it could match, at its usual rank.
 	if invalid != nil {
 		m = prefixExpression(certainStart(path))
 		m.invalid = invalid
 		m.keepsRank = true
 	}
 
-	position := 0 // the paths of the same length that do not rank lower
+	position := 0 // among the host's paths of the same length, in reverse alphabetical order
 	for _, other := range p.host.paths {
 		if len(other.Path) == len(path) && other.Path >= path {
 			position++
