@@ -30,18 +30,18 @@ func (c *siteCheck) findUnequallyProtectedRoutes() []siteFinding {
 
 	var found []siteFinding
 	for _, namespace := range slices.Sorted(maps.Keys(byNamespace)) {
-		n := c.table.Namespaces[namespace]
-		all := byNamespace[namespace]
-		if n == nil || all.protected == nil || all.open == nil {
+		ns := c.table.Namespaces[namespace]
+		nsEntrances := byNamespace[namespace]
+		if ns == nil || nsEntrances.protected == nil || nsEntrances.open == nil {
 			continue
 		}
 
-		eachRoute(n, func(route *gateway.Route) {
-			if !isPublic(n, route) {
+		eachRoute(ns, func(route *gateway.Route) {
+			if !isPublic(ns, route) {
 				return
 			}
 
-			if message := all.describeMissingRule(route); message != "" {
+			if message := nsEntrances.describeMissingRule(route); message != "" {
 				found = append(found, siteFinding{
 					rule:       lint.SharedBySites,
 					message:    message,
@@ -75,15 +75,15 @@ func (c *siteCheck) findEntrances() map[string]*entrances {
 			}
 			seen[entranceKind{e.gateway, namespace, level}] = true
 
-			all := cmp.Or(byNamespace[namespace], new(entrances))
-			byNamespace[namespace] = all
+			nsEntrances := cmp.Or(byNamespace[namespace], new(entrances))
+			byNamespace[namespace] = nsEntrances
 			// The levels ascend from Open to AllowList. One in between is both: stricter than some sites, and weaker
 			// than others.
 			if level > site.Open {
-				all.protected = append(all.protected, e)
+				nsEntrances.protected = append(nsEntrances.protected, e)
 			}
 			if level < site.AllowList {
-				all.open = append(all.open, e)
+				nsEntrances.open = append(nsEntrances.open, e)
 			}
 		}
 	}

@@ -127,8 +127,8 @@ func (c *Client) call(ctx context.Context, method, path string, body, result any
 			continue // during a rotation, another node may have one of our tokens
 		}
 
-		e, ok := errors.AsType[*apiError](err)
-		isDefinite := err == nil || (ok && e.Status < http.StatusInternalServerError)
+		apiErr, isAPIError := errors.AsType[*apiError](err)
+		isDefinite := err == nil || (isAPIError && apiErr.Status < http.StatusInternalServerError)
 		if isDefinite {
 			c.lastNode.Store(node)
 			break

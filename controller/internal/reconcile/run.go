@@ -71,21 +71,21 @@ func New(config *rest.Config, options Options) (*Controller, error) {
 	config.QPS = -1
 	config.UserAgent = programName
 
-	transport, err := rest.HTTPClientFor(config)
+	httpClient, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return nil, err
 	}
-	core, err := coreclient.NewForConfigAndClient(config, transport)
+	core, err := coreclient.NewForConfigAndClient(config, httpClient)
 	if err != nil {
 		return nil, err
 	}
 
 	c := &Controller{Options: options, events: core.Events(corev1.NamespaceAll)}
-	if c.leases, err = coordinationclient.NewForConfigAndClient(config, transport); err != nil {
+	if c.leases, err = coordinationclient.NewForConfigAndClient(config, httpClient); err != nil {
 		return nil, err
 	}
 	c.client = dgate.NewClient(c.AdminToken, func() []string { return c.cluster.adminAddresses(c.AdminService) })
-	c.cluster, err = newCluster(config, transport)
+	c.cluster, err = newCluster(config, httpClient)
 	return c, err
 }
 
@@ -153,17 +153,17 @@ func (c *Controller) serveTerm(ctx context.Context, lock resourcelock.Interface,
 	var electing sync.WaitGroup
 	defer electing.Wait()
 	// The election does not end with ctx, so that the Lease is held until the work has stopped.
-	election, resign := context.WithCancel(context.WithoutCancel(ctx))
+	electionCtx, resign := context.WithCancel(context.WithoutCancel(ctx))
 	defer resign()
-	electing.Go(func() { elector.Run(election) })
+	electing.Go(func() { elector.Run(electionCtx) })
 
 	select {
 	case <-ctx.Done():
 		return nil
-	case term := <-elected:
-		work, stop := context.WithCancel(ctx)
-		defer stop()
-		context.AfterFunc(term, stop)
-		return c.newLeader(events).run(work)
+	case termCtx := <-elected:
+		workCtx, stopWork := context.WithCancel(ctx)
+		defer stopWork()
+		context.AfterFunc(termCtx, stopWork)
+		return c.newLeader(events).run(workCtx)
 	}
 }

@@ -49,32 +49,32 @@ func (a *action) externalAuthSteps(filter *gatewayv1.HTTPExternalAuthFilter) ([]
 	for _, sc := range a.scopes {
 		for _, host := range sc.hosts {
 			if isExactHost(host) {
-				f := forwarding{headers: []gatewayv1.HTTPHeader{{Name: "Host", Value: host}}}
-				call.ByHost[host] = a.resolveService(filter.BackendRef, f)
+				withHost := forwarding{headers: []gatewayv1.HTTPHeader{{Name: "Host", Value: host}}}
+				call.ByHost[host] = a.resolveService(filter.BackendRef, withHost)
 			}
 		}
 	}
 
 	// The service without a Host header is for all other hosts.
-	server, missing := a.gateway.serviceResources(a.route, filter.BackendRef, forwarding{})
-	a.badReference = cmp.Or(a.badReference, missing)
-	return a.authSteps(call, server), missing
+	serverResources, unresolved := a.gateway.serviceResources(a.route, filter.BackendRef, forwarding{})
+	a.badReference = cmp.Or(a.badReference, unresolved)
+	return a.authSteps(call, serverResources), unresolved
 }
 
 // authSteps returns the guard that asks an authentication server. server has the resources of that backend, with its
 // service last. If it is empty, the caller fails the action, and the step only records which headers the backend
 // trusts.
-func (a *action) authSteps(call authCall, server []*Resource) []fields {
+func (a *action) authSteps(call authCall, serverResources []*Resource) []fields {
 	g := a.gateway
 	if g.authModule == nil {
 		body := fields{"payload": authModule, "moduleType": "javascript"}
 		g.authModule = g.namedResource("module", "external-auth", g.Ref, body)
 	}
 
-	if len(server) > 0 {
-		call.Service = server[len(server)-1].Name
+	if len(serverResources) > 0 {
+		call.Service = serverResources[len(serverResources)-1].Name
 	}
-	a.needs = append(a.needs, server...)
+	a.needs = append(a.needs, serverResources...)
 	a.needs = append(a.needs, g.authModule)
 	return []fields{{"module": g.authModule.Name, "options": call, "guard": true}}
 }

@@ -51,7 +51,7 @@ var (
 // newMatch translates a match of an HTTPRoute.
 func newMatch(spec gatewayv1.HTTPRouteMatch) match {
 	var m match
-	var terms, headers, params []string
+	var terms, headerNames, paramNames []string
 	if term := m.setPath(ptr.Deref(spec.Path, gatewayv1.HTTPPathMatch{})); term != "" {
 		terms = append(terms, term)
 	}
@@ -64,14 +64,14 @@ func newMatch(spec gatewayv1.HTTPRouteMatch) match {
 
 	// Among equivalent names, only the first counts.
 	for _, h := range spec.Headers {
-		if name := strings.ToLower(string(h.Name)); !slices.Contains(headers, name) {
-			headers = append(headers, name)
+		if name := strings.ToLower(string(h.Name)); !slices.Contains(headerNames, name) {
+			headerNames = append(headerNames, name)
 			terms = append(terms, m.headerTerm(name, stringOr(h.Type, "Exact"), h.Value))
 		}
 	}
 	for _, p := range spec.QueryParams {
-		if name := string(p.Name); !slices.Contains(params, name) {
-			params = append(params, name)
+		if name := string(p.Name); !slices.Contains(paramNames, name) {
+			paramNames = append(paramNames, name)
 			terms = append(terms, m.queryTerm(name, stringOr(p.Type, "Exact"), p.Value))
 		}
 	}
@@ -81,7 +81,7 @@ func newMatch(spec gatewayv1.HTTPRouteMatch) match {
 
 	// After the path, a match ranks higher with a method, then with more headers, then with more parameters. The counts
 	// are subtracted from 'z', because the lowest rank wins.
-	m.rank += methodRank + string([]byte{'z' - byte(len(headers)), 'z' - byte(len(params))})
+	m.rank += methodRank + string([]byte{'z' - byte(len(headerNames)), 'z' - byte(len(paramNames))})
 	return m
 }
 
@@ -95,13 +95,13 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 		m.patterns = []string{literalPattern(value)}
 	case "RegularExpression":
 		value = strings.TrimPrefix(value, "^")
-		rest, ignoresCase := strings.CutPrefix(value, "(?i)")
+		withoutFlag, ignoresCase := strings.CutPrefix(value, "(?i)")
 		if ignoresCase {
-			rest = strings.TrimPrefix(rest, "^")
+			withoutFlag = strings.TrimPrefix(withoutFlag, "^")
 		}
 
-		literalPrefix := literalStart.FindString(rest)
-		if compiled, err := regexp.Compile(rest); err == nil {
+		literalPrefix := literalStart.FindString(withoutFlag)
+		if compiled, err := regexp.Compile(withoutFlag); err == nil {
 			literalPrefix, _ = compiled.LiteralPrefix()
 		}
 		if ignoresCase && len(literalPrefix) > len("/") {

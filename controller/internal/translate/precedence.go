@@ -14,11 +14,11 @@ type cell struct{ host, pattern string }
 // rule, and competes with those that share one of its cells.
 func (g *gateway) addWinningRoutes() {
 	cells := make(map[cell][]*routeDraft, 2*len(g.drafts))
-	for _, c := range g.drafts {
-		for _, host := range c.hosts {
-			for _, pattern := range c.patterns {
-				at := cell{host: host, pattern: pattern}
-				cells[at] = append(cells[at], c)
+	for _, draft := range g.drafts {
+		for _, host := range draft.hosts {
+			for _, pattern := range draft.patterns {
+				key := cell{host: host, pattern: pattern}
+				cells[key] = append(cells[key], draft)
 			}
 		}
 	}
@@ -29,8 +29,8 @@ func (g *gateway) addWinningRoutes() {
 		}
 	}
 
-	for _, c := range g.drafts {
-		g.addRoutesOfDraft(c)
+	for _, draft := range g.drafts {
+		g.addRoutesOfDraft(draft)
 	}
 }
 
@@ -42,53 +42,53 @@ func (g *gateway) resolveCell(at cell, competitors []*routeDraft) {
 	portsByCondition := map[string]portSet{} // the ports that earlier drafts serve; "" is no condition
 	var conditional []*routeDraft
 	var used, shared portSet // the ports of at least one, and of several, conditional drafts
-	for _, c := range competitors {
+	for _, draft := range competitors {
 		// On all its ports, an earlier draft has the same condition or none.
-		if c.ports&^(portsByCondition[""]|portsByCondition[c.when]) == 0 {
-			c.lost = append(c.lost, at)
+		if draft.ports&^(portsByCondition[""]|portsByCondition[draft.when]) == 0 {
+			draft.lost = append(draft.lost, at)
 			continue
 		}
-		portsByCondition[c.when] |= c.ports
-		if c.when != "" || g.portCondition(c.ports) != "" {
-			conditional = append(conditional, c)
-			shared |= used & c.ports
-			used |= c.ports
+		portsByCondition[draft.when] |= draft.ports
+		if draft.when != "" || g.portCondition(draft.ports) != "" {
+			conditional = append(conditional, draft)
+			shared |= used & draft.ports
+			used |= draft.ports
 		}
 	}
 
-	for _, c := range conditional {
-		c.contested = c.contested || c.ports&shared != 0
+	for _, draft := range conditional {
+		draft.contested = draft.contested || draft.ports&shared != 0
 	}
 }
 
 // addRoutesOfDraft adds one DGate route for a draft, or one for each pattern if these differ in their hosts or
 // rewrites.
-func (g *gateway) addRoutesOfDraft(c *routeDraft) {
-	if c.lost == nil && c.action.rewrite == nil {
-		g.addDGateRoute(c, c.hosts, c.patterns)
+func (g *gateway) addRoutesOfDraft(draft *routeDraft) {
+	if draft.lost == nil && draft.action.rewrite == nil {
+		g.addDGateRoute(draft, draft.hosts, draft.patterns)
 		return
 	}
 
-	for _, pattern := range c.patterns {
-		hosts := slices.DeleteFunc(slices.Clone(c.hosts), func(host string) bool {
-			return slices.Contains(c.lost, cell{host, pattern})
+	for _, pattern := range draft.patterns {
+		hosts := slices.DeleteFunc(slices.Clone(draft.hosts), func(host string) bool {
+			return slices.Contains(draft.lost, cell{host, pattern})
 		})
 		if len(hosts) > 0 {
-			g.addDGateRoute(c, hosts, []string{pattern})
+			g.addDGateRoute(draft, hosts, []string{pattern})
 		}
 	}
 
 	// It has lost all its cells. That is expected only of error routes and fallbacks, which rank from rankWidened on.
-	if len(c.lost) == len(c.hosts)*len(c.patterns) && c.rank < rankWidened {
-		g.statusOf(c.route.ref.Kind, c.route.object).addWarning(
+	if len(draft.lost) == len(draft.hosts)*len(draft.patterns) && draft.rank < rankWidened {
+		g.statusOf(draft.route.ref.Kind, draft.route.object).addWarning(
 			"a rule for %s%s gets no requests on %s, because an older route or an earlier rule has the same match",
-			c.hosts[0], c.patterns[0], g.Ref,
+			draft.hosts[0], draft.patterns[0], g.Ref,
 		)
 	}
 }
 
 // addDGateRoute adds the DGate route for some hosts and patterns of a draft, with the resources that it needs.
-func (g *gateway) addDGateRoute(c *routeDraft, hosts, patterns []string) {
+func (g *gateway) addDGateRoute(draft *routeDraft, hosts, patterns []string) {
 	if hosts[0] == "" { // all hosts
 		hosts = nil
 	}
@@ -97,21 +97,21 @@ func (g *gateway) addDGateRoute(c *routeDraft, hosts, patterns []string) {
 		Hosts []string `json:"hosts,omitempty"`
 		Paths []string `json:"paths"`
 		When  string   `json:"when,omitempty"`
-	}{hosts, patterns, allOf(g.portCondition(c.ports), c.when)})
+	}{hosts, patterns, allOf(g.portCondition(draft.ports), draft.when)})
 
 	// The name depends on what the route matches, so editing its action keeps its statistics.
-	name := c.namePrefix() + "-" + digestOf(string(matchJSON)).shortHex()
-	body := joinObjects(matchJSON, c.body)
-	if c.action.rewrite != nil {
-		body = joinObjects(body, encode(fields{"rewrite": rewriteFor(patterns[0], c.action.rewrite)}))
+	name := draft.namePrefix() + "-" + digestOf(string(matchJSON)).shortHex()
+	body := joinObjects(matchJSON, draft.body)
+	if draft.action.rewrite != nil {
+		body = joinObjects(body, encode(fields{"rewrite": rewriteFor(patterns[0], draft.action.rewrite)}))
 	}
 
-	tags := append(revisionTags(c.action.revision), reasonTags(c.fault)...)
-	resource := newResource(g.Namespace, Key{Kind: "route", Name: name}, c.route.ref, body, tags...)
-	resource.Cause = c.cause
-	resource.Filler = c.action.filler
+	tags := append(revisionTags(draft.action.revision), reasonTags(draft.fault)...)
+	resource := newResource(g.Namespace, Key{Kind: "route", Name: name}, draft.route.ref, body, tags...)
+	resource.Cause = draft.cause
+	resource.Filler = draft.action.filler
 
-	g.addResources(c.action.needs...)
+	g.addResources(draft.action.needs...)
 	g.addResources(resource)
 }
 
