@@ -70,10 +70,11 @@ func (c *siteCheck) findEntrances() map[string]*entrances {
 
 	add := func(e entrance, level site.Level) {
 		for _, namespace := range c.namespacesOf(e.gateway, e.host) {
-			if seen[entranceKind{e.gateway, namespace, level}] {
+			kind := entranceKind{gateway: e.gateway, namespace: namespace, level: level}
+			if seen[kind] {
 				continue
 			}
-			seen[entranceKind{e.gateway, namespace, level}] = true
+			seen[kind] = true
 
 			nsEntrances := cmp.Or(byNamespace[namespace], new(entrances))
 			byNamespace[namespace] = nsEntrances

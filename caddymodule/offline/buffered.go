@@ -54,7 +54,7 @@ func (b *bufferedConn) send() {
 		b.pending = nil
 		b.mu.Unlock()
 
-		if len(data) == 0 {
+		if len(data) == 0 { // the connection is closed, and everything has been sent
 			return
 		}
 		if _, err := b.Conn.Write(data); err != nil {

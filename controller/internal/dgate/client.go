@@ -119,9 +119,12 @@ func (c *Client) call(ctx context.Context, method, path string, body, result any
 		nodes[0], nodes[i] = nodes[i], nodes[0]
 	}
 
+	// The attempts are limited because, without a quorum, every further node would only add a wait.
+	const maxAttempts = 3
 	err = errNoNodes
-	for _, node := range nodes[:min(len(nodes), 3)] { // without a quorum, every further node would only add a wait
-		timeout := requestTimeout + time.Duration(len(payload)>>10)*timePerKiB
+	for _, node := range nodes[:min(len(nodes), maxAttempts)] {
+		payloadKiB := len(payload) >> 10
+		timeout := requestTimeout + time.Duration(payloadKiB)*timePerKiB
 		res, err = c.send(ctx, timeout, method, node, path, payload)
 		if isUnauthorized(err) {
 			continue // during a rotation, another node may have one of our tokens
@@ -174,7 +177,8 @@ func (c *Client) sendWithToken(ctx context.Context, token, method, url string, p
 	req.Header.Set("Authorization", "Bearer "+token)
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "dgate-controller")
-	req.Header.Set("X-DGate-Source", "file") // or DGate would take our deletions for manual changes
+	// DGate treats a change as manual, unless it is declared to come from resource files.
+	req.Header.Set("X-DGate-Source", "file")
 
 	resp, err := c.http.Do(req)
 	if err != nil {

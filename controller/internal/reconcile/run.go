@@ -124,8 +124,9 @@ func (c *Controller) Run(ctx context.Context) error {
 
 	host, err := os.Hostname()
 	lock := &resourcelock.LeaseLock{
-		LeaseMeta: metav1.ObjectMeta{Namespace: c.AdminService.Namespace, Name: c.AdminService.Name},
-		Client:    c.leases, LockConfig: resourcelock.ResourceLockConfig{Identity: host + "_" + rand.Text()},
+		LeaseMeta:  metav1.ObjectMeta{Namespace: c.AdminService.Namespace, Name: c.AdminService.Name},
+		Client:     c.leases,
+		LockConfig: resourcelock.ResourceLockConfig{Identity: host + "_" + rand.Text()},
 	}
 
 	// A replica also loses the Lease when the API server is down. Exiting would only delay its return.
@@ -139,7 +140,10 @@ func (c *Controller) Run(ctx context.Context) error {
 func (c *Controller) serveTerm(ctx context.Context, lock resourcelock.Interface, events record.EventRecorder) error {
 	elected := make(chan context.Context, 1)
 	elector, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
-		Lock: lock, LeaseDuration: 15 * time.Second, RenewDeadline: 10 * time.Second, RetryPeriod: time.Second,
+		Lock:            lock,
+		LeaseDuration:   15 * time.Second,
+		RenewDeadline:   10 * time.Second,
+		RetryPeriod:     time.Second,
 		ReleaseOnCancel: true,
 		Callbacks: leaderelection.LeaderCallbacks{
 			OnStartedLeading: func(term context.Context) { elected <- term },

@@ -40,8 +40,9 @@ func (a *action) externalAuthSteps(filter *gatewayv1.HTTPExternalAuthFilter) ([]
 
 	config := ptr.Deref(filter.HTTPAuthConfig, gatewayv1.HTTPAuthConfig{})
 	call := authCall{
-		Path: strings.TrimRight(literalPattern("/"+strings.TrimLeft(config.Path, "/")), "/"),
-		Send: config.AllowedRequestHeaders, Copy: config.AllowedResponseHeaders,
+		Path:    strings.TrimRight(literalPattern("/"+strings.TrimLeft(config.Path, "/")), "/"),
+		Send:    config.AllowedRequestHeaders,
+		Copy:    config.AllowedResponseHeaders,
 		MaxBody: ptr.Deref(filter.ForwardBody, gatewayv1.ForwardBodyConfig{}).MaxSize,
 	}
 

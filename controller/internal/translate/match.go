@@ -108,9 +108,11 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 			m.anyCaseStart = literalPrefix
 		}
 
-		// The expression competes with prefixes as if it were its literal start.
+		// The expression competes with path prefixes as if it were its literal start.
 		m.rank = rankExpression
 		m.patterns = []string{"/" + literalPattern(strings.TrimPrefix(literalPrefix, "/")) + "*"}
+
+		// expressionTerm returns "" for an invalid expression, and then only the literal start is tested.
 		return cmp.Or(m.expressionTerm("path_regexp(", kind, value), m.startCondition())
 	default:
 		if kind != "PathPrefix" {

@@ -39,12 +39,14 @@ func (g *gateway) resolveCell(at cell, competitors []*routeDraft) {
 	// The lowest rank wins. A stable sort keeps them in the order of age and of rules within a rank.
 	slices.SortStableFunc(competitors, func(a, b *routeDraft) int { return cmp.Compare(a.rank, b.rank) })
 
+	// A portSet is a bit mask.
 	portsByCondition := map[string]portSet{} // the ports that earlier drafts serve; "" is no condition
 	var conditional []*routeDraft
 	var used, shared portSet // the ports of at least one, and of several, conditional drafts
 	for _, draft := range competitors {
-		// On all its ports, an earlier draft has the same condition or none.
-		if draft.ports&^(portsByCondition[""]|portsByCondition[draft.when]) == 0 {
+		// An earlier draft takes the requests on its ports if it has the same condition, or none.
+		takenPorts := portsByCondition[""] | portsByCondition[draft.when]
+		if draft.ports&^takenPorts == 0 {
 			draft.lost = append(draft.lost, at)
 			continue
 		}
@@ -57,7 +59,7 @@ func (g *gateway) resolveCell(at cell, competitors []*routeDraft) {
 	}
 
 	for _, draft := range conditional {
-		draft.contested = draft.contested || draft.ports&shared != 0
+		draft.contested = draft.contested || (draft.ports&shared != 0)
 	}
 }
 
@@ -97,7 +99,7 @@ func (g *gateway) addDGateRoute(draft *routeDraft, hosts, patterns []string) {
 		Hosts []string `json:"hosts,omitempty"`
 		Paths []string `json:"paths"`
 		When  string   `json:"when,omitempty"`
-	}{hosts, patterns, allOf(g.portCondition(draft.ports), draft.when)})
+	}{Hosts: hosts, Paths: patterns, When: allOf(g.portCondition(draft.ports), draft.when)})
 
 	// The name depends on what the route matches, so editing its action keeps its statistics.
 	name := draft.namePrefix() + "-" + digestOf(string(matchJSON)).shortHex()
