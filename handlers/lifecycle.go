@@ -46,7 +46,7 @@ func (h *Gateway) awaitRoutes(ctx context.Context) error {
 		return err
 	}
 
-	// Checking first saves a timer for all but the first requests of a node.
+	// The files are usually loaded already. Checking that first avoids creating a timer for each request.
 	select {
 	case <-h.firstLoadDone:
 		return nil

@@ -18,7 +18,8 @@ type entrance struct {
 	gateway *Gateway
 }
 
-// entrances lists the entrances to the routes of one namespace. An entrance can be in both lists.
+// entrances lists the entrances to the routes of one namespace. A rule is a restriction of access in the Caddyfile,
+// such as an allow list. An entrance can be in both lists.
 type entrances struct {
 	protected []entrance // with a rule for some path
 	open      []entrance // with a path that no allow list protects
@@ -58,7 +59,8 @@ func (c *siteCheck) findUnequallyProtectedRoutes() []siteFinding {
 	})
 }
 
-// findEntrances returns the entrances by namespace. Of the hosts of a site that behave alike, it lists only the first.
+// findEntrances returns the entrances by namespace. If several hosts reach the same handler and namespace with the same
+// level of protection, it lists only the first.
 func (c *siteCheck) findEntrances() map[string]*entrances {
 	type entranceKind struct {
 		gateway   *Gateway
@@ -78,8 +80,8 @@ func (c *siteCheck) findEntrances() map[string]*entrances {
 
 			nsEntrances := cmp.Or(byNamespace[namespace], new(entrances))
 			byNamespace[namespace] = nsEntrances
-			// The levels ascend from Open to AllowList. One in between is both: stricter than some sites, and weaker
-			// than others.
+			// The levels ascend from Open to AllowList. An entrance with a level in between goes into both lists,
+			// because it may be stricter than one site and weaker than another.
 			if level > site.Open {
 				nsEntrances.protected = append(nsEntrances.protected, e)
 			}
@@ -96,7 +98,7 @@ func (c *siteCheck) findEntrances() map[string]*entrances {
 		for _, host := range s.Hosts {
 			for _, path := range s.Paths {
 				for _, a := range arrivalsAt(s, host, path) {
-					if !a.gateway.ByPort { // its port selects the namespace, so sites share none
+					if !a.gateway.ByPort { // with by_port, the port selects the namespace, so sites share none
 						add(entrance{site: s, host: host, gateway: a.gateway}, a.access.Level)
 					}
 				}
@@ -144,7 +146,8 @@ func fixFor(route *gateway.Route, protected, open entrance) string {
 	return "give the route hosts, or each site its own namespace"
 }
 
-// missingRule returns a rule that a path of the route has at one entrance, and that is stricter than any at the other.
+// missingRule returns the description of an access rule that some path of the route has at the protected entrance, if
+// that path can be reached with less protection through the open entrance. Otherwise it returns "".
 func missingRule(route *gateway.Route, protected, open entrance) string {
 	strictest := map[string]site.Access{} // by path
 	for _, a := range arrivalsFor(route, protected.site, protected.host, protected.site, open.site) {

@@ -111,7 +111,7 @@ func (c *Client) call(ctx context.Context, method, path string, body, result any
 		}
 	}
 
-	// The node that responded last comes first, and the others follow in random order.
+	// The node that responded most recently comes first, and the others follow in random order.
 	nodes := c.nodes()
 	last, _ := c.lastNode.Load().(string)
 	rand.Shuffle(len(nodes), reflect.Swapper(nodes)) //nolint:gosec // it only varies which nodes a retry asks
@@ -127,7 +127,7 @@ func (c *Client) call(ctx context.Context, method, path string, body, result any
 		timeout := requestTimeout + time.Duration(payloadKiB)*timePerKiB
 		res, err = c.send(ctx, timeout, method, node, path, payload)
 		if isUnauthorized(err) {
-			continue // during a rotation, another node may have one of our tokens
+			continue // while the token is being rotated, another node may accept one of our tokens
 		}
 
 		apiErr, isAPIError := errors.AsType[*apiError](err)
@@ -213,10 +213,11 @@ func (c *Client) awaitAllNodes(ctx context.Context, index string) error {
 	var wg sync.WaitGroup
 	for i, node := range nodes {
 		wg.Go(func() {
-			// With the parameter index, a node responds only once it has applied that transaction.
+			// With the parameter index, a node responds only once it has applied that transaction. The list is ignored.
 			path := "api/v1/namespace?index=" + index
 			if _, err := c.send(ctx, confirmTimeout, http.MethodGet, node, path, nil); err != nil {
-				// The text goes into statuses, so it must stay the same from one attempt to the next.
+				// The error is copied into the statuses of Kubernetes objects, so it omits err, whose text may vary
+				// between attempts.
 				errs[i] = fmt.Errorf("the DGate node %s has not confirmed the change", node)
 			}
 		})

@@ -95,8 +95,8 @@ func (c *Controller) Ready() bool { return c.cluster.synced() }
 // LastSync returns the Unix time at which this replica has last found all nodes up to date, or 0.
 func (c *Controller) LastSync() int64 { return c.lastSync.Load() }
 
-// updateTokenFromSecret passes a rotated admin token to the client. The environment keeps the value from the start of
-// the pod.
+// updateTokenFromSecret is called for each changed object. If the object is the admin Secret, it passes the rotated
+// token to the client, because the pod's environment still has the token from the time when the pod started.
 func (c *Controller) updateTokenFromSecret(_ string, _, o object.Object) {
 	secret, ok := o.(*corev1.Secret)
 	if !ok || secret.Namespace != c.AdminService.Namespace || secret.Name != c.AdminSecret {
@@ -129,7 +129,8 @@ func (c *Controller) Run(ctx context.Context) error {
 		LockConfig: resourcelock.ResourceLockConfig{Identity: host + "_" + rand.Text()},
 	}
 
-	// A replica also loses the Lease when the API server is down. Exiting would only delay its return.
+	// After losing the Lease, compete again instead of exiting: the Lease is also lost when the API server is down, and
+	// a restart would only delay the recovery. An error from os.Hostname skips the loop.
 	for err == nil && ctx.Err() == nil {
 		err = c.serveTerm(ctx, lock, recorder)
 	}
@@ -167,7 +168,7 @@ func (c *Controller) serveTerm(ctx context.Context, lock resourcelock.Interface,
 	case termCtx := <-elected:
 		workCtx, stopWork := context.WithCancel(ctx)
 		defer stopWork()
-		context.AfterFunc(termCtx, stopWork)
+		context.AfterFunc(termCtx, stopWork) // termCtx ends when the Lease is lost
 		return c.newLeader(events).run(workCtx)
 	}
 }

@@ -26,7 +26,7 @@ func (t *translation) setClassAddresses(ingress *networkingv1.Ingress, class *ne
 
 		if !isHostName(address) {
 			status := t.statusOf("Ingress", ingress)
-			status.KeepsAddresses = true
+			status.KeepsAddresses = true // leave the addresses that the Ingress already publishes
 			status.addWarning(
 				"the annotation %s of IngressClass %s has %q: list IP addresses or lower-case host names, without a port",
 				addressesAnnotation,

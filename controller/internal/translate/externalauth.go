@@ -15,7 +15,7 @@ import (
 //go:embed externalauth.js
 var authModule []byte
 
-// authCall has the options of [authModule].
+// authCall holds the options of [authModule]. "The server" is the authentication server.
 type authCall struct {
 	Service string   `json:"service"`
 	Path    string   `json:"path"`
@@ -32,7 +32,8 @@ type authCall struct {
 	ReturnTo string `json:"returnTo,omitempty"`
 }
 
-// externalAuthSteps translates an ExternalAuth filter.
+// externalAuthSteps translates an ExternalAuth filter into steps. It returns a problem if the filter is unsupported.
+// If the authentication server cannot be resolved, it returns both the steps and a problem.
 func (a *action) externalAuthSteps(filter *gatewayv1.HTTPExternalAuthFilter) ([]fields, *problem) {
 	if filter.ExternalAuthProtocol != "HTTP" {
 		return nil, unsupportedf("the protocol of ExternalAuth must be HTTP")
@@ -46,6 +47,7 @@ func (a *action) externalAuthSteps(filter *gatewayv1.HTTPExternalAuthFilter) ([]
 		MaxBody: ptr.Deref(filter.ForwardBody, gatewayv1.ForwardBodyConfig{}).MaxSize,
 	}
 
+	// Each exact host of the route gets its own service, which sends that host to the server in the Host header.
 	call.ByHost = map[string]string{}
 	for _, sc := range a.scopes {
 		for _, host := range sc.hosts {
@@ -56,15 +58,15 @@ func (a *action) externalAuthSteps(filter *gatewayv1.HTTPExternalAuthFilter) ([]
 		}
 	}
 
-	// The service without a Host header is for all other hosts.
+	// All other hosts share one service, which does not set the Host header.
 	serverResources, unresolved := a.gateway.serviceResources(a.route, filter.BackendRef, forwarding{})
 	a.badReference = cmp.Or(a.badReference, unresolved)
 	return a.authSteps(call, serverResources), unresolved
 }
 
-// authSteps returns the guard that asks an authentication server. server has the resources of that backend, with its
-// service last. If it is empty, the caller fails the action, and the step only records which headers the backend
-// trusts.
+// authSteps returns the guard that asks an authentication server. serverResources are the resources of that server,
+// with its service last. If there are none, the caller fails the action, and the step only records which headers the
+// backend trusts.
 func (a *action) authSteps(call authCall, serverResources []*Resource) []fields {
 	g := a.gateway
 	if g.authModule == nil {

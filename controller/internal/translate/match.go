@@ -19,7 +19,7 @@ type match struct {
 	// rank orders the matches that share a host and a pattern: the lowest wins. DGate orders hosts and patterns as the
 	// Gateway API does.
 	rank string
-	// anyCaseStart is the literal start of a case-insensitive expression.
+	// caseInsensitivePrefix is the literal start of a case-insensitive expression for the path.
 	anyCaseStart string
 	// invalid is set if a part could not be translated. The match is then wider than it was meant to be.
 	invalid *problem
@@ -48,7 +48,8 @@ var (
 	literalStart = regexp.MustCompile(`^[\w/~-]*`)
 )
 
-// newMatch translates a match of an HTTPRoute.
+// newMatch translates a match of an HTTPRoute. Everything that the path patterns cannot express becomes a term of the
+// condition m.when.
 func newMatch(spec gatewayv1.HTTPRouteMatch) match {
 	var m match
 	var terms, headerNames, paramNames []string
@@ -62,7 +63,7 @@ func newMatch(spec gatewayv1.HTTPRouteMatch) match {
 		methodRank = "0"
 	}
 
-	// Among equivalent names, only the first counts.
+	// If a header or parameter is listed twice, only its first entry counts. Header names are case-insensitive.
 	for _, h := range spec.Headers {
 		if name := strings.ToLower(string(h.Name)); !slices.Contains(headerNames, name) {
 			headerNames = append(headerNames, name)
@@ -79,14 +80,14 @@ func newMatch(spec gatewayv1.HTTPRouteMatch) match {
 	slices.Sort(terms)
 	m.when = allOf(terms...)
 
-	// After the path, a match ranks higher with a method, then with more headers, then with more parameters. The counts
-	// are subtracted from 'z', because the lowest rank wins.
+	// The rank has four characters, and the lowest rank wins. setPath has set the first. Next, a match with a method
+	// wins, then one with more headers, then one with more parameters. The counts are therefore subtracted from 'z'.
 	m.rank += methodRank + string([]byte{'z' - byte(len(headerNames)), 'z' - byte(len(paramNames))})
 	return m
 }
 
-// setPath sets the patterns and the first character of the rank. It returns a condition if the patterns are not enough,
-// as for a regular expression.
+// setPath sets m.patterns and the first character of m.rank. For a regular expression, which patterns cannot express,
+// it also returns a condition for the path. Otherwise it returns "".
 func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 	value := stringOr(path.Value, "/")
 	switch kind := stringOr(path.Type, "PathPrefix"); kind {
@@ -100,6 +101,8 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 			withoutFlag = strings.TrimPrefix(withoutFlag, "^")
 		}
 
+		// Find the literal text with which all matching paths begin. literalStart estimates it for an invalid
+		// expression.
 		literalPrefix := literalStart.FindString(withoutFlag)
 		if compiled, err := regexp.Compile(withoutFlag); err == nil {
 			literalPrefix, _ = compiled.LiteralPrefix()

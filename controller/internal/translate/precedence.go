@@ -34,9 +34,12 @@ func (g *gateway) addWinningRoutes() {
 	}
 }
 
-// resolveCell marks the drafts of a cell that no request can reach as lost, and those whose order matters as contested.
+// resolveCell compares the drafts that share the cell at. If no request in the cell can reach a draft, it adds the cell
+// to that draft's lostCells. If several drafts with conditions share a port, their order matters, so it sets their
+// needsOrderedName.
 func (g *gateway) resolveCell(at cell, competitors []*routeDraft) {
-	// The lowest rank wins. A stable sort keeps them in the order of age and of rules within a rank.
+	// The lowest rank wins. The sort is stable, so drafts of equal rank stay ordered by the age of their route, then by
+	// rule.
 	slices.SortStableFunc(competitors, func(a, b *routeDraft) int { return cmp.Compare(a.rank, b.rank) })
 
 	// A portSet is a bit mask.
@@ -80,7 +83,8 @@ func (g *gateway) addRoutesOfDraft(draft *routeDraft) {
 		}
 	}
 
-	// It has lost all its cells. That is expected only of error routes and fallbacks, which rank from rankWidened on.
+	// Warn if the draft has lost all its cells. That is expected of error routes and fallbacks, whose ranks are
+	// rankWidened or greater.
 	if len(draft.lost) == len(draft.hosts)*len(draft.patterns) && draft.rank < rankWidened {
 		g.statusOf(draft.route.ref.Kind, draft.route.object).addWarning(
 			"a rule for %s%s gets no requests on %s, because an older route or an earlier rule has the same match",
@@ -118,7 +122,7 @@ func (g *gateway) addDGateRoute(draft *routeDraft, hosts, patterns []string) {
 }
 
 // namePrefix returns the beginning of the names of a draft's routes. DGate tries routes in the order of their names, so
-// if the draft is contested, these sort by rank, age, object and rule.
+// if the draft's order matters, the prefix sorts by rank, age, object and rule.
 func (c *routeDraft) namePrefix() string {
 	name := c.route.ref.Namespace + "." + c.route.ref.Name
 	if c.rank == rankNoRoute {
@@ -128,6 +132,6 @@ func (c *routeDraft) namePrefix() string {
 		return name
 	}
 	created := max(c.route.object.GetCreationTimestamp().Unix(), 0)
-	// The two hyphens sort the object a before the object a-b.
+	// With two hyphens after the name, an object named "a" sorts before one named "a-b".
 	return fmt.Sprintf("%s-%010d-%s--%02d", c.rank, created, name, c.ruleIndex)
 }
