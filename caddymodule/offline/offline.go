@@ -98,42 +98,42 @@ func New(ctx context.Context, o Options) (_ *Gateway, err error) {
 }
 
 // start provisions the policies and the proxy in caddyCtx, and starts the node.
-func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, o Options) (err error) {
-	s := node.Settings{
-		Logger: zap.NewNop(), Network: cmp.Or[fetch.Network](o.Network, noNetwork{}),
-		Fetch: o.Settings.Fetch, KEKs: o.Settings.KEKs, Gateway: o.Settings.Gateway,
+func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, opts Options) (err error) {
+	settings := node.Settings{
+		Logger: zap.NewNop(), Network: cmp.Or[fetch.Network](opts.Network, noNetwork{}),
+		Fetch: opts.Settings.Fetch, KEKs: opts.Settings.KEKs, Gateway: opts.Settings.Gateway,
 	}
-	s.ManualSchedules = true
-	s.Gateway.Precompile = false
-	s.Gateway.Discover = false // names resolve on the in-memory network
+	settings.ManualSchedules = true
+	settings.Gateway.Precompile = false
+	settings.Gateway.Discover = false // names resolve on the in-memory network
 
-	if o.Env != nil {
-		s.Gateway.Env = slices.Collect(maps.Keys(o.Env))
-		s.LookupEnv = func(name string) (string, bool) {
-			value, ok := o.Env[name]
+	if opts.Env != nil {
+		settings.Gateway.Env = slices.Collect(maps.Keys(opts.Env))
+		settings.LookupEnv = func(name string) (string, bool) {
+			value, ok := opts.Env[name]
 			return value, ok
 		}
 	}
 
-	g.node.Fetch.Configure(fetch.Options{Network: s.Network}) // must happen before any transport is created
+	g.node.Fetch.Configure(fetch.Options{Network: settings.Network}) // must happen before any transport is created
 	g.policies = handlers.NewPolicies(caddyCtx, g.node.Fetch, g.node.Data, g.node.Data)
 	g.policies.Limiter = g.node.Limiter
-	g.policies.Directives = o.Directives
-	g.policies.Isolated = o.Isolated
+	g.policies.Directives = opts.Directives
+	g.policies.Isolated = opts.Isolated
 	if g.proxy, err = handlers.NewProxy(caddyCtx, g.node.Fetch); err != nil {
 		return err
 	}
 
-	s.Gateway.Logger = g.log
-	s.Gateway.Proxies = g.proxy
-	s.Gateway.Scripted = g.proxy.Scripted() // forwards the requests of scripts and mirrors
-	s.Gateway.Policies = g.policies
-	if err := g.node.Use(&s); err != nil {
+	settings.Gateway.Logger = g.log
+	settings.Gateway.Proxies = g.proxy
+	settings.Gateway.Scripted = g.proxy.Scripted() // forwards the requests of scripts and mirrors
+	settings.Gateway.Policies = g.policies
+	if err := g.node.Use(&settings); err != nil {
 		return err
 	}
 
 	g.handler = handlers.NewGateway(app{g}, g.log)
-	g.handler.Namespace = o.Namespace
+	g.handler.Namespace = opts.Namespace
 	return g.node.Start(ctx)
 }
 
@@ -177,8 +177,8 @@ func (g *Gateway) RunScheduled(ctx context.Context, namespace, module string) er
 // ServeHTTP serves r like a Caddy site with the `dgate` directive. The client IP is taken from the first entry of
 // X-Forwarded-For, and defaults to 127.0.0.1.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	first, _, _ := strings.Cut(r.Header.Get("X-Forwarded-For"), ",")
-	client, err := netip.ParseAddr(strings.TrimSpace(first))
+	firstForwarded, _, _ := strings.Cut(r.Header.Get("X-Forwarded-For"), ",")
+	client, err := netip.ParseAddr(strings.TrimSpace(firstForwarded))
 	if err != nil {
 		client = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	}

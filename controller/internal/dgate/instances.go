@@ -118,10 +118,10 @@ func (in *Instances) setBackend(l *instanceList, backend translate.Backend) bool
 
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	before := l.backend.Service
-	in.byService[before] = slices.DeleteFunc(in.byService[before], func(other *instanceList) bool { return other == l })
-	if len(in.byService[before]) == 0 {
-		delete(in.byService, before)
+	previousService := l.backend.Service
+	in.byService[previousService] = slices.DeleteFunc(in.byService[previousService], func(other *instanceList) bool { return other == l })
+	if len(in.byService[previousService]) == 0 {
+		delete(in.byService, previousService)
 	}
 
 	l.backend = backend
@@ -143,22 +143,22 @@ func (in *Instances) compareWithStored(ctx context.Context) error {
 		return err
 	}
 
-	found := map[listKey][]string{}
-	for _, s := range storedLists {
+	storedAddresses := map[listKey][]string{}
+	for _, stored := range storedLists {
 		const prefix = translate.NamespacePrefix
-		if !strings.HasPrefix(s.Namespace, prefix) || !strings.HasPrefix(s.Name, prefix) {
+		if !strings.HasPrefix(stored.Namespace, prefix) || !strings.HasPrefix(stored.Name, prefix) {
 			continue // not a list of this controller
 		}
-		slices.Sort(s.Addresses)
-		found[s.listKey] = s.Addresses
-		if in.lists[s.listKey] == nil {
-			in.lists[s.listKey] = &instanceList{listKey: s.listKey, addresses: s.Addresses, inSync: true}
+		slices.Sort(stored.Addresses)
+		storedAddresses[stored.listKey] = stored.Addresses
+		if in.lists[stored.listKey] == nil {
+			in.lists[stored.listKey] = &instanceList{listKey: stored.listKey, addresses: stored.Addresses, inSync: true}
 		}
 	}
 
 	for key, l := range in.lists {
 		l.mu.Lock()
-		l.inSync = l.inSync && slices.Equal(l.addresses, found[key])
+		l.inSync = l.inSync && slices.Equal(l.addresses, storedAddresses[key])
 		l.mu.Unlock()
 	}
 	return nil

@@ -91,11 +91,11 @@ func (s *services) recoverPorts() translate.Ports {
 }
 
 // sync creates, updates and deletes the Services. It returns how each Gateway is exposed, also after an error.
-func (s *services) sync(ctx context.Context, out dgate.Outcome) (map[object.Ref]exposure, error) {
+func (s *services) sync(ctx context.Context, outcome dgate.Outcome) (map[object.Ref]exposure, error) {
 	exposures := map[object.Ref]exposure{}
 	wanted := map[object.Ref]bool{}
 	var errs []error
-	for _, g := range out.Gateways {
+	for _, g := range outcome.Gateways {
 		if len(g.Ports) == 0 {
 			continue
 		}
@@ -105,7 +105,7 @@ func (s *services) sync(ctx context.Context, out dgate.Outcome) (map[object.Ref]
 		service, _ := s.cluster.Get(ref).(*corev1.Service)
 		var err error
 		// Until its resources are stored, a new port may still lead to the Gateway that had it before.
-		pending, isPending := out.Pending[g.Ref]
+		pending, isPending := outcome.Pending[g.Ref]
 		isStored := !isPending || pending.Stored
 		// Unaddressable: the Gateway asks for a kind of address that no Service can have.
 		if isStored && !g.Unaddressable {
@@ -146,16 +146,16 @@ func (s *services) refFor(g *translate.Gateway) object.Ref {
 func (s *services) apply(
 	ctx context.Context, ref object.Ref, g *translate.Gateway, current *corev1.Service,
 ) (*corev1.Service, error) {
-	admin, ok := s.cluster.Get(s.AdminService).(*corev1.Service)
+	adminService, ok := s.cluster.Get(s.AdminService).(*corev1.Service)
 	if !ok {
 		return current, fmt.Errorf("%s does not exist", s.AdminService)
 	}
 
-	request, err := json.Marshal(s.serviceFor(g, ref.Name, admin))
+	request, err := json.Marshal(s.serviceFor(g, ref.Name, adminService))
 	last := s.applied[ref]
-	untouched := current != nil && last.result != nil && current.ResourceVersion == last.result.ResourceVersion
+	unchangedSinceApply := current != nil && last.result != nil && current.ResourceVersion == last.result.ResourceVersion
 	// The request is skipped if it equals the last one, and nobody has changed the Service since.
-	if err != nil || (untouched && bytes.Equal(request, last.request)) {
+	if err != nil || (unchangedSinceApply && bytes.Equal(request, last.request)) {
 		return current, err
 	}
 
@@ -171,7 +171,7 @@ func (s *services) apply(
 }
 
 // serviceFor builds the Service of a Gateway. It selects the same pods as the admin Service.
-func (s *services) serviceFor(g *translate.Gateway, name string, admin *corev1.Service) *corev1.Service {
+func (s *services) serviceFor(g *translate.Gateway, name string, adminService *corev1.Service) *corev1.Service {
 	service := &corev1.Service{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
 		ObjectMeta: metav1.ObjectMeta{
@@ -180,23 +180,23 @@ func (s *services) serviceFor(g *translate.Gateway, name string, admin *corev1.S
 			Annotations: map[string]string{},
 			// Uninstalling the chart then also removes the load balancers.
 			OwnerReferences: []metav1.OwnerReference{
-				{APIVersion: "v1", Kind: "Service", Name: admin.Name, UID: admin.UID},
+				{APIVersion: "v1", Kind: "Service", Name: adminService.Name, UID: adminService.UID},
 			},
 		},
 		Spec: s.Service.ServiceSpec,
 	}
 
 	service.Spec.Type = s.ServiceType
-	service.Spec.Selector = admin.Spec.Selector
+	service.Spec.Selector = adminService.Spec.Selector
 	service.Spec.Ports = nil
 
 	maps.Copy(service.Annotations, s.Service.Annotations)
 	if infrastructure := g.Object.Spec.Infrastructure; infrastructure != nil {
-		for name, value := range infrastructure.Labels {
-			service.Labels[string(name)] = string(value)
+		for key, value := range infrastructure.Labels {
+			service.Labels[string(key)] = string(value)
 		}
-		for name, value := range infrastructure.Annotations {
-			service.Annotations[string(name)] = string(value)
+		for key, value := range infrastructure.Annotations {
+			service.Annotations[string(key)] = string(value)
 		}
 	}
 

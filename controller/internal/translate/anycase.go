@@ -32,33 +32,33 @@ func (g *gateway) addCopiesForOtherCases() {
 	}
 
 	patternsByHost := map[string][]string{}
-	for _, c := range g.drafts {
-		for _, host := range c.hosts {
-			patternsByHost[host] = append(patternsByHost[host], c.patterns...)
+	for _, draft := range g.drafts {
+		for _, host := range draft.hosts {
+			patternsByHost[host] = append(patternsByHost[host], draft.patterns...)
 		}
 	}
 
-	for _, c := range g.drafts {
-		if c.anyCaseStart == "" {
+	for _, draft := range g.drafts {
+		if draft.anyCaseStart == "" {
 			continue
 		}
-		start := strings.ToLower(literalPattern(c.anyCaseStart))
-		shorter := []string{"/*"}
-		for _, host := range c.hosts {
+		lowerPrefix := strings.ToLower(literalPattern(draft.anyCaseStart))
+		shorterPatterns := []string{"/*"}
+		for _, host := range draft.hosts {
 			for _, pattern := range patternsByHost[host] {
 				prefix, isPrefixPattern := strings.CutSuffix(pattern, "*")
-				if isPrefixPattern && strings.HasPrefix(start, strings.ToLower(prefix)) {
-					shorter = appendUnique(shorter, pattern)
+				if isPrefixPattern && strings.HasPrefix(lowerPrefix, strings.ToLower(prefix)) {
+					shorterPatterns = appendUnique(shorterPatterns, pattern)
 				}
 			}
 		}
 
-		other := *c
-		other.rank = rankByLength(start) + c.rank
+		copied := *draft
+		copied.rank = rankByLength(lowerPrefix) + draft.rank
 		// The original draft already covers its own pattern.
-		other.patterns = slices.DeleteFunc(shorter, func(pattern string) bool { return pattern == c.patterns[0] })
-		if len(other.patterns) > 0 {
-			g.drafts = append(g.drafts, &other)
+		copied.patterns = slices.DeleteFunc(shorterPatterns, func(pattern string) bool { return pattern == draft.patterns[0] })
+		if len(copied.patterns) > 0 {
+			g.drafts = append(g.drafts, &copied)
 		}
 	}
 }

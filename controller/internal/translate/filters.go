@@ -20,10 +20,10 @@ var proxyOwnHeaders = []string{"Host", "X-Forwarded-For", "X-Forwarded-Host", "X
 func (a *action) translateFilters(
 	backendPlace string,
 	filters []gatewayv1.HTTPRouteFilter,
-	f *forwarding,
+	fwd *forwarding,
 ) (steps []fields) {
 	for i, filter := range filters {
-		filterSteps, invalid := a.translateFilter(filter, backendPlace != "", f)
+		filterSteps, invalid := a.translateFilter(filter, backendPlace != "", fwd)
 		if invalid != nil && a.route.Kind != "Ingress" { // the filters of an Ingress are not in its manifest
 			invalid = invalid.withPlace(fmt.Sprintf("%sfilters[%d]", backendPlace, i))
 		}
@@ -34,19 +34,19 @@ func (a *action) translateFilters(
 }
 
 // translateFilter returns the steps for one filter. Filters that need no step change the action or f instead.
-func (a *action) translateFilter(filter gatewayv1.HTTPRouteFilter, ofBackend bool, f *forwarding) ([]fields, *problem) {
+func (a *action) translateFilter(filter gatewayv1.HTTPRouteFilter, isBackendFilter bool, fwd *forwarding) ([]fields, *problem) {
 	rewritesPath := filter.URLRewrite != nil && filter.URLRewrite.Path != nil
 	switch {
-	case ofBackend && (rewritesPath || filter.RequestRedirect != nil):
+	case isBackendFilter && (rewritesPath || filter.RequestRedirect != nil):
 		return nil, unsupportedf("move this %s to the filters of the rule", filter.Type)
 	case filter.RequestHeaderModifier != nil:
-		rest, invalid := f.takeProxyHeaders(filter.RequestHeaderModifier)
+		rest, invalid := fwd.takeProxyHeaders(filter.RequestHeaderModifier)
 		return headerSteps("request", rest), invalid
 	case filter.ResponseHeaderModifier != nil:
 		return headerSteps("response", filter.ResponseHeaderModifier), nil
 	case filter.URLRewrite != nil:
 		if host := filter.URLRewrite.Hostname; host != nil {
-			f.headers = append(f.headers, gatewayv1.HTTPHeader{Name: "Host", Value: string(*host)})
+			fwd.headers = append(fwd.headers, gatewayv1.HTTPHeader{Name: "Host", Value: string(*host)})
 		}
 		a.rewrite = cmp.Or(filter.URLRewrite.Path, a.rewrite)
 		return nil, nil
@@ -58,7 +58,7 @@ func (a *action) translateFilter(filter gatewayv1.HTTPRouteFilter, ofBackend boo
 	case filter.CORS != nil:
 		return []fields{{"cors": corsOptions(filter.CORS)}}, nil
 	case filter.ExtensionRef != nil:
-		steps, invalid := a.middlewareSteps(filter.ExtensionRef, ofBackend)
+		steps, invalid := a.middlewareSteps(filter.ExtensionRef, isBackendFilter)
 		a.badReference = cmp.Or(a.badReference, invalid.withReason(invalidMiddleware))
 		return steps, invalid
 	case filter.ExternalAuth != nil:
@@ -69,26 +69,26 @@ func (a *action) translateFilter(filter gatewayv1.HTTPRouteFilter, ofBackend boo
 
 // middlewareSteps returns the steps of the Middleware that an ExtensionRef filter names, and adds its resources to the
 // action.
-func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, ofBackend bool) ([]fields, *problem) {
-	o, missing := a.gateway.findMiddleware(a.route.Namespace, ref.Group, ref.Kind, string(ref.Name))
+func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, isBackendFilter bool) ([]fields, *problem) {
+	middlewareObject, notFound := a.gateway.findMiddleware(a.route.Namespace, ref.Group, ref.Kind, string(ref.Name))
 	switch {
-	case missing != nil:
-		a.unresolved = cmp.Or(a.unresolved, missing)
-		return nil, missing
-	case o.Spec.Gateway != nil:
-		return nil, unsupportedf("Middleware %s has the field gateway, so only a Gateway can use it", o.Name)
-	case o.Spec.Public && ofBackend:
-		return nil, unsupportedf("Middleware %s is public, so move it to the filters of the rule", o.Name)
+	case notFound != nil:
+		a.unresolved = cmp.Or(a.unresolved, notFound)
+		return nil, notFound
+	case middlewareObject.Spec.Gateway != nil:
+		return nil, unsupportedf("Middleware %s has the field gateway, so only a Gateway can use it", middlewareObject.Name)
+	case middlewareObject.Spec.Public && isBackendFilter:
+		return nil, unsupportedf("Middleware %s is public, so move it to the filters of the rule", middlewareObject.Name)
 	}
 
-	m := a.gateway.boundMiddleware(o)
-	a.Public = a.Public || o.Spec.Public
-	a.needs = append(a.needs, m.needs...)
-	a.revision += m.revision
-	if len(m.steps) > 0 {
-		a.middlewares = append(a.middlewares, o.Name)
+	bound := a.gateway.boundMiddleware(middlewareObject)
+	a.Public = a.Public || middlewareObject.Spec.Public
+	a.needs = append(a.needs, bound.needs...)
+	a.revision += bound.revision
+	if len(bound.steps) > 0 {
+		a.middlewares = append(a.middlewares, middlewareObject.Name)
 	}
-	return m.steps, m.invalid
+	return bound.steps, bound.invalid
 }
 
 // takeProxyHeaders moves the edits of [proxyOwnHeaders] to f, and returns the others.
@@ -125,11 +125,11 @@ func (f *forwarding) takeProxyHeaders(
 // headerSteps returns the headers step for a filter, or nil if the filter is empty. side is request or response.
 func headerSteps(side string, filter *gatewayv1.HTTPHeaderFilter) []fields {
 	options := fields{}
-	for verb, headers := range map[string][]gatewayv1.HTTPHeader{"_set": filter.Set, "_add": filter.Add} {
+	for suffix, headers := range map[string][]gatewayv1.HTTPHeader{"_set": filter.Set, "_add": filter.Add} {
 		values := map[string]string{}
 		for _, h := range slices.Backward(headers) { // among equivalent names, the first counts
 			values[http.CanonicalHeaderKey(string(h.Name))] = h.Value
-			options[side+verb] = values
+			options[side+suffix] = values
 		}
 	}
 
