@@ -22,7 +22,8 @@ func (n *Node) approveRewrap(ctx context.Context, r keyring.Rewrap) error {
 	if len(peers) == 0 {
 		return nil
 	}
-	if err := n.Store.Barrier(ctx); err != nil { // a node that has just started may not reach its peers yet
+	// Wait until this node has caught up with the cluster. A node that has just started may not reach its peers yet.
+	if err := n.Store.Barrier(ctx); err != nil {
 		return err
 	}
 
@@ -34,7 +35,8 @@ func (n *Node) approveRewrap(ctx context.Context, r keyring.Rewrap) error {
 	for i, id := range peers {
 		wg.Go(func() {
 			var wouldBeLockedOut bool
-			if n.Store.Ask(ctx, id, rewrapSubject, r, &wouldBeLockedOut) == nil && wouldBeLockedOut {
+			err := n.Store.Ask(ctx, id, rewrapSubject, r, &wouldBeLockedOut) // the peer runs serveRewrap
+			if err == nil && wouldBeLockedOut {
 				errs[i] = fmt.Errorf("%w: %s lacks it", keyring.ErrPostponed, n.Store.NameOf(id))
 			}
 		})

@@ -100,8 +100,11 @@ func New(ctx context.Context, o Options) (_ *Gateway, err error) {
 // start provisions the policies and the proxy in caddyCtx, and starts the node.
 func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, opts Options) (err error) {
 	settings := node.Settings{
-		Logger: zap.NewNop(), Network: cmp.Or[fetch.Network](opts.Network, noNetwork{}),
-		Fetch: opts.Settings.Fetch, KEKs: opts.Settings.KEKs, Gateway: opts.Settings.Gateway,
+		Logger:  zap.NewNop(),
+		Network: cmp.Or[fetch.Network](opts.Network, noNetwork{}),
+		Fetch:   opts.Settings.Fetch, // the addresses that scripts may reach
+		KEKs:    opts.Settings.KEKs,  // the key-encryption keys for secrets
+		Gateway: opts.Settings.Gateway,
 	}
 	settings.ManualSchedules = true
 	settings.Gateway.Precompile = false
@@ -116,7 +119,8 @@ func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, opts Option
 	}
 
 	g.node.Fetch.Configure(fetch.Options{Network: settings.Network}) // must happen before any transport is created
-	g.policies = handlers.NewPolicies(caddyCtx, g.node.Fetch, g.node.Data, g.node.Data)
+	secrets, consumers := g.node.Data, g.node.Data
+	g.policies = handlers.NewPolicies(caddyCtx, g.node.Fetch, secrets, consumers)
 	g.policies.Limiter = g.node.Limiter
 	g.policies.Directives = opts.Directives
 	g.policies.Isolated = opts.Isolated

@@ -215,8 +215,11 @@ func (s *services) serviceFor(g *translate.Gateway, name string, adminService *c
 
 	for _, port := range g.Ports {
 		service.Spec.Ports = append(service.Spec.Ports, corev1.ServicePort{
-			Name: fmt.Sprint(strings.ToLower(port.Protocol), "-", port.Number), Protocol: corev1.ProtocolTCP,
-			Port: port.Number, TargetPort: intstr.FromInt32(port.Target), NodePort: s.nodePort(g, port.Number),
+			Name:       fmt.Sprint(strings.ToLower(port.Protocol), "-", port.Number),
+			Protocol:   corev1.ProtocolTCP,
+			Port:       port.Number,
+			TargetPort: intstr.FromInt32(port.Target),
+			NodePort:   s.nodePort(g, port.Number),
 		})
 	}
 	return service
