@@ -75,7 +75,7 @@ func encodePayloads(data []byte) []byte {
 			continue
 		}
 		if _, err := base64.StdEncoding.DecodeString(code); err != nil { // not base64 already
-			module["payload"] = jsonOf([]byte(code))
+			module["payload"] = jsonOf([]byte(code)) // JSON encodes a byte slice as base64
 		}
 	}
 
@@ -92,7 +92,8 @@ func jsonOf(v any) json.RawMessage {
 	return data
 }
 
-// load reads the resources, using the test's environment variables.
+// load reads the resources, using the test's environment variables. It skips secrets that have no value, and records
+// their placeholders for [file.missingValuesHint]. It returns what it could read together with all errors.
 func (r resourceArgs) load() (all manifest.Resources, err error) {
 	var errs []error
 	read := func(reader manifest.Reader, patterns ...string) (manifest.Resources, error) {
@@ -121,10 +122,12 @@ func (r resourceArgs) load() (all manifest.Resources, err error) {
 	}
 
 	for _, data := range r.inline {
+		// The reader takes an inline object as its standard input, and treats it as a part of the test file.
 		found, err := read(manifest.Reader{Stdin: bytes.NewReader(data), StdinFile: r.testFile.path}, manifest.Stdin)
 		for i := range found {
 			found[i].Place = r.testFile.path // inline objects have no line numbers
 		}
+		// For the same reason, errors lose their position.
 		for _, cause := range manifest.SplitErrors(err) {
 			if fileErr, ok := errors.AsType[*manifest.Error](cause); ok {
 				cause = fileErr.Err

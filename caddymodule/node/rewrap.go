@@ -14,9 +14,9 @@ import (
 // rewrapTimeout bounds the wait for peers, which may have to derive keys from passphrases.
 const rewrapTimeout = 5 * time.Second
 
-// approveRewrap returns an error if r would make secrets unreadable on a peer. A rewrap encrypts the data keys of
-// secrets with a new encryption key. Peers that do not respond are ignored, so that a lost node cannot block a
-// rotation.
+// approveRewrap returns an error if r would make secrets unreadable on a peer, because the peer lacks the new key. A
+// rewrap encrypts the data keys of secrets with a new encryption key. Peers that do not respond are ignored, so that a
+// lost node cannot block a rotation.
 func (n *Node) approveRewrap(ctx context.Context, r keyring.Rewrap) error {
 	peers := n.Store.Others()
 	if len(peers) == 0 {

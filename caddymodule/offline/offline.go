@@ -106,7 +106,7 @@ func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, opts Option
 		KEKs:    opts.Settings.KEKs,  // the key-encryption keys for secrets
 		Gateway: opts.Settings.Gateway,
 	}
-	settings.ManualSchedules = true
+	settings.ManualSchedules = true // scheduled modules run only through RunScheduled
 	settings.Gateway.Precompile = false
 	settings.Gateway.Discover = false // names resolve on the in-memory network
 
@@ -132,7 +132,7 @@ func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, opts Option
 	settings.Gateway.Proxies = g.proxy
 	settings.Gateway.Scripted = g.proxy.Scripted() // forwards the requests of scripts and mirrors
 	settings.Gateway.Policies = g.policies
-	if err := g.node.Use(&settings); err != nil {
+	if err := g.node.Use(&settings); err != nil { // applies the settings
 		return err
 	}
 

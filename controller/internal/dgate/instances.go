@@ -95,7 +95,7 @@ func (in *Instances) writeNeededLists(ctx context.Context, gateways []*translate
 			key := listKey{Namespace: g.Namespace, Name: name}
 			l := in.lists[key]
 			if l == nil {
-				l = &instanceList{listKey: key, inSync: true} // the last read has not found it, so it is empty
+				l = &instanceList{listKey: key, inSync: true} // compareWithStored has not seen it, so it is empty
 				in.lists[key] = l
 			}
 
@@ -132,7 +132,7 @@ func (in *Instances) setBackend(l *instanceList, backend translate.Backend) bool
 }
 
 // compareWithStored fetches the stored lists, and marks those that differ from what was written, so that the next call
-// of writeNeededLists repairs them. It also learns of lists that an earlier run has left.
+// of writeNeededLists repairs them. It also starts to track the lists that an earlier run of the controller has stored.
 func (in *Instances) compareWithStored(ctx context.Context) error {
 	var storedLists []struct {
 		listKey

@@ -90,7 +90,8 @@ func (s *services) recoverPorts() translate.Ports {
 	return ports
 }
 
-// sync creates, updates and deletes the Services. It returns how each Gateway is exposed, also after an error.
+// sync creates, updates and deletes the Services, so that each Gateway with ports has one. It returns how each Gateway
+// is exposed, also after an error.
 func (s *services) sync(ctx context.Context, outcome dgate.Outcome) (map[object.Ref]exposure, error) {
 	exposures := map[object.Ref]exposure{}
 	wanted := map[object.Ref]bool{}
@@ -104,20 +105,22 @@ func (s *services) sync(ctx context.Context, outcome dgate.Outcome) (map[object.
 		wanted[ref] = true
 		service, _ := s.cluster.Get(ref).(*corev1.Service)
 		var err error
-		// Until its resources are stored, a new port may still lead to the Gateway that had it before.
+		// The Service is applied only once DGate has stored the Gateway's resources. Until then, a newly assigned port
+		// of the nodes may still lead to the Gateway that had it before.
 		pending, isPending := outcome.Pending[g.Ref]
 		isStored := !isPending || pending.Stored
-		// Unaddressable: the Gateway asks for a kind of address that no Service can have.
 		if isStored && !g.Unaddressable {
 			service, err = s.apply(ctx, ref, g, service)
 		}
 
 		exposures[g.Ref] = exposureOf(ref, service, g.Address, err)
-		if !apierrors.IsInvalid(err) { // a retry would not help, only an edit of the Gateway
+		// An invalid Service is not returned as an error, because only an edit of the Gateway helps, and not a retry.
+		if !apierrors.IsInvalid(err) {
 			errs = append(errs, err)
 		}
 	}
 
+	// Forget and delete the Services that no Gateway needs any more.
 	maps.DeleteFunc(s.applied, func(ref object.Ref, _ appliedService) bool { return !wanted[ref] })
 	for _, service := range s.owned() {
 		if ref := object.RefOf("Service", service); !wanted[ref] && service.DeletionTimestamp == nil {
@@ -202,14 +205,15 @@ func (s *services) serviceFor(g *translate.Gateway, name string, adminService *c
 
 	service.Labels[gatewayv1.GatewayNameLabelKey] = translate.Shorten(g.Ref.Name, validation.LabelValueMaxLength)
 	service.Labels[object.Group+"/gateway-namespace"] = g.Ref.Namespace
-	service.Annotations[namespaceAnnotation] = g.Namespace
+	service.Annotations[namespaceAnnotation] = g.Namespace // the Gateway's namespace in DGate, not in Kubernetes
 
 	if s.ServiceType != corev1.ServiceTypeClusterIP && service.Spec.ExternalTrafficPolicy == "" {
-		// Rate limits and the policy ip need the client's address.
+		// Keep the client's address, which rate limits and the "ip" policy need.
 		service.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
 	}
 	if s.ServiceType == corev1.ServiceTypeLoadBalancer {
-		// Not externalIPs, with which a Gateway could intercept the cluster's traffic to any address.
+		// The address does not go into externalIPs, with which a Gateway could intercept the cluster's traffic to any
+		// address.
 		service.Spec.LoadBalancerIP = g.Address
 	}
 

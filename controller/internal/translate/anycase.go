@@ -22,10 +22,12 @@ func (m *match) startCondition() string {
 	return fmt.Sprintf("path_regexp(%q)", "(?i)^"+literalBraces.Replace(regexp.QuoteMeta(m.anyCaseStart)))
 }
 
-// addCopiesForOtherCases makes case-insensitive expressions take effect in every letter case. DGate's patterns are
-// case-sensitive, so a request for /ADMIN misses /admin* and matches a shorter pattern, such as /*. Each such pattern
-// therefore gets a copy of the expression's draft (a route before precedence is settled), ranked ahead of that
-// pattern's own rules.
+// addCopiesForOtherCases makes case-insensitive path expressions take effect in every letter case. It works on drafts,
+// which are routes whose precedence is not settled yet.
+//
+// The expression (?i)/admin.* has the pattern /admin*. DGate's patterns are case-sensitive, so a request for /ADMIN
+// misses that pattern and matches a shorter one, such as /*. The expression's draft is therefore copied to each shorter
+// pattern, where it ranks ahead of the pattern's own rules.
 func (g *gateway) addCopiesForOtherCases() {
 	if !slices.ContainsFunc(g.drafts, func(c *routeDraft) bool { return c.anyCaseStart != "" }) {
 		return

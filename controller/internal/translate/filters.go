@@ -33,7 +33,8 @@ func (a *action) translateFilters(
 	return steps
 }
 
-// translateFilter returns the steps for one filter. Filters that need no step change the action or f instead.
+// translateFilter returns the steps for one filter, and the problem that makes it invalid, if any. Filters that need no
+// step change the action or fwd, the settings of the rule's DGate service, instead.
 func (a *action) translateFilter(filter gatewayv1.HTTPRouteFilter, isBackendFilter bool, fwd *forwarding) ([]fields, *problem) {
 	rewritesPath := filter.URLRewrite != nil && filter.URLRewrite.Path != nil
 	switch {
@@ -59,6 +60,7 @@ func (a *action) translateFilter(filter gatewayv1.HTTPRouteFilter, isBackendFilt
 		return []fields{{"cors": corsOptions(filter.CORS)}}, nil
 	case filter.ExtensionRef != nil:
 		steps, invalid := a.middlewareSteps(filter.ExtensionRef, isBackendFilter)
+		// A problem with a Middleware is also recorded as one of the reference to it. withReason keeps nil as nil.
 		a.badReference = cmp.Or(a.badReference, invalid.withReason(invalidMiddleware))
 		return steps, invalid
 	case filter.ExternalAuth != nil:
@@ -67,8 +69,8 @@ func (a *action) translateFilter(filter gatewayv1.HTTPRouteFilter, isBackendFilt
 	return nil, unsupportedf("%s is not supported, or lacks its settings", filter.Type)
 }
 
-// middlewareSteps returns the steps of the Middleware that an ExtensionRef filter names, and adds its resources to the
-// action.
+// middlewareSteps returns the steps of the Middleware that an ExtensionRef filter names, and the problem that makes it
+// unusable, if any. It adds the resources that the steps need to the action.
 func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, isBackendFilter bool) ([]fields, *problem) {
 	middlewareObject, notFound := a.gateway.findMiddleware(a.route.Namespace, ref.Group, ref.Kind, string(ref.Name))
 	switch {
@@ -84,14 +86,15 @@ func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, isBackendF
 	bound := a.gateway.boundMiddleware(middlewareObject)
 	a.Public = a.Public || middlewareObject.Spec.Public
 	a.needs = append(a.needs, bound.needs...)
-	a.revision += bound.revision
+	a.revision += bound.revision // a string that changes whenever a dependency does
 	if len(bound.steps) > 0 {
 		a.middlewares = append(a.middlewares, middlewareObject.Name)
 	}
 	return bound.steps, bound.invalid
 }
 
-// takeProxyHeaders moves the edits of [proxyOwnHeaders] to f, and returns the others.
+// takeProxyHeaders moves the filter's edits of [proxyOwnHeaders] to f, and returns a filter with the other edits.
+// invalid is set if one of the edits is not supported.
 func (f *forwarding) takeProxyHeaders(
 	filter *gatewayv1.HTTPHeaderFilter,
 ) (_ *gatewayv1.HTTPHeaderFilter, invalid *problem) {
@@ -142,7 +145,7 @@ func headerSteps(side string, filter *gatewayv1.HTTPHeaderFilter) []fields {
 	return []fields{{"headers": options}}
 }
 
-// redirectOptions returns the options of DGate's policy redirect for a filter.
+// redirectOptions returns the options of DGate's "redirect" policy for a filter.
 func (a *action) redirectOptions(filter *gatewayv1.HTTPRequestRedirectFilter) fields {
 	options := fields{}
 	if filter.Scheme != nil {
@@ -183,16 +186,16 @@ func (a *action) mirrorSteps(filter *gatewayv1.HTTPRequestMirrorFilter) []fields
 	return []fields{{"mirror": fields{"service": service, "share": strconv.FormatFloat(percent, 'f', -1, 64) + "%"}}}
 }
 
-// corsOptions returns the options of DGate's policy cors for a filter.
+// corsOptions returns the options of DGate's "cors" policy for a filter.
 func corsOptions(filter *gatewayv1.HTTPCORSFilter) fields {
 	options := fields{
 		"origins":     filter.AllowOrigins,
 		"credentials": ptr.Deref(filter.AllowCredentials, false),
-		"max_age":     fmt.Sprint(cmp.Or(filter.MaxAge, 5), "s"),
+		"max_age":     fmt.Sprint(cmp.Or(filter.MaxAge, 5), "s"), // 5 seconds is the default of the Gateway API
 	}
 
-	// DGate's defaults match what * means in the filter. An empty list in the filter allows only what browsers allow
-	// anyway.
+	// If a list in the filter has "*", the option is left out, because DGate's default means the same. An empty list
+	// allows only what browsers allow without asking.
 	if len(filter.AllowMethods) == 0 {
 		options["methods"] = []string{"GET", "HEAD", "POST"}
 	} else if !slices.Contains(filter.AllowMethods, "*") {
