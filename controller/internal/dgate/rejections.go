@@ -43,7 +43,7 @@ func (p *project) findRejectedResources(ctx context.Context, ops []operation, er
 // that they refer to, so any prefix of the operations can be tried, provided that it includes the namespace.
 func (p *project) bisect(ctx context.Context, ops []operation) map[translate.Digest]string {
 	namespaceIndex := max(slices.IndexFunc(ops, func(op operation) bool { return op.Kind == "namespace" }), 0)
-	var lastErr error
+	var lastDryRunErr error
 	culprit := namespaceIndex + sort.Search(len(ops)-namespaceIndex, func(n int) bool {
 		prefix := slices.Clone(ops[:namespaceIndex+n+1])
 		// Of the operations after the prefix, keep the deletions, which have no resource. Delete their stored routes
@@ -57,12 +57,12 @@ func (p *project) bisect(ctx context.Context, ops []operation) map[translate.Dig
 		body := map[string]any{"operations": prefix}
 		_, err := p.client.call(ctx, http.MethodPost, "api/v1/apply?dryRun=true", body, nil)
 		if err != nil {
-			lastErr = err
+			lastDryRunErr = err
 		}
 		return err != nil
 	})
 
-	if failure := asRejection(lastErr); failure != nil && ops[culprit].resource != nil {
+	if failure := asRejection(lastDryRunErr); failure != nil && ops[culprit].resource != nil {
 		return map[translate.Digest]string{ops[culprit].resource.Cause: failure.Message}
 	}
 	return nil

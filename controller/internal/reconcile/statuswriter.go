@@ -49,21 +49,21 @@ func (w *statusWriter) publish(next *report) {
 
 // write updates the status of an object, if it differs from what the latest report calls for.
 func (w *statusWriter) write(ctx context.Context, ref object.Ref) error {
-	r := w.latest.Load()
-	o := w.cluster.Get(ref)
-	if r == nil || o == nil {
+	latest := w.latest.Load()
+	obj := w.cluster.Get(ref)
+	if latest == nil || obj == nil {
 		return nil
 	}
 
-	current, next := r.statusOf(w.ControllerName, ref, o)
-	if equality.Semantic.DeepEqual(current, next) {
+	current, wanted := latest.statusOf(w.ControllerName, ref, obj)
+	if equality.Semantic.DeepEqual(current, wanted) {
 		return nil
 	}
 
 	// The version makes the patch fail if another controller has written its entries meanwhile.
 	patch, err := json.Marshal([]map[string]any{
-		{"op": "replace", "path": "/metadata/resourceVersion", "value": o.GetResourceVersion()},
-		{"op": "add", "path": "/status", "value": next},
+		{"op": "replace", "path": "/metadata/resourceVersion", "value": obj.GetResourceVersion()},
+		{"op": "add", "path": "/status", "value": wanted},
 	})
 	if err != nil {
 		return err

@@ -120,24 +120,24 @@ type serviceBody struct {
 func (g *gateway) serviceResources(
 	from object.Ref,
 	to gatewayv1.BackendObjectReference,
-	f forwarding,
+	settings forwarding,
 ) ([]*Resource, *problem) {
-	service, port, missing := g.findPort(from, to)
-	if missing != nil {
-		return nil, missing
+	service, port, unresolved := g.findPort(from, to)
+	if unresolved != nil {
+		return nil, unresolved
 	}
 
 	use := backendUse{port: port, grpc: from.Kind == "GRPCRoute"}
-	isPlain := f.headers == nil && f.protocol == "" && f.timeouts == gatewayv1.HTTPRouteTimeouts{}
-	if needs := g.plainServices[use]; needs != nil && isPlain {
-		return needs, nil
+	isPlain := settings.headers == nil && settings.protocol == "" && settings.timeouts == gatewayv1.HTTPRouteTimeouts{}
+	if cached := g.plainServices[use]; cached != nil && isPlain {
+		return cached, nil
 	}
 
-	needs, invalid := g.newService(service, use, f)
+	resources, invalid := g.newService(service, use, settings)
 	if invalid == nil && isPlain {
-		g.plainServices[use] = needs
+		g.plainServices[use] = resources
 	}
-	return needs, invalid
+	return resources, invalid
 }
 
 // backendUse identifies a service without timeouts or headers, which most rules share.
@@ -148,7 +148,7 @@ type backendUse struct {
 
 // newService translates a port of a Kubernetes Service to a DGate service, which is the last of the resources that it
 // returns.
-func (g *gateway) newService(service *corev1.Service, use backendUse, f forwarding) ([]*Resource, *problem) {
+func (g *gateway) newService(service *corev1.Service, use backendUse, rule forwarding) ([]*Resource, *problem) {
 	port := use.port
 	name := service.Namespace + "." + service.Name + "." + strconv.Itoa(int(port.Port))
 	backend := Backend{
@@ -163,37 +163,37 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 	}
 
 	protocol := strings.TrimPrefix(strings.ToLower(stringOr(port.AppProtocol, "")), "kubernetes.io/")
-	if f.protocol != "" {
+	if rule.protocol != "" {
 		// The final S of HTTPS and GRPCS only selects TLS, which is handled below.
-		protocol = strings.ToLower(strings.TrimSuffix(f.protocol, "S"))
+		protocol = strings.ToLower(strings.TrimSuffix(rule.protocol, "S"))
 	}
 	body := serviceBody{
 		Instances: backend.instanceList, Retries: 1, PreserveHost: true, HideDGateHeaders: true,
 		HTTP2Only:    use.grpc || protocol == "h2c" || protocol == "grpc",
-		TotalTimeout: stringOr(f.timeouts.Request, ""), RequestTimeout: stringOr(f.timeouts.BackendRequest, ""),
+		TotalTimeout: stringOr(rule.timeouts.Request, ""), RequestTimeout: stringOr(rule.timeouts.BackendRequest, ""),
 	}
-	body.Proxy.Headers = proxyHeaders(f)
-	body.ConnectTimeout = f.connectTimeout
-	if f.cookie != "" {
-		body.Proxy.LoadBalancing = fields{"selection_policy": fields{"policy": "cookie", "name": f.cookie}}
+	body.Proxy.Headers = proxyHeaders(rule)
+	body.ConnectTimeout = rule.connectTimeout
+	if rule.cookie != "" {
+		body.Proxy.LoadBalancing = fields{"selection_policy": fields{"policy": "cookie", "name": rule.cookie}}
 	}
 
-	var needs []*Resource
+	var dependencies []*Resource
 	scheme := "http"
-	switch settings, invalid := g.backendTLSFor(service, port.Name); {
+	switch tlsSettings, invalid := g.backendTLSFor(service, port.Name); {
 	case invalid != nil:
 		return nil, invalid
-	case settings != nil && g.badClientCertificate != nil:
+	case tlsSettings != nil && g.badClientCertificate != nil:
 		return nil, g.badClientCertificate.withPlace(g.Ref.String()).withReason("UnsupportedValue")
-	case settings != nil:
+	case tlsSettings != nil:
 		scheme = "https"
-		body.SubjectAltNames = settings.altNames
-		body.Proxy.Transport = fields{"protocol": "http", "tls": settings.transport}
+		body.SubjectAltNames = tlsSettings.altNames
+		body.Proxy.Transport = fields{"protocol": "http", "tls": tlsSettings.transport}
 		if secret := g.clientCertificate; secret != nil {
-			needs = append(needs, secret)
+			dependencies = append(dependencies, secret)
 			body.ClientCertificate = secret.Name
 		}
-	case strings.HasSuffix(f.protocol, "S"):
+	case strings.HasSuffix(rule.protocol, "S"):
 		scheme = "https"
 		body.TLSSkipVerify = true // as in ingress-nginx
 	case protocol == "https" || protocol == "wss":
@@ -219,7 +219,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 	key := Key{Kind: "service", Name: name + "-" + digestOf(string(data)).shortHex()}
 	resource := newResource(g.Namespace, key, backend.Service, data)
 	resource.backend = backend
-	return append(needs, resource), g.earlierRejection(resource)
+	return append(dependencies, resource), g.earlierRejection(resource)
 }
 
 // findPort resolves a backend reference of the object from to a Service and one of its TCP ports.
@@ -253,7 +253,7 @@ func (g *gateway) findPort(
 		)
 	}
 
-	var numbers []int32
+	var tcpPorts []int32
 	for i, port := range service.Spec.Ports {
 		if cmp.Or(port.Protocol, corev1.ProtocolTCP) != corev1.ProtocolTCP {
 			continue
@@ -261,13 +261,13 @@ func (g *gateway) findPort(
 		if port.Port == ptr.Deref(to.Port, 0) {
 			return service, &service.Spec.Ports[i], nil
 		}
-		numbers = append(numbers, port.Port)
+		tcpPorts = append(tcpPorts, port.Port)
 	}
 
 	if isExternal && ptr.Deref(to.Port, 0) > 0 { // such a Service need not list its ports
 		return service, &corev1.ServicePort{Port: *to.Port}, nil
 	}
-	return nil, nil, problemf("BackendNotFound", "%s does not have that port, only the TCP ports %v", ref, numbers)
+	return nil, nil, problemf("BackendNotFound", "%s does not have that port, only the TCP ports %v", ref, tcpPorts)
 }
 
 // proxyHeaders returns the header operations of Caddy's reverse proxy for f, or nil if there are none.

@@ -36,13 +36,13 @@ func (p *nginxPath) authSteps(a *action) []fields {
 		return nil
 	}
 
-	server, missing := p.authServer(a.route, target)
-	a.invalidate(missing.withPlace(place))
+	serverResources, serverProblem := p.authServer(a.route, target)
+	a.invalidate(serverProblem.withPlace(place))
 	return a.authSteps(authCall{
 		Nginx: true, Path: target.RequestURI(), Method: cmp.Or(values["auth-method"], "GET"),
 		SignIn: values.signInURL(), ReturnTo: values["auth-request-redirect"],
 		Copy: splitList(values["auth-response-headers"]),
-	}, server)
+	}, serverResources)
 }
 
 // hasLogin reports whether an Ingress asks who the client is. A Middleware may do so.
@@ -74,7 +74,7 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	isListed := slices.Contains(hosts, target.Host) || slices.Contains(hosts, target.Hostname())
 	mayReachAnywhere := isListed || g.trusts(from.Namespace)
 
-	f := forwarding{
+	settings := forwarding{
 		protocol: strings.ToUpper(target.Scheme),
 		headers:  []gatewayv1.HTTPHeader{{Name: "Host", Value: target.Hostname()}},
 	}
@@ -92,7 +92,7 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 		to.Port = new(int32(port))
 	case sibling != nil:
 		to = g.ingressBackend(sibling.ingress.Namespace, sibling.Backend.Service)
-		f.protocol = sibling.ingress.forwarding().protocol
+		settings.protocol = sibling.ingress.forwarding().protocol
 	case mayReachAnywhere:
 		origin := target.Scheme + "://" + target.Host
 		body := serviceBody{URLs: []string{origin}, Retries: 1, HideDGateHeaders: true}
@@ -110,7 +110,7 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	if mayReachAnywhere {
 		from.Namespace = string(*to.Namespace) // it needs no grant
 	}
-	return g.serviceResources(from, to, f)
+	return g.serviceResources(from, to, settings)
 }
 
 // passThroughPathFor returns the path of this host that passes a URL to a Service unchanged, as /oauth2 does in the
@@ -131,8 +131,8 @@ func (h *nginxHost) passThroughPathFor(target *url.URL) (longest *nginxPath) {
 	if target.Host != h.name || longest == nil || longest.Backend.Service == nil {
 		return nil
 	}
-	n := longest.ingress
-	if n.hasLogin() || n.route.invalid != nil || longest.rewrites() || longest.redirect != nil {
+	ingress := longest.ingress
+	if ingress.hasLogin() || ingress.route.invalid != nil || longest.rewrites() || longest.redirect != nil {
 		return nil
 	}
 	return longest
