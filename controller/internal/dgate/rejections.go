@@ -46,10 +46,11 @@ func (p *project) bisect(ctx context.Context, ops []operation) map[translate.Dig
 	var lastDryRunErr error
 	culprit := namespaceIndex + sort.Search(len(ops)-namespaceIndex, func(n int) bool {
 		prefix := slices.Clone(ops[:namespaceIndex+n+1])
-		// Of the operations after the prefix, keep the deletions, which have no resource. Delete their stored routes
-		// too, because these may not agree with a changed module.
+		// The dry run still deletes what the remaining operations delete. It also deletes the stored routes that they
+		// would replace, because the old version of a route may not agree with a changed module.
 		for _, op := range ops[len(prefix):] {
-			if op.resource == nil || (op.Kind == "route" && p.members[op.key] != nil) {
+			isDeletion := op.resource == nil
+			if isDeletion || (op.Kind == "route" && p.members[op.key] != nil) {
 				prefix = append(prefix, p.deleteOperation(op.key))
 			}
 		}

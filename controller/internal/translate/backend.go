@@ -154,10 +154,10 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, rule forwa
 	backend := Backend{
 		Service:      object.RefOf("Service", service),
 		PortName:     port.Name,
+		targetPort:   port.TargetPort.IntVal,
+		isOnlyPort:   len(service.Spec.Ports) == 1,
 		instanceList: Shorten(NamespacePrefix+name, maxNameLength),
 	}
-	backend.targetPort = port.TargetPort.IntVal
-	backend.isOnlyPort = len(service.Spec.Ports) == 1
 	if families := service.Spec.IPFamilies; len(families) > 0 {
 		backend.family = families[0]
 	}
@@ -168,12 +168,16 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, rule forwa
 		protocol = strings.ToLower(strings.TrimSuffix(rule.protocol, "S"))
 	}
 	body := serviceBody{
-		Instances: backend.instanceList, Retries: 1, PreserveHost: true, HideDGateHeaders: true,
-		HTTP2Only:    use.grpc || protocol == "h2c" || protocol == "grpc",
-		TotalTimeout: stringOr(rule.timeouts.Request, ""), RequestTimeout: stringOr(rule.timeouts.BackendRequest, ""),
+		Instances:        backend.instanceList,
+		Retries:          1,
+		PreserveHost:     true,
+		HideDGateHeaders: true,
+		HTTP2Only:        use.grpc || protocol == "h2c" || protocol == "grpc",
+		TotalTimeout:     stringOr(rule.timeouts.Request, ""),
+		RequestTimeout:   stringOr(rule.timeouts.BackendRequest, ""),
+		ConnectTimeout:   rule.connectTimeout,
 	}
 	body.Proxy.Headers = proxyHeaders(rule)
-	body.ConnectTimeout = rule.connectTimeout
 	if rule.cookie != "" {
 		body.Proxy.LoadBalancing = fields{"selection_policy": fields{"policy": "cookie", "name": rule.cookie}}
 	}

@@ -39,9 +39,12 @@ func (p *nginxPath) authSteps(a *action) []fields {
 	serverResources, serverProblem := p.authServer(a.route, target)
 	a.invalidate(serverProblem.withPlace(place))
 	return a.authSteps(authCall{
-		Nginx: true, Path: target.RequestURI(), Method: cmp.Or(values["auth-method"], "GET"),
-		SignIn: values.signInURL(), ReturnTo: values["auth-request-redirect"],
-		Copy: splitList(values["auth-response-headers"]),
+		Nginx:    true,
+		Path:     target.RequestURI(),
+		Method:   cmp.Or(values["auth-method"], "GET"),
+		SignIn:   values.signInURL(),
+		ReturnTo: values["auth-request-redirect"],
+		Copy:     splitList(values["auth-response-headers"]), // from the server's response to the backend's request
 	}, serverResources)
 }
 
@@ -108,7 +111,7 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	}
 
 	if mayReachAnywhere {
-		from.Namespace = string(*to.Namespace) // it needs no grant
+		from.Namespace = string(*to.Namespace) // a reference within one namespace needs no ReferenceGrant
 	}
 	return g.serviceResources(from, to, settings)
 }
