@@ -21,7 +21,8 @@ const signingKey = "signing-key-of-the-dgate-module-test-run"
 
 // adaptGuards makes the authentication policies in changes work without real secrets or identity providers. It
 // switches jwt policies to signingKey and re-signs the tokens in r's headers with that key, so that only their
-// claims are checked. If test.SkipGuards is set, it removes the access control policies instead.
+// claims are checked. If test.SkipGuards is set, it removes the access control policies instead. It modifies the
+// resources in place, and returns changes with the secret for signingKey appended if a policy needs it.
 func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleTest) ([]change.Change, error) {
 	adapter := guardAdapter{skipGuards: test.SkipGuards, module: test.Module.Name}
 	for _, c := range changes {
@@ -82,7 +83,7 @@ func (g *guardAdapter) adaptSteps(use json.RawMessage) (json.RawMessage, error) 
 		if g.skipGuards && isGuard(step) && !g.runsTestedModule(step) {
 			continue
 		}
-		for _, policy := range []string{"jwt", "auth"} {
+		for _, policy := range []string{"jwt", "auth"} { // an auth step has alternatives, which may be jwt steps
 			if step[policy] == nil {
 				continue
 			}
@@ -110,7 +111,8 @@ func (g *guardAdapter) adaptSplit(split json.RawMessage) (_ json.RawMessage, err
 	return json.Marshal(entries)
 }
 
-// adaptOptions rewrites the options of a jwt step, or of the alternatives in an auth step.
+// adaptOptions rewrites the options of a jwt step so that it verifies with signingKey. For an auth step, it adapts the
+// alternative steps that the option "any" lists.
 func (g *guardAdapter) adaptOptions(policy string, data json.RawMessage) (_ json.RawMessage, err error) {
 	var options rawObject
 	if err := json.Unmarshal(data, &options); err != nil || options == nil {
@@ -124,7 +126,7 @@ func (g *guardAdapter) adaptOptions(policy string, data json.RawMessage) (_ json
 		return json.Marshal(options)
 	}
 
-	for _, name := range []string{"key", "jwks", "ca"} {
+	for _, name := range []string{"key", "jwks", "ca"} { // the other sources of verification keys
 		delete(options, name)
 	}
 	options["secret"] = json.RawMessage(`"` + signingKey + `"`)

@@ -39,7 +39,8 @@ func (p *project) findRejectedResources(ctx context.Context, ops []operation, er
 	return reasons
 }
 
-// bisect uses dry runs to find the first operation that fails, for an error that names none. Resources come after those
+// bisect uses dry runs to find the first operation that DGate rejects, when its error has not named one. It returns
+// the reason, keyed as in findRejectedResources, or nil if it finds no rejected resource. Resources come after those
 // that they refer to, so any prefix of the operations can be tried, provided that it includes the namespace.
 func (p *project) bisect(ctx context.Context, ops []operation) map[translate.Digest]string {
 	namespaceIndex := max(slices.IndexFunc(ops, func(op operation) bool { return op.Kind == "namespace" }), 0)

@@ -21,10 +21,11 @@ type statusWriter struct {
 	latest atomic.Pointer[report]
 }
 
-// publish queues the objects whose status may have changed.
+// publish makes next the latest report, and queues the objects whose status may have changed.
 func (w *statusWriter) publish(next *report) {
 	last := w.latest.Swap(next)
-	// Pending changes and addresses can affect any status without showing in next.statuses, so then all are checked.
+	// A Gateway's pending changes and its addresses (exposures) can affect any status without showing in next.statuses.
+	// All objects are checked if there are pending changes, or if the addresses differ.
 	hasPending := last != nil && len(last.pending)+len(next.pending) > 0
 	if last == nil || hasPending || !reflect.DeepEqual(last.exposures, next.exposures) {
 		for _, kind := range statusKinds {
@@ -41,7 +42,7 @@ func (w *statusWriter) publish(next *report) {
 		}
 	}
 	for ref := range last.statuses {
-		if next.statuses[ref] == nil {
+		if next.statuses[ref] == nil { // the object no longer has a status in the report
 			w.queue.Add(ref)
 		}
 	}

@@ -34,7 +34,9 @@ type Backend struct {
 // Addresses returns the sorted addresses of the ready endpoints. If there are none, it returns those that are
 // terminating but still serve, as kube-proxy does.
 func (b Backend) Addresses(endpointSlices []*discoveryv1.EndpointSlice) []string {
-	// In order of preference. A pod of a dual-stack Service is in the slices of both families, and must count once.
+	// The groups of addresses, in order of preference: ready in the Service's primary IP family, ready in the other
+	// family, and terminating. Only one group is used, because a pod of a dual-stack Service is in the slices of both
+	// families.
 	var primary, secondary, terminating []string
 	for _, slice := range endpointSlices {
 		port := strconv.Itoa(int(b.portIn(slice)))
@@ -115,8 +117,8 @@ type serviceBody struct {
 	} `json:"proxy,omitzero"`
 }
 
-// serviceResources returns the resources that a backend needs. The last of them is its DGate service. Those for
-// backends without special settings are cached.
+// serviceResources returns the resources that are needed to forward requests from the object from to the backend to.
+// The last of them is the backend's DGate service. The result is cached if settings asks for nothing special.
 func (g *gateway) serviceResources(
 	from object.Ref,
 	to gatewayv1.BackendObjectReference,
@@ -146,8 +148,9 @@ type backendUse struct {
 	grpc bool
 }
 
-// newService translates a port of a Kubernetes Service to a DGate service, which is the last of the resources that it
-// returns.
+// newService translates a port of a Kubernetes Service to a DGate service. It returns the resources that the service
+// refers to, followed by the service itself. If DGate has rejected the same service before, the resources come with
+// that rejection as a problem.
 func (g *gateway) newService(service *corev1.Service, use backendUse, rule forwarding) ([]*Resource, *problem) {
 	port := use.port
 	name := service.Namespace + "." + service.Name + "." + strconv.Itoa(int(port.Port))
@@ -189,7 +192,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, rule forwa
 		return nil, invalid
 	case tlsSettings != nil && g.badClientCertificate != nil:
 		return nil, g.badClientCertificate.withPlace(g.Ref.String()).withReason("UnsupportedValue")
-	case tlsSettings != nil:
+	case tlsSettings != nil: // a BackendTLSPolicy applies
 		scheme = "https"
 		body.SubjectAltNames = tlsSettings.altNames
 		body.Proxy.Transport = fields{"protocol": "http", "tls": tlsSettings.transport}
@@ -197,7 +200,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, rule forwa
 			dependencies = append(dependencies, secret)
 			body.ClientCertificate = secret.Name
 		}
-	case strings.HasSuffix(rule.protocol, "S"):
+	case strings.HasSuffix(rule.protocol, "S"): // HTTPS or GRPCS
 		scheme = "https"
 		body.TLSSkipVerify = true // as in ingress-nginx
 	case protocol == "https" || protocol == "wss":
@@ -248,7 +251,7 @@ func (g *gateway) findPort(
 	}
 	isExternal := service.Spec.Type == corev1.ServiceTypeExternalName
 	if isExternal && !g.trusts(ref.Namespace) {
-		// The name could be that of a Service in another namespace.
+		// The external name could be the DNS name of a Service in another namespace, which would need a ReferenceGrant.
 		return nil, nil, problemf(
 			"InvalidKind",
 			"%s has the type ExternalName, which needs %s in gateway.trustedNamespaces of the Gateway's Middleware",

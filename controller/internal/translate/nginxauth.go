@@ -19,7 +19,8 @@ const authHostsAnnotation = object.Group + "/auth-hosts"
 // serviceHostPattern matches the DNS name of a Service, and captures its name and its namespace.
 var serviceHostPattern = regexp.MustCompile(`^([\w-]+)\.([\w-]+)\.svc(\.cluster\.local\.?)?$`)
 
-// authSteps returns the guard for the annotation auth-url.
+// authSteps returns the guard that asks the server in the annotation auth-url whether to admit a request. If the
+// annotation cannot be used, it marks the action a as invalid.
 func (p *nginxPath) authSteps(a *action) []fields {
 	const place = nginxPrefix + "auth-url"
 	values := p.ingress.nginxValues
@@ -70,7 +71,8 @@ func (v nginxValues) signInURL() string {
 	return page + separator + param + "$scheme://$http_host$escaped_request_uri"
 }
 
-// authServer returns the DGate service for an auth-url, as the last of the resources that it needs.
+// authServer returns the resources that are needed to call target, the auth-url of the Ingress from. The last of them
+// is the DGate service for that server.
 func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *problem) {
 	g := p.ingress.gateway
 	hosts := splitList(p.ingress.class.Annotations[authHostsAnnotation])
@@ -89,7 +91,7 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	switch {
 	case serviceParts != nil:
 		defaultPort := map[string]string{"http": "80", "https": "443"}[target.Scheme]
-		port, _ := strconv.ParseInt(cmp.Or(target.Port(), defaultPort), 10, 32) // no Service has a larger one
+		port, _ := strconv.ParseInt(cmp.Or(target.Port(), defaultPort), 10, 32) // a port that is invalid matches no Service
 		to.Name = gatewayv1.ObjectName(serviceParts[1])
 		to.Namespace = new(gatewayv1.Namespace(serviceParts[2]))
 		to.Port = new(int32(port))
@@ -116,9 +118,9 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	return g.serviceResources(from, to, settings)
 }
 
-// passThroughPathFor returns the path of this host that passes a URL to a Service unchanged, as /oauth2 does in the
-// usual setup of oauth2-proxy. It is never the root: while the right Ingress is missing, a site that responds to every
-// path with 200 would admit everyone.
+// passThroughPathFor returns the path of this host that passes target to a Service unchanged, as /oauth2 does in the
+// usual setup of oauth2-proxy, or nil if there is none. It never returns the path "/". Otherwise, while the Ingress of
+// the authentication server is missing, a site that responds to every path with 200 would admit everyone.
 func (h *nginxHost) passThroughPathFor(target *url.URL) (longest *nginxPath) {
 	for _, p := range h.paths {
 		prefix := strings.TrimSuffix(p.Path, "/")
