@@ -25,7 +25,7 @@ type storeMetrics struct {
 }
 
 // newStoreMetrics creates the metrics, and adds to d those that are read at scrape time.
-func newStoreMetrics(d *descList) storeMetrics {
+func newStoreMetrics(descs *descList) storeMetrics {
 	bounds := make([]float64, len(telemetry.Bounds))
 	for i, bound := range telemetry.Bounds {
 		bounds[i] = bound.Seconds()
@@ -51,17 +51,17 @@ func newStoreMetrics(d *descList) storeMetrics {
 			Namespace: "dgate", Subsystem: "store", Name: "forwarded_proposals_total",
 			Help: "Changes that this node forwarded to the leader.",
 		}),
-		cluster: newClusterMetrics(d),
+		cluster: newClusterMetrics(descs),
 
-		applied:   d.add("store_applied_index", "Index of the last change that this node has applied."),
-		lastIndex: d.add("store_last_index", "Index of the last entry in this node's log."),
-		size:      d.add("store_size_bytes", "Size of the database with the applied state."),
-		writable: d.add(
+		applied:   descs.add("store_applied_index", "Index of the last change that this node has applied."),
+		lastIndex: descs.add("store_last_index", "Index of the last entry in this node's log."),
+		size:      descs.add("store_size_bytes", "Size of the database with the applied state."),
+		writable: descs.add(
 			"store_writable",
 			"1 if the store is writable, 0 if storage is failing or this node has stopped applying changes.",
 		),
-		snapshot:     d.add("store_snapshot_index", "Index of the newest snapshot, 0 if there is none."),
-		snapshotTime: d.add("store_snapshot_timestamp_seconds", "When the newest snapshot was taken."),
+		snapshot:     descs.add("store_snapshot_index", "Index of the newest snapshot, 0 if there is none."),
+		snapshotTime: descs.add("store_snapshot_timestamp_seconds", "When the newest snapshot was taken."),
 	}
 }
 

@@ -59,7 +59,7 @@ type App interface {
 // storeKey returns the location of the dgate app's store. Without a dgate app, it uses DataDir or the default
 // directory.
 func (s *Storage) storeKey(ctx caddy.Context) (node.Key, error) {
-	configured, err := node.KeyOf(s.DataDir)
+	dataDirKey, err := node.KeyOf(s.DataDir)
 	if err != nil {
 		return node.Key{}, err
 	}
@@ -67,20 +67,20 @@ func (s *Storage) storeKey(ctx caddy.Context) (node.Key, error) {
 	app, err := ctx.AppIfConfigured("dgate")
 	switch {
 	case errors.Is(err, caddy.ErrNotConfigured):
-		return configured, nil
+		return dataDirKey, nil
 	case err != nil:
 		return node.Key{}, err
 	}
 
-	key := app.(App).StoreKey()
-	if s.DataDir != "" && key != configured {
+	appKey := app.(App).StoreKey()
+	if s.DataDir != "" && appKey != dataDirKey {
 		return node.Key{}, fmt.Errorf(
 			"storage dgate has data_dir %s, but the dgate block has %s: omit the first, or make them the same",
-			configured,
-			key,
+			dataDirKey,
+			appKey,
 		)
 	}
-	return key, nil
+	return appKey, nil
 }
 
 // CertMagicStorage implements [caddy.StorageConverter].

@@ -28,32 +28,32 @@ type event struct {
 
 // publish records an event for each problem of an outcome, unless it has done so within eventInterval. It forgets the
 // problems that are gone.
-func (w *eventWriter) publish(out dgate.Outcome) {
+func (w *eventWriter) publish(outcome dgate.Outcome) {
 	lastSent := w.sent
 	w.sent = map[event]time.Time{}
 	send := func(ref object.Ref, reason string, messages ...string) {
 		for _, message := range messages {
-			o := w.objects.Get(ref)
-			if o == nil {
+			obj := w.objects.Get(ref)
+			if obj == nil {
 				return
 			}
-			e := event{object: o.GetUID(), message: message}
+			e := event{object: obj.GetUID(), message: message}
 			// The time is carried over, so that only problems that still exist are remembered.
 			w.sent[e] = lastSent[e]
 			if time.Since(lastSent[e]) >= eventInterval {
 				w.sent[e] = time.Now()
-				w.recorder.Event(o, corev1.EventTypeWarning, reason, truncateMessage(message))
+				w.recorder.Event(obj, corev1.EventTypeWarning, reason, truncateMessage(message))
 			}
 		}
 	}
 
-	for ref, status := range out.Statuses {
+	for ref, status := range outcome.Statuses {
 		send(ref, "Warning", status.Warnings...)
 		if ref.Kind == "Ingress" {
 			send(ref, "Rejected", status.Problems()...)
 		}
 	}
-	for _, warning := range out.Warnings {
+	for _, warning := range outcome.Warnings {
 		send(warning.Object, "Warning", warning.Message)
 	}
 }

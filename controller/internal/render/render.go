@@ -98,17 +98,17 @@ func render(objects object.Map, class string, out, warnings io.Writer) error {
 // the mode for ingress-nginx, and adds the chart's Gateway unless one has that name.
 func simulateNginxMove(objects object.Map, class, namespace string) {
 	if !slices.ContainsFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() == class }) {
-		fromAll := &gatewayv1.AllowedRoutes{
+		fromAllNamespaces := &gatewayv1.AllowedRoutes{
 			Namespaces: &gatewayv1.RouteNamespaces{From: new(gatewayv1.NamespacesFromAll)},
 		}
-		automatic := &gatewayv1.ListenerTLSConfig{
+		automaticTLS := &gatewayv1.ListenerTLSConfig{
 			Options: map[gatewayv1.AnnotationKey]gatewayv1.AnnotationValue{object.Group + "/certificates": "automatic"},
 		}
 		gateway := &gatewayv1.Gateway{
 			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: class},
 			Spec: gatewayv1.GatewaySpec{GatewayClassName: gatewayv1.ObjectName(class), Listeners: []gatewayv1.Listener{
-				{Name: "http", Protocol: "HTTP", Port: 80, AllowedRoutes: fromAll},
-				{Name: "https", Protocol: "HTTPS", Port: 443, AllowedRoutes: fromAll, TLS: automatic},
+				{Name: "http", Protocol: "HTTP", Port: 80, AllowedRoutes: fromAllNamespaces},
+				{Name: "https", Protocol: "HTTPS", Port: 443, AllowedRoutes: fromAllNamespaces, TLS: automaticTLS},
 			}},
 		}
 		objects[object.RefOf("Gateway", gateway)] = gateway
@@ -146,13 +146,13 @@ func addImplicitObjects(objects object.Map, class string) (controller string) {
 
 	// The chart gives its IngressClass and its Gateway the same name.
 	spec := networkingv1.IngressClassSpec{Controller: controller}
-	sameName := slices.DeleteFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() != class })
-	if len(sameName) == 1 {
+	namesakeGateways := slices.DeleteFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() != class })
+	if len(namesakeGateways) == 1 {
 		spec.Parameters = &networkingv1.IngressClassParametersReference{
 			APIGroup:  new(gatewayv1.GroupName),
 			Kind:      "Gateway",
 			Name:      class,
-			Namespace: new(sameName[0].GetNamespace()),
+			Namespace: new(namesakeGateways[0].GetNamespace()),
 		}
 	}
 	ensure("IngressClass", &networkingv1.IngressClass{ObjectMeta: classMeta, Spec: spec})
@@ -169,7 +169,7 @@ func addImplicitObjects(objects object.Map, class string) (controller string) {
 
 // writeResourceFile prints the resources of the Gateways as one YAML resource file.
 func writeResourceFile(out io.Writer, gateways []*translate.Gateway) error {
-	lists := map[string][]map[string]json.RawMessage{}
+	resourcesByKind := map[string][]map[string]json.RawMessage{}
 	for _, g := range gateways {
 		for _, r := range g.Resources {
 			// The admin API expands no {env.X} or {file.X}, so a check must not either.
@@ -177,11 +177,11 @@ func writeResourceFile(out io.Writer, gateways []*translate.Gateway) error {
 			if err := json.Unmarshal(r.Body, &fields); err != nil {
 				return err
 			}
-			lists[r.Kind+"s"] = append(lists[r.Kind+"s"], fields)
+			resourcesByKind[r.Kind+"s"] = append(resourcesByKind[r.Kind+"s"], fields)
 		}
 	}
 
-	text, err := yaml.Marshal(lists)
+	text, err := yaml.Marshal(resourcesByKind)
 	if err != nil {
 		return err
 	}

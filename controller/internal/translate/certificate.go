@@ -91,7 +91,7 @@ func (g *gateway) prepareTLS(l *listener) {
 	// A certificate that is missing, or not issued yet, must not take down the hosts of the others.
 	hasCertificate := l.automatic
 	for i, ref := range config.CertificateRefs {
-		pair, invalid := g.readKeyPair(l.owner, ref, "InvalidCertificateRef")
+		pair, certProblem := g.readKeyPair(l.owner, ref, "InvalidCertificateRef")
 		if pair != nil && !pair.isValidFor(l.host) {
 			g.statuses[l.owner].addWarning(
 				"%s: the certificate in %s is not valid for %s",
@@ -106,14 +106,14 @@ func (g *gateway) prepareTLS(l *listener) {
 
 		if pair != nil {
 			domain := g.listenerDomain(l, i, pair)
-			invalid = g.earlierRejection(domain).withReason("InvalidCertificateRef")
-			if invalid == nil {
+			certProblem = g.earlierRejection(domain).withReason("InvalidCertificateRef")
+			if certProblem == nil {
 				g.domains = append(g.domains, domain)
 			}
 		}
 
-		hasCertificate = hasCertificate || invalid == nil
-		l.badCertificate = cmp.Or(l.badCertificate, invalid.withPlace(fmt.Sprintf("tls.certificateRefs[%d]", i)))
+		hasCertificate = hasCertificate || certProblem == nil
+		l.badCertificate = cmp.Or(l.badCertificate, certProblem.withPlace(fmt.Sprintf("tls.certificateRefs[%d]", i)))
 	}
 
 	if !hasCertificate {
@@ -163,9 +163,9 @@ func (g *gateway) listenerDomain(l *listener, index int, pair *keyPair) *Resourc
 	}
 
 	// A client without a matching name gets the certificate of the listener for all hosts, if there is one.
-	isForAll := func(other *listener) bool { return other.port == l.port && other.host == "" }
-	standsInForAll := l.owner == g.Ref && !slices.ContainsFunc(g.listeners, isForAll)
-	body["defaultCert"] = index == 0 && (l.host == "" || standsInForAll)
+	isForAllHosts := func(other *listener) bool { return other.port == l.port && other.host == "" }
+	isStandIn := l.owner == g.Ref && !slices.ContainsFunc(g.listeners, isForAllHosts)
+	body["defaultCert"] = index == 0 && (l.host == "" || isStandIn)
 
 	if isExactHost(l.host) {
 		g.certified[hostOnPort{l.host, l.port}] = certificateSource{owner: l.owner, secret: pair.secret}
@@ -203,8 +203,8 @@ func (g *gateway) assignCertificate(owner object.Ref, target hostOnPort, pair *k
 		}
 
 		// An object may replace an automatic certificate that its own namespace has asked for.
-		ownAutomatic := earlier.secret.Name == "" && earlier.owner.Namespace == owner.Namespace
-		if !ownAutomatic {
+		replacesOwnAutomatic := earlier.secret.Name == "" && earlier.owner.Namespace == owner.Namespace
+		if !replacesOwnAutomatic {
 			return unsupportedf("%s keeps the certificate that %s gives it", target.host, earlier.owner)
 		}
 	}

@@ -54,8 +54,8 @@ func newListener(owner object.Ref, spec *gatewayv1.Listener, siblings []gatewayv
 		l.kinds = routeKinds
 	}
 	for i, kind := range requested {
-		ofGatewayAPI := stringOr(kind.Group, gatewayv1.GroupName) == gatewayv1.GroupName
-		if ofGatewayAPI && slices.Contains(routeKinds, string(kind.Kind)) {
+		isGatewayAPIGroup := stringOr(kind.Group, gatewayv1.GroupName) == gatewayv1.GroupName
+		if isGatewayAPIGroup && slices.Contains(routeKinds, string(kind.Kind)) {
 			l.kinds = appendUnique(l.kinds, string(kind.Kind))
 		} else {
 			l.badKinds = problemf("InvalidRouteKinds", "allowedRoutes.kinds[%d] must be HTTPRoute or GRPCRoute", i)
@@ -73,21 +73,21 @@ func (l *listener) place() string { return "listener " + string(l.Name) }
 func (l *listener) isUsable() bool { return l.refused == nil && l.noCertificate == nil }
 
 // status returns the listener's status. closed is the problem that closes its whole Gateway, or nil.
-func (l *listener) status(closed *problem) ListenerStatus {
+func (l *listener) status(gatewayProblem *problem) ListenerStatus {
 	refused := l.refused.withPlace(l.place())
 	badCertificate := l.badCertificate.withPlace(l.place())
-	conflicts := refused != nil && strings.HasSuffix(refused.reason, "Conflict")
-	unserved := cmp.Or(refused, l.noCertificate.withPlace(l.place()), closed).withReason("Invalid")
-	if conflicts && l.owner.Kind == "ListenerSet" {
-		unserved = refused // the Gateway API asks for its reason here
+	hasConflict := refused != nil && strings.HasSuffix(refused.reason, "Conflict")
+	notServedReason := cmp.Or(refused, l.noCertificate.withPlace(l.place()), gatewayProblem).withReason("Invalid")
+	if hasConflict && l.owner.Kind == "ListenerSet" {
+		notServedReason = refused // the Gateway API asks for its reason here
 	}
 
 	conditions := []Condition{
 		newCondition("Accepted", refused),
 		newCondition("ResolvedRefs", badCertificate, l.badKinds.withPlace(l.place())),
-		newCondition("Programmed", unserved),
+		newCondition("Programmed", notServedReason),
 	}
-	if conflicts {
+	if hasConflict {
 		conditions = append(conditions, Condition{
 			Type: "Conflicted", True: true, Reason: refused.reason, Message: refused.message,
 		})
@@ -164,25 +164,25 @@ func (g *gateway) misdirectionSteps() (steps []fields) {
 	for _, port := range g.Ports {
 		// Two names belong to the same listener if each listener matches both or neither. For each listener, differs
 		// tests whether it matches only one of the two names, and known whether it matches the Host header.
-		var differs, known []string
+		var matchesOnlyOne, matchesHost []string
 		for _, l := range g.listeners {
 			switch {
 			case l.port != port: // on another port
 			case l.host == "":
-				known = append(known, "true")
+				matchesHost = append(matchesHost, "true")
 			default:
 				pattern := "(?i)^" + strings.Replace(regexp.QuoteMeta(l.host), `\*`, ".+", 1) + `\.?$`
-				known = append(known, fmt.Sprintf("{host}.matches(%q)", pattern))
-				differs = append(differs, fmt.Sprintf("{host}.matches(%q) != %s.matches(%[1]q)", pattern, serverName))
+				matchesHost = append(matchesHost, fmt.Sprintf("{host}.matches(%q)", pattern))
+				matchesOnlyOne = append(matchesOnlyOne, fmt.Sprintf("{host}.matches(%q) != %s.matches(%[1]q)", pattern, serverName))
 			}
 		}
 
-		if port.Protocol == "HTTPS" && len(known) > 1 {
+		if port.Protocol == "HTTPS" && len(matchesHost) > 1 {
 			step := errorStep(http.StatusMisdirectedRequest)
-			otherName := allOf(g.portCondition(g.portSetOf(port)), serverName+" != {host}", serverName+" != ''")
-			when := allOf(otherName, "("+strings.Join(differs, " || ")+")", "("+strings.Join(known, " || ")+")")
+			hostIsNotServerName := allOf(g.portCondition(g.portSetOf(port)), serverName+" != {host}", serverName+" != ''")
+			when := allOf(hostIsNotServerName, "("+strings.Join(matchesOnlyOne, " || ")+")", "("+strings.Join(matchesHost, " || ")+")")
 			if len(g.listeners) > maxComparedListeners {
-				when = otherName // with this many listeners, each name needs its own connection
+				when = hostIsNotServerName // with this many listeners, each name needs its own connection
 			}
 			step["when"] = when
 			steps = append(steps, step)

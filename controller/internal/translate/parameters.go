@@ -38,16 +38,16 @@ func (g *gateway) addNamespace() {
 	}
 
 	ref := infrastructure.ParametersRef
-	o, invalid := g.findMiddleware(g.Ref.Namespace, ref.Group, ref.Kind, ref.Name)
+	parameters, invalid := g.findMiddleware(g.Ref.Namespace, ref.Group, ref.Kind, ref.Name)
 	if invalid == nil {
-		g.settings = ptr.Deref(o.Spec.Gateway, object.GatewaySettings{})
-		invalid = g.useParameters(o, g.boundMiddleware(o))
+		g.settings = ptr.Deref(parameters.Spec.Gateway, object.GatewaySettings{})
+		invalid = g.useParameters(parameters, g.boundMiddleware(parameters))
 	}
 
 	g.badParameters = invalid.withPlace("infrastructure.parametersRef").withReason("InvalidParameters")
 	switch {
 	case invalid == nil:
-	case g.settings.KeepServing && g.useLastValid(o):
+	case g.settings.KeepServing && g.useLastValid(parameters):
 		g.badParameters = g.badParameters.withPlace("the last valid steps stay in force")
 	default:
 		// The parameters may have had a guard for all routes, so all requests get 500.
@@ -63,31 +63,31 @@ func (g *gateway) addNamespace() {
 
 // useParameters adds the namespace with the steps of a Middleware, or returns why that is invalid. With keepServing, it
 // also records the Middleware as the last valid one.
-func (g *gateway) useParameters(o *object.Middleware, m *middleware) *problem {
-	if o.Spec.Public {
-		return unsupportedf("public belongs in the Middleware of a route: remove it from %s", o.Name)
+func (g *gateway) useParameters(parameters *object.Middleware, bound *middleware) *problem {
+	if parameters.Spec.Public {
+		return unsupportedf("public belongs in the Middleware of a route: remove it from %s", parameters.Name)
 	}
 
-	namespace := g.namespaceResource(slices.Concat(g.misdirectionSteps(), m.steps), revisionTags(m.revision)...)
-	if invalid := cmp.Or(m.invalid, g.earlierRejection(m.needs...), g.earlierRejection(namespace)); invalid != nil {
+	namespace := g.namespaceResource(slices.Concat(g.misdirectionSteps(), bound.steps), revisionTags(bound.revision)...)
+	if invalid := cmp.Or(bound.invalid, g.earlierRejection(bound.needs...), g.earlierRejection(namespace)); invalid != nil {
 		return invalid
 	}
 
-	g.steps = m.steps
+	g.steps = bound.steps
 	// With the safe defaults, DGate's verdict on a route depends on the guards in these steps.
 	if g.settings.SafeDefaults {
-		g.settingsRevision = digestOf(string(o.Spec.Use)).shortHex()
+		g.settingsRevision = digestOf(string(parameters.Spec.Use)).shortHex()
 	}
-	g.addResources(m.needs...)
+	g.addResources(bound.needs...)
 	g.addResources(namespace)
 
 	if g.settings.KeepServing && !g.Offline {
-		content := lastValid{Name: o.Name, UID: o.UID, Spec: o.Spec, Sources: m.sources}
+		content := lastValid{Name: parameters.Name, UID: parameters.UID, Spec: parameters.Spec, Sources: bound.sources}
 		payload := append([]byte(lastValidPrefix), encode(content)...)
 		record := g.namedResource(
 			"module",
 			LastValidModule,
-			m.ref,
+			bound.ref,
 			fields{"payload": payload, "moduleType": "javascript"},
 		)
 		if rejected := g.earlierRejection(record); rejected != nil {
