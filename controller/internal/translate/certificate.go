@@ -99,8 +99,9 @@ func (g *gateway) prepareTLS(l *listener) {
 				pair.secret,
 				l.host,
 			)
-			if l.owner != g.Ref { // a ListenerSet
-				pair = nil // it could serve only the hosts of others
+			// A ListenerSet must not use such a certificate, which could serve only the hosts of other listeners.
+			if isOfListenerSet := l.owner != g.Ref; isOfListenerSet {
+				pair = nil
 			}
 		}
 
