@@ -49,14 +49,15 @@ func (c Command) Run(paths ...string) (err error) {
 	}
 
 	if err != nil {
-		// A pipe has the exit code of its last command, and a check would accept an empty file.
+		// Make the output an invalid resource file. Otherwise the failure could go unnoticed when the output is piped
+		// into "caddy dgate check": a pipe has the exit code of its last command, and the check accepts an empty file.
 		fmt.Fprintln(c.Stdout, "render-has-failed: see standard error")
 	}
 	return err
 }
 
 // render translates the objects and writes the resource file to out. If any object has a problem, it returns all
-// problems instead.
+// problems instead. It reads no Secrets, and assumes the most ports that nodes can have for listeners.
 func render(objects object.Map, class string, out, warnings io.Writer) error {
 	result := translate.Translate(translate.Input{
 		Objects: objects, Controller: addImplicitObjects(objects, class),
@@ -95,7 +96,8 @@ func render(objects object.Map, class string, out, warnings io.Writer) error {
 }
 
 // simulateNginxMove changes the objects as a move from ingress-nginx would. It replaces the IngressClass with ours, in
-// the mode for ingress-nginx, and adds the chart's Gateway unless one has that name.
+// the mode for ingress-nginx. It also adds the Gateway that DGate's Helm chart installs, unless a Gateway is already
+// named like the class.
 func simulateNginxMove(objects object.Map, class, namespace string) {
 	if !slices.ContainsFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() == class }) {
 		fromAllNamespaces := &gatewayv1.AllowedRoutes{
@@ -144,7 +146,8 @@ func addImplicitObjects(objects object.Map, class string) (controller string) {
 	})
 	controller = string(gatewayClass.(*gatewayv1.GatewayClass).Spec.ControllerName)
 
-	// The chart gives its IngressClass and its Gateway the same name.
+	// DGate's Helm chart gives its IngressClass and its Gateway the same name. If exactly one Gateway has that name,
+	// the IngressClass refers to it.
 	spec := networkingv1.IngressClassSpec{Controller: controller}
 	namesakeGateways := slices.DeleteFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() != class })
 	if len(namesakeGateways) == 1 {
@@ -172,7 +175,8 @@ func writeResourceFile(out io.Writer, gateways []*translate.Gateway) error {
 	resourcesByKind := map[string][]map[string]json.RawMessage{}
 	for _, g := range gateways {
 		for _, r := range g.Resources {
-			// The admin API expands no {env.X} or {file.X}, so a check must not either.
+			// The admin API does not expand placeholders such as {env.X} or {file.X}. "literal" keeps a check of this
+			// file from expanding them either. Unmarshal adds the resource's own fields to the map.
 			fields := map[string]json.RawMessage{"literal": json.RawMessage("true")}
 			if err := json.Unmarshal(r.Body, &fields); err != nil {
 				return err

@@ -34,8 +34,9 @@ type hostOnPort struct {
 // certificateSource is the first object that has asked for a host's certificate, and its Secret, if it names one.
 type certificateSource struct{ owner, secret object.Ref }
 
-// readKeyPair reads a certificate and its key from a Secret. reason is used for the problem if the Secret is invalid.
-// Offline, it returns nil without a problem.
+// readKeyPair reads a certificate and its key from the Secret to, which the object from refers to. reason is used for
+// the problem if the Secret is invalid. If the translation reads no Secrets, a valid reference gives no pair and no
+// problem.
 func (t *translation) readKeyPair(
 	from object.Ref, to gatewayv1.SecretObjectReference, reason string,
 ) (*keyPair, *problem) {
@@ -63,7 +64,7 @@ func (t *translation) readKeyPair(
 	if len(chain) == 0 || len(key) == 0 {
 		return nil, problemf(reason, "%s needs a PEM certificate in tls.crt, and its key in tls.key", ref)
 	}
-	// DGate checks the key. Doing so in every translation would take most of its time.
+	// The key is not parsed here, because that would take most of the time of every translation. DGate checks it.
 	return &keyPair{secret: ref, cert: string(cert), key: string(key), leaf: chain[0]}, nil
 }
 
@@ -163,7 +164,8 @@ func (g *gateway) listenerDomain(l *listener, index int, pair *keyPair) *Resourc
 		body["priority"] = 0
 	}
 
-	// A client without a matching name gets the certificate of the listener for all hosts, if there is one.
+	// A client whose server name matches no domain gets the default certificate. That is the first certificate of the
+	// listener for all hosts. If the port has no such listener, the Gateway's own listeners stand in for it.
 	isForAllHosts := func(other *listener) bool { return other.port == l.port && other.host == "" }
 	isStandIn := l.owner == g.Ref && !slices.ContainsFunc(g.listeners, isForAllHosts)
 	body["defaultCert"] = index == 0 && (l.host == "" || isStandIn)
@@ -190,8 +192,9 @@ func domainBody(target hostOnPort, pair *keyPair) fields {
 	return body
 }
 
-// assignCertificate gives a host a certificate: that of the pair, or else an automatic one. The oldest object decides,
-// so that nobody replaces the certificate of another team's host.
+// assignCertificate gives a host a certificate: that of the pair, or an automatic one if pair is nil. owner is the
+// object that asks for it. The oldest object decides, so that nobody replaces the certificate of another team's host.
+// The result is why the certificate cannot be assigned, or nil.
 func (g *gateway) assignCertificate(owner object.Ref, target hostOnPort, pair *keyPair) *problem {
 	source := certificateSource{owner: owner}
 	if pair != nil {
@@ -234,7 +237,8 @@ func (g *gateway) assignCertificate(owner object.Ref, target hostOnPort, pair *k
 // isExactHost reports whether host is a single name, and not a wildcard or "" for all hosts.
 func isExactHost(host string) bool { return host != "" && host[0] != '*' }
 
-// prepareClientCertificate reads the certificate that the Gateway presents to backends.
+// prepareClientCertificate reads the certificate that the Gateway presents to backends, and records the secret resource
+// for it and any problem in g.
 func (g *gateway) prepareClientCertificate() {
 	const (
 		place  = "tls.backend.clientCertificateRef"

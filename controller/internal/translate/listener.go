@@ -72,14 +72,14 @@ func (l *listener) place() string { return "listener " + string(l.Name) }
 
 func (l *listener) isUsable() bool { return l.refused == nil && l.noCertificate == nil }
 
-// status returns the listener's status. closed is the problem that closes its whole Gateway, or nil.
+// status returns the listener's status. gatewayProblem is the problem that closes its whole Gateway, or nil.
 func (l *listener) status(gatewayProblem *problem) ListenerStatus {
 	refused := l.refused.withPlace(l.place())
 	badCertificate := l.badCertificate.withPlace(l.place())
 	hasConflict := refused != nil && strings.HasSuffix(refused.reason, "Conflict")
 	notServedReason := cmp.Or(refused, l.noCertificate.withPlace(l.place()), gatewayProblem).withReason("Invalid")
 	if hasConflict && l.owner.Kind == "ListenerSet" {
-		notServedReason = refused // the Gateway API asks for its reason here
+		notServedReason = refused // the Gateway API wants the conflict's reason here, not "Invalid"
 	}
 
 	conditions := []Condition{
@@ -162,8 +162,8 @@ const maxComparedListeners = 64
 func (g *gateway) misdirectionSteps() (steps []fields) {
 	const serverName = "{http.request.tls.server_name}"
 	for _, port := range g.Ports {
-		// Two names belong to the same listener if each listener matches both or neither. For each listener, differs
-		// tests whether it matches only one of the two names, and known whether it matches the Host header.
+		// Two names belong to the same listener if each listener matches both or neither. These are CEL expressions,
+		// one for each listener: whether it matches only one of the two names, and whether it matches the Host header.
 		var matchesOnlyOne, matchesHost []string
 		for _, l := range g.listeners {
 			switch {

@@ -27,9 +27,9 @@ type lastValid struct {
 	Sources map[string]string // by the name of the module
 }
 
-// addNamespace adds the DGate namespace with the settings and steps of the Gateway's parameters, which are a
-// Middleware. If that is invalid, it falls back to the last valid one with keepServing, and otherwise closes the
-// Gateway.
+// addNamespace adds the DGate namespace with the settings and steps of the Middleware that the Gateway names as its
+// parameters. If that Middleware is invalid but has the setting keepServing, its last valid version is used. Otherwise
+// an invalid Middleware closes the Gateway: all requests get 500.
 func (g *gateway) addNamespace() {
 	infrastructure := g.Object.Spec.Infrastructure
 	if infrastructure == nil || infrastructure.ParametersRef == nil {
@@ -61,8 +61,9 @@ func (g *gateway) addNamespace() {
 	}
 }
 
-// useParameters adds the namespace with the steps of a Middleware, or returns why that is invalid. With keepServing, it
-// also records the Middleware as the last valid one.
+// useParameters adds the namespace with the steps of the Middleware parameters, or returns why that is invalid. bound
+// is the same Middleware, with its steps bound to DGate's resources. With keepServing, useParameters also records the
+// Middleware as the last valid one.
 func (g *gateway) useParameters(parameters *object.Middleware, bound *middleware) *problem {
 	if parameters.Spec.Public {
 		return unsupportedf("public belongs in the Middleware of a route: remove it from %s", parameters.Name)
@@ -74,7 +75,8 @@ func (g *gateway) useParameters(parameters *object.Middleware, bound *middleware
 	}
 
 	g.steps = bound.steps
-	// With the safe defaults, DGate's verdict on a route depends on the guards in these steps.
+	// With the safe defaults, DGate accepts a route without a guard only if these steps have one. So a change of the
+	// steps must make DGate validate the routes again.
 	if g.settings.SafeDefaults {
 		g.settingsRevision = digestOf(string(parameters.Spec.Use)).shortHex()
 	}
