@@ -30,9 +30,9 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 	state := request.StateOf(r)
 	extra := state.Extra()
 	outerOnResult := state.OnResult
-	held := &heldResponse{request: r, earlierFault: state.Fault}
-	held.ResponseWriter = w
-	held.Hook = held
+	heldWriter := &heldResponse{request: r, earlierFault: state.Fault}
+	heldWriter.ResponseWriter = w
+	heldWriter.Hook = heldWriter
 	extra.Service = a.Service
 	extra.RetryOn = nil
 
@@ -48,10 +48,10 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 			_ = res.Body.Close() // the next attempt must not wait for it
 			res.Body = http.NoBody
 			res.ContentLength = 0
-			held.decided = true
-			held.Drop = true
+			heldWriter.decided = true
+			heldWriter.Drop = true
 		default:
-			held.decided = true
+			heldWriter.decided = true
 			if a.Observe != nil {
 				a.Observe(res)
 			}
@@ -63,10 +63,10 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 	}
 
 	headerBefore := w.Header().Clone()
-	if err = next.ServeHTTP(held, r); err != nil {
-		held.BeforeHeader(request.StatusOf(err))
+	if err = next.ServeHTTP(heldWriter, r); err != nil {
+		heldWriter.BeforeHeader(request.StatusOf(err))
 	}
-	if !held.Drop {
+	if !heldWriter.Drop {
 		return false, err
 	}
 

@@ -92,13 +92,13 @@ func (s *State) ChargeCost(ctx context.Context, cost float64) {
 // Charge adds amount to the budgets of the current attempt that count its unit, and to their totals. count is the unit:
 // [ratelimit.Tokens], or [ratelimit.Cost] for millionths of the currency. A counter that several budgets share is
 // charged once.
-func (s *State) Charge(ctx context.Context, count string, amount float64) {
+func (s *State) Charge(ctx context.Context, unit string, amount float64) {
 	budgets := s.Budgets()
 	for i, b := range budgets {
 		alreadyCharged := slices.ContainsFunc(budgets[:i], func(other Budget) bool {
 			return other.Claim.Key == b.Claim.Key
 		})
-		if alreadyCharged || b.Count != count {
+		if alreadyCharged || b.Count != unit {
 			continue
 		}
 
@@ -107,9 +107,9 @@ func (s *State) Charge(ctx context.Context, count string, amount float64) {
 		// One claim holds at most MaxLimit, which a response may exceed in a currency with a small unit, so charge in
 		// parts.
 		for rest := min(amount, ratelimit.MaxBudget); rest > 0; rest -= ratelimit.MaxLimit {
-			whole := min(math.Ceil(rest), ratelimit.MaxLimit)
-			b.Claim.Cost = int(whole)
-			b.Claim.Excess = uint32(math.Round(max(whole-rest, 0) * ratelimit.Million)) // what was rounded up
+			roundedUp := min(math.Ceil(rest), ratelimit.MaxLimit)
+			b.Claim.Cost = int(roundedUp)
+			b.Claim.Excess = uint32(math.Round(max(roundedUp-rest, 0) * ratelimit.Million)) // what was rounded up
 			total.Used += rehearsal.Decide(ctx, b.Limiter, &b.Claim).Receipt.Cost()
 		}
 		if b.Entry != nil {

@@ -68,12 +68,12 @@ func (s *hiddenSearch) add(host string, stops []Stop) {
 
 // mayBeMeantFor reports whether a later stop may have been written for the requests of a dgate handler.
 func (s *hiddenSearch) mayBeMeantFor(gateway, later Stop) bool {
-	own, isAlternative := later.blocksApartFrom(gateway)
+	laterBlocks, isAlternative := later.blocksApartFrom(gateway)
 	if isAlternative {
 		// What another handle block does is meant for that block's requests, unless it only rejects them.
 		// An example is `handle @outside { respond 403 }`.
-		handleBlock := own[0]
-		within := own[1:]
+		handleBlock := laterBlocks[0]
+		within := laterBlocks[1:]
 		hasMatchers := func(b block) bool { return len(b.route.MatcherSets) > 0 }
 		onlyRejects := later.Role == Response && later.rejects() && !slices.ContainsFunc(within, hasMatchers)
 		return onlyRejects && hasMatchers(handleBlock)
@@ -84,7 +84,7 @@ func (s *hiddenSearch) mayBeMeantFor(gateway, later Stop) bool {
 		return true
 	case Response:
 		// With fallthrough, the site is meant to respond to the paths that have no route.
-		return !s.hasFallthrough(gateway.Handler) || clientPartsRead(own) != 0
+		return !s.hasFallthrough(gateway.Handler) || clientPartsRead(laterBlocks) != 0
 	default:
 		return false
 	}
@@ -116,8 +116,8 @@ func (s *hiddenSearch) record(host string, gateway, later Stop) {
 		hidden.Hosts = append(hidden.Hosts, host)
 	}
 
-	own, _ := later.blocksApartFrom(gateway)
-	if !slices.ContainsFunc(own, func(b block) bool { return b.match == maybe }) {
+	laterBlocks, _ := later.blocksApartFrom(gateway)
+	if !slices.ContainsFunc(laterBlocks, func(b block) bool { return b.match == maybe }) {
 		hidden.certainMatches++
 	}
 }

@@ -54,7 +54,7 @@ func (a assurance) check(claims identity.Claims) error {
 	if a.MaxAge == nil {
 		return nil
 	}
-	loggedIn, err := strconv.ParseFloat(claims.Text("auth_time"), 64)
+	authTime, err := strconv.ParseFloat(claims.Text("auth_time"), 64)
 	if err != nil {
 		return errors.New("the ID token has no auth_time, which params.max_age requires")
 	}
@@ -65,7 +65,7 @@ func (a assurance) check(claims identity.Claims) error {
 		now = issued
 	}
 
-	if now-loggedIn > float64(*a.MaxAge)+jwt.Leeway.Seconds() {
+	if now-authTime > float64(*a.MaxAge)+jwt.Leeway.Seconds() {
 		return errors.New("the login is older than params.max_age")
 	}
 	return nil

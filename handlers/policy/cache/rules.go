@@ -84,16 +84,16 @@ func (c *Cache) newEntry(
 	plainCacheControl := parseCacheControl(h["Cache-Control"])
 	expires := h["Expires"]
 	cc := plainCacheControl
-	if targeted := parseCDNCacheControl(h["Cdn-Cache-Control"]); targeted != nil {
-		cc = targeted
+	if cdnCacheControl := parseCDNCacheControl(h["Cdn-Cache-Control"]); cdnCacheControl != nil {
+		cc = cdnCacheControl
 		expires = nil
 	}
 	if cc.has("must-understand") && http.StatusText(status) != "" {
 		delete(cc, "no-store") // it is for caches that do not know the status
 	}
 
-	aboutResource := status >= 200 && !isRequestSpecificStatus(status) && status != http.StatusUnauthorized
-	if !aboutResource || cc.has("no-store", "private") || len(h["Set-Cookie"]) > 0 {
+	describesResource := status >= 200 && !isRequestSpecificStatus(status) && status != http.StatusUnauthorized
+	if !describesResource || cc.has("no-store", "private") || len(h["Set-Cookie"]) > 0 {
 		return nil
 	}
 	if len(h["Trailer"]) > 0 || request.IsStream(h) { // an entry can replay neither
@@ -184,11 +184,11 @@ func isRequestSpecificHeader(name string) bool {
 // freshen updates an entry with the headers of a 304 response. It returns the response for the client that sent the
 // request, and the entry to store for others, which is nil if the headers forbid storing it.
 func (c *Cache) freshen(
-	e *entry, requestHeader, notModified http.Header, requestTime, now time.Time,
+	e *entry, requestHeader, notModifiedHeader http.Header, requestTime, now time.Time,
 ) (response, stored *entry) {
 	header := maps.Clone(e.header)
 	delete(header, "Date")
-	for name, values := range notModified {
+	for name, values := range notModifiedHeader {
 		switch name {
 		case "Content-Encoding", "Content-Type", "Content-Range", "Content-Length", "Vary":
 			// These describe the stored body, so they keep their values.
