@@ -25,12 +25,14 @@ func (s *State) decideOutcome(w *Writer, err error, runsModules bool) (tail.Outc
 	status := w.FinalStatus(err)
 	proxyStatus := int(s.Attempts.Status) // what the proxy has counted the request as, or 0
 	upload, _ := w.ResponseWriter.(*Upload)
-	aborted := !w.Complete && err == nil // the handler is panicking, as to break off a response
+	aborted := !w.Complete && err == nil // the handler is panicking, for example to break off a response
 	clientLeft := w.Request.Context().Err() != nil
 
-	blamedOnLeaving := clientLeft && proxyStatus == httpmsg.StatusClientClosed && s.Outcome == tail.Client
-	if delivered := w.Complete && err == nil; blamedOnLeaving && delivered {
-		proxyStatus = 0 // the client has left with a complete response
+	// Here and below, s.Outcome is the proxy's verdict on the last exchange with an upstream. It does not count that
+	// the client has left if the client got the complete response first.
+	proxyBlamesClient := clientLeft && proxyStatus == httpmsg.StatusClientClosed && s.Outcome == tail.Client
+	if delivered := w.Complete && err == nil; proxyBlamesClient && delivered {
+		proxyStatus = 0
 	}
 
 	switch {

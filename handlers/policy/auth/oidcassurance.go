@@ -59,13 +59,14 @@ func (a assurance) check(claims identity.Claims) error {
 		return errors.New("the ID token has no auth_time, which params.max_age requires")
 	}
 
-	now := float64(time.Now().Unix())
-	// No session could meet a max_age of 0. It asks for a token that was issued for a new login.
+	// The age of the login is measured up to now. But no session could meet a max_age of 0, which asks for a token that
+	// was issued for a new login. The age is then measured up to the time of issue.
+	measuredAt := float64(time.Now().Unix())
 	if issued, err := strconv.ParseFloat(claims.Text("iat"), 64); err == nil && *a.MaxAge == 0 {
-		now = issued
+		measuredAt = issued
 	}
 
-	if now-authTime > float64(*a.MaxAge)+jwt.Leeway.Seconds() {
+	if measuredAt-authTime > float64(*a.MaxAge)+jwt.Leeway.Seconds() {
 		return errors.New("the login is older than params.max_age")
 	}
 	return nil
