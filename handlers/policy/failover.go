@@ -32,9 +32,9 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 	outerOnResult := state.OnResult
 	heldWriter := &heldResponse{request: r, earlierFault: state.Fault}
 	heldWriter.ResponseWriter = w
-	heldWriter.Hook = heldWriter
+	heldWriter.Hook = heldWriter // the embedded Interceptor calls BeforeHeader
 	extra.Service = a.Service
-	extra.RetryOn = nil
+	extra.RetryOn = nil // filled in during the attempt, from the service's retryOn
 
 	// Decide as soon as the upstream responds, before any hook sees the response.
 	defer func() { state.OnResult = outerOnResult }()
@@ -43,7 +43,7 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 			outerOnResult(res, err)
 		}
 		switch {
-		case err != nil:
+		case err != nil: // BeforeHeader decides, once the status is known
 		case !a.Last && slices.Contains(extra.RetryOn, res.StatusCode):
 			_ = res.Body.Close() // the next attempt must not wait for it
 			res.Body = http.NoBody

@@ -46,6 +46,7 @@ const reservationWait = 10 * time.Second
 // is the rejection by a budget.
 func (s *State) Reserve(ctx context.Context, tokens int, cost float64) (release func(), _ error) {
 	budgets := s.Budgets()
+	// The replay of a rehearsal reserves nothing.
 	if len(budgets) == 0 || rehearsal.Of(ctx) != nil {
 		return func() {}, nil
 	}
@@ -53,6 +54,7 @@ func (s *State) Reserve(ctx context.Context, tokens int, cost float64) (release 
 	claims := make([]ratelimit.Claim, len(budgets))
 	for i, b := range budgets {
 		claims[i] = b.Claim
+		// The Cost of a claim is in the unit of its budget, so it may be a number of tokens.
 		claims[i].Cost = tokens
 		if b.Count == ratelimit.Cost {
 			claims[i].Cost = int(min(math.Ceil(cost), ratelimit.MaxBudget))
@@ -66,7 +68,7 @@ func (s *State) Reserve(ctx context.Context, tokens int, cost float64) (release 
 		}
 		// Pass means that the budget is only reserved, not spent, so waiting may help.
 		if !refusal.Pass || !time.Now().Before(deadline) {
-			return nil, budgets[refusal.Claim].Reject(refusal.Decision)
+			return nil, budgets[refusal.Claim].Reject(refusal.Decision) // refusal.Claim is the index of the claim that was refused
 		}
 
 		select {
@@ -89,7 +91,7 @@ func (s *State) ChargeCost(ctx context.Context, cost float64) {
 	s.Charge(ctx, ratelimit.Cost, cost)
 }
 
-// Charge adds amount to the budgets of the current attempt that count its unit, and to their totals. count is the unit:
+// Charge adds amount to the budgets of the current attempt that count in unit, and to their totals. unit is
 // [ratelimit.Tokens], or [ratelimit.Cost] for millionths of the currency. A counter that several budgets share is
 // charged once.
 func (s *State) Charge(ctx context.Context, unit string, amount float64) {
@@ -109,7 +111,8 @@ func (s *State) Charge(ctx context.Context, unit string, amount float64) {
 		for rest := min(amount, ratelimit.MaxBudget); rest > 0; rest -= ratelimit.MaxLimit {
 			roundedUp := min(math.Ceil(rest), ratelimit.MaxLimit)
 			b.Claim.Cost = int(roundedUp)
-			b.Claim.Excess = uint32(math.Round(max(roundedUp-rest, 0) * ratelimit.Million)) // what was rounded up
+			b.Claim.Excess = uint32(math.Round(max(roundedUp-rest, 0) * ratelimit.Million)) // what rounding has added, in millionths
+			// For a live request, rehearsal.Decide passes the claim to the limiter, which charges it.
 			total.Used += rehearsal.Decide(ctx, b.Limiter, &b.Claim).Receipt.Cost()
 		}
 		if b.Entry != nil {

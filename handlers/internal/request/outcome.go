@@ -47,7 +47,7 @@ func (s *State) decideOutcome(w *Writer, err error, runsModules bool) (tail.Outc
 		return tail.Script, http.StatusInternalServerError
 	case s.Script.Failure != nil:
 		return tail.Script, status
-	case s.Outcome == tail.Upstream || s.Outcome == tail.Gateway: // also if a hook or a cache has made up for it
+	case s.Outcome == tail.Upstream || s.Outcome == tail.Gateway: // even if a hook or a cache has replaced the failure
 		return s.Outcome, status
 	case aborted && status < http.StatusBadRequest:
 		return s.decideAbortedOutcome(w, clientLeft, runsModules)
@@ -55,7 +55,7 @@ func (s *State) decideOutcome(w *Writer, err error, runsModules bool) (tail.Outc
 		return tail.Success, status
 	case status == httpmsg.StatusClientClosed:
 		return tail.Client, status
-	case s.Policy != "":
+	case s.Policy != "": // a policy has responded
 		return tail.Policy, status
 	case status < http.StatusInternalServerError:
 		return tail.Client, status

@@ -38,7 +38,8 @@ func (s *Site) FindHidden(hasFallthrough func(caddyhttp.MiddlewareHandler) bool)
 	return slices.DeleteFunc(search.found, search.isForOtherRequests)
 }
 
-// hiddenSearch collects what the samples of a site show.
+// hiddenSearch collects the hidden handlers of a site by following samples, which are made-up requests for its hosts
+// and paths. A [Stop] is a handler that matches a sample.
 type hiddenSearch struct {
 	hasFallthrough func(caddyhttp.MiddlewareHandler) bool
 
@@ -66,7 +67,8 @@ func (s *hiddenSearch) add(host string, stops []Stop) {
 	}
 }
 
-// mayBeMeantFor reports whether a later stop may have been written for the requests of a dgate handler.
+// mayBeMeantFor reports whether the handler later, which follows the dgate handler gateway, may have been written for
+// the requests that gateway takes.
 func (s *hiddenSearch) mayBeMeantFor(gateway, later Stop) bool {
 	laterBlocks, isAlternative := later.blocksApartFrom(gateway)
 	if isAlternative {
@@ -83,14 +85,16 @@ func (s *hiddenSearch) mayBeMeantFor(gateway, later Stop) bool {
 	case Login, Plugin, Proxy:
 		return true
 	case Response:
-		// With fallthrough, the site is meant to respond to the paths that have no route.
+		// With fallthrough, the site is meant to respond to the paths that have no route. A response that depends on
+		// more than the method and the URL, such as on a header, is a rule all the same.
 		return !s.hasFallthrough(gateway.Handler) || clientPartsRead(laterBlocks) != 0
 	default:
 		return false
 	}
 }
 
-// isCopyOfOneBefore reports whether a login or plugin like s runs before the last of some stops.
+// isCopyOfOneBefore reports whether s is a login or plugin, and a handler of the same name already protects the last of
+// stops.
 func (s Stop) isCopyOfOneBefore(stops []Stop) bool {
 	if s.Role != Login && s.Role != Plugin {
 		return false

@@ -74,7 +74,8 @@ func isRequestSpecificStatus(status int) bool {
 }
 
 // newEntry returns an entry without a body, or nil if the rules of HTTP do not allow storing the response. It works out
-// how long the entry is fresh, and how long it may then be served stale.
+// how long the entry is fresh, and how long it may then be served stale. response has the headers that the upstream and
+// the steps after the cache have added.
 func (c *Cache) newEntry(
 	requestHeader http.Header, status int, response headerEdits, requestTime, now time.Time,
 ) *entry {
