@@ -92,7 +92,7 @@ func (c HealthCollector) Collect(out chan<- prometheus.Metric) {
 	}
 
 	provisioning.Lock()
-	reported := healthMetric.read()
+	reportedByCaddy := healthMetric.read()
 	hasGauge := healthMetric.gauge != nil
 	provisioning.Unlock()
 
@@ -102,7 +102,7 @@ func (c HealthCollector) Collect(out chan<- prometheus.Metric) {
 		if healthy {
 			value = 1
 		}
-		if _, taken := reported[address]; hasGauge && !taken {
+		if _, taken := reportedByCaddy[address]; hasGauge && !taken {
 			out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, address)
 		}
 	}

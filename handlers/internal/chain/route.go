@@ -24,14 +24,14 @@ func (s *Set) TryCondition(when string) error {
 // repeats is the result of [condition.Condition.CountValueCombinations], by which the caller knows whether repeated
 // values allow further readings. It sets no placeholder, because the route may be a candidate's.
 func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading) (holds bool, repeats int, err error) {
-	c := s.acquire(when)
-	defer s.release(c)
-	if c.err != nil {
-		return false, 0, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
+	compiledChain := s.acquire(when)
+	defer s.release(compiledChain)
+	if compiledChain.err != nil {
+		return false, 0, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: compiledChain.err}
 	}
 
 	// A cache in front of the gateway cannot know which route another request for this URL would get.
-	if c.uncacheable {
+	if compiledChain.uncacheable {
 		request.StateOf(r).MarkUncacheable()
 	}
 
@@ -39,7 +39,7 @@ func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading
 	if reading.Path != "" {
 		u = &url.URL{Path: reading.Path, RawQuery: u.RawQuery}
 	}
-	holds, err = c.when.MatchAs(r, condition.Reading{
+	holds, err = compiledChain.when.MatchAs(r, condition.Reading{
 		Method: reading.Method, URL: u, Nth: reading.Nth, Param: func(name string) string {
 			for _, p := range reading.Params {
 				if p.Name == name {
@@ -53,7 +53,7 @@ func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading
 	if errors.Is(err, condition.ErrUnset) {
 		err = &httpmsg.StatusError{Status: http.StatusBadRequest, Err: err}
 	}
-	return holds, c.when.CountValueCombinations(r), err
+	return holds, compiledChain.when.CountValueCombinations(r), err
 }
 
 // LiveInput is [condition.Condition.LiveInput] for the condition of a route.

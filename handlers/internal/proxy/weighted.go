@@ -55,13 +55,13 @@ type cookieSelector struct{ cookie, fallback reverseproxy.Selector }
 func loadCookieSelector(
 	ctx caddy.Context, cookie *reverseproxy.CookieHashSelection, fallback json.RawMessage,
 ) (reverseproxy.Selector, error) {
-	fallbackSelector, err := loadSelector(ctx, fallback)
+	loadedFallback, err := loadSelector(ctx, fallback)
 	if err != nil {
 		return nil, err
 	}
 
 	cookie.FallbackRaw = json.RawMessage(`{"policy":"first"}`)
-	return cookieSelector{cookie, fallbackSelector}, cookie.Provision(ctx)
+	return cookieSelector{cookie, loadedFallback}, cookie.Provision(ctx)
 }
 
 // Select implements [reverseproxy.Selector]. It first runs Caddy's policy with a dummy writer: if that sets a cookie,

@@ -63,12 +63,12 @@ func (c *comparison) compare() {
 
 	exercised := c.exercisedChanges(result.live, result.cand)
 	if result.undecided == "" {
-		for _, cold := range c.replayWithExpiredStorage(result.cand.storageHits) {
-			result = moreSevere(result, cold)
-			if cold.undecided == "" {
-				exercised = append(exercised, c.exercisedChanges(cold.live, cold.cand)...)
+		for _, expiredResult := range c.replayWithExpiredStorage(result.cand.storageHits) {
+			result = moreSevere(result, expiredResult)
+			if expiredResult.undecided == "" {
+				exercised = append(exercised, c.exercisedChanges(expiredResult.live, expiredResult.cand)...)
 			} else {
-				tally.Reached(c.exercisedChanges(cold.live, cold.cand))
+				tally.Reached(c.exercisedChanges(expiredResult.live, expiredResult.cand))
 			}
 		}
 	}

@@ -26,14 +26,14 @@ func (req *Request) countAwaitedChanges(state *request.State, succeeded bool) {
 	}
 
 	// The request's own view has the services that hooks and steps have chosen, but not the route or its service.
-	ofRoute := req.candidate.Overlay.View(overlay.Baseline)
+	routeView := req.candidate.Overlay.View(overlay.Baseline)
 	if m, called := req.cand.Match, state.CalledService(); called != "" {
 		noHookRan := func(string) bool { return false }
-		ofRoute.RecordUse(m.UsedResources(noHookRan, called == m.Names().Service)...)
+		routeView.RecordUse(m.UsedResources(noHookRan, called == m.Names().Service)...)
 	}
 
 	var names []string
-	for _, i := range append(ofRoute.UsedChangePositions(), req.view.UsedChangePositions()...) {
+	for _, i := range append(routeView.UsedChangePositions(), req.view.UsedChangePositions()...) {
 		name := record.Changes[i].Name()
 		if slices.Contains(record.Awaited, name) && !slices.Contains(names, name) {
 			names = append(names, name)

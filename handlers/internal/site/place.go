@@ -128,34 +128,34 @@ func (t tree) locate(routes caddyhttp.RouteList, selects func(caddyhttp.Middlewa
 // extendedOutward takes a position inside one handler of one of the routes, and adds the handlers and routes that come
 // before and after that handler.
 func (p position) extendedOutward(routes caddyhttp.RouteList, routeIndex, handlerIndex int) position {
-	own := routes[routeIndex]
+	ownRoute := routes[routeIndex]
 	outer := position{
-		later: append(p.later, caddyhttp.Route{Handlers: own.Handlers[handlerIndex+1:], Terminal: own.Terminal}),
+		later: append(p.later, caddyhttp.Route{Handlers: ownRoute.Handlers[handlerIndex+1:], Terminal: ownRoute.Terminal}),
 	}
 
 	for k, other := range routes {
 		switch {
-		case own.Group != "" && other.Group == own.Group: // only one of them runs, as with handle blocks
+		case ownRoute.Group != "" && other.Group == ownRoute.Group: // only one of them runs, as with handle blocks
 		case k < routeIndex && !other.Terminal:
 			outer.earlier = append(outer.earlier, other)
-		case k > routeIndex && !own.Terminal:
+		case k > routeIndex && !ownRoute.Terminal:
 			outer.later = append(outer.later, other)
 		}
 	}
 
-	for _, matcher := range slices.Concat(own.MatcherSets...) {
+	for _, matcher := range slices.Concat(ownRoute.MatcherSets...) {
 		if hosts, ok := matcher.(*caddyhttp.MatchHost); ok {
 			outer.hosts = *hosts
 		}
 	}
 
 	// If the handler is a reverse proxy, the position is in its handle_response, so the proxy comes earlier.
-	if _, proxied := own.Handlers[handlerIndex].(*reverseproxy.Handler); proxied {
+	if _, proxied := ownRoute.Handlers[handlerIndex].(*reverseproxy.Handler); proxied {
 		handlerIndex++
 	}
 	// The earlier routes end with this one, cut off before the handler. A subroute in its place holds the earlier
 	// routes of the inner level.
-	own.Handlers = append(slices.Clone(own.Handlers[:handlerIndex]), &caddyhttp.Subroute{Routes: p.earlier})
-	outer.earlier = append(outer.earlier, own)
+	ownRoute.Handlers = append(slices.Clone(ownRoute.Handlers[:handlerIndex]), &caddyhttp.Subroute{Routes: p.earlier})
+	outer.earlier = append(outer.earlier, ownRoute)
 	return outer
 }
