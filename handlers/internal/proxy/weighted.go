@@ -61,7 +61,7 @@ func loadCookieSelector(
 	}
 
 	cookie.FallbackRaw = json.RawMessage(`{"policy":"first"}`)
-	return cookieSelector{cookie, loadedFallback}, cookie.Provision(ctx)
+	return cookieSelector{cookie: cookie, fallback: loadedFallback}, cookie.Provision(ctx)
 }
 
 // Select implements [reverseproxy.Selector]. It first runs Caddy's policy with a dummy writer: if that sets a cookie,

@@ -69,8 +69,8 @@ func parseGlobalHeader(name string, values []string) (globalHeader, error) {
 
 	repl := caddy.NewReplacer()
 	for _, value := range values {
-		// An empty value is an error (true). An unknown placeholder is not (false): a request may define it.
-		value, err := repl.ReplaceOrErr(value, true, false)
+		const errOnEmpty, errOnUnknown = true, false // a request may define a placeholder that is unknown now
+		value, err := repl.ReplaceOrErr(value, errOnEmpty, errOnUnknown)
 		if err != nil {
 			return h, fmt.Errorf("global_headers: %q: %w", name, err)
 		}

@@ -114,11 +114,11 @@ func (c *comparison) newRun() *rehearsal.Run {
 
 // judge returns the difference between two replays, or else why the request is undecided.
 func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecided string) {
-	respondsItself := cand.undecided == "" && cand.upstream == ""
-	if live.undecided != "" && respondsItself && cand.status != c.status {
-		// The candidate rejects a request that was served.
-		// No parts are known to vary (nil).
-		return describeDifference(&outcome{Names: live.Names, status: c.status}, cand, nil), ""
+	candCallsNoUpstream := cand.undecided == "" && cand.upstream == ""
+	if live.undecided != "" && candCallsNoUpstream && cand.status != c.status {
+		// The live replay is inconclusive, but the candidate itself responds with another status than the client got.
+		served := &outcome{Names: live.Names, status: c.status}
+		return describeDifference(served, cand, nil), "" // nil: ignore no parts
 	}
 
 	undecided = cmp.Or(cand.undecided, live.undecided)
@@ -140,14 +140,17 @@ func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecid
 	varying := slices.Compact(slices.Sorted(slices.Values(slices.Concat(toClient, toUpstream))))
 	variesMessage := "identical requests differ in " + strings.Join(varying, ", ")
 	d = describeDifference(live, cand, varying)
-	switch {
-	case !differs(d):
+	if !differs(d) {
 		return d, "route " + live.Route + ": " + variesMessage
-	case d.Impact == candidate.ImpactResponse: // clients see the difference, so nothing is unknown
-		// Otherwise only the upstream request differs. Unknown says why an effect on clients cannot be ruled out.
-	case len(toClient) > 0:
+	}
+	if d.Impact == candidate.ImpactResponse { // clients see the difference
+		return d, ""
+	}
+
+	// Only the upstream request differs. Unknown says why an effect on clients cannot be ruled out.
+	if len(toClient) > 0 {
 		d.Unknown = variesMessage
-	default:
+	} else {
 		d.Unknown = c.whyUndecided(live, cand)
 	}
 	return d, ""
@@ -163,13 +166,12 @@ func (c *comparison) varyingParts(live, cand *outcome) (toClient, toUpstream []s
 	}
 
 	for _, pair := range append(pairs, [2]*outcome{live, c.replayLive()}) {
-		a := pair[0]
-		b := pair[1]
-		if a.status != b.status || a.upstream != b.upstream {
+		first, repeated := pair[0], pair[1]
+		if first.status != repeated.status || first.upstream != repeated.upstream {
 			return nil, nil, false
 		}
-		toClient = append(toClient, clientParts(a, b)...)
-		toUpstream = append(toUpstream, upstreamParts(a, b)...)
+		toClient = append(toClient, clientParts(first, repeated)...)
+		toUpstream = append(toUpstream, upstreamParts(first, repeated)...)
 	}
 	return toClient, toUpstream, true
 }

@@ -27,9 +27,10 @@ func (req *Request) countAwaitedChanges(state *request.State, succeeded bool) {
 
 	// The request's own view has the services that hooks and steps have chosen, but not the route or its service.
 	routeView := req.candidate.Overlay.View(overlay.Baseline)
-	if m, called := req.cand.Match, state.CalledService(); called != "" {
+	if match, calledService := req.cand.Match, state.CalledService(); calledService != "" {
 		noHookRan := func(string) bool { return false }
-		routeView.RecordUse(m.UsedResources(noHookRan, called == m.Names().Service)...)
+		proxiedToOwnService := calledService == match.Names().Service
+		routeView.RecordUse(match.UsedResources(noHookRan, proxiedToOwnService)...)
 	}
 
 	var names []string
