@@ -14,7 +14,7 @@ const (
 // upstreamHealth maintains Caddy's metric of healthy upstreams. Caddy resets it whenever a reverse proxy is
 // provisioned, which leaves a gap until the others report again. Services change too often for that.
 type upstreamHealth struct {
-	gauge    *prometheus.GaugeVec // nil until find succeeds
+	gauge    *prometheus.GaugeVec // nil until findGauge succeeds
 	registry *prometheus.Registry // contains only the gauge
 }
 
@@ -76,7 +76,8 @@ func SaveHealth() (restore func()) {
 	}
 }
 
-// HealthCollector adds addresses to Caddy's metric of healthy upstreams, unless a reverse proxy reports them.
+// HealthCollector adds addresses to Caddy's metric of healthy upstreams, unless a reverse proxy reports them. The
+// function returns whether each address is healthy.
 type HealthCollector func() map[string]bool
 
 // Describe implements [prometheus.Collector]. Only a collector that describes nothing can share the name of another's

@@ -20,9 +20,10 @@ func (s *Set) TryCondition(when string) error {
 	return err
 }
 
-// Holds evaluates the condition of a route for one reading: a way in which an upstream may interpret the request.
-// repeats is the result of [condition.Condition.CountValueCombinations], by which the caller knows whether repeated
-// values allow further readings. It sets no placeholder, because the route may be a candidate's.
+// Holds evaluates the condition of a route for one reading: a way in which an upstream may interpret the request. For
+// example, with ?a=1&a=2 an upstream may use either value. repeats is the number of such combinations of repeated
+// values ([condition.Condition.CountValueCombinations]), which tells the caller whether there are further readings.
+// Holds sets no placeholder, because the route may be a candidate's.
 func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading) (holds bool, repeats int, err error) {
 	compiledChain := s.acquire(when)
 	defer s.release(compiledChain)

@@ -26,7 +26,7 @@ type arguments struct {
 // matchers lists Caddy's matchers that read nothing but the request.
 var matchers = map[string]struct {
 	example   string
-	min, max  int    // the number of strings, or 0 for a map
+	min, max  int    // how many strings it takes; both are 0 if it takes a map
 	liveInput string // see [Condition.LiveInput]
 	build     func(arguments) matcher
 }{

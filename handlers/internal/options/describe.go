@@ -38,7 +38,7 @@ func Describe(handler any) []policyinfo.Option {
 	return all
 }
 
-// typeName names a type as the reference does. The console chooses a form control by it.
+// typeName names a type as the reference documentation does. The web console chooses a form control by that name.
 func typeName(t reflect.Type) string {
 	switch t.String() {
 	case "caddy.Duration":

@@ -62,6 +62,7 @@ func (c *comparison) compare() {
 	}
 
 	exercised := c.exercisedChanges(result.live, result.cand)
+	// A hit in dgate/storage skips the code that computes the value, so also compare what happens without the values.
 	if result.undecided == "" {
 		for _, expiredResult := range c.replayWithExpiredStorage(result.cand.storageHits) {
 			result = moreSevere(result, expiredResult)
@@ -92,7 +93,7 @@ func (c *comparison) compare() {
 	if strings.Contains(result.Parts, responseBody) {
 		example.Body = diffBodies(result.live.body, result.cand.body, &c.state.secrets)
 	}
-	// Only a rehearsal that nobody attends needs to know which parts clients see.
+	// Only an unattended rehearsal needs to know which of the differing parts are visible to clients.
 	if !c.candidate.Record.Unattended {
 		result.ClientParts = ""
 	}
@@ -112,7 +113,8 @@ func (c *comparison) newRun() *rehearsal.Run {
 	return run
 }
 
-// judge returns the difference between two replays, or else why the request is undecided.
+// judge returns the difference between two replays. undecided is "" if that is conclusive, and otherwise says why it
+// is not.
 func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecided string) {
 	candCallsNoUpstream := cand.undecided == "" && cand.upstream == ""
 	if live.undecided != "" && candCallsNoUpstream && cand.status != c.status {
@@ -157,9 +159,10 @@ func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecid
 }
 
 // varyingParts replays the request again, and returns the parts that differ even without a change, as they do for a
-// counter in a module's variable. stable is false if the status or the upstream differs too.
+// counter in a module's variable. toClient are the parts that clients see, and toUpstream those of the upstream
+// request. stable is false if the status or the upstream differs too.
 func (c *comparison) varyingParts(live, cand *outcome) (toClient, toUpstream []string, stable bool) {
-	var pairs [][2]*outcome
+	var pairs [][2]*outcome // each has a replay and its repetition
 	bothRouted := c.live.Err == nil && c.cand.Err == nil
 	if bothRouted && c.live.Match.RunsScripts() && c.live.Match.SameCode(c.cand.Match) {
 		pairs = append(pairs, [2]*outcome{cand, c.replayCandidate(live)}) // the candidate's variables may vary too
@@ -203,11 +206,12 @@ func (c *comparison) exercisedChanges(live, cand *outcome) []int {
 	return view.UsedChangePositions()
 }
 
-// describeDifference describes how the candidate would handle a request differently. It ignores the parts named in
-// varying, which differ even between identical requests.
+// describeDifference describes how the candidate would handle a request differently. A part is a named piece of a
+// request or response, such as a header or the body. The parts named in varying are ignored, because they differ even
+// between identical requests.
 func describeDifference(live, cand *outcome, varying []string) (d candidate.Difference) {
 	d = candidate.Difference{Namespace: cmp.Or(live.Namespace, cand.Namespace), Route: live.Route, NewRoute: cand.Route}
-	if !cand.stopped { // it has run to the end, so its status is known
+	if !cand.stopped { // otherwise its status is unknown
 		d.Status = live.status
 		d.NewStatus = cand.status
 	}
@@ -240,7 +244,7 @@ func describeDifference(live, cand *outcome, varying []string) (d candidate.Diff
 		if cand.upstream == live.upstream {
 			names = append(names, slices.DeleteFunc(upstreamParts(live, cand), varies)...)
 		} else {
-			d.Status, d.NewStatus = 0, 0 // the other upstream decides the status
+			d.Status, d.NewStatus = 0, 0 // the response of a different upstream is unknown
 		}
 		d.Parts = strings.Join(names, ", ")
 	}
@@ -259,8 +263,9 @@ func clientParts(live, cand *outcome) (names []string) {
 	return append(names, live.deliveryParts.differingNames(cand.deliveryParts)...)
 }
 
-// upstreamParts names the differences in the upstream request and in settings. It exempts only what the gateway itself
-// changes in a request when a route gets its first hook on responses; see [responseForm].
+// upstreamParts names the differences in the upstream request and in settings. When a route gets its first hook on
+// responses, the gateway itself stops asking for encodings that hooks cannot read (see [responseForm]). That difference
+// does not count.
 func upstreamParts(live, cand *outcome) (names []string) {
 	if live.upstreamHead != nil && cand.upstreamHead != nil {
 		adapted := live.upstreamHead.Clone(live.upstreamHead.Context())

@@ -17,15 +17,16 @@ func (req *Request) wasRedirected(status int, state *request.State) bool {
 	return isRedirect && req.candidate.Record.Rules >= candidate.Rules2 && state.CalledService() != ""
 }
 
-// countAwaitedChanges counts the request for each change that it has tried and that the canary awaits: the canary needs
-// to see upstreams respond to those.
+// countAwaitedChanges counts a request of the canary for each awaited change that it has used. A change is awaited if
+// the canary must not be promoted until an upstream has responded to a request with that change.
 func (req *Request) countAwaitedChanges(state *request.State, succeeded bool) {
 	record := req.candidate.Record
 	if !req.open.InCanary || len(record.Awaited) == 0 {
 		return
 	}
 
-	// The request's own view has the services that hooks and steps have chosen, but not the route or its service.
+	// A view records which changes are used. req.view has the services that hooks and steps have chosen, but not the
+	// route or its service, so those are recorded in a second view.
 	routeView := req.candidate.Overlay.View(overlay.Baseline)
 	if match, calledService := req.cand.Match, state.CalledService(); calledService != "" {
 		noHookRan := func(string) bool { return false }

@@ -53,7 +53,8 @@ func PlaceFinder(ctx caddy.Context, handler caddyhttp.MiddlewareHandler) func() 
 	})
 }
 
-// FindPlaces returns the places of the selected handlers. One in a named route has a place for each invoke.
+// FindPlaces returns the places of the selected handlers. A handler in a named route has a place for each invoke
+// directive that runs the route.
 func FindPlaces(server *caddyhttp.Server, selects func(caddyhttp.MiddlewareHandler) bool) (places []Place) {
 	if server == nil {
 		return nil
@@ -125,8 +126,8 @@ func (t tree) locate(routes caddyhttp.RouteList, selects func(caddyhttp.Middlewa
 	return all
 }
 
-// extendedOutward takes a position inside one handler of one of the routes, and adds the handlers and routes that come
-// before and after that handler.
+// extendedOutward takes a position inside the handler routes[routeIndex].Handlers[handlerIndex], and returns it as seen
+// from routes: with the handlers and routes that come before and after that handler.
 func (p position) extendedOutward(routes caddyhttp.RouteList, routeIndex, handlerIndex int) position {
 	ownRoute := routes[routeIndex]
 	outer := position{
@@ -153,8 +154,8 @@ func (p position) extendedOutward(routes caddyhttp.RouteList, routeIndex, handle
 	if _, proxied := ownRoute.Handlers[handlerIndex].(*reverseproxy.Handler); proxied {
 		handlerIndex++
 	}
-	// The earlier routes end with this one, cut off before the handler. A subroute in its place holds the earlier
-	// routes of the inner level.
+	// The last of the earlier routes is a copy of ownRoute, cut off before the handler. A subroute takes the handler's
+	// place, and holds the earlier routes from inside it.
 	ownRoute.Handlers = append(slices.Clone(ownRoute.Handlers[:handlerIndex]), &caddyhttp.Subroute{Routes: p.earlier})
 	outer.earlier = append(outer.earlier, ownRoute)
 	return outer
