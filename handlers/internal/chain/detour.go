@@ -94,13 +94,13 @@ func (s *Set) resumeChain(
 	}
 
 	m.UseServiceModules(r.Context())
-	c := s.acquireOnDemand(m.Chain())
-	defer s.release(c)
-	if c.err != nil {
-		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
+	compiledChain := s.acquireOnDemand(m.Chain())
+	defer s.release(compiledChain)
+	if compiledChain.err != nil {
+		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: compiledChain.err}
 	}
 
-	run := s.newRun(c, m, state, last)
+	run := s.newRun(compiledChain, m, state, last)
 	run.chain.Edits = previous.chain.Edits
 	run.clientHeaders = previous.clientHeaders
 	run.reservedHeaders = previous.reservedHeaders
@@ -109,27 +109,27 @@ func (s *Set) resumeChain(
 	state.Chain = &run.chain
 
 	capturesUnset := previous.compiled == nil || !previous.readsCaptures
-	if when := m.Chain().Captures; when != nil && c.readsCaptures && capturesUnset {
-		s.setCaptures(when, r)
+	if condition := m.Chain().Captures; condition != nil && compiledChain.readsCaptures && capturesUnset {
+		s.setCaptures(condition, r)
 	}
 
 	// Skip the steps that have run, and remove forged identity headers as a new run does. The headers of the steps
 	// common to both chains stay: they were removed at the start, so any value by now comes from a step.
 	var commonHeaders []string
 	entry := &run.links[0]
-	for _, st := range c.steps {
-		if st.index <= lastDone {
-			entry.resumeAt = max(entry.resumeAt, int16(st.next))
+	for _, step := range compiledChain.steps {
+		if step.index <= lastDone {
+			entry.resumeAt = max(entry.resumeAt, int16(step.next))
 		}
-		if st.index < m.Chain().Common {
-			for _, name := range st.traits.IdentityHeaders {
+		if step.index < m.Chain().Common {
+			for _, name := range step.traits.IdentityHeaders {
 				commonHeaders = append(commonHeaders, http.CanonicalHeaderKey(name))
 			}
 		}
 	}
 
-	m.DropIdentityHeaders(r.Header, slices.Concat(c.credentials.Headers, commonHeaders))
-	for _, name := range c.identityHeaders {
+	m.DropIdentityHeaders(r.Header, slices.Concat(compiledChain.credentials.Headers, commonHeaders))
+	for _, name := range compiledChain.identityHeaders {
 		if !slices.Contains(commonHeaders, name) {
 			delete(r.Header, name)
 		}

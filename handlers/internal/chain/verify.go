@@ -56,13 +56,13 @@ func (s *Set) Verify(m gateway.Match, w http.ResponseWriter, r *http.Request, ne
 func (s *Set) verifyForRoute(
 	other *gateway.Route, m gateway.Match, w http.ResponseWriter, r *http.Request, identity http.Header,
 ) (passed bool, err error) {
-	c := s.acquire(other.Chain)
-	defer s.release(c)
-	if c.err != nil {
-		return false, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
+	otherChain := s.acquire(other.Chain)
+	defer s.release(otherChain)
+	if otherChain.err != nil {
+		return false, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: otherChain.err}
 	}
 	// An ambiguous header carries a credential on its way in, and the identity afterward.
-	if c.ambiguousHeaders != nil { // the route's own steps may need the credential in such a header
+	if otherChain.ambiguousHeaders != nil { // the route's own steps may need the credential in such a header
 		return false, m.Routing.Ambiguity.Err
 	}
 
@@ -73,12 +73,12 @@ func (s *Set) verifyForRoute(
 	chain := &request.Chain{
 		Source: other.Chain,
 		Match:  gateway.Match{Route: other, Routing: router.Match{Route: other.Route, Path: m.Routing.Path}},
-		Params: &c.params,
+		Params: &otherChain.params,
 	}
-	s.prepareRequest(c, chain, request.StateOf(detached), detached)
+	s.prepareRequest(otherChain, chain, request.StateOf(detached), detached)
 
 	var handler caddyhttp.Handler = caddyhttp.HandlerFunc(func(_ http.ResponseWriter, verified *http.Request) error {
-		for _, name := range c.identityHeaders {
+		for _, name := range otherChain.identityHeaders {
 			if identity[name] == nil {
 				identity[name] = verified.Header[name]
 			}
@@ -90,22 +90,22 @@ func (s *Set) verifyForRoute(
 
 	// Wrap the final handler in the steps, from the last to the first.
 	limitFollows := false
-	for _, st := range slices.Backward(c.steps) {
-		missing := m.Route == nil || !m.Route.HasStepOf(other.Route, st.index)
-		if !st.traits.RunsOnCopy {
+	for _, step := range slices.Backward(otherChain.steps) {
+		missing := m.Route == nil || !m.Route.HasStepOf(other.Route, step.index)
+		if !step.traits.RunsOnCopy {
 			continue
 		}
 		// Authentication that the matched route runs too is still needed here before a limit, which may count by user.
-		identifiesForLimit := limitFollows && st.when == nil && st.traits.Identifies
+		identifiesForLimit := limitFollows && step.when == nil && step.traits.Identifies
 		if needed := missing || identifiesForLimit; !needed {
 			continue
 		}
 
-		limitFollows = limitFollows || st.traits.Limits
+		limitFollows = limitFollows || step.traits.Limits
 		next := handler
 		handler = caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-			request.StateOf(r).EnterStep(chain, st.index)
-			return st.handler.ServeHTTP(w, r, next)
+			request.StateOf(r).EnterStep(chain, step.index)
+			return step.handler.ServeHTTP(w, r, next)
 		})
 	}
 

@@ -100,12 +100,12 @@ func (t *transports) poolFor(key upstream.TransportKey) (*connPool, error) {
 		return nil, err
 	}
 
-	pings := &http.HTTP2Config{SendPingTimeout: t.pingAfter, PingTimeout: t.pingAfter}
+	http2Config := &http.HTTP2Config{SendPingTimeout: t.pingAfter, PingTimeout: t.pingAfter}
 	if key.GRPC {
-		pings.SendPingTimeout = pingGRPCAfter
+		http2Config.SendPingTimeout = pingGRPCAfter
 	}
 	t.byKey[key] = pool
-	pool.fallback.Transport.HTTP2 = pings
+	pool.fallback.Transport.HTTP2 = http2Config
 
 	// Pools are renewed so that host names (Named) are resolved again, and so that the pool of a replaced certificate
 	// goes away. For gRPC, see pingGRPCAfter. A pool with a limit on its connections is never renewed, because the old
@@ -144,69 +144,69 @@ func (t *transports) close() {
 func newConnPool(
 	ctx caddy.Context, base json.RawMessage, key upstream.TransportKey, filter egress.Filter,
 ) (*connPool, error) {
-	off := false
-	rt := &reverseproxy.HTTPTransport{
+	compression := false
+	transport := &reverseproxy.HTTPTransport{
 		DialTimeout: caddy.Duration(cmp.Or(key.ConnectTimeout, connectTimeout)),
-		Compression: &off, // the client and the upstream negotiate the encoding
+		Compression: &compression, // the client and the upstream negotiate the encoding
 		KeepAlive:   &reverseproxy.KeepAlive{MaxIdleConnsPerHost: maxIdleConns},
 		TLS:         &reverseproxy.TLSConfig{InsecureSkipVerify: key.SkipVerify, ServerName: key.ServerName},
 	}
 	if base != nil {
-		if err := json.Unmarshal(base, rt); err != nil {
+		if err := json.Unmarshal(base, transport); err != nil {
 			return nil, fmt.Errorf("transport: %w", err)
 		}
 	}
 
 	if !key.TLS {
-		rt.TLS = nil
-	} else if rt.TLS != nil && rt.TLS.HandshakeTimeout == 0 {
-		rt.TLS.HandshakeTimeout = rt.DialTimeout
+		transport.TLS = nil
+	} else if transport.TLS != nil && transport.TLS.HandshakeTimeout == 0 {
+		transport.TLS.HandshakeTimeout = transport.DialTimeout
 	}
 
 	// Choose the HTTP versions. Those in base take precedence over key.HTTP2, except for a health check that chooses
 	// its own protocol (OwnScheme). An upgrade, as to a WebSocket, uses HTTP/1.1 if that is allowed.
 	if key.OwnScheme {
-		rt.Versions = nil
+		transport.Versions = nil
 	}
-	http2 := key.HTTP2 && rt.Versions == nil
-	if http2 && !key.TLS {
-		rt.Versions = []string{"h2c"}
+	forceHTTP2 := key.HTTP2 && transport.Versions == nil
+	if forceHTTP2 && !key.TLS {
+		transport.Versions = []string{"h2c"}
 	}
-	allowsHTTP1 := !http2 && (rt.Versions == nil || slices.Contains(rt.Versions, "1.1"))
+	allowsHTTP1 := !forceHTTP2 && (transport.Versions == nil || slices.Contains(transport.Versions, "1.1"))
 	if key.Upgrade && allowsHTTP1 {
-		rt.Versions = []string{"1.1"}
+		transport.Versions = []string{"1.1"}
 	}
 
-	if err := rt.Provision(ctx); err != nil {
+	if err := transport.Provision(ctx); err != nil {
 		return nil, fmt.Errorf("transport: %w", err)
 	}
 
-	egress.Protect(rt.Transport, filter, key.Scripted)
+	egress.Protect(transport.Transport, filter, key.Scripted)
 	if key.Socket != "" {
-		egress.UseSocket(rt.Transport, filter, key.Socket)
+		egress.UseSocket(transport.Transport, filter, key.Socket)
 	}
 
-	customizesTLS := key.TLS && (http2 || key.Certificate != nil || key.AltNames != "")
-	if customizesTLS && rt.Transport.TLSClientConfig == nil {
-		rt.Transport.TLSClientConfig = new(tls.Config)
+	customizesTLS := key.TLS && (forceHTTP2 || key.Certificate != nil || key.AltNames != "")
+	if customizesTLS && transport.Transport.TLSClientConfig == nil {
+		transport.Transport.TLSClientConfig = new(tls.Config)
 	}
 	// The certificate is sent even if the upstream asks for other authorities, because its error is then more useful.
 	if key.Certificate != nil {
-		rt.Transport.TLSClientConfig.GetClientCertificate = func(
+		transport.Transport.TLSClientConfig.GetClientCertificate = func(
 			*tls.CertificateRequestInfo,
 		) (*tls.Certificate, error) {
 			return key.Certificate, nil
 		}
 	}
 	if key.TLS && key.AltNames != "" {
-		requireAltName(rt.Transport.TLSClientConfig, strings.Split(key.AltNames, " "))
+		requireAltName(transport.Transport.TLSClientConfig, strings.Split(key.AltNames, " "))
 	}
-	if http2 && key.TLS {
-		rt.Transport.Protocols = new(http.Protocols)
-		rt.Transport.Protocols.SetHTTP2(true)
-		rt.Transport.TLSClientConfig.NextProtos = []string{"h2"}
+	if forceHTTP2 && key.TLS {
+		transport.Transport.Protocols = new(http.Protocols)
+		transport.Transport.Protocols.SetHTTP2(true)
+		transport.Transport.TLSClientConfig.NextProtos = []string{"h2"}
 	}
-	return &connPool{Transport: newHTTP1(rt), fallback: rt}, nil
+	return &connPool{Transport: newHTTP1(transport), fallback: transport}, nil
 }
 
 // newHTTP1 returns an HTTP/1.1 transport with the settings of fallback, which gets the requests that it does not

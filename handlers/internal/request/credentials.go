@@ -54,8 +54,8 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 	service := cmp.Or(StateOf(r).Extra().target, e.RouteService, new(resource.Service))
 	serviceHasCredential := service.Credential != nil || (e.RouteService != nil && e.RouteService.Credential != nil)
 	gatewayCredentials := e.gatewayCredentials(StateOf(r), user)
-	mustWithhold := func(name, value string, known []string) bool {
-		return (serviceHasCredential && isCredentialName(name, known)) ||
+	mustWithhold := func(name, value string, knownNames []string) bool {
+		return (serviceHasCredential && isCredentialName(name, knownNames)) ||
 			slices.ContainsFunc(
 				gatewayCredentials,
 				func(credential string) bool { return strings.Contains(value, credential) },
@@ -64,10 +64,10 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 
 	r.Header = r.Header.Clone()
 	e.withholdCookies(r.Header, service)
-	for name, sent := range e.Sent {
+	for name, clientValues := range e.Sent {
 		value := r.Header.Get(name)
 		// A header stays if a step has replaced the client's value.
-		if !slices.Contains(sent, value) || !mustWithhold(name, value, e.Credentials.Headers) {
+		if !slices.Contains(clientValues, value) || !mustWithhold(name, value, e.Credentials.Headers) {
 			continue
 		}
 
@@ -79,14 +79,14 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 	}
 
 	if e.SentQuery != "" {
-		sent, _ := url.ParseQuery(e.SentQuery) // a malformed pair has no usable key
+		clientParams, _ := url.ParseQuery(e.SentQuery) // a malformed pair has no usable key
 		r.URL = new(*r.URL)
 		pairs := slices.DeleteFunc(strings.Split(r.URL.RawQuery, "&"), func(pair string) bool {
 			name, value, _ := strings.Cut(pair, "=")
 			name, _ = url.QueryUnescape(name)
 			value, _ = url.QueryUnescape(value)
 			// Remove a parameter if it has the client's value, or if the client has repeated it.
-			return mustWithhold(name, value, e.Credentials.Params) && (sent.Get(name) == value || len(sent[name]) > 1)
+			return mustWithhold(name, value, e.Credentials.Params) && (clientParams.Get(name) == value || len(clientParams[name]) > 1)
 		})
 		r.URL.RawQuery = strings.Join(pairs, "&")
 	}
@@ -125,16 +125,16 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 	for selection.Exists() && selection.Get("policy").Str != "cookie" {
 		selection = selection.Get("fallback")
 	}
-	var sticky []string
+	var stickyNames []string
 	if name := selection.Get("name").Str; selection.Exists() {
-		sticky = []string{cmp.Or(name, service.StickyCookie()), cmp.Or(name, resource.SharedCookie)}
+		stickyNames = []string{cmp.Or(name, service.StickyCookie()), cmp.Or(name, resource.SharedCookie)}
 	}
 
 	withheld := map[string]bool{"": true} // by name=value; empty pairs are dropped too
 	for _, pair := range pairs(e.Sent) {
 		pair = strings.TrimSpace(pair)
 		name, _, _ := strings.Cut(pair, "=")
-		withheld[pair] = !slices.Contains(sticky, name)
+		withheld[pair] = !slices.Contains(stickyNames, name)
 	}
 
 	remaining := slices.DeleteFunc(pairs(h), func(pair string) bool { return withheld[strings.TrimSpace(pair)] })
