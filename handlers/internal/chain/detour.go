@@ -128,6 +128,8 @@ func (s *Set) resumeChain(
 		}
 	}
 
+	// Remove identity headers that the client may have forged, as a new run does. Those of the shared steps stay: they
+	// were removed at the start of the first run, so any value that they have now comes from a step.
 	m.DropIdentityHeaders(r.Header, slices.Concat(compiledChain.credentials.Headers, commonHeaders))
 	for _, name := range compiledChain.identityHeaders {
 		if !slices.Contains(commonHeaders, name) {

@@ -61,8 +61,9 @@ func (s *Set) verifyForRoute(
 	if otherChain.err != nil {
 		return false, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: otherChain.err}
 	}
-	// An ambiguous header carries a credential on its way in, and the identity afterward.
-	if otherChain.ambiguousHeaders != nil { // the route's own steps may need the credential in such a header
+	// A dual-use header carries a credential on its way in, and the identity afterward. It cannot be overwritten here,
+	// because the matched route's own steps may need the credential.
+	if otherChain.ambiguousHeaders != nil {
 		return false, m.Routing.Ambiguity.Err
 	}
 

@@ -88,7 +88,7 @@ func filterProxy(proxy proxyFunc, filter Filter, chosenByScript bool) proxyFunc 
 		}
 
 		if needsAddress := !knowsPorts || ports.NeedsAddress(portOf(r.URL), chosenByScript); needsAddress {
-			return nil, err // err is nil: no proxy
+			return nil, nil // connect directly, so that filterDial sees the address
 		}
 
 		if r.URL.Scheme == "http" && (proxyURL.Scheme == "http" || proxyURL.Scheme == "https") {

@@ -181,7 +181,8 @@ func newConnPool(
 		return nil, fmt.Errorf("transport: %w", err)
 	}
 
-	egress.Protect(transport.Transport, filter, key.Scripted)
+	chosenByScript := key.Scripted
+	egress.Protect(transport.Transport, filter, chosenByScript)
 	if key.Socket != "" {
 		egress.UseSocket(transport.Transport, filter, key.Socket)
 	}

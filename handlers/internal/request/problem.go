@@ -90,7 +90,7 @@ func WriteProblem(w http.ResponseWriter, r *http.Request, status int) {
 		Status  int    `json:"status"`
 		Title   string `json:"title"`
 		Message string `json:"message"`
-	}{status, cmp.Or(http.StatusText(status), "Error"), message})
+	}{Status: status, Title: cmp.Or(http.StatusText(status), "Error"), Message: message})
 
 	h.Set("Content-Type", "application/problem+json")
 	w.WriteHeader(status)
