@@ -12,11 +12,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// When fetchUpstream chooses a service, the request moves to the chain that its route would have with that service.
-// Both chains begin with the same steps, so it continues there after the one that has chosen. The steps of the route's
-// own service are left out, unless the choice is made by one of them, or by the module that follows them.
+// A chain is the list of steps for a route with one service. When the hook fetchUpstream chooses another service, the
+// request moves to the chain that its route would have with that service. This is called a detour. Both chains begin
+// with the same steps, so the request continues in the new chain after the step that made the choice. The steps of the
+// route's own service are skipped, unless one of them, or the module that follows them, made the choice.
 
-// maxDetours ends a request whose services choose each other.
+// maxDetours limits how often a request may change its service, so that services cannot choose each other forever.
 const maxDetours = 10
 
 // End is the handler that follows the steps of a route.
@@ -54,7 +55,7 @@ func (e *End) ServeService(m gateway.Match, w http.ResponseWriter, r *http.Reque
 
 // hookChoseOtherService reports whether a hook has chosen a service other than the one that this chain belongs to.
 func (l *link) hookChoseOtherService(state *request.State) bool {
-	if !l.chain.Source.Open { // no hook of the route can choose a service
+	if !l.chain.Source.Open {
 		return false
 	}
 	service := state.Script.Decisions().Service
@@ -81,8 +82,8 @@ func (l *link) continueInChosenChain(lastDone int, w http.ResponseWriter, r *htt
 	return l.set.resumeChain(m, l.run, lastDone, w, r, l.last)
 }
 
-// resumeChain is like Serve, for a request that has already passed the steps up to the index lastDone in the run
-// previous.
+// resumeChain is like Serve, but for a request that has already passed some steps in another chain. previous is its
+// run through that chain, and lastDone is the index of the last step that it has passed. last follows the final step.
 func (s *Set) resumeChain(
 	m gateway.Match, previous *run, lastDone int, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler,
 ) error {
@@ -93,7 +94,7 @@ func (s *Set) resumeChain(
 		return last.ServeHTTP(w, r)
 	}
 
-	m.UseServiceModules(r.Context())
+	m.UseServiceModules(r.Context()) // tells a canary or rehearsal that the request uses these modules
 	compiledChain := s.acquireOnDemand(m.Chain())
 	defer s.release(compiledChain)
 	if compiledChain.err != nil {
@@ -108,13 +109,14 @@ func (s *Set) resumeChain(
 	run.detours = previous.detours + 1
 	state.Chain = &run.chain
 
+	// Set the placeholders {re.*} from the route's regular expressions, unless the previous chain has needed them too.
 	capturesUnset := previous.compiled == nil || !previous.readsCaptures
 	if condition := m.Chain().Captures; condition != nil && compiledChain.readsCaptures && capturesUnset {
 		s.setCaptures(condition, r)
 	}
 
-	// Skip the steps that have run, and remove forged identity headers as a new run does. The headers of the steps
-	// common to both chains stay: they were removed at the start, so any value by now comes from a step.
+	// Find the position after the steps that have run, and collect the identity headers of the steps that both chains
+	// share.
 	var commonHeaders []string
 	entry := &run.links[0]
 	for _, step := range compiledChain.steps {
@@ -138,7 +140,8 @@ func (s *Set) resumeChain(
 	}
 
 	run.saveClientRequest(state, r)
-	// The copy of the client's headers has only just been made, and must not include those that steps have set.
+	// If the previous run had no copy of the client's headers, any copy was made just now. Remove from it the headers
+	// that the shared steps have set.
 	if previous.clientHeaders == nil {
 		for _, name := range commonHeaders {
 			delete(run.clientHeaders, name)

@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// preferAmbiguityError returns ambiguity instead of a guard's 401 or 403, if the guard has run only because of another
-// reading of the path. Otherwise ambiguity is nil, and it returns rejection.
+// preferAmbiguityError chooses the error for a request that a step has rejected. ambiguity is non-nil if the step ran
+// only because the path can also be read as that of another route. It then replaces a 401 or 403.
 func preferAmbiguityError(rejection, ambiguity error) error {
 	status := request.StatusOf(rejection)
 	if ambiguity != nil && (status == http.StatusUnauthorized || status == http.StatusForbidden) {
@@ -23,9 +23,9 @@ func preferAmbiguityError(rejection, ambiguity error) error {
 	return rejection
 }
 
-// Verify handles a request whose path an upstream may read as that of other routes. It passes the request to next only
-// if it satisfies the steps of those routes that its own route lacks. The match may have no route. The steps run on a
-// copy, so the request gets nothing from them but their identity headers.
+// Verify handles a request with an ambiguous path: an upstream might interpret it as the path of other routes. The
+// request must satisfy the steps of those routes that its own route lacks, and only then is it passed to next. m.Route
+// may be nil. The steps run on a copy of the request, so the original gains only their identity headers.
 func (s *Set) Verify(m gateway.Match, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	ambiguity := m.Routing.Ambiguity
 	if len(ambiguity.Routes) == 0 {
@@ -50,9 +50,9 @@ func (s *Set) Verify(m gateway.Match, w http.ResponseWriter, r *http.Request, ne
 	return next.ServeHTTP(w, r)
 }
 
-// verifyForRoute does the work of Verify for one other route. It runs the missing steps regardless of their conditions.
-// Ahead of a limit it also runs the authentication steps, because the limit may count by user. It adds the identity
-// headers that the request should get to identity.
+// verifyForRoute does the work of Verify for one other route. It runs the steps of that route that the matched route
+// lacks, regardless of their conditions, and adds the identity headers that they set to identity. passed is false if a
+// step rejects the request: it has then either returned err or written a response.
 func (s *Set) verifyForRoute(
 	other *gateway.Route, m gateway.Match, w http.ResponseWriter, r *http.Request, identity http.Header,
 ) (passed bool, err error) {
@@ -67,8 +67,8 @@ func (s *Set) verifyForRoute(
 		return false, m.Routing.Ambiguity.Err
 	}
 
-	// The steps run on a copy of the request. Without cancellation, the copy reads the placeholders of r at once,
-	// instead of when r has ended.
+	// The steps run on a copy of the request. Given a request whose context cannot be canceled, Detach copies its
+	// placeholders at once, instead of when the request ends.
 	detached := request.Detach(r.Context(), r.WithContext(context.WithoutCancel(r.Context())), w)
 	request.StateOf(detached).Names = other.Names
 	chain := &request.Chain{
@@ -78,13 +78,14 @@ func (s *Set) verifyForRoute(
 	}
 	s.prepareRequest(otherChain, chain, request.StateOf(detached), detached)
 
+	// This final handler is reached only if all steps admit the request.
 	var handler caddyhttp.Handler = caddyhttp.HandlerFunc(func(_ http.ResponseWriter, verified *http.Request) error {
 		for _, name := range otherChain.identityHeaders {
 			if identity[name] == nil {
 				identity[name] = verified.Header[name]
 			}
 		}
-		request.StateOf(r).Counted = request.StateOf(verified).Counted // so that a named limit counts it once
+		request.StateOf(r).Counted = request.StateOf(verified).Counted // so that a shared limit counts it once
 		passed = true
 		return nil
 	})
@@ -96,7 +97,8 @@ func (s *Set) verifyForRoute(
 		if !step.traits.RunsOnCopy {
 			continue
 		}
-		// Authentication that the matched route runs too is still needed here before a limit, which may count by user.
+		// A limit may count by user, so the authentication steps before it must run, even if the matched route has them
+		// too.
 		identifiesForLimit := limitFollows && step.when == nil && step.traits.Identifies
 		if needed := missing || identifiesForLimit; !needed {
 			continue

@@ -53,7 +53,8 @@ type dialFunc = func(ctx context.Context, network, address string) (net.Conn, er
 
 // filterDial checks the remote address of each established connection, so DNS cannot bypass the filter.
 func filterDial(dial dialFunc, filter Filter, chosenByScript bool) dialFunc {
-	// Both methods return an error for an address that they reject.
+	// Forbidden applies to any upstream, and the stricter Allowed to one that a script chose. Despite their names, both
+	// return an error for an address that they reject.
 	check := filter.Forbidden
 	if chosenByScript {
 		check = filter.Allowed
@@ -92,7 +93,8 @@ func filterProxy(proxy proxyFunc, filter Filter, chosenByScript bool) proxyFunc 
 		}
 
 		if r.URL.Scheme == "http" && (proxyURL.Scheme == "http" || proxyURL.Scheme == "https") {
-			// net/http would build the request target from the Host header, which may be the client's.
+			// For plain HTTP, net/http would build the target that it sends to the proxy from the Host header, which
+			// the client may control. Setting Opaque fixes the target.
 			target := *r.URL
 			target.Opaque = "//" + target.Host + target.EscapedPath()
 			r.URL = &target

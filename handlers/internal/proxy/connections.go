@@ -107,9 +107,9 @@ func (t *transports) poolFor(key upstream.TransportKey) (*connPool, error) {
 	t.byKey[key] = pool
 	pool.fallback.Transport.HTTP2 = http2Config
 
-	// Pools are renewed so that host names (Named) are resolved again, and so that the pool of a replaced certificate
-	// goes away. For gRPC, see pingGRPCAfter. A pool with a limit on its connections is never renewed, because the old
-	// and the new one together could exceed the limit.
+	// A pool is replaced after a while if it dials a host name (key.Named), which must be resolved again, or if it has
+	// a client certificate, which may have been replaced. For gRPC, see pingGRPCAfter. A pool with a connection limit
+	// is never replaced, because the old and the new pool together could exceed the limit.
 	needsRenewal := key.Named || key.GRPC || key.Certificate != nil
 	if needsRenewal && pool.fallback.MaxConnsPerHost == 0 {
 		time.AfterFunc(t.dnsRefresh, func() { t.retirePool(key, pool, cancel) })
@@ -163,8 +163,8 @@ func newConnPool(
 		transport.TLS.HandshakeTimeout = transport.DialTimeout
 	}
 
-	// Choose the HTTP versions. Those in base take precedence over key.HTTP2, except for a health check that chooses
-	// its own protocol (OwnScheme). An upgrade, as to a WebSocket, uses HTTP/1.1 if that is allowed.
+	// Choose the HTTP versions. The versions in base take precedence over key.HTTP2, but are ignored for a health check
+	// that chooses its own protocol (key.OwnScheme). An upgrade, as to a WebSocket, uses HTTP/1.1 if that is allowed.
 	if key.OwnScheme {
 		transport.Versions = nil
 	}
@@ -191,7 +191,8 @@ func newConnPool(
 	if customizesTLS && transport.Transport.TLSClientConfig == nil {
 		transport.Transport.TLSClientConfig = new(tls.Config)
 	}
-	// The certificate is sent even if the upstream asks for other authorities, because its error is then more useful.
+	// Send the client certificate even if the upstream asks for one from another CA, because the upstream's error is
+	// then more useful.
 	if key.Certificate != nil {
 		transport.Transport.TLSClientConfig.GetClientCertificate = func(
 			*tls.CertificateRequestInfo,

@@ -24,12 +24,12 @@ func (p *Proxy) Scripted() upstream.Forwarder { return scriptForwarder{p} }
 // inProcessAddr is the remote address of a request from this process. As for a Unix socket, X-Forwarded-For omits it.
 const inProcessAddr = "@"
 
-// prepareScriptRequest gives r the context that Caddy's proxy and transport expect. A mirrored request keeps its
-// client. w is nil on the fast path.
+// prepareScriptRequest gives r the context that Caddy's proxy and transport expect. A request that mirrors a client's
+// request keeps that client's address. w is nil for [scriptForwarder.Send], which bypasses Caddy's proxy.
 func prepareScriptRequest(w http.ResponseWriter, r *http.Request) *http.Request {
 	r.RemoteAddr = cmp.Or(r.RemoteAddr, inProcessAddr)
 	r.Host = cmp.Or(r.Host, r.URL.Host)
-	if r.ProtoMajor == 0 { // as after a redirect
+	if r.ProtoMajor == 0 { // net/http leaves it unset when it follows a redirect
 		r.Proto = "HTTP/1.1"
 		r.ProtoMajor = 1
 		r.ProtoMinor = 1
@@ -65,8 +65,8 @@ func (s scriptForwarder) CanSend(r *http.Request) bool {
 	return onlyReads && bodyless && s.fastPath.supports(r)
 }
 
-// Send implements [upstream.Sender] with the fast path. After a success, it calls done once the body is closed or the
-// request's context ends.
+// Send implements [upstream.Sender]. It sends r directly, without Caddy's proxy. After a success, it calls done once
+// the body is closed or the request's context ends.
 func (s scriptForwarder) Send(r *http.Request, done func()) (*http.Response, error) {
 	r = prepareScriptRequest(nil, r)
 	r.Header = UpstreamHeader(r)
@@ -96,7 +96,8 @@ func (s scriptForwarder) Probe(
 	err = s.withServiceProxy(service, func(proxy *serviceProxy) error {
 		pool, err := proxy.transports.poolFor(key)
 
-		// A check gets a pool of its own if it closes its connection, or if the service's pool has a connection limit.
+		// A health check gets a pool of its own (key.Check) if it closes its connection, or if the service's pool has a
+		// connection limit.
 		key.Check = err == nil && (r.Close || pool.fallback.MaxConnsPerHost > 0)
 		if key.Check {
 			pool, err = proxy.transports.poolFor(key)

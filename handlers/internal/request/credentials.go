@@ -44,13 +44,14 @@ func hasAnySuffix(name string, suffixes []string) bool {
 	return slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
 }
 
-// WithholdCredentials removes the client's credentials from a request that is about to be proxied, and leaves what
-// steps and hooks have set. If neither the chosen service nor the route's has a credential, clients bring their own
-// keys for the provider, so only the credential for the gateway is removed.
+// WithholdCredentials removes the client's credentials from a request that is about to be proxied to the provider of a
+// language model. Values that steps and hooks have set stay. If neither the chosen service nor the route's service has
+// a credential, clients bring their own keys for the provider, so only their credentials for the gateway are removed.
 //
 // user is the ID of the authenticated user, or "". The header and the URL of r are replaced with copies.
 func (e *Extra) WithholdCredentials(r *http.Request, user string) {
-	// The detached request of a cache has no target, and a route whose script chooses a URL may have no service.
+	// targetService is nil for a request that a cache has detached from its client. RouteService may be nil if a script
+	// chooses the URL.
 	service := cmp.Or(StateOf(r).Extra().target, e.RouteService, new(resource.Service))
 	serviceHasCredential := service.Credential != nil || (e.RouteService != nil && e.RouteService.Credential != nil)
 	gatewayCredentials := e.gatewayCredentials(StateOf(r), user)
@@ -71,7 +72,7 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 			continue
 		}
 
-		// A step may have chosen the same account as the client.
+		// A header that selects an account also stays if a script has set it, even to the value that the client sent.
 		chosenByStep := hasAnySuffix(name, accountSuffixes) && StateOf(r).Script.HasSetHeader(name, value)
 		if !chosenByStep {
 			r.Header.Del(name)
@@ -127,6 +128,7 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 	}
 	var stickyNames []string
 	if name := selection.Get("name").Str; selection.Exists() {
+		// Unless the policy names the cookie, both the service's default name and Caddy's count.
 		stickyNames = []string{cmp.Or(name, service.StickyCookie()), cmp.Or(name, resource.SharedCookie)}
 	}
 

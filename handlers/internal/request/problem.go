@@ -65,7 +65,7 @@ func prepareProblem(h http.Header, status int) string {
 	for _, name := range [...]string{
 		"Content-Length", "Content-Encoding", "Content-Range", "Etag", "Last-Modified", "Expires", "Cdn-Cache-Control",
 	} {
-		delete(h, name) // a step has set it for another response
+		delete(h, name) // a step may have set it for the response that this error replaces
 	}
 	h.Set("Cache-Control", "no-store")
 	return cmp.Or(problems[status].message, "The request failed.")
