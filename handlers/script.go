@@ -189,8 +189,8 @@ func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 		next = request.Repeatable(r, next)
 	}
 
-	client := request.ClientIP(r)
-	err := h.site.Serve(w, r, client, &request.StateOf(r).Record, func(w http.ResponseWriter, r *http.Request) error {
+	clientIP := request.ClientIP(r)
+	err := h.site.Serve(w, r, clientIP, &request.StateOf(r).Record, func(w http.ResponseWriter, r *http.Request) error {
 		return request.AsStatusError(next.ServeHTTP(w, r))
 	})
 	if err != nil {

@@ -84,12 +84,12 @@ func Translate(in Input) Result {
 	t.indexGrants()
 	t.indexPolicies()
 
-	classes := t.acceptClasses()
+	isOurClass := t.acceptClasses()
 	var gateways []*gateway
 	for _, o := range oldestFirst[*gatewayv1.Gateway](t, "Gateway") {
 		g := t.newGateway(o)
-		isOurs, exists := classes[string(o.Spec.GatewayClassName)]
-		if isOurs || (!exists && g.outlivesClass()) {
+		isOurs, classExists := isOurClass[string(o.Spec.GatewayClassName)]
+		if isOurs || (!classExists && g.outlivesClass()) {
 			gateways = append(gateways, g)
 			t.parents[g.Ref] = g
 		}

@@ -176,15 +176,15 @@ func (in input) list(key string) []string {
 		return nil
 	}
 
-	name, ofUser := strings.CutPrefix(key, "http.auth.user.")
-	if claims := request.StateOf(in.r).Script.Identity.Claims; claims != nil && ofUser {
+	name, isUserField := strings.CutPrefix(key, "http.auth.user.")
+	if claims := request.StateOf(in.r).Script.Identity.Claims; claims != nil && isUserField {
 		// The claim is used only if the placeholder's value comes from it. The consumer of a key may take precedence.
 		if items := claims.Members(name); strings.Join(items, " ") == text || claims.OpaqueText(name) == text {
 			return items
 		}
 	}
 
-	if ofUser && name == "tags" {
+	if isUserField && name == "tags" {
 		return strings.Fields(text)
 	}
 	return []string{text}

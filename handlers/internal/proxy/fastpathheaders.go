@@ -100,15 +100,15 @@ func copyEndToEnd(to, from http.Header) {
 	// placeholders read.
 	copied := make([]string, 0, len(from))
 
-	var skip []string
+	var listedInConnection []string
 	for name := range request.ConnectionFields(from) {
 		if !strings.EqualFold(name, "Keep-Alive") { // the common case, which isHopByHop covers
-			skip = append(skip, http.CanonicalHeaderKey(name))
+			listedInConnection = append(listedInConnection, http.CanonicalHeaderKey(name))
 		}
 	}
 
 	for name, values := range from {
-		if isHopByHop(name) || slices.Contains(skip, name) {
+		if isHopByHop(name) || slices.Contains(listedInConnection, name) {
 			continue
 		}
 

@@ -89,21 +89,21 @@ func loadPolicy(ctx caddy.Context, lb *reverseproxy.LoadBalancing, service *reso
 		return selectionPolicy{Selector: new(reverseproxy.RoundRobinSelection)}, nil
 	}
 
-	var last policyOptions
-	_ = json.Unmarshal(lb.SelectionPolicyRaw, &last) // loading reports errors
-	for last.Fallback != nil {
-		last = *last.Fallback
+	var lastFallback policyOptions
+	_ = json.Unmarshal(lb.SelectionPolicyRaw, &lastFallback) // loading reports errors
+	for lastFallback.Fallback != nil {
+		lastFallback = *lastFallback.Fallback
 	}
 
-	named, cookie, err := nameCookiePolicies(lb.SelectionPolicyRaw, service)
+	namedPolicyJSON, cookieName, err := nameCookiePolicies(lb.SelectionPolicyRaw, service)
 	if err != nil {
 		return selectionPolicy{}, fmt.Errorf("reading load balancing selection policy: %w", err)
 	}
-	loaded, err := loadSelector(ctx, named)
+	loaded, err := loadSelector(ctx, namedPolicyJSON)
 	if err != nil {
 		return selectionPolicy{}, fmt.Errorf("loading load balancing selection policy: %w", err)
 	}
-	return selectionPolicy{Selector: loaded, lastFallback: last, cookieName: cookie}, nil
+	return selectionPolicy{Selector: loaded, lastFallback: lastFallback, cookieName: cookieName}, nil
 }
 
 // setsHeader reports whether ops add, set or replace the named header.
@@ -132,7 +132,7 @@ func setsHeader(ops *headers.HeaderOps, name string) bool {
 }
 
 // serve proxies a request, on the fast path f if possible. An error means that nothing was written to w.
-func (s *serviceProxy) serve(f *fastPath, w http.ResponseWriter, r *http.Request) error {
+func (s *serviceProxy) serve(fast *fastPath, w http.ResponseWriter, r *http.Request) error {
 	c := newCall(s.transports, w, r)
 	c.ref = s.acquire()
 	c.selector = s.selector.Load()
@@ -151,8 +151,8 @@ func (s *serviceProxy) serve(f *fastPath, w http.ResponseWriter, r *http.Request
 	}
 
 	c.responseBufferSize = s.responseBufferSize
-	if s.fastPathAllowed && f.acceptsClientRequest(r) {
-		return f.forward(c)
+	if s.fastPathAllowed && fast.acceptsClientRequest(r) {
+		return fast.forward(c)
 	}
 	return c.serveWith(s.handler, r)
 }
