@@ -177,15 +177,16 @@ func (h *Script) Cleanup() error {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.Normalize(r)
-	// true: scripts run for this request. upload is nil if the body needs no guarding; ReplaceIfBodyTimeout accepts
-	// that.
-	upload := request.GuardUpload(w, r, true)
+	// upload is nil if the body needs no guarding. ReplaceIfBodyTimeout below accepts a nil receiver.
+	const runsModules = true
+	upload := request.GuardUpload(w, r, runsModules)
 	if upload != nil {
 		w = upload
 		defer upload.End()
 	}
 
-	if httpmsg.MayGetPartialResponse(r) { // responseModifier may need the whole response as well
+	// If the response is partial, responseModifier may need the whole one too, so next may be called more than once.
+	if httpmsg.MayGetPartialResponse(r) {
 		next = request.Repeatable(r, next)
 	}
 

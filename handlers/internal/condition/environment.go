@@ -43,7 +43,7 @@ type Compiler struct {
 
 // NewCompiler returns a compiler that builds its environment for the first condition.
 func NewCompiler(ctx caddy.Context) *Compiler {
-	return &Compiler{ctx, sync.OnceValues(func() (*cel.Env, error) { return newEnvironment(ctx) })}
+	return &Compiler{ctx: ctx, env: sync.OnceValues(func() (*cel.Env, error) { return newEnvironment(ctx) })}
 }
 
 // newEnvironment declares the request variable, the functions that read placeholders, and the matchers.
@@ -63,11 +63,16 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 
 	opts := []cel.EnvOption{cel.Variable(requestVar, requestType())}
 
-	// The readers of single values differ in what they return for an unset placeholder, and in how they convert.
-	for name, unset := range map[string]ref.Val{
-		placeholderFunc: types.String(""), stringFunc: types.String(""), orderedFunc: types.String(""),
-		nullableFunc: types.NullValue, typedFunc: types.NullValue,
-	} {
+	// The functions that read a single value differ in what they return for an unset placeholder, and in how they
+	// convert a value.
+	unsetValueByFunc := map[string]ref.Val{
+		placeholderFunc: types.String(""),
+		stringFunc:      types.String(""),
+		orderedFunc:     types.String(""),
+		nullableFunc:    types.NullValue,
+		typedFunc:       types.NullValue,
+	}
+	for name, unset := range unsetValueByFunc {
 		opts = append(opts, declare(name, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
 			switch value := in.placeholder(string(key.(types.String))).(type) {
 			case nil:

@@ -156,7 +156,8 @@ func Size[T ~int64](d *caddyfile.Dispenser, to *T) func() error {
 			return d.ArgErr()
 		}
 
-		bytes, err := ParseSize(text, 1) // any number may lack a unit
+		const minWithoutUnit = 1 // any number may lack a unit
+		bytes, err := ParseSize(text, minWithoutUnit)
 		if err != nil {
 			return d.WrapErr(err)
 		}

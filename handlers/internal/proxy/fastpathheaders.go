@@ -47,20 +47,22 @@ func setForwarded(h http.Header, r *http.Request) {
 	client, _, _ = strings.Cut(client, "%") // drops an IPv6 zone
 
 	// The values of X-Forwarded-For, -Proto and -Host share one allocation.
-	values := []string{client, "http", r.Host}
+	const forIndex, protoIndex, hostIndex = 0, 1, 2
+	values := []string{forIndex: client, protoIndex: "http", hostIndex: r.Host}
 	if r.TLS != nil {
-		values[1] = "https"
+		values[protoIndex] = "https"
 	}
 
 	if trusted, _ := caddyhttp.GetVar(r.Context(), caddyhttp.TrustedProxyVarKey).(bool); trusted {
 		if prior := strings.Join(h["X-Forwarded-For"], ", "); prior != "" {
-			values[0] = prior
+			values[forIndex] = prior
 			if r.RemoteAddr != inProcessAddr {
-				values[0] += ", " + client
+				values[forIndex] += ", " + client
 			}
 		}
-		// The indexes are those in values. The empty name at index 0 finds no header.
-		for i, name := range [...]string{1: "X-Forwarded-Proto", 2: "X-Forwarded-Host"} {
+		// For the other two headers, the last value from the proxy wins. The name at forIndex is empty and finds
+		// nothing.
+		for i, name := range [...]string{protoIndex: "X-Forwarded-Proto", hostIndex: "X-Forwarded-Host"} {
 			if prior := h[name]; len(prior) > 0 && prior[len(prior)-1] != "" {
 				values[i] = prior[len(prior)-1]
 			}
@@ -70,7 +72,7 @@ func setForwarded(h http.Header, r *http.Request) {
 	h["X-Forwarded-For"] = values[0:1:1]
 	h["X-Forwarded-Proto"] = values[1:2:2]
 	h["X-Forwarded-Host"] = values[2:3:3]
-	if r.RemoteAddr == inProcessAddr && values[0] == "" {
+	if r.RemoteAddr == inProcessAddr && values[forIndex] == "" {
 		delete(h, "X-Forwarded-For")
 	}
 }
