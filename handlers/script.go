@@ -82,7 +82,7 @@ func (h *Script) Provision(ctx caddy.Context) error {
 	}
 	app.(App).PrepareServer(ctx)
 
-	// The watcher compares the files with these stamps to detect edits.
+	// A stamp identifies one version of a file. The watcher compares later stamps with these to detect edits.
 	stamps := watch.Files(h.Files) // before reading, so that no change is missed
 	modules, err := h.readModules()
 	if err != nil {

@@ -17,20 +17,20 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
-// serveGated calls serve with a [gate] as the response writer of a step. If the gate withholds the response, the
-// headers that the step has set are undone and the result is an error with status 403.
+// serveGated calls serve with a [gate] as the response writer of a step, so that under strictGuards the step cannot
+// respond before the guards have accepted the request. If the gate withholds the response, the headers that the step
+// has set are undone and the result is an error with status 403.
 func (run *run) serveGated(
 	st *step, w http.ResponseWriter, r *http.Request, serve func(http.ResponseWriter) error,
 ) (err error) {
 	g := &gate{state: &request.StateOf(r).Script.Admission, step: st.admission, preflight: router.IsPreflight(r)}
 	g.ResponseWriter = w
-	g.Hook = g
+	g.Hook = g // the embedded Interceptor calls g.BeforeHeader
 	if !st.admission.Exempt {
 		g.earlierHeaders = w.Header().Clone()
 	}
 
 	defer func() {
-		// Drop is set if the gate has withheld the response.
 		if !g.Drop {
 			return
 		}

@@ -26,7 +26,7 @@ const (
 	placeholderFunc = when.PlaceholderFunc // returns '' for an unset placeholder
 	nullableFunc    = "ph_or_null"
 	typedFunc       = "ph_typed"   // for comparisons with a boolean or a number, which no string equals
-	orderedFunc     = "ph_ordered" // the same for < and >, where an unset placeholder is ''
+	orderedFunc     = "ph_ordered" // like typedFunc, but for < and >, where an unset placeholder is ''
 	stringFunc      = "ph_string"  // for comparisons with a string, which the number in {port} never equals
 	listFunc        = "ph_list"    // for the right side of in
 	itemsFunc       = "ph_items"   // see [Condition.AnyItem]
@@ -48,7 +48,7 @@ func NewCompiler(ctx caddy.Context) *Compiler {
 
 // newEnvironment declares the request variable, the functions that read placeholders, and the matchers.
 func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
-	// Each function takes the request and one more argument.
+	// declare declares a CEL function that takes the request and one more argument, and is implemented by call.
 	declare := func(name string, arg, result *cel.Type, call func(input, ref.Val) ref.Val) cel.EnvOption {
 		return cel.Function(
 			name, cel.Overload(name, []*cel.Type{requestType(), arg}, result),
@@ -183,7 +183,8 @@ func (in input) list(key string) []string {
 
 	name, isUserField := strings.CutPrefix(key, "http.auth.user.")
 	if claims := request.StateOf(in.r).Script.Identity.Claims; claims != nil && isUserField {
-		// The claim is used only if the placeholder's value comes from it. The consumer of a key may take precedence.
+		// Use the claim only if the placeholder's value comes from it. The value may instead come from the consumer of
+		// an API key.
 		if items := claims.Members(name); strings.Join(items, " ") == text || claims.OpaqueText(name) == text {
 			return items
 		}

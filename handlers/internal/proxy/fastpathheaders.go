@@ -69,6 +69,7 @@ func setForwarded(h http.Header, r *http.Request) {
 		}
 	}
 
+	// Each header gets one element of values, with no spare capacity, so that appending to it leaves the others alone.
 	h["X-Forwarded-For"] = values[0:1:1]
 	h["X-Forwarded-Proto"] = values[1:2:2]
 	h["X-Forwarded-Host"] = values[2:3:3]

@@ -31,8 +31,8 @@ type serviceProxy struct {
 	refCount
 }
 
-// newServiceProxy creates the proxy of a service. It lasts until it is retired, even if its configuration ends:
-// requests may outlive that.
+// newServiceProxy creates the proxy of a service. The proxy lasts until its refCount closes it, even if Caddy unloads
+// the configuration first, because requests may outlive a configuration.
 func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error) {
 	h := new(reverseproxy.Handler)
 	if err := json.Unmarshal(service.Service.Proxy, h); err != nil {
@@ -52,6 +52,7 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 	s.transports.base = h.TransportRaw
 
 	policy, err := loadPolicy(ctx, h.LoadBalancing, service.Service)
+	// From here on, h leaves the choice of upstream and the transport to the [upstream.Exchange] of each request.
 	delegateToExchange(h)
 	if err == nil {
 		err = caddycompat.ProvisionService(ctx, h)
@@ -66,7 +67,7 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 	h.ResponseBuffers = 0
 	s.streamHandler = h
 	if h.RequestBuffers != 0 {
-		// The copy shares the list of open connections.
+		// The shallow copy shares the list of open connections with h.
 		s.streamHandler = new(*h)
 		s.streamHandler.RequestBuffers = 0
 	}
@@ -131,12 +132,12 @@ func setsHeader(ops *headers.HeaderOps, name string) bool {
 	return false
 }
 
-// serve proxies a request, on the fast path f if possible. An error means that nothing was written to w.
+// serve proxies a request, on the fast path if possible. An error means that nothing was written to w.
 func (s *serviceProxy) serve(fast *fastPath, w http.ResponseWriter, r *http.Request) error {
 	c := newCall(s.transports, w, r)
 	c.ref = s.acquire()
 	c.selector = s.selector.Load()
-	c.via.Picker = c
+	c.via.Picker = c // the call picks the upstream with c.selector
 	c.via.OwnHost = s.ownHost
 	defer c.ref.release()
 
