@@ -55,11 +55,11 @@ func WarnOfSkippedRules(ctx caddy.Context, logger *zap.Logger) {
 	}
 
 	for _, server := range serversOf(ctx) {
-		for directive, isMeantFor := range earlyDirectiveRules {
+		for directive, mayBeMeantToProtect := range earlyDirectiveRules {
 			isDirective := func(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == directive }
 			for _, place := range site.FindPlaces(server, isDirective) {
 				// Later lists the site's access rules that run after this directive.
-				i := slices.IndexFunc(place.Later, isMeantFor)
+				i := slices.IndexFunc(place.Later, mayBeMeantToProtect)
 				if i < 0 {
 					continue
 				}

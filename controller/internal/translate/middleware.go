@@ -109,18 +109,18 @@ func (g *gateway) bindMiddleware(o *object.Middleware, lastValidSources map[stri
 
 // bindStep checks that the Middleware's namespace may use a step, and binds its references in place.
 func (m *middleware) bindStep(step fields) *problem {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(step)), func(name string) bool {
+	policyNames := slices.DeleteFunc(slices.Sorted(maps.Keys(step)), func(name string) bool {
 		return slices.Contains(stepSettings, name)
 	})
-	if len(names) != 1 {
+	if len(policyNames) != 1 {
 		// kubectl removes a member without a value.
 		return unsupportedf(
 			"a step must name one policy or module, not %d; without options, write key-auth: {}",
-			len(names),
+			len(policyNames),
 		)
 	}
 
-	policy := names[0]
+	policy := policyNames[0]
 	if !slices.Contains(confinedPolicies, policy) && !m.gateway.trusts(m.ref.Namespace) {
 		return unsupportedf(
 			"%s needs %s in gateway.trustedNamespaces of the Gateway's Middleware; other namespaces can use %s",
@@ -195,7 +195,7 @@ func (m *middleware) nameCounters(options fields, when any) {
 // parseKeyReference parses a value such as app/main.ts, which names a key of a ConfigMap or Secret in the Middleware's
 // namespace. It also returns the name of the DGate resource, which is unambiguous because only keys can have
 // underscores.
-func (m *middleware) parseKeyReference(kind string, value any) (ref object.Ref, key, name string, invalid *problem) {
+func (m *middleware) parseKeyReference(kind string, value any) (ref object.Ref, key, resourceName string, invalid *problem) {
 	written, _ := value.(string)
 	parts := strings.Split(written, "/")
 	if len(parts) != 2 {
@@ -208,8 +208,8 @@ func (m *middleware) parseKeyReference(kind string, value any) (ref object.Ref, 
 
 // bindModule replaces the member module of a step, or of the policy authenticate, with the name of a DGate module that
 // has the code from a ConfigMap. It also binds the secret in the member options.
-func (m *middleware) bindModule(holder fields) *problem {
-	ref, key, name, invalid := m.parseKeyReference("ConfigMap", holder["module"])
+func (m *middleware) bindModule(stepOrOptions fields) *problem {
+	ref, key, moduleName, invalid := m.parseKeyReference("ConfigMap", stepOrOptions["module"])
 	if invalid != nil {
 		return invalid.withPlace("module")
 	}
@@ -219,27 +219,27 @@ func (m *middleware) bindModule(holder fields) *problem {
 		return unsupportedf("module: there is no %s with the key %s", ref, key)
 	}
 
-	source := cmp.Or(m.lastValidSources[name], configMap.Data[key])
-	m.sources[name] = source
+	source := cmp.Or(m.lastValidSources[moduleName], configMap.Data[key])
+	m.sources[moduleName] = source
 	body := fields{"payload": []byte(source)}
 	// Other Middlewares may use the same key with another edition or source. No namespace has a dot in its name.
 	if m.edition != 0 {
-		name = fmt.Sprint(m.edition, ".", name)
+		moduleName = fmt.Sprint(m.edition, ".", moduleName)
 		body["edition"] = m.edition
 	}
 	if source != configMap.Data[key] {
-		name = "last-valid." + name
+		moduleName = "last-valid." + moduleName
 	}
 
 	if strings.HasSuffix(key, ".js") || strings.HasSuffix(key, ".mjs") {
 		body["moduleType"] = "javascript"
 	}
 
-	module := m.gateway.namedResource("module", name, ref, body)
-	holder["module"] = module.Name
+	module := m.gateway.namedResource("module", moduleName, ref, body)
+	stepOrOptions["module"] = module.Name
 	m.needs = append(m.needs, module)
 	m.revision += module.Digest.shortHex()
-	options, _ := holder["options"].(fields)
+	options, _ := stepOrOptions["options"].(fields)
 	return m.bindSecret(options).withPlace("options")
 }
 
@@ -249,7 +249,7 @@ func (m *middleware) bindSecret(options fields) *problem {
 		return nil
 	}
 
-	ref, key, name, invalid := m.parseKeyReference("Secret", options["secret"])
+	ref, key, secretName, invalid := m.parseKeyReference("Secret", options["secret"])
 	if invalid != nil {
 		return invalid.withPlace("secret")
 	}
@@ -267,7 +267,7 @@ func (m *middleware) bindSecret(options fields) *problem {
 		m.revision += secret.ResourceVersion // a hash of the value would let readers of the tag test guesses
 	}
 
-	secret := m.gateway.namedResource("secret", name, ref, fields{"data": value})
+	secret := m.gateway.namedResource("secret", secretName, ref, fields{"data": value})
 	options["secret"] = secret.Name
 	m.needs = append(m.needs, secret)
 	return nil

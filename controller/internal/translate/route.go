@@ -62,9 +62,9 @@ func newRoute(
 	kind string, o object.Object, parents []gatewayv1.ParentReference, hostnames []gatewayv1.Hostname,
 	rules []gatewayv1.HTTPRouteRule,
 ) *route {
-	s := ruleGroup{hostnames: hostnames}
+	group := ruleGroup{hostnames: hostnames}
 	for i := range rules {
-		s.rules = append(s.rules, rule{HTTPRouteRule: &rules[i], place: "rules[" + strconv.Itoa(i) + "]"})
+		group.rules = append(group.rules, rule{HTTPRouteRule: &rules[i], place: "rules[" + strconv.Itoa(i) + "]"})
 	}
 	return &route{
 		ref: object.RefOf(
@@ -73,7 +73,7 @@ func newRoute(
 		),
 		object:     o,
 		parents:    parents,
-		ruleGroups: []ruleGroup{s},
+		ruleGroups: []ruleGroup{group},
 		invalid:    checkRouteAnnotations(o),
 	}
 }

@@ -30,47 +30,47 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 		return cmp.Or(rejection, denied)
 	}
 
-	c := s.acquire(m.Chain())
-	defer s.release(c)
-	chain := &request.Chain{Source: m.Chain(), Match: m, Params: &c.params}
-	s.prepareRequest(c, chain, request.StateOf(r), r)
+	compiledChain := s.acquire(m.Chain())
+	defer s.release(compiledChain)
+	chain := &request.Chain{Source: m.Chain(), Match: m, Params: &compiledChain.params}
+	s.prepareRequest(compiledChain, chain, request.StateOf(r), r)
 
 	firstEligible := 0 // earlier positions belong to an exclusive policy of which a step has run
-	for i, st := range c.steps {
-		out := &steps[st.index]
+	for i, st := range compiledChain.steps {
+		explained := &steps[st.index]
 		switch runs, ambiguity, err := st.runsForAnyReading(chain, r); {
 		case i < firstEligible:
-			out.State = explain.Skipped
-			out.Why = "another step of this policy takes precedence"
+			explained.State = explain.Skipped
+			explained.Why = "another step of this policy takes precedence"
 		case st.when != nil && st.when.LiveInput() != "":
-			out.State = explain.Depends
-			out.Why = "on " + st.when.LiveInput()
+			explained.State = explain.Depends
+			explained.Why = "on " + st.when.LiveInput()
 		case ambiguity != nil || errors.As(err, new(*httpmsg.StatusError)):
 			rejection = cmp.Or(rejection, ambiguity, err)
-			out.State = explain.Depends
-			out.Why = "its condition holds for another reading of the path"
+			explained.State = explain.Depends
+			explained.Why = "its condition holds for another reading of the path"
 		case err != nil:
-			out.State = explain.Depends
-			out.Why = "it fails: " + request.Reason(err)
+			explained.State = explain.Depends
+			explained.Why = "it fails: " + request.Reason(err)
 		case !runs:
-			out.State = explain.Skipped
-			out.Why = "its condition does not hold"
+			explained.State = explain.Skipped
+			explained.Why = "its condition does not hold"
 		case denied != nil && st.traits.NeedsAdmission:
-			out.State = explain.Skipped
-			out.Why = "no guard has accepted the request yet"
+			explained.State = explain.Skipped
+			explained.Why = "no guard has accepted the request yet"
 		case denied != nil && st.traits.MayReachUpstream && !st.admission.Public:
 			rejection = cmp.Or(rejection, denied)
-			out.State = explain.Skipped
-			out.Why = "no guard has accepted the request yet"
+			explained.State = explain.Skipped
+			explained.Why = "no guard has accepted the request yet"
 		default:
-			out.State = explain.Runs
+			explained.State = explain.Runs
 			firstEligible = st.next
 		}
 
 		// Credentials are unknown here, so a guard that may run is assumed to accept the request.
-		if (st.traits.Admits || st.admission.Public) && out.State != explain.Skipped {
+		if (st.traits.Admits || st.admission.Public) && explained.State != explain.Skipped {
 			denied = nil
 		}
 	}
-	return cmp.Or(c.err, rejection, denied)
+	return cmp.Or(compiledChain.err, rejection, denied)
 }

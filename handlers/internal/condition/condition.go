@@ -121,8 +121,8 @@ func (c *Condition) checkAndAdaptNode(expr ast.Expr) error {
 		return nil
 	}
 
-	switch name, args := expr.AsCall().FunctionName(), expr.AsCall().Args(); {
-	case name == placeholderFunc && len(args) == 2:
+	switch function, args := expr.AsCall().FunctionName(), expr.AsCall().Args(); {
+	case function == placeholderFunc && len(args) == 2:
 		// A plugin may set any placeholder below http., so one that is merely unknown gets only a warning.
 		key, _ := when.PlaceholderOf(expr)
 		if !strings.HasPrefix(key, "http.") {
@@ -134,20 +134,20 @@ func (c *Condition) checkAndAdaptNode(expr ast.Expr) error {
 		if !requestPlaceholder.MatchString(key) || connectionSpecific.MatchString(key) {
 			c.liveInput = "{" + key + "}"
 		}
-	case matchers[name].build != nil:
-		c.liveInput = cmp.Or(c.liveInput, matchers[name].liveInput)
-	case !slices.Contains(operators, name):
-		return fmt.Errorf("%s cannot be used here", strings.Trim(name, "_@"))
+	case matchers[function].build != nil:
+		c.liveInput = cmp.Or(c.liveInput, matchers[function].liveInput)
+	case !slices.Contains(operators, function):
+		return fmt.Errorf("%s cannot be used here", strings.Trim(function, "_@"))
 		// The remaining cases are operators. The other operands show which type a placeholder should have.
-	case name == "@in" && args[1].AsCall().FunctionName() == placeholderFunc:
+	case function == "@in" && args[1].AsCall().FunctionName() == placeholderFunc:
 		setPlaceholderReader(listFunc, args[1])
-	case strings.ContainsAny(name, "<>") && !hasLiteral(args, types.StringType):
+	case strings.ContainsAny(function, "<>") && !hasLiteral(args, types.StringType):
 		setPlaceholderReader(orderedFunc, args...)
-	case needsTypes(name, args) && !hasLiteral(args, types.StringType):
+	case needsTypes(function, args) && !hasLiteral(args, types.StringType):
 		setPlaceholderReader(typedFunc, args...)
 	case hasLiteral(args, types.NullType): // an unset placeholder equals both '' and null
 		setPlaceholderReader(nullableFunc, args...)
-	case hasLiteral(args, types.StringType) && !needsTypes(name, args) && name != "_?_:_":
+	case hasLiteral(args, types.StringType) && !needsTypes(function, args) && function != "_?_:_":
 		setPlaceholderReader(stringFunc, args...)
 	}
 	return nil
