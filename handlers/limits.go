@@ -75,15 +75,17 @@ func (l *Limits) Set(name, value string) (known bool, err error) {
 	case "timeout":
 		l.Timeout, err = parsePositiveDuration(value)
 	case "heap":
-		l.Heap, err = options.ParseSize(value, 1<<20) // a smaller number needs a unit
+		const minWithoutUnit = 1 << 20
+		l.Heap, err = options.ParseSize(value, minWithoutUnit)
 	case "vms":
 		if l.VMs, err = strconv.Atoi(value); err != nil || l.VMs < 1 {
 			err = fmt.Errorf("must be a positive integer, not %q", value)
 		}
 	case "body":
+		const minWithoutUnit = 1 << 10
 		var n uint64
-		n, err = options.ParseSize(value, 1<<10) // a smaller number needs a unit
-		l.Body = int64(n)                        //nolint:gosec // bounded by ParseSize
+		n, err = options.ParseSize(value, minWithoutUnit)
+		l.Body = int64(n) //nolint:gosec // bounded by ParseSize
 	default:
 		return false, nil
 	}
@@ -93,9 +95,9 @@ func (l *Limits) Set(name, value string) (known bool, err error) {
 // EachLimit calls set for each line of a limits block. names lists the valid names, for the error about an unknown
 // one.
 func EachLimit(d *caddyfile.Dispenser, set func(name, value string) (known bool, err error), names string) error {
-	var once Once
+	var seenLimits Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
-		if err := once.Check(d); err != nil {
+		if err := seenLimits.Check(d); err != nil {
 			return err
 		}
 

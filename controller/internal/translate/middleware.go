@@ -264,7 +264,8 @@ func (m *middleware) bindSecret(options fields) *problem {
 		if !utf8.ValidString(value) {
 			return unsupportedf("secret: the key %s of %s must be UTF-8 text", key, ref)
 		}
-		m.revision += secret.ResourceVersion // a hash of the value would let readers of the tag test guesses
+		// The revision is published in a tag, so a hash of the value would let readers of the tag test guesses.
+		m.revision += secret.ResourceVersion
 	}
 
 	secret := m.gateway.namedResource("secret", secretName, ref, fields{"data": value})

@@ -67,10 +67,7 @@ func newRoute(
 		group.rules = append(group.rules, rule{HTTPRouteRule: &rules[i], place: "rules[" + strconv.Itoa(i) + "]"})
 	}
 	return &route{
-		ref: object.RefOf(
-			kind,
-			o,
-		),
+		ref:        object.RefOf(kind, o),
 		object:     o,
 		parents:    parents,
 		ruleGroups: []ruleGroup{group},

@@ -35,10 +35,12 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 	chain := &request.Chain{Source: m.Chain(), Match: m, Params: &compiledChain.params}
 	s.prepareRequest(compiledChain, chain, request.StateOf(r), r)
 
-	firstEligible := 0 // earlier positions belong to an exclusive policy of which a step has run
+	// If a policy is exclusive, only one of its steps runs, and the steps before this position are passed over.
+	firstEligible := 0
 	for i, st := range compiledChain.steps {
 		explained := &steps[st.index]
-		switch runs, ambiguity, err := st.runsForAnyReading(chain, r); {
+		runs, ambiguity, err := st.runsForAnyReading(chain, r)
+		switch {
 		case i < firstEligible:
 			explained.State = explain.Skipped
 			explained.Why = "another step of this policy takes precedence"

@@ -138,7 +138,8 @@ func (c *Condition) checkAndAdaptNode(expr ast.Expr) error {
 		c.liveInput = cmp.Or(c.liveInput, matchers[function].liveInput)
 	case !slices.Contains(operators, function):
 		return fmt.Errorf("%s cannot be used here", strings.Trim(function, "_@"))
-		// The remaining cases are operators. The other operands show which type a placeholder should have.
+
+	// The remaining cases are operators. The other operands show which type a placeholder should have.
 	case function == "@in" && args[1].AsCall().FunctionName() == placeholderFunc:
 		setPlaceholderReader(listFunc, args[1])
 	case strings.ContainsAny(function, "<>") && !hasLiteral(args, types.StringType):

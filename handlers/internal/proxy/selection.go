@@ -79,7 +79,8 @@ func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.Res
 		pool = slices.DeleteFunc(pool, func(up *reverseproxy.Upstream) bool { return up == nil })
 	}
 
-	if s.policy.lastFallback.Policy == "random_choose" { // among idle upstreams, it selects by position
+	// Among idle upstreams, random_choose selects by position, so the positions are shuffled.
+	if s.policy.lastFallback.Policy == "random_choose" {
 		pool = slices.Clone(pool)
 		//nolint:gosec // it only spreads load
 		rand.Shuffle(len(pool), func(i, j int) { pool[i], pool[j] = pool[j], pool[i] })
