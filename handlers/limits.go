@@ -92,8 +92,8 @@ func (l *Limits) Set(name, value string) (known bool, err error) {
 	return true, err
 }
 
-// EachLimit calls set for each line of a limits block. names lists the valid names, for the error about an unknown
-// one.
+// EachLimit calls set for each line of a limits block, and rejects a limit that is given twice. names lists the valid
+// names, for the error about an unknown one.
 func EachLimit(d *caddyfile.Dispenser, set func(name, value string) (known bool, err error), names string) error {
 	var seenLimits Once
 	for nesting := d.Nesting(); d.NextBlock(nesting); {

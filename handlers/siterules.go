@@ -43,8 +43,8 @@ func unreachableSites(ctx caddy.Context) (sites []string) {
 	return sites
 }
 
-// WarnOfSkippedRules logs the access rules of sites that run too late for dgate_admin or dgate_js, and the
-// sites that hide dgate. The dgate app calls it when all servers are provisioned.
+// WarnOfSkippedRules logs the access rules of sites that run too late for dgate_admin or dgate_js, and the sites in
+// which no request reaches dgate. The dgate app calls it when all servers are provisioned.
 func WarnOfSkippedRules(ctx caddy.Context, logger *zap.Logger) {
 	for _, name := range unreachableSites(ctx) {
 		logger.Warn(
@@ -58,7 +58,7 @@ func WarnOfSkippedRules(ctx caddy.Context, logger *zap.Logger) {
 		for directive, mayBeMeantToProtect := range earlyDirectiveRules {
 			isDirective := func(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == directive }
 			for _, place := range site.FindPlaces(server, isDirective) {
-				// Later lists the site's access rules that run after this directive.
+				// A place is where the directive occurs in a site. Only the first rule that runs too late is reported.
 				i := slices.IndexFunc(place.Later, mayBeMeantToProtect)
 				if i < 0 {
 					continue

@@ -79,8 +79,9 @@ func (g *gateway) boundMiddleware(o *object.Middleware) *middleware {
 	return g.middlewares[ref]
 }
 
-// bindMiddleware decodes the steps of a Middleware, and replaces the names in them with those of DGate resources.
-// lastValidSources has module sources to use instead of the current ones, and may be nil.
+// bindMiddleware decodes the steps of a Middleware, and replaces the names in them with those of DGate resources. The
+// first problem that it finds is in the result's invalid field. lastValidSources has module sources to use instead of
+// the current ones, and may be nil.
 func (g *gateway) bindMiddleware(o *object.Middleware, lastValidSources map[string]string) *middleware {
 	ref := object.RefOf("Middleware", o)
 	m := &middleware{
@@ -107,13 +108,14 @@ func (g *gateway) bindMiddleware(o *object.Middleware, lastValidSources map[stri
 	return m
 }
 
-// bindStep checks that the Middleware's namespace may use a step, and binds its references in place.
+// bindStep checks that the Middleware's namespace may use a step. It then binds the step, that is, replaces its
+// references to Kubernetes objects in place with the names of DGate resources. It returns the first problem, or nil.
 func (m *middleware) bindStep(step fields) *problem {
 	policyNames := slices.DeleteFunc(slices.Sorted(maps.Keys(step)), func(name string) bool {
 		return slices.Contains(stepSettings, name)
 	})
 	if len(policyNames) != 1 {
-		// kubectl removes a member without a value.
+		// The message has a hint because kubectl removes a member without a value, such as a bare "key-auth:".
 		return unsupportedf(
 			"a step must name one policy or module, not %d; without options, write key-auth: {}",
 			len(policyNames),
@@ -193,8 +195,8 @@ func (m *middleware) nameCounters(options fields, when any) {
 }
 
 // parseKeyReference parses a value such as app/main.ts, which names a key of a ConfigMap or Secret in the Middleware's
-// namespace. It also returns the name of the DGate resource, which is unambiguous because only keys can have
-// underscores.
+// namespace. It also returns the name for the DGate resource, <namespace>_<name>_<key>, which is unambiguous because
+// only keys can have underscores.
 func (m *middleware) parseKeyReference(kind string, value any) (ref object.Ref, key, resourceName string, invalid *problem) {
 	written, _ := value.(string)
 	parts := strings.Split(written, "/")
@@ -206,8 +208,8 @@ func (m *middleware) parseKeyReference(kind string, value any) (ref object.Ref, 
 	return ref, parts[1], ref.Namespace + "_" + ref.Name + "_" + parts[1], nil
 }
 
-// bindModule replaces the member module of a step, or of the policy authenticate, with the name of a DGate module that
-// has the code from a ConfigMap. It also binds the secret in the member options.
+// bindModule replaces the "module" member of a step, or of the options of the "authenticate" policy, with the name of a
+// DGate module that has the code from a ConfigMap. It also binds the secret in the "options" member.
 func (m *middleware) bindModule(stepOrOptions fields) *problem {
 	ref, key, moduleName, invalid := m.parseKeyReference("ConfigMap", stepOrOptions["module"])
 	if invalid != nil {
@@ -222,7 +224,8 @@ func (m *middleware) bindModule(stepOrOptions fields) *problem {
 	source := cmp.Or(m.lastValidSources[moduleName], configMap.Data[key])
 	m.sources[moduleName] = source
 	body := fields{"payload": []byte(source)}
-	// Other Middlewares may use the same key with another edition or source. No namespace has a dot in its name.
+	// Other Middlewares may use the same key with another edition or source, so each variant gets a prefix. A prefix
+	// ends in a dot, which no namespace has in its name.
 	if m.edition != 0 {
 		moduleName = fmt.Sprint(m.edition, ".", moduleName)
 		body["edition"] = m.edition
@@ -243,7 +246,7 @@ func (m *middleware) bindModule(stepOrOptions fields) *problem {
 	return m.bindSecret(options).withPlace("options")
 }
 
-// bindSecret replaces the option secret, if there is one, with the name of a DGate secret that has its value.
+// bindSecret replaces the "secret" option, if there is one, with the name of a DGate secret that has its value.
 func (m *middleware) bindSecret(options fields) *problem {
 	if options["secret"] == nil {
 		return nil

@@ -147,13 +147,14 @@ func grpcMatch(from gatewayv1.GRPCRouteMatch) (to gatewayv1.HTTPRouteMatch) {
 
 	service := stringOr(from.Method.Service, "")
 	method := stringOr(from.Method.Method, "")
-	// segment returns the expression for one segment of the path. An empty one matches any.
+	// segment turns the regular expression for a service or method into one for its path segment. An empty expression
+	// matches any segment.
 	segment := func(expression string) string {
 		return "/(?:" + cmp.Or(strings.TrimSuffix(strings.TrimPrefix(expression, "^"), "$"), "[^/]+") + ")"
 	}
 
 	switch {
-	case stringOr(from.Method.Type, "Exact") != "Exact":
+	case stringOr(from.Method.Type, "Exact") != "Exact": // the service and method are regular expressions
 		to.Path = pathMatch(gatewayv1.PathMatchRegularExpression, segment(service)+segment(method))
 	case service == "":
 		to.Path = pathMatch(gatewayv1.PathMatchRegularExpression, segment("")+segment(regexp.QuoteMeta(method)))

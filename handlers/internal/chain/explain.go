@@ -11,14 +11,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// Explain sets the state of each step for a request, without running any. steps are in the order of the chain. It
-// returns the error that the request gets regardless of its credentials, or the error of an ambiguous path, which the
-// request gets unless its credentials satisfy a guard.
+// Explain predicts, without running anything, whether each step of the route's chain runs for a request. It writes the
+// answers to steps, which are in the order of the source chain.
+//
+// It returns the error that the request gets regardless of its credentials, if any. A path is ambiguous if upstreams
+// may read it in several ways; its error is returned too, although credentials that satisfy a guard would avoid it.
 func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (rejection error) {
 	if m.Routing.Ambiguity != nil {
 		rejection = m.Routing.Ambiguity.Err
 	}
-	// denied is the error for a request that no guard accepts, or nil if the route needs no guard.
+	// denied is the error for a request that no guard accepts, or nil if the route needs no guard. The trace is empty
+	// because no guard has run yet.
 	denied := m.DeniedError(new(gateway.Trace))
 	// Neither error applies if routing has rejected the request for another reason, or if a step answers it as a
 	// preflight.
@@ -44,7 +47,7 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 		case i < firstEligible:
 			explained.State = explain.Skipped
 			explained.Why = "another step of this policy takes precedence"
-		case st.when != nil && st.when.LiveInput() != "":
+		case st.when != nil && st.when.LiveInput() != "": // it reads something that only a real request has
 			explained.State = explain.Depends
 			explained.Why = "on " + st.when.LiveInput()
 		case ambiguity != nil || errors.As(err, new(*httpmsg.StatusError)):

@@ -59,8 +59,8 @@ func (cc *Compiler) Compile(source string) (*Condition, error) {
 	return c, err
 }
 
-// compile parses, checks and compiles an expression. With anyItem, comparisons also hold for single items of list
-// claims; see [Condition.AnyItem].
+// compile parses, checks and compiles an expression. With anyItem, a comparison with a token's claim that is a list
+// also holds if it holds for one item of the list; see [Condition.AnyItem].
 func (cc *Compiler) compile(source string, anyItem bool) (*Condition, error) {
 	parsed, err := when.Parse(source)
 	if err != nil {
@@ -110,8 +110,11 @@ func forbiddenPlaceholder(name string) error {
 
 // checkAndAdaptNode rejects a node of the syntax tree that could read more than the request. It records what the node
 // reads, and makes its placeholders yield the type with which they are compared.
+//
+// The parser has replaced each placeholder with a call of placeholderFunc, whose two arguments are the request and the
+// placeholder's name. CEL represents operators as calls too, with names such as _<_ and @in.
 func (c *Condition) checkAndAdaptNode(expr ast.Expr) error {
-	// A string must not contain a placeholder, nor the call that the parser has replaced one with.
+	// A string literal must not contain a placeholder, either in braces or as the call that replaces it.
 	if text, ok := expr.AsLiteral().(types.String); ok &&
 		(hasBrace(string(text)) || strings.Contains(string(text), placeholderFunc+"("+requestVar)) {
 		return when.ErrBrace

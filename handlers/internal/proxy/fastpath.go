@@ -79,7 +79,8 @@ func fastPathSupports(proxyJSON json.RawMessage) bool {
 	return true
 }
 
-// forward proxies the request of a call, and copies the response to the client.
+// forward proxies the request of a call, and copies the response to the client. If the copying fails, it panics with
+// [http.ErrAbortHandler] to abort the response.
 func (f *fastPath) forward(c *call) error {
 	defer c.recordDuration()
 
@@ -87,7 +88,8 @@ func (f *fastPath) forward(c *call) error {
 	if r.ContentLength == 0 {
 		r.Body = nil
 	} else {
-		// Gather lets the transport read the body first, and send it together with the header.
+		// Reading the body first lets the transport send it together with the header. That is safe only if the client
+		// cannot be waiting for a response before it sends the rest.
 		c.via.Gather = r.GetBody != nil || isHalfDuplex(r)
 	}
 	r.Header = UpstreamHeader(r)

@@ -63,14 +63,16 @@ func (s *selector) substituteForIneligible(eligible []*upstream.Target) *reverse
 	return chosen
 }
 
-// pick returns the eligible target that the policy selects, or nil. The policy may set a cookie on w.
+// pick returns the eligible target that the policy selects, or nil. The eligible targets are those that may receive
+// this request. The policy may set a cookie on w.
 func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.ResponseWriter) *upstream.Target {
 	if s.policy.cookieName != "" {
 		r = adoptSharedCookie(r, s.policy.cookieName)
 	}
 
 	pool := s.pool
-	// The eligible targets keep their positions, because weights refer to positions.
+	// Fill the positions of ineligible targets with a substitute. The eligible targets keep their positions, because
+	// weights refer to positions. If there is no substitute, the gaps are closed.
 	if len(eligible) < len(pool) {
 		pool = slices.Repeat(reverseproxy.UpstreamPool{s.substituteForIneligible(eligible)}, len(pool))
 		for _, t := range eligible {
@@ -94,7 +96,8 @@ func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.Res
 	}
 
 	chosen := s.policy.Select(pool, r, w)
-	// Round robin gives up if concurrent requests take all turns of the eligible upstreams.
+	// Round robin gives up if concurrent requests take all turns of the eligible upstreams. Try again without the
+	// substitutes.
 	if chosen == nil && s.policy.lastFallback.Weights == nil {
 		available := slices.DeleteFunc(slices.Clone(pool), func(up *reverseproxy.Upstream) bool {
 			return up == s.unavailable
