@@ -121,9 +121,9 @@ func WarnOfOpenSites(ctx caddy.Context, logger *zap.Logger) {
 
 // auditOpenSites adds the findings about routes to their caveats, and the others to the notes of the report.
 func auditOpenSites(ctx caddy.Context, report *audit.Report) {
-	listed := map[string]bool{}
+	reportedNamespaces := map[string]bool{}
 	for _, n := range report.Namespaces {
-		listed[n.Name] = true
+		reportedNamespaces[n.Name] = true
 	}
 
 	caveats := map[[2]string][]string{} // by namespace and route
@@ -136,8 +136,8 @@ func auditOpenSites(ctx caddy.Context, report *audit.Report) {
 		}
 
 		// A token that reads only some namespaces learns nothing about the sites of the others.
-		isListed := slices.ContainsFunc(f.namespaces, func(name string) bool { return listed[name] })
-		if isListed && !slices.Contains(report.Notes, text) {
+		concernsReport := slices.ContainsFunc(f.namespaces, func(name string) bool { return reportedNamespaces[name] })
+		if concernsReport && !slices.Contains(report.Notes, text) {
 			report.Notes = append(report.Notes, text)
 		}
 	}
@@ -196,16 +196,16 @@ func effectAndFix(hidden *site.Hidden) string {
 func hasFallthrough(handler caddyhttp.MiddlewareHandler) bool { return handler.(*Gateway).Fallthrough }
 
 // namespacesOf returns the namespaces whose routes a handler may serve for a host, which may contain wildcards.
-func (c *siteCheck) namespacesOf(h *Gateway, host string) []string {
-	if h.Namespace != "" {
-		return []string{h.Namespace}
+func (c *siteCheck) namespacesOf(handler *Gateway, host string) []string {
+	if handler.Namespace != "" {
+		return []string{handler.Namespace}
 	}
 
 	var names []string
-	if n := c.table.NamespaceOf(strings.ToLower(host), c.usesDefault); n != nil && !h.ByPort {
+	if n := c.table.NamespaceOf(strings.ToLower(host), c.usesDefault); n != nil && !handler.ByPort {
 		names = append(names, n.Resource.Name)
 	}
-	if !strings.Contains(host, "*") && !h.ByPort {
+	if !strings.Contains(host, "*") && !handler.ByPort {
 		return names
 	}
 
@@ -214,7 +214,7 @@ func (c *siteCheck) namespacesOf(h *Gateway, host string) []string {
 	for domain := range c.table.Domains.All() {
 		hasPorts := len(domain.Ports) > 0
 		overlaps := func(pattern string) bool { return matchesHost(host, pattern) || matchesHost(pattern, host) }
-		if hasPorts == h.ByPort && slices.ContainsFunc(domain.Patterns, overlaps) {
+		if hasPorts == handler.ByPort && slices.ContainsFunc(domain.Patterns, overlaps) {
 			names = append(names, domain.Namespace)
 		}
 	}

@@ -30,17 +30,17 @@ func warnOfGlobalGuards(objects object.Map, refs []object.Ref, warnings io.Write
 
 	warnedOfAuth := false
 	for _, ref := range refs {
-		settings, isConfigMap := objects[ref].(*corev1.ConfigMap)
+		configMap, isConfigMap := objects[ref].(*corev1.ConfigMap)
 		if !isConfigMap {
 			continue
 		}
 		for _, key := range globalGuards {
-			if value := settings.Data[key]; value != "" && value != "false" {
+			if value := configMap.Data[key]; value != "" && value != "false" {
 				fmt.Fprintf(warnings, "warning: %s: %s applies to all hosts of ingress-nginx, but DGate does not read "+
 					"it: add its guard to your Ingresses, or to the Gateway's Middleware\n", ref, key)
 			}
 		}
-		warnedOfAuth = warnedOfAuth || settings.Data["global-auth-url"] != ""
+		warnedOfAuth = warnedOfAuth || configMap.Data["global-auth-url"] != ""
 	}
 
 	optsOut := func(ref object.Ref) bool { return objects[ref].GetAnnotations()[globalAuthAnnotation] == "false" }

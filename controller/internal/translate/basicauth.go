@@ -39,14 +39,14 @@ func (n *nginxIngress) basicAuthStep(a *action) fields {
 	}
 	options := fields{"realm": n.nginxValues["auth-realm"]}
 
-	users, missing := n.usersSecret(a.route)
-	if missing == nil {
-		options["secret"] = users.Name
-		a.needs = append(a.needs, users, g.basicAuthModule)
+	secret, secretProblem := n.usersSecret(a.route)
+	if secretProblem == nil {
+		options["secret"] = secret.Name
+		a.needs = append(a.needs, secret, g.basicAuthModule)
 	} else {
-		missing = missing.withPlace(nginxPrefix + "auth-secret")
-		a.invalidate(missing)
-		a.badReference = cmp.Or(a.badReference, missing)
+		secretProblem = secretProblem.withPlace(nginxPrefix + "auth-secret")
+		a.invalidate(secretProblem)
+		a.badReference = cmp.Or(a.badReference, secretProblem)
 	}
 	return fields{"module": g.basicAuthModule.Name, "options": options, "guard": true}
 }
@@ -64,11 +64,11 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 	}
 
 	secretType := cmp.Or(n.nginxValues["auth-secret-type"], "auth-file")
-	data := offlineSecret // a placeholder that names no user
-	if !g.Offline {       // without a cluster, as in the command render, there are no Secrets
-		lines, missing := readUsers(getObject[*corev1.Secret](g.translation, ref), ref, secretType)
-		if missing != nil {
-			return nil, missing
+	userLines := offlineSecret // a placeholder that names no user
+	if !g.Offline {            // without a cluster, as in the command render, there are no Secrets
+		lines, unreadable := readUsers(getObject[*corev1.Secret](g.translation, ref), ref, secretType)
+		if unreadable != nil {
+			return nil, unreadable
 		}
 
 		usable, warnings := usableUsers(lines)
@@ -78,12 +78,12 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 		for _, warning := range warnings {
 			g.statusOf("Ingress", n.Ingress).addWarning("%s: %s", ref, warning)
 		}
-		data = strings.Join(usable, "\n")
+		userLines = strings.Join(usable, "\n")
 	}
 
 	// This cannot clash with a Middleware's secret, whose name has no dot before its first underscore.
 	name := fmt.Sprintf("%s.%s_%s", secretType, ref.Namespace, ref.Name)
-	return g.namedResource("secret", name, ref, fields{"data": data}), nil
+	return g.namedResource("secret", name, ref, fields{"data": userLines}), nil
 }
 
 // readUsers returns the lines "user:hash" of a Secret, which may be nil. secretType is auth-map for a key per user, or

@@ -48,7 +48,7 @@ func (t *translation) ingresses() (routes []*route) {
 		}
 
 		t.setClassAddresses(ingress, class)
-		r := &route{
+		ingressRoute := &route{
 			ref:        object.RefOf("Ingress", ingress),
 			object:     ingress,
 			ruleGroups: t.ingressRuleGroups(ingress),
@@ -58,18 +58,18 @@ func (t *translation) ingresses() (routes []*route) {
 
 		switch mode := class.Annotations[ModeAnnotation]; {
 		case mode == "":
-			r.invalid = checkAnnotations(ingress, class)
+			ingressRoute.invalid = checkAnnotations(ingress, class)
 		case mode != NginxMode:
-			r.invalid = unsupportedf(
+			ingressRoute.invalid = unsupportedf(
 				"the annotation %s of IngressClass %s must be %s",
 				ModeAnnotation,
 				class.Name,
 				NginxMode,
 			)
 		default:
-			nginxIngresses = append(nginxIngresses, g.newNginxIngress(r, class))
+			nginxIngresses = append(nginxIngresses, g.newNginxIngress(ingressRoute, class))
 		}
-		routes = append(routes, r)
+		routes = append(routes, ingressRoute)
 	}
 
 	for _, n := range nginxIngresses {
@@ -116,9 +116,9 @@ func (t *translation) ingressRuleGroups(ingress *networkingv1.Ingress) (groups [
 }
 
 // ingressRule converts a path of an Ingress to the equivalent rule of an HTTPRoute.
-func (t *translation) ingressRule(ingress *networkingv1.Ingress, place string, from networkingv1.HTTPIngressPath) rule {
-	r := rule{HTTPRouteRule: &gatewayv1.HTTPRouteRule{}, place: place, path: &from}
-	r.setIngressPath(stringOr(from.PathType, "Prefix"), from.Path)
+func (t *translation) ingressRule(ingress *networkingv1.Ingress, place string, path networkingv1.HTTPIngressPath) rule {
+	r := rule{HTTPRouteRule: &gatewayv1.HTTPRouteRule{}, place: place, path: &path}
+	r.setIngressPath(stringOr(path.PathType, "Prefix"), path.Path)
 
 	for _, name := range splitList(ingress.Annotations[middlewareAnnotation]) {
 		ref := &gatewayv1.LocalObjectReference{
@@ -129,7 +129,7 @@ func (t *translation) ingressRule(ingress *networkingv1.Ingress, place string, f
 		r.Filters = append(r.Filters, gatewayv1.HTTPRouteFilter{ExtensionRef: ref})
 	}
 
-	service := from.Backend.Service
+	service := path.Backend.Service
 	if service == nil {
 		r.invalid = unsupportedf("the backend must be a service")
 		return r
@@ -146,9 +146,9 @@ func (t *translation) ingressBackend(
 	backend := gatewayv1.BackendObjectReference{Namespace: new(gatewayv1.Namespace(namespace))}
 	backend.Name = gatewayv1.ObjectName(service.Name)
 	backend.Port = &service.Port.Number
-	o := getObject[*corev1.Service](t, object.Ref{Kind: "Service", Namespace: namespace, Name: service.Name})
-	if o != nil && service.Port.Name != "" {
-		for _, port := range o.Spec.Ports {
+	serviceObject := getObject[*corev1.Service](t, object.Ref{Kind: "Service", Namespace: namespace, Name: service.Name})
+	if serviceObject != nil && service.Port.Name != "" {
+		for _, port := range serviceObject.Spec.Ports {
 			if port.Name == service.Port.Name {
 				backend.Port = &port.Port
 			}
@@ -172,8 +172,8 @@ func (r *rule) setIngressPath(pathType, value string) {
 	} else if strings.ContainsAny(value, patternChars) {
 		r.invalid = unsupportedf("the path %s must be a plain prefix; only an HTTPRoute has expressions", value)
 		// For a path such as /api/* or /api(.*), the part before the wildcard is a plain prefix.
-		if start := strings.TrimRight(value, "(.*)"); !strings.ContainsAny(start, patternChars) {
-			value = start
+		if plainPrefix := strings.TrimRight(value, "(.*)"); !strings.ContainsAny(plainPrefix, patternChars) {
+			value = plainPrefix
 			r.lastResort = true // a valid rule for the same prefix keeps its requests
 		}
 		path = pathMatch(gatewayv1.PathMatchRegularExpression, value+".*")
@@ -207,8 +207,8 @@ func (g *gateway) addIngressCertificates(r *route, listeners []*listener) {
 
 		// A certificate serves only the hosts of its own Ingress, even if it is a wildcard.
 		used := false
-		for _, s := range r.ruleGroups {
-			for _, host := range tlsHosts(entry, s) {
+		for _, group := range r.ruleGroups {
+			for _, host := range tlsHosts(entry, group) {
 				warn(g.assignCertificateOnListeners(listeners, r.ref, host, pair))
 				used = true
 			}
@@ -220,13 +220,13 @@ func (g *gateway) addIngressCertificates(r *route, listeners []*listener) {
 }
 
 // tlsHosts returns the hosts that both a TLS entry and a group of rules match.
-func tlsHosts(entry networkingv1.IngressTLS, s ruleGroup) (hosts []string) {
+func tlsHosts(entry networkingv1.IngressTLS, group ruleGroup) (hosts []string) {
 	listed := entry.Hosts
 	if len(listed) == 0 {
 		listed = []string{""}
 	}
 	for _, host := range listed {
-		hosts = append(hosts, commonHosts(host, s.hostnames)...)
+		hosts = append(hosts, commonHosts(host, group.hostnames)...)
 	}
 	return slices.DeleteFunc(hosts, func(host string) bool { return host == "" })
 }
@@ -241,8 +241,8 @@ func (g *gateway) assignCertificateOnListeners(
 ) (failed *problem) {
 	found := false
 	for _, l := range listeners {
-		suits := l.port.Protocol == "HTTPS" && l.isUsable() && (l.automatic || pair != nil)
-		if suits && hostCovers(l.host, host) && g.isMostSpecificFor(l, host) {
+		canHaveCertificate := l.port.Protocol == "HTTPS" && l.isUsable() && (l.automatic || pair != nil)
+		if canHaveCertificate && hostCovers(l.host, host) && g.isMostSpecificFor(l, host) {
 			found = true
 			failed = cmp.Or(failed, g.assignCertificate(owner, hostOnPort{host, l.port}, pair))
 		}

@@ -78,8 +78,8 @@ func (p *nginxPath) stepsAfter(a *action) (steps []fields) {
 	if p.redirect != nil || !p.rewrites() {
 		return nil
 	}
-	expression := expandRepetitions(p.Path)
-	if strings.ContainsAny(expression, "`{} \t\r\n") {
+	pathPattern := expandRepetitions(p.Path)
+	if strings.ContainsAny(pathPattern, "`{} \t\r\n") {
 		a.invalidate(unsupportedf("%srewrite-target needs a path without spaces, backticks or braces", nginxPrefix))
 		return nil
 	}
@@ -96,15 +96,15 @@ func (p *nginxPath) stepsAfter(a *action) (steps []fields) {
 
 	// The expression sees the encoded path. These lines give that one spelling, as nginx does. Otherwise /%61pp and
 	// //app would match the rule but avoid the rewrite.
-	lines := "rewrite * {path}\nuri path_regexp //+ /\n"
-	lines += fmt.Sprintf("uri path_regexp `(?i)^(?:%s).*` `%s`", expression, target)
+	directives := "rewrite * {path}\nuri path_regexp //+ /\n"
+	directives += fmt.Sprintf("uri path_regexp `(?i)^(?:%s).*` `%s`", pathPattern, target)
 	if target != values["rewrite-target"] {
-		lines += "\nuri path_regexp " + separator + " ``"
+		directives += "\nuri path_regexp " + separator + " ``"
 	}
 
 	// A group can begin within a segment: with /files(.*), the request /files../x must not lead out of the target.
-	lines += "\nuri path_regexp (^|/)([.][.](/|$))+ /"
-	return append(steps, fields{"caddy": lines})
+	directives += "\nuri path_regexp (^|/)([.][.](/|$))+ /"
+	return append(steps, fields{"caddy": directives})
 }
 
 // expandRepetitions spells out counts such as a{2}, which a step would take for placeholders, unless that adds groups.
@@ -164,7 +164,7 @@ func (v nginxValues) ipOptions() fields {
 
 // corsOptions returns the options of a cors step, with the defaults of ingress-nginx.
 func (v nginxValues) corsOptions() fields {
-	const headers = "DNT Keep-Alive User-Agent X-Requested-With If-Modified-Since Cache-Control Content-Type Range " +
+	const defaultHeaders = "DNT Keep-Alive User-Agent X-Requested-With If-Modified-Since Cache-Control Content-Type Range " +
 		"Authorization"
 	options := fields{"origins": "*", "max_age": strings.TrimSuffix(cmp.Or(v["cors-max-age"], "1728000"), "s") + "s"}
 	// ingress-nginx also allows credentials for *, but browsers ignore that.
@@ -173,7 +173,7 @@ func (v nginxValues) corsOptions() fields {
 		options["credentials"] = v.boolOr("cors-allow-credentials", true)
 	}
 
-	for name, fallback := range map[string]string{"methods": "GET PUT POST DELETE PATCH OPTIONS", "headers": headers} {
+	for name, fallback := range map[string]string{"methods": "GET PUT POST DELETE PATCH OPTIONS", "headers": defaultHeaders} {
 		if list := splitList(cmp.Or(v["cors-allow-"+name], fallback)); !slices.Contains(list, "*") {
 			options[name] = list
 		}

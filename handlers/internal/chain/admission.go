@@ -19,21 +19,21 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 	laterStepIsGuard := false
 	guardPending := false
 	for i, st := range slices.Backward(c.steps) {
-		source := chain.Steps[st.index]
-		lastGuard := st.traits.Admits && !guardPending
+		definition := chain.Steps[st.index]
+		isLastGuard := st.traits.Admits && !guardPending
 
 		// Clients need the responses of these policies to get credentials, such as the metadata of jwt.
-		servesLogin := st.traits.Identifies && source.Modules() == nil
+		servesLogin := st.traits.Identifies && definition.Modules() == nil
 		guardPending = guardPending || (st.traits.Admits && router.CoversAllRequests(chain.Steps, st.index))
 
 		c.steps[i].admission = admission.Step{
 			Kind:             kindOf(st.traits),
 			NeedsAdmission:   st.traits.NeedsAdmission,
 			MayReachUpstream: st.traits.MayReachUpstream,
-			Public:           source.Public,
+			Public:           definition.Public,
 			GuardAhead:       laterStepIsGuard,
 			GuardPending:     guardPending,
-			Exempt:           source.Public || lastGuard || servesLogin,
+			Exempt:           definition.Public || isLastGuard || servesLogin,
 		}
 		laterStepIsGuard = laterStepIsGuard || st.traits.Admits
 	}
@@ -64,6 +64,6 @@ func kindOf(traits policyinfo.Traits) admission.Kind {
 }
 
 // onlyChecks reports whether a step is a policy that has no content to serve, such as cors, ip or rate-limit.
-func onlyChecks(traits policyinfo.Traits, source resource.Step) bool {
-	return traits.Preflights || (traits.RunsOnCopy && source.Modules() == nil)
+func onlyChecks(traits policyinfo.Traits, definition resource.Step) bool {
+	return traits.Preflights || (traits.RunsOnCopy && definition.Modules() == nil)
 }
