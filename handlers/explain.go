@@ -54,8 +54,8 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 		return answer, nil
 	}
 	if match.Routing.Ambiguity != nil {
+		// A reading is one way in which an upstream may interpret the path, for example with %2F as a slash.
 		answer.Notes = append(
-			// A reading is one way in which an upstream may interpret the path, for example with %2F as a slash.
 			answer.Notes, "the request is served if it passes the steps that its other readings require",
 		)
 	}

@@ -144,6 +144,7 @@ func auditOpenSites(ctx caddy.Context, report *audit.Report) {
 
 	for i, e := range report.Endpoints {
 		for _, caveat := range caveats[[2]string{e.Namespace, e.Route}] {
+			// Join the caveats with "; ", which must not precede the first one.
 			report.Endpoints[i].Caveat = strings.TrimPrefix(report.Endpoints[i].Caveat+"; "+caveat, "; ")
 		}
 	}

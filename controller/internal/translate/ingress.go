@@ -22,7 +22,8 @@ func (t *translation) ingresses() (routes []*route) {
 	for _, class := range oldestFirst[*networkingv1.IngressClass](t, "IngressClass") {
 		classes[class.Name] = class
 		if class.Annotations[networkingv1.AnnotationIsDefaultIngressClass] == "true" {
-			classes[""] = class // the newest, as in the API server
+			// An Ingress without a class gets the default one. Among several, the newest wins, as in the API server.
+			classes[""] = class
 		}
 	}
 
@@ -198,7 +199,8 @@ func (g *gateway) addIngressCertificates(r *route, listeners []*listener) {
 		if entry.SecretName != "" {
 			var invalid *problem
 			secret := gatewayv1.SecretObjectReference{Name: gatewayv1.ObjectName(entry.SecretName)}
-			pair, invalid = g.readKeyPair(r.ref, secret, "") // "": a warning needs no reason
+			const noReason = "" // only conditions have reasons, and the problem becomes a warning
+			pair, invalid = g.readKeyPair(r.ref, secret, noReason)
 			warn(invalid)
 			if pair == nil {
 				continue

@@ -54,7 +54,8 @@ func (st *step) countsAsGuard(chain *request.Chain, r *http.Request) bool {
 	params := func(u *url.URL) func(string) string {
 		return func(name string) string { return chain.Params.ParamIn(chain.Match.Routing, u.Path, name) }
 	}
-	holdsForEveryValue := st.when.CountValueCombinations(r) == 0 || st.when.MatchEveryValue(r, params(r.URL))
+	hasRepeatedFields := st.when.CountValueCombinations(r) != 0
+	holdsForEveryValue := !hasRepeatedFields || st.when.MatchEveryValue(r, params(r.URL))
 	if !holdsForEveryValue {
 		return false
 	}
