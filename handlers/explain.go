@@ -32,7 +32,8 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), request.DiscardWriter(), new(caddyhttp.Server))
 	request.NormalizeHost(r)
 
-	// The sites are unknown here, so a port that a domain lists is assumed to belong to a site with by_port.
+	// A site with the option by_port selects the namespace by the port of its listener. The request does not come
+	// through a site here, so assume that option if a domain lists the port.
 	port, _ := strconv.Atoi((&url.URL{Host: r.Host}).Port())
 	if query.Namespace == "" && app.Gateway().Table().Domains.Ports[port] != nil {
 		query.Namespace = gateway.ByPort
@@ -60,9 +61,9 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 		)
 	}
 
-	// The function is called for each way of serving the route, if the route splits its traffic.
+	// The callback explains the steps. It runs once, or once for each share of a route that splits its traffic.
 	check.ExplainSplit(*match, r, answer, func(m gateway.Match, a *explain.Answer) {
-		request.StateOf(r).Names = m.Names()
+		request.StateOf(r).Names = m.Names() // the names of the matched resources
 		if err := app.Policies().chains.Explain(m, r, a.Steps); err != nil {
 			a.Status, a.Error = http.StatusServiceUnavailable, err.Error()
 			if rejection, ok := errors.AsType[*httpmsg.StatusError](err); ok {

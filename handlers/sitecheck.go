@@ -36,12 +36,13 @@ type siteCheck struct {
 	sites       []*site.Site
 	withGateway map[*site.Site]bool
 	table       *gateway.Table
-	usesDefault bool // the option default_namespace
+	usesDefault bool // whether hosts that match no domain go to the default namespace
 
 	proxySites map[string][]*site.Site // by the addresses that their reverse_proxy directives dial
 }
 
-// newSiteCheck returns nil if no site has dgate. All servers must be provisioned.
+// newSiteCheck collects the sites of all servers, which must be provisioned. It returns nil if no site has the
+// directive dgate.
 func newSiteCheck(ctx caddy.Context) *siteCheck {
 	c := &siteCheck{withGateway: map[*site.Site]bool{}}
 	servers := serversOf(ctx)
@@ -87,8 +88,8 @@ func checkSites(ctx caddy.Context) []siteFinding {
 	)
 }
 
-// WarnOfOpenSites logs how sites let requests avoid their own rules, or the guards of routes. The dgate app calls it
-// when the routing table has the resources of its files.
+// WarnOfOpenSites logs the ways in which sites let requests avoid the sites' own rules, or the guards of routes. The
+// dgate app calls it once the routing table includes the resources from the app's resource files.
 func WarnOfOpenSites(ctx caddy.Context, logger *zap.Logger) {
 	type entry struct {
 		rule    lint.Rule
@@ -119,7 +120,8 @@ func WarnOfOpenSites(ctx caddy.Context, logger *zap.Logger) {
 	}
 }
 
-// auditOpenSites adds the findings about routes to their caveats, and the others to the notes of the report.
+// auditOpenSites adds the findings of [checkSites] to an audit report. A finding about a route is appended to the
+// caveat of that route's endpoints, and a finding about a site becomes a note of the report.
 func auditOpenSites(ctx caddy.Context, report *audit.Report) {
 	reportedNamespaces := map[string]bool{}
 	for _, n := range report.Namespaces {
@@ -150,7 +152,8 @@ func auditOpenSites(ctx caddy.Context, report *audit.Report) {
 	}
 }
 
-// findHiddenDirectives finds the rules and proxies that come too late, because dgate runs before them.
+// findHiddenDirectives finds the rules and reverse_proxy directives that requests do not reach, because dgate runs
+// before them and handles those requests.
 func (c *siteCheck) findHiddenDirectives() []siteFinding {
 	var found []siteFinding
 	for _, s := range c.sites {
@@ -210,8 +213,8 @@ func (c *siteCheck) namespacesOf(handler *Gateway, host string) []string {
 		return names
 	}
 
-	// A wildcard stands for the hosts of many domains. With by_port, only domains that list ports count, and without it
-	// only the others.
+	// A wildcard host, or a handler with the option by_port, can serve many domains. With by_port, only the domains
+	// that list ports count, and without it only those that list none.
 	for domain := range c.table.Domains.All() {
 		hasPorts := len(domain.Ports) > 0
 		overlaps := func(pattern string) bool { return matchesHost(host, pattern) || matchesHost(pattern, host) }

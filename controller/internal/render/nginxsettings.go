@@ -21,7 +21,8 @@ var globalGuards = []string{
 
 const globalAuthAnnotation = "nginx.ingress.kubernetes.io/enable-global-auth"
 
-// warnOfGlobalGuards warns about guards of ingress-nginx that no Ingress shows, and that a move to DGate would lose.
+// warnOfGlobalGuards warns about guards that ingress-nginx applies to all hosts. No Ingress shows them, so a move to
+// DGate would lose them.
 func warnOfGlobalGuards(objects object.Map, refs []object.Ref, warnings io.Writer) {
 	inNginxMode := func(o object.Object) bool { return o.GetAnnotations()[translate.ModeAnnotation] == translate.NginxMode }
 	if !slices.ContainsFunc(objects.List("IngressClass"), inNginxMode) {
@@ -43,6 +44,7 @@ func warnOfGlobalGuards(objects object.Map, refs []object.Ref, warnings io.Write
 		warnedOfAuth = warnedOfAuth || configMap.Data["global-auth-url"] != ""
 	}
 
+	// An Ingress that opts out of global authentication reveals it, even if the ConfigMap is not among the objects.
 	optsOut := func(ref object.Ref) bool { return objects[ref].GetAnnotations()[globalAuthAnnotation] == "false" }
 	if i := slices.IndexFunc(refs, optsOut); i >= 0 && !warnedOfAuth {
 		fmt.Fprintf(warnings, "warning: %s: %s suggests that ingress-nginx requires a login for the other Ingresses, "+

@@ -51,7 +51,8 @@ func (n *nginxIngress) basicAuthStep(a *action) fields {
 	return fields{"module": g.basicAuthModule.Name, "options": options, "guard": true}
 }
 
-// usersSecret returns the DGate secret with the users of auth-secret.
+// usersSecret returns a DGate secret with the users from the Kubernetes Secret that the annotation auth-secret names,
+// as "name" or "namespace/name". from is the Ingress that refers to the Secret.
 func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 	g := n.gateway
 	ref := object.Ref{Kind: "Secret", Namespace: from.Namespace, Name: n.nginxValues["auth-secret"]}
@@ -81,7 +82,7 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 		userLines = strings.Join(usable, "\n")
 	}
 
-	// This cannot clash with a Middleware's secret, whose name has no dot before its first underscore.
+	// The name cannot clash with that of a Middleware's secret, which has no dot before its first underscore.
 	name := fmt.Sprintf("%s.%s_%s", secretType, ref.Namespace, ref.Name)
 	return g.namedResource("secret", name, ref, fields{"data": userLines}), nil
 }

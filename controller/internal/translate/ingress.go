@@ -16,7 +16,8 @@ import (
 // defaultBackend is the place, in messages, of the rule for an Ingress's default backend.
 const defaultBackend = "defaultBackend"
 
-// ingresses returns the Ingresses of the controller's classes, as routes of the Gateway that their class names.
+// ingresses converts the Ingresses of this controller's IngressClasses to routes. Each route attaches to the Gateway
+// that the parameters of its class name.
 func (t *translation) ingresses() (routes []*route) {
 	classes := map[string]*networkingv1.IngressClass{}
 	for _, class := range oldestFirst[*networkingv1.IngressClass](t, "IngressClass") {
@@ -158,9 +159,9 @@ func (t *translation) ingressBackend(
 	return backend
 }
 
-// setIngressPath sets the rule's match. It rejects a path that was written for a controller with wildcards or regular
-// expressions. As a literal, that path would leave its requests to a wider route, so the invalid rule matches what that
-// controller would.
+// setIngressPath sets the rule's match. If the path has wildcards or a regular expression, as other controllers allow,
+// it marks the rule as invalid. The invalid rule still matches the requests that such a controller would match, because
+// they would otherwise fall to a wider route.
 func (r *rule) setIngressPath(pathType, value string) {
 	patternChars := "*([{?|"
 	if pathType == "ImplementationSpecific" {
@@ -195,7 +196,7 @@ func (g *gateway) addIngressCertificates(r *route, listeners []*listener) {
 			}
 		}
 
-		var pair *keyPair
+		var pair *keyPair // nil if the certificate is to be obtained automatically
 		if entry.SecretName != "" {
 			var invalid *problem
 			secret := gatewayv1.SecretObjectReference{Name: gatewayv1.ObjectName(entry.SecretName)}

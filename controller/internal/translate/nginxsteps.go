@@ -34,7 +34,7 @@ func caddyStep(format string, args ...any) fields {
 func (p *nginxPath) stepsBefore(a *action, servesChallenge bool) []fields {
 	values := p.ingress.nginxValues
 	steps := append(forwardedSteps(), p.otherSpellingSteps()...)
-	if p.redirect != nil {
+	if p.redirect != nil { // a path that only redirects needs no other steps
 		return steps
 	}
 
@@ -89,20 +89,22 @@ func (p *nginxPath) stepsAfter(a *action) (steps []fields) {
 		steps = append(steps, fields{"headers": fields{"request_set": fields{"X-Forwarded-Prefix": prefix}}})
 	}
 
-	// Go would read $1th as one name, and a step cannot have ${1}. So a marker separates the two, and is removed
-	// afterwards. No encoder escapes a hyphen, so the marker cannot occur otherwise.
+	// In a replacement, Go would read $1th as the group named "1th", and a step cannot have ${1}th, which looks like a
+	// placeholder. So a separator is put between $1 and th, and is removed after the rewrite. %2d is an escaped hyphen:
+	// no encoder produces that, so it cannot occur otherwise.
 	const separator = "%2d"
 	target := groupBeforeWord.ReplaceAllString(values["rewrite-target"], "${1}"+separator+"${2}")
 
-	// The expression sees the encoded path. These lines give that one spelling, as nginx does. Otherwise /%61pp and
-	// //app would match the rule but avoid the rewrite.
+	// The pattern is matched against the encoded path, so first normalize its escapes and slashes, as nginx does.
+	// Otherwise /%61pp and //app would match the rule but avoid the rewrite.
 	directives := "rewrite * {path}\nuri path_regexp //+ /\n"
 	directives += fmt.Sprintf("uri path_regexp `(?i)^(?:%s).*` `%s`", pathPattern, target)
-	if target != values["rewrite-target"] {
+	if target != values["rewrite-target"] { // the target has separators to remove
 		directives += "\nuri path_regexp " + separator + " ``"
 	}
 
-	// A group can begin within a segment: with /files(.*), the request /files../x must not lead out of the target.
+	// Remove .. segments. A group can begin within a segment, so with the path /files(.*), a request for /files../x
+	// would otherwise lead out of the target.
 	directives += "\nuri path_regexp (^|/)([.][.](/|$))+ /"
 	return append(steps, fields{"caddy": directives})
 }
@@ -173,6 +175,7 @@ func (v nginxValues) corsOptions() fields {
 		options["credentials"] = v.boolOr("cors-allow-credentials", true)
 	}
 
+	// A list with * is omitted from the options.
 	for name, fallback := range map[string]string{"methods": "GET PUT POST DELETE PATCH OPTIONS", "headers": defaultHeaders} {
 		if list := splitList(cmp.Or(v["cors-allow-"+name], fallback)); !slices.Contains(list, "*") {
 			options[name] = list
@@ -189,13 +192,14 @@ func (v nginxValues) cookieName() string { return cmp.Or(v["session-cookie-name"
 // cookieStep replaces the attributes of the sticky cookie, which Caddy does not let us configure.
 func (p *nginxPath) cookieStep() fields {
 	values := p.ingress.nginxValues
-	// The cookie is limited to the rule's path, unless that is an expression.
+	// The cookie is limited to the rule's path, unless that path is a regular expression.
 	path := "/"
 	if literalStart.FindString(p.Path) == p.Path {
 		path = p.Path
 	}
 
-	// $1 is the cookie's name and value, and $2 its Secure attribute, if it has one.
+	// $1 and $2 are the groups of the pattern below: the cookie's name and value, and its Secure attribute, if it has
+	// one.
 	cookie := "$1; Path=" + cmp.Or(values["session-cookie-path"], path) + "; HttpOnly"
 	if values.boolOr("session-cookie-secure", false) {
 		cookie += "; Secure"

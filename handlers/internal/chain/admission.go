@@ -11,18 +11,20 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// planAdmission describes each step to package admission, which keeps a step from serving content before the guards
-// have admitted the request. A step that it must watch is "gated". Chains that begin with their guards need no gate.
+// planAdmission sets the admission field of each step. Package admission uses it to keep a step from serving content
+// before the guards have admitted the request. A step that has to be watched for that is "gated". If a chain begins
+// with its guards, none of its steps is gated.
 func (c *compiled) planAdmission(chain *gateway.Chain) {
-	// Going backward shows for each step whether a guard still follows it. guardPending is narrower: this step or a
-	// later one is a guard that covers the rest of the chain.
+	// The loop goes backward, to learn what follows each step. guardPending means that this step or a later one is a
+	// guard that every request meets, whatever the conditions of the steps.
 	laterStepIsGuard := false
 	guardPending := false
 	for i, st := range slices.Backward(c.steps) {
 		definition := chain.Steps[st.index]
 		isLastGuard := st.traits.Admits && !guardPending
 
-		// Clients need the responses of these policies to get credentials, such as the metadata of jwt.
+		// A policy that identifies clients may send responses that clients need to get credentials, such as the
+		// metadata of jwt. That is not assumed of a step that runs a module.
 		servesLogin := st.traits.Identifies && definition.Modules() == nil
 		guardPending = guardPending || (st.traits.Admits && router.CoversAllRequests(chain.Steps, st.index))
 
@@ -38,7 +40,8 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 		laterStepIsGuard = laterStepIsGuard || st.traits.Admits
 	}
 
-	// A step that may serve content is gated. An exempt step is gated only if it follows such a step.
+	// A step that may serve content is gated. A step that is allowed to respond itself is gated only if it follows a
+	// gated step.
 	behindGate := false
 	for i, st := range c.steps {
 		if st.admission.Exempt {

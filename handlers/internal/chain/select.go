@@ -16,8 +16,9 @@ import (
 // runsForAnyReading reports whether a step runs for a request. A step that can reject the request runs if its condition
 // holds for any reading, that is, any way in which an upstream may interpret the request.
 //
-// If the condition holds only for another reading of the path, ambiguity is the 400 error for that reading. For a step
-// that is not built in, that error is returned as err instead, because the step may judge by the path as it was sent.
+// If the condition holds only for another reading of the path, the step runs, and ambiguity is the 400 error for that
+// reading. A step that is not built in may judge by the path as it was sent, so it does not run, and the 400 error is
+// returned as err.
 func (st *step) runsForAnyReading(chain *request.Chain, r *http.Request) (runs bool, ambiguity, err error) {
 	if runs, err = st.conditionHolds(r); runs || err != nil || st.traits.NeverRejects {
 		return runs, nil, err
@@ -28,12 +29,12 @@ func (st *step) runsForAnyReading(chain *request.Chain, r *http.Request) (runs b
 			return chain.Params.ParamIn(chain.Match.Routing, u.Path, name)
 		})
 	}
-	// The request itself has several readings, as with a repeated header.
+	// The method or a repeated header or parameter may have other readings, even with the path as it is.
 	if st.when.HasOtherReadings(r) && holdsFor(r.URL) {
 		return true, nil, nil
 	}
 
-	// Try the other readings of the path.
+	// CheckSkippedStep calls holdsFor with the other readings of the path, and returns an error if it is true for one.
 	ambiguity = chain.Match.Routing.CheckSkippedStep(st.index, r.URL, holdsFor)
 	if ambiguity != nil && st.traits.Guard == policy.UnknownGuard {
 		return false, nil, ambiguity
@@ -60,12 +61,14 @@ func (st *step) countsAsGuard(chain *request.Chain, r *http.Request) bool {
 		return false
 	}
 
+	// CheckSkippedStep returns an error if failsFor is true for another reading of the path.
 	failsFor := func(u *url.URL) bool { return !st.when.MatchAnyReading(r, u, params(u)) }
 	return chain.Match.Routing.CheckSkippedStep(st.index, r.URL, failsFor) == nil
 }
 
-// conditionHolds evaluates the condition of a step. If that needs a value which the request lacks, the stricter choice
-// is made; where neither is known to be stricter, the request is rejected.
+// conditionHolds evaluates the condition of a step. If the condition needs a value that the request lacks, the result
+// is the safer one: a step that may reject requests runs, and a step that is known not to is skipped. If neither is
+// known about the step, the request is rejected with 400.
 func (st *step) conditionHolds(r *http.Request) (bool, error) {
 	if st.when == nil {
 		return true, nil
