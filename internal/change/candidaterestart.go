@@ -11,7 +11,7 @@ import (
 
 // TryAgain is [Writer.Try] for the changes of a stored candidate. The canary c replaces a rehearsal, or gives a running
 // canary new settings.
-func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Results, error) {
+func (w *Writer) TryAgain(ctx context.Context, canary, stored *candidate.Record) (Results, error) {
 	ops, err := Operations(stored)
 	if err != nil {
 		return Results{}, err
@@ -44,12 +44,12 @@ func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Res
 		changes = append(changes, change)
 	}
 
-	c.Follows = stored.ID
+	canary.Follows = stored.ID
 	if stored.Deployment {
 		ctx = state.AsDeployment(ctx)
 	}
 
-	results, err := w.Try(withCandidateStrictness(ctx, stored), c, changes...)
+	results, err := w.Try(withCandidateStrictness(ctx, stored), canary, changes...)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
 		err = outdatedCandidateError(err)
 	}

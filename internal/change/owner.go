@@ -20,8 +20,8 @@ func (a *attempt) assignOwners(ctx context.Context) error {
 			continue
 		}
 
-		requested := c.Object.Metadata().Project
-		if requested == "" && fromModule && c.Target().Kind == "document" {
+		requestedProject := c.Object.Metadata().Project
+		if requestedProject == "" && fromModule && c.Target().Kind == "document" {
 			continue // what a module writes belongs to no project, so no project deletes it
 		}
 
@@ -29,13 +29,13 @@ func (a *attempt) assignOwners(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if owner == "" || owner == requested {
+		if owner == "" || owner == requestedProject {
 			continue
 		}
 
 		// The resource stays in its project. Only a manual change that names no project may also modify it.
 		a.changes[i].Object = resource.InProject(c.Object, owner)
-		if requested == "" && !fromFile {
+		if requestedProject == "" && !fromFile {
 			continue
 		}
 

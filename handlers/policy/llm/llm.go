@@ -113,11 +113,11 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 
 	kind := kindOf(r)
 	extra := request.StateOf(r).Extra()
-	ids, err := l.requestedStoredIDs(r, kind)
+	storedIDs, err := l.requestedStoredIDs(r, kind)
 	if err != nil {
 		return err
 	}
-	c, err := readCall(r, kind, int64(l.MaxBody))
+	modelCall, err := readCall(r, kind, int64(l.MaxBody))
 	if err != nil {
 		return err
 	}
@@ -125,15 +125,15 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	defer func() { extra.BeforeProxy, extra.Priced = nil, nil }()
 	// The client's credentials for the gateway must not reach the provider.
 	r = gateway.WithRequestEdit(r, func(out *http.Request) { extra.WithholdCredentials(out, policy.User(out)) })
-	if c != nil && ids != nil { // only serveRead checks who owns stored responses
+	if modelCall != nil && storedIDs != nil { // only serveRead checks who owns stored responses
 		return storedDataForbidden()
 	}
-	if c != nil {
-		return l.serveCall(w, r, next, c)
+	if modelCall != nil {
+		return l.serveCall(w, r, next, modelCall)
 	}
 
 	extra.BeforeProxy = func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-		return l.serveRead(w, r, next, ids)
+		return l.serveRead(w, r, next, storedIDs)
 	}
 	return next.ServeHTTP(w, r)
 }
@@ -142,8 +142,8 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 // stored responses that it named before those steps.
 func (l *LLM) serveRead(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, ids []string) error {
 	kind := kindOf(r)
-	rewritten, err := l.requestedStoredIDs(r, kind)
-	if err := cmp.Or(err, l.rejectForeignPath(r, kind), l.requireOwnership(r, append(ids, rewritten...))); err != nil {
+	rewrittenIDs, err := l.requestedStoredIDs(r, kind)
+	if err := cmp.Or(err, l.rejectForeignPath(r, kind), l.requireOwnership(r, append(ids, rewrittenIDs...))); err != nil {
 		return err
 	}
 	if kind == llmapi.Models && l.Models != nil {

@@ -32,26 +32,26 @@ func (v *Validate) provisionContent() (err error) {
 	v.content = make(map[string]*partSchema, len(v.Content))
 	for _, key := range slices.Sorted(maps.Keys(v.Content)) {
 		option := resource.MemberField("content", key)
-		media := strings.ToLower(key)
+		mediaType := strings.ToLower(key)
 		schema := v.Content[key]
 		parsed, _, _ := mime.ParseMediaType(key)
-		_, isDuplicate := v.content[media]
+		_, isDuplicate := v.content[mediaType]
 
 		switch {
-		case parsed != media || !strings.Contains(media, "/"):
+		case parsed != mediaType || !strings.Contains(mediaType, "/"):
 			return fmt.Errorf("%s must be a media type without parameters, such as text/csv or image/*", option)
 		case isDuplicate:
 			return fmt.Errorf("%s is listed twice", option)
 		case string(schema) == "true":
-			v.content[media] = nil
-		case !isJSON(media) && !isForm(media) && !strings.HasSuffix(media, "/*"):
+			v.content[mediaType] = nil
+		case !isJSON(mediaType) && !isForm(mediaType) && !strings.HasSuffix(mediaType, "/*"):
 			return fmt.Errorf("%s must be true: only JSON and forms can have a schema", option)
 		case string(schema) == sameAsBody && v.body == nil:
 			return fmt.Errorf("%s refers to body, which is not set", option)
 		case string(schema) == sameAsBody:
-			v.content[media] = v.body
+			v.content[mediaType] = v.body
 		default:
-			if v.content[media], err = newPartSchema(option, "body", schema, v.OpenAPI); err != nil {
+			if v.content[mediaType], err = newPartSchema(option, "body", schema, v.OpenAPI); err != nil {
 				return err
 			}
 		}
@@ -81,7 +81,7 @@ func (v *Validate) schemaFor(media string) (s *partSchema, accepted bool) {
 		return s, true
 	}
 
-	major, minor, ok := strings.Cut(media, "/")
+	major, minor, hasSubtype := strings.Cut(media, "/")
 	if _, suffix, ok := strings.Cut(minor, "+"); ok {
 		if s, ok := v.content[major+"/*+"+suffix]; ok {
 			return s, true
@@ -94,7 +94,7 @@ func (v *Validate) schemaFor(media string) (s *partSchema, accepted bool) {
 
 	// Fall back to ranges such as image/* and */*. Only JSON and forms can be checked against their schema.
 	s, accepted = v.content[major+"/*"]
-	if !accepted || !ok {
+	if !accepted || !hasSubtype {
 		s, accepted = v.content["*/*"]
 	}
 	if !isJSON(media) && !isForm(media) {
@@ -111,9 +111,9 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 		return 0, nil, nil
 	}
 
-	media, params, valid := mediaTypeOf(r.Header)
+	media, params, isUnambiguous := mediaTypeOf(r.Header)
 	schema, accepted := v.schemaFor(media)
-	acceptedUnchecked := valid && accepted && schema == nil
+	acceptedUnchecked := isUnambiguous && accepted && schema == nil
 	if acceptedUnchecked && r.ContentLength != 0 { // an empty body may still be a violation
 		return 0, nil, nil
 	}
@@ -146,10 +146,10 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 	}
 
 	charset, hasCharset := params["charset"]
-	knownType := valid && schema != nil
-	compressed := strings.Join(r.Header["Content-Encoding"], "") != ""
-	otherCharset := hasCharset && !strings.EqualFold(charset, "utf-8")
-	if !knownType || compressed || otherCharset {
+	isCheckableType := isUnambiguous && schema != nil
+	isCompressed := strings.Join(r.Header["Content-Encoding"], "") != ""
+	isOtherCharset := hasCharset && !strings.EqualFold(charset, "utf-8")
+	if !isCheckableType || isCompressed || isOtherCharset {
 		return http.StatusUnsupportedMediaType, []violation{
 			{"headers.content-type", "must be " + v.mediaTypes() + " in UTF-8, and the body not compressed"},
 		}, nil

@@ -138,26 +138,26 @@ func (s *shape) property(name string) *shape {
 
 // items returns a function that gives the shape of each item of an array.
 func (s *shape) items() func(index int) *shape {
-	var rest []any
-	var prefixes [][]any
+	var itemSchemas []any
+	var schemasByPosition [][]any
 	for _, node := range s.nodes {
 		if node["items"] != nil {
-			rest = append(rest, node["items"])
+			itemSchemas = append(itemSchemas, node["items"])
 		}
 		for i, schema := range listOf(node["prefixItems"]) {
-			if i == len(prefixes) {
-				prefixes = append(prefixes, nil)
+			if i == len(schemasByPosition) {
+				schemasByPosition = append(schemasByPosition, nil)
 			}
-			prefixes[i] = append(prefixes[i], schema)
+			schemasByPosition[i] = append(schemasByPosition[i], schema)
 		}
 	}
 
-	others := newShape(s.root, rest...)
+	laterItemShape := newShape(s.root, itemSchemas...)
 	return func(index int) *shape {
-		if index < len(prefixes) {
-			return newShape(s.root, prefixes[index]...)
+		if index < len(schemasByPosition) {
+			return newShape(s.root, schemasByPosition[index]...)
 		}
-		return others
+		return laterItemShape
 	}
 }
 
