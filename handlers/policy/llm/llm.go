@@ -81,7 +81,10 @@ func Spec() policy.Spec {
 		Name: "llm", Example: "llm: { models: { fast: [{ model: gpt-5-mini }] } }",
 		New: func(env *policy.Env) policy.Handler { return &LLM{env: env} },
 		Traits: policy.Traits{
-			Phase: policy.PhaseValidation, Guard: policy.NoGuard, Rehearsal: policy.Run, Exclusive: true,
+			Phase:        policy.PhaseValidation,
+			Guard:        policy.NoGuard,
+			Rehearsal:    policy.Run, // it also runs in replays
+			Exclusive:    true,       // of several llm steps, only one runs
 			ReportsUsage: true,
 		},
 		Counters: []policy.Counter{

@@ -59,8 +59,8 @@ func newShape(root any, schemas ...any) *shape {
 			s.types = append(s.types, typesOf(node)...)
 		}
 		// The type of a single starting schema is binding, whatever its subschemas allow.
-		onlyRoot := i == 0 && len(schemas) == 1
-		s.hasFixedTypes = s.hasFixedTypes || (onlyRoot && node["type"] != nil)
+		isOnlyStartingSchema := i == 0 && len(schemas) == 1
+		s.hasFixedTypes = s.hasFixedTypes || (isOnlyStartingSchema && node["type"] != nil)
 	}
 	slices.Sort(s.types)
 	s.types = slices.Compact(s.types)
