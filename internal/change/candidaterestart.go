@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// TryAgain is [Writer.Try] for the changes of a stored candidate. The canary c replaces a rehearsal, or gives a running
-// canary new settings.
+// RestartCandidate is [Writer.StartCandidate] for the changes of a stored candidate. The canary c replaces a rehearsal,
+// or gives a running canary new settings.
 func (w *Writer) TryAgain(ctx context.Context, canary, stored *candidate.Record) (Results, error) {
 	ops, err := Operations(stored)
 	if err != nil {
@@ -21,8 +21,8 @@ func (w *Writer) TryAgain(ctx context.Context, canary, stored *candidate.Record)
 	for _, op := range ops {
 		change := Change{Key: op.Key, If: op.If}
 		rec := state.Record{Key: op.Key, Data: op.Data}
-		// op.Only marks an operation that is only a precondition.
-		if op.Only { // the resource is listed but unchanged, so its data is the stored one
+		// op.Only marks a mere precondition: the resource is listed but unchanged, so its data is the stored one.
+		if op.Only {
 			var found bool
 			if err := w.Store.DB().View(func(r *state.Reader) (err error) {
 				rec, found, err = r.Get(op.Key)
@@ -44,8 +44,8 @@ func (w *Writer) TryAgain(ctx context.Context, canary, stored *candidate.Record)
 		changes = append(changes, change)
 	}
 
-	canary.Follows = stored.ID
-	if stored.Deployment {
+	canary.Follows = stored.ID // the canary takes over the changes of the stored candidate
+	if stored.Deployment {     // the changes come from resource files
 		ctx = state.AsDeployment(ctx)
 	}
 

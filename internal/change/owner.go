@@ -16,6 +16,7 @@ func (a *attempt) assignOwners(ctx context.Context) error {
 	a.changes = slices.Clone(a.changes) // a retry must start from the caller's changes
 
 	for i, c := range a.changes {
+		// A deletion has no Object, and a change with Adopt is stored with exactly the project that it names.
 		if c.Object == nil || c.Adopt {
 			continue
 		}
@@ -43,8 +44,8 @@ func (a *attempt) assignOwners(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		// Files may list a shareable resource of another project, as long as they do not change it.
-		// A preview cannot compare secrets, and assumes that they are equal.
+		// Files may list a shareable resource of another project, as long as they do not change it. A change that comes
+		// with encrypted secrets, as in a preview, cannot be compared and counts as unchanged.
 		unchanged := same || len(c.sealed) > 0
 		if !unchanged || !isShareable(c.Object) {
 			return resource.Errorf(

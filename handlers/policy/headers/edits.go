@@ -30,7 +30,8 @@ type edit struct {
 // edits are the changes to one message, in order.
 type edits []edit
 
-// newEdits validates the options for one side, which is "request" or "response", and returns their edits.
+// newEdits validates the options for one side, which is "request" or "response", and returns their edits: first the
+// removals, then the replacements, then the additions.
 func newEdits(side string, removed []string, replaced, added map[string]string) (edits, error) {
 	var list edits
 	for _, name := range removed {
@@ -47,6 +48,7 @@ func newEdits(side string, removed []string, replaced, added map[string]string) 
 	for i := range list {
 		e := &list[i]
 		e.name = http.CanonicalHeaderKey(e.name)
+		// net/http adds these two response headers unless the map has them with a nil value.
 		e.removeWithNil = side == "response" && (e.name == "Content-Type" || e.name == "Date")
 
 		option := side + "_" + string(e.operation)

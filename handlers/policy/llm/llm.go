@@ -125,6 +125,7 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 		return err
 	}
 
+	// The hooks that this step and serveCall put into extra must not outlive the step.
 	defer func() { extra.BeforeProxy, extra.Priced = nil, nil }()
 	// The client's credentials for the gateway must not reach the provider.
 	r = gateway.WithRequestEdit(r, func(out *http.Request) { extra.WithholdCredentials(out, policy.User(out)) })

@@ -19,7 +19,7 @@ func (s *sniffer) Write(p []byte) (int, error) {
 		// An event stream begins with a comment, or with the field data, event, id or retry.
 		s.formatKnown = true
 		s.isEvents = strings.ContainsRune(":deir", rune(start[0]))
-		// The preamble is passed on and not counted, whether or not it came in an earlier write.
+		// The preamble goes to the client, but does not count as output, whether or not it came in an earlier write.
 		if s.isEvents {
 			s.events.counts.outputEstimate = 0
 			err := s.events.send(p[:len(p)-len(start)], nil)

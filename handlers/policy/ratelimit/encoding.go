@@ -13,7 +13,8 @@ import (
 )
 
 // The option window has two Go fields, because the type of Window cannot hold a calendar period. The methods in this
-// file map both to one JSON member. The tag option string of Window makes package options leave that member to them.
+// file map both to one JSON member. Window's JSON tag has the option "string", which makes package options leave that
+// member to these methods.
 
 // fields has the fields of RateLimit without its methods.
 type fields RateLimit
@@ -51,6 +52,7 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 	if json.Unmarshal(in.Window, &period) == nil && ratelimit.IsPeriod(period) {
 		l.Period = period
 	} else if in.Window != nil {
+		// Decode the duration like any other option, which also accepts other forms of it.
 		var sliding slidingWindow
 		notes, err := options.Decode("", []byte(`{"window":`+string(in.Window)+`}`), &sliding)
 		l.Window = sliding.Window
@@ -61,8 +63,8 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 		}
 	}
 
-	// Find the feature level that the options need: what a node's version must support. An older node rejects a new
-	// option even if it is empty.
+	// Find the feature level that the options need, which numbers what a version of DGate understands. The tests go
+	// from the lowest level to the highest. An older node rejects a new option even if it is empty.
 	var present struct {
 		Name, Timezone, Count json.RawMessage
 		SkipGatewayErrors     json.RawMessage `json:"skip_gateway_errors"`
@@ -114,7 +116,7 @@ func (l *RateLimit) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		},
 		"plan":                planOption(d, &l.Plans),
 		"skip_gateway_errors": options.Flag(&l.SkipGatewayErrors),
-	}, "plan")
+	}, "plan") // only plan may be repeated
 }
 
 // planOption returns the parser of the subdirective plan, which adds to plans.

@@ -42,7 +42,7 @@ func (v *Validate) provisionContent() (err error) {
 			return fmt.Errorf("%s must be a media type without parameters, such as text/csv or image/*", option)
 		case isDuplicate:
 			return fmt.Errorf("%s is listed twice", option)
-		case string(schema) == "true":
+		case string(schema) == "true": // the schema true accepts any body
 			v.content[mediaType] = nil
 		case !isJSON(mediaType) && !isForm(mediaType) && !strings.HasSuffix(mediaType, "/*"):
 			return fmt.Errorf("%s must be true: only JSON and forms can have a schema", option)
@@ -104,8 +104,8 @@ func (v *Validate) schemaFor(media string) (s *partSchema, accepted bool) {
 }
 
 // checkBody validates the body, and puts it back for later handlers. It rejects bodies that the upstream could parse
-// differently. status is that of the response if there are violations, and zero means 400. A violation is a field and
-// its problem.
+// differently. Each violation is a field and its problem. If there are any, status is the status to respond with, where
+// zero means 400. The error is set only if the body cannot be read.
 func (v *Validate) checkBody(r *http.Request) (status int, violations []violation, _ error) {
 	if httpmsg.IsWebSocketConnect(r) {
 		return 0, nil, nil
@@ -136,11 +136,12 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 	r.TransferEncoding = nil
 	if len(body) == 0 {
 		r.Body = http.NoBody
+		// An empty body is acceptable if it is optional, or if the method usually has none.
 		switch {
 		case v.OptionalBody, r.Method == http.MethodGet, r.Method == http.MethodHead, r.Method == http.MethodOptions,
 			r.Method == http.MethodDelete && !v.OpenAPI:
 			return 0, nil, nil
-		case schema == nil || media != urlEncoded: // a form without fields is empty
+		case schema == nil || media != urlEncoded: // an empty URL-encoded form is checked below
 			return 0, []violation{{"body", "is required"}}, nil
 		}
 	}

@@ -22,8 +22,8 @@ type shape struct {
 	isBinary      bool // the value is binary
 }
 
-// newShape returns the shape of a value to which some subschemas of root can apply. It collects them with all that they
-// refer to or combine, and then the types that those allow.
+// newShape returns the shape of a value to which schemas apply, which are subschemas of root. It collects those schemas
+// and all that they refer to or combine, and then the types that the collected schemas allow.
 func newShape(root any, schemas ...any) *shape {
 	s := &shape{root: root}
 	seen := map[string]bool{}
