@@ -56,10 +56,10 @@ func (s *Set) Try(field string, source resource.Step) error {
 }
 
 // newStep loads the condition and the handler of a step. c keeps a reference to them until it is released.
-func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step, _ error) {
+func (s *Set) newStep(owner *compiled, field string, source resource.Step) (st step, _ error) {
 	if source.When != "" {
 		var err error
-		if st.when, err = s.loadCondition(c, field+".when", source.When); err != nil {
+		if st.when, err = s.loadCondition(owner, field+".when", source.When); err != nil {
 			return st, err
 		}
 	}
@@ -79,22 +79,22 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 		)
 	}
 
-	p := s.loadPart(c, partKey{policy: source.Policy, source: source.OptionsText()}, func() *part {
+	shared := s.loadPart(owner, partKey{policy: source.Policy, source: source.OptionsText()}, func() *part {
 		return s.newHandler(spec, source.Options)
 	})
-	st.handler = p.handler
-	st.traits = p.traits.WithDeclaredGuard(source.Guard) // a step with guard: true counts as a guard
+	st.handler = shared.handler
+	st.traits = shared.traits.WithDeclaredGuard(source.Guard) // a step with guard: true counts as a guard
 	if !st.traits.NeverRejects {
 		st.when = st.when.AnyItem()
 	}
 
 	// The error is shared with other steps, so this step's field is added to a copy.
-	if invalid, ok := errors.AsType[*resource.FieldError](p.err); ok {
+	if invalid, ok := errors.AsType[*resource.FieldError](shared.err); ok {
 		located := *invalid
 		located.Field = field + "." + located.Field
 		return st, &located
 	}
-	return st, p.err
+	return st, shared.err
 }
 
 // loadPart finds or creates a part. c keeps a reference to it until it is released.
@@ -130,15 +130,15 @@ func createRecovering(key partKey, create func() *part) (p *part) {
 func (s *Set) newHandler(spec policy.Spec, options json.RawMessage) *part {
 	env := s.env()
 	env.Handlers = s.Handlers
-	handler, declared, err := spec.Decode(env, options)
+	handler, declaredTraits, err := spec.Decode(env, options)
 	if err != nil {
 		return &part{err: err}
 	}
 
 	// A rehearsal must have no side effects, so only policies that declare it safe really run.
-	if s.rehearsal && declared.Rehearsal != policy.Run {
+	if s.rehearsal && declaredTraits.Rehearsal != policy.Run {
 		_, caches := handler.(policy.Cacher)
-		handler = standIn{name: spec.Name, mode: declared.Rehearsal, options: string(options), caches: caches}
+		handler = standIn{name: spec.Name, mode: declaredTraits.Rehearsal, options: string(options), caches: caches}
 	}
 
 	if provisioner, ok := handler.(caddy.Provisioner); ok {

@@ -14,24 +14,24 @@ import (
 
 // WriteResponse copies an upstream's response to the client. After an error, the response is incomplete.
 func WriteResponse(w http.ResponseWriter, res *http.Response) error {
-	h := w.Header()
-	delete(h, "Server") // only the upstream's Server header is sent
-	h["Via"] = append(h["Via"], viaHeader(res.ProtoMajor, res.ProtoMinor))
-	copyEndToEnd(h, res.Header)
+	header := w.Header()
+	delete(header, "Server") // only the upstream's Server header is sent
+	header["Via"] = append(header["Via"], viaHeader(res.ProtoMajor, res.ProtoMinor))
+	copyEndToEnd(header, res.Header)
 
-	announced := len(res.Trailer)
-	if announced > 0 {
-		names := make([]string, 0, announced)
+	announcedTrailers := len(res.Trailer)
+	if announcedTrailers > 0 {
+		names := make([]string, 0, announcedTrailers)
 		for name := range res.Trailer {
 			names = append(names, name)
 		}
-		h.Add("Trailer", strings.Join(names, ", "))
+		header.Add("Trailer", strings.Join(names, ", "))
 	}
 
-	if _, hasType := h["Content-Type"]; !hasType && isStreamed(res) {
-		h["Content-Type"] = nil // prevents sniffing if the body arrives before the header is flushed
+	if _, hasType := header["Content-Type"]; !hasType && isStreamed(res) {
+		header["Content-Type"] = nil // prevents sniffing if the body arrives before the header is flushed
 		w.WriteHeader(res.StatusCode)
-		delete(h, "Content-Type") // logs show what was sent
+		delete(header, "Content-Type") // logs show what was sent
 	} else {
 		w.WriteHeader(res.StatusCode)
 	}
@@ -50,13 +50,13 @@ func WriteResponse(w http.ResponseWriter, res *http.Response) error {
 
 	// Trailers that were not announced need a prefix.
 	prefix := ""
-	if len(res.Trailer) != announced {
+	if len(res.Trailer) != announcedTrailers {
 		prefix = http.TrailerPrefix
 	}
-	h = w.Header() // a cache returns another map once the status is written
+	header = w.Header() // a cache returns another map once the status is written
 	for name, values := range res.Trailer {
 		for _, v := range values {
-			h.Add(prefix+name, v)
+			header.Add(prefix+name, v)
 		}
 	}
 	return nil
@@ -68,14 +68,14 @@ var copyBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }}
 func copyBody(w http.ResponseWriter, res *http.Response) error {
 	var dst io.Writer = w
 	if isStreamed(res) {
-		f := &flushWriter{w: w}
+		flusher := &flushWriter{w: w}
 		// Send the header even if the body is slow to start.
-		timer := time.AfterFunc(0, f.flushHeader)
+		timer := time.AfterFunc(0, flusher.flushHeader)
 		defer func() {
 			timer.Stop()
-			f.end()
+			flusher.end()
 		}()
-		dst = f
+		dst = flusher
 	}
 
 	buf := copyBuffers.Get().(*[32 << 10]byte)

@@ -39,21 +39,21 @@ func loadSelector(ctx caddy.Context, raw json.RawMessage) (reverseproxy.Selector
 
 	s := keyedSelector{keyed: module.(reverseproxy.Selector)}
 	fallback := gjson.GetBytes(raw, "fallback")
-	switch p := module.(type) {
+	switch policy := module.(type) {
 	case *reverseproxy.WeightedRoundRobinSelection:
-		return &smoothRoundRobin{weights: p.Weights, credit: make([]int, len(p.Weights))}, nil
+		return &smoothRoundRobin{weights: policy.Weights, credit: make([]int, len(policy.Weights))}, nil
 	case *reverseproxy.CookieHashSelection:
 		if strings.Contains(fallback.Raw, `"weighted_round_robin"`) {
-			return loadCookieSelector(ctx, p, json.RawMessage(fallback.Raw))
+			return loadCookieSelector(ctx, policy, json.RawMessage(fallback.Raw))
 		}
 	case *reverseproxy.QueryHashSelection:
-		s.key = func(r *http.Request) string { return strings.Join(r.URL.Query()[p.Key], ",") }
+		s.key = func(r *http.Request) string { return strings.Join(r.URL.Query()[policy.Key], ",") }
 	case *reverseproxy.HeaderHashSelection:
 		s.key = func(r *http.Request) string {
-			if p.Field == "Host" {
+			if policy.Field == "Host" {
 				return r.Host
 			}
-			return r.Header.Get(p.Field)
+			return r.Header.Get(policy.Field)
 		}
 	}
 

@@ -18,7 +18,7 @@ const cachePolicy = "cache"
 // or "" if they do.
 func (c *comparison) whyUndecided(live, cand *outcome) string {
 	isCache := func(s resource.Step) bool { return s.Policy == cachePolicy }
-	cached := len(selectSteps(c.live.Match, isCache)) > 0
+	liveHasCache := len(selectSteps(c.live.Match, isCache)) > 0
 	rejectedAnyway := cand.policy != "" && len(cand.steps) == 0 // by a policy, so a new cache makes no difference
 
 	switch {
@@ -26,9 +26,9 @@ func (c *comparison) whyUndecided(live, cand *outcome) string {
 		return "the upstream request asks for another encoding, range or condition than the live response has"
 	case live.stopped != cand.stopped:
 		return "the upstream's response is not known"
-	case c.expired == nil && !c.replayReproducesStatus(live.status, cached): // not a replay with expired storage
+	case c.expired == nil && !c.replayReproducesStatus(live.status, liveHasCache): // not a replay with expired storage
 		return "the replay did not reproduce the live status"
-	case !sameCaching(c.live.Match, c.cand.Match) && (cached || !rejectedAnyway):
+	case !sameCaching(c.live.Match, c.cand.Match) && (liveHasCache || !rejectedAnyway):
 		return "the change alters the policy cache, which a rehearsal does not run"
 	case cand.stopped && !c.sameResponsePath(cand):
 		return "the live request did not reach the upstream, as after a cache hit, so changed response handling did not run"
