@@ -96,7 +96,7 @@ func (u *Upstreams) Provision(ctx caddy.Context) error {
 
 	if table := u.app.Gateway().Table(); table != nil {
 		canceled, cancel := context.WithCancel(ctx)
-		cancel() // do not wait for discovery
+		cancel() // so that dialAddresses does not wait for service discovery
 		_, err := u.dialAddresses(canceled)
 		if err != nil {
 			ctx.Logger().Warn("requests will get 503", zap.Error(err))

@@ -77,23 +77,24 @@ func (w *itemRewriter) rewrite(e ast.Expr, negated bool) {
 
 // extendToItems turns a comparison such as `claim == x` into `([claim] + items).exists(item, item == x)`.
 func (w *itemRewriter) extendToItems(comparison ast.Expr) {
-	const item, found = "@item", "@found"
+	const itemVar, foundVar = "@item", "@found" // the variables of the loop
 	claim := claimIn(comparison.AsCall())
 	if claim == nil {
 		return
 	}
 
 	reader := claim.AsCall()
-	items := w.copyWithNewIDs(w.NewCall(0, itemReaders[reader.FunctionName()], reader.Args()...))
+	items := w.copyWithNewIDs(w.NewCall(0, itemReaders[reader.FunctionName()], reader.Args()...)) // the ID 0 is replaced
 	values := w.NewCall(w.nextID(), celops.Add, w.NewList(w.nextID(), []ast.Expr{w.copyWithNewIDs(claim)}, nil), items)
 
-	claim.SetKindCase(w.NewIdent(claim.ID(), item))
+	// SetKindCase replaces a node in place: first the claim with the loop variable, then the comparison with the loop.
+	claim.SetKindCase(w.NewIdent(claim.ID(), itemVar))
 	comparison.SetKindCase(w.NewComprehension(
-		comparison.ID(), values, item, found,
-		w.NewLiteral(w.nextID(), types.False), // the initial result
+		comparison.ID(), values, itemVar, foundVar,
+		w.NewLiteral(w.nextID(), types.False), // the initial value of foundVar
 		w.NewLiteral(w.nextID(), types.True),  // whether to continue
-		w.NewCall(w.nextID(), celops.LogicalOr, w.NewIdent(w.nextID(), found), w.copyWithNewIDs(comparison)),
-		w.NewIdent(w.nextID(), found),
+		w.NewCall(w.nextID(), celops.LogicalOr, w.NewIdent(w.nextID(), foundVar), w.copyWithNewIDs(comparison)),
+		w.NewIdent(w.nextID(), foundVar), // the result
 	))
 }
 

@@ -19,7 +19,8 @@ const cachePolicy = "cache"
 func (c *comparison) whyUndecided(live, cand *outcome) string {
 	isCache := func(s resource.Step) bool { return s.Policy == cachePolicy }
 	liveHasCache := len(selectSteps(c.live.Match, isCache)) > 0
-	rejectedAnyway := cand.policy != "" && len(cand.steps) == 0 // by a policy, so a new cache makes no difference
+	// If a policy of the candidate responds before any hook has run, a new cache makes no difference.
+	rejectedAnyway := cand.policy != "" && len(cand.steps) == 0
 
 	switch {
 	case cand.wrongForm:
