@@ -84,7 +84,7 @@ func (u *Upstreams) Provision(ctx caddy.Context) error {
 	u.app = app.(App)
 	u.app.PrepareServer(ctx)
 
-	// The modules that are being provisioned include the reverse proxy that this source belongs to.
+	// ctx.Modules lists the modules that are being provisioned. One is the reverse proxy that u provides upstreams to.
 	for _, m := range ctx.Modules() {
 		if h, ok := m.(*reverseproxy.Handler); ok {
 			u.hasTransport = h.Transport != nil // Caddy creates the default transport later
@@ -94,6 +94,7 @@ func (u *Upstreams) Provision(ctx caddy.Context) error {
 		}
 	}
 
+	// If the resources are already loaded, warn now about a service that cannot be used.
 	if table := u.app.Gateway().Table(); table != nil {
 		canceled, cancel := context.WithCancel(ctx)
 		cancel() // so that dialAddresses does not wait for service discovery
@@ -118,8 +119,8 @@ func (u *Upstreams) applyEgressGuard(ctx caddy.Context, h *reverseproxy.Handler)
 	return nil
 }
 
-// resolveAllowed resolves an address and checks it with the guard. It returns an IP address, because the name could
-// resolve differently when it is dialled.
+// resolveAllowed resolves the host:port in dial and checks each of its IP addresses with the guard. It returns the
+// first as ip:port, because the name could resolve differently when it is dialed.
 func resolveAllowed(ctx context.Context, guard Guard, dial string) (string, error) {
 	host, port, err := net.SplitHostPort(dial)
 	if err != nil {
@@ -144,7 +145,8 @@ func resolveAllowed(ctx context.Context, guard Guard, dial string) (string, erro
 	return net.JoinHostPort(ips[0].Unmap().String(), port), nil
 }
 
-// dialAddresses returns the current addresses of the upstreams.
+// dialAddresses returns the current addresses of the service's upstreams. It returns an error if the service is missing
+// or needs something that the reverse proxy cannot provide.
 func (u *Upstreams) dialAddresses(ctx context.Context) ([]string, error) {
 	service, err := u.app.Gateway().Table().Service(u.Namespace, u.Service)
 	if err != nil {
@@ -154,7 +156,7 @@ func (u *Upstreams) dialAddresses(ctx context.Context) ([]string, error) {
 	// unsupported describes a setting of the service that an address cannot express, such as TLS.
 	dials, unsupported := service.DialAddresses(ctx)
 	if slices.ContainsFunc(dials, func(dial string) bool { return strings.HasPrefix(dial, "unix/") }) {
-		// The transport of the reverse proxy would not ask whether the socket is allowed.
+		// Only the dgate directive checks that a socket is allowed. The reverse proxy's transport would dial any.
 		return nil, fmt.Errorf("service %s/%s has a Unix socket: use the dgate directive", u.Namespace, u.Service)
 	}
 

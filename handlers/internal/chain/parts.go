@@ -35,7 +35,8 @@ func (p *part) Destruct() error {
 	return nil
 }
 
-// Try checks that a step can be loaded. Errors name a field below the given one.
+// Try checks that a step can be loaded. field is the step's path in its resource, such as "use[0]", with which
+// the paths in errors begin.
 func (s *Set) Try(field string, source resource.Step) error {
 	c := newCompiled()
 	defer s.release(c)
@@ -55,7 +56,8 @@ func (s *Set) Try(field string, source resource.Step) error {
 	return err
 }
 
-// newStep loads the condition and the handler of a step. c keeps a reference to them until it is released.
+// newStep loads the condition and the handler of the step that source declares. A module step has no handler here.
+// field is the step's path, for errors. owner keeps a reference to what is loaded until it is released.
 func (s *Set) newStep(owner *compiled, field string, source resource.Step) (st step, _ error) {
 	if source.When != "" {
 		var err error
@@ -66,7 +68,8 @@ func (s *Set) newStep(owner *compiled, field string, source resource.Step) (st s
 
 	if source.Module != "" {
 		st.traits = source.Traits()
-		// A step that may reject requests also runs if one item of a list claim satisfies its condition.
+		// A module may reject requests, so it also runs if just one item of a list claim, such as one of several roles,
+		// satisfies its condition.
 		st.when = st.when.AnyItem()
 		return st, nil
 	}
@@ -84,7 +87,7 @@ func (s *Set) newStep(owner *compiled, field string, source resource.Step) (st s
 	})
 	st.handler = shared.handler
 	st.traits = shared.traits.WithDeclaredGuard(source.Guard) // a step with guard: true counts as a guard
-	if !st.traits.NeverRejects {
+	if !st.traits.NeverRejects {                              // as for a module, above
 		st.when = st.when.AnyItem()
 	}
 
@@ -126,7 +129,7 @@ func createRecovering(key partKey, create func() *part) (p *part) {
 	return create()
 }
 
-// newHandler decodes, provisions and validates the handler of a policy. It stores any error in the result.
+// newHandler decodes, provisions and validates the handler of a policy. Any error is in the err field of the result.
 func (s *Set) newHandler(spec policy.Spec, options json.RawMessage) *part {
 	env := s.env()
 	env.Handlers = s.Handlers

@@ -11,9 +11,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// AnyItem returns the condition for a step that can reject requests. It also holds if an item of a list claim satisfies
-// a comparison in place of the whole claim. Providers send one role as a string and several as a list, so a second role
-// would otherwise exempt a user from `{http.auth.user.role} == 'suspended'`. A nil condition stays nil.
+// MatchingAnyItem returns the form of the condition for a step that can reject requests. It also holds if an item of a
+// list claim satisfies a comparison in place of the whole claim. Providers send one role as a string and several as a
+// list, so a second role would otherwise exempt a user from `{http.auth.user.role} == 'suspended'`. A nil condition
+// stays nil.
 func (c *Condition) AnyItem() *Condition {
 	if c == nil || c.anyItem == nil {
 		return c
@@ -50,8 +51,9 @@ func (w *itemRewriter) nextID() int64 {
 	return w.lastID
 }
 
-// rewrite extends the comparisons whose match makes the step run. Those whose match exempts a user, as in
-// `role != 'admin'`, stay as they are, so the step never runs for fewer requests.
+// rewrite applies extendToItems to each comparison in e whose match makes the step run. A comparison whose match
+// exempts a user, as in `role != 'admin'`, stays as it is, so the step never runs for fewer requests. negated is true
+// if e is inside an odd number of negations.
 func (w *itemRewriter) rewrite(e ast.Expr, negated bool) {
 	switch call := e.AsCall(); call.FunctionName() {
 	case celops.LogicalNot:

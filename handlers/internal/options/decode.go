@@ -26,7 +26,7 @@ type Notes struct {
 }
 
 // Decode reads JSON options into the struct that handler points to, converting scalars to the types of its fields.
-// Errors name the option, below field.
+// field is the path of the options, such as "cors". An error names its option below that path: "cors.origins".
 func Decode(field string, data json.RawMessage, handler any) (Notes, error) {
 	d := decoder{root: field}
 	converted, err := d.decodeObject(field, data, reflect.TypeOf(handler).Elem())
@@ -43,7 +43,8 @@ func Decode(field string, data json.RawMessage, handler any) (Notes, error) {
 	return d.Notes, cmp.Or(checkRequired(field, data, handler), checkUnits(field, handler))
 }
 
-// checkRequired rejects options that have the tag required and are absent, null or the empty string.
+// checkRequired returns an error if an option whose struct field has a "required" tag is absent from data, null or the
+// empty string.
 func checkRequired(field string, data json.RawMessage, handler any) error {
 	isRequired := func(f reflect.StructField) bool { return f.Tag.Get("required") != "" }
 	if !slices.ContainsFunc(fieldsOf(reflect.TypeOf(handler).Elem()), isRequired) {

@@ -12,7 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 )
 
-// WriteResponse copies an upstream's response to the client. After an error, the response is incomplete.
+// WriteResponse copies an upstream's response to the client, including its trailers, and closes the body. After an
+// error, the response is incomplete.
 func WriteResponse(w http.ResponseWriter, res *http.Response) error {
 	header := w.Header()
 	delete(header, "Server") // only the upstream's Server header is sent
@@ -45,15 +46,16 @@ func WriteResponse(w http.ResponseWriter, res *http.Response) error {
 	if len(res.Trailer) == 0 {
 		return nil
 	}
+	// Flush, because otherwise net/http could send a Content-Length, which leaves no place for trailers.
 	//nolint:errcheck // without it, net/http could send a length instead of trailers
 	http.NewResponseController(w).Flush()
 
-	// Trailers that were not announced need a prefix.
+	// res.Trailer has grown if the upstream sent trailers that it had not announced. net/http needs a prefix for those.
 	prefix := ""
 	if len(res.Trailer) != announcedTrailers {
 		prefix = http.TrailerPrefix
 	}
-	header = w.Header() // a cache returns another map once the status is written
+	header = w.Header() // a caching writer returns a different map once the status is written
 	for name, values := range res.Trailer {
 		for _, v := range values {
 			header.Add(prefix+name, v)
@@ -69,7 +71,7 @@ func copyBody(w http.ResponseWriter, res *http.Response) error {
 	var dst io.Writer = w
 	if isStreamed(res) {
 		flusher := &flushWriter{w: w}
-		// Send the header even if the body is slow to start.
+		// Flush the header from another goroutine, so that the client gets it even if the body is slow to start.
 		timer := time.AfterFunc(0, flusher.flushHeader)
 		defer func() {
 			timer.Stop()

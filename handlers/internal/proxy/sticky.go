@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// keyedSelector is the policy query or header, with its fallback. Caddy's own policies pass no ResponseWriter to their
-// fallback, so the policy cookie would panic there.
+// keyedSelector wraps Caddy's selection policy "query" or "header", and calls its fallback for requests without the
+// key. Caddy's own policies pass no ResponseWriter to their fallback, so the policy "cookie" would panic there.
 type keyedSelector struct {
 	key             func(*http.Request) string
 	keyed, fallback reverseproxy.Selector
@@ -29,8 +29,9 @@ func (s keyedSelector) Select(
 	return s.keyed.Select(pool, r, w)
 }
 
-// loadSelector loads a selection policy of Caddy. It adapts the policy so that a fallback can set a cookie, and so that
-// weighted turns are interleaved.
+// loadSelector loads the Caddy load-balancing policy that raw configures. It corrects two things in Caddy's policies: a
+// fallback policy can set a cookie, and weighted round robin interleaves the upstreams instead of picking each several
+// times in a row.
 func loadSelector(ctx caddy.Context, raw json.RawMessage) (reverseproxy.Selector, error) {
 	module, err := ctx.LoadModule(&reverseproxy.LoadBalancing{SelectionPolicyRaw: raw}, "SelectionPolicyRaw")
 	if err != nil {
@@ -43,6 +44,7 @@ func loadSelector(ctx caddy.Context, raw json.RawMessage) (reverseproxy.Selector
 	case *reverseproxy.WeightedRoundRobinSelection:
 		return &smoothRoundRobin{weights: policy.Weights, credit: make([]int, len(policy.Weights))}, nil
 	case *reverseproxy.CookieHashSelection:
+		// The fallback needs the interleaving round robin too.
 		if strings.Contains(fallback.Raw, `"weighted_round_robin"`) {
 			return loadCookieSelector(ctx, policy, json.RawMessage(fallback.Raw))
 		}
@@ -57,7 +59,7 @@ func loadSelector(ctx caddy.Context, raw json.RawMessage) (reverseproxy.Selector
 		}
 	}
 
-	// Only the policies query and header, with a fallback, need the wrapper.
+	// Only the policies "query" and "header" need the wrapper, and only if they have a fallback.
 	if s.key == nil || !fallback.IsObject() {
 		return s.keyed, nil
 	}

@@ -105,8 +105,8 @@ func (e *Extra) logUsage(enc zapcore.ObjectEncoder) {
 		enc.AddInt("cache_write_tokens", u.CacheWrite)
 	}
 	if e.Cost != nil {
-		// The cost is in millionths, and is not rounded to whole ones, so that the logged costs add up to the total.
-		// Only the noise of floating-point arithmetic is rounded away.
+		// The cost is counted and logged in millionths of the currency. It keeps six decimal places, so that the logged
+		// costs add up to the total. That rounds away only the noise of floating-point arithmetic.
 		enc.AddFloat64("cost", math.Round(*e.Cost*ratelimit.Million)/ratelimit.Million)
 	}
 	if u.Estimated {

@@ -14,8 +14,9 @@ import (
 // cachePolicy does not run in replays, although it decides which requests reach modules and upstreams.
 const cachePolicy = "cache"
 
-// whyUndecided returns a reason why two replays that agree do not prove that the request would be handled as before,
-// or "" if they do.
+// whyUndecided is for a request whose two replays agree: live, against the routes in use, and cand, against the
+// candidate's. It returns the reason why that does not prove that the request would be handled as before, or "" if it
+// does.
 func (c *comparison) whyUndecided(live, cand *outcome) string {
 	isCache := func(s resource.Step) bool { return s.Policy == cachePolicy }
 	liveHasCache := len(selectSteps(c.live.Match, isCache)) > 0
@@ -27,7 +28,8 @@ func (c *comparison) whyUndecided(live, cand *outcome) string {
 		return "the upstream request asks for another encoding, range or condition than the live response has"
 	case live.stopped != cand.stopped:
 		return "the upstream's response is not known"
-	case c.expired == nil && !c.replayReproducesStatus(live.status, liveHasCache): // not a replay with expired storage
+		// A replay that pretends that stored values have expired need not reproduce the live status.
+	case c.expired == nil && !c.replayReproducesStatus(live.status, liveHasCache):
 		return "the replay did not reproduce the live status"
 	case !sameCaching(c.live.Match, c.cand.Match) && (liveHasCache || !rejectedAnyway):
 		return "the change alters the policy cache, which a rehearsal does not run"
