@@ -109,19 +109,19 @@ var errLacksClaim = errors.New("the user lacks")
 func (a *authenticate) verify(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler,
 ) (caddyhttp.HandlerFunc, error) {
-	s := request.StateOf(r)
+	reqState := request.StateOf(r)
 	// Namespaces share this handler, so the script is looked up in the route's chain, by the index of the current step.
-	script := s.Chain.Source.Authenticators[int(s.Index)][a.moduleIndex]
+	script := reqState.Chain.Source.Authenticators[int(reqState.Index)][a.moduleIndex]
 
 	headerBefore := r.Header.Clone()
-	result, err := script.Authenticate(w, r, s.Chain.Match.HookInfo(request.ClientIP(r), &s.Trace))
+	result, err := script.Authenticate(w, r, reqState.Chain.Match.HookInfo(request.ClientIP(r), &reqState.Trace))
 	if err != nil || result.Responded { // the request ends here, so no other method is tried
 		return func(http.ResponseWriter, *http.Request) error { return err }, nil
 	}
 
 	// A cache must know which headers the hook sets for the upstream besides its claims, such as the tenant that a user
 	// has selected. These headers also stay if another method of auth admits the request.
-	s.AddHeadersToIdentity(r.Header, changedHeaders(headerBefore, r.Header))
+	reqState.AddHeadersToIdentity(r.Header, changedHeaders(headerBefore, r.Header))
 	if result.Rejection != nil {
 		return nil, fmt.Errorf("module %s: %w", a.Module, result.Rejection)
 	}
@@ -130,8 +130,8 @@ func (a *authenticate) verify(
 	if !a.TrustUnverifiedEmail {
 		claims = withoutUnverifiedEmail(claims)
 	}
-	if claim := a.requiredClaims.describeUnmet(claims); claim != "" {
-		return nil, fmt.Errorf("%w %s", errLacksClaim, claim)
+	if unmetClaim := a.requiredClaims.describeUnmet(claims); unmetClaim != "" {
+		return nil, fmt.Errorf("%w %s", errLacksClaim, unmetClaim)
 	}
 
 	return func(w http.ResponseWriter, r *http.Request) error {

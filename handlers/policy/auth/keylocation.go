@@ -19,11 +19,11 @@ func (k *KeyAuth) keyHeaders() []string {
 
 // findKey returns the key of a request, or "". several is true if the request also has a different key. A different
 // bearer token beside a key is returned as token instead, because it may be the application's own.
-func (k *KeyAuth) findKey(r *http.Request) (key, token string, several bool) {
+func (k *KeyAuth) findKey(r *http.Request) (key, otherToken string, conflicting bool) {
 	collect := func(values ...string) {
 		for _, value := range values {
 			if value != "" {
-				several = several || (key != "" && key != value)
+				conflicting = conflicting || (key != "" && key != value)
 				key = value
 			}
 		}
@@ -32,7 +32,7 @@ func (k *KeyAuth) findKey(r *http.Request) (key, token string, several bool) {
 	for _, name := range k.KeyHeader {
 		// A single bearer token may be a key or the application's own, which is decided below.
 		if name == authorization && len(r.Header[name]) == 1 {
-			token = bearerToken(r.Header[name][0])
+			otherToken = bearerToken(r.Header[name][0])
 			continue
 		}
 		for _, value := range r.Header[name] {
@@ -56,14 +56,14 @@ func (k *KeyAuth) findKey(r *http.Request) (key, token string, several bool) {
 	}
 
 	// The bearer token is the key if there is no other.
-	if key == "" || key == token {
-		key = token
-		token = ""
+	if key == "" || key == otherToken {
+		key = otherToken
+		otherToken = ""
 	}
 	if key == "" && k.acceptsBareKey { // beside a key, a value without a scheme is for the upstream
 		collect(r.Header[authorization]...)
 	}
-	return key, token, several
+	return key, otherToken, conflicting
 }
 
 // removeKey removes a key from a request, and leaves every other byte as it is. It saves the key in the request's

@@ -74,47 +74,47 @@ func hashAddresses(list []string) uint64 {
 func keyOf(r *http.Request, state *request.State) cacheKey {
 	host := strings.ToLower(r.Host)
 	path := r.URL.EscapedPath()
-	k := cacheKey{revision: state.Revision, slot: slot{
+	key := cacheKey{revision: state.Revision, slot: slot{
 		target:     target{namespace: state.Namespace, scheme: "http", host: host, path: path, query: r.URL.RawQuery},
 		clientPath: path, routedHost: host, route: state.Route, step: state.Step, user: userOf(r, state),
 	}}
 
 	if original, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok &&
 		(original.URL.Path != r.URL.Path || original.URL.RawPath != r.URL.RawPath) {
-		k.clientPath = original.URL.EscapedPath()
+		key.clientPath = original.URL.EscapedPath()
 	}
 
 	if state.Chain != nil {
-		k.editsHash = state.Chain.Edits
+		key.editsHash = state.Chain.Edits
 		if route := state.Chain.Match.Route; route != nil && route.Share != nil {
-			k.splitIndex = route.Share.Index
+			key.splitIndex = route.Share.Index
 		}
 	}
 
 	// Hooks may have chosen another service or upstream than the route's.
 	decided := state.Script.Decisions()
-	k.upstream = upstreamChoice{service: decided.Service, ownHost: decided.OwnHost}
+	key.upstream = upstreamChoice{service: decided.Service, ownHost: decided.OwnHost}
 	if decided.URL != nil {
-		k.upstream.url = decided.URL.String()
+		key.upstream.url = decided.URL.String()
 	}
 	if decided.Preferred != nil {
-		k.upstream.preferredHash = hashAddresses(decided.Preferred)
+		key.upstream.preferredHash = hashAddresses(decided.Preferred)
 	}
 
 	if state.InCanary {
-		k.canary = *state.Canary
+		key.canary = *state.Canary
 	}
 
 	if r.TLS != nil {
-		k.scheme = "https"
+		key.scheme = "https"
 	}
 
 	// Behind a trusted proxy, the URL is the one that the proxy's client has requested.
 	if trusted, _ := caddyhttp.GetVar(r.Context(), caddyhttp.TrustedProxyVarKey).(bool); trusted {
-		k.scheme = cmp.Or(strings.ToLower(r.Header.Get("X-Forwarded-Proto")), k.scheme)
-		k.host = cmp.Or(strings.ToLower(r.Header.Get("X-Forwarded-Host")), k.host)
+		key.scheme = cmp.Or(strings.ToLower(r.Header.Get("X-Forwarded-Proto")), key.scheme)
+		key.host = cmp.Or(strings.ToLower(r.Header.Get("X-Forwarded-Host")), key.host)
 	}
-	return k
+	return key
 }
 
 // userOf returns the user that earlier steps have identified for a request.

@@ -62,7 +62,7 @@ func (h *Handler) UnmarshalJSON(data []byte) error { return json.Unmarshal(data,
 // Provision implements [caddy.Provisioner]. It checks that the directives are allowed, converts them to a subroute, and
 // provisions that in a context which lasts until Cleanup.
 func (h *Handler) Provision(ctx caddy.Context) error {
-	used, err := h.allowed.checkText(h.text)
+	usedDirectives, err := h.allowed.checkText(h.text)
 	if err != nil {
 		return err
 	}
@@ -73,9 +73,9 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 
 	// Even provisioning may reach the network, as the health checks of reverse_proxy do.
 	isNonDefault := func(name string) bool { return !slices.Contains(defaultAllowed, name) }
-	if i := slices.IndexFunc(used, isNonDefault); i >= 0 && h.isolated {
+	if i := slices.IndexFunc(usedDirectives, isNonDefault); i >= 0 && h.isolated {
 		h.refusal = caddyhttp.Error(http.StatusNotImplemented, fmt.Errorf(
-			"%s does not run in tests, which reach no network or files: test this route on a server", used[i],
+			"%s does not run in tests, which reach no network or files: test this route on a server", usedDirectives[i],
 		))
 		return nil
 	}
@@ -117,8 +117,8 @@ func (h *Handler) AdjustTraits(t *policy.Traits) {
 		t.Level = max(t.Level, state.LevelRepeatCounts)
 	}
 
-	used, _ := Allowlist{"*"}.checkText(h.text) // Provision reports the error
-	t.RewritesPath = slices.ContainsFunc(used, func(name string) bool {
+	usedDirectives, _ := Allowlist{"*"}.checkText(h.text) // Provision reports the error
+	t.RewritesPath = slices.ContainsFunc(usedDirectives, func(name string) bool {
 		return name == "rewrite" || name == "uri" || name == "handle_path"
 	})
 	// The empty allowlist accepts only the default directives, whose effects are known.
@@ -128,12 +128,12 @@ func (h *Handler) AdjustTraits(t *policy.Traits) {
 
 	t.Rehearsal = policy.Run
 	t.KeepsRequest = !slices.ContainsFunc(
-		used,
+		usedDirectives,
 		func(name string) bool { return slices.Contains(rewritingDirectives, name) },
 	)
-	t.CacheSafe = !slices.Contains(used, "basic_auth") && !variesByRequest(h.text)
-	t.Rejects = slices.Contains(used, "request_body")
-	if !slices.ContainsFunc(used, func(name string) bool { return slices.Contains(respondingDirectives, name) }) {
+	t.CacheSafe = !slices.Contains(usedDirectives, "basic_auth") && !variesByRequest(h.text)
+	t.Rejects = slices.Contains(usedDirectives, "request_body")
+	if !slices.ContainsFunc(usedDirectives, func(name string) bool { return slices.Contains(respondingDirectives, name) }) {
 		t.Guard = policy.NoGuard
 	}
 }
@@ -278,11 +278,11 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 		})
 	}
 
-	body := r.Body
+	originalBody := r.Body
 	return h.handler.ServeHTTP(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		request.RestoreEscapes(r)
 		if httpmsg.IsWebSocketConnect(r) {
-			r.Body = body // a limit on request bodies must not apply to a WebSocket's messages
+			r.Body = originalBody // a limit on request bodies must not apply to a WebSocket's messages
 		}
 		return next.ServeHTTP(w, r)
 	}))

@@ -105,17 +105,17 @@ func (x *exchange) healthKey(r *http.Request, entry Entry) entryKey {
 // tryEntry sends out, a copy of the request, to an entry. failed is true if the next entry should be tried, and last
 // says that there is none. If tracksHealth is true, it records whether the entry has worked.
 func (x *exchange) tryEntry(
-	out *http.Request, next caddyhttp.Handler, entry Entry, last, tracksHealth bool,
+	out *http.Request, next caddyhttp.Handler, entry Entry, isLastEntry, tracksHealth bool,
 ) (failed bool, err error) {
-	attempt := policy.Attempt{Service: entry.Service, Last: last, Observe: x.provider.meterResponse}
+	attempt := policy.Attempt{Service: entry.Service, Last: isLastEntry, Observe: x.provider.meterResponse}
 	if tracksHealth {
-		t := x.healthKey(out, entry)
+		healthKey := x.healthKey(out, entry)
 		earlierFault := x.state.Fault // a different fault afterwards is this attempt's
 		began := time.Now()
 		attempt.Observe = func(res *http.Response) {
-			x.health.recordResponse(t)
+			x.health.recordResponse(healthKey)
 			if res.StatusCode < http.StatusBadRequest {
-				x.reportEntryHealth(out.Context(), t, nil)
+				x.reportEntryHealth(out.Context(), healthKey, nil)
 			}
 			x.provider.meterResponse(res)
 		}
@@ -123,9 +123,9 @@ func (x *exchange) tryEntry(
 			fault := x.state.Fault
 			noResponse := x.provider.meter == nil && out.Context().Err() == nil
 			newFailure := fault != earlierFault && fault != nil && fault.Err != nil
-			x.health.recordAttempt(t, x.call, began, noResponse && newFailure)
+			x.health.recordAttempt(healthKey, x.call, began, noResponse && newFailure)
 			if failed {
-				x.reportEntryHealth(out.Context(), t, failoverCause(fault, earlierFault))
+				x.reportEntryHealth(out.Context(), healthKey, failoverCause(fault, earlierFault))
 			}
 		}()
 	}
@@ -163,9 +163,9 @@ func (x *exchange) tryEntry(
 }
 
 // reportEntryHealth records whether an entry works, because a failover hides its failure from clients.
-func (x *exchange) reportEntryHealth(ctx context.Context, t entryKey, err error) {
-	if !t.canary { // a canary has its own report
-		subject := event.Subject{Namespace: t.namespace, Task: "llm", Name: t.model + " of " + t.service}
+func (x *exchange) reportEntryHealth(ctx context.Context, key entryKey, err error) {
+	if !key.canary { // a canary has its own report
+		subject := event.Subject{Namespace: key.namespace, Task: "llm", Name: key.model + " of " + key.service}
 		x.events.Attempted(ctx, subject, err)
 	}
 }
@@ -276,14 +276,14 @@ func (x *exchange) chargeCall(r *http.Request) {
 	}
 
 	counts := &cmp.Or(provider, x.client).counts
-	all := counts.usageByModel(x.call)
+	usages := counts.usageByModel(x.call)
 	// Decide whether to charge: the cases that return are not charged.
 	switch {
 	// An error, a provider's response that was not read for counts, or a request that only counts tokens.
-	case all == nil, provider != nil && provider.reader == nil, all[0].Estimated && x.call.kind == llmapi.Counts:
+	case usages == nil, provider != nil && provider.reader == nil, usages[0].Estimated && x.call.kind == llmapi.Counts:
 		return
 
-	case provider != nil, !all[0].Estimated: // a module that responds is charged only what it reports
+	case provider != nil, !usages[0].Estimated: // a module that responds is charged only what it reports
 
 	case !x.clientLeftAfterSend(r): // no provider has worked on it
 		return
@@ -293,8 +293,8 @@ func (x *exchange) chargeCall(r *http.Request) {
 	}
 
 	// The tier is that of the request's own model. Tools run other models, at their ordinary prices.
-	primary := all[0]
-	tools := all[1:]
+	primary := usages[0]
+	tools := usages[1:]
 	primary.Model = cmp.Or(x.model, counts.model, defaultModel)
 	x.charge(r, primary, x.priceOf(primary.Model).tierFactor(x.call.tier, counts.tier))
 	for _, u := range tools {
