@@ -79,8 +79,9 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 		clientPath: path, routedHost: host, route: state.Route, step: state.Step, user: userOf(r, state),
 	}}
 
-	if original, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok &&
-		(original.URL.Path != r.URL.Path || original.URL.RawPath != r.URL.RawPath) {
+	original, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request)
+	wasRewritten := ok && (original.URL.Path != r.URL.Path || original.URL.RawPath != r.URL.RawPath)
+	if wasRewritten {
 		key.clientPath = original.URL.EscapedPath()
 	}
 
@@ -119,9 +120,9 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 
 // userOf returns the user that earlier steps have identified for a request.
 func userOf(r *http.Request, state *request.State) user {
+	id := request.IdentityOf(r).Key()
 	u := user{
-		id: request.IdentityOf(r).
-			Key(),
+		id:                id,
 		identityHash:      state.IdentityHash(),
 		certificateHash:   request.CertificateHash(r),
 		mayBeSeveralUsers: state.Script.Examined, // earlier code has looked at the client, maybe without naming a user

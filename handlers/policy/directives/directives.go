@@ -127,10 +127,8 @@ func (h *Handler) AdjustTraits(t *policy.Traits) {
 	}
 
 	t.Rehearsal = policy.Run
-	t.KeepsRequest = !slices.ContainsFunc(
-		usedDirectives,
-		func(name string) bool { return slices.Contains(rewritingDirectives, name) },
-	)
+	rewritesRequest := func(name string) bool { return slices.Contains(rewritingDirectives, name) }
+	t.KeepsRequest = !slices.ContainsFunc(usedDirectives, rewritesRequest)
 	t.CacheSafe = !slices.Contains(usedDirectives, "basic_auth") && !variesByRequest(h.text)
 	t.Rejects = slices.Contains(usedDirectives, "request_body")
 	if !slices.ContainsFunc(usedDirectives, func(name string) bool { return slices.Contains(respondingDirectives, name) }) {
@@ -174,16 +172,7 @@ func adaptToJSON(text string) ([]byte, error) {
 		[]byte("http:// {\nroute {\n"+text+"\n}\n}"), nil,
 	)
 	if err != nil {
-		line := 0
-		if place := errorLocationPattern.FindString(err.Error()); place != "" {
-			line, _ = strconv.Atoi(strings.TrimPrefix(place, "Caddyfile:"))
-		}
-		problem := errorContextPattern.ReplaceAllString(err.Error(), "")
-		if found := redirWithoutTarget.FindStringSubmatch(text); found != nil &&
-			strings.Contains(err.Error(), "'redir'") {
-			problem += fmt.Sprintf("; %s is read as a matcher: write redir * %[1]s", found[1])
-		}
-		return nil, withLineNumber(text, line-2, errors.New(problem)) // the wrapper adds two lines before the text
+		return nil, explainAdapterError(text, err)
 	}
 
 	for _, warning := range warnings {
@@ -223,6 +212,24 @@ func adaptToJSON(text string) ([]byte, error) {
 		}
 	}
 	return nil, errors.New("there are no directives")
+}
+
+// explainAdapterError rewrites the error of Caddy's adapter for the directives in text, so that it does not refer to
+// the site that adaptToJSON has wrapped them in.
+func explainAdapterError(text string, err error) error {
+	line := 0
+	if place := errorLocationPattern.FindString(err.Error()); place != "" {
+		line, _ = strconv.Atoi(strings.TrimPrefix(place, "Caddyfile:"))
+	}
+
+	problem := errorContextPattern.ReplaceAllString(err.Error(), "")
+	redir := redirWithoutTarget.FindStringSubmatch(text)
+	if redir != nil && strings.Contains(err.Error(), "'redir'") {
+		problem += fmt.Sprintf("; %s is read as a matcher: write redir * %[1]s", redir[1])
+	}
+
+	const wrapperLines = 2 // the lines that adaptToJSON puts before the text
+	return withLineNumber(text, line-wrapperLines, errors.New(problem))
 }
 
 // withoutRepeatCounts removes counts such as {2} from the regular expressions in adapted JSON. Anywhere else, Caddy

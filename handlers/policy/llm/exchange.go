@@ -59,7 +59,10 @@ func (l *LLM) serveCall(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 		return err
 	}
 
-	x.client = newMeter(w, c, func() bool { return x.provider.meter != nil })
+	meteredAtProvider := func() bool { return x.provider.meter != nil }
+	x.client = newMeter(w, c, meteredAtProvider)
+
+	// The provider's request may outlive the client for a while, so that its usage can still be read.
 	ctx, stop := x.provider.detachContext(gateway.Observe(r, x.observeProxyRequest).Context())
 	defer stop()
 	defer x.unreserve()
@@ -81,7 +84,8 @@ func (l *LLM) serveCall(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 		x.isLastAvailable = tracksHealth &&
 			!slices.ContainsFunc(entries[i+1:], func(e Entry) bool { return l.health.isAvailable(x.healthKey(r, e)) })
 
-		if failed, err := x.tryEntry(r.Clone(ctx), next, entries[i], len(entries) == 1, tracksHealth); !failed {
+		isLastEntry := len(entries) == 1
+		if failed, err := x.tryEntry(r.Clone(ctx), next, entries[i], isLastEntry, tracksHealth); !failed {
 			return err
 		}
 
@@ -194,12 +198,10 @@ func (x *exchange) chargeIfTimedOut(r *http.Request, earlier *services.Fault) {
 // It runs after the last step, when the user and all budgets are known.
 func (x *exchange) reserveBudgets(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
 	if body := x.call.original.Load(); body != nil && !x.allowsStored() {
+		const topLevel = 0 // the depth within the body
 		if err := cmp.Or(
-			x.rejectForeignPath(
-				r,
-				x.call.kind,
-			),
-			x.rejectForeignReferences(gjson.ParseBytes(*body), x.objectOwnerOf(r), 0),
+			x.rejectForeignPath(r, x.call.kind),
+			x.rejectForeignReferences(gjson.ParseBytes(*body), x.objectOwnerOf(r), topLevel),
 		); err != nil {
 			return err
 		}
@@ -277,19 +279,24 @@ func (x *exchange) chargeCall(r *http.Request) {
 
 	counts := &cmp.Or(provider, x.client).counts
 	usages := counts.usageByModel(x.call)
-	// Decide whether to charge: the cases that return are not charged.
 	switch {
-	// An error, a provider's response that was not read for counts, or a request that only counts tokens.
-	case usages == nil, provider != nil && provider.reader == nil, usages[0].Estimated && x.call.kind == llmapi.Counts:
+	case usages == nil: // an error response without counts
 		return
-
-	case provider != nil, !usages[0].Estimated: // a module that responds is charged only what it reports
-
-	case !x.clientLeftAfterSend(r): // no provider has worked on it
+	case provider != nil && provider.reader == nil: // the provider's status was not 2xx
 		return
+	case usages[0].Estimated && x.call.kind == llmapi.Counts: // it uses no tokens unless it reports some
+		return
+	}
 
-	case x.Models == nil: // the client has left before any provider has confirmed the name
-		x.model = policy.OtherLabel
+	// Without a provider's response, an estimate is charged only if a provider may have worked on the call. So a module
+	// that responds itself is charged only what it reports.
+	if provider == nil && usages[0].Estimated {
+		if !x.clientLeftAfterSend(r) {
+			return
+		}
+		if x.Models == nil { // clients may name any model, and no provider has confirmed this name
+			x.model = policy.OtherLabel
+		}
 	}
 
 	// The tier is that of the request's own model. Tools run other models, at their ordinary prices.
