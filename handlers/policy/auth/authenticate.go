@@ -105,12 +105,14 @@ func (a *authenticate) ServeHTTP(w http.ResponseWriter, r *http.Request, next ca
 
 var errLacksClaim = errors.New("the user lacks")
 
-// verify implements [method]. It runs the module's hook, and checks the claims that the hook returns.
+// verify implements [method]. It runs the module's hook, and checks the claims that the hook returns. An error means
+// that the user is not admitted. Otherwise the caller must call the returned function, which passes the request to
+// next, or only returns the hook's error if the hook has failed or responded.
 func (a *authenticate) verify(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler,
 ) (caddyhttp.HandlerFunc, error) {
 	reqState := request.StateOf(r)
-	// Namespaces share this handler, so the script is looked up in the route's chain, by the index of the current step.
+	// Namespaces share this handler, so the script is looked up in the route's chain.
 	script := reqState.Chain.Source.Authenticators[int(reqState.Index)][a.moduleIndex]
 
 	headerBefore := r.Header.Clone()
@@ -119,8 +121,9 @@ func (a *authenticate) verify(
 		return func(http.ResponseWriter, *http.Request) error { return err }, nil
 	}
 
-	// A cache must know which headers the hook sets for the upstream besides its claims, such as the tenant that a user
-	// has selected. These headers also stay if another method of auth admits the request.
+	// The hook may set headers for the upstream besides its claims, such as the tenant that a user has selected. They
+	// become part of the identity, so that a cache keeps their responses apart. That comes before the check for a
+	// rejection, because the headers stay if another method of the policy auth admits the request.
 	reqState.AddHeadersToIdentity(r.Header, changedHeaders(headerBefore, r.Header))
 	if result.Rejection != nil {
 		return nil, fmt.Errorf("module %s: %w", a.Module, result.Rejection)

@@ -17,8 +17,9 @@ func (k *KeyAuth) keyHeaders() []string {
 	return k.KeyHeader
 }
 
-// findKey returns the key of a request, or "". several is true if the request also has a different key. A different
-// bearer token beside a key is returned as token instead, because it may be the application's own.
+// findKey returns the API key of a request, or "". conflicting is true if the request also has a different key. A
+// different bearer token beside a key is no conflict, because it may be the application's own. It is returned as
+// otherToken.
 func (k *KeyAuth) findKey(r *http.Request) (key, otherToken string, conflicting bool) {
 	collect := func(values ...string) {
 		for _, value := range values {

@@ -123,10 +123,10 @@ func (h *Handler) AdjustTraits(t *policy.Traits) {
 	})
 	// The empty allowlist accepts only the default directives, whose effects are known.
 	if _, err := Allowlist(nil).checkText(h.text); err != nil {
-		return // a directive that the server has allowed can do anything
+		return // a directive beyond the default ones can do anything
 	}
 
-	t.Rehearsal = policy.Run
+	t.Rehearsal = policy.Run // the default directives are safe to run in a rehearsal
 	rewritesRequest := func(name string) bool { return slices.Contains(rewritingDirectives, name) }
 	t.KeepsRequest = !slices.ContainsFunc(usedDirectives, rewritesRequest)
 	t.CacheSafe = !slices.Contains(usedDirectives, "basic_auth") && !variesByRequest(h.text)
@@ -166,7 +166,7 @@ func renameGroups(config []byte) (renamed []byte, names []string) {
 }
 
 // adaptToJSON converts directives to the JSON of a subroute. It wraps them in a site for Caddy's adapter, and rejects
-// any that configure more than that site's route. Errors refer to the lines of text.
+// any that configure more than that site's route. Line numbers in errors refer to text, not to the wrapped form.
 func adaptToJSON(text string) ([]byte, error) {
 	config, warnings, err := caddyconfig.GetAdapter("caddyfile").Adapt(
 		[]byte("http:// {\nroute {\n"+text+"\n}\n}"), nil,
@@ -175,6 +175,7 @@ func adaptToJSON(text string) ([]byte, error) {
 		return nil, explainAdapterError(text, err)
 	}
 
+	// A warning about a directive counts as an error. Other warnings are ignored.
 	for _, warning := range warnings {
 		if warning.Directive != "" {
 			return nil, errors.New(warning.Message)
@@ -278,7 +279,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 
 	request.ResetRouteGroups(r, h.groups) // equal steps share a handler, which may have run for this request before
 
-	// Caddy keeps an unknown placeholder as text, which an upstream would take for a user's name, so make those empty.
+	// Caddy leaves an unknown placeholder in the text, and an upstream would take "{http.auth.user.id}" for a user's
+	// name. So make the user's placeholders empty if nothing has set them.
 	if h.readsUser {
 		r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Map(func(key string) (any, bool) {
 			return "", strings.HasPrefix(key, "http.auth.user.")

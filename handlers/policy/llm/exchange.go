@@ -44,8 +44,8 @@ type exchange struct {
 	releaseReservation func() // ends its reservation; may be nil
 }
 
-// serveCall tries the entries of a call until one does not fail, and charges for the call. Entries that are being
-// skipped for their health come last.
+// serveCall tries the entries of a call until one does not fail, and charges for the call. An entry that has failed
+// repeatedly is being skipped: it is tried only after the others.
 func (l *LLM) serveCall(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, c *call) error {
 	x := &exchange{LLM: l, call: c, state: request.StateOf(r), provider: providerResponse{call: c}}
 	extra := x.state.Extra()
@@ -106,15 +106,15 @@ func (x *exchange) healthKey(r *http.Request, entry Entry) entryKey {
 	}
 }
 
-// tryEntry sends out, a copy of the request, to an entry. failed is true if the next entry should be tried, and last
-// says that there is none. If tracksHealth is true, it records whether the entry has worked.
+// tryEntry sends out, a copy of the request, to an entry. failed is true if the next entry should be tried, which is
+// never so for the last entry. If tracksHealth is true, tryEntry records whether the entry has worked.
 func (x *exchange) tryEntry(
 	out *http.Request, next caddyhttp.Handler, entry Entry, isLastEntry, tracksHealth bool,
 ) (failed bool, err error) {
 	attempt := policy.Attempt{Service: entry.Service, Last: isLastEntry, Observe: x.provider.meterResponse}
 	if tracksHealth {
 		healthKey := x.healthKey(out, entry)
-		earlierFault := x.state.Fault // a different fault afterwards is this attempt's
+		earlierFault := x.state.Fault // a later fault belongs to this attempt
 		began := time.Now()
 		attempt.Observe = func(res *http.Response) {
 			x.health.recordResponse(healthKey)
@@ -194,8 +194,9 @@ func (x *exchange) chargeIfTimedOut(r *http.Request, earlier *services.Fault) {
 	}
 }
 
-// reserveBudgets holds the most that the call may use against its budgets, and checks its references to stored objects.
-// It runs after the last step, when the user and all budgets are known.
+// reserveBudgets holds the most that the call may use against its budgets. Before that, it rejects a call that refers
+// to objects which the provider stores for another user, such as a conversation. It runs after the last step, when the
+// user and all budgets are known.
 func (x *exchange) reserveBudgets(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
 	if body := x.call.original.Load(); body != nil && !x.allowsStored() {
 		const topLevel = 0 // the depth within the body
@@ -214,7 +215,7 @@ func (x *exchange) reserveBudgets(w http.ResponseWriter, r *http.Request, next c
 		Output: tokens - x.call.inputEstimate,
 	}}
 	price := x.priceOf(x.model)
-	cost := price.cost(worstCase) * price.tierFactor(x.call.tier, tier{})
+	cost := price.cost(worstCase) * price.tierFactor(x.call.tier, tier{}) // no response names a tier yet
 	if x.releaseReservation, err = x.state.Reserve(r.Context(), tokens, cost); err != nil {
 		return err
 	}
@@ -271,7 +272,7 @@ func (x *exchange) modelIn(body []byte) string {
 // chargeCall runs when a call has ended. It records which user owns the objects that the provider has stored, and
 // charges the tokens if the provider may charge for them.
 func (x *exchange) chargeCall(r *http.Request) {
-	provider := x.provider.end() // nil if none has responded
+	provider := x.provider.end() // the meter of the provider's response, or nil if there was none
 	x.client.end()
 	if user := x.objectOwnerOf(r).name; provider != nil && user != "" && rehearsal.Of(r.Context()) == nil {
 		x.env.Limiter.AddOwner(x.state.Namespace, user, provider.counts.stored.all())
@@ -299,7 +300,8 @@ func (x *exchange) chargeCall(r *http.Request) {
 		}
 	}
 
-	// The tier is that of the request's own model. Tools run other models, at their ordinary prices.
+	// The service tier, such as priority, changes only the price of the request's own model. Tools run other models, at
+	// their ordinary prices.
 	primary := usages[0]
 	tools := usages[1:]
 	primary.Model = cmp.Or(x.model, counts.model, defaultModel)
