@@ -27,8 +27,8 @@ func (c *siteCheck) findUnguardedProxies() []siteFinding {
 				return
 			}
 
-			s, path := c.findUnguardedSite(route)
-			if s == nil {
+			proxySite, path := c.findUnguardedSite(route)
+			if proxySite == nil {
 				return
 			}
 
@@ -37,7 +37,7 @@ func (c *siteCheck) findUnguardedProxies() []siteFinding {
 				message: fmt.Sprintf(
 					"a reverse_proxy of the site %s also reaches service %s, without the route's guards, as for %s: "+
 						"give those requests to dgate. If they are meant to be open, add a public route for them",
-					s.Name, route.Resource.Service, path,
+					proxySite.Name, route.Resource.Service, path,
 				),
 				namespaces: []string{namespace},
 				route:      route.Resource.Name,
@@ -113,8 +113,8 @@ func (p *proxyProbe) reachesProxy(host, path string) bool {
 		// A site that has no dgate, but an allow list of its own, is a deliberate second entrance, such as one for
 		// staff.
 		isOtherEntrance := !p.withGateway[p.site] && site.AccessTo(stops[:i+1]).Level == site.AllowList
-		isOfRoute := p.routeChangesPath || p.routeMayMatchPath(path) || p.routeMayMatchPath(stop.Path)
-		if isOfRoute && !isOtherEntrance {
+		belongsToRoute := p.routeChangesPath || p.routeMayMatchPath(path) || p.routeMayMatchPath(stop.Path)
+		if belongsToRoute && !isOtherEntrance {
 			return true
 		}
 	}
@@ -135,15 +135,15 @@ func (p *proxyProbe) isDeclaredPublic(host, path string) bool {
 		methods = []string{http.MethodGet, http.MethodPost}
 	}
 
-	n := p.table.Namespaces[p.route.Resource.Namespace]
+	namespace := p.table.Namespaces[p.route.Resource.Namespace]
 	for _, method := range methods {
-		entry := n.Router.Find(router.Probe{Host: router.HostKey(strings.ToLower(host))}, method, path)
+		entry := namespace.Router.Find(router.Probe{Host: router.HostKey(strings.ToLower(host))}, method, path)
 		if entry == nil {
 			return false
 		}
 
 		winner := gateway.RouteOf(entry.Route)
-		if !isPublic(n, winner) || winner.Resource.Service != p.route.Resource.Service {
+		if !isPublic(namespace, winner) || winner.Resource.Service != p.route.Resource.Service {
 			return false
 		}
 	}

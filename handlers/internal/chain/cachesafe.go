@@ -24,26 +24,26 @@ func mayFollowCache(traits *policyinfo.Traits, condition string) bool {
 
 // capturesDependOnlyOnURL reports whether the placeholders {re.*} of a chain are known to be determined by the URL:
 // some condition sets them, and all conditions that do so read nothing else.
-func capturesDependOnlyOnURL(chain *gateway.Chain, steps []step) (known bool) {
-	var conditions []policyinfo.Reads
+func capturesDependOnlyOnURL(chain *gateway.Chain, steps []step) (anySetsCaptures bool) {
+	var readsOfConditions []policyinfo.Reads
 	if chain.Captures != nil {
-		conditions = append(conditions, when.Reads(chain.Captures.When))
+		readsOfConditions = append(readsOfConditions, when.Reads(chain.Captures.When))
 	}
 
 	for _, st := range steps {
 		if st.traits.Reads.SetsCaptures { // in a directive, whose matcher may read anything
 			return false
 		}
-		conditions = append(conditions, st.when.Reads())
+		readsOfConditions = append(readsOfConditions, st.when.Reads())
 	}
 
-	for _, reads := range conditions {
+	for _, reads := range readsOfConditions {
 		if reads.SetsCaptures && !dependsOnlyOnURL(reads) {
 			return false
 		}
-		known = known || reads.SetsCaptures
+		anySetsCaptures = anySetsCaptures || reads.SetsCaptures
 	}
-	return known
+	return anySetsCaptures
 }
 
 // dependsOnlyOnURL reports whether the result of a condition is determined by the method and the URL, provided that

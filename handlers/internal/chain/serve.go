@@ -43,31 +43,31 @@ type link struct {
 }
 
 // Serve sends a request through the steps of its match, and to last if all of them admit it.
-func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler) error {
+func (s *Set) Serve(match gateway.Match, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler) error {
 	state := request.StateOf(r)
-	chain := m.Chain()
+	chain := match.Chain()
 	// Until the steps begin, an error must not be taken for a request that the guards have accepted.
 	state.Script.Admission.MarkGuardsUnknown()
 	if chain == nil { // without steps of its own, only an ambiguous path brings a request here
-		return s.Verify(m, w, r, last)
+		return s.Verify(match, w, r, last)
 	}
 
-	c := s.acquire(chain)
-	defer s.release(c)
-	if c.err != nil {
-		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
+	compiledChain := s.acquire(chain)
+	defer s.release(compiledChain)
+	if compiledChain.err != nil {
+		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: compiledChain.err}
 	}
 
-	run := s.newRun(c, m, state, last)
-	run.reservedHeaders = s.prepareRequest(c, &run.chain, state, r)
+	run := s.newRun(compiledChain, match, state, last)
+	run.reservedHeaders = s.prepareRequest(compiledChain, &run.chain, state, r)
 	run.saveClientRequest(state, r)
 
 	// An ambiguous preflight is not verified: a browser sends it without credentials, and a step responds to it.
-	run.ambiguousPreflight = m.Routing.Ambiguity != nil && m.Route.RespondsToPreflight(r)
-	if m.Routing.Ambiguity == nil || run.ambiguousPreflight {
+	run.ambiguousPreflight = match.Routing.Ambiguity != nil && match.Route.RespondsToPreflight(r)
+	if match.Routing.Ambiguity == nil || run.ambiguousPreflight {
 		return run.noteOutcome(state, r, run.links[0].ServeHTTP(w, r))
 	}
-	return run.noteOutcome(state, r, s.Verify(m, w, r, &run.links[0]))
+	return run.noteOutcome(state, r, s.Verify(match, w, r, &run.links[0]))
 }
 
 // newRun returns a run with one link for the start of the chain, followed by one for each step.
@@ -185,12 +185,12 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	for i := int(l.resumeAt); i < len(l.steps); i++ {
 		st := &l.steps[i]
 		next := &l.links[i+1]
-		applies, ambiguity, err := st.runsForAnyReading(&l.chain, r)
+		applies, ambiguityErr, err := st.runsForAnyReading(&l.chain, r)
 
 		// Passing this step would admit the request.
 		reliesOnStep := applies && progress.Denied(l.route) && next.followsGuard
 		// The step runs only as a precaution, so passing it must not count as being accepted.
-		if reliesOnStep && (ambiguity != nil || !st.countsAsGuard(&l.chain, r)) {
+		if reliesOnStep && (ambiguityErr != nil || !st.countsAsGuard(&l.chain, r)) {
 			next.followsGuard = false
 		}
 		if applies && st.traits.Caches {
@@ -207,10 +207,10 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 			return l.chain.Match.DeniedError(&state.Trace)
 		case decision == admission.RunGated:
 			return l.serveGated(st, w, r, func(w http.ResponseWriter) error {
-				return next.runStep(st, w, r, state, ambiguity)
+				return next.runStep(st, w, r, state, ambiguityErr)
 			})
 		}
-		return next.runStep(st, w, r, state, ambiguity)
+		return next.runStep(st, w, r, state, ambiguityErr)
 	}
 
 	progress.EndSteps(l.route)
@@ -219,23 +219,23 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 
 // runStep runs the step that precedes l, with l as its next handler. ambiguity is the result of
 // [step.runsForAnyReading].
-func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *request.State, ambiguity error) error {
+func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *request.State, ambiguityErr error) error {
 	if st.handler == nil { // the step is a module
 		// If no guard has accepted the request yet, denied is returned in place of running a requestHandler.
-		var denied error
+		var deniedErr error
 		if !l.followsGuard && !st.admission.Public {
-			denied = l.chain.Match.DeniedError(&state.Trace)
+			deniedErr = l.chain.Match.DeniedError(&state.Trace)
 		}
 
 		info := l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace)
 		info.Guard = st.traits.Admits
 		info.ServesRefused = l.chain.Source.Steps[st.index].ServesRefused
 		r = request.PassIdentity(&l.chain.Match, r)
-		rest := st.recordForCache(r, l)
-		return l.chain.Source.Scripts[st.index].Serve(w, r, info, denied, func(
+		restOfChain := st.recordForCache(r, l)
+		return l.chain.Source.Scripts[st.index].Serve(w, r, info, deniedErr, func(
 			w http.ResponseWriter, r *http.Request,
 		) error {
-			return request.AsStatusError(rest.ServeHTTP(w, r))
+			return request.AsStatusError(restOfChain.ServeHTTP(w, r))
 		})
 	}
 
@@ -252,7 +252,7 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 		l.extendRetryAfter(w.Header(), r)
 		state.EnterStep(&l.chain, st.index)
 	}
-	return preferAmbiguityError(err, ambiguity)
+	return preferAmbiguityError(err, ambiguityErr)
 }
 
 // serve runs a policy. If that may respond without the proxy, it keeps the response headers that hooks have set.

@@ -27,32 +27,32 @@ type Reading struct {
 // MatchAs evaluates the condition for a reading of r. The request is not changed.
 func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
 	actualReplacer := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
-	overlay := caddy.NewEmptyReplacer() // also takes the captures of regular expressions
-	changed := r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, overlay))
-	changed.URL = reading.URL
-	changed.Method = cmp.Or(reading.Method, r.Method)
+	overlayReplacer := caddy.NewEmptyReplacer() // also takes the captures of regular expressions
+	asRead := r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, overlayReplacer))
+	asRead.URL = reading.URL
+	asRead.Method = cmp.Or(reading.Method, r.Method)
 
 	// picks says which value of each repeated parameter, header or cookie this reading uses, counting from 1.
 	var picks map[field]int
 	if reading.Nth > 0 {
 		picks = c.reads.nthCombination(r, reading.Nth)
-		changed.URL, changed.Header = c.reads.selectValues(reading.URL, r.Header, picks, reading.Nth)
+		asRead.URL, asRead.Header = c.reads.selectValues(reading.URL, r.Header, picks, reading.Nth)
 	}
 
 	// Placeholders for the URL and the headers must describe the reading. The others keep their actual values.
 	if len(c.reads.Placeholders) > 0 {
 		readingReplacer := actualReplacer
 		originalPath := ""
-		if changed.URL != r.URL {
+		if asRead.URL != r.URL {
 			readingReplacer = caddy.NewEmptyReplacer()
 			// PrepareRequest is called only to fill the replacer, so it needs no response writer or server.
 			caddyhttp.PrepareRequest(
-				&http.Request{URL: changed.URL, Host: r.Host, Header: changed.Header}, readingReplacer, nil, nil,
+				&http.Request{URL: asRead.URL, Host: r.Host, Header: asRead.Header}, readingReplacer, nil, nil,
 			)
 			originalPath, _ = actualReplacer.GetString("http.request.orig_uri.path")
 		}
 
-		overlay.Map(func(key string) (any, bool) {
+		overlayReplacer.Map(func(key string) (any, bool) {
 			if name, ok := policyinfo.ParamName(key); ok {
 				return request.ParamValue(reading.Param(name)), true
 			}
@@ -71,7 +71,7 @@ func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
 			return actualReplacer.Get(key)
 		})
 	}
-	return c.Match(changed)
+	return c.Match(asRead)
 }
 
 // HasOtherReadings reports whether an upstream may see another method than that of r, or another value of a repeated
@@ -91,13 +91,13 @@ func (c *Condition) MatchAnyReading(r *http.Request, u *url.URL, param func(name
 		methods = methods[:2]
 	}
 
-	repeats := c.CountValueCombinations(r)
-	if repeats > router.MaxRepeats { // too many to try, so assume that it holds
+	combinations := c.CountValueCombinations(r)
+	if combinations > router.MaxRepeats { // too many to try, so assume that it holds
 		return true
 	}
 
 	for _, method := range slices.Compact(methods) {
-		for nth := range repeats + 1 {
+		for nth := range combinations + 1 {
 			reading := Reading{Method: method, URL: u, Nth: nth, Param: param}
 			if holds, err := c.MatchAs(r, reading); holds || err != nil {
 				return true
@@ -109,9 +109,9 @@ func (c *Condition) MatchAnyReading(r *http.Request, u *url.URL, param func(name
 
 // MatchEveryValue reports whether a condition that has selected r also holds for each value of its repeated fields.
 func (c *Condition) MatchEveryValue(r *http.Request, param func(name string) string) bool {
-	repeats := c.CountValueCombinations(r)
+	combinations := c.CountValueCombinations(r)
 	method := strings.ToUpper(r.Method)
-	if repeats > router.MaxRepeats { // too many to try, so assume that it fails for one
+	if combinations > router.MaxRepeats { // too many to try, so assume that it fails for one
 		return false
 	}
 
@@ -119,7 +119,7 @@ func (c *Condition) MatchEveryValue(r *http.Request, param func(name string) str
 		method = http.MethodGet
 	}
 
-	for nth := 1; nth <= repeats; nth++ {
+	for nth := 1; nth <= combinations; nth++ {
 		reading := Reading{Method: method, URL: r.URL, Nth: nth, Param: param}
 		if holds, err := c.MatchAs(r, reading); !holds || err != nil {
 			return false

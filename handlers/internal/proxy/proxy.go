@@ -172,15 +172,15 @@ func (p *Proxy) syncServiceProxies(services []*upstream.Proxied) {
 // proxy, and discarding them. It opens no connection.
 func (p *Proxy) Try(service *upstream.Proxied) error {
 	for _, target := range service.Targets {
-		var base struct {
+		var proxyConfig struct {
 			Transport json.RawMessage `json:"transport"`
 		}
-		if err := json.Unmarshal(service.Service.Proxy, &base); err != nil {
+		if err := json.Unmarshal(service.Service.Proxy, &proxyConfig); err != nil {
 			return resource.Invalid("proxy", "", "is invalid: %s", err)
 		}
 
 		ctx, cancel := caddy.NewContext(p.ctx)
-		_, err := newConnPool(ctx, base.Transport, target.Transport, p.transports.filter)
+		_, err := newConnPool(ctx, proxyConfig.Transport, target.Transport, p.transports.filter)
 		cancel()
 		if err != nil {
 			return resource.Invalid("proxy.transport", "", "is invalid: %s", err)
@@ -193,8 +193,8 @@ func (p *Proxy) Try(service *upstream.Proxied) error {
 	}
 	defer s.retire()
 
-	if ops := s.handler.Headers; ops != nil {
-		if err := ops.Validate(); err != nil { // the reverse proxy does not validate them
+	if headerOps := s.handler.Headers; headerOps != nil {
+		if err := headerOps.Validate(); err != nil { // the reverse proxy does not validate them
 			return resource.Invalid("proxy.headers", "", "is invalid: %s", err)
 		}
 	}
@@ -213,17 +213,17 @@ func (p *Proxy) healthByAddress() map[string]bool {
 	services := p.current
 	p.mu.Unlock()
 
-	all := map[string]bool{}
+	isHealthy := map[string]bool{}
 	for _, service := range services {
 		for _, up := range service.Health().Upstreams {
 			if service.Canary {
 				continue
 			}
-			healthySoFar, seen := all[up.Address]
-			all[up.Address] = !up.Ejected && (healthySoFar || !seen)
+			healthySoFar, seen := isHealthy[up.Address]
+			isHealthy[up.Address] = !up.Ejected && (healthySoFar || !seen)
 		}
 	}
-	return all
+	return isHealthy
 }
 
 var (
