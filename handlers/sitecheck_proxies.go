@@ -131,7 +131,7 @@ func (p *proxyProbe) isServedBy(h *Gateway, host, path string) bool {
 // the same service.
 func (p *proxyProbe) isDeclaredPublic(host, path string) bool {
 	methods := p.route.Resource.Methods
-	if len(methods) == 0 {
+	if len(methods) == 0 { // the route accepts all methods, for which these two stand
 		methods = []string{http.MethodGet, http.MethodPost}
 	}
 

@@ -187,10 +187,9 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		next := &l.links[i+1]
 		applies, ambiguityErr, err := st.runsForAnyReading(&l.chain, r)
 
-		// Passing this step would admit the request.
-		reliesOnStep := applies && progress.Denied(l.route) && next.followsGuard
-		// The step runs only as a precaution, so passing it must not count as being accepted.
-		if reliesOnStep && (ambiguityErr != nil || !st.countsAsGuard(&l.chain, r)) {
+		// A step that runs only as a precaution must not admit a request that still needs a guard.
+		passingWouldAdmit := applies && progress.Denied(l.route) && next.followsGuard
+		if passingWouldAdmit && (ambiguityErr != nil || !st.countsAsGuard(&l.chain, r)) {
 			next.followsGuard = false
 		}
 		if applies && st.traits.Caches {
@@ -288,7 +287,8 @@ func (l *link) finishChain(w http.ResponseWriter, r *http.Request, state *reques
 		if l.ambiguousPreflight { // the step has passed the preflight on
 			return ambiguity.Err
 		}
-		state.MarkUncacheable() // a cache among the steps does not know the user that Verify saw
+		// A cache among the steps does not know which user the steps of the other routes have identified.
+		state.MarkUncacheable()
 	}
 
 	// Steps may have left work for the moment before proxying. It is skipped for a request that will be rejected
@@ -298,9 +298,8 @@ func (l *link) finishChain(w http.ResponseWriter, r *http.Request, state *reques
 		return l.last.ServeHTTP(w, r)
 	}
 
-	if err := state.Script.RunFinalCheck(
-		r,
-	); err != nil { // also here, because a module may respond in place of the proxy
+	// Run the deferred check here too, because a module may respond in place of the proxy.
+	if err := state.Script.RunFinalCheck(r); err != nil {
 		return err
 	}
 	if extra.BeforeProxy != nil {
@@ -325,7 +324,11 @@ func (l *link) extendRetryAfter(header http.Header, r *http.Request) {
 		if throttler, ok := st.handler.(policy.Throttler); ok {
 			request.StateOf(r).EnterStep(&l.chain, st.index)
 			seconds = max(seconds, int64(math.Ceil(throttler.RetryAfter(r).Seconds())))
-		} else if (!st.traits.KeepsRequest && !st.traits.ReportsUsage) || st.traits.Identifies {
+			continue
+		}
+
+		mayChangeKeys := (!st.traits.KeepsRequest && !st.traits.ReportsUsage) || st.traits.Identifies
+		if mayChangeKeys {
 			break
 		}
 	}

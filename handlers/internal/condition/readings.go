@@ -86,8 +86,9 @@ func (c *Condition) HasOtherReadings(r *http.Request) bool {
 // its method and its repeated fields. Some upstreams accept "get", most run their GET handler for HEAD, and they
 // disagree about which value counts.
 func (c *Condition) MatchAnyReading(r *http.Request, u *url.URL, param func(name string) string) bool {
-	methods := []string{r.Method, strings.ToUpper(r.Method), http.MethodGet}
-	if methods[1] != http.MethodHead { // only HEAD is also read as GET
+	upperMethod := strings.ToUpper(r.Method)
+	methods := []string{r.Method, upperMethod, http.MethodGet}
+	if upperMethod != http.MethodHead { // only HEAD is also read as GET
 		methods = methods[:2]
 	}
 

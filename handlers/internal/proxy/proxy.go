@@ -68,9 +68,11 @@ func New(ctx caddy.Context, filter egress.Filter) (*Proxy, error) {
 		)
 	}
 
-	// A gateway in memory must leave the process's metric of healthy upstreams as it is.
+	// An offline gateway, which runs in memory for checks and tests, must leave the process's metric of healthy
+	// upstreams as it is. Provision resets that metric.
 	if egress.IsOffline(filter) {
-		defer caddycompat.SaveHealth()()
+		restoreHealthMetric := caddycompat.SaveHealth()
+		defer restoreHealthMetric()
 	} else {
 		err = ctx.GetMetricsRegistry().Register(caddycompat.HealthCollector(p.healthByAddress))
 	}
