@@ -47,7 +47,8 @@ func (c *siteCheck) findUnguardedProxies() []siteFinding {
 	return found
 }
 
-// findUnguardedSite returns a site that proxies requests of a route to its service by itself, and the path of one.
+// findUnguardedSite returns a site whose own reverse_proxy sends requests of a route to the route's service, and the
+// path of one such request. It returns nil if there is no such site.
 func (c *siteCheck) findUnguardedSite(route *gateway.Route) (_ *site.Site, path string) {
 	for _, target := range route.Service.URLTargets() {
 		address := comparableAddress(target.Dial)
@@ -95,9 +96,10 @@ func (p *proxyProbe) findOpenPath() string {
 	return ""
 }
 
-// reachesProxy reports whether a request that belongs to the route can reach a reverse_proxy to the route's service,
-// other than through an allow list of another site or on a path that is declared public.
+// reachesProxy reports whether a request that belongs to the route can reach a reverse_proxy to the route's service.
+// Two cases do not count: a path that a public route declares open, and a site without dgate that has an allow list.
 func (p *proxyProbe) reachesProxy(host, path string) bool {
+	// fallsThrough reports whether a dgate handler passes the request on to the site's next handler.
 	fallsThrough := func(handler caddyhttp.MiddlewareHandler, path string) bool {
 		h := handler.(*Gateway)
 		return h.Fallthrough && !p.isServedBy(h, host, path)

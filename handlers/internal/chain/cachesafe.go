@@ -22,8 +22,9 @@ func mayFollowCache(traits *policyinfo.Traits, condition string) bool {
 	return traits.HasPhase && dependsOnlyOnURL(when.Reads(condition))
 }
 
-// capturesDependOnlyOnURL reports whether the placeholders {re.*} of a chain are known to be determined by the URL:
-// some condition sets them, and all conditions that do so read nothing else.
+// capturesDependOnlyOnURL reports whether the placeholders {re.*} of a chain, which hold the groups of regular
+// expressions, are known to be determined by the URL. That is so if at least one condition sets them, and every
+// condition that sets them reads only the URL.
 func capturesDependOnlyOnURL(chain *gateway.Chain, steps []step) (anySetsCaptures bool) {
 	var readsOfConditions []policyinfo.Reads
 	if chain.Captures != nil {

@@ -30,7 +30,7 @@ type run struct {
 	reservedHeaders []string
 
 	route              admission.Route
-	ambiguousPreflight bool  // it is served without Verify, and must not reach the upstream
+	ambiguousPreflight bool  // a CORS preflight that skips CheckAmbiguousRoutes, and must not reach the upstream
 	detours            uint8 // how often a hook has replaced its service
 }
 
@@ -42,7 +42,8 @@ type link struct {
 	followsGuard bool  // the step is a guard, so a request that gets here has been accepted
 }
 
-// Serve sends a request through the steps of its match, and to last if all of them admit it.
+// Serve sends a request through the steps of its match, and to last if all of them admit it. If the path is ambiguous,
+// which means that an upstream may read it as the path of other routes, the request must first pass the steps of those.
 func (s *Set) Serve(match gateway.Match, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler) error {
 	state := request.StateOf(r)
 	chain := match.Chain()
@@ -62,7 +63,8 @@ func (s *Set) Serve(match gateway.Match, w http.ResponseWriter, r *http.Request,
 	run.reservedHeaders = s.prepareRequest(compiledChain, &run.chain, state, r)
 	run.saveClientRequest(state, r)
 
-	// An ambiguous preflight is not verified: a browser sends it without credentials, and a step responds to it.
+	// A CORS preflight is not checked against the other routes: a browser sends it without credentials, and a step
+	// responds to it.
 	run.ambiguousPreflight = match.Routing.Ambiguity != nil && match.Route.RespondsToPreflight(r)
 	if match.Routing.Ambiguity == nil || run.ambiguousPreflight {
 		return run.noteOutcome(state, r, run.links[0].ServeHTTP(w, r))
@@ -99,8 +101,8 @@ func (run *run) saveClientRequest(state *request.State, r *http.Request) {
 		return
 	}
 
-	// The policy llm needs to tell what the client has sent from what steps have set. After a change of service, the
-	// first copy stays.
+	// The policy llm, which reports usage, needs to tell what the client has sent from what steps have set. If a hook
+	// has changed the service, the copy that was made for the first chain is kept.
 	extra := state.Extra()
 	if run.detours == 0 || extra.Sent == nil {
 		extra.Sent = r.Header.Clone()
@@ -177,7 +179,8 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		progress.Accept()
 	}
 
-	// The first Common steps are the same for every service, so the request can still move to the chain of another.
+	// The common steps, those of the namespace and the route, come first and are the same for every service. After one
+	// of them, the request can still move to the chain of another service.
 	if int(l.stepIndex) < l.chain.Source.Common && l.hookChoseOtherService(state) {
 		return l.continueInChosenChain(int(l.stepIndex), w, r)
 	}
@@ -185,6 +188,8 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	for i := int(l.resumeAt); i < len(l.steps); i++ {
 		st := &l.steps[i]
 		next := &l.links[i+1]
+		// A step also applies if its condition holds only for another way in which an upstream may read the request. If
+		// that is another reading of the path, ambiguityErr is set.
 		applies, ambiguityErr, err := st.runsForAnyReading(&l.chain, r)
 
 		// A step that runs only as a precaution must not admit a request that still needs a guard.
@@ -204,7 +209,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 			continue
 		case decision == admission.Deny:
 			return l.chain.Match.DeniedError(&state.Trace)
-		case decision == admission.RunGated:
+		case decision == admission.RunGated: // the step may run, but needs permission to respond
 			return l.serveGated(st, w, r, func(w http.ResponseWriter) error {
 				return next.runStep(st, w, r, state, ambiguityErr)
 			})
@@ -216,11 +221,12 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	return l.finishChain(w, r, state)
 }
 
-// runStep runs the step that precedes l, with l as its next handler. ambiguity is the result of
-// [step.runsForAnyReading].
+// runStep runs st, the step that precedes l, with l as its next handler. ambiguityErr is set if st runs only because of
+// another reading of the path. If st then rejects the request, ambiguityErr may replace its error.
 func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *request.State, ambiguityErr error) error {
 	if st.handler == nil { // the step is a module
-		// If no guard has accepted the request yet, denied is returned in place of running a requestHandler.
+		// If no guard has accepted the request yet, deniedErr is returned in place of running the module's
+		// requestHandler.
 		var deniedErr error
 		if !l.followsGuard && !st.admission.Public {
 			deniedErr = l.chain.Match.DeniedError(&state.Trace)
@@ -245,8 +251,8 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 		return err
 	}
 
-	// This step has rejected the request. If it is a rate limit, later limits may need a longer wait. Asking them
-	// changes the current step, which is then restored.
+	// This step has rejected the request. If it is a rate limit, later limits may need a longer wait. extendRetryAfter
+	// enters the steps of those limits, so this step is entered again afterwards.
 	if state.Limited {
 		l.extendRetryAfter(w.Header(), r)
 		state.EnterStep(&l.chain, st.index)
@@ -270,7 +276,8 @@ func (st *step) serve(w http.ResponseWriter, r *http.Request, state *request.Sta
 // finishChain finishes the chain after its last step: it removes the credential headers that no step has replaced, and
 // passes the request to the final handler.
 func (l *link) finishChain(w http.ResponseWriter, r *http.Request, state *request.State) error {
-	// A step of the service has chosen another service. The service's other steps have run nevertheless.
+	// A module among the service's steps has chosen another service. The remaining steps of the first service have run
+	// nevertheless. Continue after the last step that both chains have in common.
 	if l.hookChoseOtherService(state) {
 		return l.continueInChosenChain(l.chain.Source.Common-1, w, r)
 	}
@@ -284,7 +291,7 @@ func (l *link) finishChain(w http.ResponseWriter, r *http.Request, state *reques
 	}
 
 	if ambiguity := l.chain.Match.Routing.Ambiguity; ambiguity != nil {
-		if l.ambiguousPreflight { // the step has passed the preflight on
+		if l.ambiguousPreflight { // the CORS step has passed the preflight on instead of responding
 			return ambiguity.Err
 		}
 		// A cache among the steps does not know which user the steps of the other routes have identified.

@@ -62,7 +62,7 @@ func (c *Condition) MatchAs(r *http.Request, reading Reading) (bool, error) {
 				}
 			}
 
-			// The original URI is affected too, unless the path has been rewritten.
+			// The placeholders of the original URI must describe the reading too, unless the path has been rewritten.
 			readsURL := strings.HasPrefix(key, uriKey) ||
 				(strings.HasPrefix(key, "http.request.orig_uri") && originalPath == r.URL.Path)
 			if readsURL || strings.HasPrefix(key, policyinfo.HeaderPrefix) {

@@ -20,7 +20,8 @@ func requireAltName(config *tls.Config, names []string) {
 	}
 }
 
-// verifyAltName verifies a server's chain, which is never empty. Without roots, it uses those of the system.
+// verifyAltName verifies a server's certificate chain, which is never empty, and checks that its leaf is valid for one
+// of names. These are host names, or URIs. If roots is nil, it uses those of the system.
 func verifyAltName(chain []*x509.Certificate, roots *x509.CertPool, names []string) error {
 	leaf := chain[0]
 	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}

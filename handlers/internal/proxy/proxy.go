@@ -222,7 +222,7 @@ func (p *Proxy) healthByAddress() map[string]bool {
 				continue
 			}
 			healthySoFar, seen := isHealthy[up.Address]
-			isHealthy[up.Address] = !up.Ejected && (healthySoFar || !seen)
+			isHealthy[up.Address] = !up.Ejected && (healthySoFar || !seen) // Ejected: fails the health checks
 		}
 	}
 	return isHealthy
