@@ -45,7 +45,7 @@ func (t Traits) toPolicyInfo(handler Handler) policyinfo.Traits {
 	limiter, isLimiter := handler.(policyinfo.Limiter)
 	checksClientOnly := t.Phase >= PhaseAccess && t.Phase <= PhaseLimit && !t.NeedsUsage
 	inRejectingPhase := t.Phase >= PhaseAccess && t.Phase <= PhaseValidation
-	_, wraps := handler.(policyinfo.RequestWrapper)
+	_, wrapsRequest := handler.(policyinfo.RequestWrapper)
 
 	var removed []string
 	if remover, ok := handler.(policyinfo.HeaderRemover); ok {
@@ -72,7 +72,7 @@ func (t Traits) toPolicyInfo(handler Handler) policyinfo.Traits {
 		NeverRejects:     t.Guard == NoGuard && !t.Rejects && !inRejectingPhase,
 		NeverServes:      declaresMayServe && !server.MayServe(),
 		Serves:           declaresServes && responder.Serves(),
-		RunsOnCopy:       t.Guard != UnknownGuard && t.KeepsRequest && checksClientOnly && !wraps,
+		RunsOnCopy:       t.Guard != UnknownGuard && t.KeepsRequest && checksClientOnly && !wrapsRequest,
 		OwnCounters:      isLimiter && !limiter.SharesCounters(),
 		NeedsAdmission:   caches || (t.Phase == PhaseDelivery && t.Guard == NoGuard),
 		MayReachUpstream: t.Guard == UnknownGuard && t.Rehearsal != Run,

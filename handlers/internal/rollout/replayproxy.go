@@ -30,7 +30,7 @@ type replayProxy struct {
 // response. If the recording has none for this request, it stops the replay.
 func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	// This is a second request, by which a hook fetches the whole response after a partial one. That was not recorded.
-	if first := p.outcome.upstreamHead; first != nil && httpmsg.MayGetPartialResponse(first) {
+	if earlierRequest := p.outcome.upstreamHead; earlierRequest != nil && httpmsg.MayGetPartialResponse(earlierRequest) {
 		p.run.MarkUndecided("a hook needs the whole response, but the client sent HEAD, a range or a condition")
 		return errStopped
 	}
@@ -56,7 +56,7 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	// The body is still the recorded one only if no hook of the route has replaced it.
-	if body, raw := res.Body.(*replayBody); raw && !body.complete {
+	if body, isRecordedBody := res.Body.(*replayBody); isRecordedBody && !body.complete {
 		res.Body = http.NoBody
 		p.outcome.bodyless = true
 	}
@@ -72,9 +72,9 @@ func (p *replayProxy) recordRequest(exchange *upstream.Exchange, out *http.Reque
 	}
 
 	// A step has read a body of unknown length before the proxy, and so has buffered it.
-	if client := p.recording.request; client.ContentLength < 0 && p.upload != nil && p.upload.read.Load() {
+	if clientRequest := p.recording.request; clientRequest.ContentLength < 0 && p.upload != nil && p.upload.read.Load() {
 		affected := o.sendingParts
-		if isStream(client.Header) { // the client may wait for a response before it sends the rest
+		if isStream(clientRequest.Header) { // the client may wait for a response before it sends the rest
 			affected = o.deliveryParts
 		}
 		affected["request buffering"] = "on"
@@ -115,8 +115,8 @@ func (p *replayProxy) recordedResponse(out *http.Request) (*http.Response, error
 	}
 
 	// A stream counts as buffered if it ends before the client has got any of it.
-	trickled := res.ContentLength < 0 && bodyTime >= minStreamDuration
-	if body, ok := res.Body.(*replayBody); ok && body.Len() > 0 && (isStream(res.Header) || trickled) {
+	arrivedSlowly := res.ContentLength < 0 && bodyTime >= minStreamDuration
+	if body, ok := res.Body.(*replayBody); ok && body.Len() > 0 && (isStream(res.Header) || arrivedSlowly) {
 		body.atEnd = func() { p.outcome.buffered.CompareAndSwap(false, !p.clientGotBody.Load()) }
 	}
 	return res, nil

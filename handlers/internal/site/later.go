@@ -69,7 +69,7 @@ type collector struct {
 }
 
 // collectRoutes adds the rules of routes, and reports whether no request gets past them.
-func (c *collector) collectRoutes(t tree, routes caddyhttp.RouteList, outer scope) (ends bool) {
+func (c *collector) collectRoutes(walk tree, routes caddyhttp.RouteList, outer scope) (ends bool) {
 	for _, route := range routes {
 		within := outer
 		rewrittenBefore := c.rewritten
@@ -81,7 +81,7 @@ func (c *collector) collectRoutes(t tree, routes caddyhttp.RouteList, outer scop
 		}
 
 		responds := slices.ContainsFunc(route.Handlers, func(h caddyhttp.MiddlewareHandler) bool {
-			return c.collectHandler(t, h, within)
+			return c.collectHandler(walk, h, within)
 		})
 		if !responds && !route.Terminal {
 			continue
@@ -97,14 +97,14 @@ func (c *collector) collectRoutes(t tree, routes caddyhttp.RouteList, outer scop
 }
 
 // collectHandler adds the rules of a handler, and reports whether no request gets past it.
-func (c *collector) collectHandler(t tree, handler caddyhttp.MiddlewareHandler, within scope) (ends bool) {
+func (c *collector) collectHandler(walk tree, handler caddyhttp.MiddlewareHandler, within scope) (ends bool) {
 	switch h := handler.(type) {
 	case *caddyhttp.StaticResponse:
 		return h.StatusCode != "103" // Early Hints
 	case *reverseproxy.Handler:
 		// forward_auth is a reverse proxy whose handle_response routes let the request go on.
 		continues := slices.ContainsFunc(h.HandleResponse, func(response caddyhttp.ResponseHandler) bool {
-			return len(response.Routes) > 0 && !new(collector).collectRoutes(t, response.Routes, nil)
+			return len(response.Routes) > 0 && !new(collector).collectRoutes(walk, response.Routes, nil)
 		})
 		if continues {
 			c.rules = append(c.rules, Rule{Name: "forward_auth", Reads: policyinfo.User, scope: within})
@@ -128,6 +128,6 @@ func (c *collector) collectHandler(t tree, handler caddyhttp.MiddlewareHandler, 
 		c.rewritten = true
 	}
 
-	inner, nested := t.enter(handler)
-	return c.collectRoutes(inner, nested, within)
+	innerWalk, nestedRoutes := walk.enter(handler)
+	return c.collectRoutes(innerWalk, nestedRoutes, within)
 }

@@ -242,13 +242,13 @@ func (e *bearerError) challenge() string {
 
 // verifyToken verifies the token of a request and returns its claims. It does not change the request.
 func (j *JWT) verifyToken(r *http.Request) (map[string]any, error) {
-	text, several := j.token(r)
+	token, hasSeveralTokens := j.token(r)
 	switch {
-	case several: // the upstream could read the unverified one
+	case hasSeveralTokens: // the upstream could read the unverified one
 		return nil, &bearerError{
 			status: http.StatusUnauthorized, code: "invalid_token", description: "the request has several tokens",
 		}
-	case text == "":
+	case token == "":
 		return nil, &bearerError{status: http.StatusUnauthorized, description: "the request has no token"}
 	}
 
@@ -267,7 +267,7 @@ func (j *JWT) verifyToken(r *http.Request) (map[string]any, error) {
 		}
 	}
 
-	claims, err := rules.Verify(r.Context(), text)
+	claims, err := rules.Verify(r.Context(), token)
 	refreshErr := j.reportKeyFetch(r.Context())
 	if invalid, ok := errors.AsType[*jwt.InvalidError](err); ok {
 		rejected := &bearerError{status: http.StatusUnauthorized, code: "invalid_token", description: invalid.Reason}
@@ -287,9 +287,9 @@ func (j *JWT) verifyToken(r *http.Request) (map[string]any, error) {
 	if !j.TrustUnverifiedEmail {
 		claims = withoutUnverifiedEmail(claims)
 	}
-	if claim := j.requiredClaims.describeUnmet(claims); claim != "" {
+	if unmetClaim := j.requiredClaims.describeUnmet(claims); unmetClaim != "" {
 		return nil, &bearerError{
-			status: http.StatusForbidden, code: "insufficient_scope", description: "the token lacks " + claim,
+			status: http.StatusForbidden, code: "insufficient_scope", description: "the token lacks " + unmetClaim,
 		}
 	}
 	return claims, nil
