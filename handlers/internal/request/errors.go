@@ -59,20 +59,18 @@ func SetErrorHeaders(h http.Header, err error, debug bool) {
 func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
 	status := StatusOf(err)
 	level := zap.DebugLevel
-	statusErr, ok := errors.AsType[*httpmsg.StatusError](err)
-	if ok {
+	statusErr, isStatusErr := errors.AsType[*httpmsg.StatusError](err)
+	if isStatusErr {
 		err = statusErr.Err
 	}
-	if status >= http.StatusInternalServerError && (!ok || !statusErr.Logged) {
+	alreadyLogged := isStatusErr && statusErr.Logged
+	if status >= http.StatusInternalServerError && !alreadyLogged {
 		level = zap.ErrorLevel
 	}
 
 	if entry := log.Check(level, "a request failed"); entry != nil {
 		entry.Write(
-			zap.Int(
-				"status",
-				status,
-			),
+			zap.Int("status", status),
 			zap.String("error", Reason(err)),
 			zap.Object("dgate", state),
 			redact.RequestField(r),

@@ -97,7 +97,7 @@ func (p *replayProxy) recordedResponse(out *http.Request) (*http.Response, error
 	}
 
 	headerTime, bodyTime := p.recording.timing()
-	if live, limit := p.baseline, p.outcome.timeout; live != nil {
+	if live, limit := p.baseline, p.outcome.timeout; live != nil { // this replay is the candidate's
 		if live.upstreamHead == nil { // the live replay has called no upstream
 			return nil, nil
 		}

@@ -273,10 +273,11 @@ func (j *JWT) verifyToken(r *http.Request) (map[string]any, error) {
 		rejected := &bearerError{status: http.StatusUnauthorized, code: "invalid_token", description: invalid.Reason}
 		if refreshErr != nil && errors.Is(err, jwt.ErrSignature) {
 			// The token may be signed with a new key that could not be fetched. The details are for the operator: the
-			// client gets only the challenge of rejected.
-			subject := request.SubjectOf(r.Context(), "JWT", request.StateOf(r).Route)
-			j.events.Warn(r.Context(), subject, "a token got 401 while the issuer's keys are stale", "")
-			return nil, fmt.Errorf("%w, which are stale: %s", rejected, traffic.Redact(refreshErr.Error(), "", nil))
+			// client sees only the WWW-Authenticate header that is built from rejected.
+			eventSubject := request.SubjectOf(r.Context(), "JWT", request.StateOf(r).Route)
+			const noDetail, noQuery = "", ""
+			j.events.Warn(r.Context(), eventSubject, "a token got 401 while the issuer's keys are stale", noDetail)
+			return nil, fmt.Errorf("%w, which are stale: %s", rejected, traffic.Redact(refreshErr.Error(), noQuery, nil))
 		}
 		return nil, rejected
 	}
