@@ -32,7 +32,8 @@ func HandlerError(w http.ResponseWriter, err error, debug bool) error {
 	return caddyhttp.Error(statusErr.Status, statusErr.Err)
 }
 
-// SetErrorHeaders sets the response headers that belong to a gateway error.
+// SetErrorHeaders sets the response headers that belong to a gateway error. If debug is true, they include the cause of
+// a 5xx error.
 func SetErrorHeaders(h http.Header, err error, debug bool) {
 	statusErr, ok := errors.AsType[*httpmsg.StatusError](err)
 	if !ok {
@@ -40,7 +41,7 @@ func SetErrorHeaders(h http.Header, err error, debug bool) {
 	}
 
 	if len(statusErr.Allow) > 0 {
-		h.Set("Allow", strings.Join(statusErr.Allow, ", ")) // some clients read one line only
+		h.Set("Allow", strings.Join(statusErr.Allow, ", ")) // one header line, because some clients read only the first
 	}
 	if statusErr.RetryAfter > 0 {
 		h.Set("Retry-After", strconv.Itoa(int(math.Ceil(statusErr.RetryAfter.Seconds()))))
@@ -55,7 +56,8 @@ func SetErrorHeaders(h http.Header, err error, debug bool) {
 	}
 }
 
-// LogError logs an error that Caddy does not get, at the level that Caddy would use.
+// LogError logs an error that is not returned to Caddy, at the level that Caddy would use: ERROR for a 5xx status, and
+// otherwise DEBUG. An error that has been logged before also gets DEBUG.
 func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
 	status := StatusOf(err)
 	level := zap.DebugLevel

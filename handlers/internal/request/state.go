@@ -116,8 +116,9 @@ var _ redact.State = (*State)(nil)
 // IsModuleHeader implements [redact.State].
 func (s *State) IsModuleHeader(name string) bool { return s.Script.WroteHeader(name) }
 
-// StateOf returns the state of a request. The first call registers it with Caddy's variables and placeholders. It is
-// added to the access log only if the server has one, because a log field is expensive.
+// StateOf returns the state of a request. The first call creates the state, and registers it with Caddy's variables and
+// placeholders. The state is added to the log fields only if the server has an access log, because a field is
+// expensive.
 func StateOf(r *http.Request) *State {
 	ctx := r.Context()
 	vars, _ := ctx.Value(caddyhttp.VarsCtxKey).(map[string]any)

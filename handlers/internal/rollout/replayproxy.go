@@ -16,12 +16,13 @@ import (
 
 var errStopped = errors.New("the rehearsal stops here")
 
-// replayProxy replaces the proxy. It sends nothing and returns the recorded response.
+// replayProxy takes the place of the reverse proxy in a rehearsal, which replays a request against the live routing
+// table and then against the candidate's. It sends nothing and returns the recorded response.
 type replayProxy struct {
-	outcome       *outcome
+	outcome       *outcome // what this replay has observed, for the comparison
 	recording     *recording
 	run           *rehearsal.Run
-	baseline      *outcome     // of the live table; nil in its own replay
+	baseline      *outcome     // the outcome with the live table; nil while that is replayed
 	upload        *replayBody  // the client's body, or nil
 	clientGotBody *atomic.Bool // set when the client gets the first byte of a body
 }
@@ -29,7 +30,8 @@ type replayProxy struct {
 // Forward implements [upstream.Forwarder]. It records the upstream request in the outcome, and writes the recorded
 // response. If the recording has none for this request, it stops the replay.
 func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
-	// This is a second request, by which a hook fetches the whole response after a partial one. That was not recorded.
+	// If the route has already sent a request that may get a partial response, a hook is now fetching the whole
+	// response. The recording does not have that one.
 	if earlierRequest := p.outcome.upstreamHead; earlierRequest != nil && httpmsg.MayGetPartialResponse(earlierRequest) {
 		p.run.MarkUndecided("a hook needs the whole response, but the client sent HEAD, a range or a condition")
 		return errStopped
@@ -45,6 +47,7 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 		p.recordRequest(exchange, out)
 		res, err := p.recordedResponse(out)
 		if res == nil && err == nil {
+			// No recorded response fits. Keep the response headers that the steps have set so far, for the comparison.
 			p.outcome.stopped = true
 			p.outcome.response = newResponseRecorder(w.Header()).parts()
 			return nil, errStopped
@@ -55,7 +58,8 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	// The body is still the recorded one only if no hook of the route has replaced it.
+	// The body is still the recorded one only if no hook of the route has replaced it. Omit it if it was not recorded
+	// in full.
 	if body, isRecordedBody := res.Body.(*replayBody); isRecordedBody && !body.complete {
 		res.Body = http.NoBody
 		p.outcome.bodyless = true
@@ -71,7 +75,8 @@ func (p *replayProxy) recordRequest(exchange *upstream.Exchange, out *http.Reque
 		p.run.MarkUndecided("the settings of the service cannot be compared")
 	}
 
-	// A step has read a body of unknown length before the proxy, and so has buffered it.
+	// If a step has read a request body of unknown length before the proxy, it has buffered that body. This is compared
+	// like a setting. For a stream it also affects the response.
 	if clientRequest := p.recording.request; clientRequest.ContentLength < 0 && p.upload != nil && p.upload.read.Load() {
 		affected := o.sendingParts
 		if isStream(clientRequest.Header) { // the client may wait for a response before it sends the rest
@@ -89,7 +94,7 @@ func (p *replayProxy) recordRequest(exchange *upstream.Exchange, out *http.Reque
 }
 
 // recordedResponse returns the upstream's recorded response or error. Both results are nil if there is none that suits
-// the request. For the candidate, a timeout that it has shortened is simulated.
+// the request. If the candidate shortens the timeout below the recorded response time, the result is a 504 error.
 func (p *replayProxy) recordedResponse(out *http.Request) (*http.Response, error) {
 	res, failure := p.recording.replayResponse(p.run, out)
 	if res == nil {
@@ -101,6 +106,7 @@ func (p *replayProxy) recordedResponse(out *http.Request) (*http.Response, error
 		if live.upstreamHead == nil { // the live replay has called no upstream
 			return nil, nil
 		}
+		// The form of a response is what the request asks for with HEAD, ranges, conditions and Accept-Encoding.
 		p.outcome.wrongForm = !formOf(live.upstreamHead).satisfies(res, formOf(out))
 		if p.outcome.wrongForm {
 			return nil, nil

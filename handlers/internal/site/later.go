@@ -68,7 +68,8 @@ type collector struct {
 	rewritten bool // later matchers may see another URL, so they no longer narrow the scope
 }
 
-// collectRoutes adds the rules of routes, and reports whether no request gets past them.
+// collectRoutes adds the rules of routes, and reports whether no request gets past them. outer has the matchers of the
+// routes that enclose them.
 func (c *collector) collectRoutes(walk tree, routes caddyhttp.RouteList, outer scope) (ends bool) {
 	for _, route := range routes {
 		within := outer
@@ -87,7 +88,8 @@ func (c *collector) collectRoutes(walk tree, routes caddyhttp.RouteList, outer s
 			continue
 		}
 
-		// A route that ends its requests ends all of them only if every request enters it.
+		// This route ends the requests that enter it. That is every request only if the route has no matchers, and is
+		// not in a group of mutually exclusive routes.
 		if len(route.MatcherSets) == 0 && route.Group == "" {
 			return true
 		}
@@ -100,7 +102,7 @@ func (c *collector) collectRoutes(walk tree, routes caddyhttp.RouteList, outer s
 func (c *collector) collectHandler(walk tree, handler caddyhttp.MiddlewareHandler, within scope) (ends bool) {
 	switch h := handler.(type) {
 	case *caddyhttp.StaticResponse:
-		return h.StatusCode != "103" // Early Hints
+		return h.StatusCode != "103" // after Early Hints, the request goes on
 	case *reverseproxy.Handler:
 		// forward_auth is a reverse proxy whose handle_response routes let the request go on.
 		continues := slices.ContainsFunc(h.HandleResponse, func(response caddyhttp.ResponseHandler) bool {

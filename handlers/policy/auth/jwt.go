@@ -128,8 +128,8 @@ func (*JWT) CaddyModule() caddy.ModuleInfo {
 // Provision implements [caddy.Provisioner]. It validates the options, fills in their defaults, and sets up the source
 // of keys.
 func (j *JWT) Provision(ctx caddy.Context) (err error) {
-	j.env.LogWarnings(ctx, j)
-	j.env = cmp.Or(j.env, policy.SiteEnv())
+	j.env.LogWarnings(ctx, j)               // does nothing unless the handler belongs to a site
+	j.env = cmp.Or(j.env, policy.SiteEnv()) // env is nil for a Caddyfile directive
 	j.events = request.NewReporter(ctx, j.env.Site, j.env.Values)
 
 	if j.Leeway == 0 {
@@ -240,7 +240,8 @@ func (e *bearerError) challenge() string {
 	return fmt.Sprintf(`Bearer error="%s", error_description="%s"`, e.code, quotedStringEscaper.Replace(e.description))
 }
 
-// verifyToken verifies the token of a request and returns its claims. It does not change the request.
+// verifyToken verifies the token of a request and returns its claims. It does not change the request. If the client is
+// at fault, the error is or wraps a [*bearerError].
 func (j *JWT) verifyToken(r *http.Request) (map[string]any, error) {
 	token, hasSeveralTokens := j.token(r)
 	switch {
@@ -268,7 +269,7 @@ func (j *JWT) verifyToken(r *http.Request) (map[string]any, error) {
 	}
 
 	claims, err := rules.Verify(r.Context(), token)
-	refreshErr := j.reportKeyFetch(r.Context())
+	refreshErr := j.reportKeyFetch(r.Context()) // the error of the last fetch of the issuer's keys, or nil
 	if invalid, ok := errors.AsType[*jwt.InvalidError](err); ok {
 		rejected := &bearerError{status: http.StatusUnauthorized, code: "invalid_token", description: invalid.Reason}
 		if refreshErr != nil && errors.Is(err, jwt.ErrSignature) {
@@ -365,12 +366,12 @@ func (j *JWT) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"cookie":        options.String(d, &j.Cookie),
 		"leeway": func() error {
 			err := options.Duration(d, &j.Leeway)()
-			j.Leeway = cmp.Or(j.Leeway, noLeeway)
+			j.Leeway = cmp.Or(j.Leeway, noLeeway) // a stored 0 would select the default
 			return err
 		},
 
 		"trust_unverified_email": options.Flag(&j.TrustUnverifiedEmail),
-	}, "claim", "header")
+	}, "claim", "header") // these may be repeated
 }
 
 var (
