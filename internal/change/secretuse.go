@@ -72,12 +72,12 @@ func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {
 		}
 	}
 
-	others, err := storedSecretUsers(a.db, changed)
+	storedUsers, err := storedSecretUsers(a.db, changed)
 	if err != nil {
 		return nil, err
 	}
 
-	for _, user := range append(users, others...) {
+	for _, user := range append(users, storedUsers...) {
 		for _, use := range resource.SecretUses(user) {
 			findings, err := a.secretUseWarnings(use, changed)
 			if err != nil {
@@ -230,7 +230,7 @@ func secretNameFilter(secrets map[string]bool) func(stored []byte) bool {
 	}
 	if len(secrets) == 1 { // a single name needs no splitting
 		name := []byte(`:"` + slices.Collect(maps.Keys(secrets))[0] + `"`)
-		namesSecret = func(use []byte) bool { return bytes.Contains(use, name) }
+		namesSecret = func(steps []byte) bool { return bytes.Contains(steps, name) }
 	}
 
 	return func(stored []byte) bool {

@@ -58,7 +58,7 @@ func completeFieldNames(kind *resource.Kind, allowed []string) cobra.CompletionF
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 
-		var keys []cobra.Completion
+		var completions []cobra.Completion
 		for _, f := range kind.Fields {
 			given := slices.ContainsFunc(pairs, func(p pair) bool { return p.key == f.Name })
 			if given || !slices.Contains(allowed, f.Name) {
@@ -72,9 +72,9 @@ func completeFieldNames(kind *resource.Kind, allowed []string) cobra.CompletionF
 			case f.Type == "json":
 				op = ":="
 			}
-			keys = append(keys, cobra.CompletionWithDesc(f.Name+op, f.Help))
+			completions = append(completions, cobra.CompletionWithDesc(f.Name+op, f.Help))
 		}
-		return keys, cobra.ShellCompDirectiveNoSpace | cobra.ShellCompDirectiveNoFileComp
+		return completions, cobra.ShellCompDirectiveNoSpace | cobra.ShellCompDirectiveNoFileComp
 	}
 }
 

@@ -35,9 +35,9 @@ func (s *commands) readInput(kind *resource.Kind, args []string, allowed []strin
 	nameField := keys[len(keys)-1]
 	// The first positional argument is taken as the name, except in "name=a b": there, b is reported as an unexpected
 	// argument, and not as a second name.
-	isFirstArg := len(positional) > 0 && positional[0] == args[0]
+	startsWithPositional := len(positional) > 0 && positional[0] == args[0]
 	mayBeName := len(positional) > 0 && slices.Contains(allowed, nameField)
-	if mayBeName && (isFirstArg || !setsOtherValue(kind, pairs, nameField, positional[0])) {
+	if mayBeName && (startsWithPositional || !setsOtherValue(kind, pairs, nameField, positional[0])) {
 		pairs = append(pairs, pair{key: nameField, op: asText, value: positional[0]})
 		positional = positional[1:]
 	}
