@@ -152,16 +152,16 @@ func (s *commands) completeArgs(kind *resource.Kind, allowed []string) cobra.Com
 			field = nameField
 		}
 
-		// A field that is named after a kind refers to a resource of that kind.
-		referencedKind, takesExisting := resource.KindByName(field)
+		// A field that is named after a kind, such as service, refers to a resource of that kind.
+		referencedKind, namesStoredResource := resource.KindByName(field)
 		if field == nameField {
 			referencedKind = kind
-			// Existing names are no use to create, or if the name has been given already.
-			takesExisting = cmd.Name() != "create" && !slices.ContainsFunc(args, givesName)
+			// Stored names are of no use to the verb create, or if the name has been given already.
+			namesStoredResource = cmd.Name() != "create" && !slices.ContainsFunc(args, givesName)
 		}
 
-		takesStoredName := takesExisting && slices.Contains(allowed, field)
-		if f, ok := kind.FieldByName(field); ok && takesStoredName && !f.Secret {
+		offersStoredNames := namesStoredResource && slices.Contains(allowed, field)
+		if f, ok := kind.FieldByName(field); ok && offersStoredNames && !f.Secret {
 			// Only the last item of a list such as field=a,b is completed.
 			start := strings.LastIndexAny(word, "=,") + 1
 			if found := s.fetchStoredNames(cmd, referencedKind.Name, args, word[start:]); len(found) > 0 {

@@ -217,7 +217,8 @@ func (c *Client) doOnce(
 	}
 	defer resp.Body.Close()
 
-	if resp.StatusCode >= 300 && resp.StatusCode < 400 && resp.StatusCode != http.StatusNotModified {
+	isRedirect := resp.StatusCode >= 300 && resp.StatusCode < 400 && resp.StatusCode != http.StatusNotModified
+	if isRedirect {
 		next, err = c.redirectTarget(call.Method, target, resp)
 		return nil, next, err
 	}
