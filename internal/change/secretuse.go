@@ -11,8 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// checkSecretUnused returns an error if a policy or a service needs the secret that is about to be deleted. The state
-// does not check this: using a secret is not a reference, because the secret may be created after its users.
+// checkSecretUnused returns an error if a policy or a service needs the secret that is about to be deleted. The store
+// does not check this: using a secret does not count as a reference, because the secret may be created after its users.
 func checkSecretUnused(db *state.DB, secret resource.Key) error {
 	if secret.Kind != "secret" {
 		return nil
@@ -37,10 +37,11 @@ func checkSecretUnused(db *state.DB, secret resource.Key) error {
 		)
 	}
 
+	// Name the first user in the error, and the field that needs the secret if the use is not by a policy.
 	user := users[0].Key()
 	neededBy := "a policy"
 	for _, use := range resource.SecretUses(users[0]) {
-		if use.Secret == secret && use.Problem != nil { // only the fields of a service have their own check
+		if use.Secret == secret && use.Problem != nil { // it is nil for a policy
 			neededBy = use.Field
 		}
 	}
@@ -196,6 +197,7 @@ func possibleSecretUsers(r *state.Reader, namespace string, secrets map[string]b
 		}
 
 		routeFilter := secretNameFilter(secrets)
+		// A service also uses secrets in two fields outside its steps.
 		serviceFilter := func(stored []byte) bool {
 			return routeFilter(stored) || bytes.Contains(stored, []byte(`"credential":`)) ||
 				bytes.Contains(stored, []byte(`"clientCertificate":`))
@@ -215,8 +217,8 @@ func possibleSecretUsers(r *state.Reader, namespace string, secrets map[string]b
 }
 
 // secretNameFilter returns a function that reports whether the steps in a resource's stored JSON may name one of the
-// secrets. There can be 100,000 resources, so it searches the text instead of decoding it. The search strings omit
-// their leading quote, because a search is faster if its first character is rare.
+// secrets. There can be 100,000 resources, so it searches the text instead of decoding it. A search is faster if its
+// first character is rare, so the search strings do not start with a quote: `use":[` instead of `"use":[`.
 func secretNameFilter(secrets map[string]bool) func(stored []byte) bool {
 	stepsStart := []byte(`use":[`)
 	escape := []byte(`\u`) // an escape can hide any letter of a name

@@ -33,8 +33,8 @@ func (s *commands) readInput(kind *resource.Kind, args []string, allowed []strin
 
 	keys := kind.KeyFields()
 	nameField := keys[len(keys)-1]
-	// The first positional argument is taken as the name, except in "name=a b": there, b is reported as an unexpected
-	// argument, and not as a second name.
+	// The first positional argument is taken as the name. The exception is a command line such as "name=a b", where it
+	// follows another name: b is then reported as an unexpected argument, and not as a second name.
 	startsWithPositional := len(positional) > 0 && positional[0] == args[0]
 	mayBeName := len(positional) > 0 && slices.Contains(allowed, nameField)
 	if mayBeName && (startsWithPositional || !setsOtherValue(kind, pairs, nameField, positional[0])) {

@@ -31,14 +31,15 @@ const (
 type Options struct {
 	// Address is a URL or unix//path; see [DefaultAddress]. Without a path it gets /dgate.
 	Address string
-	// Original is true for the original DGate, whose API is not below /dgate, and whose responses do not identify it.
+	// IsOriginalDGate is true for the original DGate, whose API is not below /dgate, and whose responses do not
+	// identify it.
 	Original bool
 
 	// User and Password are sent with basic authentication, unless User is empty. They override those in the address.
 	User, Password string
 	// Token is sent as a bearer token, unless it is empty. It wins over User.
 	Token string
-	// Follow enables redirects. Credentials are sent only to the origin of Address.
+	// FollowRedirects enables redirects. Credentials are sent only to the origin of Address.
 	Follow bool
 
 	// Version is part of the User-Agent.
@@ -176,6 +177,7 @@ func (c *Client) Do(ctx context.Context, call Call) (*Response, error) {
 			return nil, err
 		}
 	}
+	// In strict mode, a write first asks whether the server supports that mode, and then gets its parameters.
 	if call.Method != http.MethodGet {
 		if call.Query, err = c.negotiateStrictQuery(ctx, call.Query); err != nil {
 			return nil, err
@@ -281,7 +283,8 @@ func (c *Client) newRequest(
 	req.Header.Set("User-Agent", fmt.Sprintf(
 		"DGate CLI %s;os=%s;arch=%s", c.options.Version, runtime.GOOS, runtime.GOARCH,
 	))
-	// This says that the client knows the marker by which a route's preserveHost=false differs from "not set".
+	// Tell the server that this client understands the JSON member that distinguishes a route's explicit
+	// preserveHost=false from an unset one.
 	req.Header.Set("X-DGate-Accept", resource.HostMarker)
 	if c.options.Unattended {
 		req.Header.Set("X-DGate-Unattended", "true")
