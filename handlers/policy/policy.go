@@ -168,7 +168,7 @@ func Register(spec Spec) {
 			traits := traitsByOptions.Get(data, func() policyinfo.Traits {
 				handler, declared, _ := spec.Decode(new(Env), data) // invalid options have the zero traits
 				traits := declared.toPolicyInfo(handler)
-				if _, literal := handler.(policyinfo.LiteralHandler); !literal { // its options may contain placeholders
+				if _, expandsNoPlaceholders := handler.(policyinfo.LiteralHandler); !expandsNoPlaceholders { // its options may contain placeholders
 					traits.Reads = policyinfo.ReadsOf(string(data))
 				}
 				return traits

@@ -139,8 +139,8 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	state.Names = m.Names()
 	state.Stats = m.Stats()
 	state.Script.Watched = true // as for tail, so that the hooks that run are recorded
-	if steps := m.Chain(); steps != nil {
-		if err := rp.state.policies.Add(steps); err != nil {
+	if routeChain := m.Chain(); routeChain != nil {
+		if err := rp.state.policies.Add(routeChain); err != nil {
 			run.MarkUndecided(err.Error())
 		}
 	}

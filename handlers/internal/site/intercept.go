@@ -33,26 +33,26 @@ type probe struct {
 }
 
 // find returns the first selected handler among routes whose matchers accept the request, or nil.
-func (p *probe) find(t tree, routes caddyhttp.RouteList) caddyhttp.MiddlewareHandler {
-	entered := map[string]bool{} // Caddy runs only one route of a group
+func (p *probe) find(walk tree, routes caddyhttp.RouteList) caddyhttp.MiddlewareHandler {
+	enteredGroups := map[string]bool{} // Caddy runs only one route of a group
 	for _, route := range routes {
 		matches := len(route.MatcherSets) == 0 || slices.ContainsFunc(route.MatcherSets, p.matches)
 		// Once a directive has responded, the other blocks of its group are entered too, to find what it hides.
-		if !matches || (entered[route.Group] && !p.responded) {
+		if !matches || (enteredGroups[route.Group] && !p.responded) {
 			continue
 		}
 
-		entered[route.Group] = route.Group != ""
+		enteredGroups[route.Group] = route.Group != ""
 		for _, handler := range route.Handlers {
 			if p.selects(handler) {
 				return handler
 			}
 			if _, proxies := handler.(*reverseproxy.Handler); !proxies { // its routes depend on the response
-				if found := p.find(t.enter(handler)); found != nil {
+				if found := p.find(walk.enter(handler)); found != nil {
 					return found
 				}
 			}
-			p.responded = p.responded || t.alwaysResponds(handler)
+			p.responded = p.responded || walk.alwaysResponds(handler)
 		}
 	}
 	return nil

@@ -47,8 +47,8 @@ type oauthClient struct {
 // afterwards, so a request variable passes the claims to later steps that use the same OAuth client. The variable holds
 // a function, so that {http.vars.*} cannot print the claims.
 func (c *oauthClient) sessionClaims(w http.ResponseWriter, r *http.Request) (map[string]any, error) {
-	variable := "dgate.oidc." + c.Cookie
-	if claimsFor, ok := caddyhttp.GetVar(r.Context(), variable).(func(*oauthClient) map[string]any); ok {
+	varName := "dgate.oidc." + c.Cookie
+	if claimsFor, ok := caddyhttp.GetVar(r.Context(), varName).(func(*oauthClient) map[string]any); ok {
 		return claimsFor(c), nil
 	}
 
@@ -58,8 +58,8 @@ func (c *oauthClient) sessionClaims(w http.ResponseWriter, r *http.Request) (map
 	}
 
 	claims, err := s.claims()
-	caddyhttp.SetVar(r.Context(), variable, func(later *oauthClient) map[string]any {
-		if later.Issuer != c.Issuer || later.ClientID != c.ClientID || !constantTimeEqual(later.secret, c.secret) {
+	caddyhttp.SetVar(r.Context(), varName, func(laterStep *oauthClient) map[string]any {
+		if laterStep.Issuer != c.Issuer || laterStep.ClientID != c.ClientID || !constantTimeEqual(laterStep.secret, c.secret) {
 			return nil
 		}
 		return claims
@@ -237,9 +237,9 @@ func (c *oauthClient) logOut(w http.ResponseWriter, r *http.Request) error {
 		c.provider.revoke(r.Context(), c.oauthConfig(""), s) // a revocation needs no redirect URL
 	}
 
-	location := c.LoggedOut
-	if strings.HasPrefix(location, "/") {
-		location = origin(r) + location
+	destination := c.LoggedOut
+	if strings.HasPrefix(destination, "/") {
+		destination = origin(r) + destination
 	}
 	if logoutURL := c.provider.endSessionURL(r.Context()); logoutURL != nil {
 		query := logoutURL.Query()
@@ -247,16 +247,16 @@ func (c *oauthClient) logOut(w http.ResponseWriter, r *http.Request) error {
 		if s != nil && len(s.IDToken) <= maxIDTokenHint { // without it, the provider may ask for confirmation
 			query.Set("id_token_hint", s.IDToken)
 		}
-		if location != "" {
-			query.Set("post_logout_redirect_uri", location)
-			query.Set("logout_uri", location) // Amazon Cognito's name for it
+		if destination != "" {
+			query.Set("post_logout_redirect_uri", destination)
+			query.Set("logout_uri", destination) // Amazon Cognito's name for it
 		}
 		logoutURL.RawQuery = query.Encode()
-		location = logoutURL.String()
+		destination = logoutURL.String()
 	}
 
-	if location != "" {
-		redirect(w, r, location)
+	if destination != "" {
+		redirect(w, r, destination)
 		return nil
 	}
 	w.Header().Set("Cache-Control", "no-store")

@@ -42,7 +42,7 @@ func (e *entry) usableWithin(now time.Time, window time.Duration) bool {
 
 // matches reports whether the entry may serve a request with the headers h. earlier has the response headers that steps
 // before the cache have already set for that request.
-func (e *entry) matches(h, earlier http.Header) bool {
+func (e *entry) matches(h, earlierResponseHeader http.Header) bool {
 	barredByLogin := !e.allowsAuthorization && len(h["Authorization"]) > 0
 	barredByCookie := !e.explicitLifetime && len(h["Cookie"]) > 0
 	routesChanged := e.routesChanged != nil && e.routesChanged.Load()
@@ -55,7 +55,7 @@ func (e *entry) matches(h, earlier http.Header) bool {
 			return false
 		}
 	}
-	return e.appliesAfter(earlier)
+	return e.appliesAfter(earlierResponseHeader)
 }
 
 // hasAnyTag reports whether the upstream has given the entry one of the tags.
