@@ -122,12 +122,12 @@ var (
 
 // Register adds a policy. Call it from an init function. It panics if the spec is invalid or its name is taken.
 func Register(spec Spec) {
-	// The reserved names are the other keys of a step.
 	other, taken := registry[spec.Name]
 	if taken && spec.yieldsToPlugin() {
 		return
 	}
-	if (taken && !other.yieldsToPlugin()) || slices.Contains([]string{"when", "module", "options"}, spec.Name) {
+	isStepKey := slices.Contains([]string{"when", "module", "options"}, spec.Name) // reserved in the syntax of a step
+	if (taken && !other.yieldsToPlugin()) || isStepKey {
 		panic(fmt.Sprintf("policy name %q is taken", spec.Name))
 	}
 
@@ -153,7 +153,10 @@ func Register(spec Spec) {
 	registry[spec.Name] = spec
 	namesByHandlerType[reflect.TypeOf(sample)] = spec.Name
 	info := policyinfo.Policy{
-		Name: spec.Name, Help: spec.Help, Example: spec.Example, Options: options.Describe(sample),
+		Name:    spec.Name,
+		Help:    spec.Help,
+		Example: spec.Example,
+		Options: options.Describe(sample),
 	}
 	_, decodesItself := sample.(json.Unmarshaler)
 	info.TakesString = decodesItself && len(info.Options) == 0

@@ -47,8 +47,10 @@ func (p *probe) find(walk tree, routes caddyhttp.RouteList) caddyhttp.Middleware
 			if p.selects(handler) {
 				return handler
 			}
-			if _, proxies := handler.(*reverseproxy.Handler); !proxies { // its routes depend on the response
-				if found := p.find(walk.enter(handler)); found != nil {
+			// The routes within a reverse_proxy depend on the upstream's response, so they are not followed.
+			if _, isProxy := handler.(*reverseproxy.Handler); !isProxy {
+				nestedWalk, nestedRoutes := walk.enter(handler)
+				if found := p.find(nestedWalk, nestedRoutes); found != nil {
 					return found
 				}
 			}

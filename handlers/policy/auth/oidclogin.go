@@ -73,10 +73,9 @@ func (c *oauthClient) currentSession(w http.ResponseWriter, r *http.Request) (*s
 	s := c.cookies.readSession(r)
 	now := time.Now()
 	switch {
-	case s == nil || now.Before(s.Renew):
+	case s == nil || now.Before(s.Renew): // no session, or its renewal is not due
 		return s, nil
-		// Without a refresh token, a session lasts until its end, and cannot be renewed.
-	case s.Refresh == "" && now.Before(s.End):
+	case s.Refresh == "" && now.Before(s.End): // without a refresh token, a session lasts until its end
 		return s, nil
 	case s.Refresh == "":
 		return nil, nil

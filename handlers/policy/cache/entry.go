@@ -94,8 +94,11 @@ func (e *entry) weight() int {
 // range requests.
 func (e *entry) serve(w http.ResponseWriter, r *http.Request, now time.Time, cacheStatus string) error {
 	header := w.Header()
-	// The values of Age, Cache-Status and Content-Length share one allocation with those of the stored headers.
-	computedValues := e.applyTo(header, 3)
+	// applyTo adds the stored headers. It also returns three spare strings from the same allocation, for the values of
+	// Age, Cache-Status and Content-Length. Each header gets a slice of capacity 1, so an append cannot overwrite the
+	// next.
+	const numComputed = 3
+	computedValues := e.applyTo(header, numComputed)
 	computedValues[0] = strconv.FormatInt(int64(max(0, now.Sub(e.generated))/time.Second), 10)
 	computedValues[1] = cacheStatus
 	header["Age"] = computedValues[0:1:1]
