@@ -159,7 +159,7 @@ func Register(spec Spec) {
 		Options: options.Describe(sample),
 	}
 	_, decodesItself := sample.(json.Unmarshaler)
-	info.TakesString = decodesItself && len(info.Options) == 0
+	info.TakesString = decodesItself && len(info.Options) == 0 // a step has a string in place of options
 
 	// The gateway asks for the traits of the same options again and again, so they are cached.
 	var traitsByOptions memoize.Table[policyinfo.Traits]
@@ -171,12 +171,12 @@ func Register(spec Spec) {
 			traits := traitsByOptions.Get(data, func() policyinfo.Traits {
 				handler, declared, _ := spec.Decode(new(Env), data) // invalid options have the zero traits
 				traits := declared.toPolicyInfo(handler)
-				if _, expandsNoPlaceholders := handler.(policyinfo.LiteralHandler); !expandsNoPlaceholders { // its options may contain placeholders
+				if _, expandsNoPlaceholders := handler.(policyinfo.LiteralHandler); !expandsNoPlaceholders {
 					traits.Reads = policyinfo.ReadsOf(string(data))
 				}
 				return traits
 			})
-			traits.IdentityHeaders = slices.Clone(traits.IdentityHeaders)
+			traits.IdentityHeaders = slices.Clone(traits.IdentityHeaders) // the cached slice must not be shared
 			return traits
 		},
 	})
@@ -211,7 +211,8 @@ func (s Spec) Decode(env *Env, data json.RawMessage) (Handler, Traits, error) {
 	if adjuster, ok := handler.(TraitsAdjuster); ok {
 		adjuster.AdjustTraits(&s.Traits)
 	}
-	// Nodes of an older version would reject the converted values, so the step needs a later feature level.
+	// A value was converted to its option's type, such as "5" to 5. Nodes below the feature level LevelAccess reject
+	// that.
 	if notes.Converted {
 		s.Traits.Level = max(s.Traits.Level, state.LevelAccess)
 	}

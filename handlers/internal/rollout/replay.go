@@ -36,18 +36,18 @@ type outcome struct {
 	upstreamHead *http.Request // the upstream request without its body, or nil
 	sendingParts parts         // that request's body, and the settings for sending it
 	timeout      time.Duration // for the response header, or 0
-	needs        script.Needs  // of all hooks
-	stepNeeds    script.Needs  // of those in the chain
-	settings     parts         // of the policies that do not run in replays
+	needs        script.Needs  // what all hooks require of the upstream's response
+	stepNeeds    script.Needs  // the same, without the route's final module
+	settings     parts         // the options of the policies that do not run in replays
 
 	stopped       bool        // the recording has no response for this upstream request
-	wrongForm     bool        // stopped, because it asks for another [responseForm]
+	wrongForm     bool        // stopped because the request asks for another [responseForm]
 	bodyless      bool        // the response was passed on without its body, which was not recorded
 	buffered      atomic.Bool // a stream had ended before the client got any of it
 	deliveryParts parts       // the settings of the service that apply to responses
-	response      parts       // so far, if the replay was stopped
-	body          []byte      // the beginning of its body
-	storageHits   []any       // see [rehearsal.Run.Hits]
+	response      parts       // the response, or as much as there was when the replay stopped
+	body          []byte      // the beginning of the response body
+	storageHits   []any       // the cache keys that had a value
 	effects       parts       // what modules have written
 
 	steps []tail.Step   // the hooks that have run
@@ -59,8 +59,8 @@ func (o *outcome) ranHookOf(module string) bool {
 	return slices.ContainsFunc(o.steps, func(s tail.Step) bool { return strings.HasPrefix(s.Name, module+" ") })
 }
 
-// noteNeeds adds the needs of the modules that the request runs. They are those of m, unless a hook has moved the
-// request to the chain of another service.
+// addHookNeeds records what the hooks of the request's modules require of the upstream's response. The modules are
+// those of m, unless a hook has moved the request to the chain of another service.
 func (o *outcome) noteNeeds(ctx context.Context, m gateway.Match, state *request.State) {
 	if state.Chain != nil {
 		m = state.Chain.Match
@@ -74,9 +74,10 @@ func (o *outcome) noteNeeds(ctx context.Context, m gateway.Match, state *request
 }
 
 const (
-	// maxReplay bounds a replay. No client would ever end a stream that a script produces in it.
+	// maxReplay limits the duration of a replay. A replay has no client that would disconnect, so a script's endless
+	// stream would otherwise never end.
 	maxReplay = time.Minute
-	// maxSettle bounds the wait for its ctx.waitUntil tasks.
+	// maxSettle limits the wait for the tasks that a replay has started with ctx.waitUntil.
 	maxSettle = 5 * time.Second
 )
 
@@ -87,14 +88,14 @@ type replayer struct {
 	candidate *gateway.Candidate
 }
 
-// replay serves a recorded request against one table, without side effects, and returns what happened. baseline is nil
-// for a match of the live table. For a match of the candidate's table, it is the outcome of the live replay. The
-// candidate gets the recorded response even if its upstream request differs, which shows what the gateway itself
-// changes.
+// replay serves a recorded request against one routing table, without side effects, and returns what happened.
+// baseline is nil if matched comes from the live table. If it comes from the candidate's table, baseline is the outcome
+// of the replay against the live table. The candidate gets the recorded response even if its upstream request differs,
+// which shows what the gateway itself changes.
 func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.Run, baseline *outcome) *outcome {
 	result := new(outcome)
 	recorder := newResponseRecorder(http.Header{})
-	// Rules is the version of the rules by which the candidate is judged.
+	// From version 2 of the rules for judging a candidate, bodies are compared after decompression.
 	recorder.compareDecoded = rp.candidate.Record.Rules >= candidate.Rules2
 
 	ctx, cancel := context.WithTimeout(context.Background(), maxReplay)
@@ -116,6 +117,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		return result
 	}
 
+	// Build the handler that follows the steps. In place of a real upstream, it responds from the recording.
 	state := request.StateOf(r)
 	m := rp.rehearser.ReplayableMatch(rp.candidate, matched.Match)
 	upstream := &replayProxy{
@@ -138,7 +140,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	result.noteNeeds(ctx, m, state)
 	state.Names = m.Names()
 	state.Stats = m.Stats()
-	state.Script.Watched = true // as for tail, so that the hooks that run are recorded
+	state.Script.Watched = true // makes the script state record which hooks run
 	if routeChain := m.Chain(); routeChain != nil {
 		if err := rp.state.policies.Add(routeChain); err != nil {
 			run.MarkUndecided(err.Error())
@@ -175,9 +177,10 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		result.reason = request.Reason(err)
 	}
 
+	// An error that no step has written still needs the CORS headers that the real handler would add.
 	errorUnwritten := err != nil && recorder.Status == 0
 	if errorUnwritten && r.Method != http.MethodOptions && !request.HasCORS(recorder.Header()) {
-		_ = rp.serveCORS(matched.Match, recorder, r, nil) // it only sets headers
+		_ = rp.serveCORS(matched.Match, recorder, r, nil) // with a nil failure, it only sets headers
 	}
 	result.response = responseParts(recorder, matched.Match, err)
 	if err != nil && extra != nil && extra.WriteError != nil {
@@ -186,7 +189,8 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	return result
 }
 
-// serveCORS passes an error through the CORS steps that the handler runs for a namespace with errors: json.
+// serveCORS runs the CORS steps of a namespace that has "errors: json", as the real handler does before it writes an
+// error. The steps wrap a handler that returns failure. Without such steps, serveCORS just returns failure.
 func (rp *replayer) serveCORS(m gateway.Match, w http.ResponseWriter, r *http.Request, failure error) error {
 	cors, _ := m.JSONErrors()
 	if cors == nil || rp.state.policies.Add(cors) != nil {
@@ -197,9 +201,11 @@ func (rp *replayer) serveCORS(m gateway.Match, w http.ResponseWriter, r *http.Re
 	)
 }
 
+// errorFormatPart is the name of the part that says how an error response is formatted.
 const errorFormat = "the format of errors"
 
-// responseParts splits a response, or the one that an error becomes.
+// responseParts splits the recorded response into the parts that are compared. If err is not nil, it first adds the
+// headers of the error response.
 func responseParts(recorder *responseRecorder, m gateway.Match, err error) parts {
 	request.SetErrorHeaders(recorder.Header(), err, false) // false: without the debug header
 	p := recorder.parts()
@@ -210,7 +216,8 @@ func responseParts(recorder *responseRecorder, m gateway.Match, err error) parts
 	return p
 }
 
-// awaitEffects waits for the background tasks of a replay, and returns what it has written.
+// awaitEffects waits for the background tasks of a replay. It returns what the replay's modules have written, and the
+// options of the policies that did not run.
 func (rp *replayer) awaitEffects(ctx context.Context, run *rehearsal.Run) (writes, settings parts) {
 	ctx, cancel := context.WithTimeout(ctx, maxSettle)
 	defer cancel()

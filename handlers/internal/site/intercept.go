@@ -11,8 +11,9 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 )
 
-// Intercepted returns the selected handler whose matchers accept a request, if an earlier directive responds to that
-// request. Otherwise, it returns nil. It ignores rewrites, and the routes that depend on more than the method and URL.
+// Intercepted finds a handler that a request cannot reach, because an earlier directive responds first. It returns the
+// first handler for which selects is true and whose matchers accept the request, or nil if there is none or the request
+// reaches it. It ignores rewrites, and routes that depend on more than the method and URL.
 func Intercepted(
 	server *caddyhttp.Server, selects func(caddyhttp.MiddlewareHandler) bool, method, host, path string,
 ) caddyhttp.MiddlewareHandler {
@@ -29,7 +30,7 @@ func Intercepted(
 type probe struct {
 	request   *http.Request
 	selects   func(caddyhttp.MiddlewareHandler) bool
-	responded bool // a directive that has been passed responds to the request
+	responded bool // an earlier directive responds to the request
 }
 
 // find returns the first selected handler among routes whose matchers accept the request, or nil.
@@ -37,12 +38,13 @@ func (p *probe) find(walk tree, routes caddyhttp.RouteList) caddyhttp.Middleware
 	enteredGroups := map[string]bool{} // Caddy runs only one route of a group
 	for _, route := range routes {
 		matches := len(route.MatcherSets) == 0 || slices.ContainsFunc(route.MatcherSets, p.matches)
-		// Once a directive has responded, the other blocks of its group are entered too, to find what it hides.
+		// Once a directive has responded, the other routes of its group are entered too, to find the handlers that it
+		// hides.
 		if !matches || (enteredGroups[route.Group] && !p.responded) {
 			continue
 		}
 
-		enteredGroups[route.Group] = route.Group != ""
+		enteredGroups[route.Group] = route.Group != "" // routes without a group do not exclude each other
 		for _, handler := range route.Handlers {
 			if p.selects(handler) {
 				return handler

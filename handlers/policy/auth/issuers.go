@@ -58,7 +58,7 @@ func (ref *issuerRef) acquire(env *policy.Env, key issuerKey) (_ *issuerState, e
 		}
 	}
 
-	// The pool is shared by all handlers of the environment, which find it by this type.
+	// All handlers of the environment share one pool. As with context values, a private type serves as its key.
 	type poolKey struct{}
 	ref.pool = policy.Shared(env, poolKey{}, caddy.NewUsagePool)
 	ref.key = key

@@ -43,9 +43,11 @@ type oauthClient struct {
 	cookies clientCookies
 }
 
-// sessionClaims returns the claims of a request's session, or nil. The session cookie is removed from the request
-// afterwards, so a request variable passes the claims to later steps that use the same OAuth client. The variable holds
-// a function, so that {http.vars.*} cannot print the claims.
+// sessionClaims returns the claims of a request's session, or nil if there is no session.
+//
+// The session cookie is later removed from the request, so the first call leaves the claims in a request variable for
+// later steps. The variable holds a function, so that {http.vars.*} cannot print the claims. The function gives them
+// only to a step with the same issuer, client ID and secret.
 func (c *oauthClient) sessionClaims(w http.ResponseWriter, r *http.Request) (map[string]any, error) {
 	varName := "dgate.oidc." + c.Cookie
 	if claimsFor, ok := caddyhttp.GetVar(r.Context(), varName).(func(*oauthClient) map[string]any); ok {
@@ -115,7 +117,8 @@ func (c *oauthClient) oauthConfig(redirectURL string) *oauth2.Config {
 	}
 }
 
-// beginLogin sends a browser to the provider. Other clients get 401 with the reason.
+// beginLogin redirects a browser to the provider's login page, and stores the pending login in a cookie. A client that
+// is not a browser gets 401 with the reason.
 func (c *oauthClient) beginLogin(w http.ResponseWriter, r *http.Request, reason error) error {
 	if r.Method != http.MethodGet || !strings.Contains(r.Header.Get("Accept"), "text/html") {
 		return caddyhttp.Error(http.StatusUnauthorized, reason)
@@ -133,9 +136,9 @@ func (c *oauthClient) beginLogin(w http.ResponseWriter, r *http.Request, reason 
 	pending := login{
 		Verifier: oauth2.GenerateVerifier(),
 		Nonce:    rand.Text(),
-		Return:   originalURL(r).RequestURI(),
+		Return:   originalURL(r).RequestURI(), // the page to return to after the login
 		End:      time.Now().Add(loginTimeout),
-		Demands:  c.assurance,
+		Demands:  c.assurance, // how recent and how strong the login must be
 	}
 	if !strings.HasPrefix(pending.Return, "/") || len(pending.Return) > maxReturnURL {
 		pending.Return = "/"
@@ -158,7 +161,8 @@ func (c *oauthClient) finishLogin(w http.ResponseWriter, r *http.Request) error 
 	query := originalURL(r).Query()
 	pending := c.cookies.takeLogin(w, r, c.Callback, query.Get("state"))
 	if pending == nil || time.Now().After(pending.End) {
-		// The Back button repeats a finished callback, and another tab may have logged in meanwhile.
+		// The Back button repeats a finished callback, and another tab may have logged in meanwhile. If there is a
+		// session, go to the page to which its login led (s.Page).
 		if s, _ := c.currentSession(w, r); s != nil && cmp.Or(s.Page, "/") != c.Callback {
 			redirect(w, r, origin(r)+cmp.Or(s.Page, "/"))
 			return nil
@@ -193,7 +197,8 @@ func (c *oauthClient) finishLogin(w http.ResponseWriter, r *http.Request) error 
 	if err != nil {
 		return caddyhttp.Error(http.StatusBadGateway, err)
 	}
-	// Reject a login that is too weak or too old here. The page would only start another one, in a loop.
+	// Reject a login that is weaker or older than the step demands. Otherwise the page to which the user returns would
+	// start another login, in an endless loop.
 	if err := pending.Demands.check(claims); err != nil {
 		return caddyhttp.Error(http.StatusForbidden, err)
 	}
@@ -204,7 +209,7 @@ func (c *oauthClient) finishLogin(w http.ResponseWriter, r *http.Request) error 
 	if err := c.cookies.setSession(w, r, s); err != nil {
 		return caddyhttp.Error(http.StatusBadGateway, err)
 	}
-	redirect(w, r, origin(r)+pending.Return) // with the origin, //example.com stays a path
+	redirect(w, r, origin(r)+pending.Return) // the origin keeps a path such as //example.com from naming a host
 	return nil
 }
 
@@ -236,7 +241,7 @@ func (c *oauthClient) logOut(w http.ResponseWriter, r *http.Request) error {
 		c.provider.revoke(r.Context(), c.oauthConfig(""), s) // a revocation needs no redirect URL
 	}
 
-	destination := c.LoggedOut
+	destination := c.LoggedOut // the configured page after a logout, or ""
 	if strings.HasPrefix(destination, "/") {
 		destination = origin(r) + destination
 	}

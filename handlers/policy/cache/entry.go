@@ -40,8 +40,8 @@ func (e *entry) usableWithin(now time.Time, window time.Duration) bool {
 	return window > 0 && now.Sub(e.generated) < e.lifetime+window
 }
 
-// matches reports whether the entry may serve a request with the headers h. earlier has the response headers that steps
-// before the cache have already set for that request.
+// matches reports whether the entry may serve a request with the headers h. earlierResponseHeader has the response
+// headers that the steps before the cache have already set for that request.
 func (e *entry) matches(h, earlierResponseHeader http.Header) bool {
 	barredByLogin := !e.allowsAuthorization && len(h["Authorization"]) > 0
 	barredByCookie := !e.explicitLifetime && len(h["Cookie"]) > 0
@@ -137,8 +137,8 @@ func (e *entry) hasValidator() bool {
 	return e.header["Etag"] != nil || e.header["Last-Modified"] != nil
 }
 
-// satisfiesRange reports whether the entry can serve a request's Range header: none, or one range that begins in the
-// body. Any other is left to the upstream, which has its own way to respond.
+// satisfiesRange reports whether the entry can serve a request whose Range header has the given values. It can if there
+// is no such header, or if it asks for one range that begins in the body. Other ranges are left to the upstream.
 func (e *entry) satisfiesRange(ranges []string) bool {
 	if ranges == nil || e.status != http.StatusOK {
 		return true
