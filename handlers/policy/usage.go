@@ -27,8 +27,8 @@ const MaxUsage = 500_000_000
 // ReportUsage charges the input and output tokens of a request to the limits with `count: tokens` that it has passed,
 // and records them for the access log, tail and the usage report. Call it after the response has ended, once for
 // each model, from a policy with [Traits.ReportsUsage].
-func (e *Env) ReportUsage(r *http.Request, u Usage) {
-	for _, n := range []*int{&u.Input, &u.Cached, &u.CacheWrite, &u.Output} {
+func (e *Env) ReportUsage(r *http.Request, usage Usage) {
+	for _, n := range []*int{&usage.Input, &usage.Cached, &usage.CacheWrite, &usage.Output} {
 		*n = min(max(*n, 0), MaxUsage)
 	}
 
@@ -36,19 +36,19 @@ func (e *Env) ReportUsage(r *http.Request, u Usage) {
 	state := request.StateOf(r)
 	extra := state.Extra()
 	if extra.Usage == nil {
-		extra.Usage = &tail.Usage{Model: u.Model}
+		extra.Usage = &tail.Usage{Model: usage.Model}
 	}
 
-	sum := extra.Usage
-	sum.Input += u.Input
-	sum.Cached += u.Cached
-	sum.Output += u.Output
-	sum.CacheWrite += u.CacheWrite
-	sum.Estimated = sum.Estimated || u.Estimated
+	total := extra.Usage
+	total.Input += usage.Input
+	total.Cached += usage.Cached
+	total.Output += usage.Output
+	total.CacheWrite += usage.CacheWrite
+	total.Estimated = total.Estimated || usage.Estimated
 
-	state.Charge(ctx, ratelimit.Tokens, float64(u.Input+u.Output))
-	if rehearsal.Of(ctx) == nil && u.Input+u.Output > 0 {
-		e.billTokens(r, u)
+	state.Charge(ctx, ratelimit.Tokens, float64(usage.Input+usage.Output))
+	if rehearsal.Of(ctx) == nil && usage.Input+usage.Output > 0 {
+		e.billTokens(r, usage)
 	}
 }
 

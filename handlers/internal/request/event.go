@@ -47,11 +47,11 @@ func (s *State) CompleteEvent(e *tail.Event, r *http.Request, err error) (query 
 		e.Canary = *s.Canary
 	}
 
-	if who := s.Script.Identity; who.Consumer != nil {
-		e.Consumer = who.Consumer.Name
+	if identity := s.Script.Identity; identity.Consumer != nil {
+		e.Consumer = identity.Consumer.Name
 	} else {
 		e.Consumer = s.Field(KeyOwnerField)
-		e.User = who.Subject
+		e.User = identity.Subject
 	}
 	return query
 }

@@ -156,24 +156,24 @@ func (u *Upload) lacksLength() bool { return u.Header()["Content-Length"] == nil
 // [Upload] describes. sendingHeader says that net/http is about to send the header, and so would wait for a short body
 // too. streaming says that the response may be one direction of a two-way stream.
 func (u *Upload) protectUnreadBody(sendingHeader, streaming bool) {
-	b := &u.body
-	u.protected = u.protected || b.fullyRead.Load()
+	body := &u.body
+	u.protected = u.protected || body.fullyRead.Load()
 	if u.protected {
 		return
 	}
 
 	keepConn := false
-	if b.mu.TryLock() { // it fails while a read is pending
-		defer b.mu.Unlock()
+	if body.mu.TryLock() { // it fails while a read is pending
+		defer body.mu.Unlock()
 		switch {
-		case b.readStarted.Load(), u.request.Header["Expect"] != nil: // only closing the connection is safe
+		case body.readStarted.Load(), u.request.Header["Expect"] != nil: // only closing the connection is safe
 		case u.status >= http.StatusBadRequest && !u.runsModules: // a rejection needs no body
-			b.closed.Store(true)
+			body.closed.Store(true)
 			u.limitWaitForUnusedBody()
 			keepConn = true
-		case b.remaining < 0 || b.remaining > maxDrained: // the body is not short
+		case body.remaining < 0 || body.remaining > maxDrained: // the body is not short
 		case !sendingHeader: // the decision can wait
-			b.mayBeDiscarded.Store(true)
+			body.mayBeDiscarded.Store(true)
 			return
 		case streaming: // the client may wait for the response before it sends the rest
 			// A write of unknown length may also be the whole response, which should not cost the connection.
@@ -181,13 +181,13 @@ func (u *Upload) protectUnreadBody(sendingHeader, streaming bool) {
 				http.NewResponseController(u.ResponseWriter).EnableFullDuplex() == nil
 			keepConn = u.duplex
 		default: // read the short body into memory
-			data, err := io.ReadAll(b.src)
-			b.reader = io.MultiReader(bytes.NewReader(data), b.src)
+			data, err := io.ReadAll(body.src)
+			body.reader = io.MultiReader(bytes.NewReader(data), body.src)
 			keepConn = err == nil
 			if keepConn {
-				b.reader = bytes.NewReader(data)
+				body.reader = bytes.NewReader(data)
 			}
-			b.fullyRead.Store(keepConn)
+			body.fullyRead.Store(keepConn)
 		}
 	}
 
@@ -219,9 +219,9 @@ func (u *Upload) closeConnection() {
 // End interrupts a pending read, and makes later reads fail. A body that nobody has read is left to Caddy's error
 // routes.
 func (u *Upload) End() {
-	b := &u.body
-	b.closed.Store(true)
-	if (b.fullyRead.Load() && u.request.Context().Err() == nil) || u.status == http.StatusSwitchingProtocols {
+	body := &u.body
+	body.closed.Store(true)
+	if (body.fullyRead.Load() && u.request.Context().Err() == nil) || u.status == http.StatusSwitchingProtocols {
 		return
 	}
 
@@ -231,14 +231,14 @@ func (u *Upload) End() {
 		if u.drain() {
 			return
 		}
-	case b.mu.TryLock():
-		defer b.mu.Unlock()
-		if b.readStarted.Load() {
+	case body.mu.TryLock():
+		defer body.mu.Unlock()
+		if body.readStarted.Load() {
 			break
 		}
 		// Nothing has read the body, so the error routes get the original.
-		if u.request.Body == io.ReadCloser(b) {
-			u.request.Body = b.src
+		if u.request.Body == io.ReadCloser(body) {
+			u.request.Body = body.src
 		}
 		// Caddy's wrapper hides from net/http that the client awaits 100 Continue, so each would wait for the other.
 		if u.request.Header["Expect"] == nil {
@@ -249,8 +249,8 @@ func (u *Upload) End() {
 		}
 	case u.interruptRead():
 		// Wait for the read to fail. Otherwise the server would lift its deadline, and then wait for the client.
-		b.mu.Lock()
-		defer b.mu.Unlock()
+		body.mu.Lock()
+		defer body.mu.Unlock()
 	}
 	u.closeConnection()
 }
@@ -277,15 +277,15 @@ func (u *Upload) ReplaceIfBodyTimeout(err error) error {
 	}
 
 	// The lock is held until the failing read returns, which may never happen, so another goroutine waits for it.
-	result := make(chan error, 1)
+	lastReadErr := make(chan error, 1)
 	go func() {
 		u.body.mu.Lock()
 		defer u.body.mu.Unlock()
-		result <- u.body.err
+		lastReadErr <- u.body.err
 	}()
 
 	select {
-	case failure := <-result:
+	case failure := <-lastReadErr:
 		if timeout := httpmsg.AsBodyTimeout(failure); timeout != nil {
 			return timeout
 		}

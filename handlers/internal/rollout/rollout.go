@@ -84,11 +84,11 @@ func Begin(
 	req.open.Route = countedRoute(cand, live)
 	candidateTable.Record.Assign(&req.open, request.ClientIP(r))
 
-	var caller storage.Caller
+	var storageCaller storage.Caller
 	switch {
 	case req.open.InCanary:
 		state.InCanary = true
-		caller.Canary = candidateTable.Record.ID
+		storageCaller.Canary = candidateTable.Record.ID
 		state.SetField("canary", candidateTable.Record.ID)
 		ctx = candidateTable.MarkServing(ctx)
 		served = cand
@@ -103,9 +103,9 @@ func Begin(
 
 	req.view = candidateTable.Overlay.View(mode)
 	if candidateTable.Record.Mode == candidate.Canary {
-		caller.Shares = req.view.RecordStorageUse
-		caller.Changes = candidateTable.Overlay.Changes
-		ctx = caller.AddToContext(ctx)
+		storageCaller.Shares = req.view.RecordStorageUse
+		storageCaller.Changes = candidateTable.Overlay.Changes
+		ctx = storageCaller.AddToContext(ctx)
 	}
 
 	// From here on, the view records which of the candidate's changes the request uses.
@@ -180,20 +180,20 @@ func (req *Request) isExpected(status int, state *request.State) bool {
 		return false
 	}
 
-	var resources []string
+	var usedResources []string
 	for _, m := range [...]gateway.Match{req.live.Match, req.cand.Match} {
 		if m.Route != nil {
-			resources = append(resources, "route/"+m.Names().Namespace+"/"+m.Names().Route)
+			usedResources = append(usedResources, "route/"+m.Names().Namespace+"/"+m.Names().Route)
 		}
 	}
 	for _, i := range req.view.UsedChangePositions() {
-		resources = append(resources, record.Changes[i].Name())
+		usedResources = append(usedResources, record.Changes[i].Name())
 	}
 
 	// Once a request is proxied, only a timeout or a hook replaces the status of the upstream.
 	hasHooks := req.cand.Match.Route != nil && req.cand.Match.RunsScripts()
-	relayed := state.CalledService() != "" && status != http.StatusGatewayTimeout && !hasHooks
-	return record.Expects(resources, status, relayed)
+	isUpstreamStatus := state.CalledService() != "" && status != http.StatusGatewayTimeout && !hasHooks
+	return record.Expects(usedResources, status, isUpstreamStatus)
 }
 
 // Responding returns the function to call when the response header is written, or nil.
@@ -316,7 +316,7 @@ func isFailure(outcome tail.Outcome, status int) bool {
 }
 
 // queueReplay queues the replays of a finished request, and reports whether that was possible.
-func (req *Request) queueReplay(status int, live *request.State) bool {
+func (req *Request) queueReplay(status int, liveState *request.State) bool {
 	tally := req.candidate.Tally
 	id := req.candidate.Record.ID
 	tally.CountTouched()
@@ -325,16 +325,16 @@ func (req *Request) queueReplay(status int, live *request.State) bool {
 	}
 
 	req.recording.ended = time.Now()
-	if extra := live.PeekExtra(); extra != nil {
+	if extra := liveState.PeekExtra(); extra != nil {
 		req.recording.failedOver = extra.FailedOver
 	}
 
 	rehearser := req.env.Gateway.Rehearser(id)
-	state := req.env.Queue.ensureState(id, req.env.Chains, rehearser)
-	req.recording.start.Secrets = &state.secrets
+	rehearsalState := req.env.Queue.ensureState(id, req.env.Chains, rehearser)
+	req.recording.start.Secrets = &rehearsalState.secrets
 
 	c := &comparison{
-		replayer:         replayer{rehearser: rehearser, state: state, candidate: req.candidate},
+		replayer:         replayer{rehearser: rehearser, state: rehearsalState, candidate: req.candidate},
 		recording:        req.recording,
 		live:             req.live,
 		cand:             req.cand,

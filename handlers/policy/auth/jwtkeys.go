@@ -31,11 +31,11 @@ func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
 		return fmt.Errorf("ca has no effect with %s, because no keys are fetched: remove it", sources[0])
 
 	case j.Key != "":
-		text, err := expandIfOnSite(j.env, j.Key)
+		publicKey, err := expandIfOnSite(j.env, j.Key)
 		if err != nil {
 			return fmt.Errorf("key: %w", err)
 		}
-		if j.keys, err = jwt.ParsePublicKey(text); err != nil {
+		if j.keys, err = jwt.ParsePublicKey(publicKey); err != nil {
 			return fmt.Errorf("key %w", err)
 		}
 
@@ -50,11 +50,11 @@ func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
 			"shared_secret could be read by everybody who can read resources: store it in a secret, and write its name as secret",
 		)
 	case j.SharedSecret != "":
-		text, err := expandSiteSecret(ctx, "shared_secret", j.SharedSecret)
+		secret, err := expandSiteSecret(ctx, "shared_secret", j.SharedSecret)
 		if err != nil {
 			return fmt.Errorf("shared_secret: %w", err)
 		}
-		if j.keys, err = jwt.NewSecretKeys([]byte(text)); err != nil {
+		if j.keys, err = jwt.NewSecretKeys([]byte(secret)); err != nil {
 			return fmt.Errorf("shared_secret: %w", err)
 		}
 
