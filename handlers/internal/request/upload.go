@@ -124,7 +124,8 @@ func (u *Upload) WriteHeader(status int) {
 	if u.status == 0 && httpwriter.IsFinalStatus(status) {
 		u.status = status
 		u.protected = status == http.StatusSwitchingProtocols
-		u.protectUnreadBody(false, false) // the header is not sent yet, and nothing is streamed
+		const sendingHeader, streaming = false, false // net/http only stores the status for now
+		u.protectUnreadBody(sendingHeader, streaming)
 	}
 	u.ResponseWriter.WriteHeader(status)
 }
@@ -133,20 +134,23 @@ func (u *Upload) WriteHeader(status int) {
 func (u *Upload) Write(p []byte) (int, error) {
 	if !u.protected {
 		u.written += len(p)
-		u.protectUnreadBody(u.written > bufferedBeforeHeader, u.lacksLength())
+		sendingHeader := u.written > bufferedBeforeHeader
+		u.protectUnreadBody(sendingHeader, u.lacksLength())
 	}
 	return u.ResponseWriter.Write(p)
 }
 
 // ReadFrom implements [io.ReaderFrom].
 func (u *Upload) ReadFrom(r io.Reader) (int64, error) {
-	u.protectUnreadBody(true, u.lacksLength()) // the header will be sent
+	const sendingHeader = true
+	u.protectUnreadBody(sendingHeader, u.lacksLength())
 	return u.ResponseWriterWrapper.ReadFrom(r)
 }
 
 // FlushError supports [http.ResponseController].
 func (u *Upload) FlushError() error {
-	u.protectUnreadBody(true, true) // the header is sent, and the response may be a stream
+	const sendingHeader, streaming = true, true // a flushed response may be a stream
+	u.protectUnreadBody(sendingHeader, streaming)
 	return http.NewResponseController(u.ResponseWriter).Flush()
 }
 
@@ -221,7 +225,8 @@ func (u *Upload) closeConnection() {
 func (u *Upload) End() {
 	body := &u.body
 	body.closed.Store(true)
-	if (body.fullyRead.Load() && u.request.Context().Err() == nil) || u.status == http.StatusSwitchingProtocols {
+	isComplete := body.fullyRead.Load() && u.request.Context().Err() == nil
+	if isComplete || u.status == http.StatusSwitchingProtocols {
 		return
 	}
 

@@ -165,10 +165,11 @@ func (req *Request) usesChange() bool { return req.rerouted || len(req.view.Used
 // that no replay follows to its end.
 func (req *Request) reachableChanges() []int {
 	view := req.candidate.Overlay.View(overlay.Baseline)
-	// Assume that every module runs, and that the upstream is called (true).
+	// Assume that every module runs, and that the upstream is called.
 	mayRun := func(string) bool { return true }
-	view.RecordUse(req.live.Match.UsedResources(mayRun, true)...)
-	view.RecordUse(req.cand.Match.UsedResources(mayRun, true)...)
+	const proxied = true
+	view.RecordUse(req.live.Match.UsedResources(mayRun, proxied)...)
+	view.RecordUse(req.cand.Match.UsedResources(mayRun, proxied)...)
 	return append(view.UsedChangePositions(), req.view.UsedChangePositions()...)
 }
 
@@ -236,8 +237,9 @@ func (req *Request) FallThrough(fallsThrough func(error) bool) {
 	default: // the candidate has a route for it
 		names := req.cand.Match.Names()
 		view := req.candidate.Overlay.View(overlay.Baseline)
-		// No module has run, and no upstream was called.
-		view.RecordUse(req.cand.Match.UsedResources(func(string) bool { return false }, false)...)
+		noModuleRan := func(string) bool { return false }
+		const proxied = false
+		view.RecordUse(req.cand.Match.UsedResources(noModuleRan, proxied)...)
 		tally.CountTouched()
 		tally.MarkExercised(view.UsedChangePositions())
 		tally.CountDifference(
@@ -249,31 +251,47 @@ func (req *Request) FallThrough(fallsThrough func(error) bool) {
 // End counts the outcome for a canary, or queues the replay for a rehearsal. sent is the status that the client has
 // got, and status is the one that the request counts as.
 func (req *Request) End(sent, status int, state *request.State) {
-	tally := req.candidate.Tally
-	if !tally.Close(&req.open) {
+	if !req.candidate.Tally.Close(&req.open) { // the candidate has ended
 		return
 	}
+
 	if req.candidate.Record.Mode == candidate.Canary {
-		cache := state.Field("cache")
-		req.open.HasCache = cache != ""
-		req.open.CacheHit = cache == "hit" || cache == "stale"
-		req.open.Saved = state.TimeSaved()
-		req.open.Redirected = req.wasRedirected(status, state)
-		req.open.Expected = req.isExpected(status, state)
-
-		failed := isFailure(state.Result, status)
-		succeeded := !failed && status < http.StatusBadRequest && !req.open.Redirected
-		req.countAwaitedChanges(state, succeeded || req.open.Expected)
-		// Tasks of ctx.waitUntil may still fail, so the request is counted when they have ended.
-		if backgroundFailed := state.Script.BackgroundWaiter(); backgroundFailed != nil && !failed {
-			go func() { req.countServed(status, backgroundFailed()) }() // the hook's timeout ends the wait
-		} else {
-			req.countServed(status, failed)
-		}
-		return
+		req.endInCanary(status, state)
+	} else {
+		req.endInRehearsal(sent, state)
 	}
+}
 
-	// This is a rehearsal. Rules is the version of the rules by which it is judged.
+// endInCanary counts the outcome of a request of either group of a canary.
+func (req *Request) endInCanary(status int, state *request.State) {
+	cacheResult := state.Field("cache") // the log field that a response cache sets
+	req.open.HasCache = cacheResult != ""
+	req.open.CacheHit = cacheResult == "hit" || cacheResult == "stale"
+	req.open.Saved = state.TimeSaved()
+	req.open.Redirected = req.wasRedirected(status, state)
+	req.open.Expected = req.isExpected(status, state)
+
+	failed := isFailure(state.Result, status)
+	succeeded := !failed && status < http.StatusBadRequest && !req.open.Redirected
+	req.countAwaitedChanges(state, succeeded || req.open.Expected)
+
+	// Tasks of ctx.waitUntil may still fail, so the request is counted when they have ended.
+	if waitForTasks := state.Script.BackgroundWaiter(); waitForTasks != nil && !failed {
+		go func() {
+			tasksFailed := waitForTasks() // the hook's timeout ends the wait
+			req.countServed(status, tasksFailed)
+		}()
+	} else {
+		req.countServed(status, failed)
+	}
+}
+
+// endInRehearsal queues the replay of a request, or counts why there is none. sent is the status that the client has
+// got.
+func (req *Request) endInRehearsal(sent int, state *request.State) {
+	tally := req.candidate.Tally
+
+	// Only version 2 of the rules for judging a candidate, and later ones, count coverage.
 	if req.candidate.Record.Rules >= candidate.Rules2 && req.affected() {
 		// The live route comes first, because findings have its name.
 		tally.Rehearsed(countedRoute(req.live, req.cand), req.reachableChanges())
@@ -285,7 +303,7 @@ func (req *Request) End(sent, status int, state *request.State) {
 	case req.upgrade:
 		req.countUpgrade()
 	case req.queueReplay(sent, state):
-		return // the replay ends it
+		return // the replay calls DoneCounting
 	default:
 		tally.Reached(req.reachableChanges())
 		tally.CountSkipped()
