@@ -47,6 +47,7 @@ func (e *Env) ReportUsage(r *http.Request, usage Usage) {
 	total.Estimated = total.Estimated || usage.Estimated
 
 	state.Charge(ctx, ratelimit.Tokens, float64(usage.Input+usage.Output))
+	// Replays of a rehearsal are not billed.
 	if rehearsal.Of(ctx) == nil && usage.Input+usage.Output > 0 {
 		e.billTokens(r, usage)
 	}

@@ -50,7 +50,7 @@ func (s *State) CompleteEvent(e *tail.Event, r *http.Request, err error) (query 
 	if identity := s.Script.Identity; identity.Consumer != nil {
 		e.Consumer = identity.Consumer.Name
 	} else {
-		e.Consumer = s.Field(KeyOwnerField)
+		e.Consumer = s.Field(KeyOwnerField) // set if the consumer's key was rejected
 		e.User = identity.Subject
 	}
 	return query

@@ -57,7 +57,7 @@ type uploadBody struct {
 	src            io.ReadCloser
 	fullyRead      atomic.Bool // nothing is left on the connection
 	closed         atomic.Bool // net/http may discard the rest
-	mayBeDiscarded atomic.Bool // unnoticed, if an outer handler has flushed the header
+	mayBeDiscarded atomic.Bool // net/http may discard the unread part unnoticed, if an outer handler flushes the header
 
 	readStarted atomic.Bool
 
@@ -180,7 +180,8 @@ func (u *Upload) protectUnreadBody(sendingHeader, streaming bool) {
 			body.mayBeDiscarded.Store(true)
 			return
 		case streaming: // the client may wait for the response before it sends the rest
-			// A write of unknown length may also be the whole response, which should not cost the connection.
+			// A long write of unknown length may also be the whole response. Full duplex keeps the connection in that
+			// case.
 			u.duplex = u.written > bufferedBeforeHeader &&
 				http.NewResponseController(u.ResponseWriter).EnableFullDuplex() == nil
 			keepConn = u.duplex
@@ -220,8 +221,8 @@ func (u *Upload) closeConnection() {
 	}
 }
 
-// End interrupts a pending read, and makes later reads fail. A body that nobody has read is left to Caddy's error
-// routes.
+// End finishes the upload when the handler returns. It interrupts a pending read, makes later reads fail, and has the
+// connection closed unless it can take another request. A body that nobody has read is left to Caddy's error routes.
 func (u *Upload) End() {
 	body := &u.body
 	body.closed.Store(true)
@@ -230,13 +231,13 @@ func (u *Upload) End() {
 		return
 	}
 
-	// Each case returns if the connection can be kept. The lock is free unless a read is pending.
+	// A case returns if the connection can be kept. Otherwise the connection is closed below the switch.
 	switch {
 	case u.duplex: // the response has not announced a close
 		if u.drain() {
 			return
 		}
-	case body.mu.TryLock():
+	case body.mu.TryLock(): // no read is pending
 		defer body.mu.Unlock()
 		if body.readStarted.Load() {
 			break
@@ -245,14 +246,15 @@ func (u *Upload) End() {
 		if u.request.Body == io.ReadCloser(body) {
 			u.request.Body = body.src
 		}
-		// Caddy's wrapper hides from net/http that the client awaits 100 Continue, so each would wait for the other.
+		// With an Expect header, the connection must be closed. Caddy's wrapper hides from net/http that the client
+		// awaits 100 Continue, so the server would wait for the body while the client waits for the server.
 		if u.request.Header["Expect"] == nil {
 			if !u.protected {
 				u.limitWaitForUnusedBody()
 			}
 			return
 		}
-	case u.interruptRead():
+	case u.interruptRead(): // a read is pending
 		// Wait for the read to fail. Otherwise the server would lift its deadline, and then wait for the client.
 		body.mu.Lock()
 		defer body.mu.Unlock()
@@ -274,8 +276,9 @@ func (u *Upload) interruptRead() bool {
 	return http.NewResponseController(u.ResponseWriter).SetReadDeadline(time.Unix(1, 0)) == nil
 }
 
-// ReplaceIfBodyTimeout replaces the 499 of a request whose body the server has timed out with a 408. The failing read
-// cancels the request before it returns, which ends a waiting hook as if the client had left. u and err may be nil.
+// ReplaceIfBodyTimeout returns a 408 error in place of err if err is a 499 (client closed) that was caused by a timeout
+// in reading the body. A read that times out cancels the request before it returns, which ends a waiting hook as if the
+// client had left. u and err may be nil.
 func (u *Upload) ReplaceIfBodyTimeout(err error) error {
 	if !u.isPartlyRead() || StatusOf(err) != httpmsg.StatusClientClosed {
 		return err

@@ -47,8 +47,8 @@ type Request struct {
 	env        Env
 	live, cand MatchResult // the matches in the live table and the candidate's
 
-	// view records the changes that the request uses. It decides whether the request is affected, unless rerouted is
-	// set because the tables have different plans for it.
+	// view records the changes that the request uses. The request is affected if it uses any, or if rerouted is set
+	// because the live table and the candidate's handle it differently.
 	view     *overlay.View
 	rerouted bool
 
@@ -93,7 +93,7 @@ func Begin(
 		ctx = candidateTable.MarkServing(ctx)
 		served = cand
 		mode = overlay.InCanary
-	case candidateTable.Record.Mode == candidate.Canary: // the client is in the control group
+	case candidateTable.Record.Mode == candidate.Canary: // the client is in the control group; the cases below are rehearsals
 	case r.Header["Upgrade"] != nil || r.Method == http.MethodConnect:
 		req.upgrade = true
 	case !env.Queue.isFull():
@@ -119,7 +119,7 @@ func Begin(
 
 	req.open.Affected = req.affected
 	req.open.Reaches = req.reachableChanges
-	candidateTable.Tally.Open(&req.open) // if the candidate has just ended, End does not count it
+	candidateTable.Tally.Open(&req.open) // if the candidate has just ended, req.End does not count it
 	return served, req
 }
 
@@ -173,7 +173,8 @@ func (req *Request) reachableChanges() []int {
 	return append(view.UsedChangePositions(), req.view.UsedChangePositions()...)
 }
 
-// isExpected reports whether the canary is meant to give the request this error status or redirect.
+// isExpected reports whether the canary is meant to give the request this error status or redirect, so that the
+// response does not count against the canary.
 func (req *Request) isExpected(status int, state *request.State) bool {
 	record := req.candidate.Record
 	isJudged := status >= http.StatusBadRequest || req.open.Redirected
@@ -333,7 +334,8 @@ func isFailure(outcome tail.Outcome, status int) bool {
 		status == httpmsg.StatusClientClosed
 }
 
-// queueReplay queues the replays of a finished request, and reports whether that was possible.
+// queueReplay counts a finished request as touched by the candidate, and queues its replays. It reports false if the
+// request was not recorded, the candidate has ended, or the queue does not take the replays.
 func (req *Request) queueReplay(status int, liveState *request.State) bool {
 	tally := req.candidate.Tally
 	id := req.candidate.Record.ID

@@ -9,7 +9,8 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 )
 
-// match says whether matchers accept a sample. It is maybe for matchers that read more than its host and path.
+// match says whether matchers accept a sample, which is a made-up request. It is maybe for matchers that read more than
+// the sample's host and path.
 type match int
 
 const (
@@ -46,7 +47,7 @@ func (w *walk) matchAny(sets caddyhttp.MatcherSets) match {
 	return best
 }
 
-// matchOne evaluates a matcher for the sample, unless its result is already implied by the way so far.
+// matchOne evaluates a matcher for the sample, unless the routes that the sample has passed already imply the result.
 func (w *walk) matchOne(matcher any) match {
 	if len(w.known) > 0 {
 		if result, ok := w.known[matcherKey(matcher)]; ok {

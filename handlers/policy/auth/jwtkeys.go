@@ -45,6 +45,7 @@ func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
 		}
 		return j.useRemoteKeys(issuerKey{jwks: j.JWKS, ca: j.CA})
 
+		// env.Site is set for a directive in a Caddyfile, and unset for a step in a stored resource.
 	case j.SharedSecret != "" && !j.env.Site:
 		return errors.New(
 			"shared_secret could be read by everybody who can read resources: store it in a secret, and write its name as secret",
