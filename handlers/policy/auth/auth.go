@@ -253,26 +253,26 @@ func (a *Auth) dropIdentityHeaders(r *http.Request) {
 // failures has one error for each method.
 func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) error {
 	var reasons []string
-	challenges := map[int][]string{}
-	errs := map[int]error{}
+	challengesByStatus := map[int][]string{}
+	errByStatus := map[int]error{}
 	for i, m := range a.methods {
 		logKeyOwner(r, failures[i])
 		// Only the challenges for the final status are sent, so each method sets its own on a separate writer.
-		recorder := request.DiscardWriter()
-		err := m.reject(recorder, failures[i])
+		headerRecorder := request.DiscardWriter()
+		err := m.reject(headerRecorder, failures[i])
 		status := request.StatusOf(err)
-		errs[status] = err
-		challenges[status] = append(challenges[status], recorder.Header().Values("WWW-Authenticate")...)
+		errByStatus[status] = err
+		challengesByStatus[status] = append(challengesByStatus[status], headerRecorder.Header().Values("WWW-Authenticate")...)
 		reasons = append(reasons, m.field+": "+failures[i].Error())
 	}
 
 	request.StateOf(r).Reason = strings.Join(reasons, "; ")
-	err := cmp.Or[error](errs[http.StatusForbidden], errs[http.StatusServiceUnavailable],
+	err := cmp.Or[error](errByStatus[http.StatusForbidden], errByStatus[http.StatusServiceUnavailable],
 		caddyhttp.Error(http.StatusUnauthorized, errors.New("the request has no valid credentials")))
 
 	// A challenge with parameters sorts after its bare scheme, and is sent first because some clients read only one.
 	for _, challenge := range slices.Backward(
-		slices.Compact(slices.Sorted(slices.Values(challenges[request.StatusOf(err)]))),
+		slices.Compact(slices.Sorted(slices.Values(challengesByStatus[request.StatusOf(err)]))),
 	) {
 		w.Header().Add("WWW-Authenticate", challenge)
 	}
@@ -281,9 +281,9 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 
 // hasCredentials implements [method].
 func (j *JWT) hasCredentials(r *http.Request, _ error) bool {
-	findToken, several := j.token(r)
+	token, several := j.token(r)
 	// The cookie counts even if the token is read from the header, because an anonymous request would forward it.
-	return findToken != "" || several || (j.Cookie != "" && strings.Join(cookieValues(r, j.Cookie), "") != "")
+	return token != "" || several || (j.Cookie != "" && strings.Join(cookieValues(r, j.Cookie), "") != "")
 }
 
 // verify implements [method].

@@ -103,14 +103,14 @@ func (s *session) storeExtraClaims(info map[string]json.RawMessage, oldClaims ma
 		}
 	}
 
-	inToken, err := s.tokenClaims()
+	tokenClaims, err := s.tokenClaims()
 	if err != nil {
 		return err
 	}
 
 	// Keep only what the ID token does not have, to save space in the cookies.
 	for name, value := range extra {
-		if value == nil || inToken[name] != nil {
+		if value == nil || tokenClaims[name] != nil {
 			delete(extra, name)
 		}
 	}

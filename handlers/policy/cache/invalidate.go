@@ -74,9 +74,9 @@ func (inv *invalidator) BeforeHeader(status int) {
 	targets := []target{inv.slot.target, inv.slot.clientTarget(inv.slot.query), inv.slot.clientTarget(anyQuery)}
 	for _, name := range [...]string{"Location", "Content-Location"} {
 		if t, ok := inv.slot.resolveReference(inv.Header().Get(name)); ok {
-			rewritten := t
-			rewritten.query = anyQuery
-			targets = append(targets, t, rewritten)
+			withAnyQuery := t
+			withAnyQuery.query = anyQuery
+			targets = append(targets, t, withAnyQuery)
 		}
 	}
 	targets = slices.Compact(targets)
@@ -90,28 +90,28 @@ func (inv *invalidator) BeforeHeader(status int) {
 
 // resolveReference returns the target of a URI reference in a response, if it is on the request's host. The scheme may
 // differ, because an upstream behind TLS termination often does not know it.
-func (s slot) resolveReference(reference string) (t target, ok bool) {
+func (s slot) resolveReference(reference string) (resolved target, ok bool) {
 	if reference == "" {
-		return t, false
+		return resolved, false
 	}
 
 	base, err := url.Parse(s.scheme + "://" + s.host + s.clientPath)
 	if err != nil {
-		return t, false
+		return resolved, false
 	}
 	base.RawQuery = s.query
 	u, err := base.Parse(reference)
 	if err != nil || authority(u) != authority(base) {
-		return t, false
+		return resolved, false
 	}
 
-	t = s.target
-	t.path = u.EscapedPath()
-	t.query = u.RawQuery
-	if t.path == "" {
-		t.path = "/"
+	resolved = s.target
+	resolved.path = u.EscapedPath()
+	resolved.query = u.RawQuery
+	if resolved.path == "" {
+		resolved.path = "/"
 	}
-	return t, true
+	return resolved, true
 }
 
 // authority returns the host of a URL, without a default port.
