@@ -108,8 +108,10 @@ func (a *Auth) decodeMethods() (methods []configuredMethod, _ error) {
 			)
 		}
 
-		m := configuredMethod{method: methodSpecs[names[0]]().New(a.env).(method), field: field + "." + names[0]}
-		notes, err := options.Decode(m.field, step[names[0]], m.method)
+		name := names[0]
+		handler := methodSpecs[name]().New(a.env)
+		m := configuredMethod{method: handler.(method), field: field + "." + name}
+		notes, err := options.Decode(m.field, step[name], m.method)
 		if err != nil {
 			return nil, err
 		}
@@ -270,10 +272,10 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 	err := cmp.Or[error](errByStatus[http.StatusForbidden], errByStatus[http.StatusServiceUnavailable],
 		caddyhttp.Error(http.StatusUnauthorized, errors.New("the request has no valid credentials")))
 
-	// A challenge with parameters sorts after its bare scheme, and is sent first because some clients read only one.
-	for _, challenge := range slices.Backward(
-		slices.Compact(slices.Sorted(slices.Values(challengesByStatus[request.StatusOf(err)]))),
-	) {
+	// In reverse order, a challenge with parameters comes before its bare scheme, because some clients read only the
+	// first.
+	challenges := slices.Compact(slices.Sorted(slices.Values(challengesByStatus[request.StatusOf(err)])))
+	for _, challenge := range slices.Backward(challenges) {
 		w.Header().Add("WWW-Authenticate", challenge)
 	}
 	return err

@@ -91,7 +91,9 @@ func (s *session) storeExtraClaims(info map[string]json.RawMessage, oldClaims ma
 	for _, name := range loginClaims {
 		extra[name] = oldClaims[name]
 	}
-	if info == nil { // otherwise, an unverified address in the ID token would become trusted
+	// Without a UserInfo response, keep the earlier verdict on the email address. If an earlier email_verified: false
+	// were lost, the address in the ID token would become trusted.
+	if info == nil {
 		extra["email_verified"] = oldClaims["email_verified"]
 	}
 
@@ -99,7 +101,8 @@ func (s *session) storeExtraClaims(info map[string]json.RawMessage, oldClaims ma
 		extra[name] = value
 		describesLogin := slices.Contains(protocolClaims, name) || slices.Contains(loginClaims, name)
 		if !describesLogin && !slices.Contains(s.Renewable, name) {
-			s.Renewable = append(slices.Clip(s.Renewable), name) // the previous session shares the array
+			// Clip forces a copy, because the previous session shares the array.
+			s.Renewable = append(slices.Clip(s.Renewable), name)
 		}
 	}
 

@@ -62,11 +62,11 @@ type invalidator struct {
 
 // BeforeHeader invalidates the request's URL, Location and Content-Location if the first final status is not an error.
 func (inv *invalidator) BeforeHeader(status int) {
-	if inv.responded || status < 200 {
+	if inv.responded || status < http.StatusOK {
 		return
 	}
 	inv.responded = true
-	if status >= 400 {
+	if status >= http.StatusBadRequest {
 		return
 	}
 

@@ -100,9 +100,8 @@ func (a Allowlist) checkText(text string) (used []string, _ error) {
 			if len(holdsDirectives) == 0 {
 				return nil, withLineNumber(text, token.Line, errors.New("unexpected }"))
 			}
-			// An opening brace starts a block of directives only after a container such as route; other blocks hold
-			// options.
 		case token.Text == "{" && !token.Quoted() && !startsLine:
+			// Only the block of a container, such as route, holds directives. Other blocks hold options.
 			holdsDirectives = append(holdsDirectives, slices.Contains(containerDirectives, firstWord))
 		case startsLine && (holdsDirectives[len(holdsDirectives)-1] || firstWord == "import"):
 			if err := a.checkDirective(firstWord); err != nil {
