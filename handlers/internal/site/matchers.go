@@ -26,7 +26,8 @@ func clientMatchers(sets caddyhttp.MatcherSets) map[string]policyinfo.Parts {
 	return found
 }
 
-// matcherReads returns the parts of a request that a matcher reads.
+// matcherReads returns the parts of a request that a matcher reads, or policyinfo.Unknown if it may read anything.
+// policyinfo.URL includes the method.
 func matcherReads(matcher any) (reads policyinfo.Parts) {
 	switch m := matcher.(type) {
 	case *caddyhttp.MatchExpression:
@@ -37,7 +38,7 @@ func matcherReads(matcher any) (reads policyinfo.Parts) {
 		}
 		return reads
 	case *caddyhttp.MatchProtocol:
-		if *m == "http" || *m == "https" {
+		if *m == "http" || *m == "https" { // other values, such as "grpc", depend on more than the scheme
 			return policyinfo.URL
 		}
 	}

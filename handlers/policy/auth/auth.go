@@ -90,7 +90,7 @@ func (*Auth) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "http.handlers.dgate_auth", New: func() caddy.Module { return new(Auth) }}
 }
 
-// decodeMethods decodes the option any. The methods that it returns are not yet provisioned.
+// decodeMethods decodes the option "any". The methods that it returns are not yet provisioned.
 func (a *Auth) decodeMethods() (methods []configuredMethod, _ error) {
 	var steps []map[string]json.RawMessage
 	if json.Unmarshal(a.Any, &steps) != nil || len(steps) == 0 || len(steps) > resource.MaxSteps {
@@ -131,7 +131,7 @@ func (a *Auth) Provision(ctx caddy.Context) (err error) {
 	moduleCount := 0
 	for _, m := range a.methods {
 		m.AdjustTraits(&a.traits)
-		if moduleMethod, ok := m.method.(*authenticate); ok {
+		if moduleMethod, ok := m.method.(*authenticate); ok { // a method that runs a module to check credentials
 			moduleMethod.moduleIndex = moduleCount
 			moduleCount++
 		}
@@ -158,6 +158,7 @@ func (a *Auth) isolateMethods(hasModule bool) {
 	for _, m := range a.methods {
 		switch method := m.method.(type) {
 		case *KeyAuth:
+			// This runs for each request, so it sees the final value of hasJWT.
 			method.isForOtherMethod = func(token string) bool {
 				// A module may accept any token. A JWT has at least two dots.
 				return hasModule || (hasJWT && strings.Count(token, ".") >= 2)
@@ -167,7 +168,9 @@ func (a *Auth) isolateMethods(hasModule bool) {
 			hasJWT = true
 			method.identityMethod.Label = cmp.Or(method.Issuer, m.field)
 
-			// Inline keys all have the same signer, so each one after the first is identified by its position.
+			// Signer keeps apart the users of different keys. Keys that are written in the options all have
+			// inlineSigner, so each method after the first such one gets its position, such as any[1].jwt, as its
+			// signer.
 			if method.identityMethod.Signer == inlineSigner && hasInlineKey {
 				method.identityMethod.Signer = m.field
 			}
@@ -259,7 +262,8 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 	errByStatus := map[int]error{}
 	for i, m := range a.methods {
 		logKeyOwner(r, failures[i])
-		// Only the challenges for the final status are sent, so each method sets its own on a separate writer.
+		// Only the challenges for the final status are sent, so each method sets its own on a writer that keeps only
+		// headers.
 		headerRecorder := request.DiscardWriter()
 		err := m.reject(headerRecorder, failures[i])
 		status := request.StatusOf(err)

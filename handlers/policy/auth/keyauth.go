@@ -108,9 +108,9 @@ type consumerApp interface {
 }
 
 // Provision implements [caddy.Provisioner]. It validates the options, and derives the challenge from the headers that
-// can carry a key.
+// can carry a key. The handler is either a step of a route or, if k.env.Site is set, a directive in a Caddyfile site.
 func (k *KeyAuth) Provision(ctx caddy.Context) error {
-	k.env.LogWarnings(ctx, k)
+	k.env.LogWarnings(ctx, k) // accepts a nil k.env, which a site's handler has
 	k.env = cmp.Or(k.env, policy.SiteEnv())
 	if !k.env.Site && k.Namespace != "" {
 		return errors.New("namespace is only for sites: a route uses the keys of its own namespace")
@@ -125,7 +125,7 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 	k.keyWatches = &sync.Pool{New: k.newWatch}
 
 	headersConfigured := len(k.KeyHeader) > 0
-	k.KeyHeader = k.keyHeaders()
+	k.KeyHeader = k.keyHeaders() // the configured names, or else the defaults
 	k.challenge = "ApiKey"
 	for i, name := range k.KeyHeader {
 		if !httpguts.ValidHeaderFieldName(name) {
@@ -154,7 +154,8 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 		}
 	}
 
-	// On a site, the handler gets the consumers from the app, and has its credentials redacted from logs.
+	// The rest is only for sites. Their handler must get the consumers from the app, and must itself have its key
+	// headers and parameters redacted from the logs.
 	if !k.env.Site {
 		return nil
 	}

@@ -84,8 +84,9 @@ func parseClaimSet(data []byte) (claims map[string]any, err error) {
 	return claims, err
 }
 
-// storeExtraClaims stores in s.UserInfo the claims that the ID token lacks. info is the UserInfo response, and
-// oldClaims are the claims of the session that this one renews. Both may be nil.
+// storeExtraClaims stores in s.UserInfo the claims that the ID token lacks, and adds the names of those in info to
+// s.Renewable. info is the response of the provider's UserInfo endpoint, and oldClaims are the claims of the session
+// that this one renews. Both may be nil.
 func (s *session) storeExtraClaims(info map[string]json.RawMessage, oldClaims map[string]any) error {
 	extra := map[string]any{}
 	for _, name := range loginClaims {

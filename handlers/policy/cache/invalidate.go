@@ -60,7 +60,8 @@ type invalidator struct {
 	responded bool
 }
 
-// BeforeHeader invalidates the request's URL, Location and Content-Location if the first final status is not an error.
+// BeforeHeader is called before each response header is sent. If the first final status is not an error, it removes the
+// entries for the request's URL, and for the URLs in Location and Content-Location, from all caches.
 func (inv *invalidator) BeforeHeader(status int) {
 	if inv.responded || status < http.StatusOK {
 		return
@@ -70,7 +71,8 @@ func (inv *invalidator) BeforeHeader(status int) {
 		return
 	}
 
-	// Entries are indexed by their URL after any rewrite, and by the client's path with anyQuery in place of its query.
+	// A target is a URL under which entries are indexed. An entry has its URL after any rewrite. If it was rewritten,
+	// it also has the path that the client sent, with the marker anyQuery in place of the query.
 	targets := []target{inv.slot.target, inv.slot.clientTarget(inv.slot.query), inv.slot.clientTarget(anyQuery)}
 	for _, name := range [...]string{"Location", "Content-Location"} {
 		if t, ok := inv.slot.resolveReference(inv.Header().Get(name)); ok {
@@ -88,8 +90,9 @@ func (inv *invalidator) BeforeHeader(status int) {
 	}
 }
 
-// resolveReference returns the target of a URI reference in a response, if it is on the request's host. The scheme may
-// differ, because an upstream behind TLS termination often does not know it.
+// resolveReference resolves a URI reference in a response, such as Location, against the URL that the client requested.
+// ok is false if the reference is empty, invalid or on another host. The scheme may differ, because an upstream behind
+// TLS termination often does not know it.
 func (s slot) resolveReference(reference string) (resolved target, ok bool) {
 	if reference == "" {
 		return resolved, false

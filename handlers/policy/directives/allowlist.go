@@ -81,12 +81,12 @@ func (a Allowlist) checkText(text string) (used []string, _ error) {
 		return nil, errors.New("there are no directives")
 	}
 
-	tokens, err := caddyfile.Tokenize([]byte(text), "use")
+	tokens, err := caddyfile.Tokenize([]byte(text), "use") // "use" is the file name for error messages
 	if err != nil {
 		return nil, err
 	}
 
-	holdsDirectives := []bool{true} // whether the lines of each open block are directives
+	holdsDirectives := []bool{true} // a stack: whether the lines of each open block are directives
 	var firstWord string            // the first word of the line
 	for i, token := range tokens {
 		startsLine := i == 0 || tokens[i-1].Line+tokens[i-1].NumLineBreaks() < token.Line
@@ -104,6 +104,7 @@ func (a Allowlist) checkText(text string) (used []string, _ error) {
 			// Only the block of a container, such as route, holds directives. Other blocks hold options.
 			holdsDirectives = append(holdsDirectives, slices.Contains(containerDirectives, firstWord))
 		case startsLine && (holdsDirectives[len(holdsDirectives)-1] || firstWord == "import"):
+			// An import is checked in any block, because it can appear among options too.
 			if err := a.checkDirective(firstWord); err != nil {
 				return nil, withLineNumber(text, token.Line, err)
 			}
