@@ -35,25 +35,25 @@ func Repeatable(r *http.Request, next caddyhttp.Handler) caddyhttp.Handler {
 
 // inheritFromClientRequest copies to r, a newly prepared request, what earlier handlers have recorded about the
 // client's request.
-func inheritFromClientRequest(r, client *http.Request) {
-	clientCtx := client.Context()
+func inheritFromClientRequest(r, clientRequest *http.Request) {
+	clientCtx := clientRequest.Context()
 	ctx := r.Context()
-	if sent, ok := clientCtx.Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok {
+	if original, ok := clientCtx.Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok {
 		// The request is changed in place, because the replacer has a pointer to it.
-		*r = *r.WithContext(context.WithValue(ctx, caddyhttp.OriginalRequestCtxKey, sent))
+		*r = *r.WithContext(context.WithValue(ctx, caddyhttp.OriginalRequestCtxKey, original))
 	}
 
 	if groups, ok := ctx.Value(routeGroupsKey).(map[string]struct{}); ok {
 		matched, _ := clientCtx.Value(routeGroupsKey).(map[string]struct{})
 		maps.Copy(groups, matched)
 	}
-	if source, ok := clientCtx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
-		ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Map(inheritedPlaceholders(source, clientCtx.Done()))
+	if clientReplacer, ok := clientCtx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
+		ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Map(inheritedPlaceholders(clientReplacer, clientCtx.Done()))
 	}
 
 	// The copy starts with the state of the client, but has its own result and its own attempts at upstreams.
 	state := StateOf(r)
-	*state = *StateOf(client)
+	*state = *StateOf(clientRequest)
 	state.Script = state.Script.Clone()
 	state.optional = state.optional.clone()
 	state.OnResult = nil

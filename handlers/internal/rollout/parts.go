@@ -61,12 +61,12 @@ func effectParts(effects []rehearsal.Effect) (writes, settings parts, _ error) {
 
 	writes = parts{}
 	settings = parts{}
-	for kind, all := range byKind {
-		data, err := json.Marshal(all)
+	for kind, ofKind := range byKind {
+		data, err := json.Marshal(ofKind)
 		if err != nil {
 			return nil, nil, err
 		}
-		if all[0].Setting {
+		if ofKind[0].Setting {
 			settings[kind] = string(data)
 		} else {
 			writes[kind] = string(data)

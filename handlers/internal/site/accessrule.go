@@ -46,11 +46,11 @@ func (s Stop) protectionOf(target Stop) Level {
 		return Open
 	}
 
-	own, isAlternative := s.blocksApartFrom(target)
+	ownBlocks, inOtherHandleBlock := s.blocksApartFrom(target)
 	switch s.Role {
 	case Login, Plugin:
 		// A login in another handle block does not apply to the target's requests.
-		if isAlternative {
+		if inOtherHandleBlock {
 			return Open
 		}
 		return AllowList
@@ -58,12 +58,12 @@ func (s Stop) protectionOf(target Stop) Level {
 	case Response:
 		// A response that depends on a header and does not reject the request, as to a CORS preflight, keeps no client
 		// out.
-		parts := clientPartsRead(own)
-		keepsOut := checksAddress(parts) || (parts != 0 && s.rejects())
+		clientParts := clientPartsRead(ownBlocks)
+		keepsOut := checksAddress(clientParts) || (clientParts != 0 && s.rejects())
 		if !keepsOut {
 			return Open
 		}
-		if slices.ContainsFunc(own, excludesClients) {
+		if slices.ContainsFunc(ownBlocks, excludesClients) {
 			return AllowList
 		}
 		return DenyList

@@ -24,37 +24,37 @@ const metadataPrefix = "/.well-known/oauth-protected-resource"
 
 // newProtectedResource validates the options resource and scopes of j, and returns the OAuth metadata that they
 // describe. It returns nil if j has no resource.
-func newProtectedResource(j *JWT) (*protectedResource, error) {
-	if j.Resource == "" && j.Scopes != nil {
+func newProtectedResource(options *JWT) (*protectedResource, error) {
+	if options.Resource == "" && options.Scopes != nil {
 		return nil, policy.OptionError(
 			"scopes", "needs resource, and is only advertised: to require a scope, write claims: { scope: read }",
 		)
 	}
-	if j.Resource == "" {
+	if options.Resource == "" {
 		return nil, nil
 	}
 
-	u, err := url.Parse(j.Resource)
+	u, err := url.Parse(options.Resource)
 	plainURL := err == nil && isWebURL(u) && u.User == nil
-	if !plainURL || strings.ContainsAny(j.Resource, "?#{*\"\\ ") {
+	if !plainURL || strings.ContainsAny(options.Resource, "?#{*\"\\ ") {
 		return nil, policy.OptionError(
 			"resource",
 			"must be the URL that clients use, without a query or fragment, such as https://api.example.com/mcp",
 		)
 	}
-	if j.Issuer == "" {
+	if options.Issuer == "" {
 		return nil, policy.OptionError("resource", "needs issuer, where clients get their tokens")
 	}
 
-	p := &protectedResource{Resource: j.Resource, Issuers: []string{j.Issuer}, Methods: []string{"header"}}
-	p.Scopes = strings.Fields(j.Claims["scope"] + " " + j.Claims["scp"])
-	if j.Scopes != nil {
-		p.Scopes = strings.Fields(strings.Join(j.Scopes, " "))
+	metadata := &protectedResource{Resource: options.Resource, Issuers: []string{options.Issuer}, Methods: []string{"header"}}
+	metadata.Scopes = strings.Fields(options.Claims["scope"] + " " + options.Claims["scp"])
+	if options.Scopes != nil {
+		metadata.Scopes = strings.Fields(strings.Join(options.Scopes, " "))
 	}
 
-	p.path = strings.TrimSuffix(metadataPrefix+u.Path, "/")
-	p.url = strings.TrimSuffix(u.Scheme+"://"+u.Host+metadataPrefix+u.EscapedPath(), "/")
-	return p, nil
+	metadata.path = strings.TrimSuffix(metadataPrefix+u.Path, "/")
+	metadata.url = strings.TrimSuffix(u.Scheme+"://"+u.Host+metadataPrefix+u.EscapedPath(), "/")
+	return metadata, nil
 }
 
 // isMetadataRequest reports whether r asks for the metadata. p may be nil.

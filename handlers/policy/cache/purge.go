@@ -56,25 +56,25 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, key cacheKey)
 		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf("%s may not purge the cache", addr))
 	}
 
-	p := &purge{Cache: c.optionsHash, Namespace: key.namespace, Tags: tagsOf(r.Header)}
-	if len(p.Tags) == 0 {
-		p.Host = key.host
-		p.Path = key.path
-		p.ClientPath = key.clientPath
+	order := &purge{Cache: c.optionsHash, Namespace: key.namespace, Tags: tagsOf(r.Header)}
+	if len(order.Tags) == 0 {
+		order.Host = key.host
+		order.Path = key.path
+		order.ClientPath = key.clientPath
 	}
 
 	stores := []*cacheStore{c.store}
 	if request.StateOf(r).Canary != nil { // its route may have a cache with other options
-		p.Cache = ""
+		order.Cache = ""
 		stores = c.stores.all()
 	}
 	purged := 0
 	for _, store := range stores {
-		purged += store.purge(p.matches)
+		purged += store.purge(order.matches)
 	}
 
 	if c.env.Broadcast != nil {
-		data, err := json.Marshal(p)
+		data, err := json.Marshal(order)
 		if err != nil {
 			return err
 		}
