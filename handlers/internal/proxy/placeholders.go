@@ -40,17 +40,19 @@ func (p *proxyPlaceholders) Placeholder(key string) (any, bool) {
 		return strings.Join(values, ","), ok
 	}
 
+	hasResponse := p.status != 0
+	hasEnded := p.took != 0
 	switch key {
 	case "status_code":
-		return p.status, p.status != 0
+		return p.status, hasResponse
 	case "status_text":
-		return p.reason, p.status != 0
+		return p.reason, hasResponse
 	case "retries":
-		return p.exchange.Progress().Retries, p.took != 0
+		return p.exchange.Progress().Retries, hasEnded
 	case "duration":
-		return p.took, p.took != 0
+		return p.took, hasEnded
 	case "duration_ms":
-		return p.took.Seconds() * 1e3, p.took != 0
+		return p.took.Seconds() * 1e3, hasEnded
 	}
 	return nil, false
 }
@@ -64,6 +66,8 @@ func (p *proxyPlaceholders) upstreamPlaceholder(key string) (any, bool) {
 	}
 
 	port := strconv.Itoa(int(address.StartPort))
+	hasResponse := p.status != 0
+	isBodyCopied := p.untilCopied != 0
 	switch key {
 	case "address":
 		return caddy.JoinNetworkAddress(address.Network, address.Host, port), true
@@ -80,13 +84,13 @@ func (p *proxyPlaceholders) upstreamPlaceholder(key string) (any, bool) {
 	case "fails":
 		return attempt.Fails, true
 	case "latency":
-		return p.latency, p.status != 0
+		return p.latency, hasResponse
 	case "latency_ms":
-		return p.latency.Seconds() * 1e3, p.status != 0
+		return p.latency.Seconds() * 1e3, hasResponse
 	case "duration":
-		return p.untilCopied, p.untilCopied != 0
+		return p.untilCopied, isBodyCopied
 	case "duration_ms":
-		return p.untilCopied.Seconds() * 1e3, p.untilCopied != 0
+		return p.untilCopied.Seconds() * 1e3, isBodyCopied
 	}
 	return nil, false
 }

@@ -43,7 +43,8 @@ func withoutModuleHeaders(logged caddyhttp.LoggableHTTPRequest) caddyhttp.Loggab
 
 	var cleaned http.Header
 	for name := range r.Header {
-		if !scripted && (state == nil || !state.IsModuleHeader(name)) {
+		fromModule := scripted || (state != nil && state.IsModuleHeader(name))
+		if !fromModule {
 			continue
 		}
 		if cleaned == nil {

@@ -98,7 +98,8 @@ func (s Stop) Name() string {
 		name = "the plugin " + name
 	}
 
-	for _, set := range s.blocks[len(s.blocks)-1].route.MatcherSets {
+	innermost := s.blocks[len(s.blocks)-1]
+	for _, set := range innermost.route.MatcherSets {
 		for _, matcher := range set {
 			if paths, ok := matcher.(*caddyhttp.MatchPath); ok {
 				return name + " " + strings.Join(*paths, " ")

@@ -46,7 +46,7 @@ func (f *fetch) newEntry(now time.Time) *entry {
 	}
 
 	// The error may be about the range or the condition, and so not apply to other requests.
-	if f.status >= 400 && (f.requestHeader["Range"] != nil || isConditional(f.requestHeader)) {
+	if f.status >= http.StatusBadRequest && (f.requestHeader["Range"] != nil || isConditional(f.requestHeader)) {
 		return nil
 	}
 	if length, err := strconv.ParseInt(f.header.Get("Content-Length"), 10, 64); err == nil &&

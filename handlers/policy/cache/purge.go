@@ -64,7 +64,8 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, key cacheKey)
 	}
 
 	stores := []*cacheStore{c.store}
-	if request.StateOf(r).Canary != nil { // its route may have a cache with other options
+	// The canary's version of the route may have a cache with other options, so purge all caches while a canary runs.
+	if request.StateOf(r).Canary != nil {
 		order.Cache = ""
 		stores = c.stores.all()
 	}
