@@ -24,10 +24,11 @@ func (e malformedQueryError) Error() string {
 // Is makes steps and routes treat the parameter like any other value that the request lacks.
 func (malformedQueryError) Is(target error) bool { return target == ErrUnset }
 
-// dropMalformedPairs returns a raw query without its malformed pairs. It fails if an upstream may read such a pair as
-// one of the named parameters, for example because it also splits at semicolons.
+// dropMalformedPairs returns a raw query without its malformed pairs, which have a semicolon or an invalid escape. It
+// fails if an upstream may read such a pair as one of the named parameters, for example because that upstream also
+// splits at semicolons. names must not be empty.
 func dropMalformedPairs(raw string, names []string) (string, error) {
-	// The whole query cannot be parsed, so any of the names will do for the error.
+	// With too many pairs, package url parses none of them. That affects all parameters, so the error names the first.
 	if strings.Count(raw, "&") >= maxQueryPairs-1 {
 		return "", malformedQueryError{names[0]}
 	}
@@ -73,7 +74,7 @@ func (m queryMatcher) MatchWithError(r *http.Request) (bool, error) {
 	}
 
 	if query != r.URL.RawQuery {
-		r = r.WithContext(r.Context())
+		r = r.WithContext(r.Context()) // a shallow copy
 		r.URL = &url.URL{RawQuery: query}
 	}
 	return m.MatchQuery.MatchWithError(r)

@@ -47,8 +47,8 @@ var conditionalPlaceholders = regexp.MustCompile(
 	`^http\.(auth|dgate|error|matchers|regexp|reverse_proxy|vars|request\.(tls|cookie|local))\.`,
 )
 
-// UnsetPlaceholders returns the full names of the placeholders in reads that no request sets. It leaves out the
-// parameters of routes.
+// UnsetPlaceholders returns the full names of the placeholders in reads that no request has, such as misspelled ones.
+// It skips route parameters, the time, and the placeholders that only some requests have.
 func UnsetPlaceholders(reads policyinfo.Reads) (unset []string) {
 	for _, name := range reads.Placeholders {
 		_, isParam := policyinfo.ParamName(name)
@@ -65,6 +65,7 @@ func UnsetPlaceholders(reads policyinfo.Reads) (unset []string) {
 			RemoteAddr: "192.0.2.1:1",
 			Body:       http.NoBody,
 		}
+		// PrepareRequest registers the request's placeholders with repl.
 		caddyhttp.PrepareRequest(
 			sample.WithContext(context.WithValue(context.Background(), http.LocalAddrContextKey, new(net.TCPAddr))),
 			repl, request.DiscardWriter(), new(caddyhttp.Server),

@@ -57,7 +57,7 @@ func (p *proxyPlaceholders) Placeholder(key string) (any, bool) {
 	return nil, false
 }
 
-// upstreamPlaceholder returns the value of {http.reverse_proxy.upstream.<key>}.
+// upstreamPlaceholder returns the value of {http.reverse_proxy.upstream.<key>}, and whether that value is known yet.
 func (p *proxyPlaceholders) upstreamPlaceholder(key string) (any, bool) {
 	attempt := p.exchange.Progress()
 	address, err := caddy.ParseNetworkAddress(attempt.Address)
@@ -72,7 +72,7 @@ func (p *proxyPlaceholders) upstreamPlaceholder(key string) (any, bool) {
 	case "address":
 		return caddy.JoinNetworkAddress(address.Network, address.Host, port), true
 	case "hostport":
-		return address.JoinHostPort(0), true
+		return address.JoinHostPort(0), true // 0 selects the first port of a range
 	case "host":
 		return address.Host, true
 	case "port":

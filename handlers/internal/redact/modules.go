@@ -54,7 +54,7 @@ func withoutModuleHeaders(logged caddyhttp.LoggableHTTPRequest) caddyhttp.Loggab
 	}
 
 	if cleaned != nil {
-		logged.Request = r.WithContext(r.Context())
+		logged.Request = r.WithContext(r.Context()) // a shallow copy
 		logged.Header = cleaned
 	}
 	return logged

@@ -39,7 +39,7 @@ func inheritFromClientRequest(r, clientRequest *http.Request) {
 	clientCtx := clientRequest.Context()
 	ctx := r.Context()
 	if original, ok := clientCtx.Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok {
-		// The request is changed in place, because the replacer has a pointer to it.
+		// Overwrite *r rather than make a new request, because Caddy's replacer holds a pointer to r.
 		*r = *r.WithContext(context.WithValue(ctx, caddyhttp.OriginalRequestCtxKey, original))
 	}
 
@@ -51,7 +51,8 @@ func inheritFromClientRequest(r, clientRequest *http.Request) {
 		ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Map(inheritedPlaceholders(clientReplacer, clientCtx.Done()))
 	}
 
-	// The copy starts with the state of the client, but has its own result and its own attempts at upstreams.
+	// r starts with a copy of the client request's state, but without what belongs to the client request's attempts at
+	// upstreams: their callback, proxy placeholders, outcome and status.
 	state := StateOf(r)
 	*state = *StateOf(clientRequest)
 	state.Script = state.Script.Clone()

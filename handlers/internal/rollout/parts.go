@@ -51,7 +51,8 @@ func bodyDigest(r *http.Request) string {
 	return string(digest.Sum(nil))
 }
 
-// effectParts returns one part, in JSON, for each kind of effect, separately for writes and for settings.
+// effectParts groups the side effects of a replay by kind, and returns one part for each kind, as JSON. settings has
+// the effects that show neither to clients nor in stored data, and writes has all others. It sorts effects in place.
 func effectParts(effects []rehearsal.Effect) (writes, settings parts, _ error) {
 	slices.SortStableFunc(effects, func(a, b rehearsal.Effect) int { return cmp.Compare(a.Target, b.Target) })
 	byKind := map[string][]rehearsal.Effect{}
@@ -66,7 +67,7 @@ func effectParts(effects []rehearsal.Effect) (writes, settings parts, _ error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		if ofKind[0].Setting {
+		if ofKind[0].Setting { // effects of one kind are either all settings or all writes
 			settings[kind] = string(data)
 		} else {
 			writes[kind] = string(data)
@@ -127,20 +128,21 @@ func (w *responseRecorder) parts() parts {
 		p["response header "+name] = strings.Join(values, "\n")
 	}
 
+	// A trailer is either marked with a prefix, or announced in the Trailer header.
 	for name, values := range w.Header() {
 		trailer, hasPrefix := strings.CutPrefix(name, http.TrailerPrefix)
 		if hasPrefix || httpguts.HeaderValuesContainsToken(w.Sent["Trailer"], name) {
 			p["response trailer "+trailer] = strings.Join(values, "\n")
 		}
 	}
-	if names := w.Sent["Trailer"]; names != nil { // the proxy lists them in random order
+	if names := w.Sent["Trailer"]; names != nil { // sort the names, because the proxy lists them in random order
 		p["response header Trailer"] = strings.Join(
 			slices.Sorted(strings.SplitSeq(strings.Join(names, ", "), ", ")), ", ",
 		)
 	}
 
 	if w.Size > 0 {
-		delete(p, "response header Content-Length") // it follows from the body
+		delete(p, "response header Content-Length") // redundant, because the body is compared
 	}
 	return p
 }

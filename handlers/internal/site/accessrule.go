@@ -40,7 +40,8 @@ func AccessTo(stops []Stop) Access {
 	return strictest
 }
 
-// protectionOf returns how well a stop protects a later one.
+// protectionOf returns how strictly the handler at s restricts the requests that go on to target. A stop is a handler
+// that a request meets on its way through a site.
 func (s Stop) protectionOf(target Stop) Level {
 	if !s.Reached {
 		return Open
@@ -56,7 +57,8 @@ func (s Stop) protectionOf(target Stop) Level {
 		return AllowList
 
 	case Response:
-		// A response that depends on a header and does not reject the request, as to a CORS preflight, keeps no client
+		// A response keeps clients out if its matchers check the client's address, or if they check something else
+		// about the client and the response is a rejection. A reply to a CORS preflight, for example, keeps no client
 		// out.
 		clientParts := clientPartsRead(ownBlocks)
 		keepsOut := checksAddress(clientParts) || (clientParts != 0 && s.rejects())

@@ -26,7 +26,8 @@ const (
 
 const caddyPackages = "github.com/caddyserver/caddy/v2/"
 
-// roleOf classifies a handler. A reverse proxy that can pass a request on is forward_auth.
+// roleOf classifies a handler. A reverse proxy that may pass a request on to the next handler is a forward_auth, and so
+// counts as a login.
 func (t tree) roleOf(handler caddyhttp.MiddlewareHandler) Role {
 	switch h := handler.(type) {
 	case *reverseproxy.Handler:

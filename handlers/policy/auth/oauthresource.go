@@ -22,8 +22,8 @@ type protectedResource struct {
 
 const metadataPrefix = "/.well-known/oauth-protected-resource"
 
-// newProtectedResource validates the options resource and scopes of j, and returns the OAuth metadata that they
-// describe. It returns nil if j has no resource.
+// newProtectedResource validates the options resource and scopes of a jwt policy, and returns the OAuth metadata that
+// they describe. It returns nil if the option resource is not set.
 func newProtectedResource(options *JWT) (*protectedResource, error) {
 	if options.Resource == "" && options.Scopes != nil {
 		return nil, policy.OptionError(
@@ -47,6 +47,7 @@ func newProtectedResource(options *JWT) (*protectedResource, error) {
 	}
 
 	metadata := &protectedResource{Resource: options.Resource, Issuers: []string{options.Issuer}, Methods: []string{"header"}}
+	// Advertise the scopes that the option claims requires, unless the option scopes lists others.
 	metadata.Scopes = strings.Fields(options.Claims["scope"] + " " + options.Claims["scp"])
 	if options.Scopes != nil {
 		metadata.Scopes = strings.Fields(strings.Join(options.Scopes, " "))

@@ -37,15 +37,15 @@ func (f *fetch) isClientSpecific() bool {
 	return passedGuard || enteredCanary || request.IdentityOf(f.r).Subject != f.subject
 }
 
-// newEntry returns an entry for the response, or nil if it cannot be stored. It checks what has happened to this
-// request, and leaves the rules of HTTP to [Cache.newEntry].
+// newEntry returns a cache entry for the response, or nil if the response must not be stored. It checks what has
+// happened to this particular request, and leaves the caching rules of HTTP to [Cache.newEntry].
 func (f *fetch) newEntry(now time.Time) *entry {
 	hadBody := f.requestBody != nil && f.requestBody.hasContent.Load()
 	if f.r.Method != http.MethodGet || f.isClientSpecific() || hadBody {
 		return nil
 	}
 
-	// The error may be about the range or the condition, and so not apply to other requests.
+	// An error response to a range or conditional request may not apply to other requests.
 	if f.status >= http.StatusBadRequest && (f.requestHeader["Range"] != nil || isConditional(f.requestHeader)) {
 		return nil
 	}
@@ -64,7 +64,8 @@ func (f *fetch) newEntry(now time.Time) *entry {
 	}
 
 	e.fetchTime = now.Sub(f.requestTime)
-	// Without a route in the key, the cache is in a site, and the gateway's routes may be behind it.
+	// A key without a route means that the cache is a directive of a site, and may be in front of the gateway. The
+	// entry then gets the flag that is set when the gateway's routes change.
 	if f.key.route == "" {
 		e.routesChanged = f.state.Outdated
 	}
