@@ -46,10 +46,10 @@ func checksum(content []byte) string {
 // readPreviousImport reads the files that the last import has written to --dir, if any. It fails if they must not be
 // replaced: if they were not generated, were generated with an argument that is now missing, or have been edited.
 func (im *importer) readPreviousImport(source string) (*generatedDir, error) {
-	g := &generatedDir{arguments: im.recordedArguments(source), previousFiles: map[string][]byte{}}
+	generated := &generatedDir{arguments: im.recordedArguments(source), previousFiles: map[string][]byte{}}
 	target := filepath.Join(im.dir, kong.ResourceFile)
 	if _, err := os.Stat(target); errors.Is(err, fs.ErrNotExist) {
-		return g, nil
+		return generated, nil
 	}
 
 	text, err := im.session.ReadFile(target, manifest.MaxExport)
@@ -67,7 +67,7 @@ func (im *importer) readPreviousImport(source string) (*generatedDir, error) {
 
 	// header[0] is the whole header, and header[1] the arguments that it records.
 	for argument := range strings.FieldsSeq(string(header[1])) {
-		if !slices.Contains(g.arguments, argument) {
+		if !slices.Contains(generated.arguments, argument) {
 			return nil, refuse(target, "was generated with "+display.SafeLine(argument)+", which this command lacks")
 		}
 	}
@@ -91,9 +91,9 @@ func (im *importer) readPreviousImport(source string) (*generatedDir, error) {
 		if checksum(content) != sum {
 			return nil, refuse(file, "was edited")
 		}
-		g.previousFiles[name] = content
+		generated.previousFiles[name] = content
 	}
-	return g, nil
+	return generated, nil
 }
 
 // recordedArguments returns the arguments without which an import would write another API, or drop its authentication.
@@ -113,7 +113,7 @@ func (im *importer) recordedArguments(source string) []string {
 
 // writeGenerated writes the files, which hold count resources, to --dir. The last file must be the resource file, which
 // gets the header.
-func (im *importer) writeGenerated(g *generatedDir, files []kong.File, count int) error {
+func (im *importer) writeGenerated(generated *generatedDir, files []kong.File, resourceCount int) error {
 	if err := im.checkStrict(); err != nil {
 		return err
 	}
@@ -121,11 +121,11 @@ func (im *importer) writeGenerated(g *generatedDir, files []kong.File, count int
 	s := im.session
 	target := filepath.Join(im.dir, kong.ResourceFile)
 	if im.dryRun {
-		fmt.Fprintf(s.Stderr, "would write %d resources to %s\n", count, target)
+		fmt.Fprintf(s.Stderr, "would write %d resources to %s\n", resourceCount, target)
 		return nil
 	}
 
-	header := fmt.Appendf(nil, commandComment, strings.Join(g.arguments, " "))
+	header := fmt.Appendf(nil, commandComment, strings.Join(generated.arguments, " "))
 	for _, f := range files {
 		// Files with secrets get no checksum.
 		if path.Dir(f.Name) != "secrets" {
@@ -133,13 +133,13 @@ func (im *importer) writeGenerated(g *generatedDir, files []kong.File, count int
 		}
 	}
 
-	last := &files[len(files)-1]
-	last.Content = append(header, last.Content...)
-	if err := g.replaceFiles(im.dir, files); err != nil {
+	resourceFile := &files[len(files)-1]
+	resourceFile.Content = append(header, resourceFile.Content...)
+	if err := generated.replaceFiles(im.dir, files); err != nil {
 		return err
 	}
 
-	fmt.Fprintf(s.Stderr, "wrote %d resources to %s\n", count, target)
+	fmt.Fprintf(s.Stderr, "wrote %d resources to %s\n", resourceCount, target)
 	if name := s.Flags.Namespace; name != "" && name != resource.DefaultNamespace {
 		fmt.Fprintf(
 			s.Stderr, "note: apply it with -n %[1]s; if that namespace is new, first run: "+

@@ -24,8 +24,8 @@ const (
 // If deleteFirst is true, deletions other than those of documents come first.
 func (p *Plan) splitIntoBatches(limits divide.Limits, indexes []int, deleteFirst bool) ([]divide.Batch, error) {
 	ops := make([]divide.Op, len(indexes))
-	for i, n := range indexes {
-		op := p.Ops[n]
+	for i, opIndex := range indexes {
+		op := p.Ops[opIndex]
 		ops[i] = divide.Op{Put: op.Put, Delete: op.Delete}
 		if op.Put == nil {
 			ops[i].First = deleteFirst && op.Delete.Kind != "document"
@@ -33,7 +33,7 @@ func (p *Plan) splitIntoBatches(limits divide.Limits, indexes []int, deleteFirst
 		}
 		// A put displaces the stored resources that conflict with it, such as the same route under its former name.
 		// Their deletion must be in the same batch.
-		for _, name := range p.Effects.Each[n].Displaces {
+		for _, name := range p.Effects.Each[opIndex].Displaces {
 			key := op.Put.Key()
 			key.Name = name
 			ops[i].Displaces = append(ops[i].Displaces, key)
@@ -91,16 +91,16 @@ func (p *Plan) FetchEffects(ctx context.Context, client *adminclient.Client) err
 		}
 	}
 
-	acrossParts, err := p.warningsAcrossParts(ctx, client)
+	crossPartWarnings, err := p.warningsAcrossParts(ctx, client)
 	if err != nil {
 		return err
 	}
-	ofOmitted, err := p.warningsOfOmitted(ctx, client, changed)
+	omittedOpWarnings, err := p.warningsOfOmitted(ctx, client, changed)
 	if err != nil {
 		return err
 	}
 
-	p.Effects.Warnings = slices.Concat(p.Effects.Warnings, acrossParts, ofOmitted).Unique()
+	p.Effects.Warnings = slices.Concat(p.Effects.Warnings, crossPartWarnings, omittedOpWarnings).Unique()
 	p.Effects.JSON, err = json.Marshal(
 		adminapi.Applied{Index: p.Effects.Index, Results: p.Effects.Each, ReadOnly: p.Effects.ReadOnly},
 	)
@@ -140,11 +140,11 @@ func (p *Plan) findChangedOps(ctx context.Context, client *adminclient.Client, b
 	}
 
 	var changed []int
-	for n, effect := range p.Effects.Each {
+	for opIndex, effect := range p.Effects.Each {
 		if effect.Action == adminapi.Unchanged {
-			p.omitted = append(p.omitted, n)
+			p.omitted = append(p.omitted, opIndex)
 		} else {
-			changed = append(changed, n)
+			changed = append(changed, opIndex)
 		}
 	}
 	return changed, nil
@@ -160,11 +160,11 @@ func (p *Plan) warningsOfOmitted(
 	}
 
 	// Half of a transaction is for the change, and half for a batch of unchanged resources.
-	halves, err := p.splitIntoBatches(p.limits.Half(), changed, usualOrder)
+	changedBatches, err := p.splitIntoBatches(p.limits.Half(), changed, usualOrder)
 	if err != nil {
 		return nil, err
 	}
-	if len(halves) > 1 { // the change does not fit in its half, so the batches are planned without it
+	if len(changedBatches) > 1 { // the change does not fit in its half, so the batches are planned without it
 		changed = nil
 	}
 
@@ -212,8 +212,8 @@ func (p *Plan) checkVersions(ctx context.Context, client *adminclient.Client, in
 		if err != nil {
 			return err
 		}
-		for i, n := range batch.Ops {
-			if e := current.Each[i]; e.Version != p.Effects.Each[n].Version {
+		for i, opIndex := range batch.Ops {
+			if e := current.Each[i]; e.Version != p.Effects.Each[opIndex].Version {
 				return p.ExplainApplyError(resource.Errorf(
 					resource.PreconditionFailed, "%s has version %d", FormatName(e.Kind, e.Key), e.Version,
 				))
@@ -262,17 +262,17 @@ func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 	partsWithRouting := map[int]bool{}
 	onlyAdds := true // a new route opens the same requests whichever other routes are added
 	for i, part := range p.Parts {
-		for _, n := range part {
-			effect := p.Effects.Each[n]
+		for _, opIndex := range part {
+			effect := p.Effects.Each[opIndex]
 			kind, ok := resource.KindByName(effect.Kind)
 			// A namespace can be deleted only with its consumers and collections, and has no routes by then.
-			if !ok || effect.Action == adminapi.Unchanged || p.Ops[n].Delete.Kind == "namespace" {
+			if !ok || effect.Action == adminapi.Unchanged || p.Ops[opIndex].Delete.Kind == "namespace" {
 				continue
 			}
 
 			// Routed kinds are those from which the gateway builds its routing table.
 			if kind.Routed || kind.Name == "secret" { // policies need their secrets
-				routingOps = append(routingOps, n)
+				routingOps = append(routingOps, opIndex)
 			}
 			if kind.Routed {
 				partsWithRouting[i] = true

@@ -366,21 +366,21 @@ func findingLines(r *candidate.Report) string {
 		fmt.Fprintf(&upstreamLines, "%d differ only in the upstream request or a setting\n", r.ChangedUpstream)
 	}
 
-	for _, f := range r.Findings {
+	for _, finding := range r.Findings {
 		section := &responseLines
-		if f.Impact == candidate.ImpactUpstream {
+		if finding.Impact == candidate.ImpactUpstream {
 			section = &upstreamLines
 		}
 
-		fmt.Fprintf(section, "%7d  %s\n", f.Count, display.SafeLine(f.Text))
-		for _, e := range f.Examples {
+		fmt.Fprintf(section, "%7d  %s\n", finding.Count, display.SafeLine(finding.Text))
+		for _, example := range finding.Examples {
 			fmt.Fprintf(
 				section,
 				"         %s\n",
-				display.SafeLine(strings.TrimSuffix(e.Method+" "+e.URL+": "+e.Detail, ": ")),
+				display.SafeLine(strings.TrimSuffix(example.Method+" "+example.URL+": "+example.Detail, ": ")),
 			)
-			if e.Body != (candidate.BodyDiff{}) {
-				fmt.Fprintf(section, "           - %s\n           + %s\n", bodyLine(e.Body.Old), bodyLine(e.Body.New))
+			if example.Body != (candidate.BodyDiff{}) {
+				fmt.Fprintf(section, "           - %s\n           + %s\n", bodyLine(example.Body.Old), bodyLine(example.Body.New))
 			}
 		}
 	}
