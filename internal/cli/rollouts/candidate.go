@@ -230,7 +230,8 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 			r.Unanswered.Live,
 		)
 	}
-	text += latencyLine(r) + emptyStageWarnings(r, 0) // 0: all stages
+	const anyShare = 0
+	text += latencyLine(r) + emptyStageWarnings(r, anyShare)
 
 	if r.Schedule == nil || r.State != candidate.Running {
 		return text
