@@ -243,7 +243,7 @@ Only local or authenticated requests may read it.
 
 				// With -o, the whole response is printed, and otherwise the bare token.
 				if cmd.Flags().Changed("output") {
-					return s.Print(nil, data)
+					return s.Print(nil, data) // nil: the data is not a resource
 				}
 
 				var body struct {

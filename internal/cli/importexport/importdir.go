@@ -111,8 +111,8 @@ func (im *importer) recordedArguments(source string) []string {
 	return arguments
 }
 
-// writeGenerated writes the files, which hold count resources, to --dir. The last file must be the resource file, which
-// gets the header.
+// writeGenerated writes the files, which hold resourceCount resources, to --dir. The last file must be the resource
+// file, which gets the header.
 func (im *importer) writeGenerated(generated *generatedDir, files []kong.File, resourceCount int) error {
 	if err := im.checkStrict(); err != nil {
 		return err

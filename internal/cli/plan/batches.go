@@ -150,8 +150,9 @@ func (p *Plan) findChangedOps(ctx context.Context, client *adminclient.Client, b
 	return changed, nil
 }
 
-// warningsOfOmitted returns the warnings that the unchanged resources would get in smaller files. If there is room,
-// each batch is planned together with the change, which may remove the cause of a warning.
+// warningsOfOmitted returns the warnings about the unchanged operations in p.omitted, which they would have got if the
+// files had fit in one transaction. changed has the indexes of the other operations. If there is room, each batch of
+// unchanged operations is planned together with those, because a change may remove the cause of a warning.
 func (p *Plan) warningsOfOmitted(
 	ctx context.Context, client *adminclient.Client, changed []int,
 ) (warnings lint.Findings, _ error) {
@@ -159,12 +160,12 @@ func (p *Plan) warningsOfOmitted(
 		return nil, nil
 	}
 
-	// Half of a transaction is for the change, and half for a batch of unchanged resources.
+	// Half of a transaction is for the changed operations, and half for a batch of unchanged ones.
 	changedBatches, err := p.splitIntoBatches(p.limits.Half(), changed, usualOrder)
 	if err != nil {
 		return nil, err
 	}
-	if len(changedBatches) > 1 { // the change does not fit in its half, so the batches are planned without it
+	if len(changedBatches) > 1 { // the changes do not fit in their half, so plan without them
 		changed = nil
 	}
 
@@ -265,12 +266,12 @@ func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 		for _, opIndex := range part {
 			effect := p.Effects.Each[opIndex]
 			kind, ok := resource.KindByName(effect.Kind)
-			// A namespace can be deleted only with its consumers and collections, and has no routes by then.
+			// Skip the deletion of a namespace: it can be planned only together with its consumers and collections, and
+			// the namespace has no routes by then.
 			if !ok || effect.Action == adminapi.Unchanged || p.Ops[opIndex].Delete.Kind == "namespace" {
 				continue
 			}
 
-			// Routed kinds are those from which the gateway builds its routing table.
 			if kind.Routed || kind.Name == "secret" { // policies need their secrets
 				routingOps = append(routingOps, opIndex)
 			}

@@ -36,7 +36,7 @@ func (s *commands) candidateCommand() *cobra.Command {
 several, select one with -n; -n '*' selects the one that covers all namespaces.`,
 	}
 
-	// RequestCommand supplies the name, help and argument checks of each subcommand. Its RunE is then replaced.
+	// NewRequestCommand supplies the name, help and argument checks of each subcommand. Its RunE is then replaced.
 	status := s.RequestCommand(
 		"status", "Show how the candidate affects requests on all nodes", http.MethodGet, "candidate",
 	)
@@ -97,8 +97,9 @@ func (s *commands) candidateCall(method string, path ...string) adminclient.Call
 	return call
 }
 
-// checkRunningCanaries is for files that match the stored resources. It warns if a running canary would still change
-// one of their resources, as happens after the canary's commit was reverted. With failIfFound, that is an error.
+// checkRunningCanaries runs when the files match the stored resources. It warns if a running canary would still change
+// one of their resources, as happens after the canary's commit was reverted. With failIfFound, that is an error. prune
+// is the flag --prune.
 func (s *commands) checkRunningCanaries(
 	ctx context.Context,
 	client *adminclient.Client,
@@ -355,7 +356,8 @@ func (s *commands) rehearsalLines(r *candidate.Report) string {
 }
 
 // findingLines lists the differences that a rehearsal has found, with examples: first those that clients would notice,
-// then those that are only in upstream requests or settings. An older server does not tell them apart.
+// then those that are only in upstream requests or settings. An older server does not tell the two apart, so all its
+// findings go in the first section.
 func findingLines(r *candidate.Report) string {
 	var responseLines, upstreamLines strings.Builder
 	if r.Impact == candidate.ImpactResponse {
