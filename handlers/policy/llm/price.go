@@ -50,12 +50,12 @@ func parsePrice(field string, data json.RawMessage) (*price, error) {
 		{hourWritePrice, cacheWritePrice},
 	} {
 		value := members[kind.name]
-		n, valid := parseAmount(value, maxPrice)
+		amount, valid := parseAmount(value, maxPrice)
 		switch {
 		case value == nil:
 			p.perMillion[kind.name] = p.perMillion[kind.fallback]
 		case valid:
-			p.perMillion[kind.name] = n
+			p.perMillion[kind.name] = amount
 		default:
 			return nil, policy.OptionError(field+"."+kind.name, "must be a number from 0 to %d", maxPrice)
 		}

@@ -66,16 +66,16 @@ func wasRejectedBeforeLLM(state *request.State) bool {
 // reserves tokens against it after the last step, and [request.State.Charge] charges it. A budget of a service does not
 // apply to a request that another service serves.
 func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	where, cl, rule := l.placeClientAndRule(r)
+	where, requester, rule := l.placeClientAndRule(r)
 	state := request.StateOf(r)
 	if !state.ServedBy(where.service()) {
 		return next.ServeHTTP(w, r)
 	}
 
-	claim, _ := l.newClaim(where, cl, rule)
+	claim, _ := l.newClaim(where, requester, rule)
 	claim.Mode = ratelimit.Below
 	chain := state.Chain
-	index := int(state.Index)
+	stepIndex := int(state.Index)
 	header := w.Header()
 	decision := rehearsal.Decide(r.Context(), l.env.Limiter, &claim)
 	itemIndex := len(header["Ratelimit"]) // where this limit's item will be in the header
@@ -97,7 +97,7 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 
 		state.Limited = true
 		if chain != nil {
-			state.EnterStep(chain, index) // attribute the rejection to this step
+			state.EnterStep(chain, stepIndex) // attribute the rejection to this step
 		}
 		return policy.Reject(http.StatusTooManyRequests, "the %s in %s %s", rule.budgetText, l.describeWindow(), reason)
 	}
@@ -110,7 +110,7 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 		// A service's budget that is used up need not reject yet, because a later llm may choose another service. If it
 		// does not, its reservation fails.
 		mayAvoidBudget := where.service() != "" &&
-			(usesNoTokens || slices.ContainsFunc(chain.Source.Steps[index:], isUnconditionalLLM))
+			(usesNoTokens || slices.ContainsFunc(chain.Source.Steps[stepIndex:], isUnconditionalLLM))
 		if !mayAvoidBudget {
 			return reject(decision)
 		}

@@ -23,55 +23,55 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 
 	ctx := r.Context()
 	state := request.StateOf(r)
-	where, cl, rule := l.placeClientAndRule(r)
-	claim, key := l.newClaim(where, cl, rule)
+	where, requester, rule := l.placeClientAndRule(r)
+	claim, counterKey := l.newClaim(where, requester, rule)
 
-	var d ratelimit.Decision
-	if state.Counted.Has(key) { // an earlier step has the same counter
-		d = l.decideAlreadyCounted(r, &claim, where, cl)
+	var decision ratelimit.Decision
+	if state.Counted.Has(counterKey) { // an earlier step has the same counter
+		decision = l.decideAlreadyCounted(r, &claim, where, requester)
 	} else {
-		if claim.Key != key {
+		if claim.Key != counterKey {
 			// During an upgrade, the limit counts under its step's position, as older nodes do. Record that position,
 			// because RecordPositions may not have seen this routing table.
 			l.env.Limiter.AddPosition(l.keyByClientID(where, client{}), where.step, time.Duration(l.Window))
 		}
-		d = rehearsal.Decide(ctx, l.env.Limiter, &claim)
+		decision = rehearsal.Decide(ctx, l.env.Limiter, &claim)
 	}
 
 	header := w.Header()
 	itemIndex := len(header["Ratelimit"]) // where this limit's item will be in the header
-	remainingItem := l.addHeaders(header, rule, d)
-	state.Limited = !d.Pass
+	remainingItem := l.addHeaders(header, rule, decision)
+	state.Limited = !decision.Pass
 	if state.Limited {
 		return policy.Reject(
-			http.StatusTooManyRequests, "%s has reached the limit of %d requests in %s", cl.kind, rule.Limit(),
+			http.StatusTooManyRequests, "%s has reached the limit of %d requests in %s", requester.kind, rule.Limit(),
 			l.describeWindow(),
 		)
 	}
 
 	// Bill the request when it has ended, unless it is refunded or an earlier step has the same counter.
-	earlier := state.Counted
+	earlierCounted := state.Counted
 	refunded := false
-	if entry := l.billingEntry(r, where, rule); entry != nil && !earlier.Has(key) {
+	if entry := l.billingEntry(r, where, rule); entry != nil && !earlierCounted.Has(counterKey) {
 		defer l.env.Limiter.ExpectBill(r)()
 		defer func() { // also if the response breaks off
 			if !refunded {
-				l.bill(state, key, entry)
+				l.bill(state, counterKey, entry)
 			}
 		}()
 	}
 
-	state.Counted = &request.Counted{Key: key, Earlier: earlier}
+	state.Counted = &request.Counted{Key: counterKey, Earlier: earlierCounted}
 	err := next.ServeHTTP(w, r)
-	state.Counted = earlier
+	state.Counted = earlierCounted
 
 	// A request that a later limit has rejected does not count, nor, with the option, one that the gateway has failed.
 	refunded = state.Throttled(w, err) || (l.SkipGatewayErrors && state.FailedByGateway(w, err))
 	if refunded {
-		rehearsal.Refund(ctx, l.env.Limiter, d.Receipt)
+		rehearsal.Refund(ctx, l.env.Limiter, decision.Receipt)
 		if items := header["Ratelimit"]; itemIndex < len(items) && items[itemIndex] == remainingItem {
-			d.Left++
-			items[itemIndex] = rule.remainingItem(d)
+			decision.Left++
+			items[itemIndex] = rule.remainingItem(decision)
 		}
 	}
 	return err
@@ -99,7 +99,7 @@ func (l *RateLimit) decideAlreadyCounted(
 	r *http.Request,
 	claim *ratelimit.Claim,
 	where place,
-	cl client,
+	requester client,
 ) ratelimit.Decision {
 	if l.countsByPosition() {
 		claim.Also = nil // each step has its own counter
@@ -107,27 +107,27 @@ func (l *RateLimit) decideAlreadyCounted(
 	}
 
 	claim.Mode = ratelimit.Counted
-	d := rehearsal.Decide(r.Context(), l.env.Limiter, claim)
-	if !d.Pass {
-		d.More = max(d.More, l.burstWait(r, claim, where, cl))
+	decision := rehearsal.Decide(r.Context(), l.env.Limiter, claim)
+	if !decision.Pass {
+		decision.More = max(decision.More, l.burstWait(r, claim, where, requester))
 	}
-	if !d.Pass || l.Burst == 0 {
-		return d
+	if !decision.Pass || l.Burst == 0 {
+		return decision
 	}
 
-	burst := rehearsal.Decide(r.Context(), l.env.Limiter, l.burstClaim(claim, where, cl))
+	burst := rehearsal.Decide(r.Context(), l.env.Limiter, l.burstClaim(claim, where, requester))
 	// Report whichever of the two is stricter. Only the burst has counted, so a refund needs its receipt.
-	if !burst.Pass || burst.Left < d.Left {
+	if !burst.Pass || burst.Left < decision.Left {
 		return burst
 	}
-	d.Receipt = burst.Receipt
-	return d
+	decision.Receipt = burst.Receipt
+	return decision
 }
 
 // RetryAfter implements [policy.Throttler]. It returns how long the client must wait for this limit, or 0. It counts
 // nothing.
 func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
-	where, cl, rule := l.placeClientAndRule(r)
+	where, requester, rule := l.placeClientAndRule(r)
 	if state := request.StateOf(r); l.isBudget() {
 		// The budget of a service does not apply if another service has served the request, or might have.
 		if !state.ServedBy(where.service()) || (where.service() != "" && wasRejectedBeforeLLM(state)) {
@@ -135,13 +135,13 @@ func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 		}
 	}
 
-	claim, key := l.newClaim(where, cl, rule)
+	claim, counterKey := l.newClaim(where, requester, rule)
 	claim.Mode = l.decideOnlyMode()
-	if request.StateOf(r).Counted.Has(key) && !l.countsByPosition() {
+	if request.StateOf(r).Counted.Has(counterKey) && !l.countsByPosition() {
 		claim.Mode = ratelimit.Counted
 	}
 
-	wait := l.burstWait(r, &claim, where, cl)
+	wait := l.burstWait(r, &claim, where, requester)
 	if d := rehearsal.Decide(r.Context(), l.env.Limiter, &claim); !d.Pass {
 		return max(wait, d.More)
 	}

@@ -19,7 +19,7 @@ func (v *Validate) Findings(policy.LintContext) lint.Findings {
 		HasBodySchema: v.Body != nil || len(v.Content) > 0, HasBodyOptions: v.MaxBody != 0 || v.OptionalBody,
 	}
 
-	add := func(part, option string, schema json.RawMessage) {
+	addSchemas := func(part, option string, schema json.RawMessage) {
 		walkSchema(option, schema, func(path string, keywords map[string]any) {
 			step.Schemas = append(step.Schemas, lint.Schema{
 				Part: part, Path: path, Keywords: keywords, Required: stringsOf(keywords["required"]),
@@ -30,10 +30,10 @@ func (v *Validate) Findings(policy.LintContext) lint.Findings {
 	for part, schema := range map[string]json.RawMessage{
 		"body": v.Body, "query": v.Query, "headers": v.Headers, "cookies": v.Cookies, "path": v.Path,
 	} {
-		add(part, part, schema)
+		addSchemas(part, part, schema)
 	}
-	for media, schema := range v.Content {
-		add("body", resource.MemberField("content", media), schema)
+	for mediaType, schema := range v.Content {
+		addSchemas("body", resource.MemberField("content", mediaType), schema)
 	}
 	return step.Findings()
 }

@@ -61,8 +61,8 @@ func Format(value any) (text string, ok bool) {
 		text = strconv.FormatBool(v)
 	case []any:
 		parts := make([]string, len(v))
-		for i, each := range v {
-			if parts[i], ok = Format(each); !ok {
+		for i, item := range v {
+			if parts[i], ok = Format(item); !ok {
 				return "", false
 			}
 		}
