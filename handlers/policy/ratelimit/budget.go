@@ -79,6 +79,7 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 	header := w.Header()
 	decision := rehearsal.Decide(r.Context(), l.env.Limiter, &claim)
 	itemIndex := len(header["Ratelimit"]) // where this limit's item will be in the header
+	// Retry-After is left to reject, so the headers describe a request that passes.
 	l.addHeaders(header, rule, ratelimit.Decision{Pass: true, Left: decision.Left, More: decision.More})
 
 	// reject is also called later, if a reservation fails. Then d.Pass may be true: the budget is not used up, but what
@@ -104,8 +105,8 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 
 	isUnconditionalLLM := func(s resource.Step) bool { return s.Policy == "llm" && s.When == "" }
 	extra := state.Extra()
-	// After llm has run, a request without a body uses no tokens. An example is the list of models.
-	usesNoTokens := extra.BeforeProxy != nil && r.ContentLength == 0
+	llmHasRun := extra.BeforeProxy != nil
+	usesNoTokens := llmHasRun && r.ContentLength == 0 // such as a request for the list of models
 	if !decision.Pass {
 		// A service's budget that is used up need not reject yet, because a later llm may choose another service. If it
 		// does not, its reservation fails.

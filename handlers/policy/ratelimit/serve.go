@@ -31,9 +31,11 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 		decision = l.decideAlreadyCounted(r, &claim, where, requester)
 	} else {
 		if claim.Key != counterKey {
-			// During an upgrade, the limit counts under its step's position, as older nodes do. Record that position,
-			// because RecordPositions may not have seen this routing table.
-			l.env.Limiter.AddPosition(l.keyByClientID(where, client{}), where.step, time.Duration(l.Window))
+			// The keys differ while the cluster has older nodes, which key a counter by the position of its step in the
+			// use list. Record that position, so that its counts still apply after the upgrade. The routing table of
+			// this request may be one whose positions have not been recorded.
+			limitKey := l.keyByClientID(where, client{}) // without a client, it identifies the limit itself
+			l.env.Limiter.AddPosition(limitKey, where.step, time.Duration(l.Window))
 		}
 		decision = rehearsal.Decide(ctx, l.env.Limiter, &claim)
 	}
@@ -101,8 +103,8 @@ func (l *RateLimit) decideAlreadyCounted(
 	where place,
 	requester client,
 ) ratelimit.Decision {
-	if l.countsByPosition() {
-		claim.Also = nil // each step has its own counter
+	if l.countsByPosition() { // for older nodes in the cluster, each step has its own counter after all
+		claim.Also = nil // do not add the counts of other counters
 		return rehearsal.Decide(r.Context(), l.env.Limiter, claim)
 	}
 
