@@ -32,8 +32,8 @@ const (
 
 const maxPrice = 1_000_000
 
-// parsePrice validates the option at field, and fills in its defaults: an omitted kind of token costs the same as its
-// fallback.
+// parsePrice parses and validates a price. field is the option's path, for errors. An omitted kind of token costs the
+// same as its fallback: for example, cached tokens then cost as much as input.
 func parsePrice(field string, data json.RawMessage) (*price, error) {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(data, &members) != nil || members[inputPrice] == nil || members[outputPrice] == nil {

@@ -83,7 +83,7 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 	l.addHeaders(header, rule, ratelimit.Decision{Pass: true, Left: decision.Left, More: decision.More})
 
 	// reject is also called later, if a reservation fails. Then d.Pass may be true: the budget is not used up, but what
-	// is left of it is reserved by other requests.
+	// is left of it is reserved by other requests. d.More is the time until the budget allows more.
 	reject := func(d ratelimit.Decision) error {
 		reason := "is used up; try again at " + clock.Now().Add(d.More).Round(time.Second).UTC().Format(time.RFC3339)
 		if d.Pass {
@@ -108,8 +108,8 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 	llmHasRun := extra.BeforeProxy != nil
 	usesNoTokens := llmHasRun && r.ContentLength == 0 // such as a request for the list of models
 	if !decision.Pass {
-		// A service's budget that is used up need not reject yet, because a later llm may choose another service. If it
-		// does not, its reservation fails.
+		// A service's budget that is used up need not reject yet, because a later llm step may choose another service.
+		// If the request does go to this service, its reservation fails.
 		mayAvoidBudget := where.service() != "" &&
 			(usesNoTokens || slices.ContainsFunc(chain.Source.Steps[stepIndex:], isUnconditionalLLM))
 		if !mayAvoidBudget {

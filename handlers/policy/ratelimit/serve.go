@@ -15,7 +15,8 @@ import (
 )
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler]. It counts the request, adds the RateLimit headers, and rejects it
-// if the client is over the limit. Afterwards it bills the request, or takes the count back.
+// if the client is over the limit. Afterwards it bills the request, which adds it to the usage totals, or takes the
+// count back.
 func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	if l.isBudget() {
 		return l.serveBudget(w, r, next)
@@ -67,7 +68,8 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	err := next.ServeHTTP(w, r)
 	state.Counted = earlierCounted
 
-	// A request that a later limit has rejected does not count, nor, with the option, one that the gateway has failed.
+	// A request does not count if a later step has throttled it. With SkipGatewayErrors, neither does one that has
+	// failed in the gateway.
 	refunded = state.Throttled(w, err) || (l.SkipGatewayErrors && state.FailedByGateway(w, err))
 	if refunded {
 		rehearsal.Refund(ctx, l.env.Limiter, decision.Receipt)
@@ -111,7 +113,7 @@ func (l *RateLimit) decideAlreadyCounted(
 	claim.Mode = ratelimit.Counted
 	decision := rehearsal.Decide(r.Context(), l.env.Limiter, claim)
 	if !decision.Pass {
-		decision.More = max(decision.More, l.burstWait(r, claim, where, requester))
+		decision.More = max(decision.More, l.burstWait(r, claim, where, requester)) // More is the time to wait
 	}
 	if !decision.Pass || l.Burst == 0 {
 		return decision

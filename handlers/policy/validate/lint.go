@@ -19,6 +19,7 @@ func (v *Validate) Findings(policy.LintContext) lint.Findings {
 		HasBodySchema: v.Body != nil || len(v.Content) > 0, HasBodyOptions: v.MaxBody != 0 || v.OptionalBody,
 	}
 
+	// part is the part of the request that the schema validates, and option is the schema's path in the step's options.
 	addSchemas := func(part, option string, schema json.RawMessage) {
 		walkSchema(option, schema, func(path string, keywords map[string]any) {
 			step.Schemas = append(step.Schemas, lint.Schema{
