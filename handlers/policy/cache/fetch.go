@@ -284,12 +284,12 @@ func (f *fetch) finish(err error) error {
 
 	case f.disposition == useStored: // the upstream has confirmed the stale entry
 		// response is for this client. e is the same as an entry, or nil if it may no longer be stored.
-		response, e := f.cache.freshen(f.staleEntry, f.requestHeader, f.header.edits().header, f.requestTime, now)
-		if e == nil {
+		response, refreshed := f.cache.freshen(f.staleEntry, f.requestHeader, f.header.edits().header, f.requestTime, now)
+		if refreshed == nil {
 			f.discardStale()
-		} else if !f.isClientSpecific() && f.isSafeForKeyUsers(e) {
-			e.fetchTime = f.staleEntry.fetchTime // a 304 is quicker than a miss
-			f.storeAndShare(e, now)
+		} else if !f.isClientSpecific() && f.isSafeForKeyUsers(refreshed) {
+			refreshed.fetchTime = f.staleEntry.fetchTime // a 304 is quicker than a miss
+			f.storeAndShare(refreshed, now)
 		}
 		f.flight.releaseWaiters() // the others need not wait for this client
 		return response.serve(f.ResponseWriter, f.r, now, "dgate; fwd=stale; fwd-status=304")

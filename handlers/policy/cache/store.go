@@ -72,16 +72,16 @@ type cacheStore struct {
 	flights map[flightKey]*flight
 }
 
-func newCacheStore(size int64) (s *cacheStore, err error) {
+func newCacheStore(maxBytes int64) (s *cacheStore, err error) {
 	index := newURLIndex[slot]() // the callback must not keep the store alive
 	s = &cacheStore{
 		pendingFetches: newURLIndex[*atomic.Bool](),
 		flights:        map[flightKey]*flight{},
 		index:          index,
-		size:           int(min(size, math.MaxInt32)),
+		size:           int(min(maxBytes, math.MaxInt32)),
 	}
 	s.urls, err = otter.New(&otter.Options[slot, *variants]{
-		MaximumWeight: uint64(size), Weigher: slotWeight, //nolint:gosec // it is positive
+		MaximumWeight: uint64(maxBytes), Weigher: slotWeight, //nolint:gosec // it is positive
 		OnAtomicDeletion: func(e otter.DeletionEvent[slot, *variants]) {
 			if e.Cause != otter.CauseReplacement {
 				index.remove(e.Key, e.Key)

@@ -80,7 +80,7 @@ func isFunction(value gjson.Result) bool {
 // eligibleEntries returns the entries that can serve a call: those of its model whose service has all models that the
 // call mentions, and whose price allows the service tier that it asks for. Without the option models, there is one
 // entry for the call's own model.
-func (l *LLM) eligibleEntries(c *call, routeService string) (all []Entry, _ error) {
+func (l *LLM) eligibleEntries(c *call, routeService string) (eligible []Entry, _ error) {
 	if l.Models == nil {
 		return []Entry{{Model: c.model}}, nil
 	}
@@ -106,16 +106,16 @@ func (l *LLM) eligibleEntries(c *call, routeService string) (all []Entry, _ erro
 		if !slices.ContainsFunc(c.mentions, func(m modelMention) bool {
 			return l.resolveModel(m.name, entry, routeService) == ""
 		}) {
-			all = append(all, entry)
+			eligible = append(eligible, entry)
 		}
 	}
-	if all == nil {
+	if eligible == nil {
 		return nil, badRequest(
 			"The models of this request belong to different providers. Use models of the same provider as %q.", c.model,
 		)
 	}
 
-	return l.entriesAllowingTier(c, all)
+	return l.entriesAllowingTier(c, eligible)
 }
 
 // resolveModel returns the name under which the service of the selected entry has a model, or "" if it does not serve

@@ -122,11 +122,11 @@ func (l *LLM) entriesAllowingTier(c *call, entries []Entry) ([]Entry, error) {
 		return nil, err
 	}
 
-	refused := entries[0].price.unlistedTier(c.tier)
+	refusedTier := entries[0].price.unlistedTier(c.tier)
 	entries = slices.DeleteFunc(entries, func(e Entry) bool { return e.price.unlistedTier(c.tier) != "" })
 	if len(entries) == 0 {
 		return nil, badRequest(
-			"The tier %.50q is not available for the model %q. Remove service_tier or speed.", refused, c.model,
+			"The tier %.50q is not available for the model %q. Remove service_tier or speed.", refusedTier, c.model,
 		)
 	}
 	return entries, nil

@@ -32,26 +32,26 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 
 	all := map[string]Quotas{}
 	known := map[identity]*sharedUse{}
-	for u := range limitsInChains(limiter, table) {
+	for limit := range limitsInChains(limiter, table) {
 		// Any consumer shows whether the limit counts consumers.
-		_, perConsumer := u.clientOfConsumer(&resource.Consumer{Name: "any"})
-		isShortWindow := u.Period == "" && time.Duration(u.Window) < ratelimit.MinQuota
+		_, perConsumer := limit.clientOfConsumer(&resource.Consumer{Name: "any"})
+		isShortWindow := limit.Period == "" && time.Duration(limit.Window) < ratelimit.MinQuota
 		if !perConsumer || isShortWindow {
 			continue
 		}
 
-		id := identity{u.keyByClientID(u.place, client{}), u.RateLimit}
+		id := identity{limit.keyByClientID(limit.place, client{}), limit.RateLimit}
 		if known[id] == nil {
-			known[id] = &sharedUse{limitInChain: u}
-			all[u.namespace()] = append(all[u.namespace()], known[id])
+			known[id] = &sharedUse{limitInChain: limit}
+			all[limit.namespace()] = append(all[limit.namespace()], known[id])
 		}
-		known[id].owners = append(known[id].owners, u.owner.Kind+" "+u.owner.Name)
+		known[id].owners = append(known[id].owners, limit.owner.Kind+" "+limit.owner.Name)
 	}
 
-	for _, u := range known {
-		slices.Sort(u.owners)
-		u.owners = slices.Compact(u.owners)
-		u.owners = u.owners[:min(len(u.owners), maxOwners)]
+	for _, shared := range known {
+		slices.Sort(shared.owners)
+		shared.owners = slices.Compact(shared.owners)
+		shared.owners = shared.owners[:min(len(shared.owners), maxOwners)]
 	}
 	return all
 }

@@ -45,19 +45,19 @@ func (t *translator) subtypesOf(ref string) map[string]bool {
 		subtypes = slices.AppendSeq(subtypes, maps.Keys(t.collectInclusions(alternative).refs))
 	}
 
-	found := map[string]bool{}
+	inheritsByRef := map[string]bool{}
 	for _, subtype := range subtypes {
 		for included := range t.inclusionsOfRef(subtype).refs {
-			found[included] = found[included] || (included != ref && t.inclusionsOfRef(included).refs[ref])
+			inheritsByRef[included] = inheritsByRef[included] || (included != ref && t.inclusionsOfRef(included).refs[ref])
 		}
 	}
-	t.subtypes[ref] = found
-	return found
+	t.subtypes[ref] = inheritsByRef
+	return inheritsByRef
 }
 
 // translateDiscriminator returns a schema that validates an object against the subtype that its discriminator property
 // names.
-func (t *translator) translateDiscriminator(source object, in scope) any {
+func (t *translator) translateDiscriminator(source object, within scope) any {
 	property, _ := objectOf(source["discriminator"])["propertyName"].(string)
 	if property == "" {
 		t.err = cmp.Or(t.err, errors.New("has a discriminator without propertyName"))
@@ -66,18 +66,18 @@ func (t *translator) translateDiscriminator(source object, in scope) any {
 
 	// Find the schemas that each value selects: first by the mapping, and then by the alternatives themselves.
 	mapping := mappingOf(source)
-	selected := map[string][]any{} // by value
+	schemasByValue := map[string][]any{} // by value
 	for _, value := range slices.Sorted(maps.Keys(mapping)) {
-		selected[value] = []any{true} // accept all: a base type may name itself
-		if mapping[value] != in.owner {
-			selected[value] = []any{object{"$ref": t.translateRef(mapping[value], false, in.readOnly)}}
+		schemasByValue[value] = []any{true} // accept all: a base type may name itself
+		if mapping[value] != within.owner {
+			schemasByValue[value] = []any{object{"$ref": t.translateRef(mapping[value], false, within.readOnly)}}
 		}
 	}
 
 	alternatives := listOf(source[alternativesKeyword(source)])
-	in.inAlternative = true
-	translated := t.translateList(alternatives, in)
-	var unnamed []any // the alternatives that no value selects
+	within.inAlternative = true
+	translated := t.translateList(alternatives, within)
+	var unselected []any // the alternatives that no value selects
 	for i, alternative := range alternatives {
 		// The translation is used more than once, so it becomes a definition.
 		name := "alternative" + strconv.Itoa(len(t.defs))
@@ -85,11 +85,11 @@ func (t *translator) translateDiscriminator(source object, in scope) any {
 		translated[i] = object{"$ref": "#/$defs/" + name}
 		values := t.selectingValues(alternative, property)
 		if values == nil {
-			unnamed = append(unnamed, translated[i])
+			unselected = append(unselected, translated[i])
 		}
 		for _, value := range values {
 			if mapping[value] == "" {
-				selected[value] = append(selected[value], translated[i])
+				schemasByValue[value] = append(schemasByValue[value], translated[i])
 			}
 		}
 	}
@@ -102,9 +102,9 @@ func (t *translator) translateDiscriminator(source object, in scope) any {
 
 	var knownValues []any
 	cases := []any{true} // allOf must not be empty, and true accepts all
-	for _, value := range slices.Sorted(maps.Keys(selected)) {
+	for _, value := range slices.Sorted(maps.Keys(schemasByValue)) {
 		knownValues = append(knownValues, value)
-		cases = append(cases, object{"if": hasValueIn(value), "then": anyOf(selected[value])})
+		cases = append(cases, object{"if": hasValueIn(value), "then": anyOf(schemasByValue[value])})
 	}
 
 	switch {
@@ -114,8 +114,8 @@ func (t *translator) translateDiscriminator(source object, in scope) any {
 	default:
 		// An unknown value leaves the alternatives that no value selects. Without the property, any of them will do.
 		valueRule := any(hasValueIn(knownValues...))
-		if unnamed != nil {
-			valueRule = anyOf(append(unnamed, valueRule))
+		if unselected != nil {
+			valueRule = anyOf(append(unselected, valueRule))
 		}
 		hasStringProperty := object{
 			"type": "object", "required": []any{property}, "properties": object{property: object{"type": "string"}},
@@ -146,11 +146,11 @@ func (t *translator) selectingValues(alternative any, property string) (values [
 		}
 	}
 
-	ref, ok := objectOf(alternative)["$ref"].(string)
+	ref, hasRef := objectOf(alternative)["$ref"].(string)
 	name, _ := url.PathUnescape(ref)
 	name = pointerUnescaper.Replace(name)
 	name = name[strings.LastIndexByte(name, '/')+1:]
-	if ok && (values == nil || slices.Contains(values, name)) {
+	if hasRef && (values == nil || slices.Contains(values, name)) {
 		return []string{name}
 	}
 	return values
