@@ -58,24 +58,12 @@ func (c clientCookies) setLogin(w http.ResponseWriter, r *http.Request, callback
 
 	page, _, _ := strings.Cut(l.Return, "?")
 	marker := loginMarker{pageChecksum: crc32.ChecksumIEEE([]byte(page)), path: c.loginCookiePath(callback)}
-	marker.size = len(
-		c.loginCookieName(state),
-	) + len(
-		value,
-	) + len(
-		c.markerCookieName(state),
-	) + len(
-		marker.path,
-	) + markerOverhead
+	loginName, markerName := c.loginCookieName(state), c.markerCookieName(state)
+	marker.size = len(loginName) + len(value) + len(markerName) + len(marker.path) + markerOverhead
 
-	c.set(w, c.loginCookieName(state), marker.path, value, maxAge)
-	c.set(
-		w,
-		c.markerCookieName(state),
-		"/",
-		fmt.Sprintf(markerFormat, marker.size, marker.pageChecksum, marker.path),
-		maxAge,
-	)
+	c.set(w, loginName, marker.path, value, maxAge)
+	markerValue := fmt.Sprintf(markerFormat, marker.size, marker.pageChecksum, marker.path)
+	c.set(w, markerName, "/", markerValue, maxAge)
 	c.evictLogins(w, r, marker)
 }
 

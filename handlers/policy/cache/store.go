@@ -44,15 +44,8 @@ const (
 
 // slotWeight estimates the memory of a slot and its variants, in bytes.
 func slotWeight(k slot, v *variants) uint32 {
-	weight := entryWeight*(1+len(k.invalidationTargets())) + len(
-		k.host,
-	) + len(
-		k.path,
-	) + len(
-		k.clientPath,
-	) + len(
-		k.query,
-	)
+	keyBytes := len(k.host) + len(k.path) + len(k.clientPath) + len(k.query)
+	weight := entryWeight*(1+len(k.invalidationTargets())) + keyBytes
 	for _, e := range v.entries {
 		weight += e.weight()
 	}

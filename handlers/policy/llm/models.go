@@ -50,22 +50,35 @@ func (c *call) collectMentions(value gjson.Result, isModelMember bool, depth int
 	inFunction := depth > 0 && isFunction(value)
 	value.ForEach(func(key, member gjson.Result) bool {
 		// Converting to upper case first also folds letters such as ſ, which some JSON decoders read as s.
-		switch name := strings.ToLower(strings.ToUpper(key.Str)); {
+		name := strings.ToLower(strings.ToUpper(key.Str))
+		switch {
 		case value.IsArray():
 			complete = c.collectMentions(member, isModelMember, depth+1)
 		case slices.Contains(clientDataMembers, name), inFunction && name == "parameters":
-			// The client's own data is not searched.
-		case name == "messages", name == "input": // only the tools that their items add are searched
-			member.ForEach(func(_, item gjson.Result) bool {
-				item.ForEach(func(key, tools gjson.Result) bool {
-					complete = !strings.EqualFold(key.Str, "tools") || c.collectMentions(tools, false, depth+1)
-					return complete
-				})
-				return complete
-			})
+		// The client's own data is not searched.
+		case name == "messages", name == "input":
+			complete = c.collectToolMentions(member, depth+1)
 		default:
-			complete = c.collectMentions(member, strings.HasSuffix(strings.TrimSuffix(name, "s"), "model"), depth+1)
+			namesModel := strings.HasSuffix(strings.TrimSuffix(name, "s"), "model")
+			complete = c.collectMentions(member, namesModel, depth+1)
 		}
+		return complete
+	})
+	return complete
+}
+
+// collectToolMentions is like [call.collectMentions] for the items of a conversation. They are the client's data, so
+// only their "tools" members are searched.
+func (c *call) collectToolMentions(items gjson.Result, depth int) (complete bool) {
+	const isModelMember = false
+	complete = true
+	items.ForEach(func(_, item gjson.Result) bool {
+		item.ForEach(func(key, member gjson.Result) bool {
+			if strings.EqualFold(key.Str, "tools") {
+				complete = c.collectMentions(member, isModelMember, depth)
+			}
+			return complete
+		})
 		return complete
 	})
 	return complete
@@ -103,9 +116,8 @@ func (l *LLM) eligibleEntries(c *call, routeService string) (eligible []Entry, _
 	}
 
 	for _, entry := range l.Models[c.model] {
-		if !slices.ContainsFunc(c.mentions, func(m modelMention) bool {
-			return l.resolveModel(m.name, entry, routeService) == ""
-		}) {
+		lacksModel := func(m modelMention) bool { return l.resolveModel(m.name, entry, routeService) == "" }
+		if !slices.ContainsFunc(c.mentions, lacksModel) {
 			eligible = append(eligible, entry)
 		}
 	}
@@ -147,7 +159,9 @@ func (l *LLM) serveModels(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	var body object
-	if _, name, namesModel := strings.Cut(r.URL.Path, "/models/"); !namesModel || lastPathSegment(r) == "models" {
+	_, requested, hasModelSuffix := strings.Cut(r.URL.Path, "/models/")
+	wantsList := !hasModelSuffix || lastPathSegment(r) == "models"
+	if wantsList {
 		var data []object
 		for _, name := range slices.Sorted(maps.Keys(l.Models)) {
 			data = append(data, describe(name))
@@ -160,9 +174,9 @@ func (l *LLM) serveModels(w http.ResponseWriter, r *http.Request) error {
 			"last_id":  data[len(data)-1]["id"],
 		}
 	} else {
-		body = describe(name)
-		if l.Models[name] == nil {
-			return l.unknownModelError(name)
+		body = describe(requested)
+		if l.Models[requested] == nil {
+			return l.unknownModelError(requested)
 		}
 	}
 

@@ -68,10 +68,13 @@ func (t *translator) translateDiscriminator(source object, within scope) any {
 	mapping := mappingOf(source)
 	schemasByValue := map[string][]any{} // by value
 	for _, value := range slices.Sorted(maps.Keys(mapping)) {
-		schemasByValue[value] = []any{true} // accept all: a base type may name itself
-		if mapping[value] != within.owner {
-			schemasByValue[value] = []any{object{"$ref": t.translateRef(mapping[value], false, within.readOnly)}}
+		if mapping[value] == within.owner {
+			// A base type may name itself. Its schema applies to the object already, so nothing more is checked.
+			schemasByValue[value] = []any{true}
+			continue
 		}
+		const asBaseType = false
+		schemasByValue[value] = []any{object{"$ref": t.translateRef(mapping[value], asBaseType, within.readOnly)}}
 	}
 
 	alternatives := listOf(source[alternativesKeyword(source)])
