@@ -49,8 +49,8 @@ func (c clientCookies) loginCookiePath(callback string) string {
 	return (&url.URL{Path: callback}).EscapedPath()
 }
 
-// setLogin stores a pending login in the browser, with its marker, and deletes older ones if there is no room. state is
-// the OAuth parameter that identifies the login.
+// setLogin stores a pending login in the browser, with its marker, and deletes older ones if there is no room. callback
+// is the path to which the identity provider redirects, and state is the OAuth parameter that identifies the login.
 func (c clientCookies) setLogin(w http.ResponseWriter, r *http.Request, callback, state string, l *login) {
 	const markerOverhead = 24 // numbers and separators
 	value := c.cipher.seal("login "+state, l)
@@ -67,9 +67,9 @@ func (c clientCookies) setLogin(w http.ResponseWriter, r *http.Request, callback
 	c.evictLogins(w, r, marker)
 }
 
-// evictLogins deletes pending logins until the added one fits. Logins of the same page go first, so that a page that
-// keeps reloading does not displace other tabs. Otherwise the oldest go first, because browsers send cookies in that
-// order.
+// evictLogins deletes pending logins until the added one fits within maxPendingBytes and maxCookieBytes. Logins of the
+// same page go first, so that a page that keeps reloading does not displace other tabs. Otherwise the oldest go first:
+// browsers send the oldest cookies first.
 func (c clientCookies) evictLogins(w http.ResponseWriter, r *http.Request, added loginMarker) {
 	var samePage, otherPages []loginMarker
 	used := added.size

@@ -33,7 +33,7 @@ type fetch struct {
 	requestHeader       http.Header        // the headers of r, before later steps edit them
 	requestTime         time.Time          // when the request was forwarded
 	invalidated         *atomic.Bool       // whether the URL has been invalidated since then
-	personalMarksBefore uint32             // how often code had examined the client before the request was forwarded
+	personalMarksBefore uint32             // how often the request had been marked uncacheable before forwarding
 	cancel              context.CancelFunc // cancels the forwarded request
 	outlivesClient      atomic.Bool        // the response is being stored, so it continues if the client leaves
 
@@ -57,7 +57,7 @@ const (
 )
 
 // run forwards the request with f as its response writer, and responds to the client. If there is a stale entry with a
-// validator, it asks the upstream whether that is still current.
+// validator (ETag or Last-Modified), it asks the upstream whether that entry is still current.
 func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	f.ResponseWriter = w
 	f.r = r
@@ -80,14 +80,16 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 		f.addValidators(r.Header)
 	}
 
-	// The forwarded request may outlive the client, so only onClientGone decides whether to cancel it.
+	// The forwarded request may outlive the client, so only onClientGone decides whether to cancel it. insideFetchKey
+	// keeps the request from waiting for itself if it reaches this cache again.
 	detached := context.WithValue(context.WithoutCancel(r.Context()), insideFetchKey{f.cache}, true)
 	ctx, cancel := context.WithCancel(detached)
 	f.cancel = cancel
 	defer cancel()
 	defer context.AfterFunc(r.Context(), f.onClientGone)()
 
-	// Also after a panic: let the waiting requests go on, and wait until the client has been sent the collected body.
+	// Let the waiting requests go on, and wait until the client has been sent the collected body. This is deferred so
+	// that it also happens after a panic.
 	defer func() {
 		f.flight.releaseWaiters() // has no effect if the flight has completed
 		if f.body != nil {
@@ -170,6 +172,7 @@ func (f *fetch) WriteHeader(status int) {
 	// Without a fresh entry to share, the waiting requests need not wait for the body.
 	if f.entry == nil || !f.entry.isFresh(now) {
 		if f.flight != nil && f.entry == nil && status < 500 {
+			// The response is uncacheable, so for a while, requests for this key should not wait for each other.
 			f.cache.store.pauseCollapsing(f.key, now)
 		}
 		f.flight.releaseWaiters()
@@ -266,7 +269,7 @@ func (f *fetch) FlushError() error {
 }
 
 // finish stores the response or serves the stored one, after the later handlers have returned err. A new response is
-// stored only if its body is complete.
+// stored only if its body is complete. finish returns err, unless it serves the stored response instead.
 func (f *fetch) finish(err error) error {
 	now := clock.Now()
 	switch {
@@ -283,12 +286,13 @@ func (f *fetch) finish(err error) error {
 		return f.serveStale(now, f.status)
 
 	case f.disposition == useStored: // the upstream has confirmed the stale entry
-		// response is for this client. e is the same as an entry, or nil if it may no longer be stored.
+		// response is for this client. refreshed is the entry for other clients, or nil if the headers of the 304
+		// forbid storing it.
 		response, refreshed := f.cache.freshen(f.staleEntry, f.requestHeader, f.header.edits().header, f.requestTime, now)
 		if refreshed == nil {
 			f.discardStale()
 		} else if !f.isClientSpecific() && f.isSafeForKeyUsers(refreshed) {
-			refreshed.fetchTime = f.staleEntry.fetchTime // a 304 is quicker than a miss
+			refreshed.fetchTime = f.staleEntry.fetchTime // keep the latency of a full response; a 304 is quicker
 			f.storeAndShare(refreshed, now)
 		}
 		f.flight.releaseWaiters() // the others need not wait for this client

@@ -92,9 +92,10 @@ func (s *cacheStore) find(k cacheKey) *variants {
 	return nil
 }
 
-// put stores an entry in place of replaced, which may be nil, and of any other for the same requests. It does nothing
-// if invalidated is set: the URL was invalidated after the request was sent.
+// put stores the entry e. It drops the entry replaced, which may be nil, and any other entry for the same requests. It
+// does nothing if invalidated is set, which means that the URL was invalidated after the request was sent.
 func (s *cacheStore) put(k cacheKey, e, replaced *entry, invalidated *atomic.Bool, now time.Time) {
+	// A slot is the part of the key that selects a list of variants. v is its current list, or nil.
 	s.urls.Compute(k.slot, func(v *variants, _ bool) (*variants, otter.ComputeOp) {
 		// Index the slot before checking the flag, so that a concurrent invalidation either finds the slot or has set
 		// the flag.

@@ -8,7 +8,7 @@ import (
 )
 
 // maxRetryAfter is the longest Retry-After, in seconds, that the providers' SDKs should wait for. Unless they are told
-// not to retry, they wait for any time.
+// not to retry, they wait however long the header says.
 const maxRetryAfter = 60
 
 // errorKind has the names that the providers give to an error.
@@ -34,7 +34,7 @@ func (*LLM) WriteError(w http.ResponseWriter, r *http.Request, status int, messa
 	}
 	kind = cmp.Or(errorKinds[status], kind)
 
-	// Make the SDKs give up instead of waiting that long.
+	// Make the SDKs give up instead of waiting longer than maxRetryAfter.
 	if wait, _ := strconv.Atoi(w.Header().Get("Retry-After")); wait > maxRetryAfter {
 		w.Header().Set("X-Should-Retry", "false")
 		if status == http.StatusTooManyRequests {

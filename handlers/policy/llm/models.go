@@ -90,9 +90,10 @@ func isFunction(value gjson.Result) bool {
 	return err == nil && kind[0].Str == "function"
 }
 
-// eligibleEntries returns the entries that can serve a call: those of its model whose service has all models that the
-// call mentions, and whose price allows the service tier that it asks for. Without the option models, there is one
-// entry for the call's own model.
+// eligibleEntries returns the entries of the "models" option that can serve a call. An entry is a service and its name
+// for a model. It is eligible if it is listed for the call's model, its service has all models that the request
+// mentions, and its price allows the requested service tier. routeService is the service of entries that name none.
+// Without the option, there is one entry for the call's own model.
 func (l *LLM) eligibleEntries(c *call, routeService string) (eligible []Entry, _ error) {
 	if l.Models == nil {
 		return []Entry{{Model: c.model}}, nil

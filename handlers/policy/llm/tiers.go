@@ -23,7 +23,8 @@ var defaultTiers = []string{"", "auto", "default", "standard", "standard_only", 
 
 const maxTierFactor = 1000
 
-// parseTiers validates the option at field.
+// parseTiers decodes and validates the price factors by tier, such as {"priority": 2}. field is the path of the option,
+// for errors.
 func parseTiers(field string, data json.RawMessage) (map[string]float64, error) {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(data, &members) != nil || members == nil {
@@ -108,9 +109,9 @@ func (p *price) factorOf(requested, served string) float64 {
 	return max(p.tiers[requested], 1)
 }
 
-// entriesAllowingTier reads the tier of a call, and returns the entries that allow it. Once one entry of a name
-// declares tiers, a price without any allows only the default. Otherwise a client could get a more expensive tier from
-// a fallback.
+// entriesAllowingTier sets c.tier from the request body, and returns those of a model's entries whose price allows that
+// tier. If no entry declares tiers, all are returned. If one does, a price without tiers allows only the default.
+// Otherwise a client could get a more expensive tier from a fallback.
 func (l *LLM) entriesAllowingTier(c *call, entries []Entry) ([]Entry, error) {
 	if !slices.ContainsFunc(entries, Entry.hasTiers) {
 		return entries, nil
@@ -122,7 +123,7 @@ func (l *LLM) entriesAllowingTier(c *call, entries []Entry) ([]Entry, error) {
 		return nil, err
 	}
 
-	refusedTier := entries[0].price.unlistedTier(c.tier)
+	refusedTier := entries[0].price.unlistedTier(c.tier) // for the error; DeleteFunc clears the entries
 	entries = slices.DeleteFunc(entries, func(e Entry) bool { return e.price.unlistedTier(c.tier) != "" })
 	if len(entries) == 0 {
 		return nil, badRequest(

@@ -33,13 +33,14 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 	all := map[string]Quotas{}
 	known := map[identity]*sharedUse{}
 	for limit := range limitsInChains(limiter, table) {
-		// Any consumer shows whether the limit counts consumers.
+		// A made-up consumer is enough to find out whether the limit counts each consumer separately.
 		_, perConsumer := limit.clientOfConsumer(&resource.Consumer{Name: "any"})
-		isShortWindow := limit.Period == "" && time.Duration(limit.Window) < ratelimit.MinQuota
+		isShortWindow := limit.Period == "" && time.Duration(limit.Window) < ratelimit.MinQuota // a calendar period is never short
 		if !perConsumer || isShortWindow {
 			continue
 		}
 
+		// With the zero client, the key identifies the limit itself.
 		id := identity{limit.keyByClientID(limit.place, client{}), limit.RateLimit}
 		if known[id] == nil {
 			known[id] = &sharedUse{limitInChain: limit}

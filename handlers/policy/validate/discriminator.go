@@ -32,8 +32,9 @@ func mappingOf(schema object) map[string]string {
 	return mapping
 }
 
-// subtypesOf returns the subtypes of a definition and the definitions that they include, by reference. The value is
-// true for those that refer back to the definition, and so inherit from it.
+// subtypesOf returns the subtypes of the definition that ref points to, and the definitions that they include through
+// $ref and allOf. The keys of the result are references. A value is true if that definition includes ref, and so
+// inherits from it. Results are cached.
 func (t *translator) subtypesOf(ref string) map[string]bool {
 	if found, ok := t.subtypes[ref]; ok {
 		return found
@@ -55,8 +56,8 @@ func (t *translator) subtypesOf(ref string) map[string]bool {
 	return inheritsByRef
 }
 
-// translateDiscriminator returns a schema that validates an object against the subtype that its discriminator property
-// names.
+// translateDiscriminator translates the OpenAPI discriminator of source to plain JSON Schema. The result validates an
+// object against the subtype that its discriminator property names, with one if/then clause for each value.
 func (t *translator) translateDiscriminator(source object, within scope) any {
 	property, _ := objectOf(source["discriminator"])["propertyName"].(string)
 	if property == "" {
@@ -66,7 +67,7 @@ func (t *translator) translateDiscriminator(source object, within scope) any {
 
 	// Find the schemas that each value selects: first by the mapping, and then by the alternatives themselves.
 	mapping := mappingOf(source)
-	schemasByValue := map[string][]any{} // by value
+	schemasByValue := map[string][]any{}
 	for _, value := range slices.Sorted(maps.Keys(mapping)) {
 		if mapping[value] == within.owner {
 			// A base type may name itself. Its schema applies to the object already, so nothing more is checked.
@@ -115,7 +116,8 @@ func (t *translator) translateDiscriminator(source object, within scope) any {
 	case knownValues == nil: // no value selects anything, so any alternative will do
 		cases = append(cases, anyOf(translated))
 	default:
-		// An unknown value leaves the alternatives that no value selects. Without the property, any of them will do.
+		// The property must have a known value, or else the object must match an alternative that no value selects. An
+		// object without the property may match any alternative.
 		valueRule := any(hasValueIn(knownValues...))
 		if unselected != nil {
 			valueRule = anyOf(append(unselected, valueRule))
@@ -135,9 +137,10 @@ func anyOf(schemas []any) any {
 	return object{"anyOf": schemas}
 }
 
-// selectingValues returns the values of the discriminator that select an alternative without a mapping: the name of its
-// definition. Many OpenAPI descriptions rely on the const or enum of the property instead, so those count if they
-// exclude the name.
+// selectingValues returns the values of the discriminator property that select an alternative, apart from any mapping.
+// By the standard, that is the name of the alternative's definition, such as Cat for #/$defs/Cat. Many OpenAPI
+// descriptions rely on the const or enum of the property instead, so those values are returned if they do not include
+// the name.
 func (t *translator) selectingValues(alternative any, property string) (values []string) {
 	for _, node := range t.collectInclusions(alternative).nodes {
 		for _, schema := range t.collectInclusions(objectOf(node["properties"])[property]).nodes {
