@@ -46,12 +46,12 @@ func ServerLogs(ctx caddy.Context) error {
 		return nil
 	}
 
-	found, err := ctx.AppIfConfigured("http")
+	httpApp, err := ctx.AppIfConfigured("http")
 	if err != nil {
 		return nil // a server outside the app has no logs
 	}
 
-	app := found.(*caddyhttp.App)
+	app := httpApp.(*caddyhttp.App)
 	// Servers that are provisioned later derive their loggers from it.
 	err = wrapLoggerField(app, "logger", redactingCore{})
 	for _, server := range app.Servers {
@@ -95,12 +95,12 @@ func wrapLoggerField(owner any, name string, wrapper redactingCore) error {
 		)
 	}
 
-	logger := (**zap.Logger)(unsafe.Pointer(field.UnsafeAddr()))
-	if *logger == nil {
+	loggerPtr := (**zap.Logger)(unsafe.Pointer(field.UnsafeAddr()))
+	if *loggerPtr == nil {
 		return nil
 	}
-	if _, wrapped := (*logger).Core().(redactingCore); !wrapped {
-		*logger = (*logger).WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core {
+	if _, wrapped := (*loggerPtr).Core().(redactingCore); !wrapped {
+		*loggerPtr = (*loggerPtr).WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core {
 			wrapper.Core = c
 			return wrapper
 		}))
@@ -209,10 +209,10 @@ func cleanRequest(logged caddyhttp.LoggableHTTPRequest) caddyhttp.LoggableHTTPRe
 // cleanHeader returns a copy of h without credentials, or nil if it has none.
 func cleanHeader(h http.Header) (cleaned http.Header) {
 	for name, values := range h {
-		_, secret := credentialHeaders.Load(name)
+		_, isCredential := credentialHeaders.Load(name)
 		for i, value := range values {
 			safe := redacted
-			if !secret {
+			if !isCredential {
 				safe = cleanURI(value) // Referer, Location and the like
 			}
 			if safe == value {

@@ -38,15 +38,15 @@ func NormalizeHost(r *http.Request) {
 
 	// An earlier handler may have copied the request, in which case the replacer still reads the original. So the
 	// host's placeholders are computed for the new host, in a replacer of their own, and then set explicitly.
-	fresh := caddy.NewEmptyReplacer()
-	caddyhttp.PrepareRequest(&http.Request{URL: r.URL, Host: host}, fresh, nil, nil)
+	newHostReplacer := caddy.NewEmptyReplacer()
+	caddyhttp.PrepareRequest(&http.Request{URL: r.URL, Host: host}, newHostReplacer, nil, nil)
 	keys := []string{"http.request.host", "http.request.hostport"}
 	for i := range strings.Count(host, ".") + 2 {
 		keys = append(keys, "http.request.host.labels."+strconv.Itoa(i))
 	}
 
 	for _, key := range keys {
-		value, _ := fresh.Get(key)
+		value, _ := newHostReplacer.Get(key)
 		repl.Set(key, value)
 	}
 }

@@ -47,10 +47,10 @@ const timeSlice = 2 * time.Millisecond
 
 // work runs until the queue is empty.
 func (q *Queue) work() {
-	for began := time.Now(); ; {
-		if worked := time.Since(began); worked > timeSlice {
+	for sliceStart := time.Now(); ; {
+		if worked := time.Since(sliceStart); worked > timeSlice {
 			<-time.After(worked / 2)
-			began = time.Now()
+			sliceStart = time.Now()
 		}
 
 		q.mu.Lock()

@@ -73,31 +73,31 @@ func (w *walk) followRoutes(t tree, routes caddyhttp.RouteList, outer []block, r
 			continue
 		}
 
-		enters := reached && !takenGroups[route.Group]
+		canEnter := reached && !takenGroups[route.Group]
 		urlBefore := *w.request.URL
 		knownBefore := maps.Clone(w.known)
-		gatewaysBefore := w.skippedGateways
-		leaves := w.followHandlers(t, append(slices.Clip(outer), block{route, matched}), enters)
+		skippedGatewaysBefore := w.skippedGateways
+		canLeave := w.followHandlers(t, append(slices.Clip(outer), block{route, matched}), canEnter)
 
 		// If the site had no dgate, it would not have this handle block either, so the block must not take the request.
-		isOnlyForGateway := leaves && route.Group != "" && w.skippedGateways > gatewaysBefore
-		certain := enters && matched == always && !isOnlyForGateway
+		isOnlyForGateway := canLeave && route.Group != "" && w.skippedGateways > skippedGatewaysBefore
+		certainlyEnters := canEnter && matched == always && !isOnlyForGateway
 
 		// What happens in a block counts for later routes only if the request has certainly been through it.
-		if !certain || !leaves {
+		if !certainlyEnters || !canLeave {
 			*w.request.URL = urlBefore
 		}
-		if !certain {
+		if !certainlyEnters {
 			w.known = knownBefore
 		}
 
 		switch {
-		case certain:
-			reached = leaves
+		case certainlyEnters:
+			reached = canLeave
 			if route.Group != "" {
 				takenGroups[route.Group] = true
 			}
-		case enters && !leaves: // the request gets past the block only by not matching it
+		case canEnter && !canLeave: // the request gets past the block only by not matching it
 			w.assumeRejected(route.MatcherSets)
 		}
 	}
@@ -107,8 +107,8 @@ func (w *walk) followRoutes(t tree, routes caddyhttp.RouteList, outer []block, r
 // followHandlers is like followRoutes, for the handlers of the last block.
 func (w *walk) followHandlers(t tree, blocks []block, reached bool) (passes bool) {
 	for _, handler := range blocks[len(blocks)-1].route.Handlers {
-		if inner, nested := t.enterBlock(handler); nested != nil {
-			reached = w.followRoutes(inner, nested, blocks, reached)
+		if nestedTree, nestedRoutes := t.enterBlock(handler); nestedRoutes != nil {
+			reached = w.followRoutes(nestedTree, nestedRoutes, blocks, reached)
 			continue
 		}
 		if h, ok := handler.(*rewrite.Rewrite); ok {

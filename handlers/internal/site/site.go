@@ -129,19 +129,19 @@ func withOverlappingPaths(paths []string) []string {
 		}
 	}
 
-	var all []string
+	var samplePaths []string
 	for _, path := range paths {
 		if strings.HasPrefix(path, "*") { // no request has such a path, but its combination with /* stands for it
 			continue
 		}
-		all = append(all, path)
+		samplePaths = append(samplePaths, path)
 		if prefix, isPrefix := strings.CutSuffix(path, "*"); isPrefix {
 			for _, suffix := range suffixes {
-				all = append(all, prefix+suffix)
+				samplePaths = append(samplePaths, prefix+suffix)
 			}
 		}
 	}
-	return all
+	return samplePaths
 }
 
 // Handlers returns all handlers of the site, including those in blocks.

@@ -52,15 +52,15 @@ func cookieName(part string) string {
 
 // dropCookies removes the cookies whose names match from a request. keep is the number of matching cookies, counted
 // from the first, that stay.
-func dropCookies(r *http.Request, keep int, matches func(name string) bool) {
+func dropCookies(r *http.Request, numToKeep int, matches func(name string) bool) {
 	var remaining []string
 	for _, line := range r.Header["Cookie"] {
 		line = removeElements(line, ";", func(part string) bool {
 			if !matches(cookieName(part)) {
 				return false
 			}
-			keep--
-			return keep < 0
+			numToKeep--
+			return numToKeep < 0
 		})
 		if line != "" {
 			remaining = append(remaining, line)

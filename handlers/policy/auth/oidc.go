@@ -199,12 +199,12 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 		return fmt.Errorf("cookie: %q is not a valid cookie name", o.Cookie)
 	}
 
-	shared, err := o.issuerRef.acquire(o.env, issuerKey{issuer: o.Issuer, clientID: o.ClientID, ca: o.CA})
+	sharedIssuer, err := o.issuerRef.acquire(o.env, issuerKey{issuer: o.Issuer, clientID: o.ClientID, ca: o.CA})
 	if err != nil {
 		return err
 	}
 
-	o.provider = shared.provider
+	o.provider = sharedIssuer.provider
 	o.provider.logger.Store(ctx.Logger())
 	o.provider.events.Store(request.NewReporter(ctx, o.env.Site, o.env.Values))
 	return nil
@@ -289,22 +289,22 @@ func (o *OIDC) Cleanup() error { return o.issuerRef.release() }
 // continues if its session meets the requirements, and starts a login if it has none.
 func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.StateOf(r).MarkUncacheable() // the response depends on the user, so caches must not share it
-	c, err := o.newClient(r)
+	client, err := o.newClient(r)
 	if err != nil {
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)
 	}
 
 	switch originalURL(r).Path {
 	case o.Callback:
-		return c.finishLogin(w, r)
+		return client.finishLogin(w, r)
 	case o.Logout:
-		return c.logOut(w, r)
+		return client.logOut(w, r)
 	}
 
 	// If sessionClaims adds cookies, they hold a renewed session, and must reach the browser whatever later handlers
 	// do.
 	cookiesBefore := len(w.Header()["Set-Cookie"])
-	claims, err := c.sessionClaims(w, r)
+	claims, err := client.sessionClaims(w, r)
 	if renewed := w.Header()["Set-Cookie"][cookiesBefore:]; len(renewed) > 0 {
 		w = newRenewalWriter(w, renewed)
 	}
@@ -313,11 +313,11 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	}
 
 	if claims == nil {
-		return c.beginLogin(w, r, errors.New("the request has no valid session"))
+		return client.beginLogin(w, r, errors.New("the request has no valid session"))
 	}
 	// Routes with lower requirements or other tenants may share the session, so it is checked for each request.
 	if err := o.assurance.check(claims); err != nil {
-		return c.beginLogin(w, r, err)
+		return client.beginLogin(w, r, err)
 	}
 	if err := jwt.CheckIssuer(claims, o.Issuer, o.Tenants); err != nil {
 		return caddyhttp.Error(http.StatusForbidden, err)
@@ -326,11 +326,11 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	if !o.TrustUnverifiedEmail {
 		claims = withoutUnverifiedEmail(claims)
 	}
-	if claim := o.requiredClaims.describeUnmet(claims); claim != "" {
-		return caddyhttp.Error(http.StatusForbidden, errors.New("the user lacks "+claim))
+	if unmetClaim := o.requiredClaims.describeUnmet(claims); unmetClaim != "" {
+		return caddyhttp.Error(http.StatusForbidden, errors.New("the user lacks "+unmetClaim))
 	}
 
-	c.cookies.removeFrom(r)
+	client.cookies.removeFrom(r)
 	caddyhttp.SetVar(r.Context(), "dgate.logout", &o.Logout) // for the console; a pointer needs no allocation
 	request.SetIdentity(r, o, identity.OfUser(claims))
 	setClaimHeaders(r, claims, o.Headers)
