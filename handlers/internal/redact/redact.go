@@ -170,7 +170,7 @@ func (c redactingCore) cleanFields(fields []zapcore.Field) []zapcore.Field {
 				logged = withoutModuleHeaders(logged)
 			}
 			fields[i].Interface = cleanRequest(logged)
-		case caddyhttp.LoggableHTTPHeader: // of a response: a redirect repeats the query
+		case caddyhttp.LoggableHTTPHeader: // a response's header, whose Location may repeat the query
 			if header := cleanHeader(logged.Header); header != nil && !logged.ShouldLogCredentials {
 				fields[i].Interface = caddyhttp.LoggableHTTPHeader{Header: header}
 			}

@@ -387,7 +387,7 @@ func (o *OIDC) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 
 		"trust_unverified_email": options.Flag(&o.TrustUnverifiedEmail),
 		"skip_revocation":        options.Flag(&o.SkipRevocation),
-	}, "param", "claim", "header")
+	}, "param", "claim", "header") // these options may be repeated
 }
 
 var (
