@@ -52,7 +52,7 @@ func ServerLogs(ctx caddy.Context) error {
 	}
 
 	app := httpApp.(*caddyhttp.App)
-	// Servers that are provisioned later derive their loggers from it.
+	// Servers that are provisioned later derive their loggers from the app's logger.
 	err = wrapLoggerField(app, "logger", redactingCore{})
 	for _, server := range app.Servers {
 		err = cmp.Or(
@@ -83,8 +83,9 @@ func HandlerLogs(h caddyhttp.MiddlewareHandler) {
 	}
 }
 
-// wrapLoggerField wraps the logger in the unexported field name of owner, for which Caddy has no hook. wrapper supplies
-// the settings. A logger that is wrapped already stays as it is.
+// wrapLoggerField wraps the logger in the unexported field name of owner, which must be a pointer to a struct. It
+// writes the field through package unsafe, because Caddy offers no other way. wrapper supplies the settings. A logger
+// that is wrapped already stays as it is.
 func wrapLoggerField(owner any, name string, wrapper redactingCore) error {
 	field := reflect.ValueOf(owner).Elem().FieldByName(name)
 	if !field.IsValid() || field.Type() != reflect.TypeFor[*zap.Logger]() {
@@ -156,7 +157,8 @@ func (p pendingEntry) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	return nil
 }
 
-// cleanFields returns a copy of fields in which URIs, requests and headers have no credentials.
+// cleanFields returns a copy of fields in which URIs, requests and headers have no credentials. If the server has
+// log_credentials, they stay in requests and headers.
 func (c redactingCore) cleanFields(fields []zapcore.Field) []zapcore.Field {
 	fields = slices.Clone(fields)
 	for i, f := range fields {

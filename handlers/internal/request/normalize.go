@@ -39,8 +39,9 @@ func NormalizeHost(r *http.Request) {
 	// An earlier handler may have copied the request, in which case the replacer still reads the original. So the
 	// host's placeholders are computed for the new host, in a replacer of their own, and then set explicitly.
 	newHostReplacer := caddy.NewEmptyReplacer()
-	caddyhttp.PrepareRequest(&http.Request{URL: r.URL, Host: host}, newHostReplacer, nil, nil)
+	caddyhttp.PrepareRequest(&http.Request{URL: r.URL, Host: host}, newHostReplacer, nil, nil) // fills the replacer
 	keys := []string{"http.request.host", "http.request.hostport"}
+	// Placeholders are set for each label of the host, and for the index after the last label.
 	for i := range strings.Count(host, ".") + 2 {
 		keys = append(keys, "http.request.host.labels."+strconv.Itoa(i))
 	}

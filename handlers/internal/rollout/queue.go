@@ -45,7 +45,7 @@ func (q *Queue) add(work func()) bool {
 // timeSlice is how long a worker runs before it pauses for half that time, to leave the CPU to live requests.
 const timeSlice = 2 * time.Millisecond
 
-// work runs until the queue is empty.
+// work runs the queued functions until the queue is empty. It pauses after each timeSlice.
 func (q *Queue) work() {
 	for sliceStart := time.Now(); ; {
 		if worked := time.Since(sliceStart); worked > timeSlice {

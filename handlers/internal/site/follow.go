@@ -62,8 +62,9 @@ type walk struct {
 	skippedGateways int              // how many dgate handlers [Sample.WithoutGateway] has left out
 }
 
-// followRoutes adds the stops of routes that lie within the blocks outer. reached says whether the request gets to the
-// routes, and the result says whether it can get past them.
+// followRoutes adds the stops of routes, which lie within the blocks outer. reached says whether the request can get to
+// the routes, and the result says whether it can get past them. The matchers of a route accept the sample never, maybe
+// or always, because only its host and path are known.
 func (w *walk) followRoutes(t tree, routes caddyhttp.RouteList, outer []block, reached bool) (passes bool) {
 	takenGroups := map[string]bool{} // Caddy runs only one route of a group, such as one handle block
 	for i := range routes {
@@ -79,7 +80,8 @@ func (w *walk) followRoutes(t tree, routes caddyhttp.RouteList, outer []block, r
 		skippedGatewaysBefore := w.skippedGateways
 		canLeave := w.followHandlers(t, append(slices.Clip(outer), block{route, matched}), canEnter)
 
-		// If the site had no dgate, it would not have this handle block either, so the block must not take the request.
+		// With Sample.WithoutGateway, a handle block from which a dgate handler was left out must not take the request,
+		// because a site without dgate would not have that block either.
 		isOnlyForGateway := canLeave && route.Group != "" && w.skippedGateways > skippedGatewaysBefore
 		certainlyEnters := canEnter && matched == always && !isOnlyForGateway
 
@@ -104,7 +106,7 @@ func (w *walk) followRoutes(t tree, routes caddyhttp.RouteList, outer []block, r
 	return reached
 }
 
-// followHandlers is like followRoutes, for the handlers of the last block.
+// followHandlers is like followRoutes, for the handlers of the innermost route, which is the last of blocks.
 func (w *walk) followHandlers(t tree, blocks []block, reached bool) (passes bool) {
 	for _, handler := range blocks[len(blocks)-1].route.Handlers {
 		if nestedTree, nestedRoutes := t.enterBlock(handler); nestedRoutes != nil {

@@ -119,8 +119,8 @@ func (p *patterns) addMatchers(sets caddyhttp.MatcherSets, stripped string) {
 	}
 }
 
-// withOverlappingPaths adds a path such as /api/*.php for each pair of patterns such as /api/* and *.php. They overlap,
-// although neither includes the other.
+// withOverlappingPaths returns paths with one such as /api/*.php added for each pair of patterns such as /api/* and
+// *.php. These overlap, although neither includes the other. Suffix patterns such as *.php themselves are left out.
 func withOverlappingPaths(paths []string) []string {
 	var suffixes []string
 	for _, path := range paths {

@@ -50,8 +50,7 @@ func cookieName(part string) string {
 	return strings.TrimSpace(name)
 }
 
-// dropCookies removes the cookies whose names match from a request. keep is the number of matching cookies, counted
-// from the first, that stay.
+// dropCookies removes the cookies whose names match from a request, except for the first numToKeep of them.
 func dropCookies(r *http.Request, numToKeep int, matches func(name string) bool) {
 	var remaining []string
 	for _, line := range r.Header["Cookie"] {

@@ -144,7 +144,7 @@ func (*OIDC) CaddyModule() caddy.ModuleInfo {
 // provider that handlers with the same issuer and client share.
 func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	o.env.LogWarnings(ctx, o)
-	o.env = cmp.Or(o.env, policy.SiteEnv())
+	o.env = cmp.Or(o.env, policy.SiteEnv()) // env is nil for a directive in a Caddyfile
 
 	if err := checkURL("issuer", o.Issuer); err != nil {
 		return err
@@ -301,7 +301,7 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 		return client.logOut(w, r)
 	}
 
-	// If sessionClaims adds cookies, they hold a renewed session, and must reach the browser whatever later handlers
+	// sessionClaims may renew the session. The cookies that it then adds must reach the browser whatever later handlers
 	// do.
 	cookiesBefore := len(w.Header()["Set-Cookie"])
 	claims, err := client.sessionClaims(w, r)
