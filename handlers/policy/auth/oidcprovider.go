@@ -168,29 +168,29 @@ func (p *provider) exchangeCode(
 		return nil, err
 	}
 
-	s, id, err := p.newSession(ctx, meta, config, token, tenants)
+	loggedIn, idToken, err := p.newSession(ctx, meta, config, token, tenants)
 	switch {
 	case err != nil:
 		return nil, err
-	case id == nil:
+	case idToken == nil:
 		return nil, errors.New("the response has no ID token")
-	case !constantTimeEqual(id.Nonce, pending.Nonce):
+	case !constantTimeEqual(idToken.Nonce, pending.Nonce):
 		return nil, errors.New("the ID token has the wrong nonce")
 	}
 
-	if s.Refresh == "" && slices.Contains(config.Scopes, oidc.ScopeOfflineAccess) {
+	if loggedIn.Refresh == "" && slices.Contains(config.Scopes, oidc.ScopeOfflineAccess) {
 		p.logger.Load().Warn(
 			"the provider sent no refresh token despite offline_access: it may need the parameter prompt=consent",
 			zap.String("issuer", p.issuer),
 		)
 	}
-	return s, s.storeExtraClaims(p.fetchUserInfo(ctx, meta, token, id.Subject), nil) // a new login has no old claims
+	return loggedIn, loggedIn.storeExtraClaims(p.fetchUserInfo(ctx, meta, token, idToken.Subject), nil) // a new login has no old claims
 }
 
 // newSession verifies a token response, and returns its session. id is nil if the response has no ID token.
 func (p *provider) newSession(
 	ctx context.Context, meta *metadata, config *oauth2.Config, token *oauth2.Token, tenants []string,
-) (s *session, id *oidc.IDToken, err error) {
+) (s *session, idToken *oidc.IDToken, err error) {
 	now := time.Now()
 	if token.Expiry.IsZero() {
 		token.Expiry = now.Add(defaultSessionTTL)
@@ -200,7 +200,7 @@ func (p *provider) newSession(
 	s.IDToken, _ = token.Extra("id_token").(string)
 
 	if s.IDToken != "" {
-		id, err = meta.Verifier(&oidc.Config{
+		idToken, err = meta.Verifier(&oidc.Config{
 			ClientID: config.ClientID, SkipIssuerCheck: meta.isMultiTenant(),
 		}).Verify(p.clientContext(ctx), s.IDToken)
 		if err == nil && meta.isMultiTenant() { // the library knows neither the issuers nor the keys of tenants
@@ -208,7 +208,7 @@ func (p *provider) newSession(
 			_, err = rules.Verify(ctx, s.IDToken)
 		}
 	}
-	return s, id, err
+	return s, idToken, err
 }
 
 // renew returns the latest state of a session, with one token request for all concurrent callers. A session that
@@ -274,32 +274,32 @@ func (p *provider) redeemRefreshToken(ctx context.Context, config *oauth2.Config
 	}
 	// With a multi-tenant issuer, the new ID token must be for the same tenant as the old one.
 	tenant, _ := oldClaims["tid"].(string)
-	s, id, err := p.newSession(ctx, meta, config, token, []string{tenant})
+	renewed, idToken, err := p.newSession(ctx, meta, config, token, []string{tenant})
 	switch {
 	case err != nil:
 		retry := *old
 		retry.Refresh = token.RefreshToken
 		return &retry, err
-	case id == nil: // a refresh response need not have one
-		s.IDToken = old.IDToken
-		s.Outdated = true // the old ID token may have outdated claims
-	case oldClaims["sub"] != id.Subject:
+	case idToken == nil: // a refresh response need not have one
+		renewed.IDToken = old.IDToken
+		renewed.Outdated = true // the old ID token may have outdated claims
+	case oldClaims["sub"] != idToken.Subject:
 		return nil, errors.New("the refreshed ID token has another subject")
 	}
 
-	s.Page = old.Page
-	s.Renewable = old.Renewable
+	renewed.Page = old.Page
+	renewed.Renewable = old.Renewable
 	info := p.fetchUserInfo(ctx, meta, token, oldClaims["sub"])
-	if err := s.storeExtraClaims(info, oldClaims); err != nil {
+	if err := renewed.storeExtraClaims(info, oldClaims); err != nil {
 		return nil, err
 	}
 
 	// Claims that came from UserInfo earlier (Renewable) may be missing now that it has failed, so renew again soon.
-	lostUserInfo := info == nil && len(s.Renewable) > 0
-	if retryAt := time.Now().Add(userInfoRetry); lostUserInfo && retryAt.Before(s.Renew) {
-		s.Renew = retryAt
+	lostUserInfo := info == nil && len(renewed.Renewable) > 0
+	if retryAt := time.Now().Add(userInfoRetry); lostUserInfo && retryAt.Before(renewed.Renew) {
+		renewed.Renew = retryAt
 	}
-	return s, nil
+	return renewed, nil
 }
 
 // fetchUserInfo returns the claims of the UserInfo endpoint, or nil. A failure is not fatal, because the access token

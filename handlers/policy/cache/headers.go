@@ -32,14 +32,14 @@ func (d draftHeader) edits() headerEdits {
 	e := headerEdits{header: maps.Clone(d.Header)}
 	for _, name := range slices.Sorted(maps.Keys(d.earlier)) {
 		field := earlierField{name: name, removed: !d.keepsEarlierValues(name)}
-		switch added := d.Header[name]; {
-		case field.removed && len(added) > 0:
+		switch current := d.Header[name]; {
+		case field.removed && len(current) > 0:
 			field.replaced = slices.Clone(d.earlier[name])
 		case field.removed: // deleted, so there are no values to record
-		case len(added) == len(d.earlier[name]): // unchanged
+		case len(current) == len(d.earlier[name]): // unchanged
 			delete(e.header, name)
 		default: // appended to
-			e.header[name] = added[len(d.earlier[name]):]
+			e.header[name] = current[len(d.earlier[name]):]
 		}
 		e.earlier = append(e.earlier, field)
 	}
@@ -128,12 +128,12 @@ func (e *headerEdits) applyTo(header http.Header, spare int) []string {
 		}
 	}
 
-	hasEarlierValues := len(header) > 0
+	hasEarlierHeaders := len(header) > 0
 	allValues := make([]string, spare, spare+e.valueCount) // a copy, because handlers may change what they are given
 	for name, values := range e.header {
 		from := len(allValues)
 		allValues = append(allValues, values...)
-		if hasEarlierValues {
+		if hasEarlierHeaders {
 			appendValues(header, name, allValues[from:len(allValues):len(allValues)])
 		} else {
 			header[name] = allValues[from:len(allValues):len(allValues)]

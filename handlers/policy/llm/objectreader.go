@@ -28,7 +28,7 @@ type objectReader struct {
 // Write implements [io.Writer]. It tracks strings and nesting, in order to split the outer object into its members.
 func (o *objectReader) Write(p []byte) (int, error) {
 	o.counts.outputEstimate = o.estimator.add(p)
-	start := 0 // where the bytes of p begin that are not yet in o.member
+	unconsumed := 0 // where the bytes of p begin that are not yet in o.member
 	for i := 0; i < len(p) && !o.ended; i++ {
 		switch c := p[i]; {
 		case o.escaped:
@@ -42,29 +42,29 @@ func (o *objectReader) Write(p []byte) (int, error) {
 			o.depth++
 			if o.depth == 1 {
 				o.member = o.member[:0]
-				start = i + 1
+				unconsumed = i + 1
 			}
 		case c == '}' || c == ']':
 			o.depth--
 			if o.depth <= 0 {
-				o.endMember(p[start:i])
+				o.endMember(p[unconsumed:i])
 				o.ended = true
 			}
 		case c == ',' && o.depth == 1:
-			o.endMember(p[start:i])
-			start = i + 1
+			o.endMember(p[unconsumed:i])
+			unconsumed = i + 1
 		case c == ',' && o.depth == 2: // each item of output is read separately, because an image can precede it
-			o.appendToMember(p[start:i])
-			start = i
+			o.appendToMember(p[unconsumed:i])
+			unconsumed = i
 			if bytes.HasPrefix(o.member, []byte(`"output"`)) {
 				o.endMember(nil)
 				o.member = append(o.member, `"output":[`...)
-				start = i + 1
+				unconsumed = i + 1
 			}
 		}
 	}
 
-	o.appendToMember(p[start:])
+	o.appendToMember(p[unconsumed:])
 	return len(p), nil
 }
 
