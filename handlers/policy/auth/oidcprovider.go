@@ -184,7 +184,8 @@ func (p *provider) exchangeCode(
 			zap.String("issuer", p.issuer),
 		)
 	}
-	return loggedIn, loggedIn.storeExtraClaims(p.fetchUserInfo(ctx, meta, token, idToken.Subject), nil) // a new login has no old claims
+	info := p.fetchUserInfo(ctx, meta, token, idToken.Subject)
+	return loggedIn, loggedIn.storeExtraClaims(info, nil) // a new login has no old claims
 }
 
 // newSession verifies a token response, and returns its session. id is nil if the response has no ID token.
@@ -196,7 +197,8 @@ func (p *provider) newSession(
 		token.Expiry = now.Add(defaultSessionTTL)
 	}
 	// Renewal is due after three quarters of the token's lifetime.
-	s = &session{Refresh: token.RefreshToken, Renew: now.Add(token.Expiry.Sub(now) * 3 / 4), End: token.Expiry}
+	renewAt := now.Add(token.Expiry.Sub(now) * 3 / 4)
+	s = &session{Refresh: token.RefreshToken, Renew: renewAt, End: token.Expiry}
 	s.IDToken, _ = token.Extra("id_token").(string)
 
 	if s.IDToken != "" {

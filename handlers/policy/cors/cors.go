@@ -147,7 +147,8 @@ var hostProfile = idna.New(idna.MapForLookup(), idna.StrictDomainName(false), id
 // serializeOrigin writes an origin as browsers do: in punycode, and without the port that its scheme has anyway.
 func serializeOrigin(origin string) (string, error) {
 	scheme, host, _ := strings.Cut(origin, "://")
-	host = strings.TrimSuffix(host, map[string]string{"https": ":443", "http": ":80"}[scheme])
+	defaultPorts := map[string]string{"https": ":443", "http": ":80"}
+	host = strings.TrimSuffix(host, defaultPorts[scheme])
 
 	name := host
 	port := ""
@@ -196,8 +197,9 @@ func (c *CORS) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 
 	cw := &responseWriter{cors: c, origin: origin}
 	cw.ResponseWriter = w
-	cw.Hook = cw
-	cw.BeforeHeader(0) // set them now too, because Caddy writes error responses without cw
+	cw.Hook = cw // the embedded Interceptor calls cw.BeforeHeader
+	// Set the headers now too, because Caddy writes error responses without cw. BeforeHeader ignores the status.
+	cw.BeforeHeader(0)
 	return next.ServeHTTP(cw, r)
 }
 
@@ -266,7 +268,8 @@ func (w *responseWriter) BeforeHeader(int) {
 		header["Vary"] = append(header["Vary"], "Origin")
 	}
 
-	if !w.cors.allows(w.origin) { // * is sent even without Origin, because caches reuse the response
+	// If any origin is allowed, * is sent even for a request without Origin, because caches reuse the response.
+	if !w.cors.allows(w.origin) {
 		return
 	}
 	w.cors.setOrigin(header, w.origin)

@@ -40,8 +40,9 @@ func (e *estimator) add(p []byte) int {
 		// An escape such as \u4e2d has six bytes, but counts as three, about as in UTF-8. Escapes that begin with \u00
 		// are not treated so, because base64 may have them, as in \u002B.
 		e.lastFour = e.lastFour<<8 | uint32(c)
-		afterUnicodeEscape := e.lastFour>>16 == '\\'<<8|'u'
-		if afterUnicodeEscape && uint16(e.lastFour) != '0'<<8|'0' {
+		const unicodeEscapeStart, twoZeros = '\\'<<8 | 'u', '0'<<8 | '0'
+		olderTwo, newerTwo := uint16(e.lastFour>>16), uint16(e.lastFour)
+		if olderTwo == unicodeEscapeStart && newerTwo != twoZeros {
 			e.base64Run = 0
 			e.size -= 3
 		}
@@ -116,13 +117,9 @@ func outputSize(p []byte) (size int) {
 		case '}', ']':
 			depth--
 		case '"':
-			// Find the end of the string. It is a member's name if a colon follows, and otherwise a value.
+			// The string is a member's name if a colon follows, and otherwise a value.
 			start := i + 1
-			for i++; i < len(p) && p[i] != '"'; i++ {
-				if p[i] == '\\' {
-					i++
-				}
-			}
+			i = indexOfClosingQuote(p, start)
 
 			switch {
 			case i >= len(p), skipDepth > 0 && depth > skipDepth:
@@ -136,7 +133,7 @@ func outputSize(p []byte) (size int) {
 				case "annotations", "executed_tools": // search results
 					skipDepth = depth
 				case "reasoning_details":
-					if size > 0 { // a copy of reasoning
+					if size > 0 { // it repeats the reasoning that has already been counted
 						skipDepth = depth
 					}
 				}
@@ -148,6 +145,18 @@ func outputSize(p []byte) (size int) {
 		}
 	}
 	return size
+}
+
+// indexOfClosingQuote returns the index of the quote that ends the JSON string whose content begins at p[start]. The
+// result is at least len(p) if the string is unterminated.
+func indexOfClosingQuote(p []byte, start int) int {
+	i := start
+	for ; i < len(p) && p[i] != '"'; i++ {
+		if p[i] == '\\' {
+			i++ // skip the escaped byte
+		}
+	}
+	return i
 }
 
 // stringSize returns how many bytes of text the string value of a member counts as. Unknown members count as base64.

@@ -53,7 +53,9 @@ func (o *objectReader) Write(p []byte) (int, error) {
 		case c == ',' && o.depth == 1:
 			o.endMember(p[unconsumed:i])
 			unconsumed = i + 1
-		case c == ',' && o.depth == 2: // each item of output is read separately, because an image can precede it
+		case c == ',' && o.depth == 2:
+			// Each item of the array "output" is read separately, as if it began a new such member, because a large
+			// image can precede it.
 			o.appendToMember(p[unconsumed:i])
 			unconsumed = i
 			if bytes.HasPrefix(o.member, []byte(`"output"`)) {
