@@ -188,7 +188,8 @@ func (p *provider) exchangeCode(
 	return loggedIn, loggedIn.storeExtraClaims(info, nil) // a new login has no old claims
 }
 
-// newSession verifies a token response, and returns its session. id is nil if the response has no ID token.
+// newSession verifies a token response, and returns its session. idToken is nil if the response has no ID token. With
+// a multi-tenant issuer, tenants are the ones whose ID tokens are accepted.
 func (p *provider) newSession(
 	ctx context.Context, meta *metadata, config *oauth2.Config, token *oauth2.Token, tenants []string,
 ) (s *session, idToken *oidc.IDToken, err error) {
@@ -234,7 +235,7 @@ func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session)
 		shared.session = s
 	}
 
-	// Ask the provider if renewal is still due, but at most once in the retry interval.
+	// Ask the provider if the session's time to renew has passed, but at most once in the retry interval.
 	if time.Now().After(shared.session.Renew) && time.Since(shared.lastAttempt) >= jwt.RetryInterval {
 		next, err := p.redeemRefreshToken(context.WithoutCancel(ctx), config, shared.session)
 		// invalid_grant is the normal end of one user's session, and says nothing about the provider.
@@ -258,8 +259,9 @@ func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session)
 
 func (s *session) refreshHash() [sha256.Size]byte { return sha256.Sum256([]byte(s.Refresh)) }
 
-// redeemRefreshToken redeems the refresh token. If the new ID token cannot be verified, as when the keys are
-// unavailable, the error comes with the old session and the new refresh token, because the old token may be spent.
+// redeemRefreshToken exchanges the refresh token of old for a renewed session. If the new ID token cannot be verified,
+// as when the keys are unavailable, it returns both an error and a copy of old with the new refresh token, because the
+// old refresh token may be spent.
 func (p *provider) redeemRefreshToken(ctx context.Context, config *oauth2.Config, old *session) (*session, error) {
 	meta, err := p.discoverEndpoints(ctx, config)
 	if err != nil {
@@ -289,14 +291,14 @@ func (p *provider) redeemRefreshToken(ctx context.Context, config *oauth2.Config
 		return nil, errors.New("the refreshed ID token has another subject")
 	}
 
-	renewed.Page = old.Page
-	renewed.Renewable = old.Renewable
+	renewed.Page = old.Page           // the page that the login led to
+	renewed.Renewable = old.Renewable // the names of the claims that have come from UserInfo
 	info := p.fetchUserInfo(ctx, meta, token, oldClaims["sub"])
 	if err := renewed.storeExtraClaims(info, oldClaims); err != nil {
 		return nil, err
 	}
 
-	// Claims that came from UserInfo earlier (Renewable) may be missing now that it has failed, so renew again soon.
+	// If UserInfo has failed, the claims that came from it earlier may be missing now, so renew again soon.
 	lostUserInfo := info == nil && len(renewed.Renewable) > 0
 	if retryAt := time.Now().Add(userInfoRetry); lostUserInfo && retryAt.Before(renewed.Renew) {
 		renewed.Renew = retryAt

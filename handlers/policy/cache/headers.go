@@ -119,8 +119,9 @@ func (e *headerEdits) appliesAfter(earlier http.Header) bool {
 	return true
 }
 
-// applyTo repeats the edits on header, which has the headers of earlier steps. It also returns spare empty strings for
-// the caller's own header values, which share one allocation with the stored ones.
+// applyTo repeats the edits on header, which has the headers of earlier steps. It returns a slice of spare empty
+// strings, which the caller can use for its own header values. That slice shares one allocation with the applied
+// values.
 func (e *headerEdits) applyTo(header http.Header, spare int) []string {
 	for _, f := range e.earlier {
 		if f.removed {

@@ -77,6 +77,7 @@ func (*CORS) CaddyModule() caddy.ModuleInfo {
 
 // Provision implements [caddy.Provisioner]. It validates the options, and normalizes the origins and methods.
 func (c *CORS) Provision(ctx caddy.Context) error {
+	// c.env is nil for a directive in a Caddyfile, which LogWarnings accepts.
 	c.env.LogWarnings(ctx, c)
 	env := cmp.Or(c.env, policy.SiteEnv())
 	c.events = request.NewReporter(ctx, env.Site, env.Values)

@@ -10,8 +10,8 @@ const (
 	// bytesPerToken is the average for English text.
 	bytesPerToken = 4
 
-	// maxEncoded is the most bytes of a run of base64 that count as text. Such runs are images or files, which take far
-	// fewer tokens than their size suggests.
+	// maxCountedBase64Run is the most bytes of a run of base64 that count as text. Such runs are images or files, which
+	// take far fewer tokens than their size suggests.
 	maxEncoded = 8 << 10
 
 	// mediaRatio is how many bytes of base64 in a stream count as one of text. A second of audio is then 20 tokens.
@@ -105,8 +105,8 @@ func blockOutputSize(event gjson.Result) int {
 	return 0
 }
 
-// outputSize returns the size of what the model has generated in the JSON value at the start of p. It is much faster
-// than parsing.
+// outputSize returns the size, in bytes of text, of what the model has generated in the JSON value at the start of p.
+// It only scans for strings, which is much faster than parsing.
 func outputSize(p []byte) (size int) {
 	var name []byte // the name of the current member
 	skipDepth := 0  // the depth of a member that is being skipped because it has no output, or 0
@@ -175,11 +175,12 @@ func stringSize(name, value []byte) int {
 	return len(value) / mediaRatio
 }
 
-// textSize returns the size of English text with as many tokens as the content of a JSON string.
+// textSize returns the size of an English text that has about as many tokens as p, the content of a JSON string. An
+// escape \uXXXX counts as the size of its character in UTF-8, roughly.
 func textSize(p []byte) (size int) {
 	for i := 0; i < len(p); i++ {
 		switch c := p[i]; {
-		case c == '\\' && bytes.HasPrefix(p[i:], []byte(`\u0`)): // as in UTF-8
+		case c == '\\' && bytes.HasPrefix(p[i:], []byte(`\u0`)): // a character below U+1000
 			size += 2
 			i += 5
 		case c == '\\' && bytes.HasPrefix(p[i:], []byte(`\u`)):

@@ -11,8 +11,8 @@ import (
 // maxMember is the size of the largest member that is parsed.
 const maxMember = 64 << 10
 
-// objectReader reads the members of a JSON object that report usage (reportMembers) in constant memory. Embeddings can
-// have hundreds of megabytes.
+// objectReader reads a JSON object in constant memory, because a response with embeddings can have hundreds of
+// megabytes. It keeps only the members named in reportMembers, which report usage and stored objects.
 type objectReader struct {
 	counts    *responseCounts
 	estimator estimator
@@ -22,13 +22,13 @@ type objectReader struct {
 
 	member    []byte // the start of the current member of the outer object
 	collected []byte // the earlier reportMembers, each followed by a comma
-	ended     bool
+	ended     bool   // the outer object is complete
 }
 
 // Write implements [io.Writer]. It tracks strings and nesting, in order to split the outer object into its members.
 func (o *objectReader) Write(p []byte) (int, error) {
 	o.counts.outputEstimate = o.estimator.add(p)
-	unconsumed := 0 // where the bytes of p begin that are not yet in o.member
+	unconsumed := 0 // the index of the first byte of p that is not yet in o.member
 	for i := 0; i < len(p) && !o.ended; i++ {
 		switch c := p[i]; {
 		case o.escaped:
