@@ -13,7 +13,7 @@ import (
 func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 	c := &call{kind: kind, isForm: true}
 	parts := multipart.NewReader(bytes.NewReader(body), boundary)
-	size := 0
+	textBytes := 0
 
 	for {
 		var value []byte
@@ -39,13 +39,13 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 		case name == "stream":
 			c.stream = bytes.EqualFold(value, []byte("true"))
 		case part.FileName() != "":
-			size += len(value) / mediaRatio
+			textBytes += len(value) / mediaRatio
 		default:
-			size += len(value)
+			textBytes += len(value)
 		}
 	}
 
-	c.inputEstimate = max(estimateTokens(size), 1)
+	c.inputEstimate = max(estimateTokens(textBytes), 1)
 	c.reservation = c.tokensToReserve(0, 0) // a form has no options that limit the output
 	c.original.Store(&body)
 	return c, nil

@@ -56,10 +56,10 @@ func highestCount(object gjson.Result, paths ...string) (n int) {
 
 // readChat reads OpenAI's Chat Completions, Completions and embeddings, and the servers that imitate them.
 func readChat(c *responseCounts, doc gjson.Result) {
-	u := firstOf(doc, "usage", "x_groq.usage")
-	input := highestCount(u, "prompt_tokens")
-	output := highestCount(u, "completion_tokens")
-	total := highestCount(u, "total_tokens")
+	usage := firstOf(doc, "usage", "x_groq.usage")
+	input := highestCount(usage, "prompt_tokens")
+	output := highestCount(usage, "completion_tokens")
+	total := highestCount(usage, "total_tokens")
 	if input+output+total == 0 { // some servers send zeros until the end, and some never count
 		return
 	}
@@ -72,48 +72,48 @@ func readChat(c *responseCounts, doc gjson.Result) {
 	c.output = max(c.output, output, total-c.input) // xAI and Gemini count reasoning only in the total
 	c.isFinal = true
 
-	c.cached = max(c.cached, highestCount(u, "prompt_tokens_details.cached_tokens",
+	c.cached = max(c.cached, highestCount(usage, "prompt_tokens_details.cached_tokens",
 		// Mistral, DeepSeek, Moonshot, proxies of Anthropic
 		"num_cached_tokens", "prompt_cache_hit_tokens", "cached_tokens", "cache_read_input_tokens"))
 	c.cacheWrite = max(
-		c.cacheWrite, highestCount(u, "prompt_tokens_details.cache_write_tokens", "cache_creation_input_tokens"),
+		c.cacheWrite, highestCount(usage, "prompt_tokens_details.cache_write_tokens", "cache_creation_input_tokens"),
 	)
 }
 
 // readResponses reads OpenAI's Responses and images.
 func readResponses(c *responseCounts, doc gjson.Result) {
-	u := firstOf(doc, "response.usage", "usage")
+	usage := firstOf(doc, "response.usage", "usage")
 	status := doc.Get("response.status").Str
 
-	c.input = highestCount(u, "input_tokens")
-	c.cached = highestCount(u, "input_tokens_details.cached_tokens")
-	c.cacheWrite = highestCount(u, "input_tokens_details.cache_write_tokens")
-	c.output = max(highestCount(u, "output_tokens"), highestCount(u, "total_tokens")-c.input)
-	c.isFinal = u.Get("input_tokens").Type == gjson.Number && status != "in_progress" && status != "queued"
+	c.input = highestCount(usage, "input_tokens")
+	c.cached = highestCount(usage, "input_tokens_details.cached_tokens")
+	c.cacheWrite = highestCount(usage, "input_tokens_details.cache_write_tokens")
+	c.output = max(highestCount(usage, "output_tokens"), highestCount(usage, "total_tokens")-c.input)
+	c.isFinal = usage.Get("input_tokens").Type == gjson.Number && status != "in_progress" && status != "queued"
 }
 
 // readMessages reads Anthropic's Messages. The counts of message_delta replace those of message_start, and can be
 // lower.
 func readMessages(c *responseCounts, doc gjson.Result) {
-	u := firstOf(doc, "message.usage", "usage")
-	if t := messageTokens(u); t.input > 0 {
-		if firstOf(u, "cache_read_input_tokens", "cache_creation_input_tokens", "iterations").Type == gjson.Null {
+	usage := firstOf(doc, "message.usage", "usage")
+	if reported := messageTokens(usage); reported.input > 0 {
+		if firstOf(usage, "cache_read_input_tokens", "cache_creation_input_tokens", "iterations").Type == gjson.Null {
 			// The event has no cache counts, so the earlier ones still apply.
-			t.input = t.input + c.cached + c.cacheWrite
-			t.cached = c.cached
+			reported.input = reported.input + c.cached + c.cacheWrite
+			reported.cached = c.cached
 		} else {
 			// message_delta may repeat the cache writes without their lifetimes.
-			c.cacheWrite = t.cacheWrite
-			c.hourWrite = min(cmp.Or(t.hourWrite, c.hourWrite), t.cacheWrite)
+			c.cacheWrite = reported.cacheWrite
+			c.hourWrite = min(cmp.Or(reported.hourWrite, c.hourWrite), reported.cacheWrite)
 		}
-		c.input = t.input
-		c.cached = t.cached
+		c.input = reported.input
+		c.cached = reported.cached
 	}
 
-	c.output = max(highestCount(u, "output_tokens"), highestCount(u, "total_tokens")-c.input)
+	c.output = max(highestCount(usage, "output_tokens"), highestCount(usage, "total_tokens")-c.input)
 	c.isFinal = !doc.Get("message.usage").Exists() || doc.Get("message.stop_reason").Type == gjson.String
 
-	if iterations := u.Get("iterations"); iterations.IsArray() {
+	if iterations := usage.Get("iterations"); iterations.IsArray() {
 		c.iterations = nil
 		for _, iter := range iterations.Array() {
 			// The outer counts already include the iterations that are messages.
@@ -127,32 +127,32 @@ func readMessages(c *responseCounts, doc gjson.Result) {
 }
 
 // messageTokens converts Anthropic's counts, whose input_tokens exclude the cache.
-func messageTokens(u gjson.Result) tokenCounts {
-	cached := highestCount(u, "cache_read_input_tokens")
-	written := highestCount(u, "cache_creation_input_tokens")
-	hour := highestCount(u, "cache_creation.ephemeral_1h_input_tokens")
+func messageTokens(usage gjson.Result) tokenCounts {
+	cached := highestCount(usage, "cache_read_input_tokens")
+	written := highestCount(usage, "cache_creation_input_tokens")
+	writtenForOneHour := highestCount(usage, "cache_creation.ephemeral_1h_input_tokens")
 	return tokenCounts{
-		input:      highestCount(u, "input_tokens") + cached + written,
+		input:      highestCount(usage, "input_tokens") + cached + written,
 		cached:     cached,
 		cacheWrite: written,
-		hourWrite:  hour,
-		output:     highestCount(u, "output_tokens"),
+		hourWrite:  writtenForOneHour,
+		output:     highestCount(usage, "output_tokens"),
 	}
 }
 
 // readCohere reads Cohere's chat and embed. Only chat has the member tokens, which includes the cached ones.
 func readCohere(c *responseCounts, doc gjson.Result) {
-	u := firstOf(doc, "usage", "delta.usage", "meta", "response.meta")
-	units := u.Get("tokens")
+	usage := firstOf(doc, "usage", "delta.usage", "meta", "response.meta")
+	units := usage.Get("tokens")
 	images := 0
 	if units.Type == gjson.Null {
-		units = u.Get("billed_units")
-		images = highestCount(u, "billed_units.image_tokens")
+		units = usage.Get("billed_units")
+		images = highestCount(usage, "billed_units.image_tokens")
 	}
 
 	c.tokenCounts = tokenCounts{
 		input:  highestCount(units, "input_tokens") + images,
-		cached: highestCount(u, "cached_tokens"),
+		cached: highestCount(usage, "cached_tokens"),
 		output: highestCount(units, "output_tokens"),
 	}
 	c.isFinal = c.input > 0
@@ -160,14 +160,14 @@ func readCohere(c *responseCounts, doc gjson.Result) {
 
 // readGemini reads Gemini's Interactions and generateContent. Thoughts are output, and the results of tools are input.
 func readGemini(c *responseCounts, doc gjson.Result) {
-	u := firstOf(doc, "usage", "interaction.usage", "usageMetadata")
-	c.output = highestCount(u, "total_output_tokens", "candidatesTokenCount") +
-		highestCount(u, "total_thought_tokens", "thoughtsTokenCount")
+	usage := firstOf(doc, "usage", "interaction.usage", "usageMetadata")
+	c.output = highestCount(usage, "total_output_tokens", "candidatesTokenCount") +
+		highestCount(usage, "total_thought_tokens", "thoughtsTokenCount")
 	c.input = max(
-		highestCount(u, "total_input_tokens", "promptTokenCount"),
-		highestCount(u, "total_tokens", "totalTokenCount")-c.output,
+		highestCount(usage, "total_input_tokens", "promptTokenCount"),
+		highestCount(usage, "total_tokens", "totalTokenCount")-c.output,
 	)
-	c.cached = highestCount(u, "total_cached_tokens", "cachedContentTokenCount")
+	c.cached = highestCount(usage, "total_cached_tokens", "cachedContentTokenCount")
 	c.isFinal = c.input > 0
 }
 

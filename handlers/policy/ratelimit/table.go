@@ -36,16 +36,16 @@ func limitsInChains(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[l
 					continue
 				}
 
-				l, known := decoded[string(step.Options)]
+				limit, known := decoded[string(step.Options)]
 				if !known {
 					handler, _, err := Spec().Decode(env, step.Options)
 					if err == nil && handler.(*RateLimit).validateAndDerive() == nil {
-						l = handler.(*RateLimit)
+						limit = handler.(*RateLimit)
 					}
-					decoded[string(step.Options)] = l
+					decoded[string(step.Options)] = limit
 				}
-				if l != nil &&
-					!yield(limitInChain{RateLimit: l, place: placeOf(chain, i), afterKeyAuth: afterKeyAuth}) {
+				if limit != nil &&
+					!yield(limitInChain{RateLimit: limit, place: placeOf(chain, i), afterKeyAuth: afterKeyAuth}) {
 					return
 				}
 			}
@@ -57,10 +57,10 @@ func limitsInChains(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[l
 // a table. It is for the dgate app.
 func RecordPositions(limiter *ratelimit.Limiter, table *gateway.Table) {
 	seen := map[ratelimit.Key]bool{} // two steps with one identity have counted the same requests
-	for u := range limitsInChains(limiter, table) {
-		if key := u.keyByClientID(u.place, client{}); u.supportsPosition() && !seen[key] {
+	for limit := range limitsInChains(limiter, table) {
+		if key := limit.keyByClientID(limit.place, client{}); limit.supportsPosition() && !seen[key] {
 			seen[key] = true
-			limiter.AddPosition(key, u.step, time.Duration(u.Window))
+			limiter.AddPosition(key, limit.step, time.Duration(limit.Window))
 		}
 	}
 }
@@ -70,39 +70,39 @@ func RecordPositions(limiter *ratelimit.Limiter, table *gateway.Table) {
 func Usage(
 	limiter *ratelimit.Limiter, table *gateway.Table, consumer *resource.Consumer, reset bool,
 ) []ratelimit.Quota {
-	type row struct {
+	type quotaKey struct {
 		key      ratelimit.Key
 		limit    int
 		timezone string
 	}
 
-	rows := map[row]*ratelimit.Quota{}
-	for u := range limitsInChains(limiter, table) {
-		cl, countsConsumer := u.clientOfConsumer(consumer)
-		isQuota := u.Period != "" || time.Duration(u.Window) >= ratelimit.MinQuota
-		if !countsConsumer || u.namespace() != consumer.Namespace || !isQuota {
+	quotas := map[quotaKey]*ratelimit.Quota{}
+	for limit := range limitsInChains(limiter, table) {
+		consumerClient, countsConsumer := limit.clientOfConsumer(consumer)
+		isQuota := limit.Period != "" || time.Duration(limit.Window) >= ratelimit.MinQuota
+		if !countsConsumer || limit.namespace() != consumer.Namespace || !isQuota {
 			continue
 		}
 
-		rule := u.ruleOf(consumer.Plan)
-		claim, key := u.newClaim(u.place, cl, rule)
-		id := row{key, rule.Limit(), u.Timezone}
-		if rows[id] == nil {
-			claim.Mode = u.decideOnlyMode()
-			if !u.afterKeyAuth && limiter.Decide(&claim).Used == 0 {
+		rule := limit.ruleOf(consumer.Plan)
+		claim, key := limit.newClaim(limit.place, consumerClient, rule)
+		id := quotaKey{key, rule.Limit(), limit.Timezone}
+		if quotas[id] == nil {
+			claim.Mode = limit.decideOnlyMode()
+			if !limit.afterKeyAuth && limiter.Decide(&claim).Used == 0 {
 				// Without key-auth before it, an unused limit probably counts addresses or the users of tokens.
 				continue
 			}
 			if reset {
 				limiter.Reset(&claim)
 			}
-			rows[id] = u.currentQuota(claim)
+			quotas[id] = limit.currentQuota(claim)
 		}
-		rows[id].Of = append(rows[id].Of, u.owner.Kind+" "+u.owner.Name)
+		quotas[id].Of = append(quotas[id].Of, limit.owner.Kind+" "+limit.owner.Name)
 	}
 
-	all := make([]ratelimit.Quota, 0, len(rows))
-	for _, quota := range rows {
+	all := make([]ratelimit.Quota, 0, len(quotas))
+	for _, quota := range quotas {
 		slices.Sort(quota.Of)
 		quota.Of = slices.Compact(quota.Of)
 		all = append(all, *quota)
@@ -138,34 +138,34 @@ func (u limitInChain) currentQuota(claim ratelimit.Claim) *ratelimit.Quota {
 		claim.Rule = ratelimit.NewRule(limit, 0, time.Duration(u.Window))
 	}
 
-	d := u.env.Limiter.Decide(&claim)
-	q := &ratelimit.Quota{
+	decision := u.env.Limiter.Decide(&claim)
+	quota := &ratelimit.Quota{
 		Name:      u.Name,
 		Window:    u.windowText,
 		Timezone:  u.Timezone,
 		Limit:     limit,
-		Used:      d.Used,
-		Remaining: max(int64(limit)-d.Used, 0),
+		Used:      decision.Used,
+		Remaining: max(int64(limit)-decision.Used, 0),
 	}
 
 	if u.isBudget() {
-		q.Count = u.Count
+		quota.Count = u.Count
 	}
 	if u.Name == "" {
-		q.When = u.when
+		quota.When = u.when
 	}
 
 	// Shorten 48h0m0s to 2d, and 1h0m0s to 1h.
 	switch window := time.Duration(u.Window); {
 	case u.Period != "":
 	case window%(24*time.Hour) == 0:
-		q.Window = strconv.Itoa(int(window/(24*time.Hour))) + "d"
+		quota.Window = strconv.Itoa(int(window/(24*time.Hour))) + "d"
 	case window%time.Hour == 0:
-		q.Window = strings.TrimSuffix(q.Window, "0m0s")
+		quota.Window = strings.TrimSuffix(quota.Window, "0m0s")
 	}
 
-	if d.More > 0 {
-		q.Reset = clock.Now().Add(d.More).Round(time.Second).UTC()
+	if decision.More > 0 {
+		quota.Reset = clock.Now().Add(decision.More).Round(time.Second).UTC()
 	}
-	return q
+	return quota
 }

@@ -225,15 +225,15 @@ func allowNull(schema object) {
 	}
 
 	// Keywords that could still reject null move into a branch for all other values.
-	others := object{}
+	nonNullSchema := object{}
 	for _, keyword := range []string{"$ref", "allOf", "anyOf", "oneOf", "not", "const", "if", "then", "else"} {
 		if value, ok := schema[keyword]; ok {
-			others[keyword] = value
+			nonNullSchema[keyword] = value
 			delete(schema, keyword)
 		}
 	}
-	if len(others) > 0 {
+	if len(nonNullSchema) > 0 {
 		schema["if"] = object{"type": "null"}
-		schema["else"] = others
+		schema["else"] = nonNullSchema
 	}
 }
