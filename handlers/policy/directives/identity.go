@@ -10,7 +10,8 @@ import (
 // identityHeaders returns the request headers that directives set from an identity: those of forward_auth's
 // copy_headers, and those to which request_header gives a placeholder of the user.
 func identityHeaders(text string) (names []string) {
-	tokens, _ := caddyfile.Tokenize([]byte(text), "use") // Provision reports the error
+	// "use" is the file name for error messages. Provision reports any syntax error.
+	tokens, _ := caddyfile.Tokenize([]byte(text), "use")
 	for d := caddyfile.NewDispenser(tokens); d.Next(); {
 		switch d.Val() {
 		case "copy_headers":
@@ -22,8 +23,8 @@ func identityHeaders(text string) (names []string) {
 				names = append(names, arg[strings.LastIndexByte(arg, '>')+1:]) // from>to renames the header
 			}
 		case "request_header":
-			args := d.RemainingArgs()
-			if len(args) == 3 && strings.ContainsAny(args[0], "/*@") { // a matcher
+			args := d.RemainingArgs() // [matcher] name value
+			if len(args) == 3 && strings.ContainsAny(args[0], "/*@") {
 				args = args[1:]
 			}
 			if len(args) == 2 && strings.Contains(args[1], "{http.auth.user.") {

@@ -72,9 +72,11 @@ func readChat(c *responseCounts, doc gjson.Result) {
 	c.output = max(c.output, output, total-c.input) // xAI and Gemini count reasoning only in the total
 	c.isFinal = true
 
-	c.cached = max(c.cached, highestCount(usage, "prompt_tokens_details.cached_tokens",
-		// Mistral, DeepSeek, Moonshot, proxies of Anthropic
-		"num_cached_tokens", "prompt_cache_hit_tokens", "cached_tokens", "cache_read_input_tokens"))
+	c.cached = max(c.cached, highestCount(
+		usage, "prompt_tokens_details.cached_tokens",
+		// These are the names that Mistral, DeepSeek, Moonshot and proxies of Anthropic use.
+		"num_cached_tokens", "prompt_cache_hit_tokens", "cached_tokens", "cache_read_input_tokens",
+	))
 	c.cacheWrite = max(
 		c.cacheWrite, highestCount(usage, "prompt_tokens_details.cache_write_tokens", "cache_creation_input_tokens"),
 	)

@@ -44,8 +44,10 @@ func limitsInChains(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[l
 					}
 					decoded[string(step.Options)] = limit
 				}
-				if limit != nil &&
-					!yield(limitInChain{RateLimit: limit, place: placeOf(chain, i), afterKeyAuth: afterKeyAuth}) {
+				if limit == nil {
+					continue
+				}
+				if !yield(limitInChain{RateLimit: limit, place: placeOf(chain, i), afterKeyAuth: afterKeyAuth}) {
 					return
 				}
 			}
@@ -86,7 +88,7 @@ func Usage(
 
 		rule := limit.ruleOf(consumer.Plan)
 		claim, key := limit.newClaim(limit.place, consumerClient, rule)
-		id := quotaKey{key, rule.Limit(), limit.Timezone}
+		id := quotaKey{key: key, limit: rule.Limit(), timezone: limit.Timezone}
 		if quotas[id] == nil {
 			claim.Mode = limit.decideOnlyMode()
 			if !limit.afterKeyAuth && limiter.Decide(&claim).Used == 0 {
@@ -135,7 +137,8 @@ func (u limitInChain) currentQuota(claim ratelimit.Claim) *ratelimit.Quota {
 	limit := claim.Rule.Limit()
 	if u.Period == "" {
 		// Leave out the burst, because it does not change what remains.
-		claim.Rule = ratelimit.NewRule(limit, 0, time.Duration(u.Window))
+		const noBurst = 0
+		claim.Rule = ratelimit.NewRule(limit, noBurst, time.Duration(u.Window))
 	}
 
 	decision := u.env.Limiter.Decide(&claim)

@@ -93,11 +93,14 @@ func (t *translator) translateSchema(schema any, in scope) any {
 			t.err = cmp.Or(t.err, fmt.Errorf("cannot have %s with openapi: true; use $ref", keyword))
 		case keyword == "$ref":
 			ref, _ := value.(string)
-			// A schema that includes itself adds nothing, so such a reference is dropped.
+			// If the target is the owner, or includes it, the owner would include itself. That adds nothing, so the
+			// reference is dropped, unless it is only one alternative.
 			if ref != in.owner && (in.inAlternative || !t.inclusionsOfRef(ref).refs[in.owner]) {
-				result[keyword] = t.translateRef(ref, t.subtypesOf(ref)[in.owner], in.readOnly)
+				ownerInheritsFromTarget := t.subtypesOf(ref)[in.owner]
+				result[keyword] = t.translateRef(ref, ownerInheritsFromTarget, in.readOnly)
 			}
-		case keyword == "$id", keyword == "$anchor", keyword == "$dynamicAnchor": // references are rewritten
+		case keyword == "$id", keyword == "$anchor", keyword == "$dynamicAnchor":
+			// These are dropped, because all references are rewritten to point into $defs.
 		case keyword == "required":
 			result[keyword] = slices.DeleteFunc(slices.Clone(listOf(value)), func(name any) bool {
 				return slices.Contains(in.readOnly, fmt.Sprint(name))
@@ -145,11 +148,13 @@ func (t *translator) translateRef(ref string, asBaseType bool, readOnly []string
 		return ""
 	}
 
-	if len(readOnly) > 0 { // only names that make a difference need another translation
-		own := t.readOnlyOf(objectOf(target))
-		s := newShape(t.root, target)
+	// Each set of readOnly names needs its own translation, so keep only the names that change the result: those that
+	// the target requires, and does not mark as readOnly itself.
+	if len(readOnly) > 0 {
+		markedByTarget := t.readOnlyOf(objectOf(target))
+		targetShape := newShape(t.root, target)
 		readOnly = slices.DeleteFunc(slices.Clone(readOnly), func(name string) bool {
-			return slices.Contains(own, name) || !s.requires(name)
+			return slices.Contains(markedByTarget, name) || !targetShape.requires(name)
 		})
 	}
 
@@ -213,11 +218,11 @@ func (t *translator) readOnlyOf(schema object) (names []string) {
 // allowNull changes a schema so that it also accepts null.
 func allowNull(schema object) {
 	if types := stringsOf(schema["type"]); types != nil && !slices.Contains(types, "null") {
-		list := []any{"null"}
-		for _, typ := range slices.Backward(types) {
-			list = slices.Insert(list, 0, any(typ))
+		var list []any
+		for _, typ := range types {
+			list = append(list, typ)
 		}
-		schema["type"] = list
+		schema["type"] = append(list, "null")
 	}
 	if values := listOf(schema["enum"]); values != nil &&
 		!slices.ContainsFunc(values, func(v any) bool { return v == nil }) {
