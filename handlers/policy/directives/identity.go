@@ -7,8 +7,8 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 )
 
-// identityHeaders returns the request headers that directives set from an identity: those of forward_auth's
-// copy_headers, and those to which request_header gives a placeholder of the user.
+// identityHeaders returns the request headers that the Caddyfile directives in text set from the user's identity: those
+// in copy_headers of forward_auth, and those that request_header sets to an {http.auth.user.*} placeholder.
 func identityHeaders(text string) (names []string) {
 	// "use" is the file name for error messages. Provision reports any syntax error.
 	tokens, _ := caddyfile.Tokenize([]byte(text), "use")
@@ -20,7 +20,7 @@ func identityHeaders(text string) (names []string) {
 				args = append(args, d.Val())
 			}
 			for _, arg := range args {
-				names = append(names, arg[strings.LastIndexByte(arg, '>')+1:]) // from>to renames the header
+				names = append(names, arg[strings.LastIndexByte(arg, '>')+1:]) // an argument may be from>to, which renames the header
 			}
 		case "request_header":
 			args := d.RemainingArgs() // [matcher] name value
@@ -28,7 +28,7 @@ func identityHeaders(text string) (names []string) {
 				args = args[1:]
 			}
 			if len(args) == 2 && strings.Contains(args[1], "{http.auth.user.") {
-				names = append(names, strings.Trim(args[0], "+:"))
+				names = append(names, strings.Trim(args[0], "+:")) // as in +Name, which appends, or Name:
 			}
 		}
 	}

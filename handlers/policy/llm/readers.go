@@ -54,7 +54,8 @@ func highestCount(object gjson.Result, paths ...string) (n int) {
 	return n
 }
 
-// readChat reads OpenAI's Chat Completions, Completions and embeddings, and the servers that imitate them.
+// readChat reads the token counts of OpenAI's Chat Completions, Completions and embeddings, and of the servers that
+// imitate them, from a response or one event of a stream. It updates c, whose counts only grow.
 func readChat(c *responseCounts, doc gjson.Result) {
 	usage := firstOf(doc, "usage", "x_groq.usage")
 	input := highestCount(usage, "prompt_tokens")
@@ -94,8 +95,8 @@ func readResponses(c *responseCounts, doc gjson.Result) {
 	c.isFinal = usage.Get("input_tokens").Type == gjson.Number && status != "in_progress" && status != "queued"
 }
 
-// readMessages reads Anthropic's Messages. The counts of message_delta replace those of message_start, and can be
-// lower.
+// readMessages reads the token counts of Anthropic's Messages. In a stream, the counts of the event message_delta
+// replace those of message_start, and can be lower.
 func readMessages(c *responseCounts, doc gjson.Result) {
 	usage := firstOf(doc, "message.usage", "usage")
 	if reported := messageTokens(usage); reported.input > 0 {
@@ -104,7 +105,7 @@ func readMessages(c *responseCounts, doc gjson.Result) {
 			reported.input = reported.input + c.cached + c.cacheWrite
 			reported.cached = c.cached
 		} else {
-			// message_delta may repeat the cache writes without their lifetimes.
+			// message_delta may repeat the total of cache writes without saying how many of them last for an hour.
 			c.cacheWrite = reported.cacheWrite
 			c.hourWrite = min(cmp.Or(reported.hourWrite, c.hourWrite), reported.cacheWrite)
 		}
@@ -113,6 +114,7 @@ func readMessages(c *responseCounts, doc gjson.Result) {
 	}
 
 	c.output = max(highestCount(usage, "output_tokens"), highestCount(usage, "total_tokens")-c.input)
+	// Only message_start has message.usage. Its counts are final only if the message has already stopped.
 	c.isFinal = !doc.Get("message.usage").Exists() || doc.Get("message.stop_reason").Type == gjson.String
 
 	if iterations := usage.Get("iterations"); iterations.IsArray() {

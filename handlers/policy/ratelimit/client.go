@@ -32,15 +32,15 @@ const defaultBy = "{http.auth.user.id}"
 
 var addressPlaceholders = []string{"http.vars.client_ip", "http.request.remote.host"}
 
-// clientOf returns the client of a request: its user if countsUsers is set, and otherwise the value of the option by.
-// Without one, it is the client's address.
+// clientOf returns the client whose counter a request uses: its user if countsUsers is set, and otherwise the expanded
+// value of the option by. If there is no user, or the value is empty, it is the client's address.
 func clientOf(r *http.Request, repl *caddy.Replacer, by string, countsUsers bool) client {
 	if countsUsers {
 		if id := request.IdentityOf(r); id.Subject != "" {
 			return client{kind: byUser, id: id.LegacyRateLimitName(), user: id.Key()}
 		}
 	} else if text := expandBy(repl, by); text != "" {
-		// The default, spelled out, also identifies a user.
+		// If by is written out with its default value, it identifies a user too.
 		if by == defaultBy {
 			return client{kind: byValue, id: text, user: request.IdentityOf(r).Key()}
 		}

@@ -23,7 +23,8 @@ type limitInChain struct {
 	afterKeyAuth bool // whether key-auth or auth comes earlier in the chain
 }
 
-// limitsInChains yields the valid limits in the chains of a table, in their order within each.
+// limitsInChains yields the rate limits in the chains of a routing table, in their order within each chain. It skips
+// limits whose options are invalid.
 func limitsInChains(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[limitInChain] {
 	return func(yield func(limitInChain) bool) {
 		env := &policy.Env{Limiter: limiter}
@@ -55,8 +56,8 @@ func limitsInChains(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[l
 	}
 }
 
-// RecordPositions tells a limiter under which steps older nodes, which use the limiter's format 2, count the limits of
-// a table. It is for the dgate app.
+// RecordPositions tells a limiter the ID of the step at which each limit of a table is used. Older nodes, which use the
+// limiter's format 2, key their counters by that position. It is for the dgate app.
 func RecordPositions(limiter *ratelimit.Limiter, table *gateway.Table) {
 	seen := map[ratelimit.Key]bool{} // two steps with one identity have counted the same requests
 	for limit := range limitsInChains(limiter, table) {
@@ -72,6 +73,7 @@ func RecordPositions(limiter *ratelimit.Limiter, table *gateway.Table) {
 func Usage(
 	limiter *ratelimit.Limiter, table *gateway.Table, consumer *resource.Consumer, reset bool,
 ) []ratelimit.Quota {
+	// Limits of several resources may share a counter, and are then listed as one quota.
 	type quotaKey struct {
 		key      ratelimit.Key
 		limit    int
@@ -87,12 +89,15 @@ func Usage(
 		}
 
 		rule := limit.ruleOf(consumer.Plan)
+		// A claim is a request to the limiter. Below, its mode is changed so that it reads the counter without
+		// counting.
 		claim, key := limit.newClaim(limit.place, consumerClient, rule)
 		id := quotaKey{key: key, limit: rule.Limit(), timezone: limit.Timezone}
 		if quotas[id] == nil {
 			claim.Mode = limit.decideOnlyMode()
 			if !limit.afterKeyAuth && limiter.Decide(&claim).Used == 0 {
-				// Without key-auth before it, an unused limit probably counts addresses or the users of tokens.
+				// No earlier step identifies the consumer, and the counter is unused. So the limit probably counts
+				// addresses or the users of tokens, rather than this consumer.
 				continue
 			}
 			if reset {
@@ -100,7 +105,7 @@ func Usage(
 			}
 			quotas[id] = limit.currentQuota(claim)
 		}
-		quotas[id].Of = append(quotas[id].Of, limit.owner.Kind+" "+limit.owner.Name)
+		quotas[id].Of = append(quotas[id].Of, limit.owner.Kind+" "+limit.owner.Name) // the resources that have the limit
 	}
 
 	all := make([]ratelimit.Quota, 0, len(quotas))
@@ -132,7 +137,7 @@ func (l *RateLimit) clientOfConsumer(c *resource.Consumer) (client, bool) {
 	return client{kind: byValue, id: text}, strings.Contains(l.By, defaultBy) && !strings.Contains(text, "{")
 }
 
-// currentQuota describes the limit and the current state of the claim's counter.
+// currentQuota describes the limit and the current state of the claim's counter. The claim's mode must not count.
 func (u limitInChain) currentQuota(claim ratelimit.Claim) *ratelimit.Quota {
 	limit := claim.Rule.Limit()
 	if u.Period == "" {
@@ -152,22 +157,22 @@ func (u limitInChain) currentQuota(claim ratelimit.Claim) *ratelimit.Quota {
 	}
 
 	if u.isBudget() {
-		quota.Count = u.Count
+		quota.Count = u.Count // "tokens" or "cost"
 	}
 	if u.Name == "" {
-		quota.When = u.when
+		quota.When = u.when // without a name, the condition of its step identifies the limit
 	}
 
 	// Shorten 48h0m0s to 2d, and 1h0m0s to 1h.
 	switch window := time.Duration(u.Window); {
-	case u.Period != "":
+	case u.Period != "": // a calendar period, such as a month, is shown as it is
 	case window%(24*time.Hour) == 0:
 		quota.Window = strconv.Itoa(int(window/(24*time.Hour))) + "d"
 	case window%time.Hour == 0:
 		quota.Window = strings.TrimSuffix(quota.Window, "0m0s")
 	}
 
-	if decision.More > 0 {
+	if decision.More > 0 { // the time until more of the limit becomes available
 		quota.Reset = clock.Now().Add(decision.More).Round(time.Second).UTC()
 	}
 	return quota

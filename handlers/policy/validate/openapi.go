@@ -34,12 +34,12 @@ type refContext struct {
 	readOnly   string // the properties that other subschemas of the same value mark
 }
 
-// scope is what the translation of a subschema depends on.
+// scope is the context in which a subschema is translated.
 type scope struct {
-	owner         string // the reference to the definition that applies to the same value, or ""
-	asBaseType    bool
-	inAlternative bool // an alternative of the owner, not something that it always includes
-	readOnly      []string
+	owner         string   // the $ref of the definition being translated, or "" if the subschema is for a nested value
+	asBaseType    bool     // a subtype inherits from the schema, so it must not select a subtype again
+	inAlternative bool     // whether the subschema is below a keyword such as oneOf, so that the owner may not include it
+	readOnly      []string // the properties that need not be present
 }
 
 // translateOpenAPI returns a JSON Schema that accepts the requests that an OpenAPI schema accepts.
@@ -77,6 +77,7 @@ func (t *translator) translateSchema(schema any, in scope) any {
 	result := object{}
 	for _, keyword := range slices.Sorted(maps.Keys(source)) {
 		value := source[keyword]
+		// A subschema for a nested value, such as a property, starts with an empty scope.
 		inner := scope{}
 		if slices.Contains(inPlaceKeywords, keyword) {
 			inner = in
@@ -85,7 +86,8 @@ func (t *translator) translateSchema(schema any, in scope) any {
 
 		switch {
 		case keyword == "$defs", keyword == "definitions", keyword == "nullable", keyword == "discriminator":
-			// Definitions are translated where they are referred to, and the others after the loop.
+			// A definition is translated when a $ref refers to it. nullable and discriminator are translated after the
+			// loop.
 		case (keyword == "oneOf" || keyword == "anyOf") && (asBaseType || source["discriminator"] != nil) &&
 			keyword == alternativesKeyword(source):
 			// The list of subtypes is left to translateDiscriminator, and is dropped from a base type.
@@ -164,7 +166,7 @@ func (t *translator) translateRef(ref string, asBaseType bool, readOnly []string
 	name, ok := t.names[key]
 	if !ok {
 		name = strconv.Itoa(len(t.names))
-		t.names[key] = name
+		t.names[key] = name // before the translation, so that a recursive reference finds it
 		t.defs[name] = t.translateSchema(target, scope{owner: ref, asBaseType: asBaseType, readOnly: readOnly})
 	}
 	return "#/$defs/" + name
