@@ -184,11 +184,11 @@ func (c *Cache) Provision(ctx caddy.Context) (err error) {
 		c.place = c.findPlace(ctx)
 	}
 
-	encoded, err := json.Marshal(c)
+	optionsJSON, err := json.Marshal(c)
 	if err != nil {
 		return err
 	}
-	c.optionsHash = fmt.Sprintf("%x", sha256.Sum256(encoded))
+	c.optionsHash = fmt.Sprintf("%x", sha256.Sum256(optionsJSON))
 
 	for _, option := range [...]struct {
 		name     string

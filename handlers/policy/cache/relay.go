@@ -46,7 +46,7 @@ func (r *relay) send() {
 		}
 		part := r.data[written:]
 		flush := r.flushWanted
-		last := r.ended
+		isLastPart := r.ended
 		r.flushWanted = false
 		r.mu.Unlock()
 
@@ -56,7 +56,7 @@ func (r *relay) send() {
 			}
 			written += len(part)
 		}
-		if (flush && http.NewResponseController(r.client).Flush() != nil) || last {
+		if (flush && http.NewResponseController(r.client).Flush() != nil) || isLastPart {
 			return
 		}
 	}

@@ -277,15 +277,15 @@ func (c *call) setStreamOptions(body []byte, accepted bool) ([]byte, error) {
 
 // renameModels returns the client's body with the names that a provider has for its models. It also sets c.toolModels.
 func (c *call) renameModels(resolve func(name string) string) (body []byte) {
-	original := *c.original.Load()
-	copied := 0 // how much of original is in body
+	clientBody := *c.original.Load()
+	copiedUpTo := 0 // how much of original is in body
 	c.toolModels = nil
 
 	for _, m := range c.mentions {
 		name := resolve(m.name)
 		if name != m.name {
-			body = gjson.AppendJSONString(append(body, original[copied:m.start]...), name)
-			copied = m.end
+			body = gjson.AppendJSONString(append(body, clientBody[copiedUpTo:m.start]...), name)
+			copiedUpTo = m.end
 		}
 		if m.name != c.model && isValidModelName(name) {
 			c.toolModels = append(c.toolModels, name)
@@ -293,9 +293,9 @@ func (c *call) renameModels(resolve func(name string) string) (body []byte) {
 	}
 
 	if body == nil {
-		return original
+		return clientBody
 	}
-	return append(body, original[copied:]...)
+	return append(body, clientBody[copiedUpTo:]...)
 }
 
 // prepareRequest turns a copy of the client's request into that of an attempt. It sets the body, and asks for an

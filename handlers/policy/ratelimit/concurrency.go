@@ -133,28 +133,28 @@ func (c *Concurrency) Findings(where policy.LintContext) lint.Findings {
 func (c *Concurrency) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	state := request.StateOf(r)
 	repl := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
-	cl := clientOf(r, repl, c.By, c.By == "") // without the option by, count users
-	key := c.counterKey(state, cl)
+	requester := clientOf(r, repl, c.By, c.By == "") // without the option by, count users
+	key := c.counterKey(state, requester)
 	limit := c.limitOf(repl)
 
 	// If an earlier step has the same count, the request keeps its one slot.
 	if state.Counted.Has(key) {
 		if c.slots.count(key) > limit {
-			return tooManyInFlight(cl, limit)
+			return tooManyInFlight(requester, limit)
 		}
 		return next.ServeHTTP(w, r)
 	}
 
 	if !c.slots.take(key, limit) {
-		return tooManyInFlight(cl, limit)
+		return tooManyInFlight(requester, limit)
 	}
 	defer c.slots.release(key) // also if a response breaks off, which is a panic
 
 	// Record the slot for later steps, while they run.
-	earlier := state.Counted
-	state.Counted = &request.Counted{Key: key, Earlier: earlier}
+	countedBefore := state.Counted
+	state.Counted = &request.Counted{Key: key, Earlier: countedBefore}
 	err := next.ServeHTTP(w, r)
-	state.Counted = earlier
+	state.Counted = countedBefore
 	return err
 }
 
