@@ -56,7 +56,10 @@ func (r *relay) send() {
 			}
 			written += len(part)
 		}
-		if (flush && http.NewResponseController(r.client).Flush() != nil) || isLastPart {
+		if flush && http.NewResponseController(r.client).Flush() != nil {
+			return
+		}
+		if isLastPart {
 			return
 		}
 	}

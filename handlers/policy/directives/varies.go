@@ -25,9 +25,10 @@ func variesByRequest(text string) bool {
 			line = append(line, d.Val())
 		}
 
-		setsHeader := line[0] == "request_header" // the directive, then its arguments
+		directive := line[0]
+		setsHeader := directive == "request_header" // request_header <name> <value>
 		onlyInformsUpstream := setsHeader && len(line) == 3 && request.IsInformativeHeader(line[1])
-		if line[0] == "log_append" || onlyInformsUpstream {
+		if directive == "log_append" || onlyInformsUpstream {
 			continue
 		}
 

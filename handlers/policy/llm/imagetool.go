@@ -29,8 +29,9 @@ func imageToolModel(body []byte) string {
 		if err != nil {
 			return ""
 		}
-		if values[0].Str == "image_generation" { // values are in the order of the names above
-			models = append(models, values[1].Str)
+		toolType, model := values[0].Str, values[1].Str
+		if toolType == "image_generation" {
+			models = append(models, model)
 		}
 	}
 

@@ -103,7 +103,8 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 		return nil, err
 	}
 
-	if kind == llmapi.Models { // as a call, it would get the list of the provider
+	// Such a request must not be forwarded as a call, because the client would get the provider's own list of models.
+	if kind == llmapi.Models {
 		return nil, badRequest("A request for the list of models must not have a body.")
 	}
 	if kind == llmapi.Renders || kind == llmapi.Transcribes {
@@ -153,8 +154,9 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	c.reservation = c.tokensToReserve(choices.Float(), outputLimit)
 
 	// Note anything besides the member model that may select a model. A step with models rejects such a call.
+	collectedAll := c.collectMentions(root, false, 0) // false: root is not the value of a model member; 0: its depth
 	switch {
-	case !c.collectMentions(root, false, 0): // not within a model member, at depth 0
+	case !collectedAll:
 		c.modelSelector = fmt.Sprintf(
 			"options that name more than %d models or are nested more than %d deep", maxMentions, maxDepth,
 		)
