@@ -177,7 +177,7 @@ func (c *Cache) AdjustTraits(t *policy.Traits) { t.Level = max(t.Level, c.minFea
 // store, which it registers so that purges reach it.
 func (c *Cache) Provision(ctx caddy.Context) (err error) {
 	c.env.LogWarnings(ctx, c)
-	c.env = cmp.Or(c.env, policy.SiteEnv())
+	c.env = cmp.Or(c.env, policy.SiteEnv()) // env is nil for a directive in a Caddyfile
 	c.logger = ctx.Logger()
 	c.events = request.NewReporter(ctx, c.env.Site, c.env.Values)
 	if c.env.Site {

@@ -13,12 +13,12 @@ import (
 // userPlaceholder matches the placeholders of the authenticated user, for whom a cache keeps separate responses.
 var userPlaceholder = regexp.MustCompile(`\{http\.auth\.user\.[^{}]*\}`)
 
-// variesByRequest reports whether the directives can give different responses to requests for the same URL, as `header
-// X-Client {client_ip}` does. Setting a request header that way also counts: Vary does not help, because the cache sees
-// the header before it is set. The groups of regular expressions do not count, because only the chain knows their
-// source.
+// variesByRequest reports whether the Caddyfile directives in text can give different responses to requests for the
+// same URL, as `header X-Client {client_ip}` does. Setting a request header from such a placeholder also counts: Vary
+// does not help, because the cache sees the request before the header is set. Placeholders for the groups of regular
+// expressions do not count, because only the chain of steps knows what those expressions read.
 func variesByRequest(text string) bool {
-	tokens, _ := caddyfile.Tokenize([]byte(text), "use") // Provision reports the error
+	tokens, _ := caddyfile.Tokenize([]byte(text), "use") // "use" is the file name; Provision reports the error
 	for d := caddyfile.NewDispenser(tokens); d.Next(); {
 		line := []string{d.Val()}
 		for d.NextArg() {

@@ -15,8 +15,8 @@ import (
 // quality.
 const tokensPerImage = 6000
 
-// imageToolModel returns the model that a request body names for the tool. It is "" if there is none, or if the
-// provider could read the body in another way.
+// imageToolModel returns the model that a request body names for the tool image_generation. It is "" unless the body
+// has exactly one such tool, and also if the provider could read the body in another way.
 func imageToolModel(body []byte) string {
 	members, err := uniqueMembers(gjson.ParseBytes(body), "tools")
 	if err != nil {
@@ -38,7 +38,7 @@ func imageToolModel(body []byte) string {
 	if len(models) != 1 {
 		return ""
 	}
-	return strings.Clone(models[0])
+	return strings.Clone(models[0]) // a copy does not keep the whole body in memory
 }
 
 // readImageTool takes the tool's tokens from a response or an event.

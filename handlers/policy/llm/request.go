@@ -95,8 +95,9 @@ func acceptsStreamOptions(r *http.Request, root gjson.Result, hasMessages bool) 
 	return pathEndsWith("/completions") && root.Get("prompt").Exists()
 }
 
-// readCall reads and validates a request's body, and works out its model, the other models that it names, and how many
-// tokens to reserve. It returns nil for a request that cannot use tokens.
+// readCall reads and validates a request's body of at most limit bytes, and works out its model, the other models that
+// it names, and how many tokens to reserve. kind is that of the endpoint. It returns nil for a request that cannot use
+// tokens: one that has no body and is not a POST.
 func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	body, err := readBody(r, limit)
 	if err != nil || (len(body) == 0 && r.Method != http.MethodPost) {
@@ -153,7 +154,8 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	}
 	c.reservation = c.tokensToReserve(choices.Float(), outputLimit)
 
-	// Note anything besides the member model that may select a model. A step with models rejects such a call.
+	// Note anything besides the JSON member "model" that may select a model. A step with the option "models" rejects
+	// such a call, and names modelSelector in its error.
 	collectedAll := c.collectMentions(root, false, 0) // false: root is not the value of a model member; 0: its depth
 	switch {
 	case !collectedAll:
@@ -277,10 +279,11 @@ func (c *call) setStreamOptions(body []byte, accepted bool) ([]byte, error) {
 	return body, nil
 }
 
-// renameModels returns the client's body with the names that a provider has for its models. It also sets c.toolModels.
+// renameModels returns the client's body with each model name replaced by the provider's name for it, which resolve
+// returns. It also sets c.toolModels to the provider's names of the mentioned models other than c.model.
 func (c *call) renameModels(resolve func(name string) string) (body []byte) {
 	clientBody := *c.original.Load()
-	copiedUpTo := 0 // how much of original is in body
+	copiedUpTo := 0 // how much of clientBody is in body
 	c.toolModels = nil
 
 	for _, m := range c.mentions {
@@ -318,7 +321,8 @@ func (c *call) prepareRequest(out *http.Request, body []byte) {
 	out.Header.Del("Expect")
 	out.Header.Del("Upgrade")
 
-	// A token that begins with eyJ is a JWT. It was meant for the gateway, and not for the provider.
+	// The bearer token of an authenticated user was meant for the gateway, and not for the provider, if it is a JWT.
+	// Every JWT begins with eyJ, which is {" in base64.
 	if policy.User(out) != "" && strings.Contains(out.Header.Get("Authorization"), " eyJ") {
 		out.Header.Del("Authorization")
 	}

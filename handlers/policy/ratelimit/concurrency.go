@@ -80,7 +80,7 @@ func (c *Concurrency) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 // flight.
 func (c *Concurrency) Provision(ctx caddy.Context) error {
 	c.env.LogWarnings(ctx, c)
-	c.env = cmp.Or(c.env, policy.SiteEnv())
+	c.env = cmp.Or(c.env, policy.SiteEnv()) // env is nil for a directive in a Caddyfile
 
 	if c.Limit < 1 {
 		return errors.New("limit is required, and must be at least 1")
@@ -96,7 +96,8 @@ func (c *Concurrency) Provision(ctx caddy.Context) error {
 		return fmt.Errorf("by: %w", err)
 	}
 
-	// A step is identified by its resource, so its counts survive a new limit. A directive has only its options.
+	// A step's counts are also keyed by its resource, so they need not depend on the limit, and survive a new one. A
+	// directive in a Caddyfile has only its options to tell it from others.
 	c.counterID = c.By
 	if c.env.Site {
 		c.counterID = fmt.Sprintf("%d %v %s", c.Limit, c.Plans, c.By)
@@ -137,7 +138,7 @@ func (c *Concurrency) ServeHTTP(w http.ResponseWriter, r *http.Request, next cad
 	key := c.counterKey(state, requester)
 	limit := c.limitOf(repl)
 
-	// If an earlier step has the same count, the request keeps its one slot.
+	// If an earlier concurrency step has taken a slot under the same key, the request keeps that one slot.
 	if state.Counted.Has(key) {
 		if c.slots.count(key) > limit {
 			return tooManyInFlight(requester, limit)
