@@ -16,37 +16,37 @@ func (a *attempt) adoptionWarnings(ctx context.Context) (warnings lint.Findings,
 		return nil, nil
 	}
 
-	listedKeys := map[resource.Key]bool{}
+	listedAPIKeys := map[resource.Key]bool{}
 	for _, c := range a.changes {
 		if c.Target().Kind == "key" {
-			listedKeys[c.Target()] = true
+			listedAPIKeys[c.Target()] = true
 		}
 	}
 
 	for _, c := range a.changes {
-		next, isConsumer := c.Object.(*resource.Consumer)
-		if !isConsumer || next.Project == "" {
+		incoming, isConsumer := c.Object.(*resource.Consumer)
+		if !isConsumer || incoming.Project == "" {
 			continue
 		}
 
-		stored, _, err := state.Load[*resource.Consumer](a.db, next.Key())
+		stored, _, err := state.Load[*resource.Consumer](a.db, incoming.Key())
 		if err != nil {
 			return nil, err
 		}
 		// Only a stored consumer that belongs to no project is taken over.
-		if stored == nil || stored.Project != "" || sameAccess(stored, next) {
+		if stored == nil || stored.Project != "" || sameAccess(stored, incoming) {
 			continue
 		}
 
-		key, found, err := firstUnlistedKey(a.db, next.Key(), listedKeys)
+		apiKey, found, err := firstUnlistedKey(a.db, incoming.Key(), listedAPIKeys)
 		if err != nil {
 			return nil, err
 		}
 		if found {
-			warnings = append(warnings, lint.AdoptedConsumer.At(next.Key(), "",
+			warnings = append(warnings, lint.AdoptedConsumer.At(incoming.Key(), "",
 				"the files take over %s and change its plan or tags, also for key %s, which they do not list: "+
 					"if that is a customer's, give your consumer another name",
-				next.Key(), key.Name))
+				incoming.Key(), apiKey.Name))
 		}
 	}
 	return warnings.LimitPerRule(), nil

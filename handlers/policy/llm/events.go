@@ -100,21 +100,21 @@ func (e *eventReader) countEvent(event []byte) (onlyUsage bool) {
 		return false
 	}
 
-	c := e.counts
+	counts := e.counts
 	sizeOf := deltaOutputSize
 	if e.isLineDelimited {
 		sizeOf = outputSize
 	}
 	size := sizeOf(event)
 	if size > 0 {
-		c.addOutput(size)
-		c.isFinal = false
-		c.failed = false
+		counts.addOutput(size)
+		counts.isFinal = false
+		counts.failed = false
 	}
 
 	// The text is probably complete if an event brings no more of it, or has a finish_reason.
-	outputStopped := size == 0 && c.outputEstimate > 0
-	c.awaitsUsage = !c.isFinal &&
+	outputStopped := size == 0 && counts.outputEstimate > 0
+	counts.awaitsUsage = !counts.isFinal &&
 		(outputStopped || bytes.HasPrefix(afterMemberName(event, `finish_reason"`), []byte(`"`)))
 
 	// Nearly all events have only output, and need not be parsed.
@@ -136,9 +136,9 @@ func (e *eventReader) countEvent(event []byte) (onlyUsage bool) {
 	}
 
 	root := gjson.ParseBytes(data)
-	c.addOutput(blockOutputSize(root))
-	c.read(root)
-	c.awaitsUsage = c.awaitsUsage && !c.isFinal
+	counts.addOutput(blockOutputSize(root))
+	counts.read(root)
+	counts.awaitsUsage = counts.awaitsUsage && !counts.isFinal
 
 	choices := root.Get("choices")
 	return root.Get("usage").IsObject() && choices.Exists() && len(choices.Array()) == 0 &&

@@ -81,35 +81,35 @@ type report struct {
 }
 
 // rowsOfConsumer returns the rows of an existing consumer, including the quotas that it has not used.
-func (r *report) rowsOfConsumer(c *resource.Consumer) []ratelimit.PeriodUsage {
-	r.listed[c.Name] = true
+func (r *report) rowsOfConsumer(consumer *resource.Consumer) []ratelimit.PeriodUsage {
+	r.listed[consumer.Name] = true
 	byItem := map[ratelimit.Item]ratelimit.Total{}
-	for _, t := range r.totals[ratelimit.Account{Consumer: c.Name}] {
+	for _, total := range r.totals[ratelimit.Account{Consumer: consumer.Name}] {
 		if r.isCurrentPeriod {
-			t.Plan = c.Plan
+			total.Plan = consumer.Plan
 		}
-		byItem[t.Item] = t
+		byItem[total.Item] = total
 	}
 
-	for _, q := range r.quotas {
-		t, used := byItem[q.item]
+	for _, quota := range r.quotas {
+		total, wasUsed := byItem[quota.item]
 		switch {
-		case r.isCurrentPeriod && (used || q.afterKeyAuth): // afterKeyAuth: the quota counts consumers
-			t.Entry = q.entryOf(c.Name, c.Plan)
-			t.Period = cmp.Or(t.Period, q.period)
+		case r.isCurrentPeriod && (wasUsed || quota.afterKeyAuth): // afterKeyAuth: the quota counts consumers
+			total.Entry = quota.entryOf(consumer.Name, consumer.Plan)
+			total.Period = cmp.Or(total.Period, quota.period)
 			// The previous period: list an unused quota if the consumer existed then. Its plan is known only if it has
 			// not changed since.
-		case !used && q.afterKeyAuth && c.CreatedAt.Before(q.period.End):
-			t.Consumer = c.Name
-			t.Item = q.item
-			t.Period = q.period
-			if c.UpdatedAt.Before(q.period.End) {
-				t.Entry = q.entryOf(c.Name, c.Plan)
+		case !wasUsed && quota.afterKeyAuth && consumer.CreatedAt.Before(quota.period.End):
+			total.Consumer = consumer.Name
+			total.Item = quota.item
+			total.Period = quota.period
+			if consumer.UpdatedAt.Before(quota.period.End) {
+				total.Entry = quota.entryOf(consumer.Name, consumer.Plan)
 			}
 		default:
 			continue
 		}
-		byItem[q.item] = t
+		byItem[quota.item] = total
 	}
 
 	return rowsOf(slices.Collect(maps.Values(byItem)))
@@ -183,36 +183,36 @@ func CarryOver(limiter *ratelimit.Limiter, table *gateway.Table, plans map[resou
 func billedQuotas(
 	limiter *ratelimit.Limiter, table *gateway.Table, now time.Time, previous bool,
 ) map[string][]*billedQuota {
-	type identity struct {
+	type counterID struct {
 		namespace string
 		item      ratelimit.Item
 	}
 
-	known := map[identity]*billedQuota{}
-	for u := range limitsInChains(limiter, table) {
-		if !u.isBilled {
+	byCounter := map[counterID]*billedQuota{}
+	for limit := range limitsInChains(limiter, table) {
+		if !limit.isBilled {
 			continue
 		}
-		id := identity{u.namespace(), u.billingItem(u.place)}
-		if known[id] == nil {
-			known[id] = &billedQuota{limitInChain: u, item: id.item}
+		id := counterID{limit.namespace(), limit.billingItem(limit.place)}
+		if byCounter[id] == nil {
+			byCounter[id] = &billedQuota{limitInChain: limit, item: id.item}
 		}
 
-		q := known[id]
-		if !slices.Contains(q.limits, u.RateLimit) {
-			q.limits = append(q.limits, u.RateLimit)
+		q := byCounter[id]
+		if !slices.Contains(q.limits, limit.RateLimit) {
+			q.limits = append(q.limits, limit.RateLimit)
 		}
-		q.afterKeyAuth = q.afterKeyAuth || u.afterKeyAuth
+		q.afterKeyAuth = q.afterKeyAuth || limit.afterKeyAuth
 		// The time zone only breaks ties.
-		if cmp.Or(cmp.Compare(u.Limit, q.Limit), cmp.Compare(u.Timezone, q.Timezone)) > 0 {
-			q.RateLimit = u.RateLimit
+		if cmp.Or(cmp.Compare(limit.Limit, q.Limit), cmp.Compare(limit.Timezone, q.Timezone)) > 0 {
+			q.RateLimit = limit.RateLimit
 		}
 	}
 
-	all := map[string][]*billedQuota{}
-	for id, q := range known {
+	byNamespace := map[string][]*billedQuota{}
+	for id, q := range byCounter {
 		q.period = q.calendar.Period(now, previous)
-		all[id.namespace] = append(all[id.namespace], q)
+		byNamespace[id.namespace] = append(byNamespace[id.namespace], q)
 	}
-	return all
+	return byNamespace
 }
