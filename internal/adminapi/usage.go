@@ -34,50 +34,26 @@ var UsageColumns = []string{
 
 // UsageCells returns the values of [UsageColumns].
 func UsageCells(u *ratelimit.PeriodUsage) []string {
+	// u.Count names the unit: requests, tokens or cost.
 	formatAmount := func(n int64) string { return ratelimit.Format(u.Count, n) }
 	start := u.Start.Format(time.RFC3339)
 	end := u.End.Format(time.RFC3339)
 
-	if u.ModelUsage == nil { // the row of a quota, not of a model
-		return []string{
-			u.Consumer,
-			u.Plan,
-			u.Quota,
-			"",
-			u.Window,
-			start,
-			end,
-			u.Count,
-			formatAmount(int64(u.Limit)),
-			formatAmount(u.Used),
-			"",
-			"",
-			"",
-			"",
-			"",
-			u.Issuer,
-			u.User,
-		}
+	var quota, limit, model, input, cached, output, cacheWrite, estimated string
+	if u.ModelUsage == nil {
+		quota = u.Quota
+		limit = formatAmount(int64(u.Limit))
+	} else {
+		model = u.Model
+		input = formatAmount(u.Input)
+		cached = formatAmount(u.Cached)
+		output = formatAmount(u.Output)
+		cacheWrite = formatAmount(u.CacheWrite)
+		estimated = formatAmount(u.Estimated)
 	}
+
 	return []string{
-		u.Consumer,
-		u.Plan,
-		"",
-		u.Model,
-		u.Window,
-		start,
-		end,
-		u.Count,
-		"",
-		formatAmount(u.Used),
-		formatAmount(u.Input),
-		formatAmount(
-			u.Cached,
-		),
-		formatAmount(u.Output),
-		formatAmount(u.CacheWrite),
-		formatAmount(u.Estimated),
-		u.Issuer,
-		u.User,
+		u.Consumer, u.Plan, quota, model, u.Window, start, end, u.Count, limit, formatAmount(u.Used), input, cached,
+		output, cacheWrite, estimated, u.Issuer, u.User,
 	}
 }

@@ -45,7 +45,8 @@ func (e *eventReader) Write(p []byte) (_ int, err error) {
 			continue
 		}
 
-		if e.countEvent(data[start:scanned]) { // an event with nothing but usage, which is dropped
+		if onlyUsage := e.countEvent(data[start:scanned]); onlyUsage {
+			// Drop this event: send what precedes it, and continue after it.
 			err = e.send(data[sent:start], err)
 			sent = scanned
 		}
@@ -112,7 +113,8 @@ func (e *eventReader) countEvent(event []byte) (onlyUsage bool) {
 		counts.failed = false
 	}
 
-	// The text is probably complete if an event brings no more of it, or has a finish_reason.
+	// The text is probably complete if an event brings no more of it, or has a finish_reason that is a string rather
+	// than null. The usage should then come next.
 	outputStopped := size == 0 && counts.outputEstimate > 0
 	counts.awaitsUsage = !counts.isFinal &&
 		(outputStopped || bytes.HasPrefix(afterMemberName(event, `finish_reason"`), []byte(`"`)))

@@ -93,16 +93,17 @@ func (r *report) rowsOfConsumer(consumer *resource.Consumer) []ratelimit.PeriodU
 
 	for _, quota := range r.quotas {
 		total, wasUsed := byItem[quota.item]
+		// A quota can apply to a consumer that has not used it only if it runs after the step that checks API keys.
 		switch {
-		case r.isCurrentPeriod && (wasUsed || quota.afterKeyAuth): // afterKeyAuth: the quota counts consumers
+		case r.isCurrentPeriod && (wasUsed || quota.afterKeyAuth):
 			total.Entry = quota.entryOf(consumer.Name, consumer.Plan)
 			total.Period = cmp.Or(total.Period, quota.period)
-			// The previous period: list an unused quota if the consumer existed then. Its plan is known only if it has
-			// not changed since.
 		case !wasUsed && quota.afterKeyAuth && consumer.CreatedAt.Before(quota.period.End):
+			// An unused quota of the previous period, in which the consumer existed.
 			total.Consumer = consumer.Name
 			total.Item = quota.item
 			total.Period = quota.period
+			// The plan of that time is known only if the consumer has not changed since.
 			if consumer.UpdatedAt.Before(quota.period.End) {
 				total.Entry = quota.entryOf(consumer.Name, consumer.Plan)
 			}
