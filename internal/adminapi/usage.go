@@ -32,7 +32,8 @@ var UsageColumns = []string{
 	"output", "cache_write", "estimated", "issuer", "user",
 }
 
-// UsageCells returns the values of [UsageColumns].
+// UsageCells returns the values of [UsageColumns] for one row. A row is about either a quota or a model, and leaves the
+// columns of the other kind empty.
 func UsageCells(u *ratelimit.PeriodUsage) []string {
 	// u.Count names the unit: requests, tokens or cost.
 	formatAmount := func(n int64) string { return ratelimit.Format(u.Count, n) }

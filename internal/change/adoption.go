@@ -9,10 +9,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// adoptionWarnings reports the consumers that a project's files take over, if that gives another plan or other tags to
-// keys which the files do not list. Where customers choose their names, those may be a stranger's.
+// adoptionWarnings warns if a project's files take over a stored consumer and change its plan or tags, while the
+// consumer has an API key that the files do not list. If customers choose their own consumer names, that key may belong
+// to a stranger, who would get the new plan or tags.
 func (a *attempt) adoptionWarnings(ctx context.Context) (warnings lint.Findings, _ error) {
-	if !a.problems.isEmpty() || !state.OriginOf(ctx).Deploys() { // only for valid changes that deploy resource files
+	if !a.problems.isEmpty() || !state.OriginOf(ctx).Deploys() {
 		return nil, nil
 	}
 

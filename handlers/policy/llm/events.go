@@ -23,11 +23,11 @@ type eventReader struct {
 	partial         []byte    // an incomplete event
 }
 
-// Write implements [io.Writer]. It splits the stream into events, counts each, and passes them to the client, if there
-// is one.
+// Write implements [io.Writer]. It splits the stream into events, counts the tokens of each, and passes them to the
+// client, if there is one. An incomplete event at the end of p is held back until the rest of it arrives.
 func (e *eventReader) Write(p []byte) (_ int, err error) {
 	data := p
-	scanned := len(e.partial)
+	scanned := len(e.partial) // how much of data has been searched for line ends
 	if scanned > 0 {
 		e.partial = append(e.partial, p...)
 		data = e.partial
@@ -61,8 +61,8 @@ func (e *eventReader) Write(p []byte) (_ int, err error) {
 
 	// Keep the incomplete event for the next call.
 	switch {
-	case start == 0 && len(e.partial) > 0: // partial already has all of it
-	case cap(e.partial) > maxRetainedBuffer:
+	case start == 0 && len(e.partial) > 0: // e.partial is data, and all of it is still incomplete
+	case cap(e.partial) > maxRetainedBuffer: // release a buffer that a large event has grown
 		e.partial = bytes.Clone(data[start:])
 	default:
 		e.partial = append(e.partial[:0], data[start:]...)
@@ -95,7 +95,8 @@ func endsEvent(event []byte) bool {
 	return n == 0 || event[n-1] == '\n'
 }
 
-// countEvent adds an event to the counts, and reports whether it is a chunk with nothing but usage.
+// countEvent adds the output and the token counts in an event to e.counts. It reports whether the event is a chunk with
+// nothing but usage, which is the provider's report of the tokens used.
 func (e *eventReader) countEvent(event []byte) (onlyUsage bool) {
 	if len(event) == 0 {
 		return false
@@ -106,7 +107,7 @@ func (e *eventReader) countEvent(event []byte) (onlyUsage bool) {
 	if e.isLineDelimited {
 		sizeOf = outputSize
 	}
-	size := sizeOf(event)
+	size := sizeOf(event) // bytes of generated text
 	if size > 0 {
 		counts.addOutput(size)
 		counts.isFinal = false
@@ -124,6 +125,7 @@ func (e *eventReader) countEvent(event []byte) (onlyUsage bool) {
 		return false
 	}
 
+	// The JSON of a server-sent event is in its "data:" lines.
 	data := event
 	if !e.isLineDelimited {
 		data = nil
@@ -133,14 +135,14 @@ func (e *eventReader) countEvent(event []byte) (onlyUsage bool) {
 			}
 		}
 	}
-	if data == nil && event[0] == '{' { // an error in place of the stream
+	if data == nil && event[0] == '{' { // the provider has sent a JSON error instead of events
 		data = event
 	}
 
 	root := gjson.ParseBytes(data)
-	counts.addOutput(blockOutputSize(root))
+	counts.addOutput(blockOutputSize(root)) // output that is not a delta, such as the start of a tool call
 	counts.read(root)
-	counts.awaitsUsage = counts.awaitsUsage && !counts.isFinal
+	counts.awaitsUsage = counts.awaitsUsage && !counts.isFinal // this event may have brought the usage
 
 	choices := root.Get("choices")
 	return root.Get("usage").IsObject() && choices.Exists() && len(choices.Array()) == 0 &&

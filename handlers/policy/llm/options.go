@@ -126,8 +126,8 @@ func (l *LLM) AdjustTraits(t *policy.Traits) {
 	}
 }
 
-// featureLevel returns the feature level that the members of an entry need, or 0. The level numbers what a version of
-// DGate understands, so that older nodes are not sent newer options.
+// featureLevel returns the feature level that the members of an entry need, or 0. A step is stored only if all nodes
+// have reached its level, so that older nodes never get options that they do not understand.
 func (e Entry) featureLevel() int {
 	switch {
 	case gjson.GetBytes(e.Price, "tiers").Exists():

@@ -46,11 +46,12 @@ func Report(
 	return r.Of, r.Rest
 }
 
-// ReportIn lists the usage totals of a namespace. It is for the dgate app.
+// ReportIn returns the usage report of a namespace for a span: the current period, the previous one, or a named month.
+// The dgate app calls it for the admin API. The rows come from the limiter's totals, which record each account's use.
 //
-// In the current period, an existing consumer has its present plan and limits, and the quotas that it has not used.
-// The previous period lists those quotas too if the consumer existed then, with its plan if it has not changed since.
-// A named month comes from the totals alone, so that no later change of a resource alters its report.
+// For the current period, the rows of an existing consumer show its present plan and limits, and include the quotas
+// that it has not used. For the previous period, unused quotas are included if the consumer existed then. A named month
+// comes from the totals alone, so that no later change of a resource alters its report.
 func ReportIn(
 	limiter *ratelimit.Limiter, table *gateway.Table, namespace string, span ratelimit.Span,
 ) adminapi.UsageReport {
@@ -134,7 +135,8 @@ func (r *report) remainingRows(yield func(ratelimit.PeriodUsage) bool) {
 	}
 }
 
-// rowsOf converts the totals of one account. Quotas come before models.
+// rowsOf converts the totals of one account to the rows of a report. It sorts totals, so that quotas come before
+// models.
 func rowsOf(totals []ratelimit.Total) (rows []ratelimit.PeriodUsage) {
 	slices.SortFunc(totals, func(a, b ratelimit.Total) int {
 		return cmp.Or(
@@ -159,8 +161,9 @@ func rowsOf(totals []ratelimit.Total) (rows []ratelimit.PeriodUsage) {
 	return rows
 }
 
-// CarryOver copies the counts of older releases to the totals. Their keys are hashes, so it tries each quota and model
-// for each consumer in plans. It is for the dgate app.
+// CarryOver copies the counts that older releases have stored to the totals. Those counts have hashes as their keys and
+// cannot be listed by consumer, so it tries each quota and model for each consumer. plans maps the consumers to their
+// plans. The dgate app calls it.
 func CarryOver(limiter *ratelimit.Limiter, table *gateway.Table, plans map[resource.Key]string) {
 	now := clock.Now()
 	for _, previous := range []bool{true, false} {
@@ -180,7 +183,7 @@ func CarryOver(limiter *ratelimit.Limiter, table *gateway.Table, plans map[resou
 }
 
 // billedQuotas returns the calendar quotas of a routing table by namespace, for the current or the previous period.
-// Limits that share a counter are listed once, with the highest of them.
+// Limits that share a counter form one quota, which embeds the highest of them.
 func billedQuotas(
 	limiter *ratelimit.Limiter, table *gateway.Table, now time.Time, previous bool,
 ) map[string][]*billedQuota {
@@ -204,7 +207,8 @@ func billedQuotas(
 			q.limits = append(q.limits, limit.RateLimit)
 		}
 		q.afterKeyAuth = q.afterKeyAuth || limit.afterKeyAuth
-		// The time zone only breaks ties.
+		// Keep the highest limit. The time zone breaks ties, so that the choice does not depend on the order of the
+		// chains.
 		if cmp.Or(cmp.Compare(limit.Limit, q.Limit), cmp.Compare(limit.Timezone, q.Timezone)) > 0 {
 			q.RateLimit = limit.RateLimit
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 )
 
-// spellingsOf returns the names that a schema gives to properties, in any keyword and subschema, by their lowercase
-// form.
+// spellingsOf returns the property names that a schema mentions, in any keyword and subschema, keyed by their lowercase
+// form. For example, "x-id" may map to "X-ID" and "X-Id".
 func spellingsOf(schema json.RawMessage) map[string][]string {
 	spellings := map[string][]string{}
 	add := func(names ...any) {
@@ -29,7 +29,7 @@ func spellingsOf(schema json.RawMessage) map[string][]string {
 		for _, keyword := range []string{"properties", "dependentRequired", "dependentSchemas", "dependencies"} {
 			members, _ := keywords[keyword].(map[string]any)
 			for name, member := range members {
-				dependents, _ := member.([]any)
+				dependents, _ := member.([]any) // in dependentRequired and dependencies: a list of further names
 				add(name)
 				add(dependents...)
 			}
@@ -57,8 +57,8 @@ func (s *partSchema) headersOf(r *http.Request) map[string][]string {
 	return headers
 }
 
-// cookiesOf returns the cookies of a request, percent-decoded. net/http would skip invalid ones, which the upstream may
-// read.
+// cookiesOf returns the cookies of a request, unquoted and percent-decoded. It does its own parsing, because net/http
+// skips invalid cookies, which the upstream may still read.
 func cookiesOf(r *http.Request) map[string][]string {
 	cookies := map[string][]string{}
 	for _, line := range r.Header["Cookie"] {
