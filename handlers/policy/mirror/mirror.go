@@ -215,8 +215,8 @@ func (m *Mirror) isSampled() bool {
 
 // copyForService copies a request that is about to be proxied. The function that it returns sends the copy to the
 // service.
-func (m *Mirror) copyForService(copier gateway.Copier, r *http.Request) (done func()) {
-	transport, err := copier(r.Context(), m.Service)
+func (m *Mirror) copyForService(transportFor gateway.Copier, r *http.Request) (done func()) {
+	transport, err := transportFor(r.Context(), m.Service)
 	if err != nil {
 		m.logger.Debug("mirrored request failed", zap.Error(err))
 		m.events.Attempted(r.Context(), m.eventSubject(r), err)
@@ -239,8 +239,8 @@ func (m *Mirror) recordBody(r, mirrored *http.Request, transport http.RoundTripp
 	body := request.RecordBody(&r.Body, int64(m.MaxBody))
 	return func() {
 		reqState := request.StateOf(r)
-		data, whole := body.Bytes(r.ContentLength)
-		if !whole {
+		data, isComplete := body.Bytes(r.ContentLength)
+		if !isComplete {
 			countDroppedCopy(reqState)
 			return
 		}
@@ -279,12 +279,12 @@ func (m *Mirror) copyForURL(r *http.Request) *http.Request {
 		Method: r.Method, URL: m.to.JoinPath("/"), Header: request.EndToEnd(r.Header),
 	}).WithContext(context.WithoutCancel(r.Context()))
 
-	path := strings.TrimSuffix(m.to.EscapedPath(), "/") + r.URL.EscapedPath()
-	mirrored.URL.Path = path
+	escapedPath := strings.TrimSuffix(m.to.EscapedPath(), "/") + r.URL.EscapedPath()
+	mirrored.URL.Path = escapedPath
 	mirrored.URL.RawPath = ""
-	if plain, err := url.PathUnescape(path); err == nil {
+	if plain, err := url.PathUnescape(escapedPath); err == nil {
 		mirrored.URL.Path = plain
-		mirrored.URL.RawPath = path
+		mirrored.URL.RawPath = escapedPath
 	}
 	mirrored.URL.RawQuery = r.URL.RawQuery
 

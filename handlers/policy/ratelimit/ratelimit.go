@@ -227,40 +227,40 @@ func (l *RateLimit) prepareKey() error {
 
 // newRule validates a limit, and returns its rule with the values for the RateLimit headers. field is the option's name
 // in messages.
-func (l *RateLimit) newRule(field string, limit int) (r limitRule, err error) {
+func (l *RateLimit) newRule(field string, limit int) (rule limitRule, err error) {
 	maxLimit := ratelimit.MaxLimit
 	scale := 1
-	unit := ""
+	unitParam := ""
 	if l.isBudget() && l.calendar != nil {
 		maxLimit = ratelimit.MaxBudget
 	}
 	switch l.Count {
 	case ratelimit.Tokens:
-		unit = `;qu="tokens"`
-		r.budgetText = fmt.Sprintf("budget of %d tokens", limit)
+		unitParam = `;qu="tokens"`
+		rule.budgetText = fmt.Sprintf("budget of %d tokens", limit)
 	case ratelimit.Cost: // in millionths, because the headers allow only integers
-		unit = `;qu="cost-millionths"`
-		r.budgetText = fmt.Sprintf("cost budget of %d", limit)
+		unitParam = `;qu="cost-millionths"`
+		rule.budgetText = fmt.Sprintf("cost budget of %d", limit)
 		maxLimit /= ratelimit.Million
 		scale = ratelimit.Million
 	}
 
 	if limit < 1 || limit > maxLimit {
-		return r, fmt.Errorf("%s must be from 1 to %d, not %d", field, maxLimit, limit)
+		return rule, fmt.Errorf("%s must be from 1 to %d, not %d", field, maxLimit, limit)
 	}
 
 	if l.calendar != nil {
-		r.Rule = l.calendar.Rule(limit * scale)
-		r.name = fmt.Sprintf(`"%d/%s"`, limit, l.Period)
-		r.policyHeader = fmt.Sprintf("%s;q=%d%s;w=", r.name, r.Limit(), unit)
-		return r, nil
+		rule.Rule = l.calendar.Rule(limit * scale)
+		rule.name = fmt.Sprintf(`"%d/%s"`, limit, l.Period)
+		rule.policyHeader = fmt.Sprintf("%s;q=%d%s;w=", rule.name, rule.Limit(), unitParam)
+		return rule, nil
 	}
 
 	window := time.Duration(l.Window)
-	r.Rule = ratelimit.NewRule(limit*scale, l.Burst, window)
-	r.name = fmt.Sprintf(`"%d/%ss"`, limit, formatSeconds(window))
-	r.policyHeader = fmt.Sprintf("%s;q=%d%s;w=%s", r.name, r.Limit(), unit, formatSeconds(window))
-	return r, nil
+	rule.Rule = ratelimit.NewRule(limit*scale, l.Burst, window)
+	rule.name = fmt.Sprintf(`"%d/%ss"`, limit, formatSeconds(window))
+	rule.policyHeader = fmt.Sprintf("%s;q=%d%s;w=%s", rule.name, rule.Limit(), unitParam, formatSeconds(window))
+	return rule, nil
 }
 
 // AdjustTraits implements [policy.TraitsAdjuster].

@@ -50,15 +50,15 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 	var styles map[string]serialization
 	for key, texts := range fields {
 		normalized := request.BracketName(key)
-		name, _, _ := strings.Cut(normalized, "[")
+		baseName, _, _ := strings.Cut(normalized, "[")
 		// Such as b[] for the member b of an exploded object.
-		extendsMember := key != name && s.properties[name] == nil && s.isExplodedMember(name) &&
+		extendsMember := key != baseName && s.properties[baseName] == nil && s.isExplodedMember(baseName) &&
 			!s.isExplodedMember(key)
 		if declaredAsSent := s.properties[key] != nil; declaredAsSent {
 			continue
 		}
-		unknown := s.properties[name] == nil && !extendsMember
-		alreadyChecked := key == normalized && s.styles[name].Style == "deepObject"
+		unknown := s.properties[baseName] == nil && !extendsMember
+		alreadyChecked := key == normalized && s.styles[baseName].Style == "deepObject"
 		if unknown || alreadyChecked {
 			continue
 		}
@@ -68,10 +68,10 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 			styles = maps.Clone(s.styles)
 		}
 		if extendsMember {
-			normalized = name
+			normalized = baseName
 		} else {
 			// Read a[b] as a part of the declared field a.
-			styles[name] = serialization{Style: "deepObject", Explode: new(bool)}
+			styles[baseName] = serialization{Style: "deepObject", Explode: new(bool)}
 		}
 		if key != normalized {
 			regrouped[normalized] = append(regrouped[normalized], texts...)
