@@ -199,8 +199,8 @@ func (m *Mirror) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 	if m.Service != "" {
 		return next.ServeHTTP(w, gateway.Observe(r, m.copyForService))
 	}
-	// Recording begins now, and the copy is sent when this function returns.
-	defer m.recordBody(r, m.copyForURL(r), m.transport)() // also if the response breaks off
+	sendCopy := m.recordBody(r, m.copyForURL(r), m.transport)
+	defer sendCopy() // also if the response breaks off
 	return next.ServeHTTP(w, r)
 }
 

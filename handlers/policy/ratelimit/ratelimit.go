@@ -205,6 +205,7 @@ func (l *RateLimit) prepareKey() error {
 		l.measure += "/" + l.Count
 	}
 
+	// Ask with an arbitrary consumer whether the counter depends on nothing but the consumer.
 	_, perUser := l.clientOfConsumer(&resource.Consumer{Name: "any", Plan: "any"})
 	l.isBilled = perUser && l.calendar != nil && !l.env.Site
 
@@ -213,13 +214,13 @@ func (l *RateLimit) prepareKey() error {
 		l.counterID = fmt.Sprint(l.counterID, l.Limit, l.Burst, l.Plans)
 	}
 
-	// Users and addresses have their own pools of counters. Any other value of by keeps the default pool.
+	// Users and addresses have their own pools of counters. A by without placeholders has only one counter, which goes
+	// with those of users. Any other value of by keeps the default pool.
+	isInBy := func(name string) bool { return strings.Contains(l.By, "{"+name+"}") }
 	switch {
 	case !policyinfo.Placeholder.MatchString(l.By), strings.Contains(l.By, "{http.auth.user."):
 		l.pool = ratelimit.Users
-	case slices.ContainsFunc(addressPlaceholders, func(name string) bool {
-		return strings.Contains(l.By, "{"+name+"}")
-	}):
+	case slices.ContainsFunc(addressPlaceholders, isInBy):
 		l.pool = ratelimit.Addresses
 	}
 	return nil

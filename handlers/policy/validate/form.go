@@ -31,10 +31,10 @@ func isForm(media string) bool { return media == urlEncoded || media == multipar
 func (s *partSchema) checkEncoded(encoded, noun string) (violations []violation) {
 	fields, err := url.ParseQuery(s.escapeReserved(encoded))
 	if err != nil {
-		violations = append(violations, violation{s.part, "must be a valid " + noun})
+		violations = append(violations, violation{Field: s.part, Problem: "must be a valid " + noun})
 	}
 	if plain, err := url.QueryUnescape(encoded); err == nil && !utf8.ValidString(plain) {
-		violations = append(violations, violation{s.part, "must be valid UTF-8"})
+		violations = append(violations, violation{Field: s.part, Problem: "must be valid UTF-8"})
 	}
 	return append(violations, s.checkForm(fields)...)
 }
@@ -71,7 +71,7 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 			normalized = baseName
 		} else {
 			// Read a[b] as a part of the declared field a.
-			styles[baseName] = serialization{Style: "deepObject", Explode: new(bool)}
+			styles[baseName] = serialization{Style: "deepObject", Explode: new(false)}
 		}
 		if key != normalized {
 			regrouped[normalized] = append(regrouped[normalized], texts...)
@@ -113,13 +113,15 @@ func (s *partSchema) escapeReserved(encoded string) string {
 		return name
 	}
 
+	setsDeclaredField := func(part string) bool {
+		return strings.Contains(part, "=") && s.properties[nameOf(part)] != nil
+	}
+
 	pairs := strings.Split(encoded, "&")
 	for i, pair := range pairs {
 		parts := strings.Split(pair, ";")
-		if s.styles[nameOf(parts[0])].AllowReserved && strings.Contains(parts[0], "=") &&
-			!slices.ContainsFunc(parts[1:], func(part string) bool {
-				return strings.Contains(part, "=") && s.properties[nameOf(part)] != nil
-			}) {
+		allowsReserved := s.styles[nameOf(parts[0])].AllowReserved && strings.Contains(parts[0], "=")
+		if allowsReserved && !slices.ContainsFunc(parts[1:], setsDeclaredField) {
 			pairs[i] = strings.Join(parts, "%3B")
 		}
 	}
@@ -129,7 +131,7 @@ func (s *partSchema) escapeReserved(encoded string) string {
 // checkMultipart checks a multipart form. The schema, not the client, decides which fields are files: their value is
 // the name of the file. Otherwise a client could hide a value from the check by giving it a file name.
 func (s *partSchema) checkMultipart(body []byte, boundary string) []violation {
-	invalid := []violation{{s.part, "must be a valid multipart form"}}
+	invalid := []violation{{Field: s.part, Problem: "must be a valid multipart form"}}
 	fields := map[string][]string{}
 	reader := multipart.NewReader(bytes.NewReader(body), boundary)
 	for range maxParts + 1 {
@@ -145,7 +147,8 @@ func (s *partSchema) checkMultipart(body []byte, boundary string) []violation {
 		switch strings.ToLower(strings.Join(part.Header["Content-Transfer-Encoding"], ",")) {
 		case "", "binary", "8bit", "7bit":
 		default: // some upstreams decode it, others do not
-			return []violation{{resource.MemberField(s.part, name), "must not have a Content-Transfer-Encoding"}}
+			field := resource.MemberField(s.part, name)
+			return []violation{{Field: field, Problem: "must not have a Content-Transfer-Encoding"}}
 		}
 
 		if s.isFile(name) {
@@ -158,11 +161,11 @@ func (s *partSchema) checkMultipart(body []byte, boundary string) []violation {
 			return invalid
 		}
 		if part.FileName() == "" && !utf8.Valid(value) {
-			return []violation{{resource.MemberField(s.part, name), "must be valid UTF-8"}}
+			return []violation{{Field: resource.MemberField(s.part, name), Problem: "must be valid UTF-8"}}
 		}
 		fields[name] = append(fields[name], string(value))
 	}
-	return []violation{{s.part, fmt.Sprintf("must have at most %d parts", maxParts)}}
+	return []violation{{Field: s.part, Problem: fmt.Sprintf("must have at most %d parts", maxParts)}}
 }
 
 // isFile reports whether the schema takes a field for binary data, or says nothing about it.
@@ -185,5 +188,9 @@ func (s *partSchema) isFile(name string) bool {
 	if prop.allowsType("array") {
 		prop = prop.items()(0) // the shape of the first item
 	}
-	return prop.isBinary || !slices.ContainsFunc(prop.nodes, func(node object) bool { return len(node) > 0 })
+	if prop.isBinary {
+		return true
+	}
+	isDescribed := slices.ContainsFunc(prop.nodes, func(node object) bool { return len(node) > 0 })
+	return !isDescribed
 }

@@ -87,11 +87,11 @@ func (r *Rules) verifySignature(ctx context.Context, text string) (*verifiedToke
 	}
 
 	jws, err := jose.ParseSignedCompact(text, algorithms)
-	if _, wrongAlgorithm := errors.AsType[*jose.ErrUnexpectedSignatureAlgorithm](err); err != nil && !wrongAlgorithm {
-		return nil, invalid("it is not a signed JSON Web Token")
+	if _, wrongAlgorithm := errors.AsType[*jose.ErrUnexpectedSignatureAlgorithm](err); wrongAlgorithm {
+		return nil, invalid("it is not a token signed with %s", FormatAlgorithms(algorithms))
 	}
 	if err != nil {
-		return nil, invalid("it is not a token signed with %s", FormatAlgorithms(algorithms))
+		return nil, invalid("it is not a signed JSON Web Token")
 	}
 
 	// A compact token has exactly one signature.
