@@ -127,6 +127,7 @@ func (*Mirror) CaddyModule() caddy.ModuleInfo {
 
 // Provision implements [caddy.Provisioner]. It validates the options, and fills in their defaults.
 func (m *Mirror) Provision(ctx caddy.Context) error {
+	// m.env is nil for a directive in a Caddyfile, which LogWarnings accepts.
 	m.env.LogWarnings(ctx, m)
 	m.env = cmp.Or(m.env, policy.SiteEnv())
 	if err := m.checkTarget(); err != nil {
@@ -304,7 +305,7 @@ func (m *Mirror) send(
 ) {
 	defer func() {
 		<-m.slots
-		if copiesInFlight.Add(-1) == 0 {
+		if copiesInFlight.Add(-1) == 0 { // wake awaitCopies, without blocking
 			select {
 			case copiesDrained <- struct{}{}:
 			default:

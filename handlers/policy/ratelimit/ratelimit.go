@@ -231,7 +231,7 @@ func (l *RateLimit) prepareKey() error {
 func (l *RateLimit) newRule(field string, limit int) (rule limitRule, err error) {
 	maxLimit := ratelimit.MaxLimit
 	scale := 1
-	unitParam := ""
+	unitParam := "" // the parameter qu (quota unit) of RateLimit-Policy; requests need none
 	if l.isBudget() && l.calendar != nil {
 		maxLimit = ratelimit.MaxBudget
 	}
@@ -250,10 +250,11 @@ func (l *RateLimit) newRule(field string, limit int) (rule limitRule, err error)
 		return rule, fmt.Errorf("%s must be from 1 to %d, not %d", field, maxLimit, limit)
 	}
 
+	// In RateLimit-Policy, q is the quota and w the window in seconds.
 	if l.calendar != nil {
 		rule.Rule = l.calendar.Rule(limit * scale)
 		rule.name = fmt.Sprintf(`"%d/%s"`, limit, l.Period)
-		rule.policyHeader = fmt.Sprintf("%s;q=%d%s;w=", rule.name, rule.Limit(), unitParam)
+		rule.policyHeader = fmt.Sprintf("%s;q=%d%s;w=", rule.name, rule.Limit(), unitParam) // each response adds the period's length
 		return rule, nil
 	}
 

@@ -46,12 +46,12 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 		return violations
 	}
 
-	var regrouped map[string][]string // nil until a field is read differently
-	var styles map[string]serialization
+	var regrouped map[string][]string   // nil until a field is read differently
+	var styles map[string]serialization // a copy of s.styles that goes with regrouped
 	for key, texts := range fields {
 		normalized := request.BracketName(key)
-		baseName, _, _ := strings.Cut(normalized, "[")
-		// Such as b[] for the member b of an exploded object.
+		baseName, _, _ := strings.Cut(normalized, "[") // a for a[b]
+		// extendsMember is set for an undeclared key such as b[], where b is a member of an exploded object.
 		extendsMember := key != baseName && s.properties[baseName] == nil && s.isExplodedMember(baseName) &&
 			!s.isExplodedMember(key)
 		if declaredAsSent := s.properties[key] != nil; declaredAsSent {
@@ -134,7 +134,7 @@ func (s *partSchema) checkMultipart(body []byte, boundary string) []violation {
 	invalid := []violation{{Field: s.part, Problem: "must be a valid multipart form"}}
 	fields := map[string][]string{}
 	reader := multipart.NewReader(bytes.NewReader(body), boundary)
-	for range maxParts + 1 {
+	for range maxParts + 1 { // the last round must find the end
 		part, err := reader.NextRawPart()
 		if err == io.EOF { //nolint:errorlint // a truncated body gives a wrapped io.EOF
 			return s.checkForm(fields)

@@ -22,11 +22,11 @@ var (
 // maxPath bounds the paths in warnings, which would otherwise grow quadratically with nesting.
 const maxPath = 200
 
-// walkSchema visits a schema and its subschemas.
+// walkSchema calls visit for a schema and for each of its subschemas, with their paths. path is that of the schema.
 func walkSchema(path string, data json.RawMessage, visit func(path string, keywords map[string]any)) {
 	var walk func(path string, node any)
 	walk = func(path string, node any) {
-		path = fmt.Sprintf("%.*s", maxPath, path)
+		path = fmt.Sprintf("%.*s", maxPath, path) // truncate it
 		switch node := node.(type) {
 		case []any:
 			for i, item := range node {

@@ -119,7 +119,7 @@ func (r *Rules) verifySignature(ctx context.Context, text string) (*verifiedToke
 	if token.registered, err = parseRegisteredClaims(token.claims); err != nil {
 		return nil, err
 	}
-	NormalizeNumbers(token.claims)
+	NormalizeNumbers(token.claims) // in place
 	return token, nil
 }
 
