@@ -42,8 +42,8 @@ func (l *Log) recordWarning(s Subject, message, detail string) (e Event, ok bool
 	defer l.mu.Unlock()
 	recent := l.warned[key]
 	repeated := slices.ContainsFunc(recent, func(w warning) bool { return w.detail == detail && !w.isExpired() })
-	flood := len(recent) >= maxPerMinute && time.Since(recent[len(recent)-maxPerMinute].time) < time.Minute
-	if repeated || flood {
+	tooFrequent := len(recent) >= maxPerMinute && time.Since(recent[len(recent)-maxPerMinute].time) < time.Minute
+	if repeated || tooFrequent {
 		return e, false
 	}
 

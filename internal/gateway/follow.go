@@ -78,13 +78,13 @@ func (f *Follower) Follow(ctx context.Context) (err error) {
 		}
 
 		var index uint64
-		err = f.db.ViewChanges(f.sub, func(r *state.Reader, more []state.Change, missed bool) error {
+		err = f.db.ViewChanges(f.sub, func(r *state.Reader, laterChanges []state.Change, missed bool) error {
 			index = r.Index()
 			f.builder.notifyStorageCache(r)
 			if resync || missed { // changes were lost, so read everything again
 				return f.builder.readAll(r)
 			}
-			return f.builder.readChanges(r, append(changes, more...))
+			return f.builder.readChanges(r, append(changes, laterChanges...))
 		})
 		if errors.Is(err, state.ErrClosed) {
 			return nil
@@ -261,15 +261,15 @@ func (b *builder) publish(index uint64) {
 		outdated:   prev.outdated,
 	}
 
-	tableChanges := len(b.dirty) > 0 || b.domainsChanged || b.stored.changed
-	var problem error
+	routingChanged := len(b.dirty) > 0 || b.domainsChanged || b.stored.changed
+	var compileErr error
 
 	if b.domainsChanged {
-		next.Domains, problem = router.NewDomains(b.domains)
+		next.Domains, compileErr = router.NewDomains(b.domains)
 		if h := b.gateway.hosts; h != nil {
 			h.Update(next.Domains.All())
 		}
-		b.domainsChanged = problem != nil // if it has failed, the next publish tries again
+		b.domainsChanged = compileErr != nil // if it has failed, the next publish tries again
 	}
 
 	compiling := len(b.dirty) > 0
@@ -286,7 +286,7 @@ func (b *builder) publish(index uint64) {
 		}
 		n, err := b.compileWithVariants(objs, next.Namespaces[name])
 		if err != nil {
-			problem = err
+			compileErr = err
 			continue
 		}
 		b.warnOfClashes(next.Namespaces[name], n)
@@ -294,13 +294,13 @@ func (b *builder) publish(index uint64) {
 		delete(b.dirty, name)
 	}
 
-	if tableChanges {
+	if routingChanged {
 		next.candidates = b.compileCandidates(next)
 		b.stored.changed = false
 	}
 
 	b.table = next
-	if tableChanges {
+	if routingChanged {
 		b.gateway.swap(next)
 		b.bundles.Keep(bundlesInUse(next))
 		b.gateway.wakePrecompile()
@@ -309,7 +309,7 @@ func (b *builder) publish(index uint64) {
 	}
 
 	b.gateway.pools.ApplyStagedInstances()
-	b.gateway.liveProgress.advanceTo(index, problem)
+	b.gateway.liveProgress.advanceTo(index, compileErr)
 }
 
 // warnOfClashes logs the clashes between routes that before, which may be nil, did not have.

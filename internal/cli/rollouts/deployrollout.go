@@ -48,26 +48,26 @@ func (d *deployment) rollOut() error {
 		return err
 	}
 
-	r := rehearsal.report
-	if r.State != candidate.Over || r.Coverage == nil {
-		d.overtaken = r.State == candidate.Broken // Broken: it no longer applies to the stored resources
-		return errors.New(strings.TrimSuffix("the rehearsal has no result: "+r.Reason, ": "))
+	report := rehearsal.report
+	if report.State != candidate.Over || report.Coverage == nil {
+		d.overtaken = report.State == candidate.Broken // Broken: it no longer applies to the stored resources
+		return errors.New(strings.TrimSuffix("the rehearsal has no result: "+report.Reason, ": "))
 	}
 
-	d.rehearsal = r
-	d.removeBodyExcerpts(r)
-	fmt.Fprint(d.NotesWriter(d.cmd), d.rehearsalLines(r), missingNodesLine(r))
-	d.addReasonsForChangedResponses(r)
-	d.addReasonsForUntestedChanges(r)
+	d.rehearsal = report
+	d.removeBodyExcerpts(report)
+	fmt.Fprint(d.NotesWriter(d.cmd), d.rehearsalLines(report), missingNodesLine(report))
+	d.addReasonsForChangedResponses(report)
+	d.addReasonsForUntestedChanges(report)
 	d.addPrecautions()
 	if err := d.stopUnlessAccepted(); err != nil {
 		return err // the report remains available to candidate status
 	}
 
-	if !affectsNothing(r) {
+	if !affectsNothing(report) {
 		return d.runCanary(ctx)
 	}
-	if _, err := d.client.AbortCandidate(ctx, r.ID); err != nil {
+	if _, err := d.client.AbortCandidate(ctx, report.ID); err != nil {
 		return fmt.Errorf("end the rehearsal: %w", err)
 	}
 	return d.applyNow("without a canary, because the changes affect no traffic")
@@ -79,31 +79,31 @@ func (d *deployment) startWhenFree(ctx context.Context, ownRehearsalID string, q
 	ctx, cancel := context.WithTimeout(ctx, d.deadline)
 	defer cancel()
 	for announced := ""; ; {
-		other, err := d.otherCandidate(ctx, ownRehearsalID)
+		blocker, err := d.otherCandidate(ctx, ownRehearsalID)
 		if err != nil {
 			return nil, err
 		}
 
 		pause := pollInterval
-		if other == "" {
+		if blocker == "" {
 			w, err := d.startCandidate(query)
 			if adminclient.CauseOf(err) != resource.CandidateActive {
 				return w, err
 			}
 			// The other one has just begun, or the token may not see it. Retry slowly, because each attempt makes the
 			// server check all changes.
-			other = "another rehearsal or canary"
+			blocker = "another rehearsal or canary"
 			pause = 5 * pollInterval
 		}
 
-		if other != announced {
-			announced = other
-			d.notef("waiting for %s", other)
+		if blocker != announced {
+			announced = blocker
+			d.notef("waiting for %s", blocker)
 		}
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
-			return nil, fmt.Errorf("gave up waiting for %s; see %s candidate list", other, d.Name)
+			return nil, fmt.Errorf("gave up waiting for %s; see %s candidate list", blocker, d.Name)
 		}
 	}
 }

@@ -12,9 +12,9 @@ import (
 )
 
 // CanaryNotes describes the canaries that affect a request, or did until they were aborted.
-func CanaryNotes(g *gateway.Gateway, ns string, r *http.Request) (notes []string) {
+func CanaryNotes(g *gateway.Gateway, siteNamespace string, r *http.Request) (notes []string) {
 	table := g.Table()
-	n := g.NamespaceFor(table, ns, r)
+	n := g.NamespaceFor(table, siteNamespace, r)
 	for _, canary := range table.Candidates() {
 		rec := canary.Record
 		coversRequest := rec.Namespace == "" || (n != nil && n.Resource.Name == rec.Namespace)
@@ -31,7 +31,7 @@ func CanaryNotes(g *gateway.Gateway, ns string, r *http.Request) (notes []string
 		} else if canary.Runs() {
 			notes = append(notes, fmt.Sprintf(
 				"%s serves %s; %s", name, candidate.Portion(rec.Share, rec.By),
-				canaryEffect(g, canary, table, n, ns, r),
+				canaryEffect(g, canary, table, n, siteNamespace, r),
 			))
 		}
 	}
@@ -41,10 +41,10 @@ func CanaryNotes(g *gateway.Gateway, ns string, r *http.Request) (notes []string
 // canaryEffect describes what changes for the clients of a canary. n is the request's namespace, or nil.
 func canaryEffect(
 	g *gateway.Gateway, canary *gateway.Candidate, table *gateway.Table, n *gateway.Namespace,
-	ns string, r *http.Request,
+	siteNamespace string, r *http.Request,
 ) string {
-	current, currentErr := g.MatchIn(table, ns, r.Clone(r.Context()))
-	inCanary, canaryErr := g.MatchCandidate(canary, ns, r.Clone(r.Context()))
+	current, currentErr := g.MatchIn(table, siteNamespace, r.Clone(r.Context()))
+	inCanary, canaryErr := g.MatchCandidate(canary, siteNamespace, r.Clone(r.Context()))
 	same := gateway.SameMatch(current, currentErr, inCanary, canaryErr)
 	if same && current.Route != nil { // with a split, the change may concern another share of the requests
 		same = slices.EqualFunc(

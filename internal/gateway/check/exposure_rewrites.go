@@ -20,27 +20,27 @@ type upstreamPaths struct {
 // upstreamPathsOf returns the paths that a route sends to its service. They are known if the route does not rewrite
 // them, or does so only with its field rewrite.
 func upstreamPathsOf(route *router.Route) *upstreamPaths {
-	u := &upstreamPaths{route: route}
+	paths := &upstreamPaths{route: route}
 	// RewriteKey is "" if nothing rewrites the path, and equals the field rewrite if only that does.
 	switch {
 	case route.RewriteKey == "" && !route.Resource.StripPath:
-		u.prefix = spellingPrefix(commonPathPrefix([]*router.Route{route}))
+		paths.prefix = spellingPrefix(commonPathPrefix([]*router.Route{route}))
 		for _, pattern := range route.Patterns {
 			if strings.Contains(pattern.Text, "%") { // a template is compared in decoded form
-				return &upstreamPaths{route: route, prefix: u.prefix}
+				return &upstreamPaths{route: route, prefix: paths.prefix}
 			}
-			u.sets = append(u.sets, overlap.Path(pattern).WithLaxSpellings())
+			paths.sets = append(paths.sets, overlap.Path(pattern).WithLaxSpellings())
 		}
 	case route.RewriteKey != "" && route.RewriteKey == route.Resource.Rewrite:
 		if rw, err := resource.ParseRewrite(route.Resource.Rewrite); err == nil {
 			if set := overlap.RewrittenPaths(rw); set != nil {
-				plain, _, _ := strings.Cut(rw.Literals[0], "%")
-				u.prefix = spellingPrefix(plain)
-				u.sets = []*overlap.Set{set.WithLaxSpellings()}
+				unescapedPrefix, _, _ := strings.Cut(rw.Literals[0], "%")
+				paths.prefix = spellingPrefix(unescapedPrefix)
+				paths.sets = []*overlap.Set{set.WithLaxSpellings()}
 			}
 		}
 	}
-	return u
+	return paths
 }
 
 // spellingPrefix returns what all spellings of the paths with a prefix begin with, in lower case.
@@ -96,7 +96,7 @@ func (e *exposure) checkRewrites(d *namespaceDraft) {
 	}
 
 	slices.SortFunc(rewriters, byName)
-	guarded := d.guardedPathsByService(routesWithGuardsMissingFrom(rewriters, routes))
+	guardedByService := d.guardedPathsByService(routesWithGuardsMissingFrom(rewriters, routes))
 
 	for _, route := range rewriters {
 		hasFixedRewrite := route.RewriteKey == route.Resource.Rewrite && !strings.Contains(route.RewriteKey, "{")
@@ -106,7 +106,7 @@ func (e *exposure) checkRewrites(d *namespaceDraft) {
 
 		e.grantBudgetFor(route)
 		stored := d.storedCounterpart(route)
-		e.checkRewrite(route, guarded[route.Resource.Service], func(g router.Guard) bool {
+		e.checkRewrite(route, guardedByService[route.Resource.Service], func(g router.Guard) bool {
 			if destinationChanges(route) {
 				return true
 			}
@@ -120,17 +120,17 @@ func (e *exposure) checkRewrites(d *namespaceDraft) {
 // is not, only paths that have just gained the guard are reported. The search stops when the budget of work runs out.
 func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, isNewBypass func(router.Guard) bool) {
 	paths := upstreamPathsOf(route)
-	for _, g := range guarded {
+	for _, group := range guarded {
 		if !e.budget.Spend(1) {
 			return
 		}
-		if route.Enforces(g.guard) {
+		if route.Enforces(group.guard) {
 			continue
 		}
 
-		targets := g.newlyGuarded
-		if isNewBypass(g.guard) {
-			targets = g.all
+		targets := group.newlyGuarded
+		if isNewBypass(group.guard) {
+			targets = group.all
 		}
 		for _, target := range targets {
 			if !e.budget.Spend(1) {
@@ -139,7 +139,7 @@ func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, is
 			if paths.mayOverlap(target, &e.budget) {
 				var lost loss
 				lost.add(lint.GuardBypass, "", "may admit more clients: its rewritten path can lead to what route "+
-					target.route.Resource.Name+" guards with "+g.guard.String(), false /* certainGuard */)
+					target.route.Resource.Name+" guards with "+group.guard.String(), false /* certainGuard */)
 				e.recordRouteOpening(lost, route)
 				return
 			}
