@@ -272,8 +272,7 @@ func (b *builder) publish(index uint64) {
 		b.domainsChanged = compileErr != nil // if it has failed, the next publish tries again
 	}
 
-	compiling := len(b.dirty) > 0
-	if compiling {
+	if len(b.dirty) > 0 { // copy the map, which requests still read through prev
 		next.Namespaces = make(map[string]*Namespace, len(prev.Namespaces))
 		maps.Copy(next.Namespaces, prev.Namespaces)
 	}

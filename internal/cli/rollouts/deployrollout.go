@@ -27,8 +27,10 @@ func (d *deployment) rollOut() error {
 	ctx, stop := signal.NotifyContext(d.cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	// There is no rehearsal of our own yet, hence "". Rules2 are the revised rules of releases after 0.7.0.
-	rehearsal, err := d.startWhenFree(ctx, "", url.Values{
+	// The query asks for the second version of the rules by which a deployment is judged, which releases after 0.7.0
+	// have.
+	const noOwnRehearsal = ""
+	rehearsal, err := d.startWhenFree(ctx, noOwnRehearsal, url.Values{
 		"rehearse": {d.rehearsalDuration.String()}, "rules": {strconv.Itoa(candidate.Rules2)},
 	})
 	if err != nil {

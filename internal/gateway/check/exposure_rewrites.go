@@ -137,9 +137,10 @@ func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, is
 				return
 			}
 			if paths.mayOverlap(target, &e.budget) {
+				const certainGuard = false
 				var lost loss
 				lost.add(lint.GuardBypass, "", "may admit more clients: its rewritten path can lead to what route "+
-					target.route.Resource.Name+" guards with "+group.guard.String(), false /* certainGuard */)
+					target.route.Resource.Name+" guards with "+group.guard.String(), certainGuard)
 				e.recordRouteOpening(lost, route)
 				return
 			}
