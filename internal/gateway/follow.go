@@ -77,6 +77,7 @@ func (f *Follower) Follow(ctx context.Context) (err error) {
 			return fmt.Errorf("follow changes: %w", err)
 		}
 
+		// The view may be newer than changes, so it comes with the changes that have been applied since.
 		var index uint64
 		err = f.db.ViewChanges(f.sub, func(r *state.Reader, laterChanges []state.Change, missed bool) error {
 			index = r.Index()
@@ -285,7 +286,7 @@ func (b *builder) publish(index uint64) {
 		}
 		n, err := b.compileWithVariants(objs, next.Namespaces[name])
 		if err != nil {
-			compileErr = err
+			compileErr = err // the namespace stays dirty, so the next publish tries again
 			continue
 		}
 		b.warnOfClashes(next.Namespaces[name], n)

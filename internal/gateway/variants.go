@@ -121,7 +121,7 @@ func (m Match) WithService(ctx context.Context, service string) (Match, error) {
 	if _, err := m.namespace.useService(ctx, from.Names.Namespace, service); err != nil {
 		return m, httpmsg.Errorf(http.StatusServiceUnavailable, "%w", err)
 	}
-	if service == from.Names.Service { // several shares may have it
+	if service == from.Names.Service { // keep this share, if several shares of a split have the service
 		return m, nil
 	}
 
@@ -129,6 +129,7 @@ func (m Match) WithService(ctx context.Context, service string) (Match, error) {
 	if err != nil {
 		return m, httpmsg.Errorf(http.StatusServiceUnavailable, "%w", err)
 	}
+	// In the replay of a rehearsal, the variant must be one for replays too.
 	if from.rehearser != nil {
 		variant = from.rehearser.lockedReplayRoute(variant)
 	}

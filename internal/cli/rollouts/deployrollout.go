@@ -21,8 +21,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// rollOut rehearses the plan, and then commits it or runs its canary. A warning does not prevent the rehearsal, which
-// has no effects, so that one run prints all that needs accepting.
+// rollOut rehearses the plan, and then commits it or runs its canary. What the rehearsal finds, and new warnings, are
+// reasons to stop unless --accept lists them. A warning does not prevent the rehearsal, which has no effects, so that
+// one run prints all that needs accepting.
 func (d *deployment) rollOut() error {
 	ctx, stop := signal.NotifyContext(d.cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -52,7 +53,7 @@ func (d *deployment) rollOut() error {
 
 	report := rehearsal.report
 	if report.State != candidate.Over || report.Coverage == nil {
-		d.overtaken = report.State == candidate.Broken // Broken: it no longer applies to the stored resources
+		d.overtaken = report.State == candidate.Broken
 		return errors.New(strings.TrimSuffix("the rehearsal has no result: "+report.Reason, ": "))
 	}
 
@@ -92,8 +93,8 @@ func (d *deployment) startWhenFree(ctx context.Context, ownRehearsalID string, q
 			if adminclient.CauseOf(err) != resource.CandidateActive {
 				return w, err
 			}
-			// The other one has just begun, or the token may not see it. Retry slowly, because each attempt makes the
-			// server check all changes.
+			// The other candidate has just begun, or the token may not see it. Retry slowly, because each attempt makes
+			// the server check all changes.
 			blocker = "another rehearsal or canary"
 			pause = 5 * pollInterval
 		}

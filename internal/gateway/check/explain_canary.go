@@ -38,7 +38,8 @@ func CanaryNotes(g *gateway.Gateway, siteNamespace string, r *http.Request) (not
 	return notes
 }
 
-// canaryEffect describes what changes for the clients of a canary. n is the request's namespace, or nil.
+// canaryEffect describes what changes for the clients of a canary that send r. n is the request's namespace, or nil.
+// siteNamespace is the namespace that the site selects, or "" if the host decides.
 func canaryEffect(
 	g *gateway.Gateway, canary *gateway.Candidate, table *gateway.Table, n *gateway.Namespace,
 	siteNamespace string, r *http.Request,

@@ -25,8 +25,9 @@ func upstreamPathsOf(route *router.Route) *upstreamPaths {
 	switch {
 	case route.RewriteKey == "" && !route.Resource.StripPath:
 		paths.prefix = spellingPrefix(commonPathPrefix([]*router.Route{route}))
+		// The sets stay unknown if a pattern has a percent sign, because templates are compared in decoded form.
 		for _, pattern := range route.Patterns {
-			if strings.Contains(pattern.Text, "%") { // a template is compared in decoded form
+			if strings.Contains(pattern.Text, "%") {
 				return &upstreamPaths{route: route, prefix: paths.prefix}
 			}
 			paths.sets = append(paths.sets, overlap.Path(pattern).WithLaxSpellings())
@@ -68,8 +69,10 @@ type guardedPaths struct {
 }
 
 // checkRewrites records an opening (requests that lose a guard) for each route whose rewritten paths can now lead to
-// what another route to its service guards: with stripPath, /public/admin/x reaches the upstream as /admin/x.
+// what another route to its service guards: with stripPath, /public/admin/x reaches the upstream as /admin/x. d is the
+// namespace as the change would leave it.
 func (e *exposure) checkRewrites(d *namespaceDraft) {
+	// RewriteKey is "" if nothing rewrites a route's path, and equals its field rewrite if only that does.
 	rewrites := func(p *router.Route) bool {
 		return p.RewriteKey != "" && p.Resource.Service != "" && !e.deniesAllRequests(p)
 	}
@@ -148,7 +151,8 @@ func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, is
 	}
 }
 
-// guardedPathsByService returns, for each service, the paths that each certain guard of the routes protects.
+// guardedPathsByService returns, for each service, the paths that each certain guard of the routes protects. A guard
+// is certain if it is built in or declared as a guard.
 func (d *namespaceDraft) guardedPathsByService(routes []*router.Route) map[string][]*guardedPaths {
 	type key struct {
 		service string
