@@ -38,7 +38,7 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 		state.Script.Examined = true
 	}
 
-	k := keyOf(r, state)
+	key := keyOf(r, state)
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
 		if c.bypassed || needsUpstream(r) || c.hitWouldSkipSiteRule(r) {
@@ -48,13 +48,13 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 		return next.ServeHTTP(w, r)
 	case methodPurge:
 		if c.purgeRanges != nil {
-			return c.servePurge(w, r, k)
+			return c.servePurge(w, r, key)
 		}
 		return next.ServeHTTP(w, r)
 	default:
-		return c.serveUnsafe(w, r, next, k)
+		return c.serveUnsafe(w, r, next, key)
 	}
-	return c.serveSafe(w, r, next, state, k)
+	return c.serveSafe(w, r, next, state, key)
 }
 
 // needsUpstream reports whether a GET or HEAD request has something that only the upstream can evaluate: an upgrade, a
@@ -68,16 +68,16 @@ func needsUpstream(r *http.Request) bool {
 // serveSafe responds to a GET or HEAD request: from the cache, with the response of a concurrent request, or by
 // forwarding it.
 func (c *Cache) serveSafe(
-	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, state *request.State, k cacheKey,
+	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, state *request.State, key cacheKey,
 ) error {
 	now := clock.Now()
-	earlier := w.Header() // the response headers that earlier steps have set
+	earlierHeader := w.Header() // the response headers that earlier steps have set
 	// Prefer a response that all authenticated users share, if there is one.
-	if common, ok := c.commonKey(k); ok && c.store.find(common).match(r.Header, earlier) != nil {
-		k = common
+	if sharedKey, ok := c.commonKey(key); ok && c.store.find(sharedKey).match(r.Header, earlierHeader) != nil {
+		key = sharedKey
 	}
-	stored := c.store.find(k)
-	cached := stored.match(r.Header, earlier) // the one of the stored responses that fits this request, or nil
+	stored := c.store.find(key)
+	cached := stored.match(r.Header, earlierHeader) // the one of the stored responses that fits this request, or nil
 
 	if cached != nil && !cached.satisfiesRange(r.Header["Range"]) {
 		return next.ServeHTTP(w, r)
@@ -87,13 +87,13 @@ func (c *Cache) serveSafe(
 		return serveEntry(state, cached, w, r, now, cacheHit)
 	}
 	if cached != nil && cached.usableWithin(now, cached.staleWhileRevalidate) {
-		c.revalidateInBackground(r, earlier, next, k, cached)
+		c.revalidateInBackground(r, earlierHeader, next, key, cached)
 		state.SetTimeSaved(cached.fetchTime)
 		return serveEntry(state, cached, w, r, now, cacheStale)
 	}
 
 	miss := fetch{
-		cache: c, key: k, staleEntry: cached, state: state, fwdReason: "stale", subject: request.IdentityOf(r).Subject,
+		cache: c, key: key, staleEntry: cached, state: state, fwdReason: "stale", subject: request.IdentityOf(r).Subject,
 	}
 	if cached == nil {
 		miss.fwdReason = "uri-miss"
@@ -109,30 +109,30 @@ func (c *Cache) serveSafe(
 	// Wait for a concurrent request if there is one. Its response may turn out, by its Vary header, not to fit this
 	// request. Then a second round waits with the requests that have the same values of those headers.
 	for range 2 {
-		shared, leads := c.store.joinOrStartFlight(k, stored, r.Header)
-		if leads {
+		flight, isLeader := c.store.joinOrStartFlight(key, stored, r.Header)
+		if isLeader {
 			// Another flight may have stored the entry since the lookup above.
-			if e := c.store.find(k).match(r.Header, earlier); e != nil && e.isFresh(now) {
-				shared.complete(e, cacheHit)
+			if e := c.store.find(key).match(r.Header, earlierHeader); e != nil && e.isFresh(now) {
+				flight.complete(e, cacheHit)
 				return serveEntry(state, e, w, r, now, cacheHit)
 			}
-			miss.flight = shared
+			miss.flight = flight
 			return miss.run(w, r, next)
 		}
 
 		select {
-		case <-shared.done:
+		case <-flight.done:
 		case <-r.Context().Done():
 			return caddyhttp.Error(statusClientLeft, context.Cause(r.Context()))
 		}
 
-		if shared.entry == nil { // nothing to share, so each request is forwarded
+		if flight.entry == nil { // nothing to share, so each request is forwarded
 			break
 		}
-		if shared.entry.matches(r.Header, earlier) {
-			return serveEntry(state, shared.entry, w, r, clock.Now(), shared.result)
+		if flight.entry.matches(r.Header, earlierHeader) {
+			return serveEntry(state, flight.entry, w, r, clock.Now(), flight.result)
 		}
-		stored = c.store.find(k)
+		stored = c.store.find(key)
 	}
 	return miss.run(w, r, next)
 }
@@ -167,16 +167,16 @@ func serveEntry(
 
 // revalidateInBackground refreshes a stale entry in the background, unless another request is already fetching it.
 func (c *Cache) revalidateInBackground(
-	r *http.Request, earlier http.Header, next caddyhttp.Handler, k cacheKey, staleEntry *entry,
+	r *http.Request, earlierHeader http.Header, next caddyhttp.Handler, key cacheKey, staleEntry *entry,
 ) {
-	fl, leads := c.store.joinOrStartFlight(k, c.store.find(k), r.Header)
-	if !leads {
+	flight, isLeader := c.store.joinOrStartFlight(key, c.store.find(key), r.Header)
+	if !isLeader {
 		return
 	}
 
 	// Make an unconditional GET for the whole body that is independent of the client.
 	w := request.DiscardWriter()
-	maps.Copy(w.Header(), earlier.Clone())
+	maps.Copy(w.Header(), earlierHeader.Clone())
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), revalidateTimeout)
 	clientReq := r
 	r = request.Detach(context.WithValue(ctx, insideFetchKey{}, true), r, w)
@@ -189,9 +189,9 @@ func (c *Cache) revalidateInBackground(
 
 	refresh := fetch{
 		cache:      c,
-		key:        k,
+		key:        key,
 		staleEntry: staleEntry,
-		flight:     fl,
+		flight:     flight,
 		state:      request.StateOf(r),
 		fwdReason:  "stale",
 		subject:    request.IdentityOf(clientReq).Subject,

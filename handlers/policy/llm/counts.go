@@ -50,8 +50,8 @@ type responseCounts struct {
 // read updates the counts from a response body or from one event of a stream. It also notes errors, the model and the
 // IDs of stored objects.
 func (c *responseCounts) read(doc gjson.Result) {
-	problem := firstOf(doc, "error", "response.error")
-	if problem.IsObject() || problem.Str != "" || doc.Get("type").Str == "error" {
+	reportedError := firstOf(doc, "error", "response.error")
+	if reportedError.IsObject() || reportedError.Str != "" || doc.Get("type").Str == "error" {
 		c.failed = c.streamedBytes == 0
 	}
 
@@ -99,7 +99,7 @@ func (c *responseCounts) usageByModel(call *call) []usage {
 		return nil
 	}
 
-	u := policy.Usage{
+	own := policy.Usage{
 		Input: c.input, Cached: c.cached, CacheWrite: c.cacheWrite, Output: c.output, Estimated: !c.isFinal,
 	}
 
@@ -107,26 +107,26 @@ func (c *responseCounts) usageByModel(call *call) []usage {
 	inputUnreported := c.input == 0 && c.iterations == nil
 	inputExpected := !c.isFinal || (c.output > 0 && !c.noInput)
 	if inputUnreported && inputExpected {
-		u.Input = call.inputEstimate
-		u.Estimated = true
+		own.Input = call.inputEstimate
+		own.Estimated = true
 	}
 	if !c.isFinal && call.kind != llmapi.Embeds && !c.binary {
-		u.Output = max(u.Output, c.outputEstimate)
+		own.Output = max(own.Output, c.outputEstimate)
 	}
 
 	// Add the work that Anthropic reports beside the message to the model that has done it.
-	all := []usage{{Usage: u, hourWrite: c.hourWrite}}
-	for _, iter := range c.iterations {
+	all := []usage{{Usage: own, hourWrite: c.hourWrite}}
+	for _, extra := range c.iterations {
 		total := &all[0]
-		if slices.Contains(call.toolModels, iter.model) {
-			all = append(all, usage{Usage: policy.Usage{Model: iter.model}})
+		if slices.Contains(call.toolModels, extra.model) {
+			all = append(all, usage{Usage: policy.Usage{Model: extra.model}})
 			total = &all[len(all)-1]
 		}
-		total.Input += iter.input
-		total.Cached += iter.cached
-		total.Output += iter.output
-		total.CacheWrite += iter.cacheWrite
-		total.hourWrite += iter.hourWrite
+		total.Input += extra.input
+		total.Cached += extra.cached
+		total.Output += extra.output
+		total.CacheWrite += extra.cacheWrite
+		total.hourWrite += extra.hourWrite
 	}
 	return all
 }

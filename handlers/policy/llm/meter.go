@@ -53,25 +53,25 @@ func (m *meter) BeforeHeader(status int) {
 func (m *meter) chooseReader(h http.Header) {
 	encoding := strings.ToLower(h.Get("Content-Encoding"))
 	gzipped := encoding == "gzip" || encoding == "x-gzip"
-	media, _, _ := strings.Cut(strings.ToLower(h.Get("Content-Type")), ";")
-	media = strings.TrimSpace(media)
+	mediaType, _, _ := strings.Cut(strings.ToLower(h.Get("Content-Type")), ";")
+	mediaType = strings.TrimSpace(mediaType)
 	readable := gzipped || encoding == "" || encoding == "identity"
 
 	events := &eventReader{counts: &m.counts}
 	switch {
-	case readable && media == "text/event-stream":
+	case readable && mediaType == "text/event-stream":
 		m.reader = events
-	case readable && (media == "application/x-ndjson" || media == "application/stream+json"):
+	case readable && (mediaType == "application/x-ndjson" || mediaType == "application/stream+json"):
 		m.reader = &eventReader{counts: &m.counts, isLineDelimited: true}
 	default:
 		m.counts.awaitsUsage = !m.call.stream
-		m.counts.binary = m.call.kind == llmapi.Renders || strings.HasPrefix(media, "audio/") ||
-			strings.HasPrefix(media, "image/")
+		m.counts.binary = m.call.kind == llmapi.Renders || strings.HasPrefix(mediaType, "audio/") ||
+			strings.HasPrefix(mediaType, "image/")
 		m.reader = &objectReader{counts: &m.counts} // it estimates what it cannot parse
 	}
 
 	// A requested stream may be server-sent events whatever its media type says.
-	if readable && m.call.stream && media != "text/event-stream" {
+	if readable && m.call.stream && mediaType != "text/event-stream" {
 		m.reader = &sniffer{events: events, other: m.reader}
 	}
 

@@ -131,8 +131,8 @@ func (s *partSchema) groupFields(fields map[string][]string) (trees map[string]*
 		members := prop.propertyNames()
 		isMemberField := func(key string) bool { return fields[key] != nil && (key == name || s.properties[key] == nil) }
 		hasMemberFields := slices.ContainsFunc(members, isMemberField)
-		hasOwnField := fields[name] != nil && !slices.Contains(members, name)
-		if hasOwnField && !hasMemberFields { // JSON in a form, or an alternative to the object
+		hasFieldWithObjectName := fields[name] != nil && !slices.Contains(members, name)
+		if hasFieldWithObjectName && !hasMemberFields { // JSON in a form, or an alternative to the object
 			continue
 		}
 
@@ -140,7 +140,7 @@ func (s *partSchema) groupFields(fields map[string][]string) (trees map[string]*
 		if hasMemberFields || s.shape.requires(name) {
 			t := top.child(name)
 			t.children = map[string]*fieldTree{}
-			if hasOwnField { // an empty object has no fields
+			if hasFieldWithObjectName { // an empty object has no fields
 				t.texts = fields[name]
 			}
 			for _, key := range members {
