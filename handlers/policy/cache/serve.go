@@ -23,7 +23,8 @@ type insideFetchKey struct{ *Cache }
 // ServeHTTP implements [caddyhttp.MiddlewareHandler]. GET and HEAD may be served from the cache, PURGE removes
 // responses, and unsafe methods invalidate their URL. Other requests pass through.
 func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	if r.Context().Value(insideFetchKey{c}) != nil || r.Context().Value(insideFetchKey{}) != nil { // see insideFetchKey
+	ctx := r.Context()
+	if ctx.Value(insideFetchKey{c}) != nil || ctx.Value(insideFetchKey{}) != nil { // this cache's fetch, or a revalidation
 		return next.ServeHTTP(w, r)
 	}
 
@@ -93,7 +94,12 @@ func (c *Cache) serveSafe(
 	}
 
 	miss := fetch{
-		cache: c, key: key, staleEntry: cached, state: state, fwdReason: "stale", subject: request.IdentityOf(r).Subject,
+		cache:      c,
+		key:        key,
+		staleEntry: cached,
+		state:      state,
+		fwdReason:  "stale", // the parameter fwd of Cache-Status (RFC 9211)
+		subject:    request.IdentityOf(r).Subject,
 	}
 	if cached == nil {
 		miss.fwdReason = "uri-miss"

@@ -100,7 +100,11 @@ func (c *responseCounts) usageByModel(call *call) []usage {
 	}
 
 	own := policy.Usage{
-		Input: c.input, Cached: c.cached, CacheWrite: c.cacheWrite, Output: c.output, Estimated: !c.isFinal,
+		Input:      c.input,
+		Cached:     c.cached,
+		CacheWrite: c.cacheWrite,
+		Output:     c.output,
+		Estimated:  !c.isFinal,
 	}
 
 	// Estimate the input if the response does not report it, unless it shows that there was none.

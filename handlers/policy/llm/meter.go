@@ -93,9 +93,12 @@ type meteredBody meter
 
 // Write implements [io.Writer].
 func (m *meteredBody) Write(p []byte) (int, error) {
-	if err := (*meter)(m).count(p); m.filtersBody { // otherwise, a body that cannot be read is estimated
+	err := (*meter)(m).count(p)
+	if m.filtersBody { // the reader has written to the client
 		return len(p), err
 	}
+
+	// A body that cannot be read is passed on all the same, and its usage is estimated.
 	return m.ResponseWriter.Write(p)
 }
 

@@ -111,11 +111,16 @@ func (l *LLM) requestedStoredIDs(r *http.Request, kind llmapi.Kind) (ids []strin
 			continue
 		}
 		match := storedResponsePath.FindStringSubmatch(path)
-		// Only a plain path of one response is allowed: its prefix, match[1], must not name stored data itself.
-		if match == nil || llmapi.KindOf(r.Method, match[1]) == llmapi.Stored {
+		if match == nil {
 			return nil, storedDataForbidden()
 		}
-		ids = append(ids, match[2]) // the response's ID
+
+		// Only a plain path of one response is allowed: its prefix must not name stored data itself.
+		prefix, responseID := match[1], match[2]
+		if llmapi.KindOf(r.Method, prefix) == llmapi.Stored {
+			return nil, storedDataForbidden()
+		}
+		ids = append(ids, responseID)
 	}
 	return ids, nil
 }

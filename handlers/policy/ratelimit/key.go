@@ -111,7 +111,8 @@ func (l *RateLimit) newClaim(where place, cl client, rule limitRule) (ratelimit.
 	}
 
 	// The counters of the limit's earlier positions may still have counts.
-	for _, step := range l.env.Limiter.AppendPositions(make([]string, 0, 2), l.keyByClientID(where, client{})) {
+	limitKey := l.keyByClientID(where, client{})
+	for _, step := range l.env.Limiter.AppendPositions(make([]string, 0, 2), limitKey) {
 		if positionKey := l.positionKey(step, cl); positionKey != claim.Key {
 			claim.Also = append(claim.Also, positionKey)
 		}

@@ -95,9 +95,15 @@ func (s *partSchema) groupFields(fields map[string][]string) (trees map[string]*
 		return nil, fields
 	}
 
-	// The fields of a deepObject have their path in brackets.
 	var top fieldTree
 	rest = maps.Clone(fields)
+	s.groupDeepObjects(&top, fields, rest)
+	s.groupExplodedObjects(&top, fields, rest)
+	return top.children, rest
+}
+
+// groupDeepObjects adds the fields of the style deepObject, such as a[b][c]=1, to top, and removes them from rest.
+func (s *partSchema) groupDeepObjects(top *fieldTree, fields, rest map[string][]string) {
 	for key, texts := range fields {
 		name, brackets, nested := strings.Cut(key, "[")
 		if s.styles[name].Style != "deepObject" {
@@ -117,8 +123,11 @@ func (s *partSchema) groupFields(fields map[string][]string) (trees map[string]*
 		t.texts = append(t.texts, texts...)
 		delete(rest, key)
 	}
+}
 
-	// The members of an exploded object are fields with their own names.
+// groupExplodedObjects adds the fields that are members of exploded objects to top, and removes them from rest. Such a
+// member is a field with its own name: the object a = {b: 1} is written b=1.
+func (s *partSchema) groupExplodedObjects(top *fieldTree, fields, rest map[string][]string) {
 	undeclared := maps.Clone(rest) // fields that no property has declared
 	maps.DeleteFunc(undeclared, func(key string, _ []string) bool { return s.properties[key] != nil })
 	var openObjects []string // the objects that also take undeclared fields
@@ -166,7 +175,6 @@ func (s *partSchema) groupFields(fields map[string][]string) (trees map[string]*
 			delete(rest, key)
 		}
 	}
-	return top.children, rest
 }
 
 // decodeTree converts nested fields. Indexes and [] make an array if the schema allows one.
@@ -183,8 +191,8 @@ func (d *decoder) decodeTree(t *fieldTree, s *shape) any {
 	keys := slices.SortedFunc(maps.Keys(t.children), func(a, b string) int {
 		return cmp.Or(len(a)-len(b), strings.Compare(a, b))
 	})
-	if !s.allowsType("array") ||
-		slices.ContainsFunc(keys, func(key string) bool { return strings.Trim(key, "0123456789") != "" }) {
+	isMemberName := func(key string) bool { return strings.Trim(key, "0123456789") != "" }
+	if !s.allowsType("array") || slices.ContainsFunc(keys, isMemberName) {
 		members := make(object, len(keys))
 		for _, key := range keys {
 			members[key] = d.decodeTree(t.children[key], s.property(key))
