@@ -16,8 +16,8 @@ import (
 )
 
 // insideFetchKey is the context key that marks a request which a cache has forwarded, so that the request does not wait
-// for itself if it reaches that cache again. The zero value marks a background revalidation, which skips all later
-// caches because their copies may be just as stale.
+// for itself if it reaches that cache again. The key with a nil Cache marks a background revalidation, which skips all
+// later caches because their copies may be just as stale.
 type insideFetchKey struct{ *Cache }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler]. GET and HEAD may be served from the cache, PURGE removes
@@ -32,9 +32,9 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 	if state.Field(logField) == "" { // a request counts once, however many caches it passes
 		defer func() { state.Stats.Count(requestsCounter, state.Field(logField)) }()
 	}
-	state.SetField(logField, cacheBypass) // until there is another result
+	state.SetField(logField, cacheBypass) // overwritten if the cache handles the request
 
-	// If earlier directives of the site have looked at the client, the response may be personal.
+	// If earlier directives of the site have looked at who the client is, the response may be personal.
 	if c.place != nil && c.place().MayHaveExaminedClient(r) {
 		state.Script.Examined = true
 	}
@@ -112,8 +112,9 @@ func (c *Cache) serveSafe(
 		return miss.run(w, r, next)
 	}
 
-	// Wait for a concurrent request if there is one. Its response may turn out, by its Vary header, not to fit this
-	// request. Then a second round waits with the requests that have the same values of those headers.
+	// Collapse concurrent requests into a flight: the leader is forwarded, and the others wait for its response. That
+	// response may turn out, by its Vary header, not to fit this request. The second round then joins the requests that
+	// have the same values of the varying headers.
 	for range 2 {
 		flight, isLeader := c.store.joinOrStartFlight(key, stored, r.Header)
 		if isLeader {
@@ -143,7 +144,8 @@ func (c *Cache) serveSafe(
 	return miss.run(w, r, next)
 }
 
-// isUncollapsible reports whether the response to a request is unlikely to serve other clients.
+// isUncollapsible reports whether the response to a request is unlikely to serve other clients, so that they should not
+// wait for it.
 func isUncollapsible(r *http.Request, staleEntry *entry) bool {
 	if r.Method != http.MethodGet || r.Header["Authorization"] != nil || r.Header["Range"] != nil {
 		return true
@@ -213,7 +215,8 @@ func (c *Cache) revalidateInBackground(
 			}
 		}()
 
-		// Clients get an error only once the entry is too old. Until then, this event is the only sign of a failure.
+		// Clients get an error only once the entry is too old. Until then, the event that is recorded here is the only
+		// sign of a failure.
 		_ = refresh.run(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 			err := next.ServeHTTP(w, r)
 			c.events.Attempted(ctx, eventSubject, revalidationProblem(refresh.status, err))

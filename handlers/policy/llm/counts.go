@@ -52,7 +52,7 @@ type responseCounts struct {
 func (c *responseCounts) read(doc gjson.Result) {
 	reportedError := firstOf(doc, "error", "response.error")
 	if reportedError.IsObject() || reportedError.Str != "" || doc.Get("type").Str == "error" {
-		c.failed = c.streamedBytes == 0
+		c.failed = c.streamedBytes == 0 // an error in the middle of a stream does not undo its usage
 	}
 
 	c.stored.read(doc)
@@ -66,7 +66,7 @@ func (c *responseCounts) read(doc gjson.Result) {
 		c.readImageTool(doc)
 	}
 
-	// Use the reader of the first API that the document looks like.
+	// Use the reader of the first API whose characteristic members the document has.
 	for _, api := range usageReaders {
 		if firstOf(doc, api.markers...).Type != gjson.Null {
 			api.read(c, doc)
@@ -114,11 +114,13 @@ func (c *responseCounts) usageByModel(call *call) []usage {
 		own.Input = call.inputEstimate
 		own.Estimated = true
 	}
+	// Estimate the output of an unfinished response from its text. Embeddings, audio and images have none.
 	if !c.isFinal && call.kind != llmapi.Embeds && !c.binary {
 		own.Output = max(own.Output, c.outputEstimate)
 	}
 
-	// Add the work that Anthropic reports beside the message to the model that has done it.
+	// Anthropic reports extra work, such as compaction, beside the message. Charge it to the model that did it if a
+	// tool of the request names that model, and otherwise to the request's own model.
 	all := []usage{{Usage: own, hourWrite: c.hourWrite}}
 	for _, extra := range c.iterations {
 		total := &all[0]

@@ -63,6 +63,7 @@ func (m *meter) chooseReader(h http.Header) {
 		m.reader = events
 	case readable && (mediaType == "application/x-ndjson" || mediaType == "application/stream+json"):
 		m.reader = &eventReader{counts: &m.counts, isLineDelimited: true}
+		// One JSON object, or media such as audio.
 	default:
 		m.counts.awaitsUsage = !m.call.stream
 		m.counts.binary = m.call.kind == llmapi.Renders || strings.HasPrefix(mediaType, "audio/") ||
@@ -70,12 +71,14 @@ func (m *meter) chooseReader(h http.Header) {
 		m.reader = &objectReader{counts: &m.counts} // it estimates what it cannot parse
 	}
 
-	// A requested stream may be server-sent events whatever its media type says.
+	// If the client asked for a stream, the body may be server-sent events whatever its media type says. The sniffer
+	// decides from the first bytes.
 	if readable && m.call.stream && mediaType != "text/event-stream" {
 		m.reader = &sniffer{events: events, other: m.reader}
 	}
 
-	// To hide the usage chunk that the gateway has asked for, the reader writes the body to the client, uncompressed.
+	// If the gateway has added a request for usage, the client must not see the resulting chunk. The event reader then
+	// writes the other events to the client itself, uncompressed.
 	m.filtersBody = readable && m.call.stream && m.call.hideUsage
 	if m.filtersBody {
 		h.Del("Content-Length")

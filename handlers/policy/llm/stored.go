@@ -71,8 +71,9 @@ func appendID(ids []string, id string) []string {
 	return append(ids, strings.Clone(id))
 }
 
-// owner identifies the user of stored data. name is the name under which the user's IDs are recorded now, and otherName
-// is the other form of it, former or current, under which there may be some too. Both are "" for an anonymous client.
+// owner identifies the user of stored data. A user's name has two forms: that of releases up to 0.5.0, and the current
+// one. name is the form under which IDs are recorded now, and otherName is the other form, which may have recorded IDs
+// too. Both are "" for an anonymous client.
 type owner struct{ name, otherName string }
 
 // objectOwnerOf returns the request's user as an owner of the objects that a provider stores.
@@ -96,8 +97,9 @@ func storedDataForbidden() error {
 // storedResponsePath matches the path of a stored response, with its prefix and its ID.
 var storedResponsePath = regexp.MustCompile(`^(.*)/(?:responses|interactions)/([^/]+)(?:/input_items)?$`)
 
-// requestedStoredIDs returns the IDs of the responses that a request reads or deletes, which its user must own. It
-// rejects all other requests for stored data.
+// requestedStoredIDs returns the IDs of the stored responses that a request reads or deletes, which its user must own.
+// It returns an error for any other access to data that the provider stores. It checks both the request's own path and
+// the paths at which the upstream would get it.
 func (l *LLM) requestedStoredIDs(r *http.Request, kind llmapi.Kind) (ids []string, _ error) {
 	if kind != llmapi.Stored || l.allowsStored() {
 		return nil, nil
@@ -125,8 +127,8 @@ func (l *LLM) requestedStoredIDs(r *http.Request, kind llmapi.Kind) (ids []strin
 	return ids, nil
 }
 
-// requireOwnership rejects a request unless its user is the recorded owner of all IDs. It waits a moment for an unknown
-// one, because another node may have served that response just now.
+// requireOwnership rejects a request unless its user is the recorded owner of all IDs. The limiter keeps these records
+// and shares them between nodes. An unknown ID is polled for a moment, because another node may just have served it.
 func (l *LLM) requireOwnership(r *http.Request, ids []string) error {
 	namespace := request.StateOf(r).Namespace
 	user := l.objectOwnerOf(r)
@@ -178,6 +180,7 @@ func (l *LLM) rejectForeignPath(r *http.Request, kind llmapi.Kind) error {
 func (x *exchange) rejectForeignReferences(value gjson.Result, user owner, depth int) (err error) {
 	const maxReferenceDepth = 3 // the container of a tool
 	value.ForEach(func(key, member gjson.Result) bool {
+		// Converting to upper case first also folds characters such as "ſ", which some JSON decoders treat as "s".
 		switch strings.ToLower(strings.ToUpper(key.Str)) {
 		case "previous_response_id", "previous_interaction_id", "conversation", "container", "container_id", "id":
 			err = x.rejectForeignID(x.state.Namespace, key.Str, member.Str, user)

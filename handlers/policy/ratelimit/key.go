@@ -64,8 +64,9 @@ func (l *RateLimit) keyOf(where place, clientParts ...string) ratelimit.Key {
 	return ratelimit.NewKey(append(parts, clientParts...)...)
 }
 
-// counterKeys returns the counter in which a client counts now. A user has two forms of its name, the one of releases
-// up to 0.5.0 and the current one, so also has the counter under the other form, which may have counts too.
+// counterKeys returns the key of the counter in which a client counts now. A user's name has two forms: that of
+// releases up to 0.5.0, and the current one. For a user, also has the key with the other form, whose counter may have
+// counts too.
 func (l *RateLimit) counterKeys(where place, cl client) (key ratelimit.Key, also []ratelimit.Key) {
 	formerKey := l.keyByClientID(where, cl)
 	if cl.user.Subject == "" {
@@ -92,8 +93,9 @@ func (l *RateLimit) supportsPosition() bool {
 // countsByPosition reports whether requests must be counted where nodes of format 2 look for them.
 func (l *RateLimit) countsByPosition() bool { return l.supportsPosition() && l.env.Limiter.Mixed() }
 
-// newClaim returns the claim of one request, which is what the limiter decides on, and the client's key as counterKeys
-// returns it. The claim has another key while requests are counted by position.
+// newClaim returns the claim with which the limiter decides on one request, and the client's key from counterKeys. The
+// limiter increments the counter claim.Key, and adds the counts of claim.Also to it when it checks the limit. claim.Key
+// differs from the client's key only while the cluster may have nodes of format 2 (see the top of this file).
 func (l *RateLimit) newClaim(where place, cl client, rule limitRule) (ratelimit.Claim, ratelimit.Key) {
 	key, also := l.counterKeys(where, cl)
 	claim := ratelimit.Claim{Key: key, Also: also, Rule: rule.Rule, Cost: 1, Pool: l.pool}
@@ -110,7 +112,7 @@ func (l *RateLimit) newClaim(where place, cl client, rule limitRule) (ratelimit.
 		claim.Also = append(also, key)
 	}
 
-	// The counters of the limit's earlier positions may still have counts.
+	// The limit may have been at other positions earlier, and their counters may still have counts.
 	limitKey := l.keyByClientID(where, client{})
 	for _, step := range l.env.Limiter.AppendPositions(make([]string, 0, 2), limitKey) {
 		if positionKey := l.positionKey(step, cl); positionKey != claim.Key {

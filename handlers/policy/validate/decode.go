@@ -26,12 +26,13 @@ type decoder struct {
 	asString bool   // whether to prefer a string, if the current field has alternative types
 }
 
-// decode converts fields to JSON, and returns the decoder with the result. asString selects the fields that are to be
-// read as strings where the schema allows it, and may be nil. A shape, here and below, is what the schema says about
-// the types of one value.
+// decode converts fields to JSON, and returns the decoder that holds the result. asString selects the fields that are
+// to be read as strings where the schema allows it, and may be nil.
 func (s *partSchema) decode(fields map[string][]string, asString func(name string) bool) *decoder {
 	d := &decoder{partSchema: s}
 	members := make(object, len(fields))
+	// beginField makes a field the current one, and returns its shape: what the schema says about the types of its
+	// value.
 	beginField := func(name string) *shape {
 		d.name = name
 		d.asString = asString != nil && asString(name)
@@ -109,7 +110,8 @@ func (s *partSchema) groupDeepObjects(top *fieldTree, fields, rest map[string][]
 		if s.styles[name].Style != "deepObject" {
 			continue
 		}
-		// The schema may declare a field with the very name a[b], and a[b is no member of a.
+		// The field is not a member of "a" if the schema declares the literal name "a[b]", or if the name is malformed,
+		// as in "a[b".
 		if literalName := nested && (s.properties[key] != nil || !strings.HasSuffix(key, "]")); literalName {
 			continue
 		}
@@ -138,10 +140,11 @@ func (s *partSchema) groupExplodedObjects(top *fieldTree, fields, rest map[strin
 		}
 
 		members := prop.propertyNames()
+		// A field that the part declares as another property belongs to that property, not to this object.
 		isMemberField := func(key string) bool { return fields[key] != nil && (key == name || s.properties[key] == nil) }
 		hasMemberFields := slices.ContainsFunc(members, isMemberField)
 		hasFieldWithObjectName := fields[name] != nil && !slices.Contains(members, name)
-		if hasFieldWithObjectName && !hasMemberFields { // JSON in a form, or an alternative to the object
+		if hasFieldWithObjectName && !hasMemberFields { // the field holds the object as JSON, or a value of another type that the schema allows
 			continue
 		}
 
@@ -149,7 +152,7 @@ func (s *partSchema) groupExplodedObjects(top *fieldTree, fields, rest map[strin
 		if hasMemberFields || s.shape.requires(name) {
 			t := top.child(name)
 			t.children = map[string]*fieldTree{}
-			if hasFieldWithObjectName { // an empty object has no fields
+			if hasFieldWithObjectName { // decodeTree rejects a value beside members
 				t.texts = fields[name]
 			}
 			for _, key := range members {
@@ -177,7 +180,8 @@ func (s *partSchema) groupExplodedObjects(top *fieldTree, fields, rest map[strin
 	}
 }
 
-// decodeTree converts nested fields. Indexes and [] make an array if the schema allows one.
+// decodeTree converts nested fields to a JSON value of the shape s. Keys that are all indexes or empty, as in a[0] and
+// a[], make an array if the schema allows one. Other keys make an object.
 func (d *decoder) decodeTree(t *fieldTree, s *shape) any {
 	switch {
 	case t.children == nil:
@@ -208,6 +212,7 @@ func (d *decoder) decodeTree(t *fieldTree, s *shape) any {
 			list = append(list, d.decodeTree(child, itemShape(len(list))))
 			continue
 		}
+		// Each value of a[] is an item of its own.
 		for _, text := range child.texts {
 			list = append(list, d.decodeScalar(text, itemShape(len(list))))
 		}
@@ -243,7 +248,7 @@ func (d *decoder) decodeField(texts []string, s *shape) any {
 			return nil
 		case delimiter == "" || (!isObject && !s.allowsType("array")) || d.prefersString(s):
 			items = append(items, text)
-			isObject = false
+			isObject = false // an unsplit value has no members
 		case text != "":
 			for item := range strings.SplitSeq(text, delimiter) {
 				if d.part == "headers" {
