@@ -54,14 +54,14 @@ func (a *attempt) withholdOlderCanaries(ctx context.Context) error {
 			continue
 		}
 
-		lists, err := readWithheld(a.db)
+		withheldListings, err := readWithheld(a.db)
 		if err != nil {
 			return err
 		}
 
 		l := &loader{attempt: a}
 		for _, op := range ops {
-			list := lists[withheldKey(op.Key)]
+			list := withheldListings[withheldKey(op.Key)]
 			recorded := list != nil &&
 				slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Canary == c.ID })
 			if recorded || op.Only || op.Delete {
@@ -93,7 +93,7 @@ func (a *attempt) withholdOlderCanaries(ctx context.Context) error {
 func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Record) error {
 	var list listing
 	key := withheldKey(change.Target())
-	rec, err := readJSON(l.db, key, &list)
+	stored, err := readJSON(l.db, key, &list)
 	if err != nil {
 		return err
 	}
@@ -121,10 +121,10 @@ func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Re
 	}
 
 	if len(list.Editions) > 0 {
-		return l.addRecordOp(key, rec, list)
+		return l.addRecordOp(key, stored, list)
 	}
-	if rec.Version != 0 {
-		l.records = append(l.records, state.Delete(key, state.IfVersion(rec.Version)))
+	if stored.Version != 0 {
+		l.records = append(l.records, state.Delete(key, state.IfVersion(stored.Version)))
 	}
 	return nil
 }
@@ -185,8 +185,8 @@ func (l *loader) markWithheld(ctx context.Context) error {
 	if err := l.withholdOlderCanaries(ctx); err != nil {
 		return err
 	}
-	lists, err := readWithheld(l.db)
-	if err != nil || len(lists) == 0 {
+	withheldListings, err := readWithheld(l.db)
+	if err != nil || len(withheldListings) == 0 {
 		return err
 	}
 
@@ -194,23 +194,23 @@ func (l *loader) markWithheld(ctx context.Context) error {
 	asInCanary := map[string][]*resourceDecision{} // items that have the canary's edition
 	edited := map[string][]*resourceDecision{}     // items of the canary that have a new edition
 	for i := range l.items {
-		it := &l.items[i]
-		key := withheldKey(it.Object.Key())
-		list := lists[key]
+		item := &l.items[i]
+		key := withheldKey(item.Object.Key())
+		list := withheldListings[key]
 		if list == nil {
 			continue
 		}
 
-		publicDigest := it.digest
-		secretDigest := it.secretDigest
+		publicDigest := item.digest
+		secretDigest := item.secretDigest
 		switch editionIndex, found := l.findEdition(key, list, publicDigest, secretDigest); {
-		case found && it.matchesStored: // a command has applied it since, so release it (nil)
-			err = l.setWithheld(ctx, Change{Object: it.Object}, nil)
+		case found && item.matchesStored: // a command has applied it since, so release it (nil)
+			err = l.setWithheld(ctx, Change{Object: item.Object}, nil)
 		case found:
-			asInCanary[list.Editions[editionIndex].Canary] = append(asInCanary[list.Editions[editionIndex].Canary], it)
-		case !it.matchesStored && l.isNewEdition(it, publicDigest, secretDigest):
+			asInCanary[list.Editions[editionIndex].Canary] = append(asInCanary[list.Editions[editionIndex].Canary], item)
+		case !item.matchesStored && l.isNewEdition(item, publicDigest, secretDigest):
 			for _, e := range list.Editions {
-				edited[e.Canary] = append(edited[e.Canary], it)
+				edited[e.Canary] = append(edited[e.Canary], item)
 			}
 		}
 		if err != nil {
@@ -236,7 +236,7 @@ func (l *loader) markWithheld(ctx context.Context) error {
 	}
 
 	// A canary counts as corrected if the files have new edits of its resources, and none as the canary had it.
-	return l.markWithheldRemovals(lists, func(id string) bool { return asInCanary[id] == nil && edited[id] != nil })
+	return l.markWithheldRemovals(withheldListings, func(id string) bool { return asInCanary[id] == nil && edited[id] != nil })
 }
 
 // isNewEdition reports whether no file has had the edition with these digests before.
