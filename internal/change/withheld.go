@@ -64,19 +64,22 @@ func (a *attempt) withholdOlderCanaries(ctx context.Context) error {
 			list := withheldListings[withheldKey(op.Key)]
 			recorded := list != nil &&
 				slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Canary == c.ID })
-			if recorded || op.Only || op.Delete {
+			if recorded || op.Only || op.Delete { // with Only, the operation is just a precondition
 				continue
 			}
 
+			// Skip a resource that has changed since the canary began. A command may have applied this very change.
 			changedSince := a.db.Check([]state.Op{state.Require(op.Key, op.If)}) != nil
-			if changedSince { // perhaps by a command that applied this very change
+			if changedSince {
 				continue
 			}
 
-			if change, err := a.writer.RestoreChange(state.Record{Key: op.Key, Data: op.Data}, op.If); err == nil {
-				if err := l.setWithheld(ctx, change, c.Record); err != nil {
-					return err
-				}
+			change, err := a.writer.RestoreChange(state.Record{Key: op.Key, Data: op.Data}, op.If)
+			if err != nil { // for example, this node cannot decrypt its secrets
+				continue
+			}
+			if err := l.setWithheld(ctx, change, c.Record); err != nil {
+				return err
 			}
 		}
 
@@ -201,14 +204,15 @@ func (l *loader) markWithheld(ctx context.Context) error {
 			continue
 		}
 
-		publicDigest := item.digest
-		secretDigest := item.secretDigest
-		switch editionIndex, found := l.findEdition(key, list, publicDigest, secretDigest); {
-		case found && item.matchesStored: // a command has applied it since, so release it (nil)
+		editionIndex, found := l.findEdition(key, list, item.digest, item.secretDigest)
+		switch {
+		case found && item.matchesStored:
+			// A command has applied the canary's edition since. Passing no canary removes the mark.
 			err = l.setWithheld(ctx, Change{Object: item.Object}, nil)
 		case found:
-			asInCanary[list.Editions[editionIndex].Canary] = append(asInCanary[list.Editions[editionIndex].Canary], item)
-		case !item.matchesStored && l.isNewEdition(item, publicDigest, secretDigest):
+			canaryID := list.Editions[editionIndex].Canary
+			asInCanary[canaryID] = append(asInCanary[canaryID], item)
+		case !item.matchesStored && l.isNewEdition(item, item.digest, item.secretDigest):
 			for _, e := range list.Editions {
 				edited[e.Canary] = append(edited[e.Canary], item)
 			}

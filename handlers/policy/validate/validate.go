@@ -134,17 +134,18 @@ func (v *Validate) Provision(ctx caddy.Context) error {
 		v.MaxBody = defaultMaxBody
 	}
 
-	var errs [6]error
-	v.body, errs[0] = newPartSchema("body", "body", v.Body, v.OpenAPI)
-	v.query, errs[1] = newPartSchema("query", "query", v.Query, v.OpenAPI)
-	v.headers, errs[2] = newPartSchema("headers", "headers", v.Headers, v.OpenAPI)
-	v.cookies, errs[3] = newPartSchema("cookies", "cookies", v.Cookies, v.OpenAPI)
-	v.path, errs[4] = newPartSchema("path", "path", v.Path, v.OpenAPI)
-	if errs[0] == nil { // content may refer to the schema of body
-		errs[5] = v.provisionContent()
+	// The option and the part of the request that it describes have the same name.
+	var bodyErr, queryErr, headersErr, cookiesErr, pathErr, contentErr error
+	v.body, bodyErr = newPartSchema("body", "body", v.Body, v.OpenAPI)
+	v.query, queryErr = newPartSchema("query", "query", v.Query, v.OpenAPI)
+	v.headers, headersErr = newPartSchema("headers", "headers", v.Headers, v.OpenAPI)
+	v.cookies, cookiesErr = newPartSchema("cookies", "cookies", v.Cookies, v.OpenAPI)
+	v.path, pathErr = newPartSchema("path", "path", v.Path, v.OpenAPI)
+	if bodyErr == nil { // the "content" option may refer to the schema of the "body" option
+		contentErr = v.provisionContent()
 	}
 
-	if err := errors.Join(errs[:]...); err != nil {
+	if err := errors.Join(bodyErr, queryErr, headersErr, cookiesErr, pathErr, contentErr); err != nil {
 		return err
 	}
 	v.releaseUnusedShapes()
