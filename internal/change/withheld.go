@@ -44,8 +44,8 @@ func (a *attempt) withholdOps(ctx context.Context, c *candidate.Record) ([]state
 	return l.records, nil
 }
 
-// withholdOlderCanaries commits the missing records for stored canaries. A node of an older release, below feature
-// level 14, starts a canary without recording its changes as withheld.
+// withholdOlderCanaries records the changes of stored canaries as withheld, where that is missing. A node of an older
+// release, below feature level 14, starts a canary without recording them.
 func (a *attempt) withholdOlderCanaries(ctx context.Context) error {
 	candidates, _ := StoredCandidates(a.db) // an unreadable one must not keep the node from starting
 	for _, c := range candidates {
@@ -92,7 +92,8 @@ func (a *attempt) withholdOlderCanaries(ctx context.Context) error {
 	return nil
 }
 
-// setWithheld records that a change belongs to the canary c. If c is nil, it removes that record.
+// setWithheld adds an operation to l.records that marks a change as withheld from resource files, because it belongs to
+// the canary c. If c is nil, the operation removes that mark.
 func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Record) error {
 	var list listing
 	key := withheldKey(change.Target())
@@ -107,7 +108,7 @@ func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Re
 	} else {
 		publicDigest, err = l.removalDigest(change.Key)
 	}
-	if err != nil || publicDigest == "" {
+	if err != nil || publicDigest == "" { // it is empty for a deletion that files cannot make
 		return err
 	}
 
@@ -126,7 +127,7 @@ func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Re
 	if len(list.Editions) > 0 {
 		return l.addRecordOp(key, stored, list)
 	}
-	if stored.Version != 0 {
+	if stored.Version != 0 { // the listing is stored, but now empty
 		l.records = append(l.records, state.Delete(key, state.IfVersion(stored.Version)))
 	}
 	return nil
@@ -180,10 +181,10 @@ func readWithheld(db *state.DB) (map[resource.Key]*listing, error) {
 	})
 }
 
-// markWithheld marks the items that belong to a canary which was not promoted. Its resources may depend on each other,
-// so new edits of them are withheld too, as long as the files list any one of them as the canary had it. For example,
-// if an aborted canary changed a module and a route, editing only the route applies neither: the module may be at
-// fault.
+// markWithheld marks the items (the resources in the files) that must not be applied, because they belong to a canary
+// that was not promoted. A canary's resources may depend on each other. So new edits of them are withheld too, as long
+// as the files list any one of them as the canary had it. For example, if an aborted canary changed a module and a
+// route, editing only the route applies neither: the module may be at fault.
 func (l *loader) markWithheld(ctx context.Context) error {
 	if err := l.withholdOlderCanaries(ctx); err != nil {
 		return err
@@ -231,7 +232,7 @@ func (l *loader) markWithheld(ctx context.Context) error {
 
 	if len(withheld) > 0 {
 		for _, it := range withheld {
-			it.withholds = true // this marks the item's whole project
+			it.withholds = true // a field of the status that the item shares with its project
 		}
 		l.applyWarnings = append(l.applyWarnings, lint.FileEditSkipped.New(
 			"skipping %s: the change is that of a canary that is running or was aborted; "+

@@ -75,9 +75,9 @@ type Validate struct {
 }
 
 // UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields, and records the feature level that the
-// options need: what a node's version must support.
+// options need. Feature levels number the releases, so that a cluster stores only what all of its nodes can load.
 func (v *Validate) UnmarshalJSON(data []byte) error {
-	type fields Validate
+	type fields Validate // the same fields, without this method
 	if err := resource.UnmarshalStrict(data, (*fields)(v)); err != nil {
 		return err
 	}
@@ -86,13 +86,13 @@ func (v *Validate) UnmarshalJSON(data []byte) error {
 	var present struct{ Content, Cookies, Path, Styles, OpenAPI json.RawMessage }
 	_ = json.Unmarshal(data, &present) // it is an object
 	if len(present.Content)+len(present.Cookies)+len(present.Path)+len(present.Styles)+len(present.OpenAPI) > 0 {
-		v.minFeatureLevel = state.LevelRoutes
+		v.minFeatureLevel = state.LevelRoutes // the level that added these options
 	}
 
 	for _, style := range v.Styles {
 		var members map[string]json.RawMessage
 		if json.Unmarshal(style, &members) == nil && members["allow_reserved"] != nil {
-			v.minFeatureLevel = state.LevelDeny
+			v.minFeatureLevel = state.LevelDeny // the level that added allow_reserved
 		}
 	}
 	return nil
@@ -245,10 +245,11 @@ func (v *Validate) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			}
 			return nil
 		},
-	}, "content")
+	}, "content") // the only option that may be repeated
 }
 
-// readContentOption reads one line of the option content. Without a schema, the body passes unread.
+// readContentOption reads one Caddyfile line of the "content" option: a media type and an optional schema. Without a
+// schema, the body passes unread.
 func (v *Validate) readContentOption(d *caddyfile.Dispenser) error {
 	if !d.NextArg() {
 		return d.ArgErr()
