@@ -114,8 +114,8 @@ func (v driftVersions) undoneFields(kind *resource.Kind) (fields []string) {
 
 		// The files may give a manually changed value a third one without a warning, except in credentials and in code
 		// (type "bytes") that was written by hand: new code may lack that fix, and a new role may lift a restriction.
-		mayReplace := !kind.Credential && (f.Type != "bytes" || v.restored)
-		if v.restoresOldValue(f.Name) || !keepsEdit(deployed[f.Name], v.current[f.Name], v.next[f.Name], mayReplace) {
+		allowThirdValue := !kind.Credential && (f.Type != "bytes" || v.restored)
+		if v.restoresOldValue(f.Name) || !keepsEdit(deployed[f.Name], v.current[f.Name], v.next[f.Name], allowThirdValue) {
 			fields = append(fields, f.Name)
 		}
 	}
@@ -127,7 +127,7 @@ func (v driftVersions) undoneFields(kind *resource.Kind) (fields []string) {
 //
 // With mayReplace, next may also have a third value where the edit has changed a single one. The files then change that
 // value on purpose, often after a deployment that copied the edit and therefore left no history.
-func keepsEdit(before, after, next string, mayReplace bool) bool {
+func keepsEdit(before, after, next string, allowThirdValue bool) bool {
 	beforeLeaves := leavesOf(before)
 	afterLeaves := leavesOf(after)
 	nextLeaves := leavesOf(next)
@@ -136,7 +136,7 @@ func keepsEdit(before, after, next string, mayReplace bool) bool {
 	for l, count := range afterLeaves.counts {
 		isSingleValue := beforeLeaves.scalars[l.path] == 1 && afterLeaves.scalars[l.path] == 1 &&
 			nextLeaves.scalars[l.path] == 1
-		replaced := mayReplace && isSingleValue
+		replaced := allowThirdValue && isSingleValue
 		if count > beforeLeaves.counts[l] && nextLeaves.counts[l] < count && !replaced {
 			return false
 		}

@@ -62,7 +62,7 @@ var (
 
 // Provision implements [caddy.Provisioner]. It validates the options, and escapes the paths.
 func (p *Redirect) Provision(caddy.Context) error {
-	const wantPath = "must be a path such as /new, without a host, query or fragment; write a percent sign as %%25"
+	const invalidPathFormat = "must be a path such as /new, without a host, query or fragment; write a percent sign as %%25"
 
 	p.Host = strings.Trim(p.Host, "[]")
 	_, addrErr := netip.ParseAddr(p.Host)
@@ -79,9 +79,9 @@ func (p *Redirect) Provision(caddy.Context) error {
 	case p.Path != "" && p.Prefix != "":
 		return policy.OptionError("prefix", "cannot be combined with path, which replaces the whole path")
 	case p.Path != "" && !isPath(p.Path):
-		return policy.OptionError("path", wantPath)
+		return policy.OptionError("path", invalidPathFormat)
 	case p.Prefix != "" && !isPath(p.Prefix):
-		return policy.OptionError("prefix", wantPath)
+		return policy.OptionError("prefix", invalidPathFormat)
 	case !slices.Contains([]int{301, 302, 303, 307, 308}, p.Status):
 		return policy.OptionError("status", "must be 301, 302, 303, 307 or 308")
 	}

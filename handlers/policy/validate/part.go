@@ -116,18 +116,18 @@ func (s *partSchema) check(data []byte) []violation {
 // checkFields checks values that arrive as strings. Where alternatives allow both, a value such as 5 is a number first,
 // and a string if the number does not match.
 func (s *partSchema) checkFields(fields map[string][]string) []violation {
-	first := s.decode(fields, nil) // no field is preferred as a string
-	if first.violations != nil {
-		return first.violations
+	asTyped := s.decode(fields, nil) // no field is preferred as a string
+	if asTyped.violations != nil {
+		return asTyped.violations
 	}
 
-	violations := first.dropAllowedEmpty(s.check(first.data))
+	violations := asTyped.dropAllowedEmpty(s.check(asTyped.data))
 	if violations == nil {
 		return nil
 	}
 
 	// Try again with strings for the fields that have violations.
-	second := s.decode(fields, func(name string) bool {
+	asStrings := s.decode(fields, func(name string) bool {
 		field := resource.MemberField(s.part, name)
 		return slices.ContainsFunc(violations, func(v violation) bool {
 			rest, ok := strings.CutPrefix(v.Field, field)
@@ -135,8 +135,8 @@ func (s *partSchema) checkFields(fields map[string][]string) []violation {
 			return v.Field == s.part || (ok && atBoundary)
 		})
 	})
-	if second.violations == nil && !bytes.Equal(first.data, second.data) &&
-		second.dropAllowedEmpty(s.check(second.data)) == nil {
+	if asStrings.violations == nil && !bytes.Equal(asTyped.data, asStrings.data) &&
+		asStrings.dropAllowedEmpty(s.check(asStrings.data)) == nil {
 		return nil
 	}
 	return violations
