@@ -37,7 +37,8 @@ func newPartSchema(option, part string, schema json.RawMessage, openAPI bool) (*
 	}
 	schema = compact.Bytes()
 
-	compiled, err := resource.NewRequestSchema(schema, openAPI) // as written, so that errors name the right place
+	// Compile the schema as it was written, even if it is translated below, so that errors name the right place.
+	compiled, err := resource.NewRequestSchema(schema, openAPI)
 	if err != nil {
 		return nil, schemaError(option, schema, openAPI, err)
 	}
@@ -50,9 +51,9 @@ func newPartSchema(option, part string, schema json.RawMessage, openAPI bool) (*
 		if root, err = translateOpenAPI(root); err != nil {
 			return nil, errors.New(option + " " + err.Error())
 		}
-		translated, _ := resource.MarshalUnescaped(root) // it comes from JSON
-		if compiled, err = resource.NewRequestSchema(translated, true); err != nil {
-			return nil, schemaError(option, translated, true, err)
+		translated, _ := resource.MarshalUnescaped(root) // cannot fail for a value that was decoded from JSON
+		if compiled, err = resource.NewRequestSchema(translated, openAPI); err != nil {
+			return nil, schemaError(option, translated, openAPI, err)
 		}
 	}
 
@@ -130,9 +131,10 @@ func (s *partSchema) checkFields(fields map[string][]string) []violation {
 	asStrings := s.decode(fields, func(name string) bool {
 		field := resource.MemberField(s.part, name)
 		return slices.ContainsFunc(violations, func(v violation) bool {
-			rest, ok := strings.CutPrefix(v.Field, field)
+			rest, hasPrefix := strings.CutPrefix(v.Field, field)
 			atBoundary := rest == "" || rest[0] == '.' || rest[0] == '[' // a.b and a[0] are within a, but ab is not
-			return v.Field == s.part || (ok && atBoundary)
+			concernsWholePart := v.Field == s.part
+			return concernsWholePart || (hasPrefix && atBoundary)
 		})
 	})
 	if asStrings.violations == nil && !bytes.Equal(asTyped.data, asStrings.data) &&
