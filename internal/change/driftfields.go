@@ -19,10 +19,11 @@ type driftVersions struct {
 	restored      bool          // current comes from a revert or a rollback
 }
 
-// decodeVersions decodes the versions of the resource. A secret field counts as unchanged if the deployment keeps its
-// stored value, or if there is no sealer to decrypt that.
+// decodeVersions decodes the versions of a resource that has been changed by hand: the stored one, those that the
+// manual changes have replaced, and the next one, which the deployment would store. A secret field counts as unchanged
+// if the deployment keeps its stored value, or if there is no sealer to decrypt that value.
 func (d *drift) decodeVersions(sealer Sealer) (v driftVersions, err error) {
-	v.restored = d.lastEdit.Reverts != 0 || d.lastEdit.Rollback
+	v.restored = d.lastEdit.Reverts != 0 || d.lastEdit.Rollback // Reverts is the index of the undone change, or 0
 	if v.current, err = decryptedFieldValues(d.current, sealer); err != nil {
 		return v, err
 	}
@@ -112,8 +113,9 @@ func (v driftVersions) undoneFields(kind *resource.Kind) (fields []string) {
 			continue
 		}
 
-		// The files may give a manually changed value a third one without a warning, except in credentials and in code
-		// (type "bytes") that was written by hand: new code may lack that fix, and a new role may lift a restriction.
+		// Normally, the files may replace a manually changed value with a third one without a warning. There are two
+		// exceptions. In a credential, a new role may lift a restriction. In code (type "bytes") that was edited by
+		// hand, and not restored, the new code may lack the manual fix.
 		allowThirdValue := !kind.Credential && (f.Type != "bytes" || v.restored)
 		if v.restoresOldValue(f.Name) || !keepsEdit(deployed[f.Name], v.current[f.Name], v.next[f.Name], allowThirdValue) {
 			fields = append(fields, f.Name)
@@ -123,10 +125,12 @@ func (v driftVersions) undoneFields(kind *resource.Kind) (fields []string) {
 }
 
 // keepsEdit reports whether the JSON value next has all that an edit from before to after has added, and nothing that
-// it has removed. So files can copy a manual step into a list, and change another step at the same time.
+// the edit has removed. This lets the files copy a manually added step into a list, and change another step at the same
+// time.
 //
-// With mayReplace, next may also have a third value where the edit has changed a single one. The files then change that
-// value on purpose, often after a deployment that copied the edit and therefore left no history.
+// With allowThirdValue, next may also differ from both before and after at a path that has exactly one scalar in all
+// three. The files then change that value on purpose, often after a deployment that copied the edit and therefore left
+// no history.
 func keepsEdit(before, after, next string, allowThirdValue bool) bool {
 	beforeLeaves := leavesOf(before)
 	afterLeaves := leavesOf(after)

@@ -23,7 +23,8 @@ type hashedModule struct {
 	hash   uint64 // of the encoding, to compare it with the stored one
 }
 
-// hashModules returns the hashes of the listed modules, which have been validated, and forgets all others.
+// hashModules returns the hashes of the listed modules, which must have been validated. They replace the content of the
+// cache, so that it forgets all other modules. A nil cache returns nil.
 func (c *ModuleCache) hashModules(listed []Listed) map[resource.Key]hashedModule {
 	if c == nil {
 		return nil
@@ -45,7 +46,8 @@ func (c *ModuleCache) hashModules(listed []Listed) map[resource.Key]hashedModule
 			data, _ := resource.Encode(m) // a module's field types always marshal
 			hashed.digest = digest(data)
 			hashed.seed = maphash.MakeSeed()
-			// The digest leaves out the project, so that declaring one is no edit.
+			// The digest must leave out the project, so that declaring a project does not count as an edit of the
+			// module.
 			if m.Project != "" {
 				hashed.digest, _, _ = editionDigests(m)
 			}

@@ -21,14 +21,15 @@ type partSchema struct {
 	spellings  map[string][]string      // the spellings of property names, by their lowercase form
 }
 
-// newPartSchema compiles the schema of an option, which applies to the given part of a request. With openAPI, it first
-// translates it to plain JSON Schema. It returns nil if there is no schema.
+// newPartSchema compiles the schema that an option of the policy gives for a part of a request, such as "query". If
+// openAPI is set, the schema is in OpenAPI's dialect, and is translated to plain JSON Schema. It returns nil if there
+// is no schema.
 func newPartSchema(option, part string, schema json.RawMessage, openAPI bool) (*partSchema, error) {
 	if len(schema) == 0 {
 		return nil, nil
 	}
 	if string(schema) == "null" {
-		schema = json.RawMessage("true")
+		schema = json.RawMessage("true") // the schema that accepts everything
 	}
 
 	var compact bytes.Buffer
@@ -46,7 +47,7 @@ func newPartSchema(option, part string, schema json.RawMessage, openAPI bool) (*
 	var root any
 	dec := json.NewDecoder(bytes.NewReader(schema))
 	dec.UseNumber()
-	_ = dec.Decode(&root) // it has compiled
+	_ = dec.Decode(&root) // cannot fail, because the schema has compiled
 	if openAPI {
 		if root, err = translateOpenAPI(root); err != nil {
 			return nil, errors.New(option + " " + err.Error())
@@ -60,7 +61,7 @@ func newPartSchema(option, part string, schema json.RawMessage, openAPI bool) (*
 	s := &partSchema{
 		part:       part,
 		schema:     compiled,
-		shape:      newShape(root, root),
+		shape:      newShape(root, root), // the shape of the root itself, within which $ref is resolved
 		properties: map[string]*shape{},
 		styles:     map[string]serialization{},
 	}
@@ -114,8 +115,9 @@ func (s *partSchema) check(data []byte) []violation {
 	return all
 }
 
-// checkFields checks values that arrive as strings. Where alternatives allow both, a value such as 5 is a number first,
-// and a string if the number does not match.
+// checkFields converts fields that arrive as strings to JSON, and returns their violations of the schema. If the schema
+// allows both types, a value such as 5 is first tried as a number, and then as a string. If both attempts fail, the
+// violations are those of the first.
 func (s *partSchema) checkFields(fields map[string][]string) []violation {
 	asTyped := s.decode(fields, nil) // no field is preferred as a string
 	if asTyped.violations != nil {

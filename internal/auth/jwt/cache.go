@@ -123,7 +123,8 @@ func (t *verifiedToken) size() int {
 	return entryOverhead + sizeOf(t.keyID) + 32*len(t.registered.Audience) + sizeOf(t.claims)
 }
 
-// sizeOf estimates the memory of a decoded JSON value.
+// sizeOf estimates the memory of a decoded JSON value, in bytes. The constants are rounded up from the sizes of Go's
+// strings, slices and maps.
 func sizeOf(value any) (size int) {
 	switch v := value.(type) {
 	case string:
@@ -131,7 +132,7 @@ func sizeOf(value any) (size int) {
 	case json.Number:
 		return sizeOf(string(v))
 	case []any:
-		size = 32 + 20*cap(v)
+		size = 32 + 20*cap(v) // the header, and an interface value for each element
 		for _, element := range v {
 			size += sizeOf(element)
 		}
@@ -141,7 +142,7 @@ func sizeOf(value any) (size int) {
 			size += 88 * len(v) // a slot takes 33 bytes, and a map that has just grown is less than half full
 		}
 		for name, member := range v {
-			size += 16 + len(name) + len(name)/4 + sizeOf(member)
+			size += 16 + len(name) + len(name)/4 + sizeOf(member) // the name, with rounding to a size class
 		}
 	}
 	return size
