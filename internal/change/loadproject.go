@@ -61,13 +61,13 @@ func projectListingKey(project string) resource.Key {
 // planProject sets the age of a project, and records its edition as a whole.
 func (l *loader) planProject(ctx context.Context, project string) error {
 	var publicDigests, secretDigests []string
-	for _, it := range l.items {
-		if it.project() != project {
+	for _, item := range l.items {
+		if item.project() != project {
 			continue
 		}
-		publicDigests = append(publicDigests, it.Object.Key().Kind+it.digest)
-		if it.secretDigest != "" {
-			secretDigests = append(secretDigests, it.digest+it.secretDigest)
+		publicDigests = append(publicDigests, item.Object.Key().Kind+item.digest)
+		if item.secretDigest != "" {
+			secretDigests = append(secretDigests, item.digest+item.secretDigest)
 		}
 	}
 
@@ -78,13 +78,13 @@ func (l *loader) planProject(ctx context.Context, project string) error {
 	}
 
 	key := projectListingKey(project)
-	return l.updateListing(key, func(list *listing, name string) error {
+	return l.updateListing(key, func(list *listing, listingName string) error {
 		filesAge := editedFiles
-		i, _ := l.findEdition(key, list, whole.digest, whole.secretDigest)
+		editionIndex, _ := l.findEdition(key, list, whole.digest, whole.secretDigest)
 		// Content that is unknown (i < 0), or older than what this node loaded last, counts as edited.
-		if i >= 0 && list.Editions[i].Serial >= l.oldSerials[name] {
+		if editionIndex >= 0 && list.Editions[editionIndex].Serial >= l.oldSerials[listingName] {
 			filesAge = outdatedFiles
-			if i == len(list.Editions)-1 {
+			if editionIndex == len(list.Editions)-1 {
 				filesAge = latestFiles
 			}
 		}
@@ -92,11 +92,11 @@ func (l *loader) planProject(ctx context.Context, project string) error {
 		// Files that cannot be applied as a whole are not recorded as an edition.
 		partial := l.files.Incomplete || whole.withholds
 		if partial && filesAge != outdatedFiles {
-			l.newSerials[name] = l.oldSerials[name]
+			l.newSerials[listingName] = l.oldSerials[listingName]
 			return nil
 		}
 
-		_, err := l.decideAndRecord(ctx, whole, list, name)
+		_, err := l.decideAndRecord(ctx, whole, list, listingName)
 		if l.mode != RecordOnly {
 			whole.age = filesAge
 		}
@@ -181,25 +181,25 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 		return "", err
 	}
 
-	project := l.statusOf(owner)
-	last := list.latest()
+	status := l.statusOf(owner)
+	latestEdition := list.latest()
 	// This node's files had the latest edition, so it is they that have removed the resource.
-	removedHere := last.Digest != "" && last.Serial == l.oldSerials[listingKey(key).Name]
+	removedHere := latestEdition.Digest != "" && latestEdition.Serial == l.oldSerials[listingKey(key).Name]
 	// The resource has been stored again since its removal from the files was recorded.
-	broughtBack := last.Digest == "" && last.Serial != 0
+	broughtBack := latestEdition.Digest == "" && latestEdition.Serial != 0
 
 	switch {
 	// A member that conflicts with a listed resource cannot be in a missing file: it was renamed.
 	case l.files.Incomplete && !l.displaced[key]:
 		return "nothing is deleted while a pattern of the option resources matches no resource file", nil
 	// Revoking a key cannot wait for a canary that has nothing to do with it.
-	case l.withheldRemovals[key], project.withholds && !isKeyOrToken(key):
+	case l.withheldRemovals[key], status.withholds && !isKeyOrToken(key):
 		return "the files have the changes of a canary that is running or was aborted", nil
-	case project.lags:
+	case status.lags:
 		return "a later version of the files has been applied", nil
 		// Delete on a reload. At a start, delete only what these files have removed, and not what a command may have
 		// created.
-	case l.mode == Reloaded, removedHere, project.age != latestFiles && !broughtBack:
+	case l.mode == Reloaded, removedHere, status.age != latestFiles && !broughtBack:
 		return "", nil
 	}
 	return "a restart undoes no command; caddy reload --force deletes it", nil
@@ -225,8 +225,8 @@ func (l *loader) handleLeftover(key resource.Key, list *listing, justRemoved boo
 		return nil
 	}
 
-	public, _, err := editionDigests(obj)
-	matchesAnEdition := slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Digest == public })
+	publicDigest, _, err := editionDigests(obj)
+	matchesAnEdition := slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Digest == publicDigest })
 	message := fmt.Sprintf("%s is no longer in %s", key, list.File)
 	switch {
 	case l.displaced[key] && (matchesAnEdition || justRemoved):
@@ -246,21 +246,21 @@ func (l *loader) handleLeftover(key resource.Key, list *listing, justRemoved boo
 func (l *loader) recordUnlisted() error {
 	pruned := map[string]bool{}
 	usesProjects := len(l.files.Projects) > 0 // now, or in the node's last load
-	var names []string
+	var listingNames []string
 	for _, c := range l.removals {
 		name := listingKey(c.Target()).Name
 		pruned[name] = true
-		names = append(names, name)
+		listingNames = append(listingNames, name)
 	}
 	for name := range l.oldSerials {
 		usesProjects = usesProjects || parseListingName(name).Kind == projectKind
 		if _, listed := l.newSerials[name]; !listed && !pruned[name] {
-			names = append(names, name)
+			listingNames = append(listingNames, name)
 		}
 	}
-	slices.Sort(names)
+	slices.Sort(listingNames)
 
-	for _, name := range names {
+	for _, name := range listingNames {
 		key := parseListingName(name)
 		owner, err := storedProjectOf(l.db, key)
 		if err != nil {
@@ -268,9 +268,9 @@ func (l *loader) recordUnlisted() error {
 		}
 
 		// If this load cannot decide about deletions, a later one does, and needs to know what this node used to list.
-		project := l.statusOf(owner)
-		partial := l.files.Incomplete || project.withholds
-		postponed := project.age == outdatedFiles || (usesProjects && partial)
+		status := l.statusOf(owner)
+		partial := l.files.Incomplete || status.withholds
+		postponed := status.age == outdatedFiles || (usesProjects && partial)
 		if postponed && !pruned[name] {
 			l.newSerials[name] = l.oldSerials[name]
 			continue
@@ -301,11 +301,11 @@ func (l *loader) recordUnlisted() error {
 // displacedByEdits returns the stored resources that conflict with those that this load applies.
 func (l *loader) displacedByEdits() (map[resource.Key]bool, error) {
 	displaced := map[resource.Key]bool{}
-	for _, it := range l.items {
-		if !it.apply || it.matchesStored {
+	for _, item := range l.items {
+		if !item.apply || item.matchesStored {
 			continue
 		}
-		keys, err := displacedKeys(l.db, it.Object)
+		keys, err := displacedKeys(l.db, item.Object)
 		if err != nil {
 			return nil, err
 		}
