@@ -146,8 +146,7 @@ func (l *loader) planPruning() error {
 	}
 
 	var spareErr error
-	// The callback reports whether to spare a resource.
-	removals, keptWarnings, err := Prune(l.db, projects, l.listed, func(key resource.Key) bool {
+	shouldSpare := func(key resource.Key) bool {
 		if l.files.Required.Has(key) {
 			return true
 		}
@@ -160,7 +159,8 @@ func (l *loader) planPruning() error {
 			l.unlistedWarnings = append(l.unlistedWarnings, warning)
 		}
 		return reason != ""
-	})
+	}
+	removals, keptWarnings, err := Prune(l.db, projects, l.listed, shouldSpare)
 	if spareErr != nil {
 		return spareErr
 	}

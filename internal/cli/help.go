@@ -80,7 +80,8 @@ func fieldHelp(kind *resource.Kind, fields func(*resource.Kind) (allowed, requir
 
 	var b strings.Builder
 	b.WriteString("Fields:\n")
-	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	const minWidth, tabWidth, padding, noFlags = 0, 0, 2, 0
+	table := tabwriter.NewWriter(&b, minWidth, tabWidth, padding, ' ', noFlags)
 	for _, f := range kind.Fields {
 		if !slices.Contains(allowed, f.Name) {
 			continue

@@ -81,8 +81,8 @@ func Start(tb testing.TB) *Server {
 		},
 		Documents: map[string]map[string][]Resource{"shop": {"carts": nil, "hidden": {{"id": "x", "data": 1}}}},
 	}
-	// More than two pages of documents.
 
+	// Add more than two pages of documents.
 	for i := range 1203 {
 		s.Documents["shop"]["carts"] = append(s.Documents["shop"]["carts"], Resource{
 			"id": fmt.Sprintf("c%04d", i), "data": Resource{"items": i},
@@ -204,8 +204,9 @@ func (s *Server) serveDocuments(w http.ResponseWriter, r *http.Request) {
 		maxCount = limit
 	}
 
+	stored := s.Documents[namespace][collection]
 	var all []Resource
-	for _, d := range s.Documents[namespace][collection][min(skip, len(s.Documents[namespace][collection])):] {
+	for _, d := range stored[min(skip, len(stored)):] {
 		if len(all) >= maxCount {
 			break
 		}
