@@ -31,8 +31,8 @@ const (
 // projectStatus is what a load has found out about the files of one project.
 type projectStatus struct {
 	age       projectAge
-	lags      bool // whether the cluster has a later edition of one of the resources
-	withholds bool // whether one of the resources is withheld
+	lags      bool // the cluster has a later edition of a resource
+	withholds bool // a resource has the changes of a canary
 }
 
 // statusOf returns the status that decides what happens to an unlisted resource of the project owner. A resource that
@@ -58,7 +58,7 @@ func projectListingKey(project string) resource.Key {
 	return listingKey(resource.Key{Kind: projectKind, Name: project})
 }
 
-// planProject sets the age of a project, and records its edition as a whole.
+// planProject sets the age of a project's files, and records their content as an edition in the project's listing.
 func (l *loader) planProject(ctx context.Context, project string) error {
 	var publicDigests, secretDigests []string
 	for _, item := range l.items {
@@ -71,7 +71,8 @@ func (l *loader) planProject(ctx context.Context, project string) error {
 		}
 	}
 
-	// The project as a whole is treated like one resource.
+	// The project as a whole is treated like one resource. whole points to the project's status, so setting whole.age
+	// updates l.projects.
 	whole := resourceDecision{digest: digestOfAll(publicDigests), projectStatus: l.projects[project]}
 	if secretDigests != nil {
 		whole.secretDigest = digestOfAll(secretDigests)
@@ -81,7 +82,8 @@ func (l *loader) planProject(ctx context.Context, project string) error {
 	return l.updateListing(key, func(list *listing, listingName string) error {
 		filesAge := editedFiles
 		editionIndex, _ := l.findEdition(key, list, whole.digest, whole.secretDigest)
-		// Content that is unknown (i < 0), or older than what this node loaded last, counts as edited.
+		// Content that is unknown, or older than what this node loaded last time, counts as edited. The latter is a
+		// rollback.
 		if editionIndex >= 0 && list.Editions[editionIndex].Serial >= l.oldSerials[listingName] {
 			filesAge = outdatedFiles
 			if editionIndex == len(list.Editions)-1 {
@@ -92,7 +94,7 @@ func (l *loader) planProject(ctx context.Context, project string) error {
 		// Files that cannot be applied as a whole are not recorded as an edition.
 		partial := l.files.Incomplete || whole.withholds
 		if partial && filesAge != outdatedFiles {
-			l.newSerials[listingName] = l.oldSerials[listingName]
+			l.newSerials[listingName] = l.oldSerials[listingName] // keep the serial that this node loaded last time
 			return nil
 		}
 
@@ -135,8 +137,8 @@ func (l *loader) adoptionChange(key resource.Key, project string) (Change, error
 	return Change{Object: obj, If: state.IfVersion(rec.Version), Adopt: true}, nil
 }
 
-// planPruning sets l.removals to the members that this load deletes: the stored resources of the projects that their
-// files no longer list.
+// planPruning sets l.removals to the deletions of this load: the stored resources that belong to a declared project,
+// but that its files no longer list. It skips projects whose files are outdated.
 func (l *loader) planPruning() error {
 	projects := slices.DeleteFunc(slices.Clone(l.files.Projects), func(project string) bool {
 		return l.projects[project].age == outdatedFiles
@@ -170,7 +172,8 @@ func (l *loader) planPruning() error {
 	return err
 }
 
-// reasonToSpare returns the reason that this load must not delete an unlisted member, or "" if it may.
+// reasonToSpare returns the reason why this load must not delete a project's resource that the files no longer list, or
+// "" if it may delete the resource.
 func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 	var list listing
 	if _, err := readJSON(l.db, listingKey(key), &list); err != nil {
@@ -183,13 +186,14 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 
 	status := l.statusOf(owner)
 	latestEdition := list.latest()
-	// This node's files had the latest edition, so it is they that have removed the resource.
+	// An edition without a digest records that the resource was removed from the files. If the latest edition has
+	// content and this node loaded it last time, then this node's files are the ones that have removed the resource.
 	removedHere := latestEdition.Digest != "" && latestEdition.Serial == l.oldSerials[listingKey(key).Name]
 	// The resource has been stored again since its removal from the files was recorded.
 	broughtBack := latestEdition.Digest == "" && latestEdition.Serial != 0
 
 	switch {
-	// A member that conflicts with a listed resource cannot be in a missing file: it was renamed.
+	// A resource that conflicts with a listed one cannot be in a missing file: it was renamed.
 	case l.files.Incomplete && !l.displaced[key]:
 		return "nothing is deleted while a pattern of the option resources matches no resource file", nil
 	// Revoking a key cannot wait for a canary that has nothing to do with it.
@@ -197,8 +201,8 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 		return "the files have the changes of a canary that is running or was aborted", nil
 	case status.lags:
 		return "a later version of the files has been applied", nil
-		// Delete on a reload. At a start, delete only what these files have removed, and not what a command may have
-		// created.
+		// A reload deletes every unlisted resource. A start deletes only what these files have removed, and not what
+		// someone may have created with a command.
 	case l.mode == Reloaded, removedHere, status.age != latestFiles && !broughtBack:
 		return "", nil
 	}
@@ -213,7 +217,8 @@ func isKeyOrToken(key resource.Key) bool { return key.Kind == "key" || key.Kind 
 //
 // It is deleted if it conflicts with a resource that is being applied. For example, after a route is renamed in the
 // file, the old route has the same paths as the new one. But a leftover that a command has taken over is not deleted.
-// That is the case if its removal was recorded by an earlier load, and its content matches none of its editions.
+// That is the case if its content matches none of the editions in list, and its removal from the files was recorded by
+// an earlier load. justRemoved is true if this load has recorded the removal.
 func (l *loader) handleLeftover(key resource.Key, list *listing, justRemoved bool) error {
 	obj, rec, err := state.Load[resource.Object](l.db, key)
 	if obj == nil || err != nil {
@@ -267,7 +272,8 @@ func (l *loader) recordUnlisted() error {
 			return err
 		}
 
-		// If this load cannot decide about deletions, a later one does, and needs to know what this node used to list.
+		// Outdated or partial files cannot show that a resource was removed, so a later load decides. That load needs
+		// to know what this node used to list, so keep the previous serial.
 		status := l.statusOf(owner)
 		partial := l.files.Incomplete || status.withholds
 		postponed := status.age == outdatedFiles || (usesProjects && partial)
@@ -285,10 +291,12 @@ func (l *loader) recordUnlisted() error {
 				return nil
 			}
 
+			// An edition without a digest records a removal. recordRemoval appends one only if this node had the latest
+			// edition.
 			justRemoved := list.latest().Digest != ""
 			l.recordRemoval(list, name, l.oldSerials[name])
 			if list.latest().Digest != "" {
-				return nil // another node lists it
+				return nil // another node's files still list the resource
 			}
 			return l.handleLeftover(key, list, justRemoved)
 		}); err != nil {

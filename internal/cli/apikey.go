@@ -75,7 +75,7 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 	}
 	written, err := client.Put(ctx, in.key(), in.body(), adminclient.Condition{Absent: true})
 
-	if s.tellIfLeftUnchanged(in, err) {
+	if s.tellIfLeftUnchanged(in, err) { // only with --if-absent
 		if s.Flags.Output == session.FormatValue { // a script would go on with an empty credential
 			return errors.New("-o value has nothing to print, because the value of an existing one is not stored")
 		}

@@ -180,7 +180,8 @@ func (s *Server) serveDomain(w http.ResponseWriter, r *http.Request) {
 	writeError(w, http.StatusNotFound, "domain not found")
 }
 
-// serveDocuments responds with a page of a collection's documents, with the original's paging bug unless Fixed is set.
+// serveDocuments responds with a page of a collection's documents. It has the original's paging bug unless
+// s.HasCorrectPaging is set.
 func (s *Server) serveDocuments(w http.ResponseWriter, r *http.Request) {
 	namespace := s.namespace(r)
 	collection := r.URL.Query().Get("collection")
