@@ -234,11 +234,11 @@ func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, p
 		return
 	}
 
-	fields := resource.FieldErrors(err)
-	if err != nil && len(fields) == 0 {
+	fieldErrs := resource.FieldErrors(err)
+	if err != nil && len(fieldErrs) == 0 {
 		reject("options", "cannot be checked: "+err.Error())
 	}
-	for _, fe := range fields {
+	for _, fe := range fieldErrs {
 		reject("options"+strings.TrimPrefix(fe.Field, "data"), fe.Problem)
 	}
 }

@@ -28,43 +28,43 @@ type trustedHeaders struct {
 
 // trustedHeadersOf collects the identity headers that the services of a namespace list, by the address of their
 // upstream.
-func (c *checker) trustedHeadersOf(d *namespaceDraft) trustedHeaders {
-	th := trustedHeaders{
+func (c *checker) trustedHeadersOf(draft *namespaceDraft) trustedHeaders {
+	headers := trustedHeaders{
 		services:  map[string]*resource.Service{},
 		stored:    c.table,
-		namespace: d.after.Name,
+		namespace: draft.after.Name,
 		changed:   map[string]bool{},
 		trusted:   map[string]map[string]string{},
 		reserved:  map[string]bool{},
 	}
 
 	for _, ch := range c.changes {
-		if key := ch.Target(); key.Kind == "service" && key.Namespace == d.after.Name {
+		if key := ch.Target(); key.Kind == "service" && key.Namespace == draft.after.Name {
 			after, _ := ch.Object.(*resource.Service)
 			// The upstream may still trust the headers of the old version, unless the service moves elsewhere.
-			if after == nil || slices.Equal(addressesOf(after), addressesOf(th.serviceAfter(key.Name))) {
-				th.addHeadersOf(th.serviceAfter(key.Name))
+			if after == nil || slices.Equal(addressesOf(after), addressesOf(headers.serviceAfter(key.Name))) {
+				headers.addHeadersOf(headers.serviceAfter(key.Name))
 			}
-			th.services[key.Name] = after
-			th.changed[key.Name] = true
+			headers.services[key.Name] = after
+			headers.changed[key.Name] = true
 		}
 	}
 
-	all := slices.Collect(maps.Values(th.services))
-	if d.before != nil {
-		for name, s := range d.before.Services {
-			if s.IdentityHeaders != nil && !th.changed[name] {
+	all := slices.Collect(maps.Values(headers.services))
+	if draft.before != nil {
+		for name, s := range draft.before.Services {
+			if s.IdentityHeaders != nil && !headers.changed[name] {
 				all = append(all, s.Resource)
 			}
 		}
 	}
 
 	for _, s := range all {
-		for header := range th.addHeadersOf(s) {
-			th.reserved[header] = d.after.StrictGuards
+		for header := range headers.addHeadersOf(s) {
+			headers.reserved[header] = draft.after.StrictGuards
 		}
 	}
-	return th
+	return headers
 }
 
 // serviceAfter returns a service as the change leaves it, or nil.
@@ -190,14 +190,14 @@ func (c *checker) warnOfRemovedHeaders(d *namespaceDraft, th trustedHeaders) {
 		return
 	}
 
-	changed := map[string]resource.IdentityHeader{}
+	headersOfChangedServices := map[string]resource.IdentityHeader{}
 	reported := map[string]bool{}
 	for _, s := range d.services {
-		maps.Copy(changed, resource.IdentityHeadersOf(s))
+		maps.Copy(headersOfChangedServices, resource.IdentityHeadersOf(s))
 	}
 
 	names := d.affectedRouteNames()
-	if len(changed) > 0 {
+	if len(headersOfChangedServices) > 0 {
 		names = d.routeNames(func(*resource.Route) bool { return true }) // all routes
 	}
 
@@ -207,7 +207,7 @@ func (c *checker) warnOfRemovedHeaders(d *namespaceDraft, th trustedHeaders) {
 			continue
 		}
 		for _, header := range d.traits.clientHeadersRead(route) {
-			concerned := d.affects(route) || changed[header].Claim != ""
+			concerned := d.affects(route) || headersOfChangedServices[header].Claim != ""
 			if concerned && th.reserved[header] && !reported[header] {
 				reported[header] = true
 				c.warn(lint.RemovedHeader.At(

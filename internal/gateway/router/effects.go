@@ -22,12 +22,12 @@ type Effects struct {
 // avoidingGainsNothing reports whether the request is known to gain nothing by avoiding the step g of servingEntry.
 // That entry would serve another reading of the request: another way in which an upstream may interpret it. Only
 // modules can be known to be harmless.
-func (s *search) avoidingGainsNothing(m *Match, servingEntry *Entry, g Guard) bool {
-	if g.Module == "" || servingEntry.Route.Modules == nil || s.request == nil {
+func (s *search) avoidingGainsNothing(m *Match, servingEntry *Entry, guard Guard) bool {
+	if guard.Module == "" || servingEntry.Route.Modules == nil || s.request == nil {
 		return false
 	}
 
-	effects := servingEntry.Route.Modules()[g.Module]
+	effects := servingEntry.Route.Modules()[guard.Module]
 	if effects.OnlyResponds {
 		// The module sends nothing upstream. If its pattern also matches the request as sent, it is a catch-all around
 		// the request's route, and protects nothing. A narrower route, however, may be there to block a path.
@@ -36,7 +36,7 @@ func (s *search) avoidingGainsNothing(m *Match, servingEntry *Entry, g Guard) bo
 
 	// The module's route proxies to other addresses. Those can still lead to the same process, so that counts only if
 	// the operator has also declared that route public, while the request's own route is guarded.
-	declaredOpen := m.Route.Guarded && servingEntry.Route.Resource.Public && !servingEntry.Route.declaresGuard(g.Module)
+	declaredOpen := m.Route.Guarded && servingEntry.Route.Resource.Public && !servingEntry.Route.declaresGuard(guard.Module)
 	isSeparate := declaredOpen && effects.ProxiesElsewhere != nil && effects.ProxiesElsewhere(m.Route)
 	if isSeparate && s.matchesAsSent(servingEntry, m) {
 		return true

@@ -80,20 +80,20 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 	requestsChange := false
 	methodsChange := false
 	guardDelta := map[Guard]int{}
-	countRoute := func(route *Route, n int) {
+	countRoute := func(route *Route, delta int) {
 		for _, g := range route.checks {
-			guardDelta[g] += n
+			guardDelta[g] += delta
 		}
 		methodsChange = methodsChange || unusualMethods(route.Resource) != nil
 	}
 
 	// Index the new and changed routes. deleted counts the old routes that have not been found again, so that the
 	// second loop, which removes them, can stop early.
-	deleted := len(before)
+	unmatchedOld := len(before)
 	for name, route := range routes {
 		old, known := before[name]
 		if known {
-			deleted--
+			unmatchedOld--
 			if route == old || route.self() == old.self() {
 				continue
 			}
@@ -107,14 +107,14 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 	}
 
 	for name, old := range before {
-		if deleted == 0 {
+		if unmatchedOld == 0 {
 			break
 		}
 		if _, kept := routes[name]; !kept {
 			rt.remove(old.self())
 			countRoute(old.self(), -1)
 			requestsChange = true
-			deleted--
+			unmatchedOld--
 		}
 	}
 
@@ -153,13 +153,13 @@ func (rt *Router) add(route *Route) {
 	for i, path := range route.Resource.Paths {
 		matcher := pathtree.Compile(path)
 		rt.respelled = rt.respelled || route.Patterns[i].Respelled
-		var folded func() *pathtree.Pattern
+		var caseFolded func() *pathtree.Pattern
 		if len(route.checks) > 0 {
-			folded = sync.OnceValue(matcher.Folded)
+			caseFolded = sync.OnceValue(matcher.Folded)
 		}
 
 		for _, host := range route.HostKeys() {
-			entry := &Entry{Route: route, Index: i, Host: host, matcher: matcher, folded: folded}
+			entry := &Entry{Route: route, Index: i, Host: host, matcher: matcher, folded: caseFolded}
 			rt.update(host, matcher, func(entries []*Entry) []*Entry {
 				at, _ := slices.BinarySearchFunc(entries, entry, compareEntries)
 				return slices.Insert(entries, at, entry)
