@@ -174,10 +174,12 @@ func (th trustedHeaders) forgeableHeader(d *namespaceDraft, route *router.Route)
 	for _, header := range slices.Sorted(maps.Keys(owners)) {
 		owner := owners[header]
 		concerned := d.affects(route) || th.changed[owner] || th.changed[service.Name]
-		if !concerned || owner == service.Name || th.reserved[header] { // warnOfForgeableHeaders covers its own
+		// warnOfForgeableHeaders covers the headers of the route's own service.
+		if !concerned || owner == service.Name || th.reserved[header] {
 			continue
 		}
-		if resource.IdentityHeadersOf(service)[header].Claim == "" && d.traits.forwardsHeader(route, header) {
+		isListedByService := resource.IdentityHeadersOf(service)[header].Claim != ""
+		if !isListedByService && d.traits.forwardsHeader(route, header) {
 			return header, owner
 		}
 	}
