@@ -110,8 +110,8 @@ func (c *checker) compileSharedModuleSteps() {
 	}
 }
 
-// compileSharedModule checks one module that a namespace or service (the holder) runs. Errors belong to the holder if
-// that changes, and otherwise to the module that does.
+// compileSharedModule checks one module that a namespace or service (the holder) runs. Errors are reported for the
+// holder if the holder changes, and otherwise for the module that changes.
 func (c *checker) compileSharedModule(holder resource.Key, use moduleUse) {
 	module := resource.Key{Kind: "module", Namespace: namespaceOf(holder), Name: use.Name}
 	modules := c.withImports(module.Namespace, use.Name)
@@ -159,8 +159,9 @@ func (c *checker) compileRoutes() {
 	}
 }
 
-// compileBundle compiles an entry module of a route with what it can import. It returns nil if that fails, or if one of
-// the modules has had an error before.
+// compileBundle compiles an entry module of a route with the modules that it can import, and returns all of them and
+// the program. field is the route's field that names the entry, for errors. Both results are nil if compiling fails, or
+// if one of the modules has had an error before.
 func (c *checker) compileBundle(route *resource.Route, field, entry string) ([]*resource.Module, *js.Program) {
 	modules := c.withImports(route.Namespace, route.BundledModules(entry)...)
 	if modules == nil {
@@ -194,8 +195,8 @@ func (c *checker) changedModuleOrHolder(holder resource.Key, modules []*resource
 	return holder
 }
 
-// checkModuleStep checks a step against the hooks and the options schema of its module. The errors belong to the holder
-// of the step if that changes, and otherwise to culprit, the changed module.
+// checkModuleStep checks a step against the hooks and the options schema of its module. The errors are reported for
+// the resource that holds the step if it changes, and otherwise for culprit, the changed module.
 func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, prog *js.Program) {
 	reject := func(field, problem string) {
 		key := holder
@@ -208,7 +209,8 @@ func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, p
 		c.reject(key, resource.Invalid(field, "", "%s", problem))
 	}
 
-	// Older versions of DGate would not run this hook in a step, so the change requires a feature level that they lack.
+	// Older versions of DGate would not run this hook in a step, so the changes require a feature level that they lack.
+	// It is enough to mark one change.
 	if !use.Authenticates && prog.Has(hook.FetchUpstream) {
 		c.changes[0].Level = state.LevelSteps
 	}
@@ -239,6 +241,7 @@ func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, p
 		reject("options", "cannot be checked: "+err.Error())
 	}
 	for _, fe := range fieldErrs {
+		// FillOptions calls the options "data", as in data.limit.
 		reject("options"+strings.TrimPrefix(fe.Field, "data"), fe.Problem)
 	}
 }

@@ -23,7 +23,7 @@ type trustedHeaders struct {
 	namespace string
 	changed   map[string]bool              // the services that are put or deleted
 	trusted   map[string]map[string]string // by address and header: a service that lists it, now or before
-	reserved  map[string]bool              // the headers that strictGuards removes
+	reserved  map[string]bool              // has each header that a service lists; true if strictGuards removes it
 }
 
 // trustedHeadersOf collects the identity headers that the services of a namespace list, by the address of their
@@ -41,6 +41,7 @@ func (c *checker) trustedHeadersOf(draft *namespaceDraft) trustedHeaders {
 	for _, ch := range c.changes {
 		if key := ch.Target(); key.Kind == "service" && key.Namespace == draft.after.Name {
 			after, _ := ch.Object.(*resource.Service)
+			// th.services has no entry for this change yet, so serviceAfter still returns the old version.
 			// The upstream may still trust the headers of the old version, unless the service moves elsewhere.
 			if after == nil || slices.Equal(addressesOf(after), addressesOf(headers.serviceAfter(key.Name))) {
 				headers.addHeadersOf(headers.serviceAfter(key.Name))
@@ -151,7 +152,7 @@ func (c *checker) warnOfSharedUpstreams(d *namespaceDraft, th trustedHeaders) {
 }
 
 // forgeableHeader returns another service's identity header that clients can send on a route, and the service that
-// lists it. It returns "" unless the change concerns the route or one of the services.
+// lists it. It returns "" unless the change concerns the route or one of the two services.
 func (th trustedHeaders) forgeableHeader(d *namespaceDraft, route *router.Route) (header, owner string) {
 	service := th.serviceAfter(route.Resource.Service)
 	owners := map[string]string{}
@@ -163,6 +164,7 @@ func (th trustedHeaders) forgeableHeader(d *namespaceDraft, route *router.Route)
 		maps.Copy(owners, th.trusted[address])
 	}
 
+	// If the route moves to another service, the headers of its previous service count too.
 	if stored := d.storedCounterpart(route); stored != nil && stored.Resource.Service != service.Name {
 		if previous := d.before.Services[stored.Resource.Service]; previous != nil {
 			for header := range previous.IdentityHeaders {

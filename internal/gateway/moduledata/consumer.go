@@ -50,7 +50,8 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*identity.
 	}
 
 	owner, err := d.consumers.find(db, id)
-	// The cache has only stored keys. If the request is served by a candidate that changes this one, it is read again.
+	// The cache has only stored keys. If the request is served by a candidate that changes this key or its consumer,
+	// both are read again with the candidate's changes.
 	if view := overlay.ViewOf(ctx); view != nil && noteCandidateUse(view, id, owner) && view.SeesChanges() {
 		owner, err = readConsumer(db, view, id)
 	}
@@ -253,8 +254,8 @@ func changesKeyOrConsumer(changes []state.Change) bool {
 	return false
 }
 
-// add caches a consumer, unless the cache has been emptied since get returned generation. It evicts others to make
-// room.
+// add caches a consumer, unless the cache has been emptied since refreshAndGet returned generation. It evicts others
+// to make room.
 func (c *consumerCache) add(id keyID, owner *keyOwner, generation int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

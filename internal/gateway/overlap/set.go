@@ -69,8 +69,9 @@ func (s *Set) compile() error {
 	return err
 }
 
-// RewrittenPaths returns the paths that an upstream may read in a rewrite, whose parameters can contain escaped
-// slashes. It returns nil if that can be any path.
+// RewrittenPaths returns the paths that an upstream may read in the results of a rewrite. A parameter, which stands
+// between each two of rw.Literals, may be any text, because it can contain escaped slashes. It returns nil if the
+// upstream may read any path.
 func RewrittenPaths(rw resource.Rewrite) *Set {
 	var b strings.Builder
 	for i, escaped := range rw.Literals {

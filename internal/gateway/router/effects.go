@@ -19,9 +19,9 @@ type Effects struct {
 	ProxiesElsewhere func(*Route) bool
 }
 
-// avoidingGainsNothing reports whether the request is known to gain nothing by avoiding the step g of servingEntry.
-// That entry would serve another reading of the request: another way in which an upstream may interpret it. Only
-// modules can be known to be harmless.
+// avoidingGainsNothing reports whether a request, whose match is m, is known to gain nothing by avoiding guard, a step
+// of servingEntry. That entry would serve another reading of the request: another way in which an upstream may
+// interpret it. Only modules can be known to be harmless.
 func (s *search) avoidingGainsNothing(m *Match, servingEntry *Entry, guard Guard) bool {
 	if guard.Module == "" || servingEntry.Route.Modules == nil || s.request == nil {
 		return false

@@ -62,7 +62,7 @@ type Router struct {
 	hosts     map[HostKey]*pathtree.Tree[*Entry]
 	guards    map[Guard]int // how many routes have each guard
 	strict    bool          // strictPaths of the namespace
-	respelled bool          // a route has had a pattern with escapes, which [findClashes] must look at
+	respelled bool          // a route has had a pattern with escapes, which can cause clashes
 	Methods   []string      // nonstandard methods that routes name
 	Clashes   []string      // method and pattern pairs that several routes have
 }
@@ -87,7 +87,7 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 		methodsChange = methodsChange || unusualMethods(route.Resource) != nil
 	}
 
-	// Index the new and changed routes. deleted counts the old routes that have not been found again, so that the
+	// Index the new and changed routes. unmatchedOld counts the old routes that have not been found again, so that the
 	// second loop, which removes them, can stop early.
 	unmatchedOld := len(before)
 	for name, route := range routes {
