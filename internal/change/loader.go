@@ -179,9 +179,9 @@ func (l *loader) plan(ctx context.Context, node string) error {
 	}
 
 	for i := range l.items {
-		it := &l.items[i]
-		key := it.Object.Key()
-		if it.withheld { // keep the node's serial, as if the files had not changed
+		item := &l.items[i]
+		key := item.Object.Key()
+		if item.withheld { // keep the node's serial, as if the files had not changed
 			if serial, ok := l.oldSerials[listingKey(key).Name]; ok {
 				l.newSerials[listingKey(key).Name] = serial
 			}
@@ -189,14 +189,14 @@ func (l *loader) plan(ctx context.Context, node string) error {
 		}
 
 		err := l.updateListing(listingKey(key), func(list *listing, name string) (err error) {
-			wasDeleted := it.version == 0 && list.latest().Digest != ""
-			it.apply, err = l.decideAndRecord(ctx, *it, list, name)
-			if it.apply && wasDeleted && resource.MustKind(key.Kind).Credential {
+			wasDeleted := item.version == 0 && list.latest().Digest != ""
+			item.apply, err = l.decideAndRecord(ctx, *item, list, name)
+			if item.apply && wasDeleted && resource.MustKind(key.Kind).Credential {
 				l.applyWarnings = append(
 					l.applyWarnings,
 					lint.RevivedCredential.At(
 						key, "", "%s was deleted, and is created again because its entry in %s has changed", key,
-						it.File,
+						item.File,
 					),
 				)
 			}
@@ -248,27 +248,27 @@ func (l *loader) readItems() error {
 			return err
 		}
 
-		it := resourceDecision{
+		item := resourceDecision{
 			Listed:    listed,
 			version:   rec.Version,
 			owner:     resource.ProjectOf(rec.Data),
 			suspended: isSuspendedConsumer(rec),
 		}
-		it.projectStatus = cmp.Or(l.projects[listed.project()], l.projects[""])
+		item.projectStatus = cmp.Or(l.projects[listed.project()], l.projects[""])
 
 		// Cached hashes save encoding a module again.
-		if h, ok := moduleHashes[listed.Object.Key()]; ok {
-			it.digest = h.digest
-			it.matchesStored = maphash.Bytes(h.seed, rec.Data) == h.hash
-		} else if it.digest, it.secretDigest, err = editionDigests(listed.Object); err != nil {
+		if cached, ok := moduleHashes[listed.Object.Key()]; ok {
+			item.digest = cached.digest
+			item.matchesStored = maphash.Bytes(cached.seed, rec.Data) == cached.hash
+		} else if item.digest, item.secretDigest, err = editionDigests(listed.Object); err != nil {
 			return err
 		}
-		if !it.matchesStored {
-			if it.version, it.matchesStored, err = l.compareWithStored(listed.Object); err != nil {
+		if !item.matchesStored {
+			if item.version, item.matchesStored, err = l.compareWithStored(listed.Object); err != nil {
 				return err
 			}
 		}
-		l.items = append(l.items, it)
+		l.items = append(l.items, item)
 	}
 	return nil
 }
@@ -281,7 +281,7 @@ func (l *loader) updateListing(key resource.Key, edit func(list *listing, name s
 		return err
 	}
 
-	last := list.latest()
+	latestBefore := list.latest()
 	keep := l.editionsToKeep
 	if parseListingName(key.Name).Kind == projectKind {
 		keep = maxEditions
@@ -290,7 +290,7 @@ func (l *loader) updateListing(key resource.Key, edit func(list *listing, name s
 	if err := edit(&list, key.Name); err != nil {
 		return err
 	}
-	if list.latest() != last {
+	if list.latest() != latestBefore {
 		list.Editions = list.Editions[max(len(list.Editions)-keep, 0):]
 	}
 	return l.addRecordOp(key, rec, list)
@@ -309,15 +309,15 @@ func (l *loader) addRecordOp(key resource.Key, old state.Record, value any) erro
 // and sets the node's serial in l.newSerials.
 func (l *loader) decideAndRecord(
 	ctx context.Context,
-	it resourceDecision,
+	item resourceDecision,
 	list *listing,
 	name string,
 ) (apply bool, err error) {
 	key := listingKey(parseListingName(name))
-	publicDigest := it.digest
-	secretDigest := it.secretDigest
+	publicDigest := item.digest
+	secretDigest := item.secretDigest
 	if publicDigest == "" {
-		if publicDigest, secretDigest, err = editionDigests(it.Object); err != nil {
+		if publicDigest, secretDigest, err = editionDigests(item.Object); err != nil {
 			return false, err
 		}
 	}
@@ -326,12 +326,12 @@ func (l *loader) decideAndRecord(
 	// editionIndex is negative if the listing does not have this content.
 	editionIndex, isCertainMatch := l.findEdition(key, list, publicDigest, secretDigest)
 	rollbackBelow := oldSerial // going back to an edition with a lower serial is a rollback
-	if it.age == editedFiles {
+	if item.age == editedFiles {
 		rollbackBelow = list.latest().Serial // this node may have missed versions of the project
 	}
 
 	// The whole project lags behind another node's files.
-	if it.age == outdatedFiles {
+	if item.age == outdatedFiles {
 		l.newSerials[name] = oldSerial
 		if editionIndex >= 0 {
 			l.newSerials[name] = max(oldSerial, list.Editions[editionIndex].Serial)
@@ -345,41 +345,41 @@ func (l *loader) decideAndRecord(
 			editionIndex = -1 // replace nothing, because it may be another node's edition
 		}
 
-		e := edition{Digest: publicDigest}
-		if e.Secrets, err = l.sealDigest(ctx, key, secretDigest); err != nil {
+		newEdition := edition{Digest: publicDigest}
+		if newEdition.Secrets, err = l.sealDigest(ctx, key, secretDigest); err != nil {
 			return false, err
 		}
 
-		if l.mode == RecordOnly && !it.matchesStored && len(list.Editions) > 0 { // another node's edition is in use
-			list.Editions = slices.Insert(list.Editions, 0, e)
+		if l.mode == RecordOnly && !item.matchesStored && len(list.Editions) > 0 { // another node's edition is in use
+			list.Editions = slices.Insert(list.Editions, 0, newEdition)
 			l.newSerials[name] = oldSerial
 			return false, nil
 		}
 
-		list.File = it.File
-		l.newSerials[name] = list.appendEdition(e, editionIndex)
+		list.File = item.File
+		l.newSerials[name] = list.appendEdition(newEdition, editionIndex)
 		return true, nil
 	}
 
 	// The edition is the latest, or the node lags.
-	e := &list.Editions[editionIndex]
+	matched := &list.Editions[editionIndex]
 	l.newSerials[name] = oldSerial
 	switch {
 	case isCertainMatch:
-		l.newSerials[name] = max(e.Serial, oldSerial)
-		if e.Serial == list.latest().Serial {
-			list.File = it.File
+		l.newSerials[name] = max(matched.Serial, oldSerial)
+		if matched.Serial == list.latest().Serial {
+			list.File = item.File
 			kind, isResource := resource.KindByName(parseListingName(name).Kind)
-			restorable := isResource && !kind.Credential && !it.suspended
+			restorable := isResource && !kind.Credential && !item.suspended
 			return l.mode == Reloaded && restorable, nil
 		}
-		it.lags = true
+		item.lags = true
 
-	case e.Serial == oldSerial:
+	case matched.Serial == oldSerial:
 		// The digest was encrypted with a key that is gone, so encrypt it again. This fails while the keys of a
 		// restored backup are missing. The reload that adds them tries again.
 		if sealed, err := l.sealDigest(ctx, key, secretDigest); err == nil {
-			e.Secrets = sealed
+			matched.Secrets = sealed
 		}
 	}
 	return false, nil
@@ -482,28 +482,28 @@ func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error
 		}
 	}
 
-	for _, it := range l.items {
-		mayAdopt := it.age != outdatedFiles && !it.withheld && l.mayAdoptFrom(it.owner)
-		adopts := mayAdopt && it.version != 0 && it.owner != it.project()
-		if !it.matchesStored && !it.apply && !it.withheld {
-			skipped = append(skipped, it.Listed)
+	for _, item := range l.items {
+		mayAdopt := item.age != outdatedFiles && !item.withheld && l.mayAdoptFrom(item.owner)
+		adopts := mayAdopt && item.version != 0 && item.owner != item.project()
+		if !item.matchesStored && !item.apply && !item.withheld {
+			skipped = append(skipped, item.Listed)
 		}
 
-		needsWrite := !it.matchesStored || it.Recheck || it.owner != it.project()
+		needsWrite := !item.matchesStored || item.Recheck || item.owner != item.project()
 		switch {
-		case it.apply && needsWrite:
-			changes = append(changes, Change{Object: it.Object, Adopt: adopts})
+		case item.apply && needsWrite:
+			changes = append(changes, Change{Object: item.Object, Adopt: adopts})
 			// Only the project changes, and the stored content stays.
 		case adopts:
-			c, err := l.adoptionChange(it.Object.Key(), it.project())
+			c, err := l.adoptionChange(item.Object.Key(), item.project())
 			if err != nil {
 				return nil, nil, err
 			}
 			changes = append(changes, c)
-		case it.matchesStored && it.Recheck:
-			obj := resource.InProject(it.Object, it.owner)
+		case item.matchesStored && item.Recheck:
+			obj := resource.InProject(item.Object, item.owner)
 			// The resource is written unchanged, only so that it is validated again.
-			changes = append(changes, Change{Object: obj, If: state.IfVersion(it.version)})
+			changes = append(changes, Change{Object: obj, If: state.IfVersion(item.version)})
 		}
 	}
 	return append(changes, l.removals...), skipped, nil

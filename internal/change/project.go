@@ -15,17 +15,17 @@ import (
 func Prune(
 	db *state.DB, projects []string, listed map[resource.Key]bool, spare func(resource.Key) bool,
 ) (changes []Change, kept lint.Findings, err error) {
-	var members []Change
+	var deletions []Change
 	err = EachMember(db, func(project string, rec state.Record) {
 		if !listed[rec.Key] && slices.Contains(projects, project) {
-			members = append(members, Change{Key: rec.Key, If: state.IfVersion(rec.Version)})
+			deletions = append(deletions, Change{Key: rec.Key, If: state.IfVersion(rec.Version)})
 		}
 	})
 	if err != nil {
 		return nil, nil, err
 	}
 	if spare != nil {
-		members = slices.DeleteFunc(members, func(c Change) bool { return spare(c.Key) })
+		deletions = slices.DeleteFunc(deletions, func(c Change) bool { return spare(c.Key) })
 	}
 
 	p := pruner{
@@ -34,14 +34,14 @@ func Prune(
 		unlisted: map[resource.Key]resource.Object{},
 		neededBy: map[resource.Key]resource.Key{},
 	}
-	for _, c := range members {
+	for _, c := range deletions {
 		p.unlisted[c.Key] = nil
 	}
-	if err := p.findNeededMembers(members); err != nil {
+	if err := p.findNeededMembers(deletions); err != nil {
 		return nil, nil, err
 	}
 
-	for _, c := range members {
+	for _, c := range deletions {
 		if user, needed := p.neededBy[c.Key]; needed {
 			kept = append(kept, stillNeededWarning(c.Key, user))
 			continue

@@ -12,8 +12,8 @@ import (
 // Rollback plans the return of one resource to an earlier version, even if the resource was deleted. Version 0 selects
 // the latest version that differs from the current content.
 func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
-	u := &Undo{}
-	return u, db.View(func(r *state.Reader) error {
+	undo := &Undo{}
+	return undo, db.View(func(r *state.Reader) error {
 		current, _, err := r.Get(key)
 		if err != nil {
 			return err
@@ -23,39 +23,39 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 			return err
 		}
 
-		currentContent := state.ContentOf(current.Data)
-		i := slices.IndexFunc(versions, func(v resourceVersion) bool {
-			differsFromCurrent := v.content.Exists() && v.content != currentContent
+		currentHash := state.ContentOf(current.Data)
+		targetIndex := slices.IndexFunc(versions, func(v resourceVersion) bool {
+			differsFromCurrent := v.content.Exists() && v.content != currentHash
 			return v.version == version || (version == 0 && differsFromCurrent)
 		})
 		switch {
 		case len(versions) == 0:
 			return resource.Errorf(resource.NotFound, "the history does not have %s", key)
-		case i < 0 && version == 0:
+		case targetIndex < 0 && version == 0:
 			return resource.Errorf(resource.NotFound, "the history has no other version of %s", key)
-		case i < 0:
+		case targetIndex < 0:
 			return resource.Errorf(
 				resource.NotFound, "the history does not have version %d of %s; it has %s", version, key,
 				listVersions(versions),
 			)
-		case !versions[i].content.Exists():
+		case !versions[targetIndex].content.Exists():
 			return resource.Errorf(
 				resource.Conflict, "%s was deleted in transaction %d, so there is no such version; the history has %s",
 				key, version, listVersions(versions),
 			)
 		}
 
-		p := &planner{r: r, undo: u}
-		if err := p.addStep(key, versions[i].content, current); err != nil {
+		p := &planner{r: r, undo: undo}
+		if err := p.addStep(key, versions[targetIndex].content, current); err != nil {
 			return err
 		}
 		if err := p.addDanglingReferenceProblems(); err != nil {
 			return err
 		}
 
-		if key.Kind == "service" && current.Data != nil && len(u.steps) > 0 {
+		if key.Kind == "service" && current.Data != nil && len(undo.steps) > 0 {
 			// The versions are ordered newest first, so those before i are the ones that the rollback undoes.
-			if err := p.checkServiceSecret(u.steps[0].target, current, versions[:i]); err != nil {
+			if err := p.checkServiceSecret(undo.steps[0].target, current, versions[:targetIndex]); err != nil {
 				return err
 			}
 		}
