@@ -162,8 +162,11 @@ func (l *loader) plan(ctx context.Context, node string) error {
 	}
 
 	l.newSerials = make(map[string]uint64, len(listed))
-	// Share totalEditions among the listings that one command can change.
-	l.editionsToKeep = min(maxEditions, totalEditions/min(max(len(listed), len(l.oldSerials), 1), state.MaxOps))
+	// Share totalEditions among the listings that one command can change. A command has at most state.MaxOps
+	// operations.
+	listingCount := max(len(listed), len(l.oldSerials), 1)
+	l.editionsToKeep = min(maxEditions, totalEditions/min(listingCount, state.MaxOps))
+	// Leave room for the serials of at least state.MaxOps resources that are no longer listed.
 	l.maxSerials = max(len(listed), state.MaxOps) + state.MaxOps
 
 	if err := l.readItems(); err != nil {
@@ -179,30 +182,7 @@ func (l *loader) plan(ctx context.Context, node string) error {
 	}
 
 	for i := range l.items {
-		item := &l.items[i]
-		key := item.Object.Key()
-		if item.withheld { // keep the node's serial, as if the files had not changed
-			if serial, ok := l.oldSerials[listingKey(key).Name]; ok {
-				l.newSerials[listingKey(key).Name] = serial
-			}
-			continue
-		}
-
-		err := l.updateListing(listingKey(key), func(list *listing, name string) (err error) {
-			wasDeleted := item.version == 0 && list.latest().Digest != ""
-			item.apply, err = l.decideAndRecord(ctx, *item, list, name)
-			if item.apply && wasDeleted && resource.MustKind(key.Kind).Credential {
-				l.applyWarnings = append(
-					l.applyWarnings,
-					lint.RevivedCredential.At(
-						key, "", "%s was deleted, and is created again because its entry in %s has changed", key,
-						item.File,
-					),
-				)
-			}
-			return err
-		})
-		if err != nil {
+		if err := l.planItem(ctx, &l.items[i]); err != nil {
 			return err
 		}
 	}
@@ -224,6 +204,29 @@ func (l *loader) plan(ctx context.Context, node string) error {
 		return err
 	}
 	return l.deleteFormerNodeRecords(node)
+}
+
+// planItem decides whether to apply one listed resource, and updates its listing and the node's serial for it.
+func (l *loader) planItem(ctx context.Context, item *resourceDecision) error {
+	key := item.Object.Key()
+	if item.withheld { // keep the node's serial, as if the files had not changed
+		if serial, ok := l.oldSerials[listingKey(key).Name]; ok {
+			l.newSerials[listingKey(key).Name] = serial
+		}
+		return nil
+	}
+
+	return l.updateListing(listingKey(key), func(list *listing, name string) (err error) {
+		// The latest edition has no digest if no file has listed the resource, or the files have removed it.
+		wasDeleted := item.version == 0 && list.latest().Digest != ""
+		item.apply, err = l.decideAndRecord(ctx, *item, list, name)
+		if item.apply && wasDeleted && resource.MustKind(key.Kind).Credential {
+			l.applyWarnings = append(l.applyWarnings, lint.RevivedCredential.At(
+				key, "", "%s was deleted, and is created again because its entry in %s has changed", key, item.File,
+			))
+		}
+		return err
+	})
 }
 
 // readItems sets l.items, by comparing the listed resources with the stored ones.
@@ -350,7 +353,8 @@ func (l *loader) decideAndRecord(
 			return false, err
 		}
 
-		if l.mode == RecordOnly && !item.matchesStored && len(list.Editions) > 0 { // another node's edition is in use
+		// Another node's edition is in use, so record this one as the oldest, without a serial.
+		if l.mode == RecordOnly && !item.matchesStored && len(list.Editions) > 0 {
 			list.Editions = slices.Insert(list.Editions, 0, newEdition)
 			l.newSerials[name] = oldSerial
 			return false, nil
@@ -483,6 +487,7 @@ func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error
 	}
 
 	for _, item := range l.items {
+		// To adopt a stored resource is to move it into the project that lists it.
 		mayAdopt := item.age != outdatedFiles && !item.withheld && l.mayAdoptFrom(item.owner)
 		adopts := mayAdopt && item.version != 0 && item.owner != item.project()
 		if !item.matchesStored && !item.apply && !item.withheld {
@@ -493,8 +498,8 @@ func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error
 		switch {
 		case item.apply && needsWrite:
 			changes = append(changes, Change{Object: item.Object, Adopt: adopts})
-			// Only the project changes, and the stored content stays.
 		case adopts:
+			// Only the project changes, and the stored content stays.
 			c, err := l.adoptionChange(item.Object.Key(), item.project())
 			if err != nil {
 				return nil, nil, err

@@ -46,7 +46,8 @@ func Prune(
 			kept = append(kept, stillNeededWarning(c.Key, user))
 			continue
 		}
-		if c.Key == defaultNamespace { // it is reset to its initial settings instead
+		// The namespace "default" is not deleted. It is reset to its initial settings, and leaves the project.
+		if c.Key == defaultNamespace {
 			c.Object = resource.InitialNamespace()
 			c.Adopt = true
 		}
