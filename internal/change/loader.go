@@ -153,7 +153,8 @@ func nodeRecordKey(node string) resource.Key {
 	return resource.Key{Kind: state.Listed, Namespace: nodesNamespace, Name: node}
 }
 
-// plan decides what to apply (l.items) and delete (l.removals), and prepares the updated records (l.records).
+// plan decides what to apply (l.items) and delete (l.removals), and prepares the updated records (l.records). node is
+// the ID of the node whose files are being loaded.
 func (l *loader) plan(ctx context.Context, node string) error {
 	listed := l.files.Listed
 	nodeRecord, err := readJSON(l.db, nodeRecordKey(node), &l.oldSerials)
@@ -259,7 +260,8 @@ func (l *loader) readItems() error {
 		}
 		item.projectStatus = cmp.Or(l.projects[listed.project()], l.projects[""])
 
-		// Cached hashes save encoding a module again.
+		// Encoding a module is avoided with its cached hashes: the edition's digest, and a hash of the form that is
+		// stored.
 		if cached, ok := moduleHashes[listed.Object.Key()]; ok {
 			item.digest = cached.digest
 			item.matchesStored = maphash.Bytes(cached.seed, rec.Data) == cached.hash
@@ -277,6 +279,7 @@ func (l *loader) readItems() error {
 }
 
 // updateListing lets edit change the listing at key, drops its oldest editions, and adds the operation that stores it.
+// edit also gets the listing's name, which is the key of l.oldSerials and l.newSerials.
 func (l *loader) updateListing(key resource.Key, edit func(list *listing, name string) error) error {
 	var list listing
 	rec, err := readJSON(l.db, key, &list)
@@ -286,7 +289,7 @@ func (l *loader) updateListing(key resource.Key, edit func(list *listing, name s
 
 	latestBefore := list.latest()
 	keep := l.editionsToKeep
-	if parseListingName(key.Name).Kind == projectKind {
+	if parseListingName(key.Name).Kind == projectKind { // the listing of a whole project
 		keep = maxEditions
 	}
 
@@ -308,8 +311,8 @@ func (l *loader) addRecordOp(key resource.Key, old state.Record, value any) erro
 	return err
 }
 
-// decideAndRecord reports whether to apply a resource, by the four cases described at [loader]. It updates the listing,
-// and sets the node's serial in l.newSerials.
+// decideAndRecord reports whether to apply a resource, by the four cases described at [loader]. It updates list, which
+// is the resource's listing with the given name, and sets the node's serial in l.newSerials.
 func (l *loader) decideAndRecord(
 	ctx context.Context,
 	item resourceDecision,
@@ -326,7 +329,8 @@ func (l *loader) decideAndRecord(
 	}
 
 	oldSerial := l.oldSerials[name]
-	// editionIndex is negative if the listing does not have this content.
+	// editionIndex is negative if the listing does not have this content. The match is uncertain if the edition's
+	// secret digest cannot be decrypted.
 	editionIndex, isCertainMatch := l.findEdition(key, list, publicDigest, secretDigest)
 	rollbackBelow := oldSerial // going back to an edition with a lower serial is a rollback
 	if item.age == editedFiles {
@@ -342,10 +346,10 @@ func (l *loader) decideAndRecord(
 		return false, nil
 	}
 
-	// An edit or a rollback.
+	// An edit or a rollback. Mode LoadRecordOnly, which only records files that were applied earlier, has no rollbacks.
 	if editionIndex < 0 || (l.mode != RecordOnly && list.Editions[editionIndex].Serial < rollbackBelow) {
 		if !isCertainMatch {
-			editionIndex = -1 // replace nothing, because it may be another node's edition
+			editionIndex = -1 // append without replacing the match, which may be another node's edition
 		}
 
 		newEdition := edition{Digest: publicDigest}
@@ -377,11 +381,12 @@ func (l *loader) decideAndRecord(
 			restorable := isResource && !kind.Credential && !item.suspended
 			return l.mode == Reloaded && restorable, nil
 		}
-		item.lags = true
+		item.lags = true // marks the resource's project
 
 	case matched.Serial == oldSerial:
-		// The digest was encrypted with a key that is gone, so encrypt it again. This fails while the keys of a
-		// restored backup are missing. The reload that adds them tries again.
+		// This is the edition that the node loaded last, but its secret digest was encrypted with a key that is gone,
+		// so encrypt it again. That fails while the keys of a restored backup are missing. The reload that adds them
+		// tries again.
 		if sealed, err := l.sealDigest(ctx, key, secretDigest); err == nil {
 			matched.Secrets = sealed
 		}
@@ -389,9 +394,10 @@ func (l *loader) decideAndRecord(
 	return false, nil
 }
 
-// findEdition returns the index of the edition with the given digests, or -1. A restore can replace the key that
-// [edition.Secrets] was encrypted with. If no edition is known to match, it returns one that may match, with
-// isCertainMatch false: the one that the node loaded last, or else the latest.
+// findEdition returns the index of the edition with the given digests, or -1. After a restore, the key that
+// [edition.Secrets] was encrypted with may be gone, so that the secret digest cannot be compared. If no edition is
+// known to match, findEdition returns one that may match, with isCertainMatch false: the one that the node loaded last,
+// or else the latest. key is that of the listing.
 func (l *loader) findEdition(
 	key resource.Key,
 	list *listing,
@@ -409,7 +415,7 @@ func (l *loader) findEdition(
 		if l.writer.Sealer == nil {
 			break
 		}
-		switch plain, err := l.writer.Sealer.Open(key, secretsField, e.Secrets); {
+		switch plain, err := l.writer.Sealer.Open(key, secretsField, e.Secrets); { // Open decrypts
 		case err == nil && plain == secretDigest:
 			return i, true
 		case err != nil && (index < 0 || e.Serial == l.oldSerials[key.Name]):

@@ -9,9 +9,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// Prune returns the changes that remove those members of projects which their files do not list. Together with the
-// listed resources, they make the store match the files. A member stays if spare, which may be nil, reports true for
-// it. It also stays if a resource that the files do not control depends on it, and then kept has a warning about it.
+// Prune returns the changes that remove the members of the given projects that are not in listed, the resources of
+// their files. Together with the listed resources, these changes make the store match the files. A member stays if the
+// function spare, which may be nil, reports true for it. It also stays if a resource that the files do not control
+// depends on it. kept has a warning for each member that stays for that reason.
 func Prune(
 	db *state.DB, projects []string, listed map[resource.Key]bool, spare func(resource.Key) bool,
 ) (changes []Change, kept lint.Findings, err error) {
@@ -98,17 +99,18 @@ type pruner struct {
 	neededBy map[resource.Key]resource.Key    // for each member that stays, one resource that needs it
 }
 
-// findNeededMembers fills p.neededBy with the members that have to stay.
+// findNeededMembers fills p.neededBy with the members that have to stay. members are the deletions of all unlisted
+// ones.
 func (p *pruner) findNeededMembers(members []Change) error {
 	var staying []resource.Key // resources whose dependencies have to stay too
 	for key := range p.listed {
 		if namespace := (resource.Key{Kind: "namespace", Name: key.Namespace}); namespace != defaultNamespace {
-			// This key exists only to be printed in the warning.
+			// The user is a dummy key, which the warning prints as "a listed resource".
 			staying = p.keepIfUnlisted(staying, namespace, resource.Key{Kind: "a listed", Name: "resource"})
 		}
 	}
 
-	// Using a secret is not a reference, so those users have to be found separately.
+	// Using a secret does not count as a reference, so the resources that use an unlisted secret are found separately.
 	secretUsers, err := storedSecretUsers(p.db, p.unlisted)
 	if err != nil {
 		return err

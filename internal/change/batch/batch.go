@@ -67,7 +67,7 @@ func (l *operationList) UnmarshalJSON(data []byte) error {
 }
 
 // Decode reads the body of an apply request. It reports the errors of all operations at once. A resource without a
-// namespace gets the given one.
+// namespace gets the given one. Two operations must not have the same target.
 func Decode(data []byte, namespace string) ([]change.Change, error) {
 	var body struct {
 		Operations operationList `json:"operations"`
@@ -146,14 +146,14 @@ func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, er
 
 	kind, ok := resource.KindByName(op.Kind)
 	switch {
-	case !ok || kind.Name != op.Kind: // only the kind's own name is accepted
+	case !ok || kind.Name != op.Kind: // KindByName also finds other spellings
 		return c, resource.Invalid(
 			"kind", op.Kind, "is not a kind of resource%s",
 			resource.Hint(op.Kind, "the kinds are", resource.KindNames()),
 		)
 	case (op.Put == nil) == (op.Delete == nil):
 		return c, resource.Invalid("", "", "must have either put or delete")
-	case op.Increment != nil && (op.Put == nil || kind.Scope != resource.InCollection):
+	case op.Increment != nil && (op.Put == nil || kind.Scope != resource.InCollection): // only documents are in collections
 		return c, resource.Invalid("increment", "", "is only valid when putting a document")
 	case op.Put == nil && (op.Project != "" || op.Adopt):
 		return c, resource.Invalid("", "", "can have project and adopt only with put")
@@ -252,7 +252,7 @@ func AddOperationIndexes(err error, changes []change.Change) error {
 	located := make([]*resource.FieldError, len(fields))
 	for i, f := range fields {
 		nested := *f
-		// f.Of is the resource that the error is about. With a single change it may be unset, and the index is 0.
+		// f.Of is the resource that has the field. With a single change it may be unset, and opIndex is rightly 0.
 		if opIndex, ok := indexOf[f.Of]; ok || len(changes) == 1 {
 			nested.Field = fmt.Sprintf("operations[%d].put.%s", opIndex, f.Field)
 		}

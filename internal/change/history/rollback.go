@@ -63,8 +63,9 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 	})
 }
 
-// checkServiceSecret refuses to give a service its old URLs if its secret was set together with one of the undone
-// versions. After a move to another vendor, that would send the new credential to the old one.
+// checkServiceSecret adds a problem if a rollback would give a service its old URLs, although the secret that the old
+// version uses got its value in the same transaction as one of the undone versions. After a move to another vendor,
+// that would send the new vendor's credential to the old one. target is the version to restore.
 func (p *planner) checkServiceSecret(target, current state.Record, undone []resourceVersion) error {
 	before, err := target.Object()
 	if err != nil {
@@ -109,7 +110,8 @@ func versionsOf(r *state.Reader, key resource.Key) (versions []resourceVersion, 
 				continue
 			}
 
-			// This version has already been added if it was the previous one of a later change.
+			// A change's index is the version that it creates. That version is already listed if a later change has
+			// replaced it.
 			if len(versions) == 0 || versions[len(versions)-1].version != tx.Index {
 				versions = append(versions, resourceVersion{version: tx.Index, content: rev.After})
 			}
