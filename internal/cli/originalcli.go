@@ -19,15 +19,15 @@ var echoedDefaults = map[string]map[string]string{
 // createOutput returns the output of create: the input as the original CLI printed it, without secrets and source code.
 // A terminal gets the actual namespace instead of an empty one.
 func (in *input) createOutput(terminal bool) []byte {
-	printed := &input{kind: in.kind, values: maps.Clone(in.values)}
+	output := &input{kind: in.kind, values: maps.Clone(in.values)}
 	for _, f := range in.kind.Fields {
 		if f.Secret && in.stringValue(f.Name) != "" {
-			printed.values[f.Name] = display.JSONString(resource.Redacted)
+			output.values[f.Name] = display.JSONString(resource.Redacted)
 		}
 	}
 
 	if f := display.SourceField(in.kind); f != nil {
-		delete(printed.values, f.Name)
+		delete(output.values, f.Name)
 	}
 
 	fallbacks := map[string]string{}
@@ -38,7 +38,7 @@ func (in *input) createOutput(terminal bool) []byte {
 		}
 	}
 	maps.Copy(fallbacks, echoedDefaults[in.kind.Name])
-	return printed.objectWithFallbacks(fallbacks)
+	return output.objectWithFallbacks(fallbacks)
 }
 
 // extensionRules has, by kind, a field whose value follows from the extension of the file that another field is read

@@ -72,7 +72,7 @@ func (u *undoFlags) previewAndApply(
 
 // revertCommand returns the command that undoes all changes of one transaction.
 func (s *commands) revertCommand() *cobra.Command {
-	var u undoFlags
+	var flags undoFlags
 	var credentials string
 	cmd := &cobra.Command{
 		Use: "revert <index>", Short: "Undo a transaction", GroupID: session.GroupHistory,
@@ -90,7 +90,7 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 				return err
 			}
 			return s.WithClient(cmd, func(client *adminclient.Client) error {
-				return u.previewAndApply(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
+				return flags.previewAndApply(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
 					effects, err := client.Revert(cmd.Context(), index, credentials, dryRun)
 					// An older server skips credentials with a warning. That is acceptable only if the user wants to
 					// keep them.
@@ -111,13 +111,13 @@ dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 	_ = cmd.RegisterFlagCompletionFunc(
 		"credentials", cobra.FixedCompletions([]string{"restore", "keep"}, cobra.ShellCompDirectiveNoFileComp),
 	)
-	u.addTo(s, cmd)
+	flags.addTo(s, cmd)
 	return cmd
 }
 
 // rollbackCommand returns the command that restores an earlier version of one resource.
 func (s *commands) rollbackCommand() *cobra.Command {
-	var u undoFlags
+	var flags undoFlags
 	var version uint64 // 0 means the most recent different version
 	cmd := &cobra.Command{
 		Use: "rollback <kind> <name>", Short: "Restore an earlier version of a resource", GroupID: session.GroupHistory,
@@ -145,7 +145,7 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 			}
 
 			return s.WithClient(cmd, func(client *adminclient.Client) error {
-				return u.previewAndApply(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
+				return flags.previewAndApply(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
 					return client.Rollback(cmd.Context(), in.key(), version, dryRun)
 				})
 			})
@@ -154,6 +154,6 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 
 	cmd.Flags().Uint64Var(&version, "to", 0, "`version` to restore: an index shown by history")
 	_ = cmd.RegisterFlagCompletionFunc("to", s.completeIndexes)
-	u.addTo(s, cmd)
+	flags.addTo(s, cmd)
 	return cmd
 }

@@ -44,8 +44,8 @@ func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) 
 		return nil, resource.Errorf(resource.BadRequest, "credentials must be restore or keep, not %q", credentials)
 	}
 
-	u := &Undo{Reverts: index}
-	return u, db.View(func(r *state.Reader) error {
+	undo := &Undo{Reverts: index}
+	return undo, db.View(func(r *state.Reader) error {
 		tx, err := r.Transaction(index)
 		switch {
 		case err != nil:
@@ -71,7 +71,7 @@ func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) 
 			)
 		}
 
-		p := &planner{r: r, undo: u, afterIndex: index, credentials: credentials}
+		p := &planner{r: r, undo: undo, afterIndex: index, credentials: credentials}
 		for _, rev := range tx.Changes {
 			if err := p.planRevertOf(rev); err != nil {
 				return err
@@ -86,9 +86,9 @@ func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) 
 		}
 
 		// All that is left to revert are credentials, and those are to be kept.
-		if len(u.steps) == 0 && len(p.problems) == 0 && len(u.Warnings) > 0 {
+		if len(undo.steps) == 0 && len(p.problems) == 0 && len(undo.Warnings) > 0 {
 			return resource.Errorf(
-				resource.Conflict, "nothing to revert: %s", strings.Join(u.Warnings.Messages(), "; "),
+				resource.Conflict, "nothing to revert: %s", strings.Join(undo.Warnings.Messages(), "; "),
 			)
 		}
 		return p.err(fmt.Sprintf("transaction %d cannot be reverted", index))
@@ -170,8 +170,8 @@ func (p *planner) planRevertOf(rev state.Revision) error {
 	}
 
 	revivesCredential := isCredential(rev.Key) && rev.Before.Exists()
-	switch content := state.ContentOf(current.Data); {
-	case content == rev.Before:
+	switch currentContent := state.ContentOf(current.Data); {
+	case currentContent == rev.Before:
 		return nil // it is undone already
 	case revivesCredential && p.credentials == "":
 		p.undecided = append(p.undecided, rev.Key.String())
@@ -185,7 +185,7 @@ func (p *planner) planRevertOf(rev state.Revision) error {
 			rev.Key, "", "%s %s, because credentials are kept", rev.Key, outcome,
 		))
 		return nil
-	case content != rev.After:
+	case currentContent != rev.After:
 		p.addProblem(
 			"%s has changed again, %s",
 			rev.Key,
@@ -225,14 +225,14 @@ func (p *planner) addDanglingReferenceProblems() error {
 	for _, step := range p.undo.steps {
 		// The step deletes the resource, so nothing that stays may refer to it.
 		if step.target.Data == nil {
-			for user, err := range p.r.Referrers(step.target.Key) {
+			for referrer, err := range p.r.Referrers(step.target.Key) {
 				if err != nil {
 					return err
 				}
-				if _, touched := existsAfter[user]; !touched {
+				if _, touched := existsAfter[referrer]; !touched {
 					p.addProblem(
-						"%s needs %s, %s", user, step.target.Key,
-						p.describeLastChange(user, "revert that first, or delete the dependent resource"),
+						"%s needs %s, %s", referrer, step.target.Key,
+						p.describeLastChange(referrer, "revert that first, or delete the dependent resource"),
 					)
 				}
 			}

@@ -16,12 +16,12 @@ func (c *Client) Forward(errorLog *log.Logger) http.Handler {
 		Transport: c.http.Transport, FlushInterval: -1, ErrorLog: errorLog,
 		Rewrite: func(r *httputil.ProxyRequest) {
 			// The server's own base path takes the place of /dgate.
-			path := c.address.base.EscapedPath() + strings.TrimPrefix(r.In.URL.EscapedPath(), defaultPath)
+			escapedPath := c.address.base.EscapedPath() + strings.TrimPrefix(r.In.URL.EscapedPath(), defaultPath)
 			r.Out.URL = &url.URL{Scheme: c.address.base.Scheme, Host: c.address.base.Host, RawQuery: r.In.URL.RawQuery}
 
-			if plain, err := url.PathUnescape(path); err == nil {
+			if plain, err := url.PathUnescape(escapedPath); err == nil {
 				r.Out.URL.Path = plain
-				r.Out.URL.RawPath = path
+				r.Out.URL.RawPath = escapedPath
 			}
 			r.Out.Host = r.Out.URL.Host
 

@@ -24,8 +24,8 @@ func SimplifyForTable(kind *resource.Kind, data json.RawMessage) (json.RawMessag
 		route := resource.Route{Split: row["split"]}
 		if kind.Name == "route" && route.Split != nil {
 			var percentages []string
-			for _, target := range route.Shares() {
-				percentages = append(percentages, fmt.Sprintf("%s %.4g%%", target.Service, target.Percent))
+			for _, share := range route.Shares() {
+				percentages = append(percentages, fmt.Sprintf("%s %.4g%%", share.Service, share.Percent))
 			}
 			row["service"] = JSONString(strings.Join(percentages, ", "))
 			delete(row, "split")
