@@ -41,7 +41,7 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 			s.Stderr, "%s already exists: create replaces all its fields, and set only those that you give\n",
 			display.SafeLine(in.key().String()),
 		)
-		if err := s.Confirm(false); err != nil { // false: --yes was not given
+		if err := s.Confirm(s.yes); err != nil {
 			return err
 		}
 	}

@@ -33,7 +33,8 @@ func (u *undoFlags) previewAndApply(
 	cmd *cobra.Command,
 	undo func(dryRun bool) (*adminclient.Effects, error),
 ) error {
-	effects, err := undo(true) // a dry run
+	const dryRun = true
+	effects, err := undo(dryRun)
 	if err != nil {
 		return err
 	}
@@ -59,7 +60,7 @@ func (u *undoFlags) previewAndApply(
 		return err
 	}
 
-	if effects, err = undo(false); err != nil { // no dry run this time
+	if effects, err = undo(!dryRun); err != nil {
 		return err
 	}
 	s.Warn(effects.Warnings...)

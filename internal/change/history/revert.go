@@ -127,7 +127,9 @@ func (u *Undo) Changes(w *change.Writer) ([]change.Change, error) {
 			if c, err = w.RestoreChange(step.target, step.cond); err != nil {
 				return nil, err
 			}
-			if u.Reverts == 0 && step.cond.Version != 0 { // a rollback leaves a resource in its present project
+			// Unlike a revert, a rollback leaves an existing resource in its present project.
+			isRollback := u.Reverts == 0
+			if isRollback && step.cond.Version != 0 {
 				c.Object = resource.InProject(c.Object, "")
 				c.Adopt = false
 			}

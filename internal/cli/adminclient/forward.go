@@ -13,7 +13,9 @@ import (
 // itself ensure that requests come from its own page.
 func (c *Client) Forward(errorLog *log.Logger) http.Handler {
 	return &httputil.ReverseProxy{
-		Transport: c.http.Transport, FlushInterval: -1, ErrorLog: errorLog,
+		Transport:     c.http.Transport,
+		FlushInterval: -1, // flush after each write
+		ErrorLog:      errorLog,
 		Rewrite: func(r *httputil.ProxyRequest) {
 			// The server's own base path takes the place of /dgate.
 			escapedPath := c.address.base.EscapedPath() + strings.TrimPrefix(r.In.URL.EscapedPath(), defaultPath)
