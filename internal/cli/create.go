@@ -46,7 +46,7 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 		}
 	}
 
-	// The write is unconditional, and a document keeps no earlier expiry time.
+	// The write is unconditional. The stored fields are nil, so a document does not keep its earlier expiry time.
 	written, err := in.put(ctx, client, in.body(), nil, adminclient.Condition{})
 	if err != nil {
 		return in.withFileHint(err)

@@ -30,6 +30,7 @@ func (in *input) createOutput(terminal bool) []byte {
 		delete(output.values, f.Name)
 	}
 
+	// fallbacks has JSON values for the fields that were not given.
 	fallbacks := map[string]string{}
 	if in.kind.Scope != resource.Global {
 		fallbacks["namespace"] = `""`

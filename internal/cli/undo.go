@@ -46,7 +46,7 @@ func (u *undoFlags) previewAndApply(
 		for _, e := range effects.Each {
 			plan.ShowChange(s.Session, e.Action, e.Kind, e.Key, e.Fields)
 		}
-		// Drops are values that modules keep in dgate/storage, and that the undo would delete.
+		// The undo would delete these values, which modules keep in dgate/storage.
 		for _, values := range effects.Drops {
 			fmt.Fprintln(s.Stderr, "drops from dgate/storage:", display.SafeLine(values))
 		}

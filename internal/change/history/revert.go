@@ -268,7 +268,7 @@ func (p *planner) addDanglingReferenceProblems() error {
 func (p *planner) describeLastChange(key resource.Key, hint string) string {
 	if p.lastChange == nil {
 		p.lastChange = map[resource.Key]*state.Transaction{}
-		for tx, err := range p.r.History(0) { // newest first, so the first transaction of each resource wins
+		for tx, err := range p.r.History(0) { // 0: all transactions; newest first, so the first one of each resource wins
 			if err != nil || tx.Index <= p.afterIndex {
 				break
 			}
