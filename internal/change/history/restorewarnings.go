@@ -40,13 +40,13 @@ func RestoreWarnings(db *state.DB, backup io.Reader, keepInstances bool) (warnin
 	var revivals []revival
 	instanceLists := map[resource.Key][]byte{}
 	suspendedInBackup := map[resource.Key]bool{} // has all consumers of the backup
-	empty := true
+	hasOnlyNamespaces := true
 	countsUsage := false // whether a step in the backup can add to the usage report
 
 	// wanted selects the kinds to read. It is asked about every kind in the backup, and so also sets empty.
 	wanted := func(kind string) bool {
 		_, isResource := resource.KindByName(kind)
-		empty = empty && (!isResource || kind == "namespace") // every cluster starts with a namespace
+		hasOnlyNamespaces = hasOnlyNamespaces && (!isResource || kind == "namespace") // every cluster starts with a namespace
 		return isCredential(resource.Key{Kind: kind}) ||
 			slices.Contains([]string{"namespace", "service", "route", "consumer", state.Instances}, kind)
 	}
@@ -73,7 +73,7 @@ func RestoreWarnings(db *state.DB, backup io.Reader, keepInstances bool) (warnin
 		return nil, &resource.Error{Code: resource.ValidationFailed, Message: err.Error(), Err: err}
 	}
 
-	if empty {
+	if hasOnlyNamespaces {
 		warnings.Add(
 			lint.EmptyBackup,
 			"",
@@ -174,20 +174,20 @@ func revocationReason(db *state.DB, rec state.Record) (string, error) {
 		return "", err
 	}
 
-	old, isKeyOrToken := grantOf(backupObj)
+	inBackup, isKeyOrToken := grantOf(backupObj)
 	current, _ := grantOf(storedObj)
 	switch {
-	case !old.expires.IsZero() && old.expires.Before(time.Now()):
+	case !inBackup.expires.IsZero() && inBackup.expires.Before(time.Now()):
 		return "", nil // it has expired, so restoring it allows nothing
 	case storedObj == nil:
 		return "deleted", nil
 		// A key or token is compared by its hash, and a secret by the ciphertext of its only secret field.
-	case old.hash != current.hash,
+	case inBackup.hash != current.hash,
 		!isKeyOrToken && *resource.SecretFields(backupObj)[0].Value != *resource.SecretFields(storedObj)[0].Value:
 		return "replaced", nil
-	case !current.expires.IsZero() && (old.expires.IsZero() || current.expires.Before(old.expires)):
+	case !current.expires.IsZero() && (inBackup.expires.IsZero() || current.expires.Before(inBackup.expires)):
 		return "given an earlier expiry", nil
-	case old.rights != current.rights:
+	case inBackup.rights != current.rights:
 		return "given other rights", nil
 	}
 	return "", nil

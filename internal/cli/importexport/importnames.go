@@ -36,22 +36,22 @@ func (n projectNames) renameClashing(services []*resource.Service, routes []*res
 		taken[route.Key()] = true
 	}
 
-	renamed := map[string]string{}
+	newServiceNames := map[string]string{}
 	for _, service := range services {
 		taken[service.Key()] = true
 	}
 	for _, service := range services {
-		name := service.Name
+		importedName := service.Name
 		stored := n.target.Stored(service.Key())
 		// Users create a service named after the API's title so that the import takes it over. So a service that
 		// belongs to no project and to no other import is no clash.
 		unowned := stored != nil && stored.Metadata().Project == "" && !n.target.IsFromOtherImport(service.Key())
-		service.Name = n.claimName(service.Key(), previousService[name], unowned || n.adopt, taken)
-		renamed[name] = service.Name
+		service.Name = n.claimName(service.Key(), previousService[importedName], unowned || n.adopt, taken)
+		newServiceNames[importedName] = service.Name
 	}
 
 	for _, route := range routes {
-		if name, ok := renamed[route.Service]; ok {
+		if name, ok := newServiceNames[route.Service]; ok {
 			route.Service = name
 		}
 

@@ -118,8 +118,8 @@ func formatExplanation(answer explain.Answer) string {
 		return text
 	}
 	return text + "\nnear matches:\n" + display.AlignColumns(func(w *tabwriter.Writer) {
-		for _, o := range answer.Others {
-			fmt.Fprintf(w, "  %s %s\t%s\n", o.Kind, display.SafeLine(o.Namespace+"/"+o.Name), display.SafeLine(o.Why))
+		for _, nearMatch := range answer.Others {
+			fmt.Fprintf(w, "  %s %s\t%s\n", nearMatch.Kind, display.SafeLine(nearMatch.Namespace+"/"+nearMatch.Name), display.SafeLine(nearMatch.Why))
 		}
 	})
 }
