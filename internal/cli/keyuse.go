@@ -47,13 +47,15 @@ func (s *commands) printKeyTable(kind *resource.Kind, data json.RawMessage, uses
 		return err
 	}
 
-	lastUse := map[[2]string]string{} // by namespace and name
+	type keyID struct{ namespace, name string }
+	lastUse := map[keyID]string{}
 	for _, k := range uses.Keys {
-		lastUse[[2]string{k.Namespace, k.Name}] = display.LastUse(k, uses.Missing)
+		lastUse[keyID{namespace: k.Namespace, name: k.Name}] = display.LastUse(k, uses.Missing)
 	}
 	for _, row := range rows {
-		key := [2]string{display.Cell(nil, row["namespace"]), display.Cell(nil, row["name"])}
-		row[column] = display.JSONString(lastUse[key])
+		// Without a field (nil), Cell just converts the JSON string to text.
+		id := keyID{namespace: display.Cell(nil, row["namespace"]), name: display.Cell(nil, row["name"])}
+		row[column] = display.JSONString(lastUse[id])
 		delete(row, "hash")
 	}
 	if data, err = resource.MarshalUnescaped(rows); err != nil {

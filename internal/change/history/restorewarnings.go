@@ -181,9 +181,10 @@ func revocationReason(db *state.DB, rec state.Record) (string, error) {
 		return "", nil // it has expired, so restoring it allows nothing
 	case storedObj == nil:
 		return "deleted", nil
-		// A key or token is compared by its hash, and a secret by the ciphertext of its only secret field.
-	case inBackup.hash != current.hash,
-		!isKeyOrToken && *resource.SecretFields(backupObj)[0].Value != *resource.SecretFields(storedObj)[0].Value:
+	case inBackup.hash != current.hash: // a key or token is compared by its hash
+		return "replaced", nil
+	case !isKeyOrToken && *resource.SecretFields(backupObj)[0].Value != *resource.SecretFields(storedObj)[0].Value:
+		// A secret is compared by the ciphertext of its only secret field.
 		return "replaced", nil
 	case !current.expires.IsZero() && (inBackup.expires.IsZero() || current.expires.Before(inBackup.expires)):
 		return "given an earlier expiry", nil

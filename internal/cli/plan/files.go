@@ -69,7 +69,8 @@ func (in *Input) WithPlan(
 	case s.Flags.Namespace == session.AllNamespaces:
 		return session.ErrAllNamespaces
 	}
-	if err := s.CheckOutputFormat(nil); err != nil { // nil: there is no source code to print
+	// These commands print no single resource, so there is no kind.
+	if err := s.CheckOutputFormat(nil); err != nil {
 		return err
 	}
 	if err := s.LoadEnv(cmd, in.envfiles); err != nil {
@@ -95,7 +96,8 @@ func (in *Input) WithPlan(
 		files, err = rereadWithoutSecrets(s, cmd, reader, names, err)
 	}
 	status.Clear()
-	s.Warn(manifest.UnreadFileWarnings(names)...) // files that a directory or pattern seems to include, but does not
+	// Warn about files that a directory or pattern seems to include, but does not.
+	s.Warn(manifest.UnreadFileWarnings(names)...)
 	if err != nil {
 		// Local secrets must not reach a server by accident, so .env is only suggested.
 		_, statErr := os.Stat(".env")

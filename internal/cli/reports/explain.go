@@ -29,9 +29,7 @@ No request is sent and no script runs. Conditions are evaluated against the
 original request, without changes made by earlier steps.`,
 		Example:           "  " + s.Name + " explain GET shop.example.com/cart/7 -H 'Accept: text/html'",
 		ValidArgsFunction: cobra.NoFileCompletions,
-		Args: session.ArgCount(
-			2, 2, "explain takes a method and a URL, as in explain GET http://localhost/hello",
-		),
+		Args:              session.ArgCount(2, 2, "explain takes a method and a URL, as in explain GET http://localhost/hello"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request.Method = args[0]
 			request.URL = args[1]
@@ -150,8 +148,14 @@ func describeStep(s explain.Step) string {
 		}
 		return text
 	}
-	state := map[string]string{
-		explain.Runs: "runs", explain.Skipped: "skipped", explain.Depends: "depends " + s.Why,
-	}[s.State]
-	return text + ", " + cmp.Or(state, s.State) + ": when " + s.When
+	stateText := s.State // an unknown state is shown as it is
+	switch s.State {
+	case explain.Runs:
+		stateText = "runs"
+	case explain.Skipped:
+		stateText = "skipped"
+	case explain.Depends:
+		stateText = "depends " + s.Why
+	}
+	return text + ", " + stateText + ": when " + s.When
 }
