@@ -21,18 +21,18 @@ import (
 // fieldJSON turns a command-line value into the JSON of its field. readFile reads the file of a key@=file pair.
 func fieldJSON(field *resource.Field, p pair, readFile func(string) ([]byte, error)) (json.RawMessage, error) {
 	switch p.op {
-	case asJSON:
+	case asJSON: // key:=json
 		if !json.Valid([]byte(p.value)) {
 			return nil, invalidJSONError(p, []byte(p.value))
 		}
 		return fromJSON(field, p)
-	case asFile:
+	case asFile: // key@=file
 		content, err := readFile(p.value)
 		if err != nil {
 			return nil, fmt.Errorf("error reading file: %w", err)
 		}
 		return fromFile(field, p, content)
-	default:
+	default: // key=text
 		if !utf8.ValidString(p.value) {
 			return nil, fmt.Errorf("input error: %s is not valid UTF-8; encode binary data as base64", p.key)
 		}
@@ -70,8 +70,8 @@ func invalidJSONError(p pair, data []byte) error {
 		place = " in " + p.value
 	}
 
-	// Offset counts the offending byte too. ExplainJSONError looks at the text from there on to explain common
-	// mistakes.
+	// Offset includes the offending byte, so rest begins with that byte. ExplainJSONError looks at rest to explain
+	// common mistakes.
 	if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok && syntaxErr.Offset > 0 {
 		before := data[:syntaxErr.Offset-1]
 		rest := data[syntaxErr.Offset-1:]
@@ -126,7 +126,8 @@ func fromText(field *resource.Field, p pair, text string) (json.RawMessage, erro
 
 		d, err := duration.Parse(text)
 		if err == nil && d > 0 && d < time.Millisecond {
-			// The server would take such a small number of nanoseconds for a value whose unit was forgotten.
+			// Send it as a string with a unit, because the server would take so few nanoseconds for a value whose unit
+			// was forgotten.
 			return display.JSONString(d.String()), nil
 		}
 		return jsonOrInputError(int64(d), p, err)

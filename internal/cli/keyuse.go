@@ -14,7 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// printStored prints the result of get or list. For API keys on a terminal, it adds when each was last used: as a
+// printStored prints data, the result of get or list. For API keys on a terminal, it adds when each was last used: as a
 // column of a table, or as a note for a single key.
 func (s *commands) printStored(ctx context.Context, client *adminclient.Client, in *input, data json.RawMessage) error {
 	asTable := s.Flags.Output == session.FormatTable
@@ -30,7 +30,7 @@ func (s *commands) printStored(ctx context.Context, client *adminclient.Client, 
 		return s.Print(in.kind, data)
 	}
 
-	// Missing lists the nodes whose data the report lacks.
+	// uses.Missing lists the nodes whose data the report lacks.
 	s.WarnOfMissingNodes(uses.Missing)
 	if asTable {
 		return s.printKeyTable(in.kind, data, uses)
@@ -62,6 +62,7 @@ func (s *commands) printKeyTable(kind *resource.Kind, data json.RawMessage, uses
 		return err
 	}
 
+	// Print takes the columns from the fields of the kind, so give it a copy with one more.
 	withLastUse := *kind
 	withLastUse.Fields = slices.Concat(kind.Fields, []resource.Field{{Name: column}})
 	return s.Print(&withLastUse, data)

@@ -28,10 +28,13 @@ func joinFirstNames(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// RestoreWarnings compares a backup with the store. It returns a warning for each key, token and secret that a restore
-// would bring back after it was deleted, replaced or restricted, and one for a backup that is empty or lacks usage. It
-// also names the consumers whose suspension would end, and the lists of instances that would change; keepInstances is
-// [state.Command.KeepInstances].
+// RestoreWarnings compares a backup with the store, and warns about what a restore would do:
+//
+//   - bring back a key, token or secret that has been deleted, replaced or restricted since
+//   - delete everything, because the backup is empty
+//   - lose the usage counts, because the backup has none
+//   - end the suspension of a consumer
+//   - change the lists of instances of services. keepInstances says whether the restore would keep the current lists.
 func RestoreWarnings(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.Findings, err error) {
 	type revival struct {
 		key    resource.Key
@@ -39,11 +42,12 @@ func RestoreWarnings(db *state.DB, backup io.Reader, keepInstances bool) (warnin
 	}
 	var revivals []revival
 	instanceLists := map[resource.Key][]byte{}
-	suspendedInBackup := map[resource.Key]bool{} // has all consumers of the backup
+	suspendedInBackup := map[resource.Key]bool{} // also has the consumers that are not suspended
 	hasOnlyNamespaces := true
 	countsUsage := false // whether a step in the backup can add to the usage report
 
-	// wanted selects the kinds to read. It is asked about every kind in the backup, and so also sets empty.
+	// wanted selects the kinds to read. The scan asks it about every kind in the backup, so it also sets
+	// hasOnlyNamespaces.
 	wanted := func(kind string) bool {
 		_, isResource := resource.KindByName(kind)
 		hasOnlyNamespaces = hasOnlyNamespaces && (!isResource || kind == "namespace") // every cluster starts with a namespace
@@ -93,7 +97,7 @@ func RestoreWarnings(db *state.DB, backup io.Reader, keepInstances bool) (warnin
 			warnings = append(warnings, lint.RevivedCredential.At(
 				r.key, "", "the restore revives %s, which was %s after the backup", r.key, r.reason,
 			))
-		case r.key.Kind != "secret": // its ciphertext always differs in another cluster
+		case r.key.Kind != "secret": // a secret always looks replaced in another cluster
 			foreignCredentials = append(foreignCredentials, r.key.String())
 		}
 	}

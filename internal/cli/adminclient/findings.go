@@ -33,10 +33,10 @@ func (c *Client) CheckUnattended(ctx context.Context) error {
 	return err
 }
 
-// negotiateStrictQuery returns the query for a write, with the parameters that make the server reject a change with
-// warnings, if the options ask for that. It then first sends a request to check that the server has strict mode: an
-// older one would ignore the parameters and store the change. A dry run does not get them, so that it still returns its
-// plan and warnings.
+// negotiateStrictQuery returns the query for a write. In strict mode, it adds the parameters that make the server
+// reject a change with warnings. Before that, it sends a request to check that the server has strict mode, because an
+// older one would ignore the parameters and store the change. A dry run does not get the parameters, so that it still
+// returns its plan and warnings.
 func (c *Client) negotiateStrictQuery(ctx context.Context, query url.Values) (url.Values, error) {
 	options := c.options.Findings
 	if options.Strictness == lint.Lenient {
@@ -54,8 +54,8 @@ func (c *Client) negotiateStrictQuery(ctx context.Context, query url.Values) (ur
 		return query, nil
 	}
 
-	// A server that lists "all" in this header tells warnings apart by their rules. For one before 0.5.0, strict=true
-	// already covers all warnings, and it may reject the parameter ignore.
+	// A server that lists "all" in this header can tell warnings apart by their rules. On a server before 0.5.0,
+	// strict=true already covers all warnings, and the "ignore" parameter may be rejected.
 	if slices.Contains(response.Header.Values("X-DGate-Strict"), "all") {
 		strictParams["ignore"] = options.Ignore
 		if options.Strictness == lint.StrictAll {

@@ -18,17 +18,18 @@ type projectNames struct {
 }
 
 // renameClashing renames the imported services and routes whose names are used by another API, and points the routes to
-// the renamed services.
+// the renamed services. It edits them in place.
 func (n projectNames) renameClashing(services []*resource.Service, routes []*resource.Route) {
-	// A route's claim identifies the requests that it matches, whatever its name.
+	// A claim, such as "GET /pets", identifies requests that a route matches. The first one recognizes a stored route
+	// whatever its name.
 	storedByClaim := map[string]*resource.Route{}
-	taken := map[resource.Key]bool{}
+	taken := map[resource.Key]bool{} // the names that this import uses
 	claimOf := func(r *resource.Route) string { return r.Claims()[0].Token }
 	for _, stored := range reimport.OfType[*resource.Route](n.target.stored) {
 		storedByClaim[claimOf(stored)] = stored
 	}
 
-	previousService := map[string]string{} // by imported service, the stored one that now serves its requests
+	previousService := map[string]string{} // by imported name, the stored service that now has its routes
 	for _, route := range routes {
 		if old := storedByClaim[claimOf(route)]; old != nil {
 			previousService[route.Service] = old.Service
@@ -36,7 +37,7 @@ func (n projectNames) renameClashing(services []*resource.Service, routes []*res
 		taken[route.Key()] = true
 	}
 
-	newServiceNames := map[string]string{}
+	newServiceNames := map[string]string{} // by imported name
 	for _, service := range services {
 		taken[service.Key()] = true
 	}
@@ -67,8 +68,12 @@ func (n projectNames) renameClashing(services []*resource.Service, routes []*res
 	}
 }
 
-// claimName returns the name for an imported resource, and marks it as taken. That is its plain name, the name with the
-// project's as a prefix, or previousName, the name of the stored resource that now serves its requests ("" if none).
+// claimName returns the name for an imported resource, and marks it as taken. The name is one of these:
+//
+//   - the plain name, key.Name
+//   - the plain name with the project's name as a prefix
+//   - previousName, the name of the stored resource that now serves the same requests ("" if there is none)
+//
 // mayTakeOver is true if the stored resource with the plain name is a version of this one, whoever owns it.
 func (n projectNames) claimName(
 	key resource.Key,

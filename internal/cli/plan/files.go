@@ -78,7 +78,7 @@ func (in *Input) WithPlan(
 	}
 
 	status := s.StatusLine()
-	if !slices.Contains(names, manifest.Stdin) { // standard input could be the terminal
+	if !slices.Contains(names, manifest.Stdin) { // the user may be typing standard input on the same terminal
 		status.Set("reading files")
 	}
 	getenv := func(name string) (string, bool) {
@@ -90,8 +90,8 @@ func (in *Input) WithPlan(
 	}
 
 	files, err := reader.Read(names)
-	// Secret values may be all that is missing, and a read-only token does not need them. Standard input cannot be read
-	// again.
+	// The read may have failed only for lack of secret values, which a caller with a read-only token does not need.
+	// Standard input cannot be read again.
 	if err != nil && !slices.Contains(names, manifest.Stdin) {
 		files, err = rereadWithoutSecrets(s, cmd, reader, names, err)
 	}
@@ -112,7 +112,6 @@ func (in *Input) WithPlan(
 	if len(files.Unmatched) > 0 { // --prune would take this for files that list nothing
 		return fmt.Errorf("no file matches %s", strings.Join(files.Unmatched, ", "))
 	}
-	// Passed are the files in directories that were passed over.
 	for _, name := range files.Passed {
 		fmt.Fprintf(s.Stderr, "skipped: %s lists no resources\n", name)
 	}
@@ -130,7 +129,7 @@ func (in *Input) WithPlan(
 	}
 	defer client.Close()
 	client = client.WithSource(adminclient.FromFile)
-	// For deploy, this fails if the server is too old.
+	// The deploy command runs unattended, and needs a server that supports that. Other commands pass this check.
 	if err := client.CheckUnattended(cmd.Context()); err != nil {
 		return err
 	}
@@ -153,7 +152,8 @@ func (in *Input) WithPlan(
 	return use(client, p)
 }
 
-// Plan has the server plan the changes that make it match the files, and prints the warnings.
+// Plan has the server plan the changes that make its resources match the files, and prints the warnings. The operations
+// are in this order: required namespaces, the resources of the files, and deletions.
 func (in *Input) Plan(
 	ctx context.Context, s *session.Session, client *adminclient.Client, files manifest.Files,
 ) (*Plan, error) {
@@ -188,7 +188,8 @@ func (in *Input) Plan(
 	}
 
 	addPlaceInFile := files.Resources.Places().WithPlace
-	for _, r := range files.Resources { // the server gets only the hashes of keys and tokens
+	// This check runs on the client, because the server gets only the hashes of keys and tokens.
+	for _, r := range files.Resources {
 		s.WarnAt(lint.GuessableFindings(r.Object), addPlaceInFile)
 	}
 	s.WarnAt(files.Warnings, addPlaceInFile)

@@ -78,7 +78,7 @@ func formatExplanation(answer explain.Answer) string {
 		if answer.Domain != nil {
 			row("domain", answer.Domain.Name, strings.Join(answer.Domain.Patterns, ", "))
 		}
-		row("namespace", cmp.Or(answer.Namespace, "none"), answer.Because)
+		row("namespace", cmp.Or(answer.Namespace, "none"), answer.Because) // why that namespace was selected
 		if answer.Route != nil {
 			matched := strings.Join(answer.Route.Methods, ",") + " " + answer.Route.Host + answer.Route.Path
 			if answer.Route.When != "" {
@@ -134,7 +134,7 @@ func stepName(s explain.Step) string {
 
 // describeStep says which resource lists a step, and whether the step runs.
 func describeStep(s explain.Step) string {
-	text := "of " + s.Of
+	text := "of " + s.Of // such as "of route default/shop"
 	if len(s.Hooks) > 0 {
 		text += ", " + strings.Join(s.Hooks, ", ")
 	}
