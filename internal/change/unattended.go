@@ -43,16 +43,16 @@ func MarkOldFindings(db *state.DB, changes []Change, findings lint.Findings, pla
 
 	// The stored resources may no longer be valid, but a plan has warnings even if it fails.
 	live, _ := plan(stored)
-	counts := map[lint.Finding]int{}
+	liveCounts := map[lint.Finding]int{}
 	for _, f := range live.Warnings {
-		counts[withoutPositions(f)]++
+		liveCounts[withoutPositions(f)]++
 	}
 
 	for i, f := range findings {
 		// If the exposure check has given up both times, the change may still have added a problem.
 		f = withoutPositions(f)
-		if counts[f] > 0 && f.Rule != lint.ExposureUnchecked {
-			counts[f]--
+		if liveCounts[f] > 0 && f.Rule != lint.ExposureUnchecked {
+			liveCounts[f]--
 			findings[i].Old = true
 		}
 	}

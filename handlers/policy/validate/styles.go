@@ -39,12 +39,12 @@ var delimiters = map[string]string{"spaceDelimited": " ", "pipeDelimited": "|", 
 // provisionStyles validates the option styles, fills in its defaults, and gives each style to the schemas that declare
 // its field. It reports all errors together.
 func (v *Validate) provisionStyles() error {
-	parts := map[string][]*partSchema{
+	schemasByPart := map[string][]*partSchema{
 		"path": {v.path}, "headers": {v.headers}, "cookies": {v.cookies}, "query": {v.query},
 	}
 	for media, s := range v.content {
 		if !isJSON(media) {
-			parts["body"] = append(parts["body"], s)
+			schemasByPart["body"] = append(schemasByPart["body"], s)
 		}
 	}
 
@@ -89,7 +89,7 @@ func (v *Validate) provisionStyles() error {
 
 		style.Explode = cmp.Or(style.Explode, new(style.Style == "form"))
 		isDeclared := false
-		for _, s := range parts[part] {
+		for _, s := range schemasByPart[part] {
 			isDeclared = (s != nil && s.setStyle(name, style)) || isDeclared
 		}
 		if !isDeclared {

@@ -224,9 +224,9 @@ func (s *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
 	for _, data := range raw.Keys {
 		var key jose.JSONWebKey
 		if json.Unmarshal(data, &key) == nil { // skip unsupported key types
-			var extra struct{ Issuer string }
-			_ = json.Unmarshal(data, &extra) // a nonstandard member may have any type
-			keys = append(keys, publishedKey{JSONWebKey: key, issuer: extra.Issuer})
+			var entraMembers struct{ Issuer string }
+			_ = json.Unmarshal(data, &entraMembers) // a nonstandard member may have any type
+			keys = append(keys, publishedKey{JSONWebKey: key, issuer: entraMembers.Issuer})
 		}
 	}
 
@@ -237,7 +237,7 @@ func (s *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
 }
 
 // getJSON reads a JSON document. Its errors reach logs and modules, so their URLs are redacted.
-func (s *Remote) getJSON(ctx context.Context, address string, to any) error {
+func (s *Remote) getJSON(ctx context.Context, address string, dst any) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return redactError(err)
@@ -260,7 +260,7 @@ func (s *Remote) getJSON(ctx context.Context, address string, to any) error {
 		return err
 	}
 	if data, err = text.Decode(data); err == nil {
-		err = json.Unmarshal(data, to)
+		err = json.Unmarshal(data, dst)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", redactURL(address), err)
