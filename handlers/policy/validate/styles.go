@@ -74,14 +74,11 @@ func (v *Validate) provisionStyles() error {
 
 		style.Style = cmp.Or(style.Style, allowedStyles[0]) // the first is the default
 		if !slices.Contains(allowedStyles, style.Style) {
+			hint := resource.Hint(style.Style, "the styles are", allowedStyles)
 			errs = append(
 				errs,
 				errors.New(
-					option+".style is not a style of the "+part+resource.Hint(
-						style.Style,
-						"the styles are",
-						allowedStyles,
-					),
+					option+".style is not a style of the "+part+hint,
 				),
 			)
 			continue
@@ -90,7 +87,9 @@ func (v *Validate) provisionStyles() error {
 		style.Explode = cmp.Or(style.Explode, new(style.Style == "form"))
 		isDeclared := false
 		for _, s := range schemasByPart[part] {
-			isDeclared = (s != nil && s.setStyle(name, style)) || isDeclared
+			if s != nil && s.setStyle(name, style) {
+				isDeclared = true
+			}
 		}
 		if !isDeclared {
 			errs = append(

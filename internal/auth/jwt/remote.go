@@ -105,7 +105,8 @@ func (s *Remote) find(ctx context.Context, id, algorithm string, accept func(key
 	}
 	defer s.fetching.Unlock()
 
-	s.refreshIfDue(ctx, found != nil)
+	hasKey := found != nil
+	s.refreshIfDue(ctx, hasKey)
 
 	s.mu.Lock()
 	renewed := !s.fetchedAt.Equal(fetchedAt)
