@@ -49,7 +49,8 @@ func MarkOldFindings(db *state.DB, changes []Change, findings lint.Findings, pla
 	}
 
 	for i, f := range findings {
-		// If the exposure check has given up both times, the change may still have added a problem.
+		// ExposureUnchecked means that the check of exposure gave up. Even if it also did so before, the change may
+		// have added a problem, so that finding is never old.
 		f = withoutPositions(f)
 		if liveCounts[f] > 0 && f.Rule != lint.ExposureUnchecked {
 			liveCounts[f]--

@@ -37,11 +37,13 @@ var stylesByPart = map[string][]string{
 var delimiters = map[string]string{"spaceDelimited": " ", "pipeDelimited": "|", "tabDelimited": "\t"}
 
 // provisionStyles validates the option styles, fills in its defaults, and gives each style to the schemas that declare
-// its field. It reports all errors together.
+// its field. The keys of the option name a part of the request and a field, as in "query.ids". It reports all errors
+// together.
 func (v *Validate) provisionStyles() error {
 	schemasByPart := map[string][]*partSchema{
 		"path": {v.path}, "headers": {v.headers}, "cookies": {v.cookies}, "query": {v.query},
 	}
+	// Of the bodies, only forms have styles.
 	for media, s := range v.content {
 		if !isJSON(media) {
 			schemasByPart["body"] = append(schemasByPart["body"], s)
@@ -122,8 +124,9 @@ func (st serialization) spreadsMembers(part string) bool {
 	return hasFormFields && !underOneName && *st.Explode
 }
 
-// stripStylePrefix removes the prefix of the styles label and matrix from text, and returns the delimiter of its items.
-// problem is not empty if the prefix is missing.
+// stripStylePrefix removes from text the prefix that the styles label (".a") and matrix (";name=a") require. It also
+// returns the delimiter between the items in the rest, or "" if the rest must not be split. problem is not empty if the
+// prefix is missing.
 func (st serialization) stripStylePrefix(part, name, text string, isObject bool) (rest, delimiter, problem string) {
 	prefix := ""
 	delimiter = cmp.Or(delimiters[st.Style], ",")

@@ -82,8 +82,9 @@ func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return res, err
 }
 
-// find implements [Keys]. It fetches the keys if none matches or they are older than keysTTL. Old keys are used until a
-// refresh succeeds.
+// find implements [Keys]. It returns the key for a token with the given key ID and algorithm, or nil if there is none;
+// see findCached for accept. It fetches the key set if no cached key matches, or if the set is older than keysTTL. Old
+// keys are used until a refresh succeeds.
 func (s *Remote) find(ctx context.Context, id, algorithm string, accept func(key any) bool) (any, error) {
 	found, fetchedAt := s.findCached(id, algorithm, accept)
 	if run := rehearsal.Of(ctx); run != nil { // a rehearsal sends no requests
@@ -226,7 +227,7 @@ func (s *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
 		var key jose.JSONWebKey
 		if json.Unmarshal(data, &key) == nil { // skip unsupported key types
 			var entraMembers struct{ Issuer string }
-			_ = json.Unmarshal(data, &entraMembers) // a nonstandard member may have any type
+			_ = json.Unmarshal(data, &entraMembers) // "issuer" is nonstandard, so ignore other types
 			keys = append(keys, publishedKey{JSONWebKey: key, issuer: entraMembers.Issuer})
 		}
 	}
@@ -237,7 +238,8 @@ func (s *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
 	return keys, nil
 }
 
-// getJSON reads a JSON document. Its errors reach logs and modules, so their URLs are redacted.
+// getJSON fetches a JSON document and decodes it into dst. Its errors reach logs and modules, so their URLs are
+// redacted.
 func (s *Remote) getJSON(ctx context.Context, address string, dst any) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
