@@ -145,32 +145,32 @@ func summarizeChanges(tx resource.Transaction) string {
 		return "restored a backup"
 	}
 
-	var text string
+	var summary string
 	switch {
 	// A transaction about the canary itself is described by the canary. With other changes first, it is a promotion.
 	case tx.Changes[0].Kind == resource.CanaryKind && tx.Canary != nil:
 		return display.SafeLine(tx.Canary.String())
 	case tx.Canary != nil:
-		text = "canary promoted: "
+		summary = "canary promoted: "
 	}
 	if tx.Reverts != 0 {
-		text = fmt.Sprintf("reverted %d: ", tx.Reverts)
+		summary = fmt.Sprintf("reverted %d: ", tx.Reverts)
 	}
 
 	for i, c := range tx.Changes {
 		// The default namespace is left out of names.
 		name := strings.Replace(plan.FormatName(c.Kind, c.Key), " "+resource.DefaultNamespace+"/", " ", 1)
 		entry := plan.Signs[c.Action] + " " + name
-		if i > 0 && len(text)+len(entry) > maxSummary {
+		if i > 0 && len(summary)+len(entry) > maxSummary {
 			// More counts the changes that the server left out of the list.
-			return fmt.Sprintf("%s and %d more", text, len(tx.Changes)-i+tx.More)
+			return fmt.Sprintf("%s and %d more", summary, len(tx.Changes)-i+tx.More)
 		}
 		if i > 0 {
-			text += ", "
+			summary += ", "
 		}
-		text += display.Shorten(entry)
+		summary += display.Shorten(entry)
 	}
-	return text
+	return summary
 }
 
 func (s *commands) showHistoryCommand() *cobra.Command {
@@ -204,15 +204,15 @@ func requireIndexArg(command string) cobra.PositionalArgs {
 
 // printTransaction prints a transaction with the fields that it changed.
 func (s *commands) printTransaction(tx resource.Transaction) error {
-	by := ""
+	byAuthor := ""
 	if tx.Author != "" {
-		by = " by " + display.SafeLine(tx.Author)
+		byAuthor = " by " + display.SafeLine(tx.Author)
 	}
 	if s.Terminal && tx.Person != "" {
-		by += " (" + display.SafeLine(tx.Person) + ")"
+		byAuthor += " (" + display.SafeLine(tx.Person) + ")"
 	}
 	fmt.Fprintf(
-		s.Stdout, "transaction %d%s, %s (%s)\n", tx.Index, by, tx.Time.Local().Format("2006-01-02 15:04:05"),
+		s.Stdout, "transaction %d%s, %s (%s)\n", tx.Index, byAuthor, tx.Time.Local().Format("2006-01-02 15:04:05"),
 		display.SafeLine(cmp.Or(tx.Source, "api")),
 	)
 

@@ -98,10 +98,10 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 		puts:      make(map[resource.Key]int, len(ops)),
 		deletions: map[resource.Key]int{},
 	}
-	order := make([]int, len(ops))
+	sortedIndexes := make([]int, len(ops))
 	applyOrders := make([]int, len(ops))
 	for i, op := range ops {
-		order[i] = i
+		sortedIndexes[i] = i
 		applyOrders[i] = op.applyOrder()
 		if op.Put == nil {
 			d.deletions[op.Delete] = i
@@ -115,10 +115,10 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 		d.sizes[i] = len(data) + len(op.Put.Metadata().Project)
 		d.puts[op.Put.Key()] = i
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return applyOrders[a] - applyOrders[b] })
+	slices.SortStableFunc(sortedIndexes, func(a, b int) int { return applyOrders[a] - applyOrders[b] })
 
 	d.startBatch()
-	for _, i := range order {
+	for _, i := range sortedIndexes {
 		if d.assigned[i] {
 			continue
 		}
@@ -126,14 +126,14 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 		if !ops[i].First && !d.fitsLastBatch(group) { // such deletions all stay in the first batch
 			d.startBatch()
 		}
-		for _, n := range group {
-			d.addToLastBatch(n)
+		for _, member := range group {
+			d.addToLastBatch(member)
 		}
 	}
 
 	// A single batch can be validated as it is.
 	if len(d.batches) == 1 {
-		d.batches[0].DryRun = slices.Sorted(slices.Values(order))
+		d.batches[0].DryRun = slices.Sorted(slices.Values(sortedIndexes))
 	}
 	return d.batches, nil
 }
@@ -180,8 +180,8 @@ func (d *divider) startBatch() {
 // displaces, and of what it refers to. For example, a service is listed before the modules in its steps.
 func (d *divider) withInseparable(i int) []int {
 	group := []int{i}
-	include := func(among map[resource.Key]int, key resource.Key) {
-		if n, ok := among[key]; ok && !d.assigned[n] && !slices.Contains(group, n) {
+	include := func(opIndexByKey map[resource.Key]int, key resource.Key) {
+		if n, ok := opIndexByKey[key]; ok && !d.assigned[n] && !slices.Contains(group, n) {
 			group = append(group, n)
 		}
 	}
@@ -237,25 +237,25 @@ func (d *divider) addToLastBatch(i int) {
 // missingDependencies returns the operations of earlier batches that operation i depends on, directly or not, and that
 // the last dry run lacks.
 func (d *divider) missingDependencies(i int) []int {
-	all := []int{i}
-	include := func(among map[resource.Key]int, keys []resource.Key) {
+	found := []int{i}
+	include := func(opIndexByKey map[resource.Key]int, keys []resource.Key) {
 		for _, key := range keys {
-			n, ok := among[key]
+			n, ok := opIndexByKey[key]
 			inEarlierBatch := ok && d.assigned[n] && !d.inLastBatch[n]
-			if inEarlierBatch && !slices.Contains(all, n) {
-				all = append(all, n)
+			if inEarlierBatch && !slices.Contains(found, n) {
+				found = append(found, n)
 			}
 		}
 	}
 
-	for next := 0; next < len(all); next++ {
-		if op := d.ops[all[next]]; op.Put != nil {
+	for next := 0; next < len(found); next++ {
+		if op := d.ops[found[next]]; op.Put != nil {
 			include(d.puts, NeededKeys(op.Put))
 			include(d.puts, op.Displaces)
 			include(d.deletions, op.Displaces)
 		}
 	}
-	return all[1:] // without i itself
+	return found[1:] // without i itself
 }
 
 // NeededKeys returns the keys of the resources that obj refers to, and of the secrets that its policies use.

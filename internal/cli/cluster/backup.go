@@ -31,7 +31,7 @@ const stdio = "-"
 // age.
 func (s *commands) backupCommand() *cobra.Command {
 	var file string
-	var ageFlags []string
+	var ageArgs []string
 	var force bool
 	cmd := &cobra.Command{
 		Use: "backup", Short: "Back up the store to a file", GroupID: session.GroupNode,
@@ -47,7 +47,7 @@ never sees the matching identity.`,
 			" backup --age age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p -o dgate.backup.age",
 		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			recipients, err := parseRecipients(ageFlags)
+			recipients, err := parseRecipients(ageArgs)
 			if err != nil {
 				return err
 			}
@@ -58,21 +58,21 @@ never sees the matching identity.`,
 			}
 			defer client.Close()
 
-			write := func(w io.Writer) error { return s.downloadBackup(cmd, client, recipients, w) }
+			writeBackup := func(w io.Writer) error { return s.downloadBackup(cmd, client, recipients, w) }
 			if file == "" || file == stdio {
 				if session.IsTerminal(s.Stdout) {
 					return errors.New("a backup is binary: write it to a file with -o <file>")
 				}
-				return write(s.Stdout)
+				return writeBackup(s.Stdout)
 			}
-			return writeAtomically(file, force, write)
+			return writeAtomically(file, force, writeBackup)
 		},
 	}
 
 	// This hides the global flag --output, because a backup has no output formats.
 	cmd.Flags().StringVarP(&file, "output", "o", "", "output `file`; standard output if omitted or -")
 	cmd.Flags().StringArrayVar(
-		&ageFlags, "age", nil, "encrypt to this age `recipient` or recipients file; may be repeated",
+		&ageArgs, "age", nil, "encrypt to this age `recipient` or recipients file; may be repeated",
 	)
 	cmd.Flags().BoolVar(&force, "force", false, "overwrite an existing file")
 	_ = cmd.RegisterFlagCompletionFunc("output", fileCompletion)
@@ -130,8 +130,8 @@ func (nopCloser) Close() error { return nil }
 func parseRecipients(texts []string) ([]age.Recipient, error) {
 	var all []age.Recipient
 	for _, value := range texts {
-		source := value
-		label := "--age"
+		recipientsText := value
+		errorPrefix := "--age"
 		if !strings.HasPrefix(value, "age1") {
 			data, err := readKeyFile(value)
 			if err != nil {
@@ -139,13 +139,13 @@ func parseRecipients(texts []string) ([]age.Recipient, error) {
 					"--age %s is neither a recipient (age1…) nor a recipients file: %w", display.SafeLine(value), err,
 				)
 			}
-			source = string(data)
-			label = "--age " + display.SafeLine(value)
+			recipientsText = string(data)
+			errorPrefix = "--age " + display.SafeLine(value)
 		}
 
-		found, err := age.ParseRecipients(strings.NewReader(source))
+		found, err := age.ParseRecipients(strings.NewReader(recipientsText))
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", label, err)
+			return nil, fmt.Errorf("%s: %w", errorPrefix, err)
 		}
 		all = append(all, found...)
 	}
@@ -181,7 +181,7 @@ func writeAtomically(name string, force bool, write func(io.Writer) error) error
 // restoreCommand returns the command that replaces all stored data with a backup. Without --yes, it first shows a
 // preview and asks.
 func (s *commands) restoreCommand() *cobra.Command {
-	var identity string
+	var identityFile string
 	var yes bool
 	cmd := &cobra.Command{
 		Use: "restore <file>", Short: "Restore the store from a backup", GroupID: session.GroupNode,
@@ -205,16 +205,16 @@ cluster secret in secret_previous.`,
 			}
 
 			if !yes {
-				if err := s.confirmRestore(cmd, args[0], identity); err != nil {
+				if err := s.confirmRestore(cmd, args[0], identityFile); err != nil {
 					return err
 				}
 			}
 			const preview = false
-			return s.uploadBackup(cmd, args[0], identity, preview)
+			return s.uploadBackup(cmd, args[0], identityFile, preview)
 		},
 	}
 
-	cmd.Flags().StringVar(&identity, "identity", "", "age identity `file` to decrypt the backup with")
+	cmd.Flags().StringVar(&identityFile, "identity", "", "age identity `file` to decrypt the backup with")
 	cmd.Flags().Bool("keep-instances", false, "keep the lists of instances that have addresses now")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that all stored data is replaced")
 	_ = cmd.RegisterFlagCompletionFunc("identity", fileCompletion)
@@ -223,12 +223,12 @@ cluster secret in secret_previous.`,
 
 // confirmRestore previews a restore, which lists the deleted or replaced credentials that it would bring back, and then
 // asks for confirmation. It returns an error if it cannot ask.
-func (s *commands) confirmRestore(cmd *cobra.Command, name, identity string) error {
+func (s *commands) confirmRestore(cmd *cobra.Command, name, identityFile string) error {
 	const effect = "restore replaces every resource, document and secret on all nodes"
 	unconfirmed := errors.New(effect + "; back up the current data, then confirm with --yes")
 
 	const preview = true
-	err := s.uploadBackup(cmd, name, identity, preview)
+	err := s.uploadBackup(cmd, name, identityFile, preview)
 	if rejected, ok := errors.AsType[*adminclient.Error](err); ok && rejected.Status == http.StatusNotFound {
 		err = errors.New("the server is too old to list the keys and tokens that a restore revives")
 	}
@@ -247,7 +247,7 @@ func (s *commands) confirmRestore(cmd *cobra.Command, name, identity string) err
 
 // uploadBackup sends the backup in the file name to be restored or previewed, and prints the warnings of the response.
 // identity names the age identity file that decrypts it, or is "".
-func (s *commands) uploadBackup(cmd *cobra.Command, name, identity string, preview bool) error {
+func (s *commands) uploadBackup(cmd *cobra.Command, name, identityFile string, preview bool) error {
 	call := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}}
 	title := "restore"
 	keepInstances, _ := cmd.Flags().GetBool("keep-instances")
@@ -263,16 +263,16 @@ func (s *commands) uploadBackup(cmd *cobra.Command, name, identity string, previ
 		call.Path = append(call.Path, "keep-instances")
 	}
 
-	from := s.Stdin
+	input := s.Stdin
 	if name != stdio {
 		f, err := os.Open(filepath.Clean(name))
 		if err != nil {
 			return err
 		}
 		defer f.Close() //nolint:errcheck // it was only read
-		from = f
+		input = f
 	}
-	plain, err := decryptIfNeeded(from, identity)
+	plain, err := decryptIfNeeded(input, identityFile)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -314,7 +314,7 @@ const (
 
 // decryptIfNeeded returns a reader of the plain backup. identity names an age identity file, and must be given exactly
 // if the backup is encrypted.
-func decryptIfNeeded(from io.Reader, identity string) (io.Reader, error) {
+func decryptIfNeeded(from io.Reader, identityFile string) (io.Reader, error) {
 	buffered := bufio.NewReaderSize(from, 1<<16)
 	start, err := buffered.Peek(len(ageArmorHeader))
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -324,21 +324,21 @@ func decryptIfNeeded(from io.Reader, identity string) (io.Reader, error) {
 	armored := bytes.HasPrefix(start, []byte(ageArmorHeader))
 	encrypted := armored || bytes.HasPrefix(start, []byte(ageHeader))
 	switch {
-	case !encrypted && identity != "":
+	case !encrypted && identityFile != "":
 		return nil, errors.New("it is not encrypted with age: omit --identity")
 	case !encrypted:
 		return buffered, nil
-	case identity == "":
+	case identityFile == "":
 		return nil, errors.New("it is encrypted with age: specify the identity file with --identity")
 	}
 
-	keys, err := readKeyFile(identity)
+	keys, err := readKeyFile(identityFile)
 	if err != nil {
 		return nil, err
 	}
 	identities, err := age.ParseIdentities(bytes.NewReader(keys))
 	if err != nil {
-		return nil, fmt.Errorf("--identity %s: %w", identity, err)
+		return nil, fmt.Errorf("--identity %s: %w", identityFile, err)
 	}
 
 	source := io.Reader(buffered)
@@ -347,7 +347,7 @@ func decryptIfNeeded(from io.Reader, identity string) (io.Reader, error) {
 	}
 	plain, err := age.Decrypt(source, identities...)
 	if err != nil {
-		return nil, fmt.Errorf("decrypt with %s: %w", identity, err)
+		return nil, fmt.Errorf("decrypt with %s: %w", identityFile, err)
 	}
 	return plain, nil
 }
