@@ -63,12 +63,17 @@ var referencedKinds = []string{"consumer", "collection", "service", "module", "s
 // applyOrder returns the position of an operation in the order of applying, lowest first. Deletions come last, when
 // nothing uses their resources any more.
 func (op Op) applyOrder() int {
-	const first, early, routing, bulk = 0, 1, 2, 3
-	documents := bulk + len(resource.All)
-	deletions := documents + 1
+	const (
+		firstDeletions = 0
+		firstPuts      = 1
+		routingPuts    = 2
+		bulkPuts       = 3 // and the following positions, one for each kind
+	)
+	lastPuts := bulkPuts + len(resource.All)
+	deletions := lastPuts + 1
 
 	if op.First {
-		return first
+		return firstDeletions
 	}
 	if op.Put == nil {
 		// Kinds that nothing uses have the index -1, and so are deleted first.
@@ -77,14 +82,14 @@ func (op Op) applyOrder() int {
 
 	// The stage of a kind says when its resources are stored: before those that affect routing, or after them.
 	switch kind := resource.MustKind(op.Put.Key().Kind); kind.Stage {
-	case resource.StageFirst:
-		return early
-	case resource.StageBulk:
-		return bulk + slices.Index(resource.All, kind)
+	case resource.StageFirst: // kinds that any resource may need
+		return firstPuts
+	case resource.StageBulk: // kinds with many resources, to which no earlier stage refers
+		return bulkPuts + slices.Index(resource.All, kind)
 	case resource.StageLast:
-		return documents
+		return lastPuts
 	}
-	return routing
+	return routingPuts
 }
 
 // Split divides operations that are in dependency order, except for deletions and kinds with a [resource.Stage].
