@@ -40,7 +40,7 @@ Each line is a transaction; pass its index to revert to undo it.`,
 			query := url.Values{
 				"limit":  {strconv.Itoa(limit)},
 				"author": {author},
-				// For all namespaces, this is empty.
+				// Without a namespace, or for all namespaces, this is empty, which filters nothing.
 				"namespace": {strings.TrimPrefix(s.Flags.Namespace, session.AllNamespaces)},
 			}
 			if before > 0 {
@@ -106,8 +106,8 @@ func (s *commands) printHistory(transactions []resource.Transaction, limit int) 
 	table := display.AlignColumns(func(w *tabwriter.Writer) {
 		fmt.Fprintln(w, strings.Join(historyRow(withAuthor, "INDEX", "TIME", "AUTHOR", "SOURCE", "CHANGES"), "\t"))
 		for _, t := range transactions {
-			// Person is the readable name of an author who used single sign-on. Scripts rely on Author, so only a
-			// terminal shows it.
+			// Person is the readable name of an author who used single sign-on. Programs that read the table rely on
+			// Author, so Person replaces it only on a terminal.
 			if s.Terminal {
 				t.Author = cmp.Or(t.Person, t.Author)
 			}
@@ -147,7 +147,8 @@ func summarizeChanges(tx resource.Transaction) string {
 
 	var summary string
 	switch {
-	// A transaction about the canary itself is described by the canary. With other changes first, it is a promotion.
+	// If the first change is to the canary's own record, the transaction is an event of the canary, which describes
+	// itself. If other changes come first, the transaction is the canary's promotion.
 	case tx.Changes[0].Kind == resource.CanaryKind && tx.Canary != nil:
 		return display.SafeLine(tx.Canary.String())
 	case tx.Canary != nil:

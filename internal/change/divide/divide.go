@@ -92,8 +92,8 @@ func (op Op) applyOrder() int {
 	return routingPuts
 }
 
-// Split divides operations that are in dependency order, except for deletions and kinds with a [resource.Stage].
-// It returns at least one batch.
+// Split divides operations into batches, and returns at least one. The puts must be in dependency order. Deletions, and
+// puts of kinds with a [resource.Stage], may be anywhere, because Split sorts them by [Op.applyOrder].
 func (l Limits) Split(ops []Op) ([]Batch, error) {
 	d := &divider{
 		limits:    l.orDefaults(),
@@ -181,8 +181,9 @@ func (d *divider) startBatch() {
 	d.lastBatchBytes = 0
 }
 
-// withInseparable returns operation i together with those that must not be in a later batch: the changes of what it
-// displaces, and of what it refers to. For example, a service is listed before the modules in its steps.
+// withInseparable returns the index of operation i together with the unassigned operations that must not be in a later
+// batch: those on the resources that it displaces, and the puts of those that it refers to. The latter can follow it in
+// ops: for example, a service is listed before the modules in its steps.
 func (d *divider) withInseparable(i int) []int {
 	group := []int{i}
 	include := func(opIndexByKey map[resource.Key]int, key resource.Key) {
@@ -196,7 +197,7 @@ func (d *divider) withInseparable(i int) []int {
 		op := d.ops[group[next]]
 		for _, key := range op.Displaces {
 			include(d.deletions, key)
-			include(d.puts, key) // it may give up a path that moves here
+			include(d.puts, key) // the displaced resource may give up a path that op takes over
 		}
 		if op.Put == nil {
 			continue

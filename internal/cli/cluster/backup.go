@@ -52,6 +52,7 @@ never sees the matching identity.`,
 				return err
 			}
 
+			// NewClient is given the function that tells which flags were set.
 			client, err := s.NewClient(cmd.Flags().Changed)
 			if err != nil {
 				return err
@@ -246,13 +247,13 @@ func (s *commands) confirmRestore(cmd *cobra.Command, name, identityFile string)
 }
 
 // uploadBackup sends the backup in the file name to be restored or previewed, and prints the warnings of the response.
-// identity names the age identity file that decrypts it, or is "".
+// identityFile names the age identity file that decrypts the backup, or is "".
 func (s *commands) uploadBackup(cmd *cobra.Command, name, identityFile string, preview bool) error {
 	call := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}}
 	title := "restore"
 	keepInstances, _ := cmd.Flags().GetBool("keep-instances")
-	// For a real restore, the option is a path of its own, so that an older server responds with 404 and restores
-	// nothing.
+	// For a real restore, --keep-instances selects a path of its own instead of a query parameter, so that an older
+	// server responds with 404 and restores nothing.
 	if preview {
 		call.Path = append(call.Path, "preview")
 		title = "restore preview"
@@ -312,8 +313,8 @@ const (
 	ageArmorHeader = armor.Header
 )
 
-// decryptIfNeeded returns a reader of the plain backup. identity names an age identity file, and must be given exactly
-// if the backup is encrypted.
+// decryptIfNeeded returns a reader of the plain backup. identityFile names an age identity file. It is required for an
+// encrypted backup, and must be "" for a plain one.
 func decryptIfNeeded(from io.Reader, identityFile string) (io.Reader, error) {
 	buffered := bufio.NewReaderSize(from, 1<<16)
 	start, err := buffered.Peek(len(ageArmorHeader))
