@@ -20,7 +20,7 @@ func compileSources() (map[string][]byte, error) {
 		return nil, err
 	}
 
-	all := map[string][]byte{Page: page}
+	files := map[string][]byte{Page: page}
 	result := api.Build(api.BuildOptions{
 		EntryPoints:      []string{"app.ts", "app.css"},
 		Plugins:          []api.Plugin{{Name: "embedded", Setup: setUpEmbeddedSources}},
@@ -45,9 +45,9 @@ func compileSources() (map[string][]byte, error) {
 	}
 
 	for _, f := range result.OutputFiles {
-		all[path.Base(strings.ReplaceAll(f.Path, `\`, "/"))] = f.Contents
+		files[path.Base(strings.ReplaceAll(f.Path, `\`, "/"))] = f.Contents
 	}
-	return all, errors.Join(errs...)
+	return files, errors.Join(errs...)
 }
 
 // generated has the files that the sources can import, and that are generated from the program's own data.

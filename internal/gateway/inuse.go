@@ -26,9 +26,9 @@ func (g *Gateway) InUse(ctx context.Context) map[resource.Key]bool {
 	}
 
 	for _, n := range table.Namespaces {
-		for _, s := range n.scheduled {
-			for i, m := range s.modules {
-				if i == 0 || s.code.Imports(ctx, m.Name) { // the first is the scheduled module itself
+		for _, job := range n.scheduled {
+			for i, m := range job.modules {
+				if i == 0 || job.code.Imports(ctx, m.Name) { // the first is the scheduled module itself
 					used[m.Key()] = true
 				}
 			}

@@ -47,13 +47,13 @@ func (d *deployment) isAccepted(r stopReason) bool {
 // describeUnaccepted lists the reasons that stop the deployment, followed by the precautions. It returns "" if nothing
 // stops it.
 func (d *deployment) describeUnaccepted() string {
-	var pending []stopReason
+	var unaccepted []stopReason
 	for _, r := range d.stopReasons {
 		if !r.precaution && !d.isAccepted(r) {
-			pending = append(pending, r)
+			unaccepted = append(unaccepted, r)
 		}
 	}
-	if pending == nil {
+	if unaccepted == nil {
 		return ""
 	}
 
@@ -61,12 +61,12 @@ func (d *deployment) describeUnaccepted() string {
 		// A precaution whose value is listed already is left out, unless its text is the one that explains quiet
 		// routes.
 		isListedAlready := r.text != quietRouteExplanation &&
-			slices.ContainsFunc(pending, func(o stopReason) bool { return o.value == r.value })
+			slices.ContainsFunc(unaccepted, func(o stopReason) bool { return o.value == r.value })
 		if r.precaution && !d.isAccepted(r) && !isListedAlready {
-			pending = append(pending, r)
+			unaccepted = append(unaccepted, r)
 		}
 	}
-	return "stopped; fix each of these, or accept it if you intend it:" + listReasons(pending)
+	return "stopped; fix each of these, or accept it if you intend it:" + listReasons(unaccepted)
 }
 
 // listReasons returns a line for each distinct text, and then a block with a line for each distinct value of --accept.

@@ -120,7 +120,7 @@ func (h *Hub) Watch(ctx context.Context, filter Filter, show func(Batch) error) 
 // other nodes send their events, and gets the IDs of those that could not be reached. No event of its batch is shown
 // again.
 func (h *Hub) WatchAfter(
-	ctx context.Context, filter Filter, earlier func(unreached []string) Batch, show func(Batch) error,
+	ctx context.Context, filter Filter, earlierEvents func(unreached []string) Batch, show func(Batch) error,
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -143,15 +143,15 @@ func (h *Hub) WatchAfter(
 	}
 	go h.keepSubscribed(ctx, subscription)
 
-	var first Batch
-	if earlier != nil {
-		first = earlier(h.broadcast(ctx, subscription))
+	var firstBatch Batch
+	if earlierEvents != nil {
+		firstBatch = earlierEvents(h.broadcast(ctx, subscription))
 	}
-	shown := make(map[identity]bool, len(first.Events))
-	for i := range first.Events {
-		shown[first.Events[i].identity()] = true
+	shown := make(map[identity]bool, len(firstBatch.Events))
+	for i := range firstBatch.Events {
+		shown[firstBatch.Events[i].identity()] = true
 	}
-	if err := show(first); err != nil {
+	if err := show(firstBatch); err != nil {
 		return err
 	}
 
@@ -207,21 +207,21 @@ func (h *Hub) send(ctx context.Context, to string, data []byte) bool {
 // Hear handles a message from another node: a batch for a watch of this node, or a subscription. A new subscription
 // gets this node's events until its lease ends, and a repeated one renews that lease.
 func (h *Hub) Hear(from string, data []byte) error {
-	var m message
-	if err := json.Unmarshal(data, &m); err != nil {
+	var msg message
+	if err := json.Unmarshal(data, &msg); err != nil {
 		return err
 	}
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if m.Filter == nil {
-		if q := h.localWatches[m.Watch]; q != nil {
-			q.add(m.Missed, m.Events...)
+	if msg.Filter == nil {
+		if q := h.localWatches[msg.Watch]; q != nil {
+			q.add(msg.Missed, msg.Events...)
 		}
 		return nil
 	}
 
-	leaseID := from + "/" + m.Watch
+	leaseID := from + "/" + msg.Watch
 	if timer := h.leases[leaseID]; timer != nil {
 		timer.Reset(leaseDuration)
 		return nil
@@ -236,11 +236,11 @@ func (h *Hub) Hear(from string, data []byte) error {
 
 	ctx, cancel := context.WithCancel(h.lifetime)
 	h.leases[leaseID] = time.AfterFunc(leaseDuration, cancel)
-	q := newQueue(*m.Filter)
+	q := newQueue(*msg.Filter)
 	remove := h.addQueue(q) // before the other node learns that it is subscribed
 	h.serving.Go(func() {
 		defer remove()
-		h.forward(ctx, leaseID, from, m, q)
+		h.forward(ctx, leaseID, from, msg, q)
 	})
 	return nil
 }
