@@ -17,9 +17,11 @@ func (g *Gateway) InUse(ctx context.Context) map[resource.Key]bool {
 		if series.Kind == traffic.Service {
 			used[resource.Key{Kind: "service", Namespace: series.Namespace, Name: series.Name}] = true
 		} else if n != nil {
+			// The statistics do not say how far the requests got, so assume that they used everything on the route.
 			allHooksRan := func(string) bool { return true }
-			// All hooks count as run, and the request as proxied (true).
-			for _, key := range (Match{Route: n.Routes[series.Name]}).UsedResources(allHooksRan, true) {
+			const proxied = true
+			match := Match{Route: n.Routes[series.Name]}
+			for _, key := range match.UsedResources(allHooksRan, proxied) {
 				used[key] = true
 			}
 		}

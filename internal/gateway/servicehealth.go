@@ -66,9 +66,10 @@ func (g *Gateway) Addresses() iter.Seq[upstream.TargetHealth] {
 // state.
 func distinctUpstreams(h upstream.Health) iter.Seq[upstream.TargetHealth] {
 	return func(yield func(upstream.TargetHealth) bool) {
-		seen := map[[2]string]bool{}
+		type upstreamID struct{ urlWithoutQuery, address string }
+		seen := map[upstreamID]bool{}
 		for _, up := range h.Upstreams {
-			key := [2]string{up.Label, up.Address}
+			key := upstreamID{urlWithoutQuery: up.Label, address: up.Address}
 			if !seen[key] && !yield(up) {
 				return
 			}
@@ -145,13 +146,13 @@ func problemsOf(h upstream.Health) (all []traffic.Upstream) {
 		}
 	}
 
-	healthy := len(h.Upstreams) - len(all)
-	if h.Discovery != "" {
-		all = append(all, traffic.Upstream{Error: "discovery: " + h.Discovery})
+	healthyCount := len(h.Upstreams) - len(all)
+	if lookupErr := h.Discovery; lookupErr != "" {
+		all = append(all, traffic.Upstream{Error: "discovery: " + lookupErr})
 	}
 
 	for i := range all {
-		all[i].Healthy = healthy
+		all[i].Healthy = healthyCount
 		all[i].Total = len(h.Upstreams)
 		all[i].Error = traffic.Redact(all[i].Error, "", nil) // there is no query or header whose values to hide
 	}

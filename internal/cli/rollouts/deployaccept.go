@@ -122,17 +122,17 @@ func (d *deployment) nameForAccept(key resource.Key) string {
 func (d *deployment) expectedResponses() (expected []string) {
 	for _, value := range d.acceptedValues {
 		// A value such as response:route/users:401 becomes the expectation route/<namespace>/users:401.
-		route, isResponse := strings.CutPrefix(value, "response:route/")
-		if !strings.Contains(route, "/") {
-			route = d.namespace() + "/" + route
+		routeAndStatus, isResponse := strings.CutPrefix(value, "response:route/")
+		if !strings.Contains(routeAndStatus, "/") {
+			routeAndStatus = d.namespace() + "/" + routeAndStatus
 		}
-		route, _ = url.QueryUnescape("route/" + route)
-		expectation, isStatus := candidate.ParseExpectation(route)
+		text, _ := url.QueryUnescape("route/" + routeAndStatus) // empty, and so invalid, after an error
+		expectation, isValid := candidate.ParseExpectation(text)
 
-		// A server with the rules of release 0.7.0 does not judge redirects, and refuses to expect one.
+		// A server without the revised rules, of release 0.7.0, does not judge redirects, and refuses to expect one.
 		isRedirect := strings.HasPrefix(expectation.Status, "3")
-		if isResponse && isStatus && (!isRedirect || d.usesRevisedRules()) {
-			expected = append(expected, route)
+		if isResponse && isValid && (!isRedirect || d.usesRevisedRules()) {
+			expected = append(expected, text)
 		}
 	}
 

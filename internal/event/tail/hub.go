@@ -128,7 +128,8 @@ func (h *Hub) WatchAfter(
 	q := newQueue(filter)
 	id := rand.Text()
 	h.mu.Lock()
-	defer h.addQueue(q)() // adds the queue now, and removes it on return
+	removeQueue := h.addQueue(q)
+	defer removeQueue()
 	h.localWatches[id] = q
 	h.mu.Unlock()
 	defer func() {
@@ -145,7 +146,8 @@ func (h *Hub) WatchAfter(
 
 	var firstBatch Batch
 	if earlierEvents != nil {
-		firstBatch = earlierEvents(h.broadcast(ctx, subscription))
+		unreached := h.broadcast(ctx, subscription)
+		firstBatch = earlierEvents(unreached)
 	}
 	shown := make(map[identity]bool, len(firstBatch.Events))
 	for i := range firstBatch.Events {
