@@ -13,7 +13,8 @@ import (
 //go:embed app
 var sources embed.FS
 
-// compileSources compiles the sources, and returns the files for browsers by name.
+// compileSources bundles the console's embedded TypeScript and CSS with esbuild, and returns the files for browsers by
+// name.
 func compileSources() (map[string][]byte, error) {
 	page, err := sources.ReadFile("app/" + Page)
 	if err != nil {
@@ -32,7 +33,7 @@ func compileSources() (map[string][]byte, error) {
 		LogLevel:      api.LogLevelSilent,
 		Charset:       api.CharsetUTF8,
 		TsconfigRaw:   "{}",
-		Outdir:        "out",
+		Outdir:        "out", // required, but the output stays in memory
 	})
 
 	var errs []error

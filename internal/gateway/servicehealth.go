@@ -89,7 +89,7 @@ func (g *Gateway) ServiceProblems(ctx context.Context) []string {
 			}
 
 			h := s.Health()
-			if h.Discovery != "" {
+			if h.Discovery != "" { // the error of the last lookup
 				lookups = append(lookups, fmt.Sprintf(
 					"%sdiscovery: %s; %d addresses are in use", prefix, h.Discovery, len(h.Upstreams),
 				))
@@ -114,6 +114,7 @@ func (g *Gateway) ServiceProblems(ctx context.Context) []string {
 // those of a canary.
 func (g *Gateway) UnhealthyUpstreams(selected func(namespace string) bool) iter.Seq[traffic.Upstream] {
 	return func(yield func(traffic.Upstream) bool) {
+		// A canary's namespace can share its unchanged services with the live one, so each is reported only once.
 		seen := map[*upstream.Service]bool{}
 		for n := range g.table.Load().servingNamespaces() {
 			if !selected(n.Resource.Name) {

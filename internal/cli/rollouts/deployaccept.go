@@ -22,8 +22,8 @@ type stopReason struct {
 	value        string   // the value for --accept that is printed
 	alternatives []string // other values that accept it
 
-	// precaution is set if the reason stops nothing now, but may at the next attempt. A quiet route, one with very few
-	// requests, gets a request in a rehearsal only by chance.
+	// isPrecaution is set if the reason stops nothing now, but may at the next attempt. For example, a quiet route, one
+	// with very few requests, gets a request in a rehearsal only by chance.
 	precaution bool
 }
 
@@ -44,8 +44,8 @@ func (d *deployment) isAccepted(r stopReason) bool {
 	return slices.ContainsFunc(d.acceptedValues, r.isAcceptedBy)
 }
 
-// describeUnaccepted lists the reasons that stop the deployment, followed by the precautions. It returns "" if nothing
-// stops it.
+// describeUnaccepted lists the reasons that stop the deployment because the user has not accepted them, followed by the
+// unaccepted precautions. It returns "" if nothing stops the deployment.
 func (d *deployment) describeUnaccepted() string {
 	var unaccepted []stopReason
 	for _, r := range d.stopReasons {
@@ -117,8 +117,9 @@ func (d *deployment) nameForAccept(key resource.Key) string {
 	return key.Kind + "/" + url.QueryEscape(key.Namespace) + "/" + url.QueryEscape(key.Name)
 }
 
-// expectedResponses returns the error responses that the values of --accept imply, which must not abort the canary.
-// They come from the values and not from the rehearsal, which may have seen no such request this time.
+// expectedResponses returns the error responses that the values of --accept imply, such as "route/shop/users:401".
+// These must not abort the canary. They come from the values and not from the rehearsal, which may have seen no such
+// request this time.
 func (d *deployment) expectedResponses() (expected []string) {
 	for _, value := range d.acceptedValues {
 		// A value such as response:route/users:401 becomes the expectation route/<namespace>/users:401.
@@ -139,7 +140,7 @@ func (d *deployment) expectedResponses() (expected []string) {
 	// An accepted deletion makes a route reject its requests, and a key get 401.
 	for _, e := range d.plan.Effects.Each {
 		key, _ := e.Target()
-		name := lint.Resource(key).String()
+		name := lint.Resource(key).String() // such as route/shop/users
 		switch {
 		case e.Action != adminapi.Deleted || !d.accepts("deleted:"+d.nameForAccept(key)): // not an accepted deletion
 		case key.Kind == "route":

@@ -12,8 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// abortCandidatesOfProject implements --replace. It must run before the plan is made, because promoting such a
-// candidate would make the plan outdated. For example, the files of a Git revert would seem to change nothing.
+// abortCandidatesOfProject implements --replace: it aborts the active candidates of a project. It must run before the
+// plan is made, because the plan would be outdated if one of them were promoted afterwards. For example, the files of a
+// Git revert would seem to change nothing.
 func (s *commands) abortCandidatesOfProject(ctx context.Context, client *adminclient.Client, project string) error {
 	if project == "" {
 		return errors.New(`--replace needs files that declare a project, as in "project: shop"; nothing was applied`)
@@ -30,7 +31,7 @@ func (s *commands) abortCandidatesOfProject(ctx context.Context, client *admincl
 		}
 		if _, err := client.AbortCandidate(ctx, r.ID); err == nil {
 			fmt.Fprintf(s.Stderr, "aborted the earlier %s of project %s\n", display.SafeLine(r.Mode), project)
-		} else if resource.CodeOf(err) != resource.NotFound {
+		} else if resource.CodeOf(err) != resource.NotFound { // a candidate that is gone needs no abort
 			return fmt.Errorf("abort the earlier %s: %w", r.Mode, err)
 		}
 	}

@@ -116,9 +116,9 @@ func (h *Hub) Watch(ctx context.Context, filter Filter, show func(Batch) error) 
 	return h.WatchAfter(ctx, filter, nil, show)
 }
 
-// WatchAfter is [Hub.Watch] with a first batch of earlier events, unless earlier is nil. earlier is called once the
-// other nodes send their events, and gets the IDs of those that could not be reached. No event of its batch is shown
-// again.
+// WatchAfter is like [Hub.Watch], but if earlierEvents is not nil, its result is the first batch. It is called after
+// this node has subscribed to the other nodes, with the IDs of those that could not be reached. An event in the first
+// batch is not shown again if it also arrives live.
 func (h *Hub) WatchAfter(
 	ctx context.Context, filter Filter, earlierEvents func(unreached []string) Batch, show func(Batch) error,
 ) error {
@@ -206,8 +206,9 @@ func (h *Hub) send(ctx context.Context, to string, data []byte) bool {
 	return h.cluster.Tell(ctx, to, data) == nil
 }
 
-// Hear handles a message from another node: a batch for a watch of this node, or a subscription. A new subscription
-// gets this node's events until its lease ends, and a repeated one renews that lease.
+// Hear handles a message from another node: a batch for a watch of this node, or a subscription. A subscription is a
+// lease: this node sends its events to the subscriber for leaseDuration, and each repetition of the message starts that
+// time again.
 func (h *Hub) Hear(from string, data []byte) error {
 	var msg message
 	if err := json.Unmarshal(data, &msg); err != nil {
@@ -216,7 +217,7 @@ func (h *Hub) Hear(from string, data []byte) error {
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if msg.Filter == nil {
+	if msg.Filter == nil { // a batch of events
 		if q := h.localWatches[msg.Watch]; q != nil {
 			q.add(msg.Missed, msg.Events...)
 		}
@@ -265,7 +266,7 @@ func (h *Hub) forward(ctx context.Context, leaseID, to string, subscription mess
 		// A batch that cannot be sent is reported as missed with the next one.
 		data, err := json.Marshal(message{Watch: subscription.Watch, Batch: batch})
 		if err != nil || !h.send(ctx, to, data) {
-			q.add(batch.Missed + uint64(len(batch.Events)))
+			q.add(batch.Missed + uint64(len(batch.Events))) // adds no events, only their count as missed
 		}
 		waitForBatch(ctx)
 	}

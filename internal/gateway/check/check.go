@@ -75,7 +75,7 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 	if err != nil {
 		return nil, err
 	}
-	if c.table == nil {
+	if c.table == nil { // no table is loaded yet
 		c.table = &gateway.Table{Domains: router.NoDomains()}
 	}
 
@@ -99,7 +99,8 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 		check(c)
 	}
 
-	// The shares of a split have most of their steps in common, so repeated findings of such a route are dropped.
+	// A route with a split is checked once for each service that it splits its requests between. Those checks share
+	// most steps, so repeated findings of such a route are dropped.
 	seen := map[lint.Finding]bool{}
 	c.findings = slices.DeleteFunc(c.findings, func(f lint.Finding) bool {
 		route := c.routes[resource.Key{Kind: f.Resource.Kind, Namespace: f.Resource.Namespace, Name: f.Resource.Name}]
