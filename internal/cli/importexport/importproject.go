@@ -57,33 +57,33 @@ func (im *importer) storeKongProject(cmd *cobra.Command, target *importTarget, r
 
 // storeOpenAPIProject makes the services and routes of an OpenAPI description the members of the project. Unlike
 // storeOpenAPI, it does not merge them with stored routes, so the user's edits are replaced.
-func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget, found *openapi.Found) error {
-	services, err := im.describedServices(found)
+func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget, described *openapi.Found) error {
+	services, err := im.describedServices(described)
 	if err != nil {
 		return err
 	}
-	if len(found.Routes) == 0 && !im.prune {
+	if len(described.Routes) == 0 && !im.prune {
 		return fmt.Errorf("%s has no operations; to delete the routes of the project, add --prune", im.source)
 	}
 
-	isOwned := func(key resource.Key) bool {
+	isFromEarlierImport := func(key resource.Key) bool {
 		return target.Owns(key) || target.Stored(key).Metadata().Project == im.projectID
 	}
 	storedRoutes := reimport.OfType[*resource.Route](target.stored)
 	names := projectNames{target: target, project: im.projectID, adopt: im.adopt}
-	names.renameClashing(services, found.Routes)
+	names.renameClashing(services, described.Routes)
 	// There is nothing to merge with, but Merge also records the authentication, for CheckSecurity in the next import.
-	found.Merge(nil, nil)
-	if err := found.CheckSecurity(storedRoutes, isOwned); err != nil {
+	described.Merge(nil, nil)
+	if err := described.CheckSecurity(storedRoutes, isFromEarlierImport); err != nil {
 		return err
 	}
 
 	if im.preflight {
-		found.AddPreflights(nil) // nil: no stored routes to consider
+		described.AddPreflights(nil) // nil: no stored routes to consider
 	}
-	target.applyDenyByDefault(found, services)
-	im.printWarnings(im.source, found.Warnings)
-	return im.storeProject(cmd, target, servicesAndRoutes(services, found))
+	target.applyDenyByDefault(described, services)
+	im.printWarnings(im.source, described.Warnings)
+	return im.storeProject(cmd, target, servicesAndRoutes(services, described))
 }
 
 // skipInvalid leaves out the resources of an original DGate that no server would store.

@@ -33,8 +33,8 @@ func summaryCells(c traffic.Summary) []any {
 
 // printRows prints a table, or emptyText if it has no rows. more is the number of rows that were left out, and missing
 // names the nodes that did not respond.
-func (s *commands) printRows(header, emptyText string, rows [][]any, more int, missing []string) error {
-	s.WarnOfMissingNodes(missing)
+func (s *commands) printRows(header, emptyText string, rows [][]any, omittedRows int, missingNodes []string) error {
+	s.WarnOfMissingNodes(missingNodes)
 	table := display.AlignColumns(func(w *tabwriter.Writer) {
 		if len(rows) == 0 {
 			header = emptyText
@@ -46,8 +46,8 @@ func (s *commands) printRows(header, emptyText string, rows [][]any, more int, m
 			}
 			fmt.Fprintln(w)
 		}
-		if more > 0 {
-			fmt.Fprintf(w, "… %d more\n", more)
+		if omittedRows > 0 {
+			fmt.Fprintf(w, "… %d more\n", omittedRows)
 		}
 	})
 	_, err := s.Stdout.Write(display.TrimLines(table))

@@ -13,7 +13,7 @@ import (
 
 // droppedMatches returns the paths, methods and hosts that a change removes from a route's lists, and that no route
 // takes over. Requests for the route's remaining ones do not test their removal.
-func droppedMatches(p *plan.Plan, key resource.Key) (items []string) {
+func droppedMatches(p *plan.Plan, key resource.Key) (dropped []string) {
 	var changedRoute *resource.Route
 	var successors []*resource.Route // the created and changed routes of the namespace
 	for i, op := range p.Ops {
@@ -35,16 +35,16 @@ func droppedMatches(p *plan.Plan, key resource.Key) (items []string) {
 		return slices.ContainsFunc(changedRoute.Paths, func(path string) bool { return coversPath(successor, path) })
 	}
 
-	for _, f := range effectOn(p, key).Fields {
+	for _, fieldChange := range effectOn(p, key).Fields {
 		var oldItems []string
-		if json.Unmarshal(f.Old, &oldItems) != nil {
+		if json.Unmarshal(fieldChange.Old, &oldItems) != nil {
 			continue
 		}
 
 		// Each item that the list had before is dropped unless one of the successors still serves it.
 		for _, item := range oldItems {
 			stillServes := func(successor *resource.Route) bool {
-				switch f.Field {
+				switch fieldChange.Field {
 				case "paths":
 					return coversPath(successor, item)
 				case "methods":
@@ -58,13 +58,13 @@ func droppedMatches(p *plan.Plan, key resource.Key) (items []string) {
 			switch {
 			case slices.ContainsFunc(successors, stillServes): // not dropped
 			case item == "*":
-				items = append(items, "all "+f.Field)
+				dropped = append(dropped, "all "+fieldChange.Field)
 			default:
-				items = append(items, item)
+				dropped = append(dropped, item)
 			}
 		}
 	}
-	return items
+	return dropped
 }
 
 func coversMethod(route *resource.Route, method string) bool {

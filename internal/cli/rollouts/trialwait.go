@@ -165,7 +165,7 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 	}
 
 	lastRunning := w.report // the last report of the running canary
-	waiting := false        // whether that report said what the canary is waiting for
+	wasWaiting := false     // whether that report said what the canary is waiting for
 	var endedAt time.Time
 	err := w.pollUntil(ctx, func(r *candidate.Report) bool {
 		if r.State != candidate.Running {
@@ -181,12 +181,12 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 			w.showProgress("")
 			fmt.Fprint(w.Stderr, emptyStageWarnings(r, lastRunning.Share))
 			fmt.Fprintf(w.NotesWriter(w.cmd), "%s are served by these changes\n", candidate.Portion(r.Share, r.By))
-		} else if r.Waiting != "" && !waiting {
+		} else if r.Waiting != "" && !wasWaiting {
 			w.showProgress("")
 			fmt.Fprintln(w.NotesWriter(w.cmd), display.SafeLine(r.Waiting))
 		}
 		lastRunning = r
-		waiting = r.Waiting != ""
+		wasWaiting = r.Waiting != ""
 
 		if w.observe != nil {
 			w.observe(r)
