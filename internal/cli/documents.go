@@ -39,14 +39,8 @@ func listDocuments(ctx context.Context, s *commands, client *adminclient.Client,
 	if err != nil {
 		return err
 	}
-	data, err := client.ListDocuments(
-		ctx,
-		namespace,
-		collection,
-		s.limit,
-		s.offset,
-		"",
-	) // "": page by offset, not by ID
+	const afterID = "" // pages are selected by offset, not by the ID of the previous document
+	data, err := client.ListDocuments(ctx, namespace, collection, s.limit, s.offset, afterID)
 	if err != nil {
 		return err
 	}

@@ -68,14 +68,11 @@ func (s *commands) printUsage(data json.RawMessage) error {
 func formatAmounts(row []byte) []byte {
 	var q ratelimit.Quota
 	_ = json.Unmarshal(row, &q) // any other row stays as it is
-	for memberPrefix, amount := range map[string]int64{`"limit":`: int64(q.Limit), `"used":`: q.Used, `"remaining":`: q.Remaining} {
-		// Count says what the quota counts, such as requests or cost.
-		row = bytes.Replace(
-			row,
-			fmt.Append(nil, memberPrefix, amount),
-			[]byte(memberPrefix+ratelimit.Format(q.Count, amount)),
-			1,
-		)
+	amounts := map[string]int64{`"limit":`: int64(q.Limit), `"used":`: q.Used, `"remaining":`: q.Remaining}
+	for memberPrefix, amount := range amounts {
+		raw := fmt.Append(nil, memberPrefix, amount)
+		formatted := memberPrefix + ratelimit.Format(q.Count, amount) // Count is the unit, such as requests or cost
+		row = bytes.Replace(row, raw, []byte(formatted), 1)
 	}
 	return row
 }

@@ -62,19 +62,19 @@ func writeResources(w *tabwriter.Writer, kind *resource.Kind, rows []map[string]
 
 	for i := range kind.Fields {
 		f := &kind.Fields[i]
-		// Quiet marks a field that is large or secret.
+		// Large and secret fields get no column, except those that hold JSON. Key fields have one already.
 		if (f.Quiet && f.Type != "json") || slices.Contains(keys, f.Name) {
 			continue
 		}
-		if slices.ContainsFunc(rows, func(row map[string]json.RawMessage) bool {
-			return deservesColumn(f, row[f.Name])
-		}) {
+		isWorthShowing := func(row map[string]json.RawMessage) bool { return deservesColumn(f, row[f.Name]) }
+		if slices.ContainsFunc(rows, isWorthShowing) {
 			columns = append(columns, f)
 		}
 	}
 
+	// A key or token has its plain value only in the response that has just generated it.
 	if f, _ := kind.FieldByName("value"); IsKeyOrToken(kind) && len(rows) == 1 && deservesColumn(f, rows[0][f.Name]) {
-		columns = append(columns, f) // a key that was just generated
+		columns = append(columns, f)
 	}
 
 	for i, f := range columns {

@@ -156,12 +156,11 @@ func (s *commands) printQuotas(list traffic.Quotas) error {
 			q.Consumer,
 			q.Namespace,
 			q.Plan,
-			// Count is the unit of the quota, such as requests or cost.
-			ratelimit.Format(q.Count, q.Used),
+			ratelimit.Format(q.Count, q.Used), // Count is the unit, such as requests or cost
 			ratelimit.Format(q.Count, q.Limit),
 			q.Window,
 			display.LocalTime(q.Reset),
-			display.Shorten(cmp.Or(q.Name, strings.Join(q.Of, ", "))),
+			display.Shorten(cmp.Or(q.Name, strings.Join(q.Of, ", "))), // Of lists the resources with the limit
 		})
 	}
 	return s.printRows(

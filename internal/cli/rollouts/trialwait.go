@@ -55,10 +55,12 @@ func (w *waiter) pollUntil(ctx context.Context, done func(*candidate.Report) boo
 		}
 
 		latest, err := w.client.Candidate(ctx, w.report.ID)
-		switch code := resource.CodeOf(err); {
+		code := resource.CodeOf(err)
+		isGone := code == resource.NotFound || (err == nil && latest.ID != w.report.ID)
+		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case code == resource.NotFound, err == nil && latest.ID != w.report.ID:
+		case isGone:
 			w.overtaken = true
 			return fmt.Errorf(
 				"the %s was promoted, aborted or replaced by someone else; see %s history",
@@ -132,18 +134,18 @@ func (w *waiter) awaitRehearsal(ctx context.Context, accept string) error {
 	switch r := w.report; {
 	case r.State != candidate.Over:
 		return errors.New("the rehearsal was ended: " + r.Reason)
-		// The responses differ, and the user accepts that. Doubts say why the rehearsal may have missed something; only
-		// an older server leaves them nil.
 	case r.Impact == candidate.ImpactResponse && accept == r.Impact:
+		// The responses differ, and the user accepts that. Doubts list what the rehearsal has not tested. Only an older
+		// server leaves them nil.
 		if r.Doubts == nil {
 			return errors.New("this server does not support --accept response: upgrade the server")
 		}
 		if len(r.Doubts) > 0 {
 			return session.Exit(exitInconclusive, "inconclusive: "+display.SafeLine(strings.Join(r.Doubts, "; ")))
 		}
-		// Only upstream requests differ, which either value of --accept covers. Reasons say why responses may change
-		// too.
 	case accept != "" && r.Impact == candidate.ImpactUpstream:
+		// Only the requests to upstreams differ, which either value of --accept allows. Reasons, if there are any, say
+		// why the responses may change as well.
 		if len(r.Reasons) > 0 {
 			return session.Exit(exitInconclusive, "")
 		}
@@ -172,9 +174,11 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 			if endedAt.IsZero() {
 				endedAt = time.Now()
 			}
-			// Go on polling while the abort is not stored yet (Pending), and for a while if the counts of nodes are
+			// Keep polling while an abort is not stored yet, and for finalGrace while the counts of some nodes are
 			// missing.
-			return !r.Pending && (len(r.Missing) == 0 || time.Since(endedAt) > finalGrace)
+			isAbortPending := r.Pending
+			awaitsCounts := len(r.Missing) > 0 && time.Since(endedAt) <= finalGrace
+			return !isAbortPending && !awaitsCounts
 		}
 
 		if r.Share != lastRunning.Share {
@@ -248,8 +252,9 @@ func (w *waiter) abortCanary(ctx context.Context) error {
 // lastRunning is the last report from while it ran.
 func (w *waiter) printCanaryResult(lastRunning *candidate.Report) error {
 	r := w.report
-	if r.Began.IsZero() { // the final report comes from the history
-		if len(r.Nodes) > 0 { // the server still has the counts that it has judged by
+	// A report without a start time was rebuilt from the history, so the comparison is printed from lastRunning.
+	if r.Began.IsZero() {
+		if len(r.Nodes) > 0 { // the server still has the nodes' final counts, which are more recent
 			lastRunning.Counts = r.Counts
 			lastRunning.Doubts = r.Doubts
 		}
