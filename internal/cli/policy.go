@@ -62,8 +62,8 @@ func (s *commands) policyCommand() *cobra.Command {
 	return policies
 }
 
-// printPolicies fetches the server's policies, and prints one of the results of format: the data if -o asks for a
-// format for programs, or else the text.
+// printPolicies fetches the server's policies and passes them to format. It prints the resulting data if -o asks for a
+// format for programs, such as JSON, and the resulting text otherwise.
 func (s *commands) printPolicies(
 	cmd *cobra.Command, format func([]policyinfo.Policy) (data any, text string, err error),
 ) error {

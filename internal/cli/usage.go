@@ -42,6 +42,7 @@ func (s *commands) usageCommand(consumer *resource.Kind) *cobra.Command {
 func (s *commands) printUsage(data json.RawMessage) error {
 	var rows []json.RawMessage
 	_ = json.Unmarshal(data, &rows) // PrintData reports invalid JSON
+	// A model's row is recognized by its first member.
 	firstModelRow := slices.IndexFunc(rows, func(row json.RawMessage) bool {
 		return bytes.HasPrefix(row, []byte(`{"model":`))
 	})

@@ -83,6 +83,7 @@ func (c *Client) stream(ctx context.Context, call Call, body io.Reader) (*http.R
 		req.Header.Set("Content-Type", "application/octet-stream")
 	}
 
+	// Use a copy of the client that has no timeout for the response header.
 	client := *c.http
 	if transport, ok := c.http.Transport.(*http.Transport); ok {
 		transport = transport.Clone()

@@ -85,7 +85,7 @@ func writeResources(w *tabwriter.Writer, kind *resource.Kind, rows []map[string]
 	for _, row := range rows {
 		for i, f := range columns {
 			text := Cell(f, row[f.Name])
-			if !f.Secret {
+			if !f.Secret { // a generated value must be shown whole
 				text = Shorten(text)
 			}
 			fmt.Fprint(w, TabBeforeColumn(i), text)

@@ -17,8 +17,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// planProject plans what apply --prune does with files that list objs. Unlike other imports, it skips nothing that the
-// server rejects, because that would delete the previous version.
+// planProject returns the plan that "apply --prune" would make for project files that list objs. Unlike an import
+// without a project, it does not skip a resource that the server rejects, because pruning would then delete the
+// resource's previous version.
 func (im *importer) planProject(
 	ctx context.Context, client *adminclient.Client, objs []resource.Object,
 ) (*plan.Plan, error) {
@@ -29,7 +30,8 @@ func (im *importer) planProject(
 			place = fmt.Sprintf("%s:%d", position.File, position.Line)
 		}
 
-		// An imported file does not describe the namespace that is created for it, so that does not join the project.
+		// An import from a file only creates its namespace and does not describe it, so the namespace stays outside the
+		// project. One from a server (--from) does describe it.
 		if im.fromAddress != "" || obj.Key().Kind != "namespace" {
 			obj = resource.InProject(obj, im.projectID)
 		}
@@ -72,7 +74,8 @@ func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget
 	storedRoutes := reimport.OfType[*resource.Route](target.stored)
 	names := projectNames{target: target, project: im.projectID, adopt: im.adopt}
 	names.renameClashing(services, described.Routes)
-	// There is nothing to merge with, but Merge also records the authentication, for CheckSecurity in the next import.
+	// No stored routes are passed, so Merge only records each route's authentication, for CheckSecurity in the next
+	// import.
 	described.Merge(nil, nil)
 	if err := described.CheckSecurity(storedRoutes, isFromEarlierImport); err != nil {
 		return err

@@ -49,7 +49,8 @@ func readRequiredNamespaces(
 	return requirements, nil
 }
 
-// planRequiredNamespaces returns the operations that give the required namespaces the safe defaults.
+// planRequiredNamespaces returns the operations that give the required namespaces the safe defaults. removals are the
+// plan's deletions: the routes that they remove cannot be affected.
 func planRequiredNamespaces(
 	ctx context.Context,
 	s *session.Session,
@@ -58,8 +59,8 @@ func planRequiredNamespaces(
 	removals []adminclient.Operation,
 ) (ops []adminclient.Operation, _ error) {
 	for _, r := range requirements {
-		// Meet returns nil if the stored namespace has the required settings. It fails if setting them would affect the
-		// routes of another project.
+		// updated is nil if the stored namespace already has the required settings. It is an error if setting them
+		// would affect the routes of another project.
 		updated, err := r.Meet(r.stored, func() (map[string]string, error) {
 			return routeOwners(ctx, client, r.Name, removals)
 		})
@@ -68,6 +69,7 @@ func planRequiredNamespaces(
 		}
 
 		if updated != nil {
+			// Adopt stores the namespace with exactly the project that updated has.
 			ops = append(ops, adminclient.Operation{Put: updated, Adopt: true, Version: &updated.Version})
 		}
 		s.Warn(r.Warnings(r.stored)...)

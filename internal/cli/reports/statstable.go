@@ -31,8 +31,8 @@ func summaryCells(c traffic.Summary) []any {
 	return cells
 }
 
-// printRows prints a table, or emptyText if it has no rows. more is the number of rows that were left out, and missing
-// names the nodes that did not respond.
+// printRows prints a table, or emptyText if it has no rows. header has tab-separated column names. omittedRows is the
+// number of rows that the server has left out, and missingNodes names the nodes that did not respond.
 func (s *commands) printRows(header, emptyText string, rows [][]any, omittedRows int, missingNodes []string) error {
 	s.WarnOfMissingNodes(missingNodes)
 	table := display.AlignColumns(func(w *tabwriter.Writer) {
@@ -78,8 +78,8 @@ func (s *commands) printRanking(firstColumns string, ranking traffic.Ranking) er
 // printFailures prints a table of failed requests, in the reverse of the server's order.
 func (s *commands) printFailures(failures traffic.Failures) error {
 	header := strings.Fields("TIME STATUS TOOK REQUEST NAMESPACE ROUTE CONSUMER CLIENT REASON")
-	// The column NODE needs the table format and a server that names its nodes. Scripts count columns, so in a pipe it
-	// comes last.
+	// The column NODE is shown only in table format, and only if the server names its nodes. It is the second column on
+	// a terminal. In a pipe it comes last, because scripts select columns by position.
 	withNode := s.Flags.Output == session.FormatTable && len(failures.Events) > 0 &&
 		failures.Events[0].NodeName != ""
 	nodeColumn := 1
@@ -92,6 +92,7 @@ func (s *commands) printFailures(failures traffic.Failures) error {
 
 	var rows [][]any
 	for _, e := range slices.Backward(failures.Events) {
+		// The reason begins with the policy that rejected the request, or else with the upstream that failed.
 		reason := strings.Trim(cmp.Or(e.Policy, e.FailedUpstream)+": "+e.Reason, ": ")
 		rejectedByUpstream := e.Upstream != "" && e.Status/100 == 4 && e.Status != 499 // 499: the client left
 		if reason == "" && rejectedByUpstream {

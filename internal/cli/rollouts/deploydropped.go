@@ -11,13 +11,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// droppedMatches returns the paths, methods and hosts that a change removes from a route's lists, and that no route
-// takes over. Requests for the route's remaining ones do not test their removal.
+// droppedMatches returns the paths, methods and hosts that the plan removes from the route with the given key, and that
+// no created or changed route takes over. They need a separate test: requests that still match the route show nothing
+// about their removal.
 func droppedMatches(p *plan.Plan, key resource.Key) (dropped []string) {
 	var changedRoute *resource.Route
 	var successors []*resource.Route // the created and changed routes of the namespace
 	for i, op := range p.Ops {
-		// An unchanged catch-all route would get the requests too, but hardly on purpose.
+		// Unchanged routes do not count. An old catch-all route would get the requests too, but hardly on purpose.
 		route, ok := op.Put.(*resource.Route)
 		if !ok || route.Namespace != key.Namespace || p.Effects.Each[i].Action == adminapi.Unchanged {
 			continue
@@ -38,7 +39,7 @@ func droppedMatches(p *plan.Plan, key resource.Key) (dropped []string) {
 	for _, fieldChange := range effectOn(p, key).Fields {
 		var oldItems []string
 		if json.Unmarshal(fieldChange.Old, &oldItems) != nil {
-			continue
+			continue // not a list of strings
 		}
 
 		// Each item that the list had before is dropped unless one of the successors still serves it.

@@ -121,8 +121,9 @@ func (w *waiter) awaitFinalReport(ctx context.Context) error {
 	return err
 }
 
-// awaitRehearsal waits for the end of a rehearsal, and prints its report. It returns an error with the exit code for
-// the verdict. accept is the value of --accept.
+// awaitRehearsal waits for the end of a rehearsal, and prints its report. It returns nil if the rehearsal has passed,
+// and otherwise an error with the exit code for the verdict. accept is the value of --accept: the kind of difference
+// that the user allows, or "".
 func (w *waiter) awaitRehearsal(ctx context.Context, accept string) error {
 	if err := w.awaitFinalReport(ctx); err != nil {
 		return err
@@ -149,7 +150,7 @@ func (w *waiter) awaitRehearsal(ctx context.Context, accept string) error {
 		if len(r.Reasons) > 0 {
 			return session.Exit(exitInconclusive, "")
 		}
-	case r.Changed > 0:
+	case r.Changed > 0: // requests that would be handled differently
 		return session.Exit(exitDifferences, "")
 	case r.Verdict != candidate.Unchanged: // also if an older server has no verdicts
 		return session.Exit(exitInconclusive, "")
@@ -157,8 +158,8 @@ func (w *waiter) awaitRehearsal(ctx context.Context, accept string) error {
 	return nil
 }
 
-// awaitCanary waits until a canary is promoted or aborted, and prints each new stage and the result. If deadline is not
-// 0, it aborts the canary when that has passed or ctx ends.
+// awaitCanary waits until a canary is promoted or aborted, and prints each new stage and the result. With a deadline
+// above 0, it aborts the canary once that time has passed or ctx ends. Otherwise the end of ctx leaves it running.
 func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error {
 	if deadline > 0 {
 		var cancel context.CancelFunc
@@ -199,7 +200,7 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 	})
 
 	switch {
-	case w.report.State != candidate.Running && !w.report.Pending: // at most the final counts are missing
+	case w.report.State != candidate.Running && !w.report.Pending: // it has ended, so err does not matter
 	case ctx.Err() != nil && deadline > 0:
 		if err := w.abortCanary(ctx); err != nil {
 			return err
@@ -215,7 +216,8 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 	return w.printCanaryResult(lastRunning)
 }
 
-// abortCanary aborts the canary because ctx has ended. It returns nil if the canary has just ended by itself.
+// abortCanary aborts the canary because ctx has ended, prints the report, and returns an error with the exit code. If
+// the canary has just ended by itself, it only updates w.report and returns nil.
 func (w *waiter) abortCanary(ctx context.Context) error {
 	reason := "the command was interrupted"
 	code := session.ExitFailure
@@ -241,6 +243,7 @@ func (w *waiter) abortCanary(ctx context.Context) error {
 
 	w.report = r
 	r.State = candidate.Aborted
+	// Unless the server gives a reason, use the local one, followed by what the canary was waiting for.
 	r.Reason = cmp.Or(r.Reason, strings.TrimSuffix(reason+"; "+r.Waiting, "; "))
 	if err := w.printReport(w.cmd, r); err != nil {
 		return err
