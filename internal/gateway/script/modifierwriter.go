@@ -248,24 +248,24 @@ func (sw *modifierWriter) finishHookAndSend() {
 
 	res := sw.res
 	header := sw.w.Header()
-	replaced := run.BodyReplaced() || res.Body == http.NoBody
+	bodyReplaced := run.BodyReplaced() || res.Body == http.NoBody
 	if overruled { // the client gets the refusal as it was written
 		clear(header)
 		maps.Copy(header, sw.refusal)
 		res = &http.Response{StatusCode: sw.status}
-		replaced = false
+		bodyReplaced = false
 	}
 
-	sw.framing.restore(header, res, replaced)
+	sw.framing.restore(header, res, bodyReplaced)
 	sw.w.WriteHeader(res.StatusCode)
 	switch {
 	case res.Body != nil:
-		sw.send(res.Body, replaced && res.ContentLength < 0)
-	case !replaced && len(sw.held) > 0: // the hook has finished without reading the body
+		sw.send(res.Body, bodyReplaced && res.ContentLength < 0)
+	case !bodyReplaced && len(sw.held) > 0: // the hook has finished without reading the body
 		sw.send(io.NopCloser(bytes.NewReader(sw.held)), false) // false: no flushing
 	}
 
-	if replaced {
+	if bodyReplaced {
 		sw.state = dropping
 		sw.lateHeader = http.Header{}
 		return

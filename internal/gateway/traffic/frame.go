@@ -137,16 +137,16 @@ func (w *recordWriter) merge(frames []frame) []byte {
 			id = min(id, readers[i].id)
 		}
 
-		var c Counts
+		var sum Counts
 		for i := len(readers) - 1; i >= 0; i-- {
 			if r := &readers[i]; r.id == id {
-				r.addTo(&c)
+				r.addTo(&sum)
 				if !r.next() {
 					*r, readers = readers[len(readers)-1], readers[:len(readers)-1] // removes the exhausted reader
 				}
 			}
 		}
-		w.write(id, &c)
+		w.write(id, &sum)
 	}
 	return w.finish()
 }

@@ -12,11 +12,11 @@ type InstanceLists map[[2]string][]string
 // StageInstances replaces the given lists, and with all, drops the others. Services get them only with the next
 // [Pools.Swap] or [Pools.ApplyStagedInstances]. So if one transaction switches a service to another list and empties
 // the old one, no request sees an empty list.
-func (ps *Pools) StageInstances(lists InstanceLists, all bool) {
+func (ps *Pools) StageInstances(lists InstanceLists, replaceAll bool) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 
-	if all || ps.instances == nil {
+	if replaceAll || ps.instances == nil {
 		ps.staged = slices.AppendSeq(ps.staged, maps.Keys(ps.instances))
 		ps.instances = InstanceLists{}
 	}
