@@ -189,9 +189,9 @@ func (sw *modifierWriter) startHook(status int) {
 		sw.fail(err)
 		return
 	}
-	// The response may be a guard's refusal, which the hook may reword, but not replace with content. false: it is no
-	// error.
-	if runner.state.Admission.NoteIfRefusal(status, false) {
+	// The response may be a guard's refusal, which the hook may reword, but not replace with content.
+	const isError = false
+	if runner.state.Admission.NoteIfRefusal(status, isError) {
 		sw.refusal = header.Clone()
 		runner.scope.RestrictAfterRefusal(runner.vm, status)
 	}
@@ -260,9 +260,11 @@ func (sw *modifierWriter) finishHookAndSend() {
 	sw.w.WriteHeader(res.StatusCode)
 	switch {
 	case res.Body != nil:
-		sw.send(res.Body, bodyReplaced && res.ContentLength < 0)
+		isOfUnknownLength := bodyReplaced && res.ContentLength < 0
+		sw.send(res.Body, isOfUnknownLength)
 	case !bodyReplaced && len(sw.held) > 0: // the hook has finished without reading the body
-		sw.send(io.NopCloser(bytes.NewReader(sw.held)), false) // false: no flushing
+		const flush = false
+		sw.send(io.NopCloser(bytes.NewReader(sw.held)), flush)
 	}
 
 	if bodyReplaced {

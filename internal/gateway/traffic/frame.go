@@ -142,7 +142,9 @@ func (w *recordWriter) merge(frames []frame) []byte {
 			if r := &readers[i]; r.id == id {
 				r.addTo(&sum)
 				if !r.next() {
-					*r, readers = readers[len(readers)-1], readers[:len(readers)-1] // removes the exhausted reader
+					// Remove the exhausted reader. The last one, which this round has already visited, takes its place.
+					*r = readers[len(readers)-1]
+					readers = readers[:len(readers)-1]
 				}
 			}
 		}
