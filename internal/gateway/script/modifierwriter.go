@@ -22,7 +22,7 @@ import (
 type modifierWriter struct {
 	runner   *Runner
 	w        http.ResponseWriter
-	modifies bool // there is a responseModifier
+	modifies bool
 
 	state   writerState
 	status  int         // the status that next has written
@@ -39,7 +39,7 @@ type modifierWriter struct {
 	held       []byte         // the body so far, for run
 	lateHeader http.Header    // gets what next sets while its response is held: trailers
 	err        error          // of responseModifier
-	broken     bool           // the client has a partial response, which must be aborted
+	broken     bool           // the client has only a part of the response
 }
 
 // writerState says where the output of next goes.
@@ -152,7 +152,8 @@ func (sw *modifierWriter) WriteHeader(status int) {
 		sw.state = passing
 		sw.runner.releaseVM() // the rest can take long
 		sw.w.WriteHeader(status)
-	case sw.runner.repeater.HeadersIncomplete(status, sw.w.Header()): // the headers do not describe the whole body
+		// The headers do not describe the whole body, as in a 304 or some range responses. See startPostponedHook.
+	case sw.runner.repeater.HeadersIncomplete(status, sw.w.Header()):
 		sw.state = postponed
 		sw.status = status
 		sw.lateHeader = http.Header{}
@@ -199,7 +200,7 @@ func (sw *modifierWriter) startHook(status int) {
 	runner.beginHook(hook.ResponseModifier)
 	sw.run = runner.scope.StartResponseModifier(runner.vm, sw.res, runner.bodies, runner.repeater)
 	sw.run.Keep(sw.earlier.addTo)
-	sw.run.Wait()
+	sw.run.Wait() // until the hook has finished, or needs the body
 
 	switch {
 	case sw.run.Done():
@@ -227,7 +228,7 @@ func (sw *modifierWriter) finishHookAndSend() {
 	inTime := sw.stopWatchingTimeout()
 	sw.run = nil
 	err := run.Finish()
-	if err == nil && !inTime { // it settled just after next was canceled, so the body is incomplete
+	if err == nil && !inTime { // the hook finished just after next was canceled, so the body is incomplete
 		err = errTimeUp
 	}
 
@@ -256,6 +257,7 @@ func (sw *modifierWriter) finishHookAndSend() {
 		bodyReplaced = false
 	}
 
+	// The hook must not change the headers that delimit the body, such as Content-Length.
 	sw.framing.restore(header, res, bodyReplaced)
 	sw.w.WriteHeader(res.StatusCode)
 	switch {
@@ -321,7 +323,8 @@ func (sw *modifierWriter) Write(p []byte) (int, error) {
 			return 0, errReplaced
 		}
 	case failed:
-		// An error ends a long body early. After a whole one, it would only make the proxy log an aborted response.
+		// Returning the error ends a long body early. If p is the whole body, an error would only make the proxy log an
+		// aborted response.
 		if int64(len(p)) != sw.res.ContentLength {
 			return 0, sw.err
 		}
@@ -359,7 +362,7 @@ func (sw *modifierWriter) hold(p []byte) {
 	}
 
 	sw.held = append(sw.held, p...)
-	sw.runner.vm.Bodies().Add(len(p))
+	sw.runner.vm.Bodies().Add(len(p)) // counts toward the memory budget for bodies
 	switch {
 	case int64(len(sw.held)) > limit:
 		sw.run.Deliver(sw.held)

@@ -9,9 +9,9 @@ import (
 // InstanceLists holds addresses by the namespace and the name of their list.
 type InstanceLists map[[2]string][]string
 
-// StageInstances replaces the given lists, and with all, drops the others. Services get them only with the next
-// [Pools.Swap] or [Pools.ApplyStagedInstances]. So if one transaction switches a service to another list and empties
-// the old one, no request sees an empty list.
+// StageInstances replaces the given lists. With replaceAll, it also drops the others. Services get the lists only with
+// the next [Pools.Swap] or [Pools.ApplyStagedInstances]. So if one transaction switches a service to another list and
+// empties the old one, no request sees an empty list.
 func (ps *Pools) StageInstances(lists InstanceLists, replaceAll bool) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
