@@ -144,14 +144,14 @@ func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.
 
 	const maxShown = 10
 	linesByGroup := map[string][]string{}
-	group := func(f *kong.Finding) string { return f.File + ": " + f.String() }
+	groupKey := func(f *kong.Finding) string { return f.File + ": " + f.String() }
 	for _, f := range result.Findings {
-		linesByGroup[group(f)] = append(linesByGroup[group(f)], fmt.Sprint(f.Line))
+		linesByGroup[groupKey(f)] = append(linesByGroup[groupKey(f)], fmt.Sprint(f.Line))
 	}
 
-	forFirstOfEachGroup(result.Findings, group, func(f *kong.Finding, _ string) {
+	forFirstOfEachGroup(result.Findings, groupKey, func(f *kong.Finding, _ string) {
 		warning := f.Warning()
-		if otherLines := linesByGroup[group(f)][1:]; len(otherLines) > 0 {
+		if otherLines := linesByGroup[groupKey(f)][1:]; len(otherLines) > 0 {
 			warning.Message += " (also at " + strings.Join(otherLines[:min(len(otherLines), maxShown)], ", ")
 			if len(otherLines) > maxShown {
 				warning.Message += fmt.Sprintf(" and %d more", len(otherLines)-maxShown)
@@ -221,7 +221,7 @@ func (im *importer) storeKong(
 		return nil, err
 	}
 	target.usernames = result.Usernames
-	change, err := im.reconcile(cmd.Context(), target, result.Objects)
+	changes, err := im.reconcile(cmd.Context(), target, result.Objects)
 	if err != nil {
 		return nil, err
 	}
@@ -229,12 +229,12 @@ func (im *importer) storeKong(
 	if err := checkKongOperations(
 		cmd.Context(),
 		client,
-		putAndDeleteOperations(change.Put, change.Delete),
+		putAndDeleteOperations(changes.Put, changes.Delete),
 		result,
 	); err != nil {
 		return nil, err
 	}
-	if err := im.planAndStore(cmd, change.Put, change.Delete...); err != nil {
+	if err := im.planAndStore(cmd, changes.Put, changes.Delete...); err != nil {
 		return nil, err
 	}
 
@@ -243,7 +243,7 @@ func (im *importer) storeKong(
 	}
 	// Closes means that a route that is not imported begins to respond 501, which makes the import incomplete too. If
 	// the conversion itself is incomplete, the caller reports that.
-	if err := im.reportSkipped(); err != nil || !change.Closes || result.Incomplete() > 0 {
+	if err := im.reportSkipped(); err != nil || !changes.Closes || result.Incomplete() > 0 {
 		return result, err
 	}
 	return result, session.Exit(exitIncomplete, "")
@@ -289,21 +289,21 @@ func checkKongOperations(
 		return nil
 	}
 
-	reasons := rejectionReasons(err)
+	reasonsByIndex := rejectionReasons(err)
 	// Reasons are by the operation's position, which is unknown if the operations were sent in several parts.
-	if len(reasons) == 0 || wasPlannedInParts(trial) {
+	if len(reasonsByIndex) == 0 || wasPlannedInParts(trial) {
 		return fmt.Errorf("%w; nothing was stored", err)
 	}
 
 	var errs []error
-	for _, i := range slices.Sorted(maps.Keys(reasons)) {
+	for _, i := range slices.Sorted(maps.Keys(reasonsByIndex)) {
 		op := ops[min(i, len(ops)-1)]
 		key := op.Delete
 		if op.Put != nil {
 			key = op.Put.Key()
 		}
 
-		err := errors.New(display.SafeLine(key.String() + ": " + strings.Join(reasons[i], "; ")))
+		err := errors.New(display.SafeLine(key.String() + ": " + strings.Join(reasonsByIndex[i], "; ")))
 		if at, ok := result.Positions[op.Put]; ok {
 			err = &manifest.Error{File: at.File, Line: at.Line, Err: err}
 		}

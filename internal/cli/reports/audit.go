@@ -46,9 +46,9 @@ It covers all namespaces that you may read, or the one given with -n.`,
 // printAudit prints a table with a line for each endpoint, which is a path of a route with its methods, and then notes
 // about weak spots.
 func (s *commands) printAudit(report audit.Report) error {
-	hosts := map[string]string{} // by namespace
+	hostsByNamespace := map[string]string{} // by namespace
 	for _, n := range report.Namespaces {
-		hosts[n.Name] = formatHosts(n.Hosts)
+		hostsByNamespace[n.Name] = formatHosts(n.Hosts)
 	}
 
 	w := tabwriter.NewWriter(s.Stdout, 0, 0, 2, ' ', 0)
@@ -63,7 +63,7 @@ func (s *commands) printAudit(report audit.Report) error {
 
 		cells := []string{
 			e.Access,
-			cmp.Or(formatHosts(e.Hosts), hosts[e.Namespace]),
+			cmp.Or(formatHosts(e.Hosts), hostsByNamespace[e.Namespace]),
 			strings.Join(e.Methods, ","),
 			e.Path,
 			e.Namespace + "/" + e.Route,
