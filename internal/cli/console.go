@@ -22,11 +22,14 @@ import (
 func (s *commands) consoleCommand() *cobra.Command {
 	listen := "localhost:0"
 	cmd := &cobra.Command{
-		Use: "console", Short: "Open the web console in your browser", GroupID: session.GroupNode,
+		Use:     "console",
+		Short:   "Open the web console in your browser",
+		GroupID: session.GroupNode,
 		Long: `Serve the web console at a local URL until Ctrl+C. Works with any server that the other
 commands can reach, with the same credentials. Only someone who knows the URL can use it.`,
-		Example: "  " + s.Name + " console",
-		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Example:           "  " + s.Name + " console",
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			// Changed tells the client which connection flags the user has set explicitly.
 			client, err := s.NewClient(cmd.Flags().Changed)
@@ -36,9 +39,8 @@ commands can reach, with the same credentials. Only someone who knows the URL ca
 			defer client.Close()
 
 			// Fail now if the server is unreachable or rejects the credentials.
-			if _, err := client.Do(cmd.Context(), adminclient.Call{
-				Method: http.MethodGet, Path: []string{"access"},
-			}); err != nil {
+			whoAmI := adminclient.Call{Method: http.MethodGet, Path: []string{"access"}}
+			if _, err := client.Do(cmd.Context(), whoAmI); err != nil {
 				return err
 			}
 
@@ -51,7 +53,8 @@ commands can reach, with the same credentials. Only someone who knows the URL ca
 			secretPrefix := "/" + strings.ToLower(rand.Text())
 			errorLog := log.New(s.Stderr, "", 0)
 			server := &http.Server{
-				Handler: http.StripPrefix(secretPrefix, client.Forward(errorLog)), ErrorLog: errorLog,
+				Handler:           http.StripPrefix(secretPrefix, client.Forward(errorLog)),
+				ErrorLog:          errorLog,
 				ReadHeaderTimeout: 10 * time.Second,
 			}
 			stop := context.AfterFunc(cmd.Context(), func() { server.Close() })

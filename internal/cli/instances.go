@@ -58,22 +58,24 @@ func (s *commands) listInstancesCommand() *cobra.Command {
 func (s *commands) editInstancesCommand(verb, short string) *cobra.Command {
 	example := "instance " + verb + " orders 10.0.0.7:8080"
 	return &cobra.Command{
-		Use: verb + " <list> <host:port>...", Short: short, Example: "  " + s.Name + " " + example,
+		Use:               verb + " <list> <host:port>...",
+		Short:             short,
+		Example:           "  " + s.Name + " " + example,
 		Args:              session.ArgCount(2, math.MaxInt, "name a list and at least one address, as in "+example),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return s.WithClient(cmd, func(client *adminclient.Client) error {
-				// args has the name of the list, and then the addresses.
-				data, err := client.FetchData(cmd.Context(), adminclient.Post(
-					map[string][]string{verb: args[1:]}, "api", "v1", "instances", s.instanceNamespace(), args[0],
-				))
+				listName, addresses := args[0], args[1:]
+				body := map[string][]string{verb: addresses}
+				call := adminclient.Post(body, "api", "v1", "instances", s.instanceNamespace(), listName)
+				data, err := client.FetchData(cmd.Context(), call)
 				if err != nil {
 					return err
 				}
 
 				var counts adminapi.InstanceCounts
 				emptied := json.Unmarshal(data, &counts) == nil && counts.Removed > 0 && counts.Total == 0
-				s.warnIfListUnusedOrEmptied(cmd.Context(), client.Untraced(), args[0], emptied)
+				s.warnIfListUnusedOrEmptied(cmd.Context(), client.Untraced(), listName, emptied)
 				return s.PrintData(data)
 			})
 		},

@@ -80,11 +80,14 @@ func expandDirectories(args []string) (names []string, _ error) {
 		countBefore := len(names)
 		// The trailing separator makes WalkDir follow arg if it is a symbolic link.
 		err := filepath.WalkDir(arg+string(filepath.Separator), func(name string, entry fs.DirEntry, err error) error {
-			if err == nil && !entry.IsDir() &&
-				slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(name))) {
+			if err != nil {
+				return err
+			}
+			extension := strings.ToLower(filepath.Ext(name))
+			if !entry.IsDir() && slices.Contains([]string{".yaml", ".yml", ".json"}, extension) {
 				names = append(names, name)
 			}
-			return err
+			return nil
 		})
 		if err != nil || len(names) == countBefore {
 			return nil, cmp.Or(err, fmt.Errorf("%s has no .yaml, .yml or .json files", arg))
@@ -259,16 +262,18 @@ func (t *importTarget) checkUnsetKeys(result *kong.Result) error {
 
 	for _, k := range reimport.OfType[*resource.APIKey](t.stored) {
 		// Only keys that an earlier import of these files has made, and that are still valid, can be lost.
-		if unsetVariable := result.UnsetKeys[k.Consumer]; unsetVariable != "" && t.Owns(k.Key()) &&
-			!k.ExpiresAt.Passed(time.Now()) {
-			keyBalance[k.Consumer]--
-			if keyBalance[k.Consumer] < 0 {
-				return fmt.Errorf(
-					"consumer %s would lose a key, and the environment variable %s is not set; export it, or remove it from the file",
-					k.Consumer,
-					unsetVariable,
-				)
-			}
+		unsetVariable := result.UnsetKeys[k.Consumer]
+		if unsetVariable == "" || !t.Owns(k.Key()) || k.ExpiresAt.Passed(time.Now()) {
+			continue
+		}
+
+		keyBalance[k.Consumer]--
+		if keyBalance[k.Consumer] < 0 {
+			return fmt.Errorf(
+				"consumer %s would lose a key, and the environment variable %s is not set; export it, or remove it from the file",
+				k.Consumer,
+				unsetVariable,
+			)
 		}
 	}
 	return nil
@@ -335,11 +340,12 @@ func (im *importer) writeKong(source string, files []kong.File, options kong.Opt
 	if err != nil {
 		return nil, err
 	}
-	if len(result.Objects) == 0 && im.project != "" { // applying the result would delete all members
+	if len(result.Objects) == 0 && im.project != "" { // applying the files would empty the project
 		return nil, fmt.Errorf("%s has no services, routes or consumers", source)
 	}
 
-	outputFiles, err := result.Files(im.fileWriter(result.Workspace == options.Namespace))
+	boundToNamespace := result.Workspace == options.Namespace // the Kong workspace names the namespace
+	outputFiles, err := result.Files(im.fileWriter(boundToNamespace))
 	if err != nil {
 		return nil, err
 	}

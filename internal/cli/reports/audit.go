@@ -19,7 +19,9 @@ import (
 // auditCommand returns the command that lists all routes with their guards.
 func (s *commands) auditCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "audit", Short: "List all routes with their guards, public ones first", GroupID: session.GroupNode,
+		Use:     "audit",
+		Short:   "List all routes with their guards, public ones first",
+		GroupID: session.GroupNode,
 		Long: `List each host, method and path pattern with its guards, public ones first.
 
 A guard is a step that can reject a client because of who it is. Modules and
@@ -30,8 +32,9 @@ denyByDefault rejects or would reject, and sites that let requests avoid a guard
 or one of their own rules.
 
 It covers all namespaces that you may read, or the one given with -n.`,
-		Example: "  " + s.Name + " audit\n  " + s.Name + " audit -n shop -o json",
-		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Example:           "  " + s.Name + " audit\n  " + s.Name + " audit -n shop -o json",
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			show := session.DecodeThen(s.printAudit)
 			if s.WantsMachineOutput(cmd) {
@@ -148,20 +151,24 @@ func routeNotes(endpoints []audit.Endpoint) (notes []string) {
 // denialNotes returns notes that say, for each namespace, what denyByDefault rejects or would reject.
 func denialNotes(report audit.Report) (notes []string) {
 	denied := map[string][]audit.Endpoint{} // by namespace, one endpoint for each route
-	seen := map[[2]string]bool{}            // by namespace and route; an empty route stands for the namespace
+	type routeKey struct{ namespace, route string }
+	seenRoutes := map[routeKey]bool{}
+	hasRoutes := map[string]bool{} // by namespace
 	for _, e := range report.Endpoints {
-		key := [2]string{e.Namespace, e.Route}
-		if e.Denial != nil && !seen[key] {
+		key := routeKey{namespace: e.Namespace, route: e.Route}
+		if e.Denial != nil && !seenRoutes[key] {
 			denied[e.Namespace] = append(denied[e.Namespace], e)
 		}
-		seen[key] = true
-		seen[[2]string{e.Namespace}] = true
+		seenRoutes[key] = true
+		hasRoutes[e.Namespace] = true
 	}
 
 	for _, n := range report.Namespaces {
 		var routes []string
 		for _, e := range denied[n.Name] {
-			if !e.Denial.All || e.Percent != nil { // it depends on conditions, or on the part of a split
+			// The denial may depend on the conditions of steps, or apply to one branch of a route that splits its
+			// traffic.
+			if !e.Denial.All || e.Percent != nil {
 				e.Route += " (some requests)"
 			}
 			routes = append(routes, e.Route)
@@ -179,7 +186,7 @@ func denialNotes(report audit.Report) (notes []string) {
 			notes = append(notes, fmt.Sprintf(
 				"denyByDefault on namespace %s would reject: %s", n.Name, strings.Join(routes, ", "),
 			))
-		case seen[[2]string{n.Name}]: // the namespace has routes
+		case hasRoutes[n.Name]:
 			notes = append(notes, "denyByDefault on namespace "+n.Name+" would reject nothing")
 		}
 	}
