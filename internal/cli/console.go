@@ -31,7 +31,7 @@ commands can reach, with the same credentials. Only someone who knows the URL ca
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			// Changed tells the client which connection flags the user has set explicitly.
+			// Flags().Changed tells NewClient which connection flags the user has set explicitly.
 			client, err := s.NewClient(cmd.Flags().Changed)
 			if err != nil {
 				return err

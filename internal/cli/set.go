@@ -80,8 +80,8 @@ func (in *input) mergedBody(storedFields map[string]json.RawMessage) (json.RawMe
 		return mergePatch(storedFields["data"], in.values["data"])
 	}
 
-	// The body will have the stored version number. The server then trusts its durations, and does not check for a
-	// forgotten unit, so that is done here.
+	// The merged body includes the stored version number. For such a body, the server does not check whether a duration
+	// lacks its unit, so check the user's values here.
 	for _, p := range in.pairs {
 		if f, ok := in.kind.FieldByName(p.key); ok && f.Type == "duration" {
 			if err := resource.CheckDurationUnit(f.Name, in.values[f.Name]); err != nil {
@@ -92,12 +92,13 @@ func (in *input) mergedBody(storedFields map[string]json.RawMessage) (json.RawMe
 
 	merged := maps.Clone(storedFields)
 	if rule, ok := extensionRules[in.kind.Name]; ok && in.values[rule.from] != nil {
-		// The stored value, such as moduleType, was for the file that is being replaced.
+		// A field such as moduleType was deduced from the extension of the file that is being replaced, so its stored
+		// value no longer applies.
 		delete(merged, rule.field)
 	}
 	if in.kind.Name == "route" && in.values["preserveHost"] != nil {
-		// In a body with a version, the server would not take preserveHost=false as the user's choice; see
-		// resource.HostMarker.
+		// A response shows an unset preserveHost as false. In a body with a version, which may be such a response sent
+		// back, the server would therefore not take false as the user's choice. See resource.HostMarker.
 		delete(merged, "version")
 	}
 	maps.Copy(merged, in.values)

@@ -9,8 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// instanceWarnings warns about the lists of instances that a restore changes. backup has the data of the backup's
-// lists, and is modified. With keepInstances, the restore leaves the lists that are stored now as they are.
+// instanceWarnings warns about the lists of instances (the addresses of a service) that a restore would change. backup
+// maps the key of each list in the backup to its data; the function deletes the entries of lists that are stored now.
+// With keepInstances, the restore leaves the stored lists as they are.
 func instanceWarnings(
 	db *state.DB,
 	backup map[resource.Key][]byte,
@@ -30,7 +31,7 @@ func instanceWarnings(
 		return nil
 	})
 
-	// The lists that are left in backup are not stored now.
+	// The lists that remain in backup are not stored now, so the restore brings them back.
 	for key := range backup {
 		refilled = append(refilled, key.Namespace+"/"+key.Name)
 	}

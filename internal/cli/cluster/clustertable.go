@@ -17,7 +17,7 @@ import (
 // printMembers prints a list of nodes. As a table, it has only the most useful columns.
 func (s *commands) printMembers(data json.RawMessage) error {
 	if s.Flags.Output != session.FormatTable {
-		return s.Print(nil, data)
+		return s.Print(nil, data) // nil: the data is not a resource
 	}
 
 	var members []adminapi.Member
@@ -87,7 +87,7 @@ func memberProblem(m adminapi.Member) string {
 // next.
 func (s *commands) printStatus(data json.RawMessage) error {
 	if s.Flags.Output != session.FormatTable {
-		return s.Print(nil, data)
+		return s.Print(nil, data) // nil: the data is not a resource
 	}
 
 	var status struct {

@@ -64,7 +64,7 @@ func (im *importer) importFiles(cmd *cobra.Command, args []string) error {
 		)
 	}
 
-	// The file has been read already, and standard input could not be read again.
+	// Keep the content for importOpenAPI, because standard input cannot be read twice.
 	im.session.ReadAhead = map[string][]byte{names[0]: files[0].Content}
 	return im.importOpenAPI(cmd, names[0])
 }
@@ -126,7 +126,6 @@ func (im *importer) importKong(cmd *cobra.Command, source string, files []kong.F
 		result, err = im.storeKong(cmd, source, files, options)
 	}
 
-	// Incomplete counts the warnings about things that were not converted.
 	if err != nil || result.Incomplete() == 0 {
 		return err
 	}
@@ -134,7 +133,8 @@ func (im *importer) importKong(cmd *cobra.Command, source string, files []kong.F
 	return session.Exit(exitIncomplete, "")
 }
 
-// convertKong converts the files and prints the findings. Those that differ only in their line share a warning.
+// convertKong converts the files and prints the findings as warnings. Findings that differ only in their line number
+// share one warning.
 func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.Result, error) {
 	result, err := kong.Convert(files, options)
 	if err != nil {
@@ -213,7 +213,6 @@ func (im *importer) storeKong(
 	if im.project != "" {
 		return result, im.storeKongProject(cmd, target, result)
 	}
-	// Team is a project name made from the select_tags of the Kong files.
 	if result.Team != "" {
 		fmt.Fprintf(
 			im.session.Stderr, "note: to keep teams apart as select_tags does, import with --project %s\n", result.Team,
@@ -244,8 +243,8 @@ func (im *importer) storeKong(
 	if target.namespace.Errors == "" {
 		im.suggestJSONErrors(options.Namespace)
 	}
-	// Closes means that a route that is not imported begins to respond 501, which makes the import incomplete too. If
-	// the conversion itself is incomplete, the caller reports that.
+	// If a route that cannot be imported now responds with 501 (BlocksRoute), the import is incomplete too. Report that
+	// here only if the conversion was complete, because the caller reports an incomplete conversion.
 	if err := im.reportSkipped(); err != nil || !changes.Closes || result.Incomplete() > 0 {
 		return result, err
 	}
@@ -295,7 +294,8 @@ func checkKongOperations(
 	}
 
 	reasonsByIndex := rejectionReasons(err)
-	// Reasons are by the operation's position, which is unknown if the operations were sent in several parts.
+	// The server refers to an operation by its index in the request, which is not its index in ops if the operations
+	// were sent in several requests.
 	if len(reasonsByIndex) == 0 || wasPlannedInParts(trial) {
 		return fmt.Errorf("%w; nothing was stored", err)
 	}
@@ -333,7 +333,7 @@ func (im *importer) writeKong(source string, files []kong.File, options kong.Opt
 	}
 
 	options.AddPasswordHashes(dir.previousFiles[kong.ResourceFile])
-	// The files may be applied to any namespace, so they must suit one that has these settings.
+	// The files may be applied to any namespace, so they must also work in one that has both of these settings.
 	options.DenyByDefault = true
 	options.PreserveHost = true
 	result, err := im.convertKong(files, options)

@@ -60,6 +60,7 @@ func CheckAllInNamespace(files manifest.Files, selected string) error {
 
 	for _, r := range files.Resources {
 		key := r.Key()
+		// field is the field of the resource that names its namespace.
 		field := "namespace"
 		namespace := key.Namespace
 		if key.Kind == "namespace" {

@@ -49,7 +49,7 @@ It covers all namespaces that you may read, or the one given with -n.`,
 // printAudit prints a table with a line for each endpoint, which is a path of a route with its methods, and then notes
 // about weak spots.
 func (s *commands) printAudit(report audit.Report) error {
-	hostsByNamespace := map[string]string{} // by namespace
+	hostsByNamespace := map[string]string{}
 	for _, n := range report.Namespaces {
 		hostsByNamespace[n.Name] = formatHosts(n.Hosts)
 	}
@@ -81,7 +81,7 @@ func (s *commands) printAudit(report audit.Report) error {
 	for _, note := range slices.Concat(report.Notes, routeNotes(report.Endpoints), denialNotes(report)) {
 		fmt.Fprintln(w, "note:", display.SafeLine(note))
 	}
-	if report.Candidate {
+	if report.Candidate { // a rehearsal or canary is running
 		fmt.Fprintln(w, "note: the changes of the candidate are not listed, and a canary serves them to some clients")
 	}
 	return w.Flush()
@@ -104,7 +104,7 @@ func formatGuards(e audit.Endpoint) string {
 		if g.Unknown {
 			names[i] += "?"
 		}
-		if g.Partial {
+		if g.Partial { // it admits everyone except some clients
 			names[i] += " (deny list)"
 		}
 		if g.When != "" {
