@@ -13,9 +13,9 @@ import (
 // the safe defaults would close.
 func withoutMisplacedDefaults(db *state.DB, node string, files Files) (Files, lint.Findings, error) {
 	isPackaged := func(listed Listed) bool { return listed.project() == resource.PackagedProject }
-	i := slices.IndexFunc(files.Listed, isPackaged)
+	packagedIndex := slices.IndexFunc(files.Listed, isPackaged)
 	// As installed, the project has exactly one resource.
-	if i < 0 || slices.ContainsFunc(files.Listed[i+1:], isPackaged) || !resource.IsAsInstalled(files.Listed[i].Object) {
+	if packagedIndex < 0 || slices.ContainsFunc(files.Listed[packagedIndex+1:], isPackaged) || !resource.IsAsInstalled(files.Listed[packagedIndex].Object) {
 		return files, nil, nil
 	}
 	if misplaced, err := wasSetUpWithoutDefaults(db, node); err != nil || !misplaced {
@@ -24,7 +24,7 @@ func withoutMisplacedDefaults(db *state.DB, node string, files Files) (Files, li
 
 	skipped := lint.FileEditSkipped.New(
 		"skipping the package's defaults, because this gateway was set up without them: delete %s",
-		files.Listed[i].File,
+		files.Listed[packagedIndex].File,
 	)
 	files.Listed = slices.DeleteFunc(slices.Clone(files.Listed), isPackaged)
 	files.Projects = slices.DeleteFunc(slices.Clone(files.Projects), func(project string) bool {

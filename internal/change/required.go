@@ -26,13 +26,13 @@ func WithRequired(
 		}
 		owners := func() (map[string]string, error) { return routeOwners(db, namespace.Name, changes) }
 		// Meet returns the namespace with the safe defaults, or nil if it needs no change.
-		next, err := namespace.Meet(stored, owners)
+		updated, err := namespace.Meet(stored, owners)
 		if err != nil {
 			return nil, nil, err
 		}
 
-		if next != nil {
-			all = append(all, Change{Object: next, If: state.IfVersion(rec.Version), Adopt: true})
+		if updated != nil {
+			all = append(all, Change{Object: updated, If: state.IfVersion(rec.Version), Adopt: true})
 		}
 		warnings = append(warnings, namespace.Warnings(stored)...)
 	}
@@ -67,25 +67,25 @@ const requirementKind = "requirement"
 
 // planRequirements sets l.requirements, by the same rules as for a listed resource.
 func (l *loader) planRequirements(ctx context.Context) error {
-	for _, n := range l.files.Required {
-		if l.listed[n.Key()] { // another project lists the namespace itself
+	for _, namespace := range l.files.Required {
+		if l.listed[namespace.Key()] { // another project lists the namespace itself
 			continue
 		}
 
-		mustApply, err := l.decideRequirement(ctx, n)
+		mustApply, err := l.decideRequirement(ctx, namespace)
 		if err != nil {
 			return err
 		}
-		stored, _, err := state.Load[*resource.Namespace](l.db, n.Key())
+		stored, _, err := state.Load[*resource.Namespace](l.db, namespace.Key())
 		if err != nil {
 			return err
 		}
 
-		isAppliedInNamespace := func(it resourceDecision) bool { return it.apply && it.Object.Key().Namespace == n.Name }
+		isAppliedInNamespace := func(it resourceDecision) bool { return it.apply && it.Object.Key().Namespace == namespace.Name }
 		if mustApply || (stored == nil && slices.ContainsFunc(l.items, isAppliedInNamespace)) {
-			l.requirements = append(l.requirements, n)
+			l.requirements = append(l.requirements, namespace)
 		} else if stored != nil {
-			l.warnIfUnmet(n, stored)
+			l.warnIfUnmet(namespace, stored)
 		}
 	}
 	return nil
@@ -93,11 +93,11 @@ func (l *loader) planRequirements(ctx context.Context) error {
 
 // decideRequirement reports whether this load has to give a required namespace its safe defaults, and updates the
 // listing of the requirement.
-func (l *loader) decideRequirement(ctx context.Context, n required.Namespace) (mustApply bool, err error) {
-	key := listingKey(resource.Key{Kind: requirementKind, Name: n.Name})
+func (l *loader) decideRequirement(ctx context.Context, namespace required.Namespace) (mustApply bool, err error) {
+	key := listingKey(resource.Key{Kind: requirementKind, Name: namespace.Name})
 
 	// Find a project that requires it, and whose files are neither outdated nor withheld.
-	currentIndex := slices.IndexFunc(n.Projects, func(project string) bool {
+	currentIndex := slices.IndexFunc(namespace.Projects, func(project string) bool {
 		s := l.statusOf(project)
 		return s.age != outdatedFiles && !s.withholds
 	})
@@ -107,15 +107,15 @@ func (l *loader) decideRequirement(ctx context.Context, n required.Namespace) (m
 	}
 
 	// A requirement has no content, so a constant serves as its digest.
-	it := resourceDecision{
+	decision := resourceDecision{
 		digest:        requirementKind,
-		projectStatus: &projectStatus{age: l.statusOf(n.Projects[currentIndex]).age},
+		projectStatus: &projectStatus{age: l.statusOf(namespace.Projects[currentIndex]).age},
 	}
 	err = l.updateListing(key, func(list *listing, name string) (err error) {
-		mustApply, err = l.decideAndRecord(ctx, it, list, name)
+		mustApply, err = l.decideAndRecord(ctx, decision, list, name)
 		return err
 	})
-	return mustApply || (l.mode == Reloaded && !it.lags), err
+	return mustApply || (l.mode == Reloaded && !decision.lags), err
 }
 
 // warnIfUnmet warns if a stored namespace lacks some of the safe defaults.
