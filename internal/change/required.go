@@ -32,6 +32,7 @@ func WithRequired(
 		}
 
 		if updated != nil {
+			// Adopt stores it with exactly the project that it has now, or with none.
 			all = append(all, Change{Object: updated, If: state.IfVersion(rec.Version), Adopt: true})
 		}
 		warnings = append(warnings, namespace.Warnings(stored)...)
