@@ -8,9 +8,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// withoutMisplacedDefaults leaves out the project that DGate's installation package ships, if that is still as
-// installed, but the gateway was set up without it. That happens when a new node joins an older cluster, whose routes
-// the safe defaults would close.
+// withoutMisplacedDefaults returns files without the project of safe defaults that DGate's installation package ships,
+// if that project is unedited and the gateway was set up without it. That happens when a new node joins an older
+// cluster, whose routes would reject their clients under the safe defaults. It also returns a warning in that case.
 func withoutMisplacedDefaults(db *state.DB, node string, files Files) (Files, lint.Findings, error) {
 	isPackaged := func(listed Listed) bool { return listed.project() == resource.PackagedProject }
 	packagedIndex := slices.IndexFunc(files.Listed, isPackaged)
@@ -36,7 +36,7 @@ func withoutMisplacedDefaults(db *state.DB, node string, files Files) (Files, li
 // wasSetUpWithoutDefaults reports whether the default namespace is already in use, and the package's project had no
 // part in setting it up.
 func wasSetUpWithoutDefaults(db *state.DB, node string) (without bool, err error) {
-	var serials map[string]uint64
+	var serials map[string]uint64 // has an entry for each project and resource that the node has loaded
 	if _, err := readJSON(db, nodeRecordKey(node), &serials); err != nil {
 		return false, err
 	}
@@ -47,8 +47,8 @@ func wasSetUpWithoutDefaults(db *state.DB, node string) (without bool, err error
 	err = db.View(func(r *state.Reader) error {
 		stored, _, err := r.Get(defaultNamespace)
 		owner := resource.ProjectOf(stored.Data)
-		inUse := r.Count("route", resource.DefaultNamespace, "") > 0 || stored.UpdatedAt.After(stored.CreatedAt)
-		// Until now, both the owner and the package's project have listed the namespace.
+		inUse := r.Count("route", resource.DefaultNamespace, "") > 0 || stored.UpdatedAt.After(stored.CreatedAt) // it has routes, or was edited
+		// The package's project had a part too if this node has loaded it together with the namespace's owner.
 		shared := nodeHasLoaded(owner) && nodeHasLoaded(resource.PackagedProject)
 		without = inUse && owner != resource.PackagedProject && !shared
 		return err

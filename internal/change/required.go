@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// WithRequired prepends to the changes of some files those that give the required namespaces their safe defaults. It
-// skips a namespace that the changes already cover.
+// WithRequired returns the changes of some resource files, preceded by changes that give the safe defaults to the
+// namespaces that the files require to have them. It skips a namespace that the changes already cover.
 func WithRequired(
 	db *state.DB, namespaces required.Namespaces, changes []Change,
 ) (all []Change, warnings lint.Findings, _ error) {
@@ -25,7 +25,7 @@ func WithRequired(
 			return nil, nil, err
 		}
 		owners := func() (map[string]string, error) { return routeOwners(db, namespace.Name, changes) }
-		// Meet returns the namespace with the safe defaults, or nil if it needs no change.
+		// updated has the safe defaults, or is nil if the namespace needs no change.
 		updated, err := namespace.Meet(stored, owners)
 		if err != nil {
 			return nil, nil, err
@@ -62,11 +62,13 @@ func routeOwners(db *state.DB, namespace string, changes []Change) (map[string]s
 	return owners, err
 }
 
-// requirementKind is the kind in the listing name of a required namespace. The listing distinguishes a new requirement
-// from one that a command has overridden since, which a restart must not undo.
+// requirementKind is the kind under which a required namespace has a listing, the stored record of what resource files
+// have asked for. That record distinguishes a new requirement from one that a command has overridden since, which a
+// restart must not undo.
 const requirementKind = "requirement"
 
-// planRequirements sets l.requirements, by the same rules as for a listed resource.
+// planRequirements sets l.requirements to the required namespaces that this load gives their safe defaults. It decides
+// by the same rules as for a resource in the files, and warns about the other namespaces that lack the defaults.
 func (l *loader) planRequirements(ctx context.Context) error {
 	for _, namespace := range l.files.Required {
 		if l.listed[namespace.Key()] { // another project lists the namespace itself
@@ -97,13 +99,14 @@ func (l *loader) planRequirements(ctx context.Context) error {
 func (l *loader) decideRequirement(ctx context.Context, namespace required.Namespace) (mustApply bool, err error) {
 	key := listingKey(resource.Key{Kind: requirementKind, Name: namespace.Name})
 
-	// Find a project that requires it, and whose files are neither outdated nor withheld.
+	// Find a project that requires the namespace, whose files are not older than the cluster's and have no change that
+	// is held back for a canary.
 	currentIndex := slices.IndexFunc(namespace.Projects, func(project string) bool {
 		s := l.statusOf(project)
 		return s.age != outdatedFiles && !s.withholds
 	})
 	if currentIndex < 0 {
-		l.newSerials[key.Name] = l.oldSerials[key.Name]
+		l.newSerials[key.Name] = l.oldSerials[key.Name] // keep the record of what this node has loaded
 		return false, nil
 	}
 

@@ -126,7 +126,7 @@ func Exit(code int, text string) error { return session.Exit(code, text) }
 // rootCommand builds a new tree of commands, so that runs share nothing. extraCommands is [Program.Commands], and may
 // be nil.
 func (s *commands) rootCommand(extraCommands func() []*cobra.Command) *cobra.Command {
-	name, _, _ := strings.Cut(s.Name, " ")
+	name, _, _ := strings.Cut(s.Name, " ") // "caddy" for "caddy dgate"
 	root := &cobra.Command{
 		Use:         name,
 		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: s.Name},

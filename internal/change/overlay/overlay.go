@@ -53,7 +53,7 @@ func New(ops []state.Op, began time.Time) (*Overlay, error) {
 		changedKinds:  map[resource.Key]bool{},
 	}
 	for _, op := range ops {
-		if op.Only { // a mere precondition
+		if op.Only { // the operation only checks a precondition
 			continue
 		}
 
