@@ -149,14 +149,14 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 	if err := im.session.CheckOutputFormat(nil); err != nil { // nil: there is no source code to print
 		return err
 	}
-	found, err := im.readOriginal(cmd.Context())
+	source, err := im.readOriginal(cmd.Context())
 	if err != nil {
 		return fmt.Errorf("read the original: %w", err)
 	}
-	im.skipped = found.Unread
+	im.skipped = source.Unread
 
 	// New namespaces get strict paths and JSON errors. The default namespace always exists already.
-	for _, obj := range found.Objects {
+	for _, obj := range source.Objects {
 		if ns, ok := obj.(*resource.Namespace); ok {
 			ns.StrictPaths = ns.Name != resource.DefaultNamespace
 			if ns.StrictPaths {
@@ -167,12 +167,12 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 
 	switch {
 	case im.dir != "":
-		err = im.writeOriginal(found.Objects)
+		err = im.writeOriginal(source.Objects)
 	case im.project != "":
 		// The plan of a project is all or nothing, so invalid resources are left out first.
-		err = im.planAndStore(cmd, im.skipInvalid(found.Objects))
+		err = im.planAndStore(cmd, im.skipInvalid(source.Objects))
 	default:
-		err = im.planAndStore(cmd, found.Objects)
+		err = im.planAndStore(cmd, source.Objects)
 	}
 	if err == nil {
 		err = im.reportSkipped()
@@ -242,8 +242,8 @@ func (im *importer) reportSkipped() error {
 		return nil
 	}
 	fmt.Fprintln(im.session.Stderr, "not imported:")
-	forFirstOfEachGroup(im.skipped, skippedGroupKey, func(u original.Unread, more string) {
-		fmt.Fprintf(im.session.Stderr, "  %s\n", display.SafeLine(u.Key.String()+": "+u.Why+more))
+	forFirstOfEachGroup(im.skipped, skippedGroupKey, func(skipped original.Unread, more string) {
+		fmt.Fprintf(im.session.Stderr, "  %s\n", display.SafeLine(skipped.Key.String()+": "+skipped.Why+more))
 	})
 	return session.Exit(exitIncomplete, "")
 }

@@ -25,7 +25,7 @@ func formerProject(e adminapi.Effect) (project string) {
 
 // takeoverWarnings returns warnings about what --adopt does to the projects that lose members: routes that get other
 // paths as they are taken over, and members that are left behind.
-func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client) (found lint.Findings, _ error) {
+func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client) (warnings lint.Findings, _ error) {
 	listed, _ := listedKeysAndScopes(p.Files)
 	formerProjects := map[string]bool{}
 	changesPaths := func(d resource.Difference) bool { return strings.HasPrefix(d.Field, "paths") }
@@ -38,7 +38,7 @@ func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client)
 
 		formerProjects[project] = true
 		if slices.ContainsFunc(e.Fields, changesPaths) {
-			found = append(found, lint.AdoptionMovesRoute.At(
+			warnings = append(warnings, lint.AdoptionMovesRoute.At(
 				key, "paths", "%s is taken from project %s, and gets other paths; if it is another route, rename yours",
 				key, project,
 			))
@@ -62,12 +62,12 @@ func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client)
 
 		for _, key := range remaining {
 			if key.Kind != "" { // a warning may name no resource
-				found = append(found, lint.LeftInProject.At(
+				warnings = append(warnings, lint.LeftInProject.At(
 					key, "", "%s is not listed, and stays in project %s; if you are renaming that, list or delete it",
 					key, project,
 				))
 			}
 		}
 	}
-	return found.LimitPerRule(), nil // only the first of each rule, and a count of the others
+	return warnings.LimitPerRule(), nil // only the first of each rule, and a count of the others
 }

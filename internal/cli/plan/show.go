@@ -58,13 +58,13 @@ func (p *Plan) maskVariables(showVariables bool) ([]adminapi.Effect, json.RawMes
 		}
 	}
 
-	members, err := display.ParseObject(p.Effects.JSON)
-	for i, m := range members {
+	jsonMembers, err := display.ParseObject(p.Effects.JSON)
+	for i, m := range jsonMembers {
 		if m.Name == "results" {
-			members[i].Value, err = resource.MarshalUnescaped(effects)
+			jsonMembers[i].Value, err = resource.MarshalUnescaped(effects)
 		}
 	}
-	return effects, display.ObjectOf(members), err
+	return effects, display.ObjectOf(jsonMembers), err
 }
 
 // Show prints a plan for people, or as -o asks for.
@@ -78,9 +78,9 @@ func Show(s *session.Session, cmd *cobra.Command, p *Plan) error {
 		return Print(s, data)
 	}
 
-	count := map[string]int{}
+	countByAction := map[string]int{}
 	for _, e := range effects {
-		count[e.Action]++
+		countByAction[e.Action]++
 		if e.Action == adminapi.Created { // every new resource gets the project of the files
 			isProject := func(d resource.Difference) bool { return d.Field == "project" }
 			e.Fields = slices.DeleteFunc(slices.Clone(e.Fields), isProject)
@@ -93,8 +93,8 @@ func Show(s *session.Session, cmd *cobra.Command, p *Plan) error {
 		return err
 	}
 	_, err = fmt.Fprintf(s.Stdout, "%d to create, %d to change, %d to delete; %s\n",
-		count[adminapi.Created], count[adminapi.Changed], count[adminapi.Deleted],
-		FormatUnchangedCount(s, count[adminapi.Unchanged], "listed"))
+		countByAction[adminapi.Created], countByAction[adminapi.Changed], countByAction[adminapi.Deleted],
+		FormatUnchangedCount(s, countByAction[adminapi.Unchanged], "listed"))
 	return err
 }
 

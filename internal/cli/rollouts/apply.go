@@ -32,7 +32,7 @@ of listed documents. Namespaces and tokens are then never deleted.`
 // applyCommand returns the command that shows the plan for resource files and applies it, or starts a rehearsal or
 // canary of it instead.
 func (s *commands) applyCommand() *cobra.Command {
-	var in plan.Input
+	var input plan.Input
 	var yes, dryRun, replace bool
 	var trialFlags trial
 	cmd := &cobra.Command{
@@ -55,10 +55,10 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 			" apply -f ./dgate --prune --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if replace {
-				in.BeforePlan = s.abortCandidatesOfProject
+				input.BeforePlan = s.abortCandidatesOfProject
 			}
 
-			return in.WithPlan(s.Session, cmd, args, func(client *adminclient.Client, p *plan.Plan) error {
+			return input.WithPlan(s.Session, cmd, args, func(client *adminclient.Client, p *plan.Plan) error {
 				if p.Effects.ReadOnly && !dryRun { // the token may only plan
 					return plan.ErrReadOnly
 				}
@@ -69,7 +69,7 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 				// There is nothing to change. A running canary may still differ from the files, though. And unless this
 				// is a rehearsal, the server should learn if the files have caught up with a manual change.
 				if !p.HasChanges() {
-					err := s.checkRunningCanaries(cmd.Context(), client, p, in.Prune, trialFlags.isRequested())
+					err := s.checkRunningCanaries(cmd.Context(), client, p, input.Prune, trialFlags.isRequested())
 					if err != nil || trialFlags.rehearse != 0 {
 						return err
 					}
@@ -89,7 +89,7 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 		},
 	}
 
-	in.AddFlags(s.Session, cmd)
+	input.AddFlags(s.Session, cmd)
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan without applying it")
 	cmd.Flags().BoolVar(&replace, "replace", false, "first abort a running rehearsal or canary of the same project")
@@ -101,7 +101,7 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 // diffCommand returns the command that shows the plan for resource files, and says by its exit code whether they
 // differ.
 func (s *commands) diffCommand() *cobra.Command {
-	var in plan.Input
+	var input plan.Input
 	cmd := &cobra.Command{
 		Use: "diff -f <file>…", Short: "Show what apply would change", GroupID: session.GroupFiles,
 		Long: `Show what apply would change: + create, ~ change, - delete. Modules are shown as
@@ -111,7 +111,7 @@ but then secret values are not compared and changed modules are not compiled.
 Exits with 0 if there are no differences, 2 if there are, and 1 on failure.` + filesHelp,
 		Example: "  " + s.Name + " diff -f gateway.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return in.WithPlan(s.Session, cmd, args, func(_ *adminclient.Client, p *plan.Plan) error {
+			return input.WithPlan(s.Session, cmd, args, func(_ *adminclient.Client, p *plan.Plan) error {
 				if err := cmp.Or(plan.Show(s.Session, cmd, p), s.CheckStrict()); err != nil {
 					return err
 				}
@@ -123,6 +123,6 @@ Exits with 0 if there are no differences, 2 if there are, and 1 on failure.` + f
 			})
 		},
 	}
-	in.AddFlags(s.Session, cmd)
+	input.AddFlags(s.Session, cmd)
 	return cmd
 }

@@ -59,11 +59,11 @@ func routeKey(namespace, name string) resource.Key {
 
 // addReasonsForChangedResponses adds a reason to stop for each way in which the rehearsal has seen the responses of a
 // route change, and for each deleted route that still gets requests.
-func (d *deployment) addReasonsForChangedResponses(r *candidate.Report) {
-	unlisted := r.Changed - r.ChangedUpstream // changed responses that no finding covers
-	for _, f := range r.Findings {
+func (d *deployment) addReasonsForChangedResponses(report *candidate.Report) {
+	unlistedCount := report.Changed - report.ChangedUpstream // changed responses that no finding covers
+	for _, f := range report.Findings {
 		if f.Impact == candidate.ImpactResponse {
-			unlisted -= f.Count
+			unlistedCount -= f.Count
 		}
 
 		// Route serves these requests now, and NewRoute would after the change. Either may be empty.
@@ -80,29 +80,29 @@ func (d *deployment) addReasonsForChangedResponses(r *candidate.Report) {
 		}
 
 		namespace := resource.Key{Kind: "namespace", Name: cmp.Or(f.Namespace, d.namespace())}
-		inherited := action != adminapi.Changed && effectOn(d.plan, namespace).Action == adminapi.Changed
+		onlyNamespaceChanged := action != adminapi.Changed && effectOn(d.plan, namespace).Action == adminapi.Changed
 		for _, effect := range clientEffectsOf(f.Difference) {
 			blamed := route
 			// A header that the namespace adds appears on whichever routes have requests. Blaming the route would let
 			// the next run stop for other routes.
-			if route.Name == "" || (inherited && strings.HasPrefix(effect, headerEffectPrefix)) {
+			if route.Name == "" || (onlyNamespaceChanged && strings.HasPrefix(effect, headerEffectPrefix)) {
 				blamed = namespace
 			}
 			d.addResponseReason(route, blamed, effect, "responses change: "+f.Text)
 		}
 	}
 
-	if unlisted > 0 {
+	if unlistedCount > 0 {
 		d.addStopReason(
 			"response:unlisted",
-			fmt.Sprintf("%d responses change in more ways than a report lists", unlisted),
+			fmt.Sprintf("%d responses change in more ways than a report lists", unlistedCount),
 		)
 	}
 }
 
 // addResponseReason adds a reason to stop for one effect on a route. blamed is that route, or its namespace.
 func (d *deployment) addResponseReason(route, blamed resource.Key, effect, text string) {
-	exact := "response:" + d.nameForAccept(blamed) + ":" + effect
+	exactAcceptValue := "response:" + d.nameForAccept(blamed) + ":" + effect
 
 	// The value for a quiet route, one with very few requests, accepts new headers and bodies, but no new status or
 	// error. For those, it is printed if the route is quiet now, and is otherwise accepted as an alternative.
@@ -110,11 +110,11 @@ func (d *deployment) addResponseReason(route, blamed resource.Key, effect, text 
 	isStatusOrError := err == nil || effect == "error"
 	switch {
 	case isStatusOrError || route.Name == "":
-		d.addStopReason(exact, text)
+		d.addStopReason(exactAcceptValue, text)
 	case blamed == route && d.isQuietRoute(route):
-		d.addStopReason(d.quietAcceptValue(route), text, exact)
+		d.addStopReason(d.quietAcceptValue(route), text, exactAcceptValue)
 	default:
-		d.addStopReason(exact, text, d.quietAcceptValue(route))
+		d.addStopReason(exactAcceptValue, text, d.quietAcceptValue(route))
 	}
 }
 
@@ -125,18 +125,18 @@ func keyOfChange(c candidate.Change) resource.Key {
 
 // addReasonsForUntestedChanges adds a reason to stop for each change that matters to requests which the rehearsal has
 // not seen.
-func (d *deployment) addReasonsForUntestedChanges(r *candidate.Report) {
-	for i, c := range r.Changes {
+func (d *deployment) addReasonsForUntestedChanges(report *candidate.Report) {
+	for i, c := range report.Changes {
 		key := keyOfChange(c)
 		// reached: a request of the rehearsal has exercised the change. inUse: its resource was in use before.
-		reached := slices.Contains(r.Coverage.Reached, i)
+		reached := slices.Contains(report.Coverage.Reached, i)
 		// A node that has not reported may have used anything.
-		inUse := slices.Contains(r.Coverage.InUse, i) || (len(r.Missing) > 0 && c.Action == adminapi.Deleted)
+		inUse := slices.Contains(report.Coverage.InUse, i) || (len(report.Missing) > 0 && c.Action == adminapi.Deleted)
 		// A deleted route that gets requests is in use. It counts as tested only if the rehearsal could compare the
 		// responses to one, which may show that the route was renamed.
 		if c.Kind == "route" && c.Action == adminapi.Deleted {
 			inUse = inUse || reached
-			reached = !slices.ContainsFunc(r.Untested, func(u candidate.Change) bool { return keyOfChange(u) == key })
+			reached = !slices.ContainsFunc(report.Untested, func(u candidate.Change) bool { return keyOfChange(u) == key })
 		}
 
 		dropped := strings.Join(droppedMatches(d.plan, key), ", ")
@@ -147,7 +147,7 @@ func (d *deployment) addReasonsForUntestedChanges(r *candidate.Report) {
 				key.String()+" is in use, and would no longer serve "+dropped,
 			)
 		case reached: // tested
-		case slices.Contains(r.Coverage.Shadowing, i):
+		case slices.Contains(report.Coverage.Shadowing, i):
 			d.stopReasons = append(d.stopReasons, d.shadowingReason(key))
 		case inUse && !onlyAdds(effectOn(d.plan, key)):
 			d.addUntested(key, c.Action)
@@ -176,7 +176,7 @@ func (d *deployment) untestedReason(key resource.Key, action string) stopReason 
 		}
 	}
 
-	r := stopReason{
+	reason := stopReason{
 		text:  key.String() + " is in use, but too few requests have tested the change",
 		value: "untested:" + d.nameForAccept(key),
 	}
@@ -185,12 +185,12 @@ func (d *deployment) untestedReason(key resource.Key, action string) stopReason 
 	switch {
 	case key.Kind != "route":
 	case d.usesRevisedRules():
-		r.alternatives = []string{r.value}
-		r.value = d.quietAcceptValue(key)
+		reason.alternatives = []string{reason.value}
+		reason.value = d.quietAcceptValue(key)
 	default:
-		r.alternatives = []string{d.quietAcceptValue(key)}
+		reason.alternatives = []string{d.quietAcceptValue(key)}
 	}
-	return r
+	return reason
 }
 
 // onlyAdds reports whether a change leaves the requests that a resource has now as they are, so that there is nothing
