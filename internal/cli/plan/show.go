@@ -189,7 +189,7 @@ func FormatUnchangedCount(s *session.Session, n int, source string) string {
 func describeDifference(kindName string, d resource.Difference, showWhole bool) string {
 	name := display.SafeLine(d.Field)
 	switch {
-	case d.Lines != "": // the caller prints the lines
+	case d.Lines != "": // the field holds a file, whose diff the caller prints
 		return name
 	case len(d.Old) == 0 && len(d.New) == 0: // it is large, or could be secret
 		return name + ": (not shown)"

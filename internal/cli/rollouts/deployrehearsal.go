@@ -60,7 +60,9 @@ func routeKey(namespace, name string) resource.Key {
 // addReasonsForChangedResponses adds a reason to stop for each way in which the rehearsal has seen the responses of a
 // route change, and for each deleted route that still gets requests.
 func (d *deployment) addReasonsForChangedResponses(report *candidate.Report) {
-	unlistedCount := report.Changed - report.ChangedUpstream // changed responses that no finding covers
+	// Count the changed responses that no finding covers. Changed also includes requests that differ only at the
+	// upstream.
+	unlistedCount := report.Changed - report.ChangedUpstream
 	for _, f := range report.Findings {
 		if f.Impact == candidate.ImpactResponse {
 			unlistedCount -= f.Count
@@ -146,8 +148,8 @@ func (d *deployment) addReasonsForUntestedChanges(report *candidate.Report) {
 				"untested:"+d.nameForAccept(key),
 				key.String()+" is in use, and would no longer serve "+dropped,
 			)
-		case reached: // tested
-		case slices.Contains(report.Coverage.Shadowing, i):
+		case reached: // the rehearsal has tested the change
+		case slices.Contains(report.Coverage.Shadowing, i): // it can take requests from a rarely used route
 			d.stopReasons = append(d.stopReasons, d.shadowingReason(key))
 		case inUse && !onlyAdds(effectOn(d.plan, key)):
 			d.addUntested(key, c.Action)
