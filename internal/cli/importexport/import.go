@@ -73,7 +73,8 @@ type importer struct {
 	skipped []original.Unread // what is not imported, with the reasons
 }
 
-// importCommand returns the command that imports an OpenAPI description, Kong files, or a running original DGate.
+// importCommand returns the command that imports an OpenAPI description, Kong files, or a running original DGate. The
+// original DGate is the standalone gateway that preceded these Caddy modules.
 func (s *commands) importCommand() *cobra.Command {
 	im := &importer{session: s}
 	cmd := &cobra.Command{
@@ -119,7 +120,7 @@ func (s *commands) importCommand() *cobra.Command {
 	return cmd
 }
 
-// run checks the flags, and imports the files in args or the original DGate at --from.
+// run checks the flags, and imports the files in args, or else the resources of the original DGate (v0.11) at --from.
 func (im *importer) run(cmd *cobra.Command, args []string) error {
 	// The reader of an original DGate takes "" for all namespaces.
 	if im.fromAddress != "" && im.session.Flags.Namespace == session.AllNamespaces {

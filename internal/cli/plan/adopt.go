@@ -23,8 +23,9 @@ func formerProject(e adminapi.Effect) (project string) {
 	return project
 }
 
-// takeoverWarnings returns warnings about what --adopt does to the projects that lose members: routes that get other
-// paths as they are taken over, and members that are left behind.
+// takeoverWarnings returns warnings about what --adopt does to the projects from which it takes resources. It warns
+// about routes whose paths change as they are taken over, and about the members of those projects that the files do not
+// list.
 func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client) (warnings lint.Findings, _ error) {
 	listed, _ := listedKeysAndScopes(p.Files)
 	formerProjects := map[string]bool{}
@@ -45,6 +46,7 @@ func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client)
 		}
 	}
 
+	// What the files do not list stays in the former project.
 	for _, project := range slices.Sorted(maps.Keys(formerProjects)) {
 		unlisted, err := client.Unlisted(ctx, project, maps.Keys(listed))
 		if err != nil {
@@ -69,5 +71,5 @@ func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client)
 			}
 		}
 	}
-	return warnings.LimitPerRule(), nil // only the first of each rule, and a count of the others
+	return warnings.LimitPerRule(), nil // the first few of each rule, and a count of the others
 }

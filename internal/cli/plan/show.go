@@ -58,6 +58,7 @@ func (p *Plan) maskVariables(showVariables bool) ([]adminapi.Effect, json.RawMes
 		}
 	}
 
+	// Replace the effects in the plan's JSON as well.
 	jsonMembers, err := display.ParseObject(p.Effects.JSON)
 	for i, m := range jsonMembers {
 		if m.Name == "results" {
@@ -67,7 +68,7 @@ func (p *Plan) maskVariables(showVariables bool) ([]adminapi.Effect, json.RawMes
 	return effects, display.ObjectOf(jsonMembers), err
 }
 
-// Show prints a plan for people, or as -o asks for.
+// Show prints a plan as a list of changes with a summary, or as data if -o selects a format for programs.
 func Show(s *session.Session, cmd *cobra.Command, p *Plan) error {
 	defer printReadTokenLimits(s, cmd, p)
 	effects, data, err := p.maskVariables(s.Flags.ShowVariables)
@@ -103,7 +104,8 @@ var ErrReadOnly = errors.New(
 	"applying needs the role write, and the token has the role read; it can use diff or --dry-run",
 )
 
-// printReadTokenLimits says what the plan of a read token has left out.
+// printReadTokenLimits says what the server has left out of a plan because the token has only the role read: comparing
+// secret values, and compiling changed code.
 func printReadTokenLimits(s *session.Session, cmd *cobra.Command, p *Plan) {
 	var uncompared, uncompiled []string
 	for _, e := range p.Effects.Each {
@@ -141,7 +143,7 @@ func ShowChange(s *session.Session, action, kind string, key map[string]string, 
 	fmt.Fprintf(s.Stdout, "%s %s\n", sign, FormatName(kind, key))
 	for _, d := range fields {
 		text := describeDifference(kind, d, s.Flags.ShowValues)
-		// A terminal gets friendlier text for the zero time, and a note about a tag that the user never set.
+		// On a terminal, show the zero time as "(none)", and explain the tag "default", which the user never set.
 		if s.Terminal {
 			text = strings.ReplaceAll(text, "0001-01-01T00:00:00Z", "(none)")
 			isDefaultNamespace := kind == "namespace" && key["name"] == resource.DefaultNamespace
@@ -185,7 +187,8 @@ func FormatUnchangedCount(s *session.Session, n int, source string) string {
 	return fmt.Sprintf("%d resources are as %s", n, source)
 }
 
-// describeDifference formats the change of a field on one line. Unless showWhole is set, it shortens long values.
+// describeDifference formats the change of a field on one line. Unless showWhole is set, it shortens long values. It
+// returns only the field's name if the change cannot be shown on that line.
 func describeDifference(kindName string, d resource.Difference, showWhole bool) string {
 	name := display.SafeLine(d.Field)
 	switch {

@@ -66,13 +66,13 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 					return err
 				}
 
-				// There is nothing to change. A running canary may still differ from the files, though. And unless this
-				// is a rehearsal, the server should learn if the files have caught up with a manual change.
+				// The files match the stored resources, but a running canary may still differ from them.
 				if !p.HasChanges() {
 					err := s.checkRunningCanaries(cmd.Context(), client, p, input.Prune, trialFlags.isRequested())
 					if err != nil || trialFlags.rehearse != 0 {
 						return err
 					}
+					// Tell the server if the files have caught up with a manual change. A rehearsal must not do that.
 					return p.RecordAgreementWithManualChanges(cmd.Context(), client)
 				}
 

@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// judgedByCanary are differences that matter only if requests are rejected or fail. A rehearsal reports the first as a
-// new status, and only a canary can show the second.
+// judgedByCanary are the differences that a rehearsal does not count as effects on clients, because they matter only if
+// requests are rejected or fail. A rehearsal reports a rejection as a new status, and only a canary can show failures.
 var judgedByCanary = []string{
 	"the counter of a rate limit", "dgate/limit calls",
 	"response header Ratelimit", "response header Ratelimit-Policy", "response header Retry-After",
@@ -26,8 +26,8 @@ var judgedByCanary = []string{
 
 const headerEffectPrefix = "header-"
 
-// clientEffectsOf names what a difference changes for clients, such as 401, body or header-Location. These names end
-// the values of --accept.
+// clientEffectsOf names what a difference changes for clients, such as 401, body or header-Location. Such a name is the
+// last part of a value for --accept, as in response:<route>:401.
 func clientEffectsOf(diff candidate.Difference) (effects []string) {
 	switch {
 	case diff.Status == http.StatusTooManyRequests && diff.NewStatus < http.StatusBadRequest && diff.Error == "":
@@ -36,7 +36,7 @@ func clientEffectsOf(diff candidate.Difference) (effects []string) {
 		return []string{strconv.Itoa(diff.NewStatus)}
 	case diff.Error != "":
 		effects = []string{"error"}
-	case diff.ClientParts == "": // an upstream responds instead of the gateway, or the reverse
+	case diff.ClientParts == "": // the response comes from an upstream instead of the gateway, or the reverse
 		return []string{"source"}
 	}
 
@@ -85,8 +85,8 @@ func (d *deployment) addReasonsForChangedResponses(report *candidate.Report) {
 		onlyNamespaceChanged := action != adminapi.Changed && effectOn(d.plan, namespace).Action == adminapi.Changed
 		for _, effect := range clientEffectsOf(f.Difference) {
 			blamed := route
-			// A header that the namespace adds appears on whichever routes have requests. Blaming the route would let
-			// the next run stop for other routes.
+			// A header that the namespace adds appears on whichever routes happen to get requests. If the reason named
+			// the route, accepting it would not help, because the next rehearsal would stop for other routes.
 			if route.Name == "" || (onlyNamespaceChanged && strings.HasPrefix(effect, headerEffectPrefix)) {
 				blamed = namespace
 			}
@@ -102,12 +102,14 @@ func (d *deployment) addReasonsForChangedResponses(report *candidate.Report) {
 	}
 }
 
-// addResponseReason adds a reason to stop for one effect on a route. blamed is that route, or its namespace.
+// addResponseReason adds a reason to stop the deployment for one effect on a route. blamed is that route, or its
+// namespace. Each reason has a value for --accept that is printed, and may have alternatives that also accept it.
 func (d *deployment) addResponseReason(route, blamed resource.Key, effect, text string) {
 	exactAcceptValue := "response:" + d.nameForAccept(blamed) + ":" + effect
 
-	// The value for a quiet route, one with very few requests, accepts new headers and bodies, but no new status or
-	// error. For those, it is printed if the route is quiet now, and is otherwise accepted as an alternative.
+	// The value "quiet:<route>", meant for a route with very few requests, accepts new headers and bodies, but no new
+	// status or error. Where it applies, it is the printed value if the route is quiet now, and otherwise an
+	// alternative.
 	_, err := strconv.Atoi(effect)
 	isStatusOrError := err == nil || effect == "error"
 	switch {
@@ -130,9 +132,10 @@ func keyOfChange(c candidate.Change) resource.Key {
 func (d *deployment) addReasonsForUntestedChanges(report *candidate.Report) {
 	for i, c := range report.Changes {
 		key := keyOfChange(c)
-		// reached: a request of the rehearsal has exercised the change. inUse: its resource was in use before.
+		// Coverage lists changes by their index. reached: a request of the rehearsal has exercised the change.
 		reached := slices.Contains(report.Coverage.Reached, i)
-		// A node that has not reported may have used anything.
+		// inUse: the resource was in use before. Missing lists the nodes that have not reported, which may have used
+		// anything.
 		inUse := slices.Contains(report.Coverage.InUse, i) || (len(report.Missing) > 0 && c.Action == adminapi.Deleted)
 		// A deleted route that gets requests is in use. It counts as tested only if the rehearsal could compare the
 		// responses to one, which may show that the route was renamed.
@@ -182,8 +185,8 @@ func (d *deployment) untestedReason(key resource.Key, action string) stopReason 
 		text:  key.String() + " is in use, but too few requests have tested the change",
 		value: "untested:" + d.nameForAccept(key),
 	}
-	// For a route, both "untested:" and "quiet:" accept the reason. The revised rules of releases after 0.7.0 print the
-	// latter.
+	// For a route, both "untested:" and "quiet:" accept the reason. "quiet:" is the printed value if all nodes run a
+	// release after 0.7.0, which has the revised rules for judging candidates.
 	switch {
 	case key.Kind != "route":
 	case d.usesRevisedRules():
@@ -195,8 +198,9 @@ func (d *deployment) untestedReason(key resource.Key, action string) stopReason 
 	return reason
 }
 
-// onlyAdds reports whether a change leaves the requests that a resource has now as they are, so that there is nothing
-// to test with them. A rehearsal could never test a certificate.
+// onlyAdds reports whether a change only adds something, and so leaves the requests that a resource gets now as they
+// are. Those requests cannot test such a change. A new certificate of a domain counts too, because a rehearsal could
+// never test it.
 func onlyAdds(e adminapi.Effect) bool {
 	if e.Action != adminapi.Changed {
 		return e.Action == adminapi.Created
