@@ -48,8 +48,8 @@ func compile(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (_
 
 	for name, res := range objs.services {
 		n.passesIdentity = n.passesIdentity || res.IdentityHeaders != nil
-		if before := prev.Services[name]; before == nil || before.Resource != res {
-			if n.Services[name], err = upstream.Compile(res, before); err != nil {
+		if previous := prev.Services[name]; previous == nil || previous.Resource != res {
+			if n.Services[name], err = upstream.Compile(res, previous); err != nil {
 				return nil, err
 			}
 		}
@@ -154,13 +154,13 @@ func (n *Namespace) compileRoute(
 		return nil, err
 	}
 
-	if last := route.FinalModuleStep(); last.Module != "" { // the module that runs after all steps
-		modules, err := objs.modulesWithImports(route, route.BundledModules(last.Module))
+	if finalStep := route.FinalModuleStep(); finalStep.Module != "" { // the module that runs after all steps
+		modules, err := objs.modulesWithImports(route, route.BundledModules(finalStep.Module))
 		if err != nil {
 			return nil, err
 		}
-		compiled.Names.Module = last.Module
-		compiled.Last = bundles.NewStep(modules, compiled.Names, last.Options)
+		compiled.Names.Module = finalStep.Module
+		compiled.Last = bundles.NewStep(modules, compiled.Names, finalStep.Options)
 	}
 
 	var steps []resource.Step

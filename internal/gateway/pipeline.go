@@ -39,11 +39,11 @@ type ServiceSteps interface {
 // client is the client's IP address. steps may be nil if the route has no modules. An error is a *StatusError or that
 // of a step, and means that nothing has been written to w.
 func (g *Gateway) Serve(
-	w http.ResponseWriter, r *http.Request, m Match, client string, trace *Trace, fw upstream.Forwarder,
+	w http.ResponseWriter, r *http.Request, m Match, clientIP string, trace *Trace, forwarder upstream.Forwarder,
 	steps ServiceSteps,
 ) (err error) {
 	route := m.Route
-	decided := trace.Script.Decisions()
+	decisions := trace.Script.Decisions()
 	trace.Script.Admission.EndChecks()
 
 	if m.Routing.Rejection != nil {
@@ -56,8 +56,8 @@ func (g *Gateway) Serve(
 	}
 
 	// PastLast means that the route's last module has run already, and has chosen the service that this call is for.
-	dest := destination{gateway: g, match: m, trace: trace, fw: fw, steps: steps, traced: telemetry.Traced(r.Context())}
-	if dest.traced && !decided.PastLast {
+	dest := destination{gateway: g, match: m, trace: trace, fw: forwarder, steps: steps, traced: telemetry.Traced(r.Context())}
+	if dest.traced && !decisions.PastLast {
 		ctx, span := telemetry.StartSpan(
 			r.Context(), "dgate.route", oteltrace.SpanKindInternal, route.Names.Attributes()...,
 		)
@@ -66,19 +66,19 @@ func (g *Gateway) Serve(
 	}
 
 	// A chain has dropped these headers already, and its steps may have set them since.
-	if route.Chain == nil && !decided.PastLast {
+	if route.Chain == nil && !decisions.PastLast {
 		m.DropReservedHeaders(r.Header, nil) // nil: without steps, no header carries credentials
 	}
 
-	if route.Last == nil || decided.PastLast {
+	if route.Last == nil || decisions.PastLast {
 		return dest.Forward(w, r, nil) // nil: no hooks on the response
 	}
 
 	if route.Chain == nil { // a chain has dropped them already
 		m.DropIdentityHeaders(r.Header, nil)
 	}
-	defer trace.Script.RestoreDecisions(decided) // llm may run the module again, for another service
-	return route.Last.ServeLast(w, r, m.HookInfo(client, trace), &trace.Record, new(dest))
+	defer trace.Script.RestoreDecisions(decisions) // llm may run the module again, for another service
+	return route.Last.ServeLast(w, r, m.HookInfo(clientIP, trace), &trace.Record, new(dest))
 }
 
 // destination is where a request goes after the route's last module: to its service, or to one that a hook chooses.
@@ -94,25 +94,25 @@ type destination struct {
 // upstreamRequest describes what the service gets, after the steps and the hooks.
 func (d *destination) upstreamRequest(r *http.Request) upstream.Request {
 	m := &d.match
-	decided := d.trace.Script.Decisions()
+	decisions := d.trace.Script.Decisions()
 	req := m.UpstreamRequest()
-	req.Preferred = decided.Preferred
+	req.Preferred = decisions.Preferred
 	req.ClientHost = r.Host
-	if decided.OwnHost {
+	if decisions.OwnHost {
 		req.Host = r.Host
-		req.ClientHost = decided.ClientHost
+		req.ClientHost = decisions.ClientHost
 	}
 
 	// The proxy adds the stripped prefix to redirects, and needs to know which of them lead to other routes.
 	if req.ForwardPrefix && !m.Route.Resource.OwnRedirects {
 		routes := m.namespace.Router
-		own := m.Route.Route
-		req.Elsewhere = func(host, path string) bool { return routes.LeadsElsewhere(own, host, path) }
+		currentRoute := m.Route.Route
+		req.Elsewhere = func(host, path string) bool { return routes.LeadsElsewhere(currentRoute, host, path) }
 		req.ForeignRedirects = m.Route.Resource.ForeignRedirects
 	}
 
 	stepsMayRewrite := m.Route.Chain != nil
-	req.OwnPath = decided.OwnPath || (stepsMayRewrite && r.URL.EscapedPath() != m.Routing.Path)
+	req.OwnPath = decisions.OwnPath || (stepsMayRewrite && r.URL.EscapedPath() != m.Routing.Path)
 
 	req.Attempts = &d.trace.Attempts
 	req.Steps = &d.trace.Script
@@ -131,24 +131,24 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 	}
 
 	req := d.upstreamRequest(r)
-	decided := d.trace.Script.Decisions()
-	fw := d.fw
+	decisions := d.trace.Script.Decisions()
+	forwarder := d.fw
 	switch {
 	case req.Service != nil:
-	case decided.URL != nil: // a hook has chosen a URL on a route without a service
+	case decisions.URL != nil: // a hook has chosen a URL on a route without a service
 		req.Service = d.match.namespace.variants.serviceForURLs()
 	default:
 		return d.match.Route.noResponderError(r.Context())
 	}
 
-	req.Replaced = decided.Headers
+	req.Replaced = decisions.Headers
 	if req.Replaced != nil {
 		req.Header = w.Header()
-		req.OnReplace = decided.OnReplace
+		req.OnReplace = decisions.OnReplace
 	}
 
 	exchange := d.gateway.pools.NewExchange(r.Context(), req)
-	if err := exchange.UseScriptURL(decided.URL); err != nil {
+	if err := exchange.UseScriptURL(decisions.URL); err != nil {
 		return err
 	}
 
@@ -157,11 +157,11 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 		exchange.Readable = hooks.Reads()
 		if hooks.MayRepeat() {
 			hooks.RepeatWith(func(w http.ResponseWriter, r *http.Request) error {
-				return exchange.NewRepeat().Forward(w, r, fw)
+				return exchange.NewRepeat().Forward(w, r, forwarder)
 			})
 		}
 	}
-	return d.gateway.forward(w, r, d.match.Route, exchange, fw)
+	return d.gateway.forward(w, r, d.match.Route, exchange, forwarder)
 }
 
 // Detour implements [script.Destination].
@@ -215,9 +215,9 @@ func (m Match) UpstreamRequest() upstream.Request {
 }
 
 // HookInfo returns what scripts see of the request's route. client is the client's IP address.
-func (m Match) HookInfo(client string, trace *Trace) hook.Info {
+func (m Match) HookInfo(clientIP string, trace *Trace) hook.Info {
 	info := hook.Info{
-		RemoteAddr: client,
+		RemoteAddr: clientIP,
 		Params:     m.Routing.Params,
 		State:      &trace.Script,
 		Route:      m.Route.Resource,

@@ -39,15 +39,15 @@ func readTargetNamespace(
 	name string,
 	kinds ...string,
 ) (*importTarget, error) {
-	t := &importTarget{client: client, namespace: newNamespace(name)}
-	data, err := client.Get(ctx, t.namespace.Key())
+	target := &importTarget{client: client, namespace: newNamespace(name)}
+	data, err := client.Get(ctx, target.namespace.Key())
 	if resource.CodeOf(err) == resource.NotFound {
-		return t, nil
+		return target, nil
 	}
 
-	t.namespace = new(resource.Namespace)
-	t.exists = true
-	if err := cmp.Or(err, json.Unmarshal(data, t.namespace)); err != nil {
+	target.namespace = new(resource.Namespace)
+	target.exists = true
+	if err := cmp.Or(err, json.Unmarshal(data, target.namespace)); err != nil {
 		return nil, err
 	}
 
@@ -57,7 +57,7 @@ func readTargetNamespace(
 			if err != nil {
 				return err
 			}
-			t.stored = append(t.stored, obj)
+			target.stored = append(target.stored, obj)
 			// The metadata, such as the project that owns the resource, is decoded separately.
 			return json.Unmarshal(data, obj.Metadata())
 		})
@@ -65,7 +65,7 @@ func readTargetNamespace(
 			return nil, err
 		}
 	}
-	return t, nil
+	return target, nil
 }
 
 // identifyEarlierImport works out which stored resources come from earlier imports of the same source. file is the
@@ -86,25 +86,25 @@ func (t *importTarget) identifyEarlierImport(format, file string, imported []res
 
 // changedSecrets asks the server which stored secrets get another value.
 func (t *importTarget) changedSecrets(ctx context.Context, imported []resource.Object) (map[resource.Key]bool, error) {
-	p := new(plan.Plan)
+	dryRun := new(plan.Plan)
 	changed := map[resource.Key]bool{}
 	for _, secret := range reimport.OfType[*resource.Secret](imported) {
 		if old, ok := t.Stored(secret.Key()).(*resource.Secret); ok {
 			probe := *secret
 			// With the stored tags, only the value can differ.
 			probe.Tags = old.Tags
-			p.Ops = append(p.Ops, adminclient.Operation{Put: &probe})
+			dryRun.Ops = append(dryRun.Ops, adminclient.Operation{Put: &probe})
 		}
 	}
-	if p.Ops == nil {
+	if dryRun.Ops == nil {
 		return changed, nil
 	}
 
-	if err := p.FetchEffects(ctx, t.client); err != nil {
+	if err := dryRun.FetchEffects(ctx, t.client); err != nil {
 		return nil, err
 	}
-	for i, op := range p.Ops {
-		changed[op.Put.Key()] = p.Effects.Each[i].Action != adminapi.Unchanged
+	for i, op := range dryRun.Ops {
+		changed[op.Put.Key()] = dryRun.Effects.Each[i].Action != adminapi.Unchanged
 	}
 	return changed, nil
 }
@@ -119,7 +119,7 @@ func (im *importer) reconcile(
 		return nil, err
 	}
 
-	p, err := t.Plan(imported, reimport.Options{
+	importPlan, err := t.Plan(imported, reimport.Options{
 		Namespace: t.namespace, Prune: im.prune, ChangedSecrets: changed, Usernames: t.usernames,
 	})
 	if err != nil {
@@ -127,22 +127,22 @@ func (im *importer) reconcile(
 	}
 
 	if !t.exists {
-		p.Put = slices.Insert(p.Put, 0, resource.Object(t.namespace))
+		importPlan.Put = slices.Insert(importPlan.Put, 0, resource.Object(t.namespace))
 	}
 
-	im.session.Warn(p.Warnings...)
-	if p.Doubtful != nil {
+	im.session.Warn(importPlan.Warnings...)
+	if importPlan.Doubtful != nil {
 		im.session.Warn(lint.ImportUnknownOrigin.New(
 			"these stay in effect, because their origin is uncertain: %s; "+
-				"delete those that are from an earlier version of these files", strings.Join(p.Doubtful, ", "),
+				"delete those that are from an earlier version of these files", strings.Join(importPlan.Doubtful, ", "),
 		))
 	}
-	if others := t.Others(); im.prune && others != nil {
+	if otherImports := t.Others(); im.prune && otherImports != nil {
 		fmt.Fprintf(
 			im.session.Stderr,
 			"note: --prune leaves the resources of other imports: %s\n",
-			display.JoinFirstFew(others),
+			display.JoinFirstFew(otherImports),
 		)
 	}
-	return p, nil
+	return importPlan, nil
 }

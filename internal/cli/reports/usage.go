@@ -26,7 +26,7 @@ import (
 // so it is streamed.
 func (s *commands) usageReportCommand() *cobra.Command {
 	var period string
-	var byPlan, strict, incomplete bool
+	var byPlan, strict, isIncomplete bool
 	cmd := &cobra.Command{
 		Use: "usage", Short: "List the quotas and LLM tokens of all consumers, for billing", GroupID: session.GroupNode,
 		Long: `List what each consumer and user of a namespace has used of each calendar quota
@@ -72,7 +72,7 @@ The output formats are table, json and csv.`,
 					for _, gap := range gaps {
 						s.Warn(lint.IncompleteReport.New("%s", display.SafeLine(gap)))
 					}
-					incomplete = len(missing)+len(gaps) > 0
+					isIncomplete = len(missing)+len(gaps) > 0
 					return err
 				}
 
@@ -80,9 +80,9 @@ The output formats are table, json and csv.`,
 					return download(s.Stdout)
 				}
 				// The report is formatted while it is being downloaded.
-				body, w := io.Pipe()
+				body, pipeWriter := io.Pipe()
 				defer body.Close()
-				go func() { w.CloseWithError(download(w)) }()
+				go func() { pipeWriter.CloseWithError(download(pipeWriter)) }()
 				out := bufio.NewWriter(s.Stdout)
 				if err := printReport(out, body); err != nil {
 					return err
@@ -91,7 +91,7 @@ The output formats are table, json and csv.`,
 				return cmp.Or(err, out.Flush())
 			})
 
-			if err == nil && strict && incomplete {
+			if err == nil && strict && isIncomplete {
 				return errors.New("the report is incomplete: resolve the warnings above, or omit --strict to accept it")
 			}
 			return err

@@ -50,30 +50,30 @@ func (d *deployment) isQuietChange(position int) bool {
 // addPrecautions adds the values of --accept that the next attempt may need, because chance decides whether it tests
 // quiet changes and routes. They are printed only if something else stops this attempt.
 func (d *deployment) addPrecautions() {
-	add := func(value, text string) {
+	addPrecaution := func(value, text string) {
 		d.stopReasons = append(d.stopReasons, stopReason{text: text, value: value, precaution: true})
 	}
 
 	coverage := d.rehearsal.Coverage
-	for i, c := range d.rehearsal.Changes {
+	for i, change := range d.rehearsal.Changes {
 		if !d.isQuietChange(i) {
 			continue
 		}
 
-		key := keyOfChange(c)
+		key := keyOfChange(change)
 		text := key.String() + " has so few requests that the next attempt may not test it"
 		// Shadowing lists the routes that can take requests from a rarely used one.
 		if slices.Contains(coverage.Shadowing, i) {
-			add(d.shadowingReason(key).value, text)
+			addPrecaution(d.shadowingReason(key).value, text)
 		}
 
 		hasRequests := slices.Contains(coverage.InUse, i) || slices.Contains(coverage.Reached, i)
 		switch {
 		case !hasRequests, d.changeAtOnlyAdds(i) && !d.changesUpstream(i): // nothing to test
-		case c.Kind == "route" && c.Action != adminapi.Deleted:
-			add(d.quietAcceptValue(key), quietRouteExplanation)
+		case change.Kind == "route" && change.Action != adminapi.Deleted:
+			addPrecaution(d.quietAcceptValue(key), quietRouteExplanation)
 		default:
-			add(d.untestedReason(key, c.Action).value, text)
+			addPrecaution(d.untestedReason(key, change.Action).value, text)
 		}
 	}
 
@@ -84,7 +84,7 @@ func (d *deployment) addPrecautions() {
 		// If another route takes the requests of a deleted one, their responses are listed under the old name.
 		endsRequests := effectOn(d.plan, route).Action == adminapi.Deleted && !coverage.Diverts
 		if d.isQuietRoute(route) && !endsRequests {
-			add(d.quietAcceptValue(route), quietRouteExplanation)
+			addPrecaution(d.quietAcceptValue(route), quietRouteExplanation)
 		}
 	}
 }
