@@ -173,7 +173,7 @@ func (n *Namespace) compileRoute(
 		return nil, fmt.Errorf("route %s: rewrite %w", route.Name, err)
 	}
 
-	compiled.Owner = compiled
+	compiled.Owner = compiled // lets a match of the router lead back to this Route
 	compiled.NeedsParams = compiled.Scripts() != nil
 	if compiled.NeedsParams {
 		compiled.Modules = sync.OnceValue(compiled.moduleEffects)

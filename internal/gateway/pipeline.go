@@ -55,9 +55,10 @@ func (g *Gateway) Serve(
 		return err
 	}
 
-	// PastLast means that the route's last module has run already, and has chosen the service that this call is for.
-	dest := destination{gateway: g, match: m, trace: trace, fw: forwarder, steps: steps, traced: telemetry.Traced(r.Context())}
-	if dest.traced && !decisions.PastLast {
+	dest := destination{
+		gateway: g, match: m, trace: trace, fw: forwarder, steps: steps, traced: telemetry.Traced(r.Context()),
+	}
+	if dest.traced && !decisions.PastLast { // otherwise, the first call has started the span
 		ctx, span := telemetry.StartSpan(
 			r.Context(), "dgate.route", oteltrace.SpanKindInternal, route.Names.Attributes()...,
 		)
@@ -77,7 +78,8 @@ func (g *Gateway) Serve(
 	if route.Chain == nil { // a chain has dropped them already
 		m.DropIdentityHeaders(r.Header, nil)
 	}
-	defer trace.Script.RestoreDecisions(decisions) // llm may run the module again, for another service
+	// The llm policy may run the module again, for another service, so undo this run's decisions afterwards.
+	defer trace.Script.RestoreDecisions(decisions)
 	return route.Last.ServeLast(w, r, m.HookInfo(clientIP, trace), &trace.Record, new(dest))
 }
 

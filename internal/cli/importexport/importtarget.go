@@ -1,7 +1,6 @@
 package importexport
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -44,10 +43,13 @@ func readTargetNamespace(
 	if resource.CodeOf(err) == resource.NotFound {
 		return target, nil
 	}
+	if err != nil {
+		return nil, err
+	}
 
 	target.namespace = new(resource.Namespace)
 	target.exists = true
-	if err := cmp.Or(err, json.Unmarshal(data, target.namespace)); err != nil {
+	if err := json.Unmarshal(data, target.namespace); err != nil {
 		return nil, err
 	}
 

@@ -87,7 +87,8 @@ The output formats are table, json and csv.`,
 				if err := printReport(out, body); err != nil {
 					return err
 				}
-				_, err := io.Copy(io.Discard, body) // wait for the end of download, which prints the warning
+				// Wait until download has ended, because it prints the warnings.
+				_, err := io.Copy(io.Discard, body)
 				return cmp.Or(err, out.Flush())
 			})
 
@@ -141,9 +142,15 @@ func printUsageJSON(w io.Writer, body io.Reader) error {
 	return err
 }
 
+// newTableWriter returns a writer that aligns tab-separated columns, with two spaces between them.
+func newTableWriter(w io.Writer) *tabwriter.Writer {
+	const minWidth, tabWidth, padding, noFlags = 0, 0, 2, 0
+	return tabwriter.NewWriter(w, minWidth, tabWidth, padding, ' ', noFlags)
+}
+
 // printUsageTable prints a table, whose columns it aligns for a thousand rows at a time.
 func printUsageTable(w io.Writer, body io.Reader) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := newTableWriter(w)
 	fmt.Fprintln(table, strings.ToUpper(strings.Join(adminapi.UsageColumns, "\t")))
 	err := eachRow(body, func(i int, row ratelimit.PeriodUsage) error {
 		fmt.Fprintln(table, strings.Join(tableCells(&row), "\t"))
@@ -178,7 +185,7 @@ func printNarrowUsageTable(w io.Writer, body io.Reader) error {
 		}
 	}
 
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	table := newTableWriter(w)
 	for _, cells := range lines {
 		fmt.Fprintln(table, strings.Join(cells, "\t"))
 	}
