@@ -57,6 +57,7 @@ func compile(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (_
 	dropDeleted(n.Services, objs.services)
 
 	// Resources are compared by pointer. If only routes have changed, the full check of each route can be skipped.
+	// prev.variants has the resources that prev was compiled from.
 	sameModules := prev.variants != nil && maps.Equal(prev.variants.objs.modules, objs.modules)
 	onlyRoutesChange := sameModules && prev.Resource == n.Resource && maps.Equal(prev.Services, n.Services)
 	for name, route := range objs.routes {
@@ -126,7 +127,7 @@ func (rt *Route) upToDate(route *resource.Route, n *Namespace, objs *namespaceOb
 		return false
 	}
 
-	// NeedsParams is set exactly for the routes that run modules.
+	// NeedsParams is set exactly for the routes that run modules, so no other route can have a changed module.
 	changed := func(m *resource.Module) bool { return m != objs.modules[m.Name] }
 	return !rt.NeedsParams || !slices.ContainsFunc(slices.Concat(rt.moduleLists()...), changed)
 }
@@ -148,6 +149,7 @@ func (n *Namespace) compileRoute(
 	}
 
 	if route.When != "" {
+		// The condition is compiled like a chain without steps, which is identified by a hash of its text.
 		compiled.When = &Chain{Key: sha256.Sum256([]byte("when " + route.When)), When: route.When}
 	}
 	if compiled.Chain, err = newChain(objs, route, compiled, bundles); err != nil {
@@ -173,8 +175,8 @@ func (n *Namespace) compileRoute(
 		return nil, fmt.Errorf("route %s: rewrite %w", route.Name, err)
 	}
 
-	compiled.Owner = compiled // lets a match of the router lead back to this Route
-	compiled.NeedsParams = compiled.Scripts() != nil
+	compiled.Owner = compiled                        // lets a match of the router lead back to this Route
+	compiled.NeedsParams = compiled.Scripts() != nil // modules get the path parameters
 	if compiled.NeedsParams {
 		compiled.Modules = sync.OnceValue(compiled.moduleEffects)
 	}

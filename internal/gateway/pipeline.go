@@ -35,9 +35,10 @@ type ServiceSteps interface {
 	ServeService(m Match, w http.ResponseWriter, r *http.Request) error
 }
 
-// Serve finishes a request that has passed its chain: it runs the last module of the route, and proxies the request.
-// client is the client's IP address. steps may be nil if the route has no modules. An error is a *StatusError or that
-// of a step, and means that nothing has been written to w.
+// Serve finishes a request that has passed its chain of steps: it runs the final module of the route, if there is one,
+// and proxies the request. If that module chooses another service, steps runs the steps of that service and calls Serve
+// a second time. steps may be nil if the route has no modules. An error is a *StatusError or that of a step, and means
+// that nothing has been written to w.
 func (g *Gateway) Serve(
 	w http.ResponseWriter, r *http.Request, m Match, clientIP string, trace *Trace, forwarder upstream.Forwarder,
 	steps ServiceSteps,
@@ -66,7 +67,8 @@ func (g *Gateway) Serve(
 		r = r.WithContext(ctx)
 	}
 
-	// A chain has dropped these headers already, and its steps may have set them since.
+	// If the route has a chain, that chain has dropped the client's values already, and its steps may have set new
+	// ones.
 	if route.Chain == nil && !decisions.PastLast {
 		m.DropReservedHeaders(r.Header, nil) // nil: without steps, no header carries credentials
 	}
@@ -75,7 +77,7 @@ func (g *Gateway) Serve(
 		return dest.Forward(w, r, nil) // nil: no hooks on the response
 	}
 
-	if route.Chain == nil { // a chain has dropped them already
+	if route.Chain == nil { // a chain would have dropped them already
 		m.DropIdentityHeaders(r.Header, nil)
 	}
 	// The llm policy may run the module again, for another service, so undo this run's decisions afterwards.
@@ -105,7 +107,8 @@ func (d *destination) upstreamRequest(r *http.Request) upstream.Request {
 		req.ClientHost = decisions.ClientHost
 	}
 
-	// The proxy adds the stripped prefix to redirects, and needs to know which of them lead to other routes.
+	// With forwardPrefix, the proxy adds the stripped prefix to redirects, except to those that lead to other routes.
+	// With ownRedirects, the route declares that there are no such redirects.
 	if req.ForwardPrefix && !m.Route.Resource.OwnRedirects {
 		routes := m.namespace.Router
 		currentRoute := m.Route.Route
@@ -113,6 +116,7 @@ func (d *destination) upstreamRequest(r *http.Request) upstream.Request {
 		req.ForeignRedirects = m.Route.Resource.ForeignRedirects
 	}
 
+	// The path of r is sent as it is if a hook has asked for that, or if a step has rewritten it.
 	stepsMayRewrite := m.Route.Chain != nil
 	req.OwnPath = decisions.OwnPath || (stepsMayRewrite && r.URL.EscapedPath() != m.Routing.Path)
 
@@ -143,6 +147,7 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 		return d.match.Route.noResponderError(r.Context())
 	}
 
+	// Response headers that hooks have already set take the place of the upstream's.
 	req.Replaced = decisions.Headers
 	if req.Replaced != nil {
 		req.Header = w.Header()
@@ -157,6 +162,8 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 	if hooks != nil {
 		exchange.Hooks = hooks
 		exchange.Readable = hooks.Reads()
+		// If the response is only partial, as for a range request, a hook that reads the body may have to request all
+		// of it.
 		if hooks.MayRepeat() {
 			hooks.RepeatWith(func(w http.ResponseWriter, r *http.Request) error {
 				return exchange.NewRepeat().Forward(w, r, forwarder)
@@ -216,7 +223,7 @@ func (m Match) UpstreamRequest() upstream.Request {
 	return req
 }
 
-// HookInfo returns what scripts see of the request's route. client is the client's IP address.
+// HookInfo returns what scripts see of the request's route.
 func (m Match) HookInfo(clientIP string, trace *Trace) hook.Info {
 	info := hook.Info{
 		RemoteAddr: clientIP,

@@ -31,7 +31,8 @@ func newNamespace(name string) *resource.Namespace {
 	return &resource.Namespace{Name: name, StrictPaths: true, Errors: resource.ErrorsJSON}
 }
 
-// readTargetNamespace reads a namespace, which may not exist, and its resources of some kinds.
+// readTargetNamespace reads the named namespace from the server, together with its resources of the given kinds. If the
+// namespace does not exist, the result has a new one, and exists is false.
 func readTargetNamespace(
 	ctx context.Context,
 	client *adminclient.Client,
@@ -86,7 +87,8 @@ func (t *importTarget) identifyEarlierImport(format, file string, imported []res
 	return nil
 }
 
-// changedSecrets asks the server which stored secrets get another value.
+// changedSecrets asks the server which stored secrets the import would give another value. The values cannot be read,
+// so it plans to store the secrets, and looks at the effects.
 func (t *importTarget) changedSecrets(ctx context.Context, imported []resource.Object) (map[resource.Key]bool, error) {
 	dryRun := new(plan.Plan)
 	changed := map[resource.Key]bool{}
@@ -111,8 +113,8 @@ func (t *importTarget) changedSecrets(ctx context.Context, imported []resource.O
 	return changed, nil
 }
 
-// reconcile compares the imported resources with those of earlier imports. It warns about leftovers, and returns
-// everything to store and to delete.
+// reconcile compares the imported resources with those of earlier imports, and returns the plan of everything to store
+// and to delete. It warns about the resources of earlier imports that stay in effect.
 func (im *importer) reconcile(
 	ctx context.Context, t *importTarget, imported []resource.Object,
 ) (*reimport.Plan, error) {

@@ -163,7 +163,7 @@ func printUsageTable(w io.Writer, body io.Reader) error {
 }
 
 // printNarrowUsageTable leaves out the columns that are empty in all rows. Scripts rely on all columns, so it is only
-// for a terminal.
+// for a terminal. If the report cannot be read to its end, it prints the rows so far and returns the error.
 func printNarrowUsageTable(w io.Writer, body io.Reader) error {
 	var rows [][]string
 	err := eachRow(body, func(_ int, row ratelimit.PeriodUsage) error {

@@ -12,7 +12,7 @@ import (
 
 // A quiet route has so few requests that it gets one in a rehearsal only by chance. If it does, its response may
 // differ, and if not, it is untested. So that the next attempt passes either way, a stopped deployment prints values
-// for both.
+// of --accept for both cases.
 
 // fewRequests is how many requests a rehearsal must have seen for the next one to see any, with a chance of over 99%.
 const fewRequests = 6
@@ -54,6 +54,7 @@ func (d *deployment) addPrecautions() {
 		d.stopReasons = append(d.stopReasons, stopReason{text: text, value: value, precaution: true})
 	}
 
+	// The lists Shadowing, InUse and Reached hold positions in d.rehearsal.Changes.
 	coverage := d.rehearsal.Coverage
 	for i, change := range d.rehearsal.Changes {
 		if !d.isQuietChange(i) {
@@ -62,11 +63,12 @@ func (d *deployment) addPrecautions() {
 
 		key := keyOfChange(change)
 		text := key.String() + " has so few requests that the next attempt may not test it"
-		// Shadowing lists the routes that can take requests from a rarely used one.
+		// A shadowing route can take requests from another route that is rarely used.
 		if slices.Contains(coverage.Shadowing, i) {
 			addPrecaution(d.shadowingReason(key).value, text)
 		}
 
+		// The resource was in use before the rehearsal, or a request of the rehearsal has exercised the change.
 		hasRequests := slices.Contains(coverage.InUse, i) || slices.Contains(coverage.Reached, i)
 		switch {
 		case !hasRequests, d.changeAtOnlyAdds(i) && !d.changesUpstream(i): // nothing to test
@@ -81,7 +83,8 @@ func (d *deployment) addPrecautions() {
 		namespace, routeName, _ := strings.Cut(name, "/")
 		route := routeKey(namespace, routeName)
 
-		// If another route takes the requests of a deleted one, their responses are listed under the old name.
+		// A deleted route needs no precaution, unless another route may take its requests (Diverts). The responses to
+		// those are listed under the deleted route's name.
 		endsRequests := effectOn(d.plan, route).Action == adminapi.Deleted && !coverage.Diverts
 		if d.isQuietRoute(route) && !endsRequests {
 			addPrecaution(d.quietAcceptValue(route), quietRouteExplanation)
