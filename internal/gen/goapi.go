@@ -19,18 +19,18 @@ var goPackages = []string{
 
 // addGoNames adds the exported names of goPackages, with the fields and methods of their types.
 func addGoNames(set nameSet) error {
-	exports, err := exportFiles()
+	exportFileByPath, err := exportFiles()
 	if err != nil {
 		return err
 	}
 
-	imports := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
-		return os.Open(exports[path]) //nolint:gosec // by go list
+	packageImporter := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
+		return os.Open(exportFileByPath[path]) //nolint:gosec // by go list
 	})
 
 	for _, dir := range goPackages {
 		path := strings.TrimSuffix("github.com/dgate-io/caddy-dgate/"+dir, "/")
-		pkg, err := imports.Import(path)
+		pkg, err := packageImporter.Import(path)
 		if err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}

@@ -91,23 +91,23 @@ func (b *requestBody) readOrThrow(f *frame) []byte {
 // handler has already read from the body, load uses the copy in f.scope.upload, and fails if that copy is incomplete.
 func (b *requestBody) load(f *frame) {
 	r := f.scope.r
-	u := f.scope.upload
+	upload := f.scope.upload
 	limit := f.scope.info.MaxBody
 	// The body can be read directly if nothing else has read it, or is buffering it for background work (workDone).
-	if u == nil || (f.hook != RequestHandler && !u.readStarted.Load() && u.workDone == nil) {
+	if upload == nil || (f.hook != RequestHandler && !upload.readStarted.Load() && upload.workDone == nil) {
 		b.readFromClient(f)
 		return
 	}
 
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	switch data, recordedBody := u.whole(); {
-	case f.hook == RequestHandler && !u.readStarted.Load():
+	upload.mu.Lock()
+	defer upload.mu.Unlock()
+	switch data, isComplete := upload.whole(); {
+	case f.hook == RequestHandler && !upload.readStarted.Load():
 		// readFromClient consumes the body and leaves a buffered copy in r.Body. The Workers-style Request object reads
 		// from u, so point u at that copy afterwards.
-		defer func() { u.ReadCloser = r.Body }()
+		defer func() { upload.ReadCloser = r.Body }()
 		b.readFromClient(f)
-	case !recordedBody:
+	case !isComplete:
 		b.err = errBodySent
 	case limit > 0 && int64(len(data)) > limit:
 		b.err = bodyTooLargeError("request", limit)

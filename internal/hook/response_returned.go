@@ -157,8 +157,8 @@ func (f *frame) awaitStream(r *js.Run) error {
 func (f *frame) writeChunk(answer *fetch.Answer, data []byte) error {
 	// From the first chunk on, a disconnect cancels the stream instead of the hook.
 	if !f.scope.headerWritten && f.background != nil && f.background.cancel != nil {
-		settle := js.Subscribe(f.vm)
-		f.background.onDisconnect(func() { settle(func() { answer.Cancel(f.vm) }) })
+		runOnEventLoop := js.Subscribe(f.vm)
+		f.background.onDisconnect(func() { runOnEventLoop(func() { answer.Cancel(f.vm) }) })
 	}
 
 	f.scope.beginStream(answer)

@@ -34,15 +34,15 @@ func (c *converter) loadConsumers(file *object) {
 	c.consumersByList = map[string][]*consumer{}
 	c.Usernames = map[string]string{}
 	for _, o := range file.children("consumers", "consumer") {
-		wanted := cmp.Or(o.text("username"), o.text("custom_id"))
-		if wanted == "" {
+		kongName := cmp.Or(o.text("username"), o.text("custom_id"))
+		if kongName == "" {
 			o.invalid("username", "or custom_id is required")
 		}
 
-		cons := &consumer{object: o, name: c.consumerName(o, wanted), credentials: map[string][]*object{}}
+		cons := &consumer{object: o, name: c.consumerName(o, kongName), credentials: map[string][]*object{}}
 		o.label = "consumer " + cons.name
 		cons.headerValue = cons.name
-		c.Usernames[cons.name] = wanted
+		c.Usernames[cons.name] = kongName
 
 		o.checkFields("consumer")
 		c.register("consumer", cons, o, "username")
