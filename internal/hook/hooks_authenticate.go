@@ -38,7 +38,8 @@ func (s *Scope) Authenticate(vm *js.VM) (AuthResult, error) {
 		return err
 	})
 
-	if err != nil || s.sendPendingStatus(0) {
+	const noFallbackStatus = 0
+	if err != nil || s.sendPendingStatus(noFallbackStatus) {
 		return AuthResult{Responded: s.headerWritten}, err
 	}
 	return result, nil

@@ -155,7 +155,8 @@ func (b *requestBody) readFromClient(f *frame) {
 			b.err = res.err
 		case <-ctx.Done():
 			b.err = fmt.Errorf("read the request's body: %w", context.Cause(ctx))
-			r.Body = failedBody{src, b.err} // fail later reads, because the goroutine above is still reading src
+			// Fail later reads, because the goroutine above is still reading src.
+			r.Body = failedBody{Closer: src, err: b.err}
 		}
 	})
 
@@ -167,16 +168,17 @@ func (b *requestBody) readFromClient(f *frame) {
 
 	switch {
 	case b.err == nil:
-		r.Body = replayBody{bytes.NewReader(b.data), src} // forward the bytes as received, before they are decoded
+		// Forward the bytes as received, before they are decoded.
+		r.Body = replayBody{Reader: bytes.NewReader(b.data), Closer: src}
 		b.decompress(f, r.Header, limit)
 	case errors.Is(b.err, errBodyLimit):
 		// Put back what was read, so that the request can still be proxied.
-		r.Body = replayBody{io.MultiReader(bytes.NewReader(b.data), src), src}
+		r.Body = replayBody{Reader: io.MultiReader(bytes.NewReader(b.data), src), Closer: src}
 		b.data = nil
 		b.err = bodyTooLargeError("request", limit)
-	case ctx.Err() == nil:
+	case ctx.Err() == nil: // the read has failed; after a cancellation, r.Body has been replaced above
 		b.data = nil
-		r.Body = failedBody{src, b.err}
+		r.Body = failedBody{Closer: src, err: b.err}
 	}
 }
 
@@ -207,7 +209,7 @@ func (b *requestBody) replace(r *http.Request, data []byte) {
 
 	r.Body = io.NopCloser(bytes.NewReader(data))
 	if old != nil && old != http.NoBody {
-		r.Body = replayBody{bytes.NewReader(data), old}
+		r.Body = replayBody{Reader: bytes.NewReader(data), Closer: old}
 	}
 	r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(data)), nil }
 

@@ -59,7 +59,8 @@ func (f *frame) respondWithResult(v goja.Value) error {
 	default: // the response has no body
 		answer.Cancel(f.vm)
 		s.copyResponseHeader(answer)
-		s.writeHeaderWithLength(answer.Status, -1) // -1: no Content-Length
+		const unknownLength = -1
+		s.writeHeaderWithLength(answer.Status, unknownLength)
 	}
 	return nil
 }
@@ -171,7 +172,8 @@ func (f *frame) writeChunk(answer *fetch.Answer, data []byte) error {
 	})
 
 	if err == nil && len(data) > 0 {
-		f.vm.RestartTimeLimits(true /* yielded */) // restarts the hook's timeout
+		const yielded = true // the script has just returned to the event loop
+		f.vm.RestartTimeLimits(yielded)
 	}
 	if errors.Is(err, http.ErrBodyNotAllowed) {
 		return nil

@@ -54,7 +54,8 @@ func (c *converter) loadConsumers(file *object) {
 
 	for _, list := range credentialLists {
 		for _, o := range file.children(list, list) {
-			if cons, ok := resolveRef[*consumer](o, "consumer", true); ok { // true: required
+			const required = true
+			if cons, ok := resolveRef[*consumer](o, "consumer", required); ok {
 				o.label = cons.label + ": " + list
 				cons.credentials[list] = append(cons.credentials[list], o)
 			}
@@ -116,13 +117,17 @@ func (c *converter) convertConsumers() {
 	for _, cons := range c.consumersByList[keyList] {
 		for _, o := range cons.credentials[keyList] {
 			// Kong compares all of Authorization with a key, and key-auth only the token.
-			switch scheme, token, _ := strings.Cut(o.credential("key").text, " "); {
-			case !c.bearerKeys || !strings.EqualFold(scheme, "Bearer") || keyLines[scheme+" "+token] == 0:
+			scheme, token, _ := strings.Cut(o.credential("key").text, " ")
+			isAddedBearerKey := strings.EqualFold(scheme, "Bearer") && keyLines[scheme+" "+token] != 0
+			if !c.bearerKeys || !isAddedBearerKey {
+				continue
+			}
+
+			isToken := func(own *object) bool { return own.credential("key").text == token }
+			switch {
 			case keyLines[strings.TrimSpace(token)] == 0:
 				c.convertKey(cons, o, expanded{text: strings.TrimSpace(token)}, keyLines)
-			case !slices.ContainsFunc(cons.credentials[keyList], func(own *object) bool {
-				return own.credential("key").text == token
-			}):
+			case !slices.ContainsFunc(cons.credentials[keyList], isToken):
 				c.report(
 					Omitted, o.start,
 					"a key of consumer %s counts as the one at %s, from which it differs only by Bearer", cons.name,
