@@ -29,6 +29,7 @@ var ErrNoCredentials = errors.New("authenticate returned nothing")
 func (s *Scope) Authenticate(vm *js.VM) (AuthResult, error) {
 	result := AuthResult{Rejection: ErrNoCredentials}
 	err := s.runHook(vm, Authenticate, func(f *frame, v goja.Value) (err error) {
+		// The hook has responded if it has returned a Response, written a header or set a status.
 		if err := f.respondWithResult(v); err != nil || s.headerWritten || s.status != 0 {
 			return err
 		}

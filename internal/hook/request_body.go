@@ -76,7 +76,7 @@ func (b *requestBody) readOrThrow(f *frame) []byte {
 	case !b.loaded && b.err == nil:
 		b.load(f)
 	case b.loaded && b.chargedHook != int8(f.hook+1) && f.vm.BodiesFor(int64(len(b.data))) != nil:
-		// Charge this hook for a body that an earlier hook loaded.
+		// Charge this hook for a body that an earlier hook loaded. A small body has no budget, and is not charged.
 		f.vm.CountBufferedBytes(len(b.data))
 	}
 	b.chargedHook = int8(f.hook + 1)
@@ -104,7 +104,7 @@ func (b *requestBody) load(f *frame) {
 	switch data, isComplete := upload.whole(); {
 	case f.hook == RequestHandler && !upload.readStarted.Load():
 		// readFromClient consumes the body and leaves a buffered copy in r.Body. The Workers-style Request object reads
-		// from u, so point u at that copy afterwards.
+		// from upload, so point upload at that copy afterwards.
 		defer func() { upload.ReadCloser = r.Body }()
 		b.readFromClient(f)
 	case !isComplete:

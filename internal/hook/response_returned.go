@@ -32,6 +32,7 @@ func (f *frame) respondWithResult(v goja.Value) error {
 		return err
 	}
 
+	// If a guard has refused the request, the hook may not give the response a status that undoes the refusal.
 	err = f.refusal.checkStatus(answer.Status)
 	if s.headerWritten {
 		err = errors.New("the hook returned a response after it had sent one")
@@ -237,10 +238,11 @@ func (up *upstreamResponse) replaceWith(f *frame, run *js.Run, v goja.Value) err
 	mergeHeader(h, answer.Header)
 	up.setStatus(answer.Status)
 	up.replace(generated.Bytes())
-	if coding := answer.Header["Content-Encoding"]; coding != nil { // restore the header, which replace has removed
+	if coding := answer.Header["Content-Encoding"]; coding != nil { // restore the header, which replaceBody has removed
 		h["Content-Encoding"] = coding
 	}
 
+	// A body that the script has not generated, such as that of a fetched response, is streamed instead.
 	up.stream = answer.Body
 	if answer.Body != nil {
 		up.resp.ContentLength = answer.Size

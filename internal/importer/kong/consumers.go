@@ -92,7 +92,7 @@ func (cons *consumer) checkCredentialFields() {
 // convertConsumers converts consumers with their groups and API keys. Kong's own tags are left out, because a tag
 // grants access here.
 func (c *converter) convertConsumers() {
-	keyLines := map[string]int{}
+	keyLines := map[string]int{} // the line of each key that has been added, by its value
 	for _, cons := range c.consumers {
 		for _, o := range cons.credentials[aclList] {
 			if o.text("group") == "" {

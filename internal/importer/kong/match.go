@@ -92,6 +92,7 @@ func (m *match) readPath(path string) {
 	r := m.route
 	c := m.route.conv
 	expr, isRegexp := strings.CutPrefix(path, "~")
+	// Before Kong's format 3.0, a regular expression has no ~, and is recognized by its characters.
 	switch {
 	case isRegexp || (c.legacyPaths && !legacyPrefix.MatchString(path)):
 		var ok bool
