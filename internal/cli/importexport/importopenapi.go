@@ -36,18 +36,18 @@ func (im *importer) importOpenAPI(cmd *cobra.Command, file string) error {
 		return errors.New("input error: --issuer and --audience need --security")
 	}
 
-	found, err := im.readOpenAPI(file)
+	converted, err := im.readOpenAPI(file)
 	if err != nil {
 		return err
 	}
 
 	if im.dir != "" {
-		err = im.writeOpenAPI(file, found)
+		err = im.writeOpenAPI(file, converted)
 	} else {
-		err = im.storeOpenAPI(cmd, file, found)
+		err = im.storeOpenAPI(cmd, file, converted)
 	}
 
-	if err == nil && found.Incomplete {
+	if err == nil && converted.Incomplete {
 		return session.Exit(exitIncomplete, "")
 	}
 	return err
@@ -55,7 +55,7 @@ func (im *importer) importOpenAPI(cmd *cobra.Command, file string) error {
 
 // storeOpenAPI stores the routes and services of an OpenAPI description on the server. It merges them with those that
 // exist already, so that the user's edits are kept, and creates the others.
-func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi.Found) error {
+func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *openapi.Found) error {
 	s := im.session
 	client, err := s.NewClient(cmd.Flags().Changed)
 	if err != nil {
@@ -63,20 +63,20 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	}
 	defer client.Close()
 
-	target, err := readTargetNamespace(cmd.Context(), client, found.Service.Namespace, "route", "service")
+	target, err := readTargetNamespace(cmd.Context(), client, converted.Service.Namespace, "route", "service")
 	if err != nil {
 		return err
 	}
 	if err := target.identifyEarlierImport(
 		reimport.OpenAPI,
 		file,
-		servicesAndRoutes(found.Services(), found),
+		servicesAndRoutes(converted.Services(), converted),
 	); err != nil {
 		return err
 	}
 
 	if im.project != "" {
-		return im.storeOpenAPIProject(cmd, target, found)
+		return im.storeOpenAPIProject(cmd, target, converted)
 	}
 
 	storedRoutes := reimport.OfType[*resource.Route](target.stored)
@@ -87,42 +87,42 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 			return false
 		}
 		service, isService := target.Stored(key).(*resource.Service)
-		return !isService || !found.HasUserEdits(service)
+		return !isService || !converted.HasUserEdits(service)
 	}
 	// Leave out the operations whose requests already belong to the import of another API.
-	found.SkipForeign(storedRoutes, target.IsFromOtherImport)
-	isReimport := found.Merge(storedRoutes, followsDescription)
+	converted.SkipForeign(storedRoutes, target.IsFromOtherImport)
+	isReimport := converted.Merge(storedRoutes, followsDescription)
 
 	if !target.namespace.DenyByDefault { // applyDenyByDefault would close such routes anyway
 		// This fails if a forgotten --security would leave routes unguarded.
-		if err := found.CheckSecurity(storedRoutes, target.Owns); err != nil {
+		if err := converted.CheckSecurity(storedRoutes, target.Owns); err != nil {
 			return err
 		}
 	}
 	// Kept are existing routes that the merge has left as they are. Once disowned, they do not count as leftovers.
-	for _, key := range found.Kept {
+	for _, key := range converted.Kept {
 		target.Disown(key)
 	}
 
-	services, err := im.mergeServices(target, found, isReimport)
+	services, err := im.mergeServices(target, converted, isReimport)
 	if err != nil {
 		return err
 	}
 
 	if im.preflight {
-		found.AddPreflights(storedRoutes)
+		converted.AddPreflights(storedRoutes)
 	}
-	target.applyDenyByDefault(found, services)
-	im.printWarnings(file, found.Warnings)
+	target.applyDenyByDefault(converted, services)
+	im.printWarnings(file, converted.Warnings)
 
-	change, err := im.reconcile(cmd.Context(), target, servicesAndRoutes(services, found))
+	reconciled, err := im.reconcile(cmd.Context(), target, servicesAndRoutes(services, converted))
 	if err != nil {
 		return err
 	}
-	if err := im.planAndStore(cmd, change.Put, change.Delete...); err != nil {
+	if err := im.planAndStore(cmd, reconciled.Put, reconciled.Delete...); err != nil {
 		return err
 	}
-	found.Incomplete = found.Incomplete || change.Closes // Closes: a route that is not imported begins to respond 501
+	converted.Incomplete = converted.Incomplete || reconciled.Closes // Closes: a route that is not imported begins to respond 501
 
 	if !isReimport {
 		im.suggestPreflight()
@@ -132,11 +132,11 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 
 // applyDenyByDefault prepares the routes for the namespace's applyDenyByDefault setting, if it is on. services are
 // those to be stored, and take precedence over the stored ones.
-func (t *importTarget) applyDenyByDefault(found *openapi.Found, services []*resource.Service) {
+func (t *importTarget) applyDenyByDefault(converted *openapi.Found, services []*resource.Service) {
 	if !t.namespace.DenyByDefault {
 		return
 	}
-	found.AdaptToDenyByDefault(func(name string) bool {
+	converted.AdaptToDenyByDefault(func(name string) bool {
 		key := resource.Key{Kind: "service", Namespace: t.namespace.Name, Name: name}
 		service, _ := t.Stored(key).(resource.PolicyHolder)
 		if i := slices.IndexFunc(services, func(s *resource.Service) bool { return s.Name == name }); i >= 0 {
@@ -157,21 +157,21 @@ func (im *importer) suggestPreflight() {
 
 // mergeServices returns the services to store. A stored service that no import of this API has created stays as it is.
 func (im *importer) mergeServices(
-	target *importTarget, found *openapi.Found, isReimport bool,
+	target *importTarget, converted *openapi.Found, isReimport bool,
 ) (services []*resource.Service, _ error) {
 	// A new server or title must not let requests bypass the steps that the user has put on the API's service.
 	servicesWithSteps := slices.DeleteFunc(
 		reimport.OfType[*resource.Service](target.stored),
 		func(s *resource.Service) bool {
-			return len(s.Steps()) == 0 || (s.Name != found.Service.Name && !target.Owns(s.Key()))
+			return len(s.Steps()) == 0 || (s.Name != converted.Service.Name && !target.Owns(s.Key()))
 		},
 	)
 
-	for _, service := range found.Services() {
+	for _, service := range converted.Services() {
 		effective, exists := target.Stored(service.Key()).(*resource.Service)
 		if !exists && len(servicesWithSteps) > 0 {
 			service.Use = servicesWithSteps[0].Use
-			found.Warnings = append(found.Warnings, openapi.Warning{
+			converted.Warnings = append(converted.Warnings, openapi.Warning{
 				Rule: lint.ImportChangesAccess, Resource: service.Key(), Place: "servers",
 				Problem: fmt.Sprintf(
 					"needs the new service %s, which gets the steps of %s", service.Name, servicesWithSteps[0].Name),
@@ -183,13 +183,13 @@ func (im *importer) mergeServices(
 		case !exists && service.URLs == nil:
 			return nil, im.missingServiceError(service)
 		case !exists || target.Owns(service.Key()):
-			effective = found.MergeService(effective, service, im.prune)
+			effective = converted.MergeService(effective, service, im.prune)
 			services = append(services, effective)
 		}
 
 		// Generators give many APIs the same title. After a first import, other URLs are the user's edit.
 		if !isReimport && service.URLs != nil && !slices.Contains(effective.URLs, service.URLs[0]) {
-			found.Warnings = append(found.Warnings, openapi.Warning{
+			converted.Warnings = append(converted.Warnings, openapi.Warning{
 				Rule: lint.OpenAPIServer, Resource: service.Key(), Place: "info.title",
 				Problem: fmt.Sprintf(
 					"selects the existing service %s, which does not lead to %s; if this is another API, create a service and pass --service",
@@ -252,7 +252,7 @@ func (im *importer) readOpenAPI(file string) (*openapi.Found, error) {
 		return nil, err
 	}
 
-	found, err := openapi.Read(data, openapi.Options{
+	converted, err := openapi.Read(data, openapi.Options{
 		Namespace: cmp.Or(im.session.Flags.Namespace, resource.DefaultNamespace),
 		Name:      filepath.Base(file), Load: im.referenceLoader(filepath.Dir(file)),
 		Service: im.service, Security: im.security, Issuer: im.issuer, Audience: im.audience,
@@ -264,7 +264,7 @@ func (im *importer) readOpenAPI(file string) (*openapi.Found, error) {
 		}
 		return nil, errors.New(strings.Join(lines, "\n"))
 	}
-	return found, nil
+	return converted, nil
 }
 
 func (im *importer) missingServiceError(service *resource.Service) error {
@@ -277,22 +277,22 @@ func (im *importer) missingServiceError(service *resource.Service) error {
 	)
 }
 
-func servicesAndRoutes(services []*resource.Service, found *openapi.Found) (objs []resource.Object) {
+func servicesAndRoutes(services []*resource.Service, converted *openapi.Found) (objs []resource.Object) {
 	for _, service := range services {
 		objs = append(objs, service)
 	}
-	for _, route := range found.Routes {
+	for _, route := range converted.Routes {
 		objs = append(objs, route)
 	}
 	return objs
 }
 
 // describedServices returns the services that the description defines, regardless of any stored ones.
-func (im *importer) describedServices(found *openapi.Found) ([]*resource.Service, error) {
+func (im *importer) describedServices(converted *openapi.Found) ([]*resource.Service, error) {
 	if im.service != "" {
 		return nil, nil
 	}
-	services := found.Services()
+	services := converted.Services()
 	if slices.ContainsFunc(services, func(s *resource.Service) bool { return s.URLs == nil }) {
 		return nil, errors.New("the document specifies no server host; create a service, and select it with --service")
 	}
@@ -300,12 +300,12 @@ func (im *importer) describedServices(found *openapi.Found) ([]*resource.Service
 }
 
 // writeOpenAPI writes a resource file.
-func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
-	dir, err := im.readPreviousImport(file)
+func (im *importer) writeOpenAPI(file string, converted *openapi.Found) error {
+	previousImport, err := im.readPreviousImport(file)
 	if err != nil {
 		return err
 	}
-	services, err := im.describedServices(found)
+	services, err := im.describedServices(converted)
 	if err != nil {
 		return err
 	}
@@ -313,26 +313,26 @@ func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
 	// Files are written without asking a server, so the nil arguments say that no stored routes and no guards are
 	// known.
 	if im.preflight {
-		found.AddPreflights(nil)
+		converted.AddPreflights(nil)
 	}
-	found.AdaptToDenyByDefault(nil)
-	im.printWarnings(file, found.Warnings)
+	converted.AdaptToDenyByDefault(nil)
+	im.printWarnings(file, converted.Warnings)
 	im.suggestPreflight()
 
 	var text bytes.Buffer
-	objs := servicesAndRoutes(services, found)
+	objs := servicesAndRoutes(services, converted)
 	const boundToNamespace = false
 	if err := im.fileWriter(boundToNamespace).Write(&text, objs); err != nil {
 		return err
 	}
-	return im.writeGenerated(dir, []kong.File{{Name: kong.ResourceFile, Content: text.Bytes()}}, len(objs))
+	return im.writeGenerated(previousImport, []kong.File{{Name: kong.ResourceFile, Content: text.Bytes()}}, len(objs))
 }
 
 // printWarnings prints the warnings of a conversion. A problem at several places gets one line, unless --verbose is set
 // or it is in an x-kong extension.
 func (im *importer) printWarnings(file string, warnings []openapi.Warning) {
 	// Warnings are in one group if they are equal after this, which clears where they occur.
-	group := func(w openapi.Warning) openapi.Warning {
+	groupKey := func(w openapi.Warning) openapi.Warning {
 		if !im.session.Flags.Verbose && !strings.Contains(w.Place, "x-kong-") {
 			w.Place = ""
 			w.Resource = resource.Key{}
@@ -345,7 +345,7 @@ func (im *importer) printWarnings(file string, warnings []openapi.Warning) {
 		return im.session.Flags.Findings.Accepts(w.Finding("")) // "": no prefix for the message
 	})
 
-	forFirstOfEachGroup(warnings, group, func(w openapi.Warning, more string) {
+	forFirstOfEachGroup(warnings, groupKey, func(w openapi.Warning, more string) {
 		finding := w.Finding(file + ": ")
 		finding.Message = display.SafeLine(finding.Message + more)
 		im.session.Warn(finding)

@@ -33,13 +33,13 @@ func planRemovals(
 		}
 	}
 
-	selected := s.Flags.Namespace
-	listsOnlyElsewhere := selected != "" && len(inScope) > 0 && inScope[selected] == nil
+	selectedNamespace := s.Flags.Namespace
+	listsOnlyElsewhere := selectedNamespace != "" && len(inScope) > 0 && inScope[selectedNamespace] == nil
 	if listsOnlyElsewhere && prune {
 		return nil, fmt.Errorf(
 			"--prune -n %s: the files list nothing in %[1]s, only in %s, so nothing was changed; "+
 				"-n applies to resources without a namespace: remove theirs from the files, or omit -n",
-			selected, display.JoinFirstFew(slices.Sorted(maps.Keys(inScope))),
+			selectedNamespace, display.JoinFirstFew(slices.Sorted(maps.Keys(inScope))),
 		)
 	}
 	if prune && files.Project != "" && files.Incomplete {
@@ -49,16 +49,16 @@ func planRemovals(
 	status := s.StatusLine()
 	status.Set("listing stored resources")
 	var ops []adminclient.Operation
-	var found lint.Findings
+	var warnings lint.Findings
 	var err error
 	if files.Project != "" {
-		ops, found, err = pruneProject(ctx, client, files.Project, listed, inScope, prune)
+		ops, warnings, err = pruneProject(ctx, client, files.Project, listed, inScope, prune)
 	} else if prune {
-		inScope.add(selected, "") // the namespace of -n is pruned even if nothing is listed in it
-		ops, found, err = pruneWithoutProject(ctx, client, files.Kinds, listed, inScope)
+		inScope.add(selectedNamespace, "") // the namespace of -n is pruned even if nothing is listed in it
+		ops, warnings, err = pruneWithoutProject(ctx, client, files.Kinds, listed, inScope)
 	}
 	status.Clear()
-	s.Warn(found...)
+	s.Warn(warnings...)
 	return ops, err
 }
 
@@ -81,7 +81,7 @@ func listedKeysAndScopes(files manifest.Files) (map[resource.Key]bool, scopes) {
 // neverAdoptedWarnings warns about resources that the files may have listed before they declared their project. For
 // example, a key that is removed in the commit that adds the declaration never becomes a member, so --prune never
 // deletes it.
-func (p *Plan) neverAdoptedWarnings(ctx context.Context, client *adminclient.Client) (found lint.Findings, _ error) {
+func (p *Plan) neverAdoptedWarnings(ctx context.Context, client *adminclient.Client) (warnings lint.Findings, _ error) {
 	getsFirstProject := func(d resource.Difference) bool { return d.Field == "project" && string(d.Old) == `""` }
 	adopted := func(e adminapi.Effect) bool { return slices.ContainsFunc(e.Fields, getsFirstProject) }
 	if !slices.ContainsFunc(p.Effects.Each, adopted) {
@@ -94,15 +94,15 @@ func (p *Plan) neverAdoptedWarnings(ctx context.Context, client *adminclient.Cli
 		return nil, err
 	}
 
-	for _, e := range stored.Each {
-		key, _ := e.Target()
+	for _, effect := range stored.Each {
+		key, _ := effect.Target()
 		if key.Kind == "token" || (inScope[key.Namespace] != nil && key.Kind != "document") {
-			found = append(found, lint.StillInEffect.At(
+			warnings = append(warnings, lint.StillInEffect.At(
 				key, "", "%s came from a file, but is not listed, so the project neither adopts nor deletes it", key,
 			))
 		}
 	}
-	return found.LimitPerRule(), nil
+	return warnings.LimitPerRule(), nil
 }
 
 // pruneProject asks the server which members of a project the files no longer list. With prune, it returns the
@@ -110,7 +110,7 @@ func (p *Plan) neverAdoptedWarnings(ctx context.Context, client *adminclient.Cli
 func pruneProject(
 	ctx context.Context, client *adminclient.Client, project string, listed map[resource.Key]bool, inScope scopes,
 	prune bool,
-) (ops []adminclient.Operation, found lint.Findings, err error) {
+) (ops []adminclient.Operation, warnings lint.Findings, err error) {
 	members, err := client.Unlisted(ctx, project, maps.Keys(listed))
 	if adminclient.IsUnsupportedEndpoint(err) {
 		return nil, nil, fmt.Errorf("the files declare a project, which needs a server of 0.5.0 or later: %w", err)
@@ -119,31 +119,31 @@ func pruneProject(
 		return nil, nil, err
 	}
 
-	for _, e := range members.Each {
-		key, known := e.Target()
-		if !known {
-			return nil, nil, fmt.Errorf("the project has a %s, which needs a newer dgate-cli", display.SafeLine(e.Kind))
+	for _, member := range members.Each {
+		key, isKnownKind := member.Target()
+		if !isKnownKind {
+			return nil, nil, fmt.Errorf("the project has a %s, which needs a newer dgate-cli", display.SafeLine(member.Kind))
 		}
 		if !prune {
-			found = append(found, lint.StillInEffect.At(key, "", "%s is no longer listed; --prune deletes it", key))
+			warnings = append(warnings, lint.StillInEffect.At(key, "", "%s is no longer listed; --prune deletes it", key))
 			continue
 		}
 
-		op := adminclient.Operation{Delete: key, Version: &e.Version}
+		op := adminclient.Operation{Delete: key, Version: &member.Version}
 		// The default namespace cannot be deleted, so it is reset instead.
-		if e.Action == adminapi.Changed {
-			op = adminclient.Operation{Put: resource.InitialNamespace(), Adopt: true, Version: &e.Version}
+		if member.Action == adminapi.Changed {
+			op = adminclient.Operation{Put: resource.InitialNamespace(), Adopt: true, Version: &member.Version}
 		}
 		ops = append(ops, op)
 		if key.Namespace != "" && inScope[key.Namespace] == nil {
-			found = append(found, lint.NamespaceVacated.At(
+			warnings = append(warnings, lint.NamespaceVacated.At(
 				resource.Key{Kind: "namespace", Name: key.Namespace}, "",
 				"the files list nothing in the namespace %s, so all that project %s has there is deleted",
 				key.Namespace, project,
 			))
 		}
 	}
-	return ops, slices.Concat(members.Warnings, found.Unique().LimitPerRule()), nil
+	return ops, slices.Concat(members.Warnings, warnings.Unique().LimitPerRule()), nil
 }
 
 // pruneWithoutProject returns the deletions of --prune for files that declare no project, in reverse dependency order:
@@ -151,7 +151,7 @@ func pruneProject(
 func pruneWithoutProject(
 	ctx context.Context, client *adminclient.Client, kinds map[string]bool,
 	listed map[resource.Key]bool, inScope scopes,
-) (ops []adminclient.Operation, found lint.Findings, err error) {
+) (ops []adminclient.Operation, warnings lint.Findings, err error) {
 	if len(inScope) == 0 {
 		return nil, lint.Findings{lint.NothingPruned.New(
 			"--prune deletes nothing: the files list no namespaced resource; select a namespace with -n",
@@ -183,16 +183,16 @@ func pruneWithoutProject(
 	}
 
 	fromFile := map[resource.Key]bool{}
-	for _, e := range stored.Each {
-		key, _ := e.Target()
+	for _, effect := range stored.Each {
+		key, _ := effect.Target()
 		fromFile[key] = true
 		// Files often leave documents out on purpose, as export does.
 		if inScope[key.Namespace] != nil && !kinds[key.Kind] && key.Kind != "document" {
-			found = append(found, lint.StillInEffect.At(
+			warnings = append(warnings, lint.StillInEffect.At(
 				key, "", "%s came from a file, and stays because these files have no list of its kind", key,
 			))
 		} else if key.Kind == "token" && kinds[key.Kind] {
-			found = append(found, lint.StillInEffect.At(
+			warnings = append(warnings, lint.StillInEffect.At(
 				key, "", "%s came from a file, and stays because only a project prunes tokens", key,
 			))
 		}
@@ -200,10 +200,10 @@ func pruneWithoutProject(
 
 	for _, op := range ops {
 		if !fromFile[op.Delete] {
-			found = append(found, lint.PrunesUnfiled.At(
+			warnings = append(warnings, lint.PrunesUnfiled.At(
 				op.Delete, "", "--prune deletes %s, although the history does not show that a file made it", op.Delete,
 			))
 		}
 	}
-	return ops, found.LimitPerRule(), nil
+	return ops, warnings.LimitPerRule(), nil
 }

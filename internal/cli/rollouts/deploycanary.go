@@ -42,31 +42,31 @@ func (d *deployment) runCanary(ctx context.Context) error {
 	canary.observe = d.thinTrafficObserver(giveUp)
 	err = canary.awaitCanary(waitCtx, d.deadline)
 
-	r := canary.report
+	report := canary.report
 	switch {
-	case r.State == candidate.Promoted && canary.served == 0:
+	case report.State == candidate.Promoted && canary.served == 0:
 		d.noteLive("after a rehearsal and a canary that has served no request")
 		return nil
-	case r.State == candidate.Promoted:
+	case report.State == candidate.Promoted:
 		d.noteLive("after a rehearsal and a canary")
 		return nil
 	}
 
 	// The wait has ended without a verdict: the canary may still be running, or the user has interrupted the command.
-	d.outcomeUnknown = r.State == candidate.Running
+	d.outcomeUnknown = report.State == candidate.Running
 	if d.outcomeUnknown || ctx.Err() != nil {
 		return err
 	}
 
 	// The server keeps the report of a canary that it has aborted by itself. A report without a start time comes from
 	// the history, so someone has removed the canary with a request.
-	d.overtaken = r.Began.IsZero() || r.State == candidate.Broken
+	d.overtaken = report.Began.IsZero() || report.State == candidate.Broken
 
-	d.dropPrecautionsOfFailedChanges(r)
-	if r.Waiting != "" { // the canary was still waiting for requests when it ended
-		d.stopReasons = append(d.stopReasons, d.reasonsForWaiting(r)...)
+	d.dropPrecautionsOfFailedChanges(report)
+	if report.Waiting != "" { // the canary was still waiting for requests when it ended
+		d.stopReasons = append(d.stopReasons, d.reasonsForWaiting(report)...)
 	}
-	d.addReasonsForAbortingStatuses(r)
+	d.addReasonsForAbortingStatuses(report)
 	return session.Exit(exitStopped, d.describeUnaccepted())
 }
 
@@ -181,15 +181,15 @@ func (d *deployment) isTrafficTooThin(r *candidate.Report, elapsed time.Duration
 		return float64(seen) * r.Share * float64(d.deadline-elapsed) / float64(period)
 	}
 
-	total := float64(r.Canary.Requests) + predictRequests(r.Live.Requests+r.Canary.Requests, elapsed)
-	if total < float64(r.Schedule.MinRequests) {
+	predictedTotal := float64(r.Canary.Requests) + predictRequests(r.Live.Requests+r.Canary.Requests, elapsed)
+	if predictedTotal < float64(r.Schedule.MinRequests) {
 		return true
 	}
 
-	const likely = 2 // with so many expected requests, there is a chance of 86% for at least one
+	const minExpectedRequests = 2 // with so many expected requests, there is a chance of 86% for at least one
 	for i, c := range d.rehearsal.Changes {
 		seen := d.rehearsal.Coverage.Requests[i] + r.Calls[c.Name()].Requests
-		if slices.Contains(r.Awaiting, c.Name()) && predictRequests(seen, d.rehearsalDuration+elapsed) < likely {
+		if slices.Contains(r.Awaiting, c.Name()) && predictRequests(seen, d.rehearsalDuration+elapsed) < minExpectedRequests {
 			return true
 		}
 	}
@@ -215,9 +215,9 @@ func (d *deployment) addReasonsForAbortingStatuses(r *candidate.Report) {
 	}
 
 	rate := func(g candidate.Group) float64 { return float64(count(g)) / float64(max(g.Requests, 1)) }
-	for _, c := range r.Routes {
-		key := routeKey(c.Namespace, c.Name)
-		if rate(c.Canary) > rate(c.Live)+deployMax4xx {
+	for _, route := range r.Routes {
+		key := routeKey(route.Namespace, route.Name)
+		if rate(route.Canary) > rate(route.Live)+deployMax4xx {
 			d.addStopReason("response:"+d.nameForAccept(key)+":"+status, key.String()+effect)
 		}
 	}
