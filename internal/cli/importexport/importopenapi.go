@@ -32,7 +32,7 @@ func (im *importer) importOpenAPI(cmd *cobra.Command, file string) error {
 	if err := s.CheckOutputFormat(nil); err != nil { // nil: there is no source code to print
 		return err
 	}
-	if !im.security && im.issuer+im.audience != "" {
+	if !im.security && (im.issuer != "" || im.audience != "") {
 		return errors.New("input error: --issuer and --audience need --security")
 	}
 

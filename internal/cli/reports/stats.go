@@ -54,53 +54,20 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 	rankingPrinter := func(firstColumns string) func(json.RawMessage) error {
 		return session.DecodeThen(func(r traffic.Ranking) error { return s.printRanking(firstColumns, r) })
 	}
+	rankingParams := []string{"since", "until", "sort", "limit"}
 	stats.AddCommand(
+		s.statsSubcommand("routes", "List the routes that fail most", rankingPrinter("ROUTE"), rankingParams...),
+		s.statsSubcommand("services", "List the services that fail most", rankingPrinter("SERVICE"), rankingParams...),
 		s.statsSubcommand(
-			"routes",
-			"List the routes that fail most",
-			rankingPrinter("ROUTE"),
-			"since",
-			"until",
-			"sort",
-			"limit",
+			"instances", "List errors and latency for each upstream of a service", rankingPrinter("SERVICE\tADDRESS"),
+			"since", "until", "service", "sort", "limit",
 		),
 		s.statsSubcommand(
-			"services",
-			"List the services that fail most",
-			rankingPrinter("SERVICE"),
-			"since",
-			"until",
-			"sort",
-			"limit",
+			"keys", "List when API keys were last used", session.DecodeThen(s.printKeyUses), "consumer", "key",
 		),
 		s.statsSubcommand(
-			"instances",
-			"List errors and latency for each upstream of a service",
-			rankingPrinter("SERVICE\tADDRESS"),
-			"since",
-			"until",
-			"service",
-			"sort",
-			"limit",
-		),
-		s.statsSubcommand(
-			"keys",
-			"List when API keys were last used",
-			session.DecodeThen(s.printKeyUses),
-			"consumer",
-			"key",
-		),
-		s.statsSubcommand(
-			"failures",
-			"List failed requests",
-			session.DecodeThen(s.printFailures),
-			"since",
-			"until",
-			"route",
-			"service",
-			"consumer",
-			"status",
-			"limit",
+			"failures", "List failed requests", session.DecodeThen(s.printFailures),
+			"since", "until", "route", "service", "consumer", "status", "limit",
 		),
 		s.statsSubcommand(
 			"events", "List reloads, and background tasks that failed or recovered", session.DecodeThen(s.printEvents),
@@ -113,9 +80,7 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 			"upstreams", "List the upstreams that are unhealthy on any node", session.DecodeThen(s.printUpstreams),
 		),
 		s.statsSubcommand(
-			"certificates",
-			"List the certificates that expire soon",
-			session.DecodeThen(s.printCertificates),
+			"certificates", "List the certificates that expire soon", session.DecodeThen(s.printCertificates),
 		),
 		s.statsSubcommand(
 			"quotas", "List the consumers that have used 80% of a quota", session.DecodeThen(s.printQuotas), "limit",

@@ -73,9 +73,7 @@ func (d *deployment) runCanary(ctx context.Context) error {
 // canaryQuery returns the options with which the server starts the canary.
 func (d *deployment) canaryQuery() url.Values {
 	query := url.Values{
-		"canary": {
-			deployShares,
-		},
+		"canary":     {deployShares},
 		"canaryBy":   {d.canaryBy},
 		"step":       {d.stageDuration.String()},
 		"expect":     d.expectedResponses(),

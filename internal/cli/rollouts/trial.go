@@ -154,11 +154,19 @@ func (t *trial) isRequested() bool { return t.rehearse != 0 || t.canary != "" }
 // query returns the options for the server.
 func (t *trial) query(cmd *cobra.Command) url.Values {
 	query := url.Values{}
-	for flag, param := range map[string]string{
-		"rehearse": "rehearse", "max-undecided": "maxUndecided", "canary": "canary", "step": "step",
-		"min-requests": "minRequests", "max-errors": "maxErrors",
-		"max-4xx": "max4xx", "max-latency": "maxLatency", "canary-by": "canaryBy", "conclusive": "conclusive",
-	} {
+	paramByFlag := map[string]string{
+		"rehearse":      "rehearse",
+		"max-undecided": "maxUndecided",
+		"canary":        "canary",
+		"step":          "step",
+		"min-requests":  "minRequests",
+		"max-errors":    "maxErrors",
+		"max-4xx":       "max4xx",
+		"max-latency":   "maxLatency",
+		"canary-by":     "canaryBy",
+		"conclusive":    "conclusive",
+	}
+	for flag, param := range paramByFlag {
 		if f := cmd.Flags().Lookup(flag); f.Changed {
 			query.Set(param, f.Value.String())
 		}
