@@ -80,8 +80,8 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *ope
 	}
 
 	storedRoutes := reimport.OfType[*resource.Route](target.stored)
-	// With --prune, what an earlier import of this API has made follows the description, and can even lose its
-	// authentication. A service that the user has edited does not.
+	// With --prune, the resources of an earlier import of this API are updated to match the description, even if they
+	// lose their authentication that way. A service that the user has edited is exempt.
 	followsDescription := func(key resource.Key) bool {
 		if !im.prune || !target.Owns(key) {
 			return false
@@ -99,7 +99,8 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *ope
 			return err
 		}
 	}
-	// Kept are existing routes that the merge has left as they are. Once disowned, they do not count as leftovers.
+	// Disown the existing routes that the merge has left as they are, so that they do not count as leftovers of an
+	// earlier import.
 	for _, key := range converted.Kept {
 		target.Disown(key)
 	}
@@ -122,7 +123,8 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *ope
 	if err := im.planAndStore(cmd, reconciled.Put, reconciled.Delete...); err != nil {
 		return err
 	}
-	converted.Incomplete = converted.Incomplete || reconciled.Closes // Closes: a route that is not imported begins to respond 501
+	// The import is also incomplete if a route that it could not convert begins to respond with 501.
+	converted.Incomplete = converted.Incomplete || reconciled.Closes
 
 	if !isReimport {
 		im.suggestPreflight()
@@ -130,8 +132,8 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *ope
 	return im.reportSkipped()
 }
 
-// applyDenyByDefault prepares the routes for the namespace's applyDenyByDefault setting, if it is on. services are
-// those to be stored, and take precedence over the stored ones.
+// applyDenyByDefault prepares the routes for the namespace's denyByDefault setting, if it is on. services are those to
+// be stored, and take precedence over the stored ones.
 func (t *importTarget) applyDenyByDefault(converted *openapi.Found, services []*resource.Service) {
 	if !t.namespace.DenyByDefault {
 		return
@@ -178,7 +180,8 @@ func (im *importer) mergeServices(
 			})
 		}
 
-		// A new service needs URLs. One that is new or from an earlier import of this API is stored; any other stays.
+		// A new service needs URLs. Store a service that is new or comes from an earlier import of this API, and leave
+		// any other as it is.
 		switch {
 		case !exists && service.URLs == nil:
 			return nil, im.missingServiceError(service)
@@ -187,7 +190,8 @@ func (im *importer) mergeServices(
 			services = append(services, effective)
 		}
 
-		// Generators give many APIs the same title. After a first import, other URLs are the user's edit.
+		// The service is named after the API's title, and generators give many APIs the same one. So on a first import,
+		// warn if the existing service has other URLs. On a later import, such URLs are the user's edit.
 		if !isReimport && service.URLs != nil && !slices.Contains(effective.URLs, service.URLs[0]) {
 			converted.Warnings = append(converted.Warnings, openapi.Warning{
 				Rule: lint.OpenAPIServer, Resource: service.Key(), Place: "info.title",
@@ -331,7 +335,7 @@ func (im *importer) writeOpenAPI(file string, converted *openapi.Found) error {
 // printWarnings prints the warnings of a conversion. A problem at several places gets one line, unless --verbose is set
 // or it is in an x-kong extension.
 func (im *importer) printWarnings(file string, warnings []openapi.Warning) {
-	// Warnings are in one group if they are equal after this, which clears where they occur.
+	// Warnings are in one group if groupKey, which clears where they occur, makes them equal.
 	groupKey := func(w openapi.Warning) openapi.Warning {
 		if !im.session.Flags.Verbose && !strings.Contains(w.Place, "x-kong-") {
 			w.Place = ""
@@ -340,7 +344,8 @@ func (im *importer) printWarnings(file string, warnings []openapi.Warning) {
 		return w
 	}
 
-	// Accepting the first warning of a group must not hide the others.
+	// Drop the warnings that the user has accepted before grouping, so that accepting the first of a group does not
+	// hide the others.
 	warnings = slices.DeleteFunc(slices.Clone(warnings), func(w openapi.Warning) bool {
 		return im.session.Flags.Findings.Accepts(w.Finding("")) // "": no prefix for the message
 	})

@@ -130,7 +130,7 @@ func pruneProject(
 		}
 
 		op := adminclient.Operation{Delete: key, Version: &member.Version}
-		// The default namespace cannot be deleted, so it is reset instead.
+		// The server plans a change instead of a deletion for the default namespace, which can only be reset.
 		if member.Action == adminapi.Changed {
 			op = adminclient.Operation{Put: resource.InitialNamespace(), Adopt: true, Version: &member.Version}
 		}

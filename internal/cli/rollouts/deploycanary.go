@@ -58,8 +58,8 @@ func (d *deployment) runCanary(ctx context.Context) error {
 		return err
 	}
 
-	// The server keeps the report of a canary that it has aborted by itself. A report without a start time comes from
-	// the history, so someone has removed the canary with a request.
+	// Tell whether someone else has ended the canary. The server keeps the report of a canary that it has aborted by
+	// itself. A report without a start time comes from the history instead, so someone has removed the canary.
 	d.overtaken = report.Began.IsZero() || report.State == candidate.Broken
 
 	d.dropPrecautionsOfFailedChanges(report)
@@ -87,8 +87,9 @@ func (d *deployment) canaryQuery() url.Values {
 		return query
 	}
 
-	// Rules2 are the revised rules for judging a canary, which releases after 0.7.0 have. With them, the canary can
-	// wait for a request to each change that gives requests another upstream address or credential.
+	// Rules2 are the revised rules for judging a canary, which servers after 0.7.0 have. With them, the parameter await
+	// makes the canary wait for a request that uses a change. Ask for that if the change gives requests another
+	// upstream address or credential.
 	query.Set("rules", strconv.Itoa(candidate.Rules2))
 	for _, i := range d.reachedAndUnaccepted() {
 		if d.changesUpstream(i) {
@@ -107,8 +108,9 @@ func (d *deployment) reachedAndUnaccepted() []int {
 	})
 }
 
-// changesNeedingRequests returns the changes that together need [candidate.Enough] requests of the canary. A quiet
-// change, one with very few requests, is left out if it would have passed had the rehearsal happened to miss it.
+// changesNeedingRequests returns the changes for which the canary must serve [candidate.EnoughRequests] requests in
+// total. A quiet change, one with very few requests, is left out if it would have passed without any: if its resource
+// was not in use before, or if it only adds something.
 func (d *deployment) changesNeedingRequests() (changes []candidate.Change) {
 	for _, i := range d.reachedAndUnaccepted() {
 		inUse := slices.Contains(d.rehearsal.Coverage.InUse, i)
@@ -174,7 +176,8 @@ func (d *deployment) isTrafficTooThin(r *candidate.Report, elapsed time.Duration
 		return false
 	}
 
-	// predictRequests estimates the canary's further requests until the deadline, from the number seen in a period.
+	// predictRequests estimates how many more requests the canary gets until the deadline, if the traffic of both
+	// groups together continues at seen requests per period.
 	predictRequests := func(seen uint64, period time.Duration) float64 {
 		return float64(seen) * r.Share * float64(d.deadline-elapsed) / float64(period)
 	}
@@ -185,6 +188,7 @@ func (d *deployment) isTrafficTooThin(r *candidate.Report, elapsed time.Duration
 	}
 
 	const minExpectedRequests = 2 // with so many expected requests, there is a chance of 86% for at least one
+	// Each change that the canary still awaits must be likely to get a request.
 	for i, c := range d.rehearsal.Changes {
 		seen := d.rehearsal.Coverage.Requests[i] + r.Calls[c.Name()].Requests
 		if slices.Contains(r.Awaiting, c.Name()) && predictRequests(seen, d.rehearsalDuration+elapsed) < minExpectedRequests {
@@ -194,8 +198,9 @@ func (d *deployment) isTrafficTooThin(r *candidate.Report, elapsed time.Duration
 	return false
 }
 
-// addReasonsForAbortingStatuses offers to accept the 4xx responses or redirects that have aborted a canary. They may be
-// intended, although the rehearsal could not predict them, as for a guard that calls fetch.
+// addReasonsForAbortingStatuses adds a stop reason, which the user can accept, for each route whose 4xx responses or
+// redirects have aborted a canary. Such responses may be intended although the rehearsal could not predict them, as for
+// a guard that calls fetch.
 func (d *deployment) addReasonsForAbortingStatuses(r *candidate.Report) {
 	var status, effect string
 	var count func(candidate.Group) uint64

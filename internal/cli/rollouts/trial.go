@@ -252,7 +252,7 @@ func startCandidate(
 		return nil, err
 	}
 
-	// Parts[0] has the indexes of the operations in the plan's only transaction.
+	// The plan's only transaction is a list of indexes of operations.
 	ops := divide.Pick(p.ConditionalOps(), slices.Sorted(slices.Values(p.Parts[0])))
 	report, err := client.StartCandidate(ctx, ops, query)
 	if code := resource.CodeOf(err); err == nil || code == resource.BadRequest || code == resource.Conflict {
