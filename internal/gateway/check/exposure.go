@@ -136,41 +136,41 @@ func (c *checker) exposureWarnings() {
 	e := c.exposure
 	var lostStrictPaths []string    // the namespaces and hosts to which strictPaths no longer applies
 	var warningSubject resource.Key // set only if lostStrictPaths is a single namespace
-	for _, d := range e.changedDrafts() {
-		e.findOpeningsIn(d)
-		if near := d.neighborhoodOfChange(); near != nil { // the routes that may compete with the changed ones
-			c.bypassWarning(d, near)
-			c.subtreeWarnings(d, near)
+	for _, draft := range e.changedDrafts() {
+		e.findOpeningsIn(draft)
+		if near := draft.neighborhoodOfChange(); near != nil { // the routes that may compete with the changed ones
+			c.bypassWarning(draft, near)
+			c.subtreeWarnings(draft, near)
 		}
 
-		if d.before != nil && losesStrictPaths(d.before, d) {
-			lostStrictPaths = append(lostStrictPaths, "namespace "+d.after.Name)
-			warningSubject = d.after.Key()
+		if draft.before != nil && losesStrictPaths(draft.before, draft) {
+			lostStrictPaths = append(lostStrictPaths, "namespace "+draft.after.Name)
+			warningSubject = draft.after.Key()
 		}
-		if d.before != nil && len(d.gainLiteralPaths) > 0 && guardsDependOnPath(d.before) {
+		if draft.before != nil && len(draft.gainLiteralPaths) > 0 && guardsDependOnPath(draft.before) {
 			var service resource.Key
-			if len(d.gainLiteralPaths) == 1 {
-				service = resource.Key{Kind: "service", Namespace: d.after.Name, Name: d.gainLiteralPaths[0]}
+			if len(draft.gainLiteralPaths) == 1 {
+				service = resource.Key{Kind: "service", Namespace: draft.after.Name, Name: draft.gainLiteralPaths[0]}
 			}
 			c.warn(lint.GuardBypass.At(
 				service,
 				"literalPaths",
 				"service %s: with literalPaths, a path such as //a or /a%%2Fb bypasses the guards of other paths, unless the upstream takes it literally",
-				joinAbbreviated(d.gainLiteralPaths),
+				joinAbbreviated(draft.gainLiteralPaths),
 			))
 		}
 
-		if d.before != nil && d.before.Resource.StrictGuards && !d.after.StrictGuards {
-			c.warn(lint.StrictGuardsTurnedOff.At(d.after.Key(), "strictGuards",
+		if draft.before != nil && draft.before.Resource.StrictGuards && !draft.after.StrictGuards {
+			c.warn(lint.StrictGuardsTurnedOff.At(draft.after.Key(), "strictGuards",
 				"namespace %s: strictGuards is turned off, so steps can respond before guards, "+
-					"and clients can send the identity headers of other services", d.after.Name))
+					"and clients can send the identity headers of other services", draft.after.Name))
 		}
-		if d.before != nil && d.before.Resource.DenyByDefault && !d.after.DenyByDefault {
+		if draft.before != nil && draft.before.Resource.DenyByDefault && !draft.after.DenyByDefault {
 			c.warn(lint.DenyTurnedOff.At(
-				d.after.Key(),
+				draft.after.Key(),
 				"denyByDefault",
 				"namespace %s: denyByDefault is turned off, so routes without a guard are served even if they are not public",
-				d.after.Name,
+				draft.after.Name,
 			))
 		}
 	}
@@ -388,20 +388,20 @@ func (e *exposure) openingWarnings() (found lint.Findings) {
 // finding returns the warning for one reason of an opening. Its subject is the route whose requests lose something. The
 // route that takes them may be a catch-all, and accepting the warning for that would accept it for all routes below it.
 func (o opening) finding(r reason) lint.Finding {
-	name := func(p *router.Route) string {
-		if p.Resource.Namespace == resource.DefaultNamespace && o.from.Resource.Namespace == o.to.Resource.Namespace {
-			return "route " + p.Resource.Name
+	describeRoute := func(route *router.Route) string {
+		if route.Resource.Namespace == resource.DefaultNamespace && o.from.Resource.Namespace == o.to.Resource.Namespace {
+			return "route " + route.Resource.Name
 		}
-		return "route " + p.Resource.Namespace + "/" + p.Resource.Name
+		return "route " + route.Resource.Namespace + "/" + route.Resource.Name
 	}
 
 	requests := strings.Join(o.methods, ",") + " " + o.paths()
-	cause := name(o.to)
+	cause := describeRoute(o.to)
 	if o.host != "" {
 		requests += " on " + o.host
 	}
 	if o.from.Resource.Key() != o.to.Resource.Key() {
-		cause += " now takes it from " + name(o.from)
+		cause += " now takes it from " + describeRoute(o.from)
 		if o.to.Resource.When != "" {
 			cause += " if its condition holds"
 		}

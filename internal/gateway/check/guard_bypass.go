@@ -101,11 +101,11 @@ func (d *namespaceDraft) routerWithoutStrictPaths() *router.Router {
 	before := map[string]*router.Route{}
 	after := map[string]*router.Route{}
 	for _, name := range d.affectedRouteNames() {
-		if p := d.routeBefore(name); p != nil {
-			before[name] = p
+		if route := d.routeBefore(name); route != nil {
+			before[name] = route
 		}
-		if p := d.routeAfter(name); p != nil {
-			after[name] = p
+		if route := d.routeAfter(name); route != nil {
+			after[name] = route
 		}
 	}
 
@@ -126,10 +126,10 @@ type routePath struct {
 // newBypasses yields each path of a guarded route for which find returns a bypass after the change, but not before it.
 // find gets the index of the path.
 func (n *neighborhood) newBypasses(
-	find func(rt *router.Router, p *router.Route, i int) *audit.Bypass,
+	find func(rt *router.Router, route *router.Route, i int) *audit.Bypass,
 ) iter.Seq2[routePath, *audit.Bypass] {
-	existed := func(p *router.Route, path string) bool {
-		old := n.draft.routeBefore(p.Resource.Name)
+	existedBefore := func(route *router.Route, path string) bool {
+		old := n.draft.routeBefore(route.Resource.Name)
 		return old != nil && slices.Contains(old.Resource.Paths, path) &&
 			find(n.draft.before.Router, old, slices.Index(old.Resource.Paths, path)) != nil
 	}
@@ -142,7 +142,7 @@ func (n *neighborhood) newBypasses(
 			}
 			for i, path := range route.Resource.Paths {
 				found := find(n.router, route, i)
-				isNew := found != nil && prefixesOverlap(n.prefix, strings.ToLower(found.Path)) && !existed(route, path)
+				isNew := found != nil && prefixesOverlap(n.prefix, strings.ToLower(found.Path)) && !existedBefore(route, path)
 				if isNew && !yield(routePath{route, path}, found) {
 					return
 				}

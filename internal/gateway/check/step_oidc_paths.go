@@ -48,22 +48,22 @@ func (c *checker) loginPathWarnings() {
 		routing := loginRouting{namespaceDraft: d, steps: map[string]loginStep{}, routers: map[string]*router.Router{}}
 		// One finding for each path is enough, however many routes have the step.
 		routeToReport := map[loginPath]*router.Route{}
-		takers := map[loginPath]*router.Route{}
+		receivers := map[loginPath]*router.Route{}
 		for route := range d.eachRoute {
 			for _, step := range route.Steps {
 				for _, path := range routing.pathsOf(step).needed {
-					taker := routing.misroutedTo(route, path)
-					if taker != nil && d.preferredRouteForWarning(routeToReport[path], route) == route {
+					receiver := routing.misroutedTo(route, path)
+					if receiver != nil && d.preferredRouteForWarning(routeToReport[path], route) == route {
 						routeToReport[path] = route
-						takers[path] = taker
+						receivers[path] = receiver
 					}
 				}
 			}
 		}
 
 		var found lint.Findings
-		for path, p := range routeToReport {
-			found = append(found, misroutedLogin(p, takers[path], path))
+		for path, route := range routeToReport {
+			found = append(found, misroutedLogin(route, receivers[path], path))
 		}
 		slices.SortFunc(found, func(a, b lint.Finding) int { return strings.Compare(a.Message, b.Message) })
 		c.warn(found...)
@@ -174,13 +174,13 @@ func (l loginRouting) routerFor(path string) *router.Router {
 	return l.routers[path]
 }
 
-func misroutedLogin(route, taker *router.Route, path loginPath) lint.Finding {
+func misroutedLogin(route, receiver *router.Route, path loginPath) lint.Finding {
 	problem := "has no oidc step: add the path to route " + route.Resource.Name
-	if hasOIDC(taker) {
+	if hasOIDC(receiver) {
 		problem = "has an oidc step with another issuer, client_id, cookie or path: set a separate " + path.option +
 			", and add it to the paths of route " + route.Resource.Name
 	}
 	return lint.MisroutedLogin.At(route.Resource.Key(), "use",
 		"route %s: the %s path %s of oidc goes to route %s, which %s",
-		route.Resource.Name, path.option, path.path, taker.Resource.Name, problem)
+		route.Resource.Name, path.option, path.path, receiver.Resource.Name, problem)
 }

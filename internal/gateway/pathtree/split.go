@@ -18,7 +18,7 @@ func (p *Pattern) newSplitter() *regexp.Regexp {
 
 	var b strings.Builder
 	for i, param := range p.params {
-		value := `[^/]*?`
+		valueExpr := `[^/]*?`
 		switch {
 		case param.expr != nil:
 			tree := syntaxTreeOf(param.expr)
@@ -26,11 +26,11 @@ func (p *Pattern) newSplitter() *regexp.Regexp {
 			if p.endsSegment(i) {
 				excludeSlash(tree)
 			}
-			value = tree.String()
+			valueExpr = tree.String()
 		case param.suffix == "":
-			value = `[^/]+`
+			valueExpr = `[^/]+`
 		}
-		b.WriteString("(" + value + ")" + regexp.QuoteMeta(string([]rune(param.suffix))))
+		b.WriteString("(" + valueExpr + ")" + regexp.QuoteMeta(string([]rune(param.suffix))))
 	}
 
 	if p.wildcard {
