@@ -143,36 +143,14 @@ func (c *checker) exposureWarnings() {
 			c.subtreeWarnings(draft, near)
 		}
 
-		if draft.before != nil && losesStrictPaths(draft.before, draft) {
+		if draft.before == nil { // a new namespace has no settings to loosen
+			continue
+		}
+		if losesStrictPaths(draft.before, draft) {
 			lostStrictPaths = append(lostStrictPaths, "namespace "+draft.after.Name)
 			warningSubject = draft.after.Key()
 		}
-		if draft.before != nil && len(draft.gainLiteralPaths) > 0 && guardsDependOnPath(draft.before) {
-			var service resource.Key
-			if len(draft.gainLiteralPaths) == 1 {
-				service = resource.Key{Kind: "service", Namespace: draft.after.Name, Name: draft.gainLiteralPaths[0]}
-			}
-			c.warn(lint.GuardBypass.At(
-				service,
-				"literalPaths",
-				"service %s: with literalPaths, a path such as //a or /a%%2Fb bypasses the guards of other paths, unless the upstream takes it literally",
-				joinAbbreviated(draft.gainLiteralPaths),
-			))
-		}
-
-		if draft.before != nil && draft.before.Resource.StrictGuards && !draft.after.StrictGuards {
-			c.warn(lint.StrictGuardsTurnedOff.At(draft.after.Key(), "strictGuards",
-				"namespace %s: strictGuards is turned off, so steps can respond before guards, "+
-					"and clients can send the identity headers of other services", draft.after.Name))
-		}
-		if draft.before != nil && draft.before.Resource.DenyByDefault && !draft.after.DenyByDefault {
-			c.warn(lint.DenyTurnedOff.At(
-				draft.after.Key(),
-				"denyByDefault",
-				"namespace %s: denyByDefault is turned off, so routes without a guard are served even if they are not public",
-				draft.after.Name,
-			))
-		}
+		c.loosenedSettingWarnings(draft)
 	}
 
 	c.canaryWarnings()
@@ -180,7 +158,8 @@ func (c *checker) exposureWarnings() {
 	// Hosts that move between namespaces can lose guards too.
 	namespaceOpenings := len(e.openings)
 	namespacesLosingStrictPaths := len(lostStrictPaths)
-	for _, move := range e.hostMoves(c.changes, !c.options.NoDefault) {
+	defaultServesOtherHosts := !c.options.NoDefault
+	for _, move := range e.hostMoves(c.changes, defaultServesOtherHosts) {
 		from := c.table.Namespaces[move.from]
 		to := e.draftOf(move.to)
 		if from == nil || to.after == nil || !e.budget.Spend(len(from.Routes)) {
@@ -219,6 +198,37 @@ func (c *checker) exposureWarnings() {
 	if e.budget.Exhausted() && hasGuards(c.table) {
 		c.warn(lint.ExposureUnchecked.New(
 			"this change may admit more clients: its patterns are too complex to compare completely; run audit afterwards",
+		))
+	}
+}
+
+// loosenedSettingWarnings reports the changes to settings that weaken the guards of an existing namespace: services
+// that gain literalPaths, and strictGuards or denyByDefault being turned off.
+func (c *checker) loosenedSettingWarnings(d *namespaceDraft) {
+	if len(d.gainLiteralPaths) > 0 && guardsDependOnPath(d.before) {
+		var service resource.Key // the subject of the warning; empty if there are several
+		if len(d.gainLiteralPaths) == 1 {
+			service = resource.Key{Kind: "service", Namespace: d.after.Name, Name: d.gainLiteralPaths[0]}
+		}
+		c.warn(lint.GuardBypass.At(
+			service,
+			"literalPaths",
+			"service %s: with literalPaths, a path such as //a or /a%%2Fb bypasses the guards of other paths, unless the upstream takes it literally",
+			joinAbbreviated(d.gainLiteralPaths),
+		))
+	}
+
+	if d.before.Resource.StrictGuards && !d.after.StrictGuards {
+		c.warn(lint.StrictGuardsTurnedOff.At(d.after.Key(), "strictGuards",
+			"namespace %s: strictGuards is turned off, so steps can respond before guards, "+
+				"and clients can send the identity headers of other services", d.after.Name))
+	}
+	if d.before.Resource.DenyByDefault && !d.after.DenyByDefault {
+		c.warn(lint.DenyTurnedOff.At(
+			d.after.Key(),
+			"denyByDefault",
+			"namespace %s: denyByDefault is turned off, so routes without a guard are served even if they are not public",
+			d.after.Name,
 		))
 	}
 }
@@ -266,8 +276,9 @@ func (e *exposure) findOpeningsIn(d *namespaceDraft) {
 	if removed != nil || added != nil {
 		takeovers := e.newTakeovers(d.before, removed, added)
 		takeovers.pairWithUnmoved(d, slices.Concat(removed, added))
-		// Hosts do not move within a namespace.
-		takeovers.confirmPairs(func(host router.HostKey) []router.HostKey { return []router.HostKey{host} })
+		// Within a namespace, requests keep their host, so each pair is confirmed on its own host.
+		sameHost := func(host router.HostKey) []router.HostKey { return []router.HostKey{host} }
+		takeovers.confirmPairs(sameHost)
 	}
 }
 
@@ -299,21 +310,23 @@ func (e *exposure) checkClientCondition(from, to *router.Route) {
 		return
 	}
 
-	published := to.Resource.Public && !from.Resource.Public && !e.unattended
 	// Making the route public acknowledges that the condition on the client is dropped, but not that it is changed.
-	if !published || readsClient(to) {
-		rule := lint.GuardWeakened
-		phrase := "the route's condition on the client has changed"
-		// The condition is too opaque to be sure.
-		if !when.Reads(from.Resource.When).IsKnownToRead(policyinfo.Client | policyinfo.User) {
-			rule = lint.OpaqueCondition
-			phrase = "the route's condition has changed, and may depend on the client"
-		}
-
-		var lost loss
-		lost.add(rule, "when", "may admit more clients: "+phrase, false /* certainGuard */)
-		e.recordRouteOpening(lost, to)
+	madePublic := to.Resource.Public && !from.Resource.Public && !e.unattended
+	if madePublic && !readsClient(to) {
+		return
 	}
+
+	rule := lint.GuardWeakened
+	phrase := "the route's condition on the client has changed"
+	if !when.Reads(from.Resource.When).IsKnownToRead(policyinfo.Client | policyinfo.User) {
+		// The old condition may read the client, but that cannot be determined.
+		rule = lint.OpaqueCondition
+		phrase = "the route's condition has changed, and may depend on the client"
+	}
+
+	var lost loss
+	lost.add(rule, "when", "may admit more clients: "+phrase, false /* certainGuard */)
+	e.recordRouteOpening(lost, to)
 }
 
 // findOpeningsOfMove finds the openings of the hosts that move to another namespace.

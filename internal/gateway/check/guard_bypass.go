@@ -55,11 +55,7 @@ func (d *namespaceDraft) neighborhoodOfChange() *neighborhood {
 		}
 
 		rerouted := from == nil || !router.SameRequests(from.Resource, to.Resource) ||
-			!slices.EqualFunc(
-				from.ServingRoutes(),
-				to.ServingRoutes(),
-				sameService,
-			) // ServingRoutes are the shares of a split, or else the route
+			!slices.EqualFunc(from.ServingRoutes(), to.ServingRoutes(), sameService)
 		if rerouted || d.gainsGuard(to) {
 			changed = append(changed, to)
 		}
@@ -80,11 +76,13 @@ func (d *namespaceDraft) neighborhoodOfChange() *neighborhood {
 
 	var near []*router.Route
 	for _, name := range slices.Compact(names) {
-		if p := d.routeAfter(
-			name,
-		); p != nil &&
-			prefixesOverlap(n.prefix, spellingPrefix(commonPathPrefix([]*router.Route{p}))) {
-			near = append(near, p)
+		route := d.routeAfter(name)
+		if route == nil {
+			continue
+		}
+		routePrefix := spellingPrefix(commonPathPrefix([]*router.Route{route}))
+		if prefixesOverlap(n.prefix, routePrefix) {
+			near = append(near, route)
 		}
 	}
 

@@ -37,11 +37,8 @@ func (c *checker) loginPathWarnings() {
 
 	for _, d := range c.exposure.changedDrafts() {
 		hadOIDC := d.before != nil && d.before.Router.HasGuard("oidc")
-		if !hadOIDC &&
-			!slices.ContainsFunc(
-				d.affectedRouteNames(),
-				func(name string) bool { return hasOIDC(d.routeAfter(name)) },
-			) {
+		hasOIDCAfter := func(name string) bool { return hasOIDC(d.routeAfter(name)) }
+		if !hadOIDC && !slices.ContainsFunc(d.affectedRouteNames(), hasOIDCAfter) {
 			continue
 		}
 

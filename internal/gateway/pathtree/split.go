@@ -30,7 +30,9 @@ func (p *Pattern) newSplitter() *regexp.Regexp {
 		case param.suffix == "":
 			valueExpr = `[^/]+`
 		}
-		b.WriteString("(" + valueExpr + ")" + regexp.QuoteMeta(string([]rune(param.suffix))))
+		// The conversion to runes replaces invalid UTF-8, which package regexp rejects.
+		literal := string([]rune(param.suffix))
+		b.WriteString("(" + valueExpr + ")" + regexp.QuoteMeta(literal))
 	}
 
 	if p.wildcard {
@@ -133,11 +135,12 @@ func excludeSlash(tree *syntax.Regexp) (changed bool) {
 	// tree.Rune has pairs of inclusive bounds. Cut the slash out of each range.
 	var ranges []rune
 	for pair := range slices.Chunk(tree.Rune, 2) {
-		if pair[0] < '/' {
-			ranges = append(ranges, pair[0], min(pair[1], '/'-1))
+		low, high := pair[0], pair[1]
+		if low < '/' {
+			ranges = append(ranges, low, min(high, '/'-1))
 		}
-		if pair[1] > '/' {
-			ranges = append(ranges, max(pair[0], '/'+1), pair[1])
+		if high > '/' {
+			ranges = append(ranges, max(low, '/'+1), high)
 		}
 	}
 	changed = !slices.Equal(ranges, tree.Rune)
