@@ -127,7 +127,8 @@ func (e *exposure) changedDrafts() (all []*namespaceDraft) {
 	return all
 }
 
-// exposureWarnings reports the requests for which the changes remove a guard, or that avoid a new one.
+// exposureWarnings reports the requests for which the changes remove a guard, or that avoid a new one. It looks within
+// each changed namespace, and then at the hosts that move between namespaces; see [exposure].
 func (c *checker) exposureWarnings() {
 	if len(c.errs) > 0 {
 		return
@@ -135,7 +136,7 @@ func (c *checker) exposureWarnings() {
 
 	e := c.exposure
 	var lostStrictPaths []string    // the namespaces and hosts to which strictPaths no longer applies
-	var warningSubject resource.Key // set only if lostStrictPaths is a single namespace
+	var warningSubject resource.Key // the namespace that the strictPaths warning is about
 	for _, draft := range e.changedDrafts() {
 		e.findOpeningsIn(draft)
 		if near := draft.neighborhoodOfChange(); near != nil { // the routes that may compete with the changed ones
@@ -166,12 +167,13 @@ func (c *checker) exposureWarnings() {
 			continue
 		}
 		e.findOpeningsOfMove(move, from, to)
-		if losesStrictPaths(from, to) && len(to.allRoutes()) > 0 { // without routes, every spelling gets 404
+		if losesStrictPaths(from, to) && len(to.allRoutes()) > 0 { // without routes, no path leads anywhere
 			lostStrictPaths = append(lostStrictPaths, "host "+move.examples[0].host)
 		}
 	}
 
-	// A confined caller must not learn about other namespaces, so a summary replaces the findings about hosts.
+	// A caller whose token is confined to some namespaces must not learn about others, so a summary replaces the
+	// findings about hosts.
 	hostsHaveFindings := len(e.openings) > namespaceOpenings || len(lostStrictPaths) > namespacesLosingStrictPaths
 	if hostsHaveFindings && c.isConfined() {
 		e.openings = e.openings[:namespaceOpenings]
@@ -183,6 +185,7 @@ func (c *checker) exposureWarnings() {
 
 	c.warn(e.openingWarnings()...)
 
+	// The warning has a subject only if it is about exactly one namespace, and no host.
 	if len(lostStrictPaths) > 1 || namespacesLosingStrictPaths == 0 {
 		warningSubject = resource.Key{}
 	}
@@ -345,7 +348,7 @@ func (e *exposure) findOpeningsOfMove(move *hostMove, from *gateway.Namespace, t
 
 	hasHosts := func(route *router.Route) bool { return len(route.Resource.Hosts) > 0 }
 	if !from.Router.HasHosts() && !slices.ContainsFunc(added, hasHosts) {
-		move.examples = move.examples[:1] // all hosts are routed alike
+		move.examples = move.examples[:1] // all hosts are routed alike, so one example is enough
 	}
 
 	e.newTakeovers(from, guarded, added).confirmPairs(func(host router.HostKey) []router.HostKey {
@@ -371,8 +374,9 @@ func guardsDependOnPath(n *gateway.Namespace) bool {
 	return false
 }
 
-// openingWarnings turns the openings into warnings, those that lose a certain guard first. It counts those beyond
-// maxListed by their rule, so that ignoring one rule does not hide another.
+// openingWarnings turns the openings into warnings. Those that lose a definite guard, such as key-auth, come before
+// those that lose only a possible one, such as a module. Warnings beyond maxListed are counted by their rule, so that
+// ignoring one rule does not hide another.
 func (e *exposure) openingWarnings() (found lint.Findings) {
 	omitted := map[lint.Rule]int{}
 	for _, certain := range []bool{true, false} {
@@ -398,8 +402,9 @@ func (e *exposure) openingWarnings() (found lint.Findings) {
 	return slices.Compact(found)
 }
 
-// finding returns the warning for one reason of an opening. Its subject is the route whose requests lose something. The
-// route that takes them may be a catch-all, and accepting the warning for that would accept it for all routes below it.
+// finding returns the warning for one reason of an opening. Its subject is the route that had the requests, and not the
+// one that takes them. The latter may be a catch-all, so accepting a warning about it would also accept the losses of
+// all routes whose paths it covers.
 func (o opening) finding(r reason) lint.Finding {
 	describeRoute := func(route *router.Route) string {
 		if route.Resource.Namespace == resource.DefaultNamespace && o.from.Resource.Namespace == o.to.Resource.Namespace {

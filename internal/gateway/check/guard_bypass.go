@@ -65,6 +65,7 @@ func (d *namespaceDraft) neighborhoodOfChange() *neighborhood {
 		return nil
 	}
 
+	// The candidates are the affected routes, and the stored ones that may match a path with the prefix.
 	n := &neighborhood{draft: d, prefix: spellingPrefix(commonPathPrefix(changed))}
 	names := d.affectedRouteNames()
 	if d.before != nil {
@@ -86,6 +87,7 @@ func (d *namespaceDraft) neighborhoodOfChange() *neighborhood {
 		}
 	}
 
+	// Only a guard that some other nearby route lacks can be bypassed.
 	n.guarded = routesWithGuardsMissingFrom(near, near)
 	if n.guarded == nil {
 		return nil
@@ -122,7 +124,7 @@ type routePath struct {
 }
 
 // newBypasses yields each path of a guarded route for which find returns a bypass after the change, but not before it.
-// find gets the index of the path.
+// find searches for a bypass of route.Resource.Paths[i], and returns nil if there is none.
 func (n *neighborhood) newBypasses(
 	find func(rt *router.Router, route *router.Route, i int) *audit.Bypass,
 ) iter.Seq2[routePath, *audit.Bypass] {
@@ -134,6 +136,7 @@ func (n *neighborhood) newBypasses(
 
 	return func(yield func(routePath, *audit.Bypass) bool) {
 		for _, route := range n.guarded {
+			// Skip a route unless it has a guard that can admit a request under denyByDefault.
 			admits := func(g router.Guard) bool { return n.draft.traits.countsForDenyByDefault(route, g) }
 			if !slices.ContainsFunc(route.Guards, admits) {
 				continue
@@ -201,7 +204,8 @@ type exampleRequests struct {
 	path    string
 }
 
-// exampleRequestsFor yields requests for the i-th path of a route, for each of its hosts and methods.
+// exampleRequestsFor yields requests that reach the i-th path of a route, for each of its hosts and methods. Each comes
+// with the probe that stands for its host and condition in the router.
 func exampleRequestsFor(rt *router.Router, route *router.Route, i int) iter.Seq2[router.Probe, exampleRequests] {
 	return func(yield func(router.Probe, exampleRequests) bool) {
 		for _, host := range route.HostKeys() {
@@ -210,7 +214,7 @@ func exampleRequestsFor(rt *router.Router, route *router.Route, i int) iter.Seq2
 			budget := overlap.Budget(10 * patternBudget)
 			probe := router.Probe{Host: host, When: [2]string{route.Resource.When}}
 			for _, method := range route.Resource.Methods {
-				// This finds a path of the pattern that no other route takes.
+				// Find an example path of the pattern that no other route takes.
 				path, ok := overlap.Find(paths, paths, &budget, func(path string) *overlap.Set {
 					return ep.pathsGoingElsewhere(rt, probe, method, path)
 				})

@@ -28,8 +28,8 @@ type loginRouting struct {
 	routers map[string]*router.Router // by path
 }
 
-// loginPathWarnings reports the paths of oidc steps that another route or client takes. The policy itself reports those
-// that have no route.
+// loginPathWarnings reports the callback and logout paths of oidc steps that are routed to a route without the same
+// oidc client. The policy itself reports those paths that have no route at all.
 func (c *checker) loginPathWarnings() {
 	if len(c.errs) > 0 {
 		return
@@ -45,7 +45,7 @@ func (c *checker) loginPathWarnings() {
 		routing := loginRouting{namespaceDraft: d, steps: map[string]loginStep{}, routers: map[string]*router.Router{}}
 		// One finding for each path is enough, however many routes have the step.
 		routeToReport := map[loginPath]*router.Route{}
-		receivers := map[loginPath]*router.Route{}
+		receivers := map[loginPath]*router.Route{} // the route that gets the path instead
 		for route := range d.eachRoute {
 			for _, step := range route.Steps {
 				for _, path := range routing.pathsOf(step).needed {
@@ -107,7 +107,7 @@ func (l loginRouting) pathsOf(step resource.Step) loginStep {
 	}
 	s := loginStep{served: paths, needed: paths}
 	if options.Logout == "" && options.LoggedOut == "" {
-		s.needed = paths[:1]
+		s.needed = paths[:1] // only the callback
 	}
 
 	l.steps[string(step.Options)] = s

@@ -95,7 +95,8 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 		}
 		seen[key] = true
 
-		// This notes that the request depends on these, in case a candidate changes them.
+		// If a candidate is being tested, record that the request depends on the document and its collection. Otherwise
+		// view is nil, and this does nothing.
 		view.RecordUse(key, collectionKey(c.Namespace, c.Collection))
 		storeChanges[i] = change.Change{Key: key, Increment: c.Increment, If: storeCondition(c.If)}
 		if !c.Delete {

@@ -8,9 +8,10 @@ import (
 	"unicode"
 )
 
-// newSplitter compiles everything after the prefix into one regular expression with a group for each value. It
-// returns nil unless the end of some parameter depends on a regular expression or on an adjacent variable.
-// Backtracking over the possible ends instead would take polynomial time.
+// newSplitter compiles the pattern after its literal prefix into one regular expression, with a group for each
+// parameter and for the wildcard. That is needed if the end of some parameter depends on a regular expression or on an
+// adjacent parameter, where backtracking over the possible ends would take polynomial time. Otherwise it returns nil,
+// and paths are matched by [Pattern.scan].
 func (p *Pattern) newSplitter() *regexp.Regexp {
 	if !p.needsSplitter() {
 		return nil
