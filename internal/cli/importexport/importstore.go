@@ -257,11 +257,11 @@ func (im *importer) showPlans(cmd *cobra.Command, plans []*plan.Plan) error {
 		return err
 	}
 
-	count := map[string]int{}
+	countByAction := map[string]int{}
 	for _, p := range plans[1:] {
 		for i, op := range p.Ops {
 			if _, ok := op.Put.(*resource.Document); ok {
-				count[p.Effects.Each[i].Action]++
+				countByAction[p.Effects.Each[i].Action]++
 			}
 		}
 	}
@@ -272,9 +272,9 @@ func (im *importer) showPlans(cmd *cobra.Command, plans []*plan.Plan) error {
 	_, err := fmt.Fprintf(
 		im.session.NotesWriter(cmd),
 		"documents: %d to create, %d to change; %s\n",
-		count[adminapi.Created],
-		count[adminapi.Changed],
-		plan.FormatUnchangedCount(im.session.Session, count[adminapi.Unchanged], "read"),
+		countByAction[adminapi.Created],
+		countByAction[adminapi.Changed],
+		plan.FormatUnchangedCount(im.session.Session, countByAction[adminapi.Unchanged], "read"),
 	)
 	return err
 }
