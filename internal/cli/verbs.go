@@ -277,20 +277,16 @@ func nameLinkedResourcesInError(ctx context.Context, client *adminclient.Client,
 	var names []string
 	// The key of a namespace has no Namespace, so its Name says where to look. Errors are ignored: a resource that
 	// cannot be read is left out.
-	_ = plan.EachResource(
-		ctx,
-		client.Untraced(),
-		kind,
-		cmp.Or(key.Namespace, key.Name),
-		func(data json.RawMessage) error {
-			pointsToKey := func(r resource.Reference) bool { return r.Target == key }
-			obj, err := resource.Decode(kind, data, resource.Lenient)
-			if err == nil && slices.ContainsFunc(obj.References(), pointsToKey) {
-				names = append(names, display.SafeLine(obj.Key().Name))
-			}
-			return nil
-		},
-	)
+	collectIfLinked := func(data json.RawMessage) error {
+		pointsToKey := func(r resource.Reference) bool { return r.Target == key }
+		obj, err := resource.Decode(kind, data, resource.Lenient)
+		if err == nil && slices.ContainsFunc(obj.References(), pointsToKey) {
+			names = append(names, display.SafeLine(obj.Key().Name))
+		}
+		return nil
+	}
+	namespace := cmp.Or(key.Namespace, key.Name) // the key of a namespace has only a Name
+	_ = plan.EachResource(ctx, client.Untraced(), kind, namespace, collectIfLinked)
 
 	if len(names) == 0 {
 		return err

@@ -157,34 +157,7 @@ func (e *exporter) readResources(
 			return write(obj)
 		}
 
-		var err error
-		switch {
-		case kind.Name == "secret" && !e.secrets: // left out
-		case kind.Scope == resource.InCollection && !e.documents: // left out
-		case kind.Scope == resource.InCollection:
-			for _, c := range collections {
-				if err = plan.EachDocument(ctx, client, c.Namespace, c.Name, visit); err != nil {
-					break
-				}
-			}
-		case kind.Name == "token": // tokens belong to no namespace, and not every caller may list them
-			if e.namespace != session.AllNamespaces {
-				continue
-			}
-			err = plan.EachResource(ctx, client, kind, "", visit)
-			if code := resource.CodeOf(err); code == resource.Unauthorized || code == resource.NotFound {
-				err = nil
-			}
-		// With -n, the only namespace to export is the selected one.
-		case kind.Scope == resource.Global && e.namespace != session.AllNamespaces:
-			var data json.RawMessage
-			if data, err = client.Get(ctx, kind.KeyOf(e.namespace)); err == nil {
-				err = visit(data)
-			}
-		default:
-			err = plan.EachResource(ctx, client, kind, e.namespace, visit)
-		}
-		if err != nil {
+		if err := e.eachOfKind(ctx, client, kind, collections, visit); err != nil {
 			return err
 		}
 	}
@@ -195,6 +168,48 @@ func (e *exporter) readResources(
 		}
 	}
 	return nil
+}
+
+// eachOfKind calls visit with each resource of a kind that the options select. Documents are read from the given
+// collections.
+func (e *exporter) eachOfKind(
+	ctx context.Context,
+	client *adminclient.Client,
+	kind *resource.Kind,
+	collections []resource.Key,
+	visit func(json.RawMessage) error,
+) error {
+	switch {
+	case kind.Name == "secret" && !e.secrets, kind.Scope == resource.InCollection && !e.documents:
+		return nil
+
+	case kind.Scope == resource.InCollection:
+		for _, c := range collections {
+			if err := plan.EachDocument(ctx, client, c.Namespace, c.Name, visit); err != nil {
+				return err
+			}
+		}
+		return nil
+
+	case kind.Name == "token": // tokens belong to no namespace, and not every caller may list them
+		if e.namespace != session.AllNamespaces {
+			return nil
+		}
+		err := plan.EachResource(ctx, client, kind, "", visit)
+		if code := resource.CodeOf(err); code == resource.Unauthorized || code == resource.NotFound {
+			return nil
+		}
+		return err
+
+	case kind.Scope == resource.Global && e.namespace != session.AllNamespaces:
+		// With -n, the only namespace to export is the selected one.
+		data, err := client.Get(ctx, kind.KeyOf(e.namespace))
+		if err != nil {
+			return err
+		}
+		return visit(data)
+	}
+	return plan.EachResource(ctx, client, kind, e.namespace, visit)
 }
 
 // decodeValid decodes and validates a resource that the server has sent.

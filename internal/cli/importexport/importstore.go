@@ -177,7 +177,9 @@ func (im *importer) planSkippingRejected(
 		Ops:     putAndDeleteOperations(objs, deleted),
 		Effects: &adminclient.Effects{JSON: []byte(`{"results":[]}`)},
 	}
-	for i := range p.Ops { // the collections of documents are planned before they are adopted
+	// With --adopt, the import takes over resources of other projects. A batch of documents needs that too, because it
+	// is planned before its collections have been adopted.
+	for i := range p.Ops {
 		p.Ops[i].Adopt = im.adopt
 	}
 

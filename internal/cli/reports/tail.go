@@ -177,13 +177,13 @@ func (p *tailPrinter) printBatch(batch tail.Batch) error {
 		fmt.Fprintln(&out)
 	}
 
-	switch {
-	case batch.Missed > 0 && p.asJSON:
-		if err := encoder.Encode(tail.Batch{Missed: batch.Missed}); err != nil {
+	switch dropped := batch.Missed; {
+	case dropped > 0 && p.asJSON:
+		if err := encoder.Encode(tail.Batch{Missed: dropped}); err != nil {
 			return err
 		}
-	case batch.Missed > 0:
-		fmt.Fprintf(&out, "… %d more\n", batch.Missed)
+	case dropped > 0:
+		fmt.Fprintf(&out, "… %d more\n", dropped)
 	}
 
 	_, err := p.out.Write(out.Bytes())
