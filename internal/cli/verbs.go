@@ -275,8 +275,7 @@ func nameLinkedResourcesInError(ctx context.Context, client *adminclient.Client,
 	kind := resource.All[kindIndex]
 
 	var names []string
-	// The key of a namespace has no Namespace, so its Name says where to look. Errors are ignored: a resource that
-	// cannot be read is left out.
+	// Errors are ignored: a resource that cannot be read is left out.
 	collectIfLinked := func(data json.RawMessage) error {
 		pointsToKey := func(r resource.Reference) bool { return r.Target == key }
 		obj, err := resource.Decode(kind, data, resource.Lenient)

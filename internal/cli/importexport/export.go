@@ -65,8 +65,9 @@ The output is collected in a temporary file, so a failed export writes nothing.`
 				return errors.New("--portable exports one namespace: select it with -n")
 			}
 			if cmd.Flags().Changed("project") {
-				// The file names the namespace too, so it is the same project with and without -n.
-				namespace := strings.TrimPrefix(e.namespace, session.AllNamespaces)
+				// The project's ID is qualified by the namespace of -n, as in staging/shop. The exported file declares
+				// that ID, so applying it gives the same project with and without -n.
+				namespace := strings.TrimPrefix(e.namespace, session.AllNamespaces) // "" without -n
 				if e.project, err = resource.ProjectID(e.project, namespace); err != nil {
 					return err
 				}
@@ -118,7 +119,7 @@ func (e *exporter) exportWithRetries(ctx context.Context, s *commands, client *a
 }
 
 // readResources calls write with each resource that is to be exported. The kinds are listed one after the other, so a
-// resource can refer to one that was created after its kind was listed. It then returns [errInconsistent].
+// resource can refer to one that was created after its kind was listed. In that case the error is [errInconsistent].
 func (e *exporter) readResources(
 	ctx context.Context,
 	client *adminclient.Client,
@@ -141,8 +142,7 @@ func (e *exporter) readResources(
 					forwardRefs[ref.Target] = obj.Key()
 				}
 			}
-			// Stages are the order in which kinds are stored. Nothing refers to the last one, so its keys need not be
-			// kept.
+			// Nothing refers to the kinds that are stored last, so their many keys need not be kept.
 			if kind.Stage != resource.StageLast {
 				seen[obj.Key()] = true
 			}

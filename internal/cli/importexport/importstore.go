@@ -19,8 +19,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// planAndStore plans the changes, shows them, and applies them once they are confirmed. The first plan has all
-// resources except documents, which follow in batches.
+// planAndStore plans storing objs and deleting the resources in deleted, shows the changes, and applies them once they
+// are confirmed. The first plan has all resources except documents, which follow in batches.
 func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, deleted ...resource.Key) error {
 	client, err := im.session.NewClient(cmd.Flags().Changed)
 	if err != nil {
@@ -44,7 +44,6 @@ func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, del
 	if err != nil {
 		return err
 	}
-	// ReadOnly means that the token may plan these changes, but not apply them.
 	if resourcePlan.Effects.ReadOnly && !im.dryRun {
 		return plan.ErrReadOnly
 	}
@@ -175,7 +174,7 @@ func (im *importer) planSkippingRejected(
 ) (*plan.Plan, error) {
 	p := &plan.Plan{
 		Ops:     putAndDeleteOperations(objs, deleted),
-		Effects: &adminclient.Effects{JSON: []byte(`{"results":[]}`)},
+		Effects: &adminclient.Effects{JSON: []byte(`{"results":[]}`)}, // the effects if no operation is left
 	}
 	// With --adopt, the import takes over resources of other projects. A batch of documents needs that too, because it
 	// is planned before its collections have been adopted.

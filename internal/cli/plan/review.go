@@ -14,9 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// rereadWithoutSecrets reads the files again, without their secret values, after a first read has failed with firstErr.
-// It returns firstErr unless only those values were missing and the token has the role read, which can neither compare
-// nor apply them.
+// rereadWithoutSecrets reads the named files again, without their secret values, after a first read has failed with
+// firstErr. That lets a token with the role read, which can neither compare nor apply those values, show a plan. It
+// returns firstErr if the second read fails too, or if the token has another role.
 func rereadWithoutSecrets(
 	s *session.Session, cmd *cobra.Command, reader manifest.Reader, names []string, firstErr error,
 ) (manifest.Files, error) {

@@ -154,7 +154,7 @@ func (p *tailPrinter) printBatch(batch tail.Batch) error {
 		return errors.New("this server does not support --since: upgrade it")
 	}
 	p.awaitsPastFailures = false
-	p.warnMissing(batch.Missing)
+	p.warnMissing(batch.Missing) // the nodes whose events are absent
 
 	var out bytes.Buffer
 	encoder := json.NewEncoder(&out)
@@ -208,7 +208,7 @@ func printableEvent(e tail.Event) string {
 // formatEvent formats a request or a log message, without making it safe for a terminal.
 func formatEvent(e tail.Event) string {
 	parts := []string{e.Time.Local().Format("15:04:05.000"), e.Node}
-	if e.Method == "" {
+	if e.Method == "" { // a log message
 		return strings.Join(append(parts, e.Level, e.Module+":", e.Message), " ")
 	}
 
