@@ -242,18 +242,18 @@ func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error
 			continue
 		}
 
-		n, err := b.compileWithVariants(objs, live.Namespaces[name])
+		compiled, err := b.compileWithVariants(objs, live.Namespaces[name])
 		if err != nil {
 			return nil, fmt.Errorf("namespace %s: %w", name, err)
 		}
 
 		// Services that differ from the live ones are marked as the candidate's.
-		for _, s := range n.Services {
-			if shared, _ := live.Service(name, s.Resource.Name); s != shared {
+		for _, s := range compiled.Services {
+			if liveService, _ := live.Service(name, s.Resource.Name); s != liveService {
 				s.AssignToCandidate(c.record.ID, c.overlay)
 			}
 		}
-		table.Namespaces[name] = n
+		table.Namespaces[name] = compiled
 	}
 	return table, nil
 }

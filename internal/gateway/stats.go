@@ -48,18 +48,18 @@ func (s *RouteStats) Add(counter, label string, n uint64) {
 		return
 	}
 
-	labels := 0
+	labelCount := 0
 	for series := range s.labeled.All {
 		if series == (Series{counter, label}) {
 			s.labeled.CounterOf(series).Add(n)
 			return
 		}
 		if series.Counter == counter {
-			labels++
+			labelCount++
 		}
 	}
 
-	if labels >= maxLabels || !utf8.ValidString(label) {
+	if labelCount >= maxLabels || !utf8.ValidString(label) {
 		label = "(other)"
 	}
 	s.labeled.CounterOf(Series{counter, label}).Add(n)

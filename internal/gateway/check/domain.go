@@ -81,25 +81,25 @@ func (c *checker) takenHostWarnings() {
 	}
 
 	var found lint.Findings
-	after := sync.OnceValue(c.domainsAfter)
+	domainsAfter := sync.OnceValue(c.domainsAfter)
 	confined := c.isConfined()
 
-	examine := func(route *resource.Route, hostsAreNew bool) {
+	checkRoute := func(route *resource.Route, hostsAreNew bool) {
 		for _, host := range route.HostPatterns() {
-			d := after().Find(host.Text)
-			if host.Form != resource.HostExact || d == nil || d.Resource.Namespace == route.Namespace {
+			domain := domainsAfter().Find(host.Text)
+			if host.Form != resource.HostExact || domain == nil || domain.Resource.Namespace == route.Namespace {
 				continue
 			}
 
 			before := c.table.NamespaceOf(host.Text, !c.options.NoDefault)
 			wasServed := before != nil && before.Resource.Name == route.Namespace
 			switch {
-			case !wasServed && !hostsAreNew, isReachableOnPort(after(), host.Text, route.Namespace):
+			case !wasServed && !hostsAreNew, isReachableOnPort(domainsAfter(), host.Text, route.Namespace):
 			case confined:
 				found.Add(lint.HostTaken, "", "a domain takes a host from a route of another namespace")
 			default:
-				found = append(found, lint.HostTaken.At(d.Resource.Key(), "patterns",
-					"%s takes host %s from %s", d.Resource.Key(), host.Text, route.Key()))
+				found = append(found, lint.HostTaken.At(domain.Resource.Key(), "patterns",
+					"%s takes host %s from %s", domain.Resource.Key(), host.Text, route.Key()))
 			}
 		}
 	}
@@ -115,12 +115,12 @@ func (c *checker) takenHostWarnings() {
 	for _, ch := range c.changes {
 		if route, ok := ch.Object.(*resource.Route); ok && c.isValid(route) {
 			old := stored[route.Key()]
-			examine(route, old == nil || !slices.Equal(old.Hosts, route.Hosts))
+			checkRoute(route, old == nil || !slices.Equal(old.Hosts, route.Hosts))
 		}
 		delete(stored, ch.Target())
 	}
 	for _, route := range stored {
-		examine(route, false /* hostsAreNew */)
+		checkRoute(route, false /* hostsAreNew */)
 	}
 
 	slices.SortFunc(found, func(a, b lint.Finding) int { return strings.Compare(a.Message, b.Message) })

@@ -53,17 +53,17 @@ func (e *exposure) addChanges(changes []change.Change, routes map[resource.Key]*
 	for _, ch := range changes {
 		switch obj := ch.Object.(type) {
 		case *resource.Namespace:
-			d := e.draftOf(obj.Name)
-			d.after = obj
-			d.stepsChanged = d.before == nil || !sameGuardSettings(d.before.Resource, obj)
+			draft := e.draftOf(obj.Name)
+			draft.after = obj
+			draft.stepsChanged = draft.before == nil || !sameGuardSettings(draft.before.Resource, obj)
 		case *resource.Service:
-			d := e.draftOf(obj.Namespace)
-			old := d.serviceAfter(obj.Name)
+			draft := e.draftOf(obj.Namespace)
+			old := draft.serviceAfter(obj.Name)
 			if old != nil && obj.LiteralPaths && !old.LiteralPaths {
-				d.gainLiteralPaths = append(d.gainLiteralPaths, obj.Name)
+				draft.gainLiteralPaths = append(draft.gainLiteralPaths, obj.Name)
 			}
 			if old == nil || !bytes.Equal(old.Use, obj.Use) || !bytes.Equal(old.IdentityHeaders, obj.IdentityHeaders) {
-				d.services[obj.Name] = obj
+				draft.services[obj.Name] = obj
 			}
 		case nil: // a deletion
 			switch ch.Key.Kind {
@@ -164,19 +164,19 @@ func (d *namespaceDraft) allRoutes() []*router.Route { return slices.SortedFunc(
 // Only those can be bypassed through others, and searching their paths is much slower than comparing guards. The time
 // is linear, because the search for a guard ends at the first route without it.
 func routesWithGuardsMissingFrom(others, routes []*router.Route) (exposed []*router.Route) {
-	cache := map[router.Guard]bool{}
+	missingByGuard := map[router.Guard]bool{}
 	isMissing := func(g router.Guard) bool {
-		missing, ok := cache[g]
+		missing, ok := missingByGuard[g]
 		if !ok {
 			missing = slices.ContainsFunc(others, func(other *router.Route) bool { return !other.Enforces(g) })
-			cache[g] = missing
+			missingByGuard[g] = missing
 		}
 		return missing
 	}
 
-	for _, p := range routes {
-		if slices.ContainsFunc(p.Guards, isMissing) {
-			exposed = append(exposed, p)
+	for _, route := range routes {
+		if slices.ContainsFunc(route.Guards, isMissing) {
+			exposed = append(exposed, route)
 		}
 	}
 	slices.SortFunc(exposed, byName)

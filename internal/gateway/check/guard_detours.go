@@ -19,20 +19,20 @@ func (c *checker) skippedServiceStepWarnings() {
 		}
 	}
 
-	for _, d := range c.exposure.changedDrafts() {
-		if len(d.services) == 0 {
+	for _, draft := range c.exposure.changedDrafts() {
+		if len(draft.services) == 0 {
 			continue
 		}
 
 		mayNameService := func(r *resource.Route) bool {
 			return r.Split != nil || bytes.Contains(r.Use, []byte(`"service"`))
 		}
-		for _, route := range d.expandSplits(d.routeNames(mayNameService)) {
+		for _, route := range draft.expandSplits(draft.routeNames(mayNameService)) {
 			if c.changed[route.Resource.Key()] {
 				continue
 			}
 			for _, ref := range resource.ServiceUses(route.Resource) {
-				if d.services[ref.Target.Name] != nil {
+				if draft.services[ref.Target.Name] != nil {
 					c.warnOfSkippedServiceSteps(route.Resource.Key(), route.Steps, ref)
 				}
 			}
