@@ -78,13 +78,14 @@ func (r *declarationReader) readLine(text string, depth int) {
 	}
 
 	if m := interfaceLine.FindStringSubmatch(text); m != nil {
-		r.iface = r.all.Types[m[1]]
+		name, extends := m[1], m[2]
+		r.iface = r.all.Types[name] // an interface may be declared in several parts
 		r.depth = depth + 1
 		if r.iface == nil {
 			r.iface = &declaredType{Members: []declared{}}
-			r.all.Types[m[1]] = r.iface
+			r.all.Types[name] = r.iface
 		}
-		r.iface.Extends = append(r.iface.Extends, typeNames.FindAllString(m[2], -1)...)
+		r.iface.Extends = append(r.iface.Extends, typeNames.FindAllString(extends, -1)...)
 		return
 	}
 
@@ -94,30 +95,31 @@ func (r *declarationReader) readLine(text string, depth int) {
 		return
 	}
 
+	// Each of these patterns captures a name, and then the rest of its declaration.
 	if m := memberLine.FindStringSubmatch(text); m != nil && r.iface != nil && depth == r.depth {
-		r.addDeclaration(&r.iface.Members, m)
+		r.addDeclaration(&r.iface.Members, m[1], m[2])
 	} else if m := exportLine.FindStringSubmatch(text); m != nil && r.module != "" && depth == 1 {
 		exports := r.all.Modules[r.module]
-		r.addDeclaration(&exports, m)
+		r.addDeclaration(&exports, m[1], m[2])
 		r.all.Modules[r.module] = exports
 	} else if m := globalLine.FindStringSubmatch(text); m != nil && depth == 0 {
-		r.addDeclaration(&r.all.Globals, m)
+		r.addDeclaration(&r.all.Globals, m[1], m[2])
 	} else if m := hookLine.FindStringSubmatch(text); m != nil {
 		name := []rune(m[1])
 		name[0] = unicode.ToLower(name[0]) // a hook is named like its type, in lower camel case
-		r.addDeclaration(&r.all.Hooks, []string{"", string(name), m[2]})
+		r.addDeclaration(&r.all.Hooks, string(name), m[2])
 	}
 }
 
-// addDeclaration appends a declaration, whose name and text are match[1] and match[2]. Of an overloaded function, only
-// the first form is kept.
-func (r *declarationReader) addDeclaration(to *[]declared, match []string) {
+// addDeclaration appends a declaration, with the preceding doc comment as its help. Of an overloaded function, only the
+// first form is kept.
+func (r *declarationReader) addDeclaration(to *[]declared, name, text string) {
 	for _, d := range *to {
-		if d.Name == match[1] {
+		if d.Name == name {
 			return
 		}
 	}
 
-	help, _, _ := strings.Cut(strings.Join(r.comment, " "), "@")
-	*to = append(*to, declared{Name: match[1], Text: match[2], Help: strings.TrimSpace(help)})
+	help, _, _ := strings.Cut(strings.Join(r.comment, " "), "@") // without tags such as @param
+	*to = append(*to, declared{Name: name, Text: text, Help: strings.TrimSpace(help)})
 }

@@ -191,7 +191,9 @@ func (b *builder) compileCandidate(stored *storedCandidate, next *Table, running
 	// A candidate must not resume after it has been reported as broken.
 	stored.problem = cand.Problem
 	cand.Outdated = cand.Problem != nil
-	if before := b.table.Candidate(stored.record.ID); cand.Problem != nil && (before == nil || before.Problem == nil) {
+	before := b.table.Candidate(stored.record.ID)
+	wasReported := before != nil && before.Problem != nil
+	if cand.Problem != nil && !wasReported {
 		b.gateway.reportIgnored(stored.record, next.Index, cand.Problem)
 	}
 	return cand

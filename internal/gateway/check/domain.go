@@ -12,8 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// hostWarnings reports the names in the hosts of routes that the domains do not lead to the route's namespace. A
-// namespace without domains may be selected by a site, and changes of domains are left to takenHostWarnings.
+// hostWarnings warns about each host of a changed route that the domains do not lead to the route's namespace. It says
+// nothing if no domain claims the host and the namespace has no domains, because a site may then select the namespace.
+// Changes of domains are left to takenHostWarnings.
 func (c *checker) hostWarnings() {
 	if c.changesDomains() {
 		return
@@ -25,24 +26,24 @@ func (c *checker) hostWarnings() {
 			continue
 		}
 		for i, host := range route.HostPatterns() {
-			n := c.table.NamespaceOf(host.Text, !c.options.NoDefault)
+			serving := c.table.NamespaceOf(host.Text, !c.options.NoDefault)
+			isServed := serving != nil && serving.Resource.Name == route.Namespace
+			if host.Form != resource.HostExact || isServed || isReachableOnPort(c.table.Domains, host.Text, route.Namespace) {
+				continue
+			}
+
 			field := fmt.Sprintf("hosts[%d]", i)
+			domain := c.table.Domains.Find(host.Text)
+			isClaimedByOther := domain != nil && serving != nil
+			hasDomains := c.table.Domains.Owners[route.Namespace] || c.table.Domains.PortOwners[route.Namespace]
 			switch {
-			// The host is a wildcard, or leads to the right namespace.
-			case host.Form != resource.HostExact, n != nil && n.Resource.Name == route.Namespace:
-			case isReachableOnPort(c.table.Domains, host.Text, route.Namespace):
-			// A confined caller must not learn of other namespaces.
-			case c.table.Domains.Find(host.Text) != nil && n != nil && !ch.Confined:
+			case isClaimedByOther && !ch.Confined: // a confined caller must not learn of other namespaces
 				c.warn(lint.HostInOtherNamespace.At(
 					route.Key(), field,
 					"route %s: host %s belongs to namespace %s, by domain %s", route.Name, route.Hosts[i],
-					n.Resource.Name, c.table.Domains.Find(host.Text).Resource.Name,
+					serving.Resource.Name, domain.Resource.Name,
 				))
-				// This message does not name the other namespace, if there is one. Owners and PortOwners have the
-				// namespaces with domains.
-			case c.table.Domains.Find(host.Text) != nil && n != nil,
-				c.table.Domains.Owners[route.Namespace],
-				c.table.Domains.PortOwners[route.Namespace]:
+			case isClaimedByOther || hasDomains:
 				c.warn(lint.HostInOtherNamespace.At(
 					route.Key(), field,
 					"route %s: no domain of namespace %s matches host %s", route.Name, route.Namespace, route.Hosts[i],
@@ -95,7 +96,8 @@ func (c *checker) takenHostWarnings() {
 			wasServed := before != nil && before.Resource.Name == route.Namespace
 			switch {
 			case !wasServed && !hostsAreNew, isReachableOnPort(domainsAfter(), host.Text, route.Namespace):
-			case confined:
+			// The route loses nothing.
+			case confined: // the caller must not learn of other namespaces
 				found.Add(lint.HostTaken, "", "a domain takes a host from a route of another namespace")
 			default:
 				found = append(found, lint.HostTaken.At(domain.Resource.Key(), "patterns",
@@ -170,8 +172,9 @@ func (c *checker) firstDomainWarnings() {
 		inFallback := d.Namespace == fallback.Resource.Name
 		staysFallback := isDefault && !c.options.NoDefault
 		if len(d.Ports) > 0 && (staysFallback || !inFallback) {
-			continue // see [router.FallbackNamespace]
+			continue // this domain with ports does not change the result of [router.FallbackNamespace]
 		}
+		// A confined caller must not learn of a fallback namespace other than the domain's own.
 		if inFallback || (!isDefault && !ch.Confined) {
 			c.warn(lint.FirstDomain.At(
 				d.Key(),

@@ -198,7 +198,9 @@ func (d *namespaceDraft) routeAfter(name string) *router.Route {
 	case route == nil:
 		return nil
 	case (stored == nil || !router.SameRequests(stored.Resource, route)) && route.Validate() != nil:
-		return stored // the change is rejected, and the patterns must not reach a router
+		// The route has new patterns and is invalid. The change will be rejected, and those patterns must not reach a
+		// router.
+		return stored
 	}
 
 	build := func(route *resource.Route, shareSteps []resource.Step) *router.Route {

@@ -50,9 +50,9 @@ func (c *checker) warnOfSkippedServiceSteps(holder resource.Key, steps []resourc
 
 	for _, step := range service.Steps() {
 		traits := c.exposure.traitsOf(asGuard(step))
-		// NeedsUsage marks a limit of tokens.
 		mayGuard := traits.Guard != policyinfo.NoGuard && !step.NeverGuards
-		protects := mayGuard || (traits.NeedsUsage && !ref.IsModelEntry())
+		limitsTokens := traits.NeedsUsage
+		protects := mayGuard || (limitsTokens && !ref.IsModelEntry())
 		sameStep := func(own resource.Step) bool { return asGuard(own) == asGuard(step) }
 		if protects && !slices.ContainsFunc(steps, sameStep) {
 			c.warn(lint.GuardDetour.At(
