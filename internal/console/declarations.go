@@ -67,8 +67,8 @@ func declarationsJSON() ([]byte, error) {
 	return json.Marshal(r.all)
 }
 
-// readLine records what a line declares. depth is its indentation, in tabs. In the patterns' matches, m[1] is the name
-// and m[2] the rest.
+// readLine records what one line of the TypeScript declarations declares. text is the trimmed line, and depth is its
+// indentation, in tabs.
 func (r *declarationReader) readLine(text string, depth int) {
 	if depth == 0 {
 		r.module = ""

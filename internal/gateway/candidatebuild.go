@@ -37,8 +37,8 @@ type storedCandidate struct {
 	problem error // why it can never run again: a resource that it replaces has changed, or it has failed to compile
 }
 
-// readCandidates reads the stored candidates. An unreadable one is only logged, because it must not block other
-// changes.
+// readCandidates replaces b.stored with the candidates in the store. Those that it already knows keep their counts. An
+// unreadable candidate is only logged, because it must not block other changes.
 func (b *builder) readCandidates(r *state.Reader) error {
 	previous := b.stored.all
 	logger := b.gateway.Scripts.Events.Watch(b.gateway.options.Load().Logger)
@@ -61,7 +61,7 @@ func (b *builder) readCandidates(r *state.Reader) error {
 			continue
 		}
 
-		// The node has just started, so it has lost what it had counted for the candidate.
+		// Without a table, the node has just started, and so has lost what it had counted for the candidate.
 		if b.table == nil {
 			cand.tally.MarkRestarted()
 		}
@@ -123,8 +123,9 @@ func (b *builder) untilCandidateEnds(ctx context.Context) (context.Context, cont
 // replayGrace is how long after the end of a rehearsal its last replays can read the state of their requests.
 const replayGrace = 2 * time.Minute
 
-// compileCandidates compiles the stored candidates on top of the table next, and ends the overlays of those that no
-// longer run. It returns nil if there are none.
+// compileCandidates compiles the stored candidates on top of next, the table that is about to replace b.table. It
+// returns nil if there are none. It also ends the overlay of each candidate that no longer runs, so that requests which
+// are still open stop seeing that candidate's resources.
 func (b *builder) compileCandidates(next *Table) *tableCandidates {
 	result := &tableCandidates{running: map[string]*Candidate{}}
 	rewindUntil := time.Time{}
@@ -140,7 +141,8 @@ func (b *builder) compileCandidates(next *Table) *tableCandidates {
 		}
 	}
 
-	// Replays read the store as it was at the time of their request, so it must keep previous values until then.
+	// Replays read the store as it was at the time of their request, so it must keep previous values while they can
+	// run.
 	if !rewindUntil.Equal(b.stored.rewindUntil) {
 		b.stored.rewindUntil = rewindUntil
 		b.db.AllowRewind(rewindUntil)
@@ -162,7 +164,8 @@ func (b *builder) compileCandidates(next *Table) *tableCandidates {
 	return result
 }
 
-// compileCandidate compiles one candidate on top of the table next. running has the older candidates that run.
+// compileCandidate compiles one candidate on top of the table next. running holds the older candidates that get
+// requests, by namespace. The result has no table if the candidate has ended or has a problem.
 func (b *builder) compileCandidate(stored *storedCandidate, next *Table, running map[string]*Candidate) *Candidate {
 	cand := &Candidate{
 		Record:   stored.record,
@@ -216,7 +219,8 @@ func (g *Gateway) reportIgnored(record *candidate.Record, index uint64, problem 
 	)
 }
 
-// compileOverlay compiles the table that the operations of a candidate would produce.
+// compileOverlay compiles the table that the operations of a candidate would produce. It shares the namespaces that the
+// candidate does not change with the live table.
 func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error) {
 	staged := &builder{
 		gateway:    b.gateway,
@@ -239,7 +243,7 @@ func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error
 
 	for name := range staged.dirty {
 		objs := staged.namespaces[name]
-		if objs == nil || objs.namespace == nil {
+		if objs == nil || objs.namespace == nil { // the candidate deletes the namespace
 			delete(table.Namespaces, name)
 			continue
 		}
@@ -260,9 +264,10 @@ func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error
 	return table, nil
 }
 
-// applyCandidate applies the operations of a candidate to a builder that shares its resources with the live one. A
-// service whose credentials the candidate changes is compiled again: health checks belong to no request, so they could
-// not otherwise get the candidate's secret.
+// applyCandidate applies the operations of a candidate to b, a temporary builder that shares its resources with the
+// live one. If the candidate changes a secret that a service uses as its credential, it also marks that service as
+// changed, so that it is compiled again. Health checks belong to no request, so they could not otherwise get the
+// candidate's secret.
 func (b *builder) applyCandidate(c *storedCandidate) error {
 	copyOnWrite := func(name string) {
 		if !b.dirty[name] && b.namespaces[name] != nil {
@@ -277,12 +282,13 @@ func (b *builder) applyCandidate(c *storedCandidate) error {
 		for _, s := range objs.services {
 			if slices.ContainsFunc(upstream.CredentialKeys(s), c.overlay.Changes) {
 				copyOnWrite(name)
-				b.editObjects(name).services[s.Name] = new(*s) // a copy counts as changed
+				b.editObjects(name).services[s.Name] = new(*s) // a new pointer makes the service count as changed
 			}
 		}
 	}
 
 	for _, op := range c.ops {
+		// An operation with Only set is just a precondition, and changes nothing.
 		if op.Only || !IsRoutedKind(op.Key.Kind) {
 			continue
 		}

@@ -39,7 +39,7 @@ func (g *Gateway) forward(
 	w http.ResponseWriter, r *http.Request, route *Route, exchange *upstream.Exchange, fw upstream.Forwarder,
 ) error {
 	var observers []Observer
-	if route.Chain != nil {
+	if route.Chain != nil { // only the steps of a chain add observers
 		observers, _ = r.Context().Value(observersKey{}).([]Observer)
 	}
 	if observers == nil {

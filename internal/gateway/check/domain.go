@@ -75,7 +75,8 @@ func (c *checker) domainsAfter() *router.Domains {
 	return after
 }
 
-// takenHostWarnings reports the names in the hosts of routes that lead to another namespace after a change of domains.
+// takenHostWarnings warns about each host of a route that will lead to another namespace after a change of domains. A
+// host that did not lead to its route before is reported only if the change also edits the route's hosts.
 func (c *checker) takenHostWarnings() {
 	if !c.changesDomains() {
 		return
@@ -139,9 +140,10 @@ func isReachableOnPort(all *router.Domains, host, namespace string) bool {
 	return false
 }
 
-// firstDomainWarnings reports the first domain of a namespace that has served all hosts so far.
+// firstDomainWarnings warns if a new domain makes the fallback namespace lose the hosts that it has served so far. The
+// fallback namespace is the one that gets the hosts that no domain matches.
 func (c *checker) firstDomainWarnings() {
-	// The fallback namespace gets the hosts that no domain matches, and loses them with its first domain.
+	// Only a domain for all hosts matches the host "". If there is one, no host reaches the fallback.
 	fallback := c.table.NamespaceOf("", !c.options.NoDefault)
 	if fallback == nil || c.table.Domains.Find("") != nil {
 		return

@@ -58,7 +58,7 @@ func (e *exposure) addChanges(changes []change.Change, routes map[resource.Key]*
 			draft.stepsChanged = draft.before == nil || !sameGuardSettings(draft.before.Resource, obj)
 		case *resource.Service:
 			draft := e.draftOf(obj.Namespace)
-			old := draft.serviceAfter(obj.Name)
+			old := draft.serviceAfter(obj.Name) // still the stored version, unless an earlier change has replaced it
 			if old != nil && obj.LiteralPaths && !old.LiteralPaths {
 				draft.gainLiteralPaths = append(draft.gainLiteralPaths, obj.Name)
 			}
@@ -69,7 +69,7 @@ func (e *exposure) addChanges(changes []change.Change, routes map[resource.Key]*
 			switch ch.Key.Kind {
 			case "namespace":
 				e.draftOf(ch.Key.Name).after = nil
-			case "service": // other services may rely on its identity headers
+			case "service": // other services may rely on its identity headers, so the namespace needs a draft
 				e.draftOf(ch.Key.Namespace)
 			}
 		}
@@ -160,9 +160,9 @@ func byName(a, b *router.Route) int { return strings.Compare(a.Resource.Name, b.
 // allRoutes returns the routes in the order of their names.
 func (d *namespaceDraft) allRoutes() []*router.Route { return slices.SortedFunc(d.eachRoute, byName) }
 
-// routesWithGuardsMissingFrom returns the routes, in the order of their names, with a guard that one of others lacks.
-// Only those can be bypassed through others, and searching their paths is much slower than comparing guards. The time
-// is linear, because the search for a guard ends at the first route without it.
+// routesWithGuardsMissingFrom returns those of routes that have a guard which one of others lacks, sorted by name. Only
+// those routes can be bypassed through others, and comparing guards is much faster than searching their paths. It takes
+// linear time, because the search for a guard ends at the first route without it.
 func routesWithGuardsMissingFrom(others, routes []*router.Route) (exposed []*router.Route) {
 	missingByGuard := map[router.Guard]bool{}
 	isMissing := func(g router.Guard) bool {
@@ -183,8 +183,8 @@ func routesWithGuardsMissingFrom(others, routes []*router.Route) (exposed []*rou
 	return exposed
 }
 
-// routeAfter returns a route as the change leaves it, with the steps of its namespace and service, or nil if it is
-// deleted.
+// routeAfter returns the named route as the change leaves it, with the steps of its namespace and service, or nil if it
+// is deleted. The name must be that of a stored or changed route. Results are cached in d.drafted.
 func (d *namespaceDraft) routeAfter(name string) *router.Route {
 	stored := d.routeBefore(name)
 	route, changed := d.routes[name]

@@ -9,9 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// skippedServiceStepWarnings reports the guards and token limits of a service that requests skip, because a step such
-// as llm or mirror names the service. It covers the changed resources, and the stored routes that name a service whose
-// steps change.
+// skippedServiceStepWarnings warns if a step such as llm or mirror sends requests directly to a service, so that they
+// skip that service's own guards and token limits. It covers the changed resources, and the stored routes with such a
+// step for a service whose steps change.
 func (c *checker) skippedServiceStepWarnings() {
 	for _, list := range c.stepLists {
 		for _, ref := range resource.ServiceUses(list.holder) {
@@ -24,11 +24,11 @@ func (c *checker) skippedServiceStepWarnings() {
 			continue
 		}
 
-		mayNameService := func(r *resource.Route) bool {
+		mayNameService := func(r *resource.Route) bool { // a quick test that avoids decoding
 			return r.Split != nil || bytes.Contains(r.Use, []byte(`"service"`))
 		}
 		for _, route := range draft.expandSplits(draft.routeNames(mayNameService)) {
-			if c.changed[route.Resource.Key()] {
+			if c.changed[route.Resource.Key()] { // covered by the first loop
 				continue
 			}
 			for _, ref := range resource.ServiceUses(route.Resource) {
@@ -40,8 +40,8 @@ func (c *checker) skippedServiceStepWarnings() {
 	}
 }
 
-// warnOfSkippedServiceSteps reports the protective steps of the service that ref names, unless the holder's steps have
-// them too.
+// warnOfSkippedServiceSteps warns about each guard and token limit of the service that ref names, unless it is also in
+// steps. holder is the resource that has ref and steps.
 func (c *checker) warnOfSkippedServiceSteps(holder resource.Key, steps []resource.Step, ref resource.Reference) {
 	service := c.exposure.draftOf(ref.Target.Namespace).serviceAfter(ref.Target.Name)
 	if service == nil {

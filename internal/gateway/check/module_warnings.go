@@ -11,7 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 )
 
-// routeHookWarnings reports hooks of a route that are missing or will not run. prog is compiled from its modules.
+// routeHookWarnings warns about hooks of a route that are missing or will not run. modules holds the modules that the
+// route lists, followed by their imports. The first one is the entry, whose hooks run. prog is compiled from them.
 func (c *checker) routeHookWarnings(route *resource.Route, modules []*resource.Module, prog *js.Program) {
 	changed := c.changed[route.Key()]
 	hooks := lint.Hooks{
@@ -28,8 +29,7 @@ func (c *checker) routeHookWarnings(route *resource.Route, modules []*resource.M
 	mayReject := hooks.RequestModifier || hooks.InFront
 	hooks.Cached = changed && mayReject && c.hasCache(route) // hasCache is slow, so it comes last
 
-	// modules begins with the route's list, and their imports follow. Those after the first, the entry, run only if it
-	// imports them or a step names them.
+	// The other listed modules run only if the entry imports them or a step names them.
 	for i, m := range modules[1:len(route.Modules)] {
 		used := prog.Imports(m.Name) || slices.Contains(route.EntryModules(), m.Name)
 		affected := changed || slices.Contains(c.changedModules, m)
@@ -37,7 +37,7 @@ func (c *checker) routeHookWarnings(route *resource.Route, modules []*resource.M
 			continue
 		}
 
-		// The module is compiled as the entry, to see whether it has hooks of its own.
+		// Compile the module as the entry, to see whether it has hooks of its own. Its index in modules is i+1.
 		withThisEntry := append([]*resource.Module{m}, slices.Delete(slices.Clone(modules), i+1, i+2)...)
 		if ownProg, err := c.compile(withThisEntry); err == nil && script.HasHooks(ownProg) {
 			hooks.Unused = append(hooks.Unused, m.Name)
@@ -67,7 +67,8 @@ func (c *checker) perResourceWarnings() {
 	}
 }
 
-// missingServiceWarnings warns of policies that name a service that does not exist. For routes, that is an error.
+// missingServiceWarnings warns about policies of namespaces and services that name a service that does not exist. In a
+// route, that is an error instead.
 func (c *checker) missingServiceWarnings() {
 	var existsAfter map[resource.Key]bool // for the changed resources; built on first use
 	for _, holder := range c.changedHolders {
