@@ -138,9 +138,9 @@ func (g *Gateway) NotifyOfDomains(h Hosts) { g.hosts = h }
 
 // Configure changes the settings, from the next request on.
 func (g *Gateway) Configure(options Options) {
-	var tags []string
+	var tagsHeader []string
 	if len(options.Tags) > 0 {
-		tags = []string{strings.Join(options.Tags, ",")}
+		tagsHeader = []string{strings.Join(options.Tags, ",")}
 	}
 	if len(options.AllowedDomains) > 0 {
 		var patterns []hosts.Ranked
@@ -157,7 +157,7 @@ func (g *Gateway) Configure(options Options) {
 		Scripted:  options.Scripted,
 		Discover:  options.Discover,
 		Resolvers: options.Resolvers,
-		Tags:      tags,
+		Tags:      tagsHeader,
 		MaxBody:   cmp.Or(options.Limits.Body, js.DefaultBody),
 		Logger:    options.Logger,
 		Started:   options.Started,

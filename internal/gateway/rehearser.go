@@ -124,9 +124,9 @@ func (r *Rehearser) replayRoute(route *Route) *Route {
 		chain := *route.Chain
 		chain.Scripts = slices.Clone(chain.Scripts)
 		chain.Authenticators = nil
-		for i, s := range chain.Scripts {
-			if s != nil {
-				chain.Scripts[i] = s.With(r.bundles)
+		for i, step := range chain.Scripts {
+			if step != nil {
+				chain.Scripts[i] = step.With(r.bundles)
 			}
 			for _, authenticator := range route.Chain.Authenticators[i] {
 				chain.addAuthenticator(i, authenticator.With(r.bundles))

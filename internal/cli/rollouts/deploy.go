@@ -61,7 +61,7 @@ func (s *commands) deployCommand() *cobra.Command {
 		commands: s, rehearsalDuration: 5 * time.Minute, stageDuration: 5 * time.Minute, deadline: 2 * time.Hour,
 		maxLatency: 200 * time.Millisecond,
 	}
-	in := plan.Input{Prune: true, Check: d.checkFiles}
+	input := plan.Input{Prune: true, Check: d.checkFiles}
 
 	d.cmd = &cobra.Command{
 		Use:     "deploy -f <file>…",
@@ -74,13 +74,13 @@ func (s *commands) deployCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s.Flags.Unattended = true // tells the server that the requests come from deploy
 			if !d.dryRun {
-				in.BeforePlan = s.abortCandidatesOfProject
+				input.BeforePlan = s.abortCandidatesOfProject
 			}
-			return d.appendWhatIsLive(in.WithPlan(s.Session, cmd, args, d.run))
+			return d.appendWhatIsLive(input.WithPlan(s.Session, cmd, args, d.run))
 		},
 	}
 
-	in.AddSourceFlags(s.Session, d.cmd)
+	input.AddSourceFlags(s.Session, d.cmd)
 	s.addShowBodiesFlag(d.cmd)
 
 	flags := d.cmd.Flags()

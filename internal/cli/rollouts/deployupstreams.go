@@ -14,22 +14,22 @@ var upstreamFields = []string{"urls", "discovery", "instances", "credential", "c
 
 // changesUpstream reports whether the change at a position gives requests another address or credential, which no
 // rehearsal can test.
-func (d *deployment) changesUpstream(position int) bool {
-	c := d.rehearsal.Changes[position]
-	key := keyOfChange(c)
+func (d *deployment) changesUpstream(index int) bool {
+	change := d.rehearsal.Changes[index]
+	key := keyOfChange(change)
 	switch {
-	case c.Kind == "service" && c.Action == adminapi.Changed:
+	case change.Kind == "service" && change.Action == adminapi.Changed:
 		return slices.ContainsFunc(effectOn(d.plan, key).Fields, func(f resource.Difference) bool {
 			hasField := func(name string) bool { return strings.HasPrefix(f.Field, name) }
 			return slices.ContainsFunc(upstreamFields, hasField)
 		})
-	case c.Kind == "service" && c.Action == adminapi.Created:
+	case change.Kind == "service" && change.Action == adminapi.Created:
 		return d.takesOverRoute(key)
-	case c.Kind == "secret" && c.Action == adminapi.Changed:
+	case change.Kind == "secret" && change.Action == adminapi.Changed:
 		// A module may send any secret upstream, so the canary waits for each one that has had few requests. One with
 		// many is tested anyway, and need not be read for each request.
-		return d.isUpstreamCredential(key) || d.isQuietChange(position)
-	case c.Kind == "route":
+		return d.isUpstreamCredential(key) || d.isQuietChange(index)
+	case change.Kind == "route":
 		return d.movesRequests(key)
 	default:
 		return false

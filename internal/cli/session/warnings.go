@@ -89,14 +89,14 @@ func (s *Session) CheckStrict() error {
 		return errors.New(rejected)
 	}
 
-	entry := string(first.Rule)
+	ignoreArg := string(first.Rule)
 	if first.Resource.Kind != "" {
-		entry += ":" + first.Resource.String()
+		ignoreArg += ":" + first.Resource.String()
 	}
 	return fmt.Errorf(
 		"%s\nfix them, or accept each that is intended, as with --ignore %s",
 		rejected,
-		display.SafeLine(entry),
+		display.SafeLine(ignoreArg),
 	)
 }
 

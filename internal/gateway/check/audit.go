@@ -20,13 +20,13 @@ import (
 func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Report {
 	table := g.Table()
 
-	hosts := map[string][]string{}
+	hostsByNamespace := map[string][]string{}
 	for d := range table.Domains.All() {
-		hosts[d.Namespace] = append(hosts[d.Namespace], hostsOf(d)...)
+		hostsByNamespace[d.Namespace] = append(hostsByNamespace[d.Namespace], hostsOf(d)...)
 	}
 	// The namespace that gets the hosts without a domain is shown with the host "*".
 	if n := table.NamespaceOf("", !g.Options().NoDefault); n != nil && table.Domains.Find("") == nil { // no host
-		hosts[n.Resource.Name] = append(hosts[n.Resource.Name], "*")
+		hostsByNamespace[n.Resource.Name] = append(hostsByNamespace[n.Resource.Name], "*")
 	}
 
 	report := &audit.Report{Namespaces: []audit.Namespace{}, Endpoints: []audit.Endpoint{}}
@@ -41,7 +41,7 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 
 	for _, name := range slices.Sorted(maps.Keys(table.Namespaces)) {
 		if n := table.Namespaces[name]; selected(name) {
-			namespaceHosts := append([]string{}, hosts[name]...)
+			namespaceHosts := append([]string{}, hostsByNamespace[name]...)
 			slices.Sort(namespaceHosts)
 			report.Namespaces = append(report.Namespaces, audit.Namespace{
 				Name:          name,
@@ -54,9 +54,9 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 		}
 	}
 
-	order := []string{audit.Public, audit.Unknown, audit.Conditional, audit.Guarded, audit.Denied}
+	leastProtectedFirst := []string{audit.Public, audit.Unknown, audit.Conditional, audit.Guarded, audit.Denied}
 	slices.SortStableFunc(report.Endpoints, func(a, b audit.Endpoint) int {
-		return slices.Index(order, a.Access) - slices.Index(order, b.Access)
+		return slices.Index(leastProtectedFirst, a.Access) - slices.Index(leastProtectedFirst, b.Access)
 	})
 	return report
 }
@@ -194,22 +194,22 @@ func (c traitCache) accessInOrder(
 	steps := route.Steps
 	order := c.stepOrderOf(route, n.StrictGuards, program) // indexes of steps, each -1 if there is none
 
-	precedes := func(i int, verb string) string {
+	describeEarly := func(i int, verb string) string {
 		return fmt.Sprintf("%s %s before %s", asGuard(route.Steps[i]), verb, asGuard(route.Steps[order.lastGuard]))
 	}
 
 	switch {
 	case order.responderBlocked && order.firstPublic < 0:
-		return audit.Denied, precedes(order.alwaysResponds, "responds") + ", which strictGuards turns into 403"
+		return audit.Denied, describeEarly(order.alwaysResponds, "responds") + ", which strictGuards turns into 403"
 	case order.alwaysResponds >= 0:
 		steps = steps[:order.alwaysResponds+1]
-		caveat = precedes(order.alwaysResponds, "responds")
+		caveat = describeEarly(order.alwaysResponds, "responds")
 	case order.mayRespond >= 0 && order.lastRequiredGuard >= 0:
-		caveat = precedes(order.mayRespond, "can respond") + "; set strictGuards on namespace " + n.Name
+		caveat = describeEarly(order.mayRespond, "can respond") + "; set strictGuards on namespace " + n.Name
 	case order.mayRespond >= 0:
-		caveat = precedes(order.mayRespond, "can respond")
+		caveat = describeEarly(order.mayRespond, "can respond")
 	case order.firstPublic >= 0:
-		caveat = precedes(order.firstPublic, "is public, and can respond")
+		caveat = describeEarly(order.firstPublic, "is public, and can respond")
 	case slices.ContainsFunc(steps[:order.lastGuard+1], func(step resource.Step) bool { return step.ServesRefused }):
 		caveat = "clients whom " + asGuard(steps[order.lastGuard]).String() + " refuses can still get content"
 	}
