@@ -58,8 +58,11 @@ type deployment struct {
 // deployCommand returns the command that checks a project's files, rehearses them, runs a canary, and applies them.
 func (s *commands) deployCommand() *cobra.Command {
 	d := &deployment{
-		commands: s, rehearsalDuration: 5 * time.Minute, stageDuration: 5 * time.Minute, deadline: 2 * time.Hour,
-		maxLatency: 200 * time.Millisecond,
+		commands:          s,
+		rehearsalDuration: 5 * time.Minute,
+		stageDuration:     5 * time.Minute,
+		deadline:          2 * time.Hour,
+		maxLatency:        200 * time.Millisecond,
 	}
 	input := plan.Input{Prune: true, Check: d.checkFiles}
 
@@ -76,7 +79,8 @@ func (s *commands) deployCommand() *cobra.Command {
 			if !d.dryRun {
 				input.BeforePlan = s.abortCandidatesOfProject
 			}
-			return d.appendWhatIsLive(input.WithPlan(s.Session, cmd, args, d.run))
+			err := input.WithPlan(s.Session, cmd, args, d.run)
+			return d.appendWhatIsLive(err)
 		},
 	}
 

@@ -19,9 +19,9 @@ func (d *deployment) changesUpstream(index int) bool {
 	key := keyOfChange(change)
 	switch {
 	case change.Kind == "service" && change.Action == adminapi.Changed:
-		return slices.ContainsFunc(effectOn(d.plan, key).Fields, func(f resource.Difference) bool {
-			hasField := func(name string) bool { return strings.HasPrefix(f.Field, name) }
-			return slices.ContainsFunc(upstreamFields, hasField)
+		return slices.ContainsFunc(effectOn(d.plan, key).Fields, func(diff resource.Difference) bool {
+			isWithin := func(field string) bool { return strings.HasPrefix(diff.Field, field) }
+			return slices.ContainsFunc(upstreamFields, isWithin)
 		})
 	case change.Kind == "service" && change.Action == adminapi.Created:
 		return d.takesOverRoute(key)

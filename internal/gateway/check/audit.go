@@ -24,9 +24,10 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 	for d := range table.Domains.All() {
 		hostsByNamespace[d.Namespace] = append(hostsByNamespace[d.Namespace], hostsOf(d)...)
 	}
-	// The namespace that gets the hosts without a domain is shown with the host "*".
-	if n := table.NamespaceOf("", !g.Options().NoDefault); n != nil && table.Domains.Find("") == nil { // no host
-		hostsByNamespace[n.Resource.Name] = append(hostsByNamespace[n.Resource.Name], "*")
+	// The namespace that gets the hosts without a domain is shown with the host "*". The empty host stands for those.
+	fallback := table.NamespaceOf("", !g.Options().NoDefault)
+	if fallback != nil && table.Domains.Find("") == nil {
+		hostsByNamespace[fallback.Resource.Name] = append(hostsByNamespace[fallback.Resource.Name], "*")
 	}
 
 	report := &audit.Report{Namespaces: []audit.Namespace{}, Endpoints: []audit.Endpoint{}}
@@ -97,55 +98,7 @@ func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (end
 	}
 
 	for _, route := range routes {
-		name := route.Resource.Name
-		endpoint := audit.Endpoint{
-			Namespace: n.Resource.Name,
-			Hosts:     route.Resource.Hosts,
-			Methods:   route.Resource.Methods,
-			When:      route.Resource.When,
-			Route:     name,
-			Service:   route.Resource.Service,
-			Public:    route.Resource.Public,
-			Guards:    []audit.Guard{},
-		}
-		if share := gateway.RouteOf(route).Share; share != nil {
-			endpoint.Percent = &share.Percent
-		}
-
-		endpoint.Access, endpoint.Caveat = c.accessInOrder(route, n.Resource, program)
-		findings := append(
-			c.lateGuardFindings(route, n.Resource, program),
-			c.anonymousQuotaFindings(route, isLimitByUser)...)
-		for _, f := range findings.Unique() {
-			endpoint.Caveat = strings.TrimPrefix(endpoint.Caveat+"; "+f.Message, "; ")
-			weakensGuard := f.Rule == lint.AvoidableGuard || f.Rule == lint.ModuleBeforeGuard
-			if endpoint.Access == audit.Guarded && weakensGuard {
-				endpoint.Access = audit.Conditional
-			}
-		}
-		if endpoint.Access == audit.Unknown && endpoint.Public { // public: true settles what the steps leave open
-			endpoint.Access = audit.Public
-		}
-
-		for _, g := range route.Guards {
-			endpoint.Guards = append(endpoint.Guards, audit.Guard{
-				Name:    g.String(),
-				When:    g.When,
-				Unknown: !c.isCertainGuard(route, g),
-				Partial: g.Known && !c.countsForDenyByDefault(route, g),
-			})
-		}
-
-		// The denial is reported even without denyByDefault, but only a route that needs a guard is actually denied.
-		if d := c.denialOf(route, program); d.reason != "" {
-			endpoint.Denial = &audit.Denial{All: d.all, Reason: d.reason}
-			if d.all && route.NeedsGuard() {
-				endpoint.Access = audit.Denied
-				endpoint.Caveat = ""
-			}
-		}
-
-		endpoint.Caveat = withServesRefused(endpoint.Caveat, route.Steps)
+		endpoint := c.auditRoute(n, route, program)
 
 		// An unguarded route may expose a service that another route guards.
 		if endpoint.Access == audit.Public || endpoint.Access == audit.Unknown {
@@ -162,7 +115,7 @@ func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (end
 			endpoint.Path = path
 			// Without strictPaths, another spelling of the path may lead to a route without the guard.
 			if !n.Resource.StrictPaths && len(route.Guards) > 0 {
-				endpoint.Bypass = findBypass(n.Router, n.Routes[name].Route, i, avoidsGuard)
+				endpoint.Bypass = findBypass(n.Router, n.Routes[route.Resource.Name].Route, i, avoidsGuard)
 			}
 			endpoints = append(endpoints, endpoint)
 		}
@@ -170,6 +123,61 @@ func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (end
 
 	slices.SortStableFunc(endpoints, func(a, b audit.Endpoint) int { return strings.Compare(a.Path, b.Path) })
 	return endpoints
+}
+
+// auditRoute returns what all endpoints of a route have in common: its guards, the resulting level of access, and a
+// caveat that says what weakens the guards.
+func (c traitCache) auditRoute(n *gateway.Namespace, route *router.Route, program programOf) audit.Endpoint {
+	endpoint := audit.Endpoint{
+		Namespace: n.Resource.Name,
+		Hosts:     route.Resource.Hosts,
+		Methods:   route.Resource.Methods,
+		When:      route.Resource.When,
+		Route:     route.Resource.Name,
+		Service:   route.Resource.Service,
+		Public:    route.Resource.Public,
+		Guards:    []audit.Guard{},
+	}
+	if share := gateway.RouteOf(route).Share; share != nil { // one branch of a traffic split
+		endpoint.Percent = &share.Percent
+	}
+
+	endpoint.Access, endpoint.Caveat = c.accessInOrder(route, n.Resource, program)
+	findings := append(
+		c.lateGuardFindings(route, n.Resource, program),
+		c.anonymousQuotaFindings(route, isLimitByUser)...)
+	for _, f := range findings.Unique() {
+		endpoint.Caveat = strings.TrimPrefix(endpoint.Caveat+"; "+f.Message, "; ")
+		weakensGuard := f.Rule == lint.AvoidableGuard || f.Rule == lint.ModuleBeforeGuard
+		if endpoint.Access == audit.Guarded && weakensGuard {
+			endpoint.Access = audit.Conditional
+		}
+	}
+	// If it is unknown whether the steps are guards, "public: true" on the route decides.
+	if endpoint.Access == audit.Unknown && endpoint.Public {
+		endpoint.Access = audit.Public
+	}
+
+	for _, g := range route.Guards {
+		endpoint.Guards = append(endpoint.Guards, audit.Guard{
+			Name:    g.String(),
+			When:    g.When,
+			Unknown: !c.isCertainGuard(route, g),
+			Partial: g.Known && !c.countsForDenyByDefault(route, g), // such as a list of denied addresses
+		})
+	}
+
+	// Report what denyByDefault would reject, even if it is off. Only with it is the route actually denied.
+	if denial := c.denialOf(route, program); denial.reason != "" {
+		endpoint.Denial = &audit.Denial{All: denial.all, Reason: denial.reason}
+		if denial.all && route.NeedsGuard() {
+			endpoint.Access = audit.Denied
+			endpoint.Caveat = ""
+		}
+	}
+
+	endpoint.Caveat = withServesRefused(endpoint.Caveat, route.Steps)
+	return endpoint
 }
 
 // withServesRefused returns caveat, which may be empty, preceded by a note for each step that has servesRefused.
