@@ -53,8 +53,8 @@ func (w watcher) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapc
 	return checked
 }
 
-// Write implements [zapcore.Core]. An entry with a field of [StateOf] sets the state of its task. Any other warning or
-// error becomes a warning of the node.
+// Write implements [zapcore.Core]. An entry with a field from [StateOf] records whether that task works or fails. Any
+// other warning or error becomes a warning of the node.
 func (w watcher) Write(entry zapcore.Entry, fields []zap.Field) error {
 	var subject Subject
 	var stillExists func() bool

@@ -69,7 +69,7 @@ func (r *Rehearser) OnEnd(f func()) {
 	r.onEnd = append(r.onEnd, f)
 }
 
-// ReplayableMatch returns m with a copy of its route that can be replayed on [Rehearser.Gateway].
+// ReplayableMatch returns m with its route replaced by a copy that can be replayed on [Rehearser.Gateway].
 func (r *Rehearser) ReplayableMatch(cand *Candidate, m Match) Match {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -85,6 +85,7 @@ func (r *Rehearser) ReplayableMatch(cand *Candidate, m Match) Match {
 		r.replay.Configure(options)
 	}
 
+	// The cached copies of routes belong to one candidate.
 	if r.candidate != cand {
 		r.candidate = cand
 		clear(r.routes)
@@ -101,8 +102,8 @@ func (r *Rehearser) lockedReplayRoute(route *Route) *Route {
 	return r.replayRoute(route)
 }
 
-// replayRoute returns a copy of a route whose scripts, services and counters are those of the rehearser. The caller
-// holds r.mu.
+// replayRoute returns a copy of a route whose scripts, services and counters are those of the rehearser. It caches the
+// copy. The caller holds r.mu.
 func (r *Rehearser) replayRoute(route *Route) *Route {
 	if copied := r.routes[route]; copied != nil {
 		return copied
@@ -125,7 +126,7 @@ func (r *Rehearser) replayRoute(route *Route) *Route {
 		chain.Scripts = slices.Clone(chain.Scripts)
 		chain.Authenticators = nil
 		for i, step := range chain.Scripts {
-			if step != nil {
+			if step != nil { // nil for a step that is not a module
 				chain.Scripts[i] = step.With(r.bundles)
 			}
 			for _, authenticator := range route.Chain.Authenticators[i] {

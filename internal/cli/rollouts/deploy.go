@@ -75,7 +75,7 @@ func (s *commands) deployCommand() *cobra.Command {
 			s.Name + " deploy -f gateway -n shop --dry-run",
 		PreRunE: func(*cobra.Command, []string) error { return d.checkFlags() },
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s.Flags.Unattended = true // tells the server that the requests come from deploy
+			s.Flags.Unattended = true // tells the server that nobody reads the plan
 			if !d.dryRun {
 				input.BeforePlan = s.abortCandidatesOfProject
 			}
@@ -114,8 +114,8 @@ func (s *commands) deployCommand() *cobra.Command {
 	return d.cmd
 }
 
-// checkFlags rejects at once what the server would reject only after the rehearsal. It also splits the values of
-// --accept at white space.
+// checkFlags validates the flags up front, because the server would reject some values only after the rehearsal. It
+// also splits the values of --accept at white space.
 func (d *deployment) checkFlags() error {
 	switch {
 	case min(d.rehearsalDuration, d.stageDuration) < time.Second:
@@ -178,7 +178,8 @@ func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
 		return d.applyNow("without a test on traffic")
 	}
 
-	// Nothing changes, but the server should learn if the files have caught up with a manual change.
+	// There is nothing to apply. But if the files now include a change that was made manually, the server should record
+	// that.
 	if err := p.RecordAgreementWithManualChanges(d.cmd.Context(), d.client); err != nil {
 		return err
 	}
@@ -219,7 +220,7 @@ func (d *deployment) noteLive(qualifier string) {
 	d.notef("These files of project %s are live, %s.", d.plan.Files.Project, qualifier)
 }
 
-// appendWhatIsLive appends to an error the sentence that says what is live. It keeps the exit code.
+// withOutcomeOfFailure appends to an error a sentence that says which configuration is live. It keeps the exit code.
 func (d *deployment) appendWhatIsLive(err error) error {
 	if err == nil {
 		return nil

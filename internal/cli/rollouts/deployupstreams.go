@@ -12,8 +12,8 @@ import (
 // upstreamFields are the fields of a service that hold its addresses and credentials.
 var upstreamFields = []string{"urls", "discovery", "instances", "credential", "clientCertificate"}
 
-// changesUpstream reports whether the change at a position gives requests another address or credential, which no
-// rehearsal can test.
+// changesUpstream reports whether the change with the given index in the rehearsal's report gives requests another
+// upstream address or credential, which no rehearsal can test.
 func (d *deployment) changesUpstream(index int) bool {
 	change := d.rehearsal.Changes[index]
 	key := keyOfChange(change)
@@ -26,8 +26,8 @@ func (d *deployment) changesUpstream(index int) bool {
 	case change.Kind == "service" && change.Action == adminapi.Created:
 		return d.takesOverRoute(key)
 	case change.Kind == "secret" && change.Action == adminapi.Changed:
-		// A module may send any secret upstream, so the canary waits for each one that has had few requests. One with
-		// many is tested anyway, and need not be read for each request.
+		// A module may send any secret upstream, so a secret also counts if few requests have used it in the rehearsal.
+		// A secret that many requests use will be tested by the canary anyway.
 		return d.isUpstreamCredential(key) || d.isQuietChange(index)
 	case change.Kind == "route":
 		return d.movesRequests(key)
@@ -43,7 +43,8 @@ func (d *deployment) movesRequests(route resource.Key) bool {
 	})
 }
 
-// takesOverRoute reports whether a changed route leads to a service, and is not accepted without a test.
+// takesOverRoute reports whether a changed route refers to the service, and the user has not accepted that route as
+// untested.
 func (d *deployment) takesOverRoute(service resource.Key) bool {
 	for i, op := range d.plan.Ops {
 		route, ok := op.Put.(*resource.Route)

@@ -31,6 +31,7 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 	}
 
 	report := &audit.Report{Namespaces: []audit.Namespace{}, Endpoints: []audit.Endpoint{}}
+	// Flag a running canary or rehearsal, because the report does not include its changes.
 	report.Candidate = slices.ContainsFunc(table.Candidates(), func(c *gateway.Candidate) bool {
 		return c.Runs() && (c.Record.Namespace == "" || selected(c.Record.Namespace))
 	})
@@ -42,7 +43,7 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 
 	for _, name := range slices.Sorted(maps.Keys(table.Namespaces)) {
 		if n := table.Namespaces[name]; selected(name) {
-			namespaceHosts := append([]string{}, hostsByNamespace[name]...)
+			namespaceHosts := append([]string{}, hostsByNamespace[name]...) // not nil, so that it is encoded as []
 			slices.Sort(namespaceHosts)
 			report.Namespaces = append(report.Namespaces, audit.Namespace{
 				Name:          name,
@@ -180,7 +181,8 @@ func (c traitCache) auditRoute(n *gateway.Namespace, route *router.Route, progra
 	return endpoint
 }
 
-// withServesRefused returns caveat, which may be empty, preceded by a note for each step that has servesRefused.
+// withServesRefused returns caveat, which may be empty, preceded by a note for each step with the option servesRefused,
+// which lets a module serve a client that a guard has refused.
 func withServesRefused(caveat string, steps []resource.Step) string {
 	var parts []string
 	for _, step := range steps {
@@ -195,12 +197,12 @@ func withServesRefused(caveat string, steps []resource.Step) string {
 }
 
 // accessInOrder is like accessOf, but takes into account that a step may respond before a guard has run. caveat says
-// why a guard does not run.
+// why a guard may not take effect, or is "".
 func (c traitCache) accessInOrder(
 	route *router.Route, n *resource.Namespace, program programOf,
 ) (access, caveat string) {
 	steps := route.Steps
-	order := c.stepOrderOf(route, n.StrictGuards, program) // indexes of steps, each -1 if there is none
+	order := c.stepOrderOf(route, n.StrictGuards, program) // indexes of steps; -1 for none
 
 	describeEarly := func(i int, verb string) string {
 		return fmt.Sprintf("%s %s before %s", asGuard(route.Steps[i]), verb, asGuard(route.Steps[order.lastGuard]))
