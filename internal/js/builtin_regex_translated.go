@@ -254,14 +254,14 @@ func (vm *VM) matchIndices(m *regexMatcher, text goja.String, matchStart int) go
 		vm.stopForMatchLimit(matchTimeLimit())
 	}
 
-	var all []any
+	var indices []any
 	var named *goja.Object
 	for _, g := range groups {
 		v := goja.Undefined()
 		if g.Begin >= 0 {
 			v = vm.rt.NewArray(offsets[g.Begin], offsets[g.End])
 		}
-		all = append(all, v)
+		indices = append(indices, v)
 
 		if g.Name != "" && strings.Trim(g.Name, "0123456789") != "" { // unnamed groups have their number as a name
 			if named == nil {
@@ -271,7 +271,7 @@ func (vm *VM) matchIndices(m *regexMatcher, text goja.String, matchStart int) go
 		}
 	}
 
-	list := vm.rt.NewArray(all...)
+	list := vm.rt.NewArray(indices...)
 	_ = list.Set("groups", goja.Undefined())
 	if named != nil {
 		_ = list.Set("groups", named)

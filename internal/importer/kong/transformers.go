@@ -137,7 +137,7 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 
 	for i, e := range edits {
 		value, _ := caddyfileToken(e.value.text)
-		present := "header({" + quote(e.name) + ": '*'})"
+		ifPresent := "header({" + quote(e.name) + ": '*'})"
 		editsSameHeader := func(action string, sameValue bool) func(edit) bool {
 			return func(o edit) bool {
 				return o.action == action && strings.EqualFold(o.name, e.name) &&
@@ -160,10 +160,10 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 		case e.action == "add" && slices.ContainsFunc(edits, editsSameHeader("replace", true)) && i == firstAdd:
 		case e.action == "add":
 			flush()
-			result.steps = append(result.steps, caddyStep("request_header "+e.name+" "+value).onlyIf(not(present)))
+			result.steps = append(result.steps, caddyStep("request_header "+e.name+" "+value).onlyIf(not(ifPresent)))
 		default:
 			flush()
-			result.steps = append(result.steps, caddyStep("request_header "+e.name+" "+value).onlyIf(present))
+			result.steps = append(result.steps, caddyStep("request_header "+e.name+" "+value).onlyIf(ifPresent))
 		}
 	}
 	flush()

@@ -11,7 +11,7 @@ import (
 
 // convertDiscriminator converts the discriminator of a schema into to. If subtypes include the schema with allOf, it
 // adds them to the mapping. definedAt is where the schema is defined, or nil.
-func (r *reader) convertDiscriminator(schema node, definedAt *target, to object) {
+func (r *reader) convertDiscriminator(schema node, definedAt *target, converted object) {
 	property := discriminatorProperty(schema)
 	if property == "" {
 		r.warn(lint.OpenAPIIgnored, schema.member("discriminator").place, "is ignored: it has no propertyName")
@@ -20,12 +20,12 @@ func (r *reader) convertDiscriminator(schema node, definedAt *target, to object)
 
 	mapping := object{}
 	for _, entry := range r.mappingOf(schema) {
-		d := r.define(entry.node, entry.ref, wholeSchema)
-		if d == nil { // the reference is broken
-			to[lossyKeyword] = true
+		def := r.define(entry.node, entry.ref, wholeSchema)
+		if def == nil { // the reference is broken
+			converted[lossyKeyword] = true
 			return
 		}
-		mapping[entry.value] = d
+		mapping[entry.value] = def
 	}
 
 	// Without a list of alternatives, they are the schema's subtypes, and theirs in turn. The file "" is the main one.
@@ -37,19 +37,19 @@ func (r *reader) convertDiscriminator(schema node, definedAt *target, to object)
 				continue
 			}
 			seen[name] = true
-			subtype, where, _ := r.lookup("", r.refToNamed(name))
-			queue = append(queue, r.schemas.subtypes[where]...)
+			subtype, subtypeTarget, _ := r.lookup("", r.refToNamed(name))
+			queue = append(queue, r.schemas.subtypes[subtypeTarget]...)
 			if value := discriminatorValue(subtype, name); mapping[value] == nil {
 				mapping[value] = r.define(subtype, r.refToNamed(name), wholeSchema)
 			}
 		}
 	}
 
-	converted := object{"propertyName": property}
+	discriminator := object{"propertyName": property}
 	if len(mapping) > 0 {
-		converted["mapping"] = mapping
+		discriminator["mapping"] = mapping
 	}
-	to["discriminator"] = converted
+	converted["discriminator"] = discriminator
 }
 
 // discriminatorProperty returns the name of a schema's discriminator property, or "".
@@ -89,12 +89,12 @@ func (r *reader) mappingOf(schema node) (entries []mappingEntry) {
 
 // inheritDiscriminator rewrites a oneOf whose alternatives all extend schemas with the same discriminator, as springdoc
 // writes it. Otherwise most objects would match several of them, and be rejected.
-func (r *reader) inheritDiscriminator(schema node, to object) {
+func (r *reader) inheritDiscriminator(schema node, converted object) {
 	property := ""
 	mapping := object{}
 	for _, alternative := range schema.member("oneOf").items() {
 		ref := alternative.member("$ref").text()
-		subtype, at, err := r.lookup(alternative.file, ref)
+		subtype, subtypeTarget, err := r.lookup(alternative.file, ref)
 		parent := r.nearestWithDiscriminator(subtype)
 		isSubtype := ref != "" && err == nil && parent.value != nil
 		if !isSubtype || (property != "" && property != discriminatorProperty(parent)) {
@@ -109,16 +109,16 @@ func (r *reader) inheritDiscriminator(schema node, to object) {
 		}
 		// The parent's mapping may select this subtype by other values too.
 		for _, entry := range r.mappingOf(parent) {
-			if _, where, _ := r.lookup(entry.node.file, entry.ref); where == at {
+			if _, entryTarget, _ := r.lookup(entry.node.file, entry.ref); entryTarget == subtypeTarget {
 				mapping[entry.value] = d
 			}
 		}
 	}
 
-	allOf, _ := to["allOf"].([]any)
-	to["allOf"] = append(allOf, object{"anyOf": to["oneOf"]})
-	to["discriminator"] = object{"propertyName": property, "mapping": mapping}
-	delete(to, "oneOf")
+	allOf, _ := converted["allOf"].([]any)
+	converted["allOf"] = append(allOf, object{"anyOf": converted["oneOf"]})
+	converted["discriminator"] = object{"propertyName": property, "mapping": mapping}
+	delete(converted, "oneOf")
 }
 
 // nearestWithDiscriminator returns the nearest schema with a discriminator among a schema and those that it includes.

@@ -83,7 +83,7 @@ func (r *reader) routePatterns(
 			segments = "**"
 		}
 
-		bySchema := false
+		fromSchemaPattern := false
 		if p := op.Parameters.GetByInAndName("path", name); p != nil && segments == "" {
 			s, _ := r.sourceOf(p.Extensions)
 			expression := s.schema.member("pattern").text()
@@ -91,7 +91,7 @@ func (r *reader) routePatterns(
 			if !strings.Contains(segments, "/") {
 				segments = ""
 			}
-			bySchema = true
+			fromSchemaPattern = true
 		}
 
 		// A route's pattern can have a wildcard for several segments only at its end. Such a parameter, and any
@@ -103,7 +103,7 @@ func (r *reader) routePatterns(
 			continue
 		}
 
-		needsSecondPattern = needsSecondPattern || bySchema
+		needsSecondPattern = needsSecondPattern || fromSchemaPattern
 		parts := strings.Split(segments, "/")
 		for i, part := range parts {
 			switch part {

@@ -245,11 +245,11 @@ func (p *planner) protectForeignRoute(route *resource.Route) {
 
 // keepLeftover warns about a leftover that stays, and changes it so that it admits no more than before.
 func (p *planner) keepLeftover(obj resource.Object) {
-	state := ""
+	stateNote := ""
 	changed := importNameOf(obj) != p.name
 	switch obj := obj.(type) {
 	case *resource.APIKey: // it would be valid for every new route
-		state = ", and is revoked"
+		stateNote = ", and is revoked"
 		if !obj.ExpiresAt.Passed(time.Now()) {
 			obj.ExpiresAt = resource.Time{Time: time.Unix(revokedAt, 0).UTC()}
 			changed = true
@@ -259,13 +259,13 @@ func (p *planner) keepLeftover(obj resource.Object) {
 			p.plan.Delete = append(p.plan.Delete, obj.Key())
 			return
 		}
-		state = ", and still serves"
+		stateNote = ", and still serves"
 		changed = true
 		p.keepLostSteps(obj)
 		if bytes.Contains(obj.Use, []byte(closedMessage)) {
-			state = ", and responds 501"
+			stateNote = ", and responds 501"
 		} else if reason := p.weakeningReason(obj); reason != "" {
-			state = ", and now responds 501, because " + reason
+			stateNote = ", and now responds 501, because " + reason
 			p.plan.Closes = true
 			p.closeRoute(obj)
 		}
@@ -275,7 +275,7 @@ func (p *planner) keepLeftover(obj resource.Object) {
 	if changed {
 		p.plan.Put = append(p.plan.Put, obj)
 	}
-	p.warn(lint.ImportLeftover, obj.Key(), "is left over from an earlier import%s; --prune deletes it", state)
+	p.warn(lint.ImportLeftover, obj.Key(), "is left over from an earlier import%s; --prune deletes it", stateNote)
 }
 
 // markUsed records that the resources that obj depends on are still needed.
