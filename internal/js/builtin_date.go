@@ -54,7 +54,8 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 			_ = vm.defineMethod(proto, name, 0, localePolyfill.method(vm, name))
 		}
 
-		if start, end := time.Unix(0, 0).In(zone).ZoneBounds(); start.IsZero() && end.IsZero() {
+		start, end := time.Unix(0, 0).In(zone).ZoneBounds()
+		if hasFixedOffset := start.IsZero() && end.IsZero(); hasFixedOffset {
 			return class // Date's built-in setHours etc. are correct if the zone's UTC offset never changes
 		}
 

@@ -138,26 +138,30 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 	for i, e := range edits {
 		value, _ := caddyfileToken(e.value.text)
 		ifPresent := "header({" + quote(e.name) + ": '*'})"
-		editsSameHeader := func(action string, sameValue bool) func(edit) bool {
-			return func(o edit) bool {
-				return o.action == action && strings.EqualFold(o.name, e.name) &&
-					(!sameValue || o.value.text == e.value.text)
-			}
+		findEdit := func(action string) int {
+			return slices.IndexFunc(edits, func(other edit) bool {
+				return other.action == action && strings.EqualFold(other.name, e.name)
+			})
+		}
+		replacesWithSameValue := func(other edit) bool {
+			return other.action == "replace" && strings.EqualFold(other.name, e.name) && other.value.text == e.value.text
 		}
 
-		firstAdd := slices.IndexFunc(edits, editsSameHeader("add", false))
 		// Kong's add sets a header only if it is absent, and replace only if it is present. The header is set without a
-		// condition if an add follows a remove, or if an add and a replace have the same value.
+		// condition if an add follows a remove, or if an add and a replace have the same value. Only the first add of a
+		// header can have an effect.
+		firstAdd := findEdit("add")
+		isAddAfterRemove := i == firstAdd && findEdit("remove") >= 0
+		isReplaceLikeAdd := e.action == "replace" && firstAdd >= 0 && edits[firstAdd].value.text == e.value.text
 		switch {
 		case e.action == "remove":
 			lines = append(lines, "request_header -"+e.name)
 		case e.action == "append":
 			lines = append(lines, "request_header +"+e.name+" "+value)
-		case e.action == "add" && i == firstAdd && slices.ContainsFunc(edits, editsSameHeader("remove", false)),
-			e.action == "replace" && firstAdd >= 0 && edits[firstAdd].value.text == e.value.text:
+		case isAddAfterRemove, isReplaceLikeAdd:
 			lines = append(lines, "request_header "+e.name+" "+value)
-		// The replace with the same value has set it.
-		case e.action == "add" && slices.ContainsFunc(edits, editsSameHeader("replace", true)) && i == firstAdd:
+		case i == firstAdd && slices.ContainsFunc(edits, replacesWithSameValue):
+			// The replace with the same value has already set the header.
 		case e.action == "add":
 			flush()
 			result.steps = append(result.steps, caddyStep("request_header "+e.name+" "+value).onlyIf(not(ifPresent)))

@@ -172,18 +172,20 @@ func (p *planner) copyStoredSettings(imported []resource.Object) {
 	}
 
 	for _, c := range OfType[*resource.Consumer](imported) {
-		if old, ok := p.byKey[c.Key()].(*resource.Consumer); ok && reassigned[c.Name] {
+		old, isStored := p.byKey[c.Key()].(*resource.Consumer)
+		switch {
+		case isStored && reassigned[c.Name]:
 			p.warn(lint.ImportResetsConsumer, c.Key(), "gets a key of another consumer, so its plan and data are reset")
-		} else if p.changesUsername(c.Key()) {
+		case p.changesUsername(c.Key()):
 			p.warn(
 				lint.ImportResetsConsumer, c.Key(), "now stands for another username, so its plan and data are reset",
 			)
-		} else if ok {
+		case isStored:
 			c.Plan = old.Plan
 			c.Data = old.Data
 		}
 
-		if old, ok := p.byKey[c.Key()].(*resource.Consumer); ok {
+		if isStored {
 			c.Suspended = old.Suspended
 		}
 		if username := p.Usernames[c.Name]; username != c.Name {
