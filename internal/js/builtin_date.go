@@ -42,6 +42,7 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 		exports := vm.runPolyfill("date.js", host).(*goja.Object)
 		class := exports.Get("Date").(*goja.Object)
 
+		// The flags are writable, configurable and enumerable.
 		_ = class.DefineDataProperty("length", original.Get("length"), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 		_ = class.DefineDataProperty("prototype", proto, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
 		_ = class.DefineDataProperty("parse", parse, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)

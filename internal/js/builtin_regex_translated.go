@@ -236,7 +236,7 @@ func (vm *VM) matchIndices(m *regexMatcher, text goja.String, matchStart int) go
 		offsets = append(offsets, i)
 		c := rune(text.CharAt(i))
 		if m.unicode && i+1 < text.Length() {
-			if r := utf16.DecodeRune(c, rune(text.CharAt(i+1))); r != '\ufffd' {
+			if r := utf16.DecodeRune(c, rune(text.CharAt(i+1))); r != '\ufffd' { // a surrogate pair
 				c = r
 				i++
 			}
@@ -250,7 +250,7 @@ func (vm *VM) matchIndices(m *regexMatcher, text goja.String, matchStart int) go
 	}
 
 	groups, err := m.Groups(characters, start)
-	if err != nil {
+	if err != nil { // the match has timed out
 		vm.stopForMatchLimit(matchTimeLimit())
 	}
 
@@ -258,7 +258,7 @@ func (vm *VM) matchIndices(m *regexMatcher, text goja.String, matchStart int) go
 	var named *goja.Object
 	for _, g := range groups {
 		v := goja.Undefined()
-		if g.Begin >= 0 {
+		if g.Begin >= 0 { // the group has matched
 			v = vm.rt.NewArray(offsets[g.Begin], offsets[g.End])
 		}
 		indices = append(indices, v)

@@ -34,6 +34,7 @@ func readEdits(p *plugin, result *conversion, targets ...string) (edits []edit) 
 			for _, node := range section.scalars(target) {
 				e := edit{action: action, target: target, value: template{p.conv.expandRequired(node), node.Line}}
 				e.value.external = e.value.external || p.conv.hasRendered(node)
+				// An entry is "name:value". For rename, the value is the new name.
 				name, value, _ := strings.Cut(e.value.text, ":")
 				e.name = strings.TrimSpace(name)
 				e.value.text = strings.TrimLeft(value, ":")
@@ -50,7 +51,8 @@ func readEdits(p *plugin, result *conversion, targets ...string) (edits []edit) 
 					))
 				case action == "remove" || e.value.text != "":
 					edits = append(edits, e)
-					// An empty value is harmless only for a header to add, which Kong then skips.
+					// The entry has no value. That is harmless only for a header to add or append, which Kong then
+					// skips.
 				case (action != "add" && action != "append") || target != "headers":
 					result.blocks = append(
 						result.blocks, p.conv.report(Blocked, node.Line, "%s: an entry has no value", section.label),
@@ -104,6 +106,7 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 		if e.target != "headers" || !strings.EqualFold(e.name, "Host") {
 			return false
 		}
+		// "$(" begins one of Kong's templates.
 		if host, ok := caddyfileToken(e.value.text); e.action == "replace" && ok && !strings.Contains(host, "$(") {
 			result.steps = append(result.steps, caddyStep("request_header Host "+host))
 			result.preserveHost = true
@@ -165,7 +168,7 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 		case e.action == "add":
 			flush()
 			result.steps = append(result.steps, caddyStep("request_header "+e.name+" "+value).onlyIf(not(ifPresent)))
-		default:
+		default: // replace
 			flush()
 			result.steps = append(result.steps, caddyStep("request_header "+e.name+" "+value).onlyIf(ifPresent))
 		}
@@ -173,7 +176,8 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 	flush()
 }
 
-// convertResponseTransformer converts the plugin response-transformer.
+// convertResponseTransformer converts the plugin response-transformer to Caddy's header directive. There, -name removes
+// a header, ?name sets it if it is absent, +name adds a value, and >name sets it once the response is written.
 func convertResponseTransformer(p *plugin, result *conversion) {
 	var lines []string
 	for _, e := range readEdits(p, result, "headers") {

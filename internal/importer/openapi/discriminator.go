@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// convertDiscriminator converts the discriminator of a schema into to. If subtypes include the schema with allOf, it
-// adds them to the mapping. definedAt is where the schema is defined, or nil.
+// convertDiscriminator converts the discriminator of a schema, and stores it in converted. If subtypes include the
+// schema with allOf, it adds them to the mapping. definedAt is where the schema is defined, or nil.
 func (r *reader) convertDiscriminator(schema node, definedAt *target, converted object) {
 	property := discriminatorProperty(schema)
 	if property == "" {
@@ -22,13 +22,14 @@ func (r *reader) convertDiscriminator(schema node, definedAt *target, converted 
 	for _, entry := range r.mappingOf(schema) {
 		def := r.define(entry.node, entry.ref, wholeSchema)
 		if def == nil { // the reference is broken
-			converted[lossyKeyword] = true
+			converted[lossyKeyword] = true // the result accepts more than the description does
 			return
 		}
 		mapping[entry.value] = def
 	}
 
-	// Without a list of alternatives, they are the schema's subtypes, and theirs in turn. The file "" is the main one.
+	// If the schema lists no alternatives, they are its subtypes, and their subtypes in turn. The file "" is the main
+	// one.
 	if definedAt != nil && schema.member("oneOf").value == nil && schema.member("anyOf").value == nil {
 		seen := map[string]bool{}
 		for queue := slices.Clone(r.schemas.subtypes[*definedAt]); len(queue) > 0; queue = queue[1:] {
@@ -87,8 +88,9 @@ func (r *reader) mappingOf(schema node) (entries []mappingEntry) {
 	return entries
 }
 
-// inheritDiscriminator rewrites a oneOf whose alternatives all extend schemas with the same discriminator, as springdoc
-// writes it. Otherwise most objects would match several of them, and be rejected.
+// inheritDiscriminator rewrites the oneOf in converted, the conversion of schema, if its alternatives all extend
+// schemas with the same discriminator, as springdoc writes it. Otherwise most objects would match several of the
+// alternatives, and be rejected.
 func (r *reader) inheritDiscriminator(schema node, converted object) {
 	property := ""
 	mapping := object{}

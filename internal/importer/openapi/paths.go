@@ -85,6 +85,7 @@ func (r *reader) routePatterns(
 
 		fromSchemaPattern := false
 		if p := op.Parameters.GetByInAndName("path", name); p != nil && segments == "" {
+			// The source has the parameter's schema as it is written in the file.
 			s, _ := r.sourceOf(p.Extensions)
 			expression := s.schema.member("pattern").text()
 			segments = wildcards.Replace(strings.Trim(expression, "^$"))

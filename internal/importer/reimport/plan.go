@@ -42,7 +42,7 @@ type planner struct {
 	plan Plan
 
 	imported     map[resource.Key]resource.Object
-	claimed      map[string]*resource.Route // by the imported routes
+	claimed      map[string]*resource.Route // the imported routes, by each set of requests that they match
 	used         map[resource.Key]bool      // by the resources that are not leftovers
 	vacated      []string                   // beginnings of the paths that a stored route gives up
 	grantsAccess bool                       // whether a key is new, or has other groups
@@ -209,7 +209,8 @@ func (p *planner) recordEffectsOnLeftovers(old, obj resource.Object) {
 		if before, ok := old.(*resource.Route); ok {
 			p.recordVacatedPaths(before, before.Paths)
 
-			// The server takes public for an acknowledgment, so the warning has to come from here.
+			// The server takes public: true as an acknowledgment and does not warn, so the warning has to come from
+			// here.
 			if obj.Public && !before.Public {
 				p.warn(lint.ImportChangesAccess, obj.Key(), "becomes public")
 			}
