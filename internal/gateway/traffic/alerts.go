@@ -55,16 +55,16 @@ type Upstreams struct {
 
 // Upstreams returns the upstreams that are unhealthy on any node.
 func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
-	cq := r.newClusterQuery()
+	clusterQuery := r.newClusterQuery()
 	var all, merged []Upstream
 	var omitted int
-	for _, n := range cq.askNodes(ctx, topicUpstreams, q) {
-		name := r.Cluster.NameOf(n.id)
-		for _, up := range n.Upstreams {
+	for _, nodeReport := range clusterQuery.askNodes(ctx, topicUpstreams, q) {
+		name := r.Cluster.NameOf(nodeReport.id)
+		for _, up := range nodeReport.Upstreams {
 			up.Nodes = []string{name}
 			all = append(all, up)
 		}
-		omitted = max(omitted, n.More)
+		omitted = max(omitted, nodeReport.More)
 	}
 
 	// The reports of several nodes about the same upstream are merged.
@@ -88,7 +88,7 @@ func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
 	}
 
 	merged, more := truncate(merged, MaxRows)
-	return Upstreams{Upstreams: merged, More: max(more, omitted), Missing: cq.missingNodes}
+	return Upstreams{Upstreams: merged, More: max(more, omitted), Missing: clusterQuery.missingNodes}
 }
 
 // Certificate is a certificate of a domain.
@@ -121,9 +121,9 @@ func (r *Reporter) Certificates(ctx context.Context, q Query) Certificates {
 	cq := r.newClusterQuery()
 	var all []Certificate
 	var omitted int
-	for _, n := range cq.askNodes(ctx, topicCertificates, q) {
-		all = append(all, n.Certificates...)
-		omitted = max(omitted, n.More)
+	for _, nodeReport := range cq.askNodes(ctx, topicCertificates, q) {
+		all = append(all, nodeReport.Certificates...)
+		omitted = max(omitted, nodeReport.More)
 	}
 
 	slices.SortFunc(all, compareCertificates)

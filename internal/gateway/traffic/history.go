@@ -70,7 +70,7 @@ func newHistory(budget int) *history { return &history{budget: budget, ids: map[
 
 // idFor returns the ID of a series, adds it if necessary, and notes that it has counts at a time. If there are too many
 // series, it returns the ID of a broader one; see maxSeries.
-func (h *history) idFor(key Key, at int64) uint32 {
+func (h *history) idFor(key Key, countedAt int64) uint32 {
 	id, ok := h.ids[key]
 	if !ok && len(h.ids) >= maxSeries/2 {
 		key.Address = ""
@@ -93,7 +93,7 @@ func (h *history) idFor(key Key, at int64) uint32 {
 		h.series[id].Key = key
 	}
 
-	h.series[id].Last = max(h.series[id].Last, at, 1) // 0 would mark the entry as free
+	h.series[id].Last = max(h.series[id].Last, countedAt, 1) // 0 would mark the entry as free
 	return id
 }
 
@@ -138,13 +138,13 @@ func (h *history) insert(f frame) {
 // compact merges frames into wider ones until they fit the budget. If that is not enough, it drops those farthest from
 // now.
 func (h *history) compact(now int64) {
-	for i, c := range coarsenings {
-		for at := 0; at < len(h.frames) && (i == 0 || h.size > h.budget); at++ {
-			merged := frame{Start: roundDown(h.frames[at].Start, c.width), Width: c.width}
-			if h.frames[at].Width < c.width && distance(merged, now) >= c.age {
+	for step, c := range coarsenings {
+		for i := 0; i < len(h.frames) && (step == 0 || h.size > h.budget); i++ {
+			merged := frame{Start: roundDown(h.frames[i].Start, c.width), Width: c.width}
+			if h.frames[i].Width < c.width && distance(merged, now) >= c.age {
 				_, end := h.framesOverlapping(merged.Start, merged.end())
-				merged.Data = h.writer.merge(h.frames[at:end])
-				h.replaceFrames(at, end, merged)
+				merged.Data = h.writer.merge(h.frames[i:end])
+				h.replaceFrames(i, end, merged)
 			}
 		}
 	}

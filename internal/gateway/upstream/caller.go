@@ -23,7 +23,7 @@ import (
 
 // Caller returns a transport for the requests of scripts to a service, and the base URL of those requests. canary is as
 // in [Request].
-func (ps *Pools) Caller(s *Service, canary string) (base *url.URL, to http.RoundTripper) {
+func (ps *Pools) Caller(s *Service, canary string) (base *url.URL, transport http.RoundTripper) {
 	base = &url.URL{Scheme: s.targets[0].Scheme, Host: s.targets[0].Host}
 	urlpath.Set(base, strings.TrimSuffix(s.targets[0].path, "/"))
 	request := Request{Service: s, Canary: canary, RouteHost: resource.Off} // there is no client
@@ -33,10 +33,10 @@ func (ps *Pools) Caller(s *Service, canary string) (base *url.URL, to http.Round
 // WithRouteSettings returns a transport like one from [Pools.Caller], but with the settings that req has for the host
 // and the prefix. host is that of the client's request. The preferred addresses apply only if both name the same
 // service.
-func WithRouteSettings(to http.RoundTripper, req Request, host string) http.RoundTripper {
-	c, ok := to.(*caller)
+func WithRouteSettings(transport http.RoundTripper, req Request, host string) http.RoundTripper {
+	c, ok := transport.(*caller)
 	if !ok { // a rehearsal sends nothing
-		return to
+		return transport
 	}
 
 	if req.Service == nil || req.Service.Resource.Key() != c.request.Service.Resource.Key() {
@@ -76,20 +76,20 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 		r.Host = c.host
 	}
 
-	x := c.pools.NewExchange(r.Context(), c.request)
+	exchange := c.pools.NewExchange(r.Context(), c.request)
 	forwarder := c.pools.options.Load().Scripted // for the gateway's own requests
-	x.Attempts = new(Attempts)
-	x.Traced = telemetry.Traced(r.Context())
-	if err := x.UseScriptURL(c.scriptURL); err != nil {
+	exchange.Attempts = new(Attempts)
+	exchange.Traced = telemetry.Traced(r.Context())
+	if err := exchange.UseScriptURL(c.scriptURL); err != nil {
 		return nil, err
 	}
 	if c.pathFromRequest {
-		x.Path = strings.TrimPrefix(r.URL.EscapedPath(), strings.TrimSuffix(x.Service.targets[0].path, "/"))
+		exchange.Path = strings.TrimPrefix(r.URL.EscapedPath(), strings.TrimSuffix(exchange.Service.targets[0].path, "/"))
 	}
 
 	// Proxied is nil unless the service has a `proxy` object, which needs Caddy's reverse proxy.
-	if sender, ok := forwarder.(Sender); ok && x.Proxied() == nil && sender.CanSend(r) {
-		return c.roundTripWithSender(sender, x, r)
+	if sender, ok := forwarder.(Sender); ok && exchange.Proxied() == nil && sender.CanSend(r) {
+		return c.roundTripWithSender(sender, exchange, r)
 	}
 
 	pipe := newResponsePipe(r)
@@ -101,7 +101,7 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 			//nolint:errcheck // a round tripper must close it, and all of it that matters has been read
 			defer r.Body.Close()
 		}
-		return x.Forward(pipe, r, forwarder)
+		return exchange.Forward(pipe, r, forwarder)
 	})
 
 	select {
@@ -114,7 +114,7 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // wrapError returns the error for a request that got no response. It names the service.
 func (c *caller) wrapError(ctx context.Context, err error) error {
-	code := httpmsg.UpstreamError(ctx, err).Status
+	status := httpmsg.UpstreamError(ctx, err).Status
 	if statusErr, ok := errors.AsType[*httpmsg.StatusError](err); ok {
 		err = statusErr.Err
 	}
@@ -124,8 +124,8 @@ func (c *caller) wrapError(ctx context.Context, err error) error {
 
 	// An error with a status decides the client's response. A 4xx is left out, because it would blame the client for a
 	// request that a script has made.
-	if c.replacesClient && code >= http.StatusInternalServerError {
-		return &httpmsg.StatusError{Status: code, Err: err}
+	if c.replacesClient && status >= http.StatusInternalServerError {
+		return &httpmsg.StatusError{Status: status, Err: err}
 	}
 	return err
 }
@@ -182,9 +182,9 @@ func newResponsePipe(r *http.Request) *responsePipe {
 func (rp *responsePipe) serve(log *zap.Logger, handler func() error) {
 	err := io.ErrUnexpectedEOF // remains if handler panics, as the reverse proxy does when a body breaks off
 	defer func() {
-		if x := recover(); x != nil && x != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
-			log.Error("a call to a service panicked", zap.Any("panic", x), zap.Stack("stack"))
-			err = fmt.Errorf("panic: %v", x)
+		if recovered := recover(); recovered != nil && recovered != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
+			log.Error("a call to a service panicked", zap.Any("panic", recovered), zap.Stack("stack"))
+			err = fmt.Errorf("panic: %v", recovered)
 		}
 
 		if rp.res.StatusCode == 0 && err != nil { // no header has been written

@@ -106,14 +106,14 @@ func (s *Service) newPool(lookups []*lookup, results []*lookupResult, instances 
 
 // atEndpoint returns a configured target at a discovered address. The Host header and the TLS name stay those of the
 // URL, less the labels that name an SRV service and protocol.
-func (t *Target) atEndpoint(e endpoint, srv bool) *Target {
+func (t *Target) atEndpoint(e endpoint, isSRV bool) *Target {
 	target := *t
 	target.Dial = e.address.String()
 	target.priority = e.priority
 	target.Transport.Named = false
 
 	name, _, _ := net.SplitHostPort(t.Dial) // Dial was built by net.JoinHostPort
-	if srv {
+	if isSRV {
 		for strings.HasPrefix(name, "_") && strings.Contains(name, ".") {
 			_, name, _ = strings.Cut(name, ".")
 		}
