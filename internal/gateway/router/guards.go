@@ -60,7 +60,8 @@ func (route *Route) setGuards(owners []resource.Key) {
 		g := guardOf(step)
 		g.Known = traits.Guard != policyinfo.UnknownGuard
 		g.runsOnCopy = traits.RunsOnCopy
-		if hasParams && traits.Reads.Params != nil { // a request of another route lacks their values
+		// A step that reads path parameters cannot check a copy of another route's request, which lacks their values.
+		if hasParams && traits.Reads.Params != nil {
 			g.runsOnCopy = false
 			route.judgesParams = route.judgesParams || !traits.NeverRejects
 		}

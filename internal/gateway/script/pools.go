@@ -46,7 +46,8 @@ func (p *pools) poolFor(view *overlay.View) *js.Pool {
 		p.closeCandidatePools()
 		p.candidateBegan = began
 		if view.ChangesData() && mode != overlay.InReplay {
-			p.live.Swap(p.newPool()).Close() // or the old values would return after a promotion
+			// Replace the live VMs, or the old data that they hold would return after a promotion.
+			p.live.Swap(p.newPool()).Close()
 		}
 	}
 

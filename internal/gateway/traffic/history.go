@@ -139,7 +139,8 @@ func (h *history) insert(f frame) {
 // now.
 func (h *history) compact(now int64) {
 	for step, c := range coarsenings {
-		for i := 0; i < len(h.frames) && (step == 0 || h.size > h.budget); i++ {
+		isMandatory := step == 0
+		for i := 0; i < len(h.frames) && (isMandatory || h.size > h.budget); i++ {
 			merged := frame{Start: roundDown(h.frames[i].Start, c.width), Width: c.width}
 			if h.frames[i].Width < c.width && distance(merged, now) >= c.age {
 				_, end := h.framesOverlapping(merged.Start, merged.end())
