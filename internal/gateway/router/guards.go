@@ -37,9 +37,15 @@ func (g Guard) String() string {
 // Header returns the identity header that an element of [Route.Protections] stands for, or "".
 func (g Guard) Header() string { return g.header }
 
-// setGuards sorts the steps of a route that can reject requests into Guards, Protections and the other lists, and sets
-// the flags that follow from its steps. owners has the resource that lists each step, and may be nil. Identity headers
-// count as protections: optional authentication rejects no guest, but a path around it would let a client forge them.
+// setGuards classifies the steps of a route that can reject requests, and sets the flags that follow from its steps.
+// owners has the resource that lists each step, and may be nil. It builds four lists, each of which extends the one
+// before:
+//
+//   - Guards: the steps that decide who gets in, or might.
+//   - Protections adds the identity headers. Optional authentication rejects no guest, but a path around it would let a
+//     client forge these headers.
+//   - accessChecks adds the 403 of denyByDefault.
+//   - The full list adds the other steps that can reject a request, such as rate limits.
 func (route *Route) setGuards(owners []resource.Key) {
 	var guards, headerGuards, defaultDeny, otherChecks []Guard
 	hasParams := slices.ContainsFunc(route.Resource.Paths, func(path string) bool {
@@ -50,6 +56,7 @@ func (route *Route) setGuards(owners []resource.Key) {
 		route.preflights = route.preflights || (traits.Preflights && step.When == "")
 		route.Guarded = route.Guarded || (traits.Admits && CoversAllRequests(route.Steps, i))
 		if traits.RewritesPath {
+			// RewriteKey only has to be equal for routes that rewrite paths in the same way.
 			route.RewriteKey += string(step.Options) + step.When
 		}
 		for _, name := range traits.IdentityHeaders {
@@ -73,7 +80,7 @@ func (route *Route) setGuards(owners []resource.Key) {
 		switch {
 		case traits.NeverRejects, step.NeverGuards:
 			continue
-		case traits.Guard == policyinfo.NoGuard:
+		case traits.Guard == policyinfo.NoGuard: // it rejects requests, but not for who the client is
 			otherChecks = append(otherChecks, g)
 		default:
 			guards = append(guards, g)
@@ -92,12 +99,12 @@ func (route *Route) setGuards(owners []resource.Key) {
 	if last := route.Resource.FinalModuleStep(); last.Module != "" && !last.NeverGuards {
 		guards = append(guards, Guard{Module: last.Module, Options: string(last.Options)})
 	}
-	// The 403 of denyByDefault counts as a guard of its own, which no other route has.
+	// The 403 of denyByDefault counts as a guard. The route's name makes it differ from that of every other route.
 	if route.NeedsGuard() && !route.Guarded {
 		defaultDeny = []Guard{{Policy: "a guard (denyByDefault)", Options: route.Resource.Name}}
 	}
 
-	// The other lists are prefixes of checks.
+	// The shorter lists are prefixes of the full one.
 	route.checks = slices.Concat(guards, headerGuards, defaultDeny, otherChecks)
 	route.accessChecks = route.checks[:len(route.checks)-len(otherChecks)]
 	route.Protections = slices.Clip(route.checks[:len(guards)+len(headerGuards)])

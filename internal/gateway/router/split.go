@@ -6,9 +6,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// NewSplit returns the route that a router has for a route that splits its traffic. shares are the routes of its parts,
-// one of which is drawn only after the match. So the result assumes the worst: it enforces only what all shares
-// enforce, while another spelling of its paths must meet the steps of each.
+// NewSplit combines the shares of a route that splits its traffic into the one route that a router has for it. A share
+// is the route as it applies to one of the services. A request gets its share only after it has been matched, so the
+// result assumes the worst: it enforces only what all shares enforce, but a request that spells its path differently
+// must pass the steps of every share.
 func NewSplit(route *resource.Route, shares []*Route) *Route {
 	first := shares[0]
 	split := &Route{

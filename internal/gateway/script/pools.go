@@ -27,9 +27,9 @@ func newPools(create func() *js.Pool) *pools {
 	return p
 }
 
-// poolFor returns the pool for a request with the given view of a candidate's changes, which may be nil. If the
-// candidate changes data, the requests that do not see it (the baseline) also get new VMs: a module must read the data
-// again to reveal that it depends on it.
+// poolFor returns the pool for a request with the given view of a candidate's changes, which may be nil. Baseline
+// requests, which are compared with the candidate but do not see it, normally use the live pool. If the candidate
+// changes data, they get new VMs too, so that a module reads the data again and thereby reveals that it depends on it.
 func (p *pools) poolFor(view *overlay.View) *js.Pool {
 	if view == nil {
 		return p.live.Load()

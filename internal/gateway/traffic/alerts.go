@@ -64,10 +64,11 @@ func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
 			up.Nodes = []string{name}
 			all = append(all, up)
 		}
-		omitted = max(omitted, nodeReport.More)
+		omitted = max(omitted, nodeReport.More) // More counts the upstreams that the node has left out
 	}
 
-	// The reports of several nodes about the same upstream are merged.
+	// Sort the reports, and merge those about the same upstream. The result has the earliest failure time, and the
+	// counts of the node with the fewest healthy upstreams.
 	slices.SortFunc(all, func(a, b Upstream) int {
 		return cmp.Or(compareUpstreams(a, b), slices.Compare(a.Nodes, b.Nodes))
 	})
@@ -87,7 +88,7 @@ func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
 		}
 	}
 
-	merged, more := truncate(merged, MaxRows)
+	merged, more := truncate(merged, MaxRows) // more is the number of rows that were cut
 	return Upstreams{Upstreams: merged, More: max(more, omitted), Missing: clusterQuery.missingNodes}
 }
 

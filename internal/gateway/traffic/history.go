@@ -54,26 +54,27 @@ type series struct {
 	Last int64 // the latest time at which it has counts
 }
 
-// history has the frames of a set of series.
+// history has the frames of a set of series. A series is what is counted, such as a route or an upstream. A frame holds
+// the counts of all series for one interval of time.
 type history struct {
 	budget int // for frames, in bytes
 
 	series []series // by ID
 	ids    map[Key]uint32
-	free   []uint32
-	frames []frame // sorted, and without overlaps
-	size   int     // of frames
+	free   []uint32 // the IDs of the free entries in series
+	frames []frame  // sorted, and without overlaps
+	size   int      // of frames
 	writer recordWriter
 }
 
 func newHistory(budget int) *history { return &history{budget: budget, ids: map[Key]uint32{}} }
 
-// idFor returns the ID of a series, adds it if necessary, and notes that it has counts at a time. If there are too many
-// series, it returns the ID of a broader one; see maxSeries.
+// idFor returns the ID of a series, adds the series if necessary, and records that it has counts at the time countedAt.
+// If there are too many series, it returns the ID of a broader one; see maxSeries.
 func (h *history) idFor(key Key, countedAt int64) uint32 {
 	id, ok := h.ids[key]
 	if !ok && len(h.ids) >= maxSeries/2 {
-		key.Address = ""
+		key.Address = "" // count the upstream for its service instead
 		id, ok = h.ids[key]
 	}
 	if !ok && len(h.ids) >= maxSeries {
@@ -135,8 +136,8 @@ func (h *history) insert(f frame) {
 	h.replaceFrames(first, end, f)
 }
 
-// compact merges frames into wider ones until they fit the budget. If that is not enough, it drops those farthest from
-// now.
+// compact merges frames into wider ones until they fit the memory budget. If that is not enough, it drops those
+// farthest from now.
 func (h *history) compact(now int64) {
 	for step, c := range coarsenings {
 		isMandatory := step == 0

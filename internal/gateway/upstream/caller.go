@@ -67,8 +67,9 @@ type caller struct {
 	scriptURL       *url.URL // the upstream that a script has chosen, or nil
 }
 
-// RoundTrip implements [http.RoundTripper]. It runs an exchange for r. A forwarder writes its response instead of
-// returning it, so it runs on another goroutine and writes to a pipe, unless it is a [Sender] that accepts r.
+// RoundTrip implements [http.RoundTripper]. It sends r to the service in an [Exchange], which selects the upstream and
+// retries. A [Forwarder] writes its response instead of returning it, so it runs on another goroutine and writes to a
+// pipe. A forwarder that is a [Sender] and accepts r is called directly instead.
 func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = telemetry.InjectTrace(r)
 	if c.host != "" {
@@ -77,7 +78,7 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	exchange := c.pools.NewExchange(r.Context(), c.request)
-	forwarder := c.pools.options.Load().Scripted // for the gateway's own requests
+	forwarder := c.pools.options.Load().Scripted
 	exchange.Attempts = new(Attempts)
 	exchange.Traced = telemetry.Traced(r.Context())
 	if err := exchange.UseScriptURL(c.scriptURL); err != nil {
@@ -87,7 +88,7 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 		exchange.Path = strings.TrimPrefix(r.URL.EscapedPath(), strings.TrimSuffix(exchange.Service.targets[0].path, "/"))
 	}
 
-	// Proxied is nil unless the service has a `proxy` object, which needs Caddy's reverse proxy.
+	// A service with a `proxy` object needs Caddy's reverse proxy, which a Sender bypasses.
 	if sender, ok := forwarder.(Sender); ok && exchange.Proxied() == nil && sender.CanSend(r) {
 		return c.roundTripWithSender(sender, exchange, r)
 	}

@@ -23,7 +23,8 @@ type pool struct {
 	cachedDirectory atomic.Pointer[directory] // nil until a script needs it
 }
 
-// awaitPool returns the pool of the service. It waits for the first addresses, for at most totalTimeout.
+// awaitPool returns the pool of the service. If it has no targets yet, awaitPool waits for the DNS lookups to find
+// some, for at most the service's totalTimeout.
 func (s *Service) awaitPool(ctx context.Context) *pool {
 	p := s.pool.Load()
 	if len(p.targets) == 0 && s.Resource.TotalTimeout > 0 {
@@ -73,11 +74,13 @@ func (s *Service) lookupKey(t *Target, options *Options) (lookupKey, bool) {
 }
 
 // newPool expands the configured targets into a pool. With discovery, results has one entry for each configured target
-// that has a host name, in the same order.
+// that has a host name, in the same order. instances has the addresses from the service's list of instances, if it uses
+// one.
 func (s *Service) newPool(lookups []*lookup, results []*lookupResult, instances []string) *pool {
 	p := &pool{lookups: lookups, results: results, instances: instances, hasTrackers: true}
 	for _, configured := range s.targets {
 		if s.Resource.Instances != "" {
+			// The first URL is the template for all instances.
 			p.targets = configured.atInstances(instances)
 			break
 		}
@@ -97,20 +100,22 @@ func (s *Service) newPool(lookups []*lookup, results []*lookupResult, instances 
 		t.Index = i
 	}
 
-	// The proxy outlasts the last instance, whose streams may still be draining.
+	// Keep the service's own reverse proxy even if its list of instances is empty, because the streams of the last
+	// instance may still be draining.
 	if s.proxied != nil && (len(p.targets) > 0 || s.Resource.Instances != "") {
 		p.proxied = &Proxied{Key: s.proxied.Key, Service: s.Resource, Targets: p.targets, Canary: s.canary != ""}
 	}
 	return p
 }
 
-// atEndpoint returns a configured target at a discovered address. The Host header and the TLS name stay those of the
-// URL, less the labels that name an SRV service and protocol.
+// atEndpoint returns a copy of a configured target that dials a discovered address. The Host header and the TLS name
+// stay those of the URL. For an SRV record, they lose the labels of the service and protocol, so _http._tcp.example.com
+// becomes example.com.
 func (t *Target) atEndpoint(e endpoint, isSRV bool) *Target {
 	target := *t
 	target.Dial = e.address.String()
 	target.priority = e.priority
-	target.Transport.Named = false
+	target.Transport.Named = false // it is now dialed by its IP address
 
 	name, _, _ := net.SplitHostPort(t.Dial) // Dial was built by net.JoinHostPort
 	if isSRV {
