@@ -39,24 +39,24 @@ func (l *Log) Set(s Subject, err error, stillExists func() bool) (changed bool) 
 
 // set is [Log.Set] for a caller that holds mu. It also returns the event, if the state has changed.
 func (l *Log) set(s Subject, err error, stillExists func() bool) (e Event, changed bool) {
-	t := l.tasks[s]
+	state := l.tasks[s]
 	now := time.Now()
 	switch {
-	case err == nil && !t.isFailing(): // it still works
+	case err == nil && !state.isFailing(): // it still works
 		return e, false
 	case err == nil: // it has recovered
-		t.recovered = now
+		state.recovered = now
 		e = newEvent(now, Recovered, s, "")
-	case t.isFailing(): // it is still failing
-		t.last = now
-		t.message = err.Error()
-		t.stillExists = stillExists
+	case state.isFailing(): // it is still failing
+		state.last = now
+		state.message = err.Error()
+		state.stillExists = stillExists
 		return e, false
 	default: // it has begun to fail
 		if l.tasks == nil {
 			l.tasks = map[Subject]*task{}
 		}
-		flapping := t != nil && now.Sub(t.recovered) < settleTime
+		flapping := state != nil && now.Sub(state.recovered) < settleTime
 		l.tasks[s] = &task{since: now, last: now, message: err.Error(), flapping: flapping, stillExists: stillExists}
 		e = newEvent(now, Failing, s, err.Error())
 	}
@@ -108,7 +108,7 @@ func (l *Log) Failing() (events []Event) {
 
 // Sweep forgets the tasks and warnings that are over. Their events remain.
 func (l *Log) Sweep() {
-	checks := map[Subject]task{}
+	toForget := map[Subject]task{}
 
 	l.mu.Lock()
 	maps.DeleteFunc(l.warned, func(_ warningKey, recent []warning) bool { return recent[len(recent)-1].isExpired() })
@@ -116,18 +116,18 @@ func (l *Log) Sweep() {
 		if !t.isFailing() && time.Since(t.recovered) >= settleTime {
 			delete(l.tasks, s)
 		} else if t.stillExists != nil {
-			checks[s] = *t
+			toForget[s] = *t
 		}
 	}
 	l.mu.Unlock()
 
 	// The callbacks run unlocked, because they take locks that their owners hold while they call Set.
-	maps.DeleteFunc(checks, func(_ Subject, t task) bool { return t.stillExists() })
+	maps.DeleteFunc(toForget, func(_ Subject, t task) bool { return t.stillExists() })
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// A task that has failed again in the meantime stays.
-	for s, checked := range checks {
+	for s, checked := range toForget {
 		if t := l.tasks[s]; t != nil && t.last.Equal(checked.last) {
 			delete(l.tasks, s)
 		}

@@ -89,8 +89,8 @@ func (n *Namespace) AsRoute(to http.RoundTripper, route *resource.Route, r hook.
 
 // useService finds a service that a request is about to use. n is nil if the namespace does not exist.
 func (n *Namespace) useService(ctx context.Context, namespace, name string) (*upstream.Service, error) {
-	view := overlay.ViewOf(ctx)
-	view.RecordUse(resource.Key{Kind: "service", Namespace: namespace, Name: name})
+	candidateView := overlay.ViewOf(ctx)
+	candidateView.RecordUse(resource.Key{Kind: "service", Namespace: namespace, Name: name})
 
 	if n == nil || n.Services[name] == nil {
 		var available []string
@@ -103,8 +103,8 @@ func (n *Namespace) useService(ctx context.Context, namespace, name string) (*up
 		)
 	}
 
-	if view != nil {
-		view.RecordUse(n.Services[name].ResourceKeys()...)
+	if candidateView != nil {
+		candidateView.RecordUse(n.Services[name].ResourceKeys()...)
 	}
 	return n.Services[name], nil
 }

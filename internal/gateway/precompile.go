@@ -55,25 +55,25 @@ func (g *Gateway) precompile(ctx context.Context) {
 	retry := time.NewTicker(moduleRetry)
 	defer retry.Stop()
 	for {
-		retryFailed := false
+		isTimeToRetry := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-g.precompileWakeup:
 		case <-retry.C:
-			retryFailed = true
+			isTimeToRetry = true
 		}
 
 		if !g.Options().Precompile {
 			continue
 		}
 
-		for b := range bundlesOf(g.Table().servingNamespaces()) {
-			tried, err := b.LoadStatus()
-			due := !tried || (retryFailed && err != nil)
+		for bundle := range bundlesOf(g.Table().servingNamespaces()) {
+			tried, err := bundle.LoadStatus()
+			due := !tried || (isTimeToRetry && err != nil)
 			if ctx.Err() == nil && due {
-				b.Precompile(ctx)
-				g.reportLoadFailure(ctx, b)
+				bundle.Precompile(ctx)
+				g.reportLoadFailure(ctx, bundle)
 			}
 		}
 		g.precompiled.advanceTo(0, nil) // only wakes AwaitModules; there is no index

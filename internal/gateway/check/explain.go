@@ -40,7 +40,7 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 		Others:    []explain.Other{},
 	}
 
-	n := explainNamespace(table, ns, host, gateway.PortOf(ns, r), !g.Options().NoDefault, answer)
+	namespace := explainNamespace(table, ns, host, gateway.PortOf(ns, r), !g.Options().NoDefault, answer)
 	conditions := offlineEvaluator{g.Options()}
 	m, err := g.MatchWith(table, ns, r, conditions)
 	method := httpmsg.Method(r)
@@ -54,15 +54,15 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 	}
 
 	if m.Route == nil {
-		if n != nil {
-			answer.Others = append(answer.Others, explainNearRoutes(n, r, conditions, method, path, nil)...)
+		if namespace != nil {
+			answer.Others = append(answer.Others, explainNearRoutes(namespace, r, conditions, method, path, nil)...)
 		}
-		answer.Others = append(answer.Others, routesInOtherNamespaces(table, n, r, conditions, method, path)...)
+		answer.Others = append(answer.Others, routesInOtherNamespaces(table, namespace, r, conditions, method, path)...)
 		return nil, answer
 	}
 
-	winner := n.Router.EntryOf(n.Routes[m.Names().Route].Route, r, conditions, method, path)
-	answer.Others = append(answer.Others, explainNearRoutes(n, r, conditions, method, path, winner)...)
+	winner := namespace.Router.EntryOf(namespace.Routes[m.Names().Route].Route, r, conditions, method, path)
+	answer.Others = append(answer.Others, explainNearRoutes(namespace, r, conditions, method, path, winner)...)
 	explainMatch(m, r, winner, answer)
 	return &m, answer
 }
@@ -176,7 +176,7 @@ func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer)
 	route := m.Route
 	if route.Chain != nil {
 		for i, step := range route.Chain.Steps {
-			s := explain.Step{
+			explained := explain.Step{
 				Of:     route.Chain.Users[i].String(), // the resource that declares the step
 				Policy: step.Policy,
 				Module: step.Module,
@@ -184,8 +184,8 @@ func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer)
 				State:  explain.Runs,
 			}
 			if script := route.Chain.Scripts[i]; script != nil {
-				s.Policy = "module"
-				s.Hooks = hookNamesOrNote(r.Context(), script.Bundle, answer)
+				explained.Policy = "module"
+				explained.Hooks = hookNamesOrNote(r.Context(), script.Bundle, answer)
 			}
 
 			var modules []string
@@ -194,9 +194,9 @@ func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer)
 				modules = append(modules, script.Names.Module)
 			}
 			if modules != nil {
-				s.Module = strings.Join(modules, ", ")
+				explained.Module = strings.Join(modules, ", ")
 			}
-			answer.Steps = append(answer.Steps, s)
+			answer.Steps = append(answer.Steps, explained)
 		}
 	}
 	if m.Routing.Rejection != nil {
@@ -226,26 +226,26 @@ func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer)
 // ExplainFetchUpstream adds the effects of the fetchUpstream hooks that run to answer. The states of the steps must be
 // final.
 func ExplainFetchUpstream(m gateway.Match, answer *explain.Answer) {
-	name := hook.Hooks[hook.FetchUpstream].Name
-	note := func(module string) {
-		answer.Notes = append(answer.Notes, name+" of the module "+module+" chooses the upstream")
+	hookName := hook.Hooks[hook.FetchUpstream].Name
+	addNote := func(module string) {
+		answer.Notes = append(answer.Notes, hookName+" of the module "+module+" chooses the upstream")
 	}
 
 	mayChangeService := false
 	for i, step := range answer.Steps {
-		ofService := i >= m.Chain().Common // the steps before Common belong to the namespace and the route
-		if mayChangeService && ofService && step.State == explain.Runs {
+		belongsToService := i >= m.Chain().Common // the steps before Common belong to the namespace and the route
+		if mayChangeService && belongsToService && step.State == explain.Runs {
 			answer.Steps[i].State = explain.Depends
-			answer.Steps[i].Why = "on " + name + ": another service has its own steps"
+			answer.Steps[i].Why = "on " + hookName + ": another service has its own steps"
 		}
-		if step.State != explain.Skipped && slices.Contains(step.Hooks, name) {
-			note(step.Module)
-			mayChangeService = mayChangeService || !ofService
+		if step.State != explain.Skipped && slices.Contains(step.Hooks, hookName) {
+			addNote(step.Module)
+			mayChangeService = mayChangeService || !belongsToService
 		}
 	}
 
-	if slices.Contains(answer.Hooks, name) && answer.Service != "" {
-		note(answer.Module)
+	if slices.Contains(answer.Hooks, hookName) && answer.Service != "" {
+		addNote(answer.Module)
 	}
 }
 

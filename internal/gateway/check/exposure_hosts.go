@@ -105,23 +105,23 @@ func (c hostClaim) mayTakeHostsOf(other hostClaim) bool {
 // [takeovers]: it pairs overlapping claims, of which at least one changes, and looks for a host that confirms each
 // pair. withDefault lets the default namespace serve the hosts that no domain matches.
 func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves []*hostMove) {
-	changed := map[resource.Key]*router.Domain{} // nil if deleted
-	relevant := false
+	changedDomains := map[resource.Key]*router.Domain{} // nil if deleted
+	mayMoveHosts := false
 	for _, ch := range changes {
 		key := ch.Target()
-		relevant = relevant || key.Kind == "domain" || key.Kind == "namespace"
+		mayMoveHosts = mayMoveHosts || key.Kind == "domain" || key.Kind == "namespace"
 		if d, ok := ch.Object.(*resource.Domain); ok {
-			changed[key] = router.ParseDomain(d)
+			changedDomains[key] = router.ParseDomain(d)
 		} else if key.Kind == "domain" {
-			changed[key] = nil
+			changedDomains[key] = nil
 		}
 	}
-	if !relevant {
+	if !mayMoveHosts {
 		return nil
 	}
 
 	ports := []int{0} // 0 stands for the domains without ports
-	for _, d := range changed {
+	for _, d := range changedDomains {
 		if d != nil {
 			ports = append(ports, d.Resource.Ports...)
 		}
@@ -130,7 +130,7 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 	slices.Sort(ports)
 
 	for _, port := range slices.Compact(ports) {
-		moves = append(moves, e.hostMovesOn(port, changed, withDefault)...)
+		moves = append(moves, e.hostMovesOn(port, changedDomains, withDefault)...)
 	}
 	return moves
 }
@@ -157,7 +157,7 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 		return nil
 	}
 
-	pairs, after := e.pairClaims(removed, kept, added, fallbackClaim(oldFallback), fallbackClaim(newFallback))
+	pairs, contendersAfter := e.pairClaims(removed, kept, added, fallbackClaim(oldFallback), fallbackClaim(newFallback))
 	allAfter := sync.OnceValue(func() *router.Domains { return router.RankDomains(slices.Concat(kept, added)) })
 
 	var moves []*hostMove
@@ -166,13 +166,13 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 		from := pair[0]
 		to := pair[1]
 		// The search excludes hosts until it finds one that went to from, and now goes to to.
-		rival := func(host string) *overlap.Set {
+		hostsToExclude := func(host string) *overlap.Set {
 			return cmp.Or(
 				from.hostsGoingElsewhere(before, oldFallback, host),
-				to.hostsGoingElsewhere(after, newFallback, host),
+				to.hostsGoingElsewhere(contendersAfter, newFallback, host),
 			)
 		}
-		host, ok := overlap.Find(overlap.Host(from.pattern), overlap.Host(to.pattern), &e.budget, rival)
+		host, ok := overlap.Find(overlap.Host(from.pattern), overlap.Host(to.pattern), &e.budget, hostsToExclude)
 		if !ok {
 			continue
 		}
@@ -237,12 +237,12 @@ func (e *exposure) pairClaims(
 	}
 
 	// eachClaim sets key to the index key of the claim that it visits.
-	var key overlap.Key
+	var currentKey overlap.Key
 	eachClaim := func(all []*router.Domain, visit func(*router.Domain, hostClaim)) {
 		for _, d := range all {
 			for _, p := range d.Patterns {
 				e.budget.Grant(4 * patternBudget)
-				key = overlap.HostKey(key, p)
+				currentKey = overlap.HostKey(currentKey, p)
 				visit(d, hostClaim{d.Resource.Namespace, p})
 			}
 		}
@@ -252,12 +252,12 @@ func (e *exposure) pairClaims(
 	contenders := map[resource.Key]*router.Domain{}
 	eachClaim(added, func(d *router.Domain, c hostClaim) {
 		contenders[d.Resource.Key()] = d
-		addedClaims.Add(key, c)
+		addedClaims.Add(currentKey, c)
 		addPair(oldFallback, c)
 	})
 	eachClaim(removed, func(_ *router.Domain, c hostClaim) {
-		removedClaims.Add(key, c)
-		for _, to := range append(addedClaims.Overlapping(nil, key, &e.budget), newFallback) {
+		removedClaims.Add(currentKey, c)
+		for _, to := range append(addedClaims.Overlapping(nil, currentKey, &e.budget), newFallback) {
 			addPair(c, to)
 		}
 	})
@@ -265,11 +265,11 @@ func (e *exposure) pairClaims(
 		if oldFallback != newFallback {
 			contenders[d.Resource.Key()] = d
 		}
-		for _, from := range removedClaims.Overlapping(nil, key, &e.budget) {
+		for _, from := range removedClaims.Overlapping(nil, currentKey, &e.budget) {
 			contenders[d.Resource.Key()] = d
 			addPair(from, c)
 		}
-		for _, to := range addedClaims.Overlapping(nil, key, &e.budget) {
+		for _, to := range addedClaims.Overlapping(nil, currentKey, &e.budget) {
 			contenders[d.Resource.Key()] = d
 			addPair(c, to)
 		}
@@ -300,13 +300,13 @@ func (c hostClaim) hostsGoingElsewhere(all *router.Domains, fallback, host strin
 
 // fallbackAfter names the namespace of hosts without a domain after the change.
 func (e *exposure) fallbackAfter(changed map[resource.Key]*router.Domain, withDefault bool) string {
-	owners := map[string]bool{}
-	portOwners := map[string]bool{}
+	withPlainDomains := map[string]bool{}
+	withPortDomains := map[string]bool{}
 	add := func(d *resource.Domain) {
 		if len(d.Ports) > 0 {
-			portOwners[d.Namespace] = true
+			withPortDomains[d.Namespace] = true
 		} else {
-			owners[d.Namespace] = true
+			withPlainDomains[d.Namespace] = true
 		}
 	}
 
@@ -323,11 +323,11 @@ func (e *exposure) fallbackAfter(changed map[resource.Key]*router.Domain, withDe
 
 	namespaces := map[string]*gateway.Namespace{} // only the keys matter
 	maps.Copy(namespaces, e.before.Namespaces)
-	for name, d := range e.draftsByName {
+	for name, draft := range e.draftsByName {
 		namespaces[name] = nil
-		if d.after == nil {
+		if draft.after == nil {
 			delete(namespaces, name)
 		}
 	}
-	return router.FallbackNamespace(namespaces, owners, portOwners, withDefault)
+	return router.FallbackNamespace(namespaces, withPlainDomains, withPortDomains, withDefault)
 }

@@ -23,43 +23,43 @@ type usageSteps struct{ needs, reports bool }
 // checkTokenLimits rejects routes that have a limit of tokens but nothing that counts them, or a cost budget but a
 // model without a price. It checks the changed routes, and those whose namespace or service changes.
 func (c *checker) checkTokenLimits() {
-	u := usageCheck{
+	usage := usageCheck{
 		stored:  c.table,
 		changed: map[resource.Key]resource.PolicyHolder{},
 		steps:   map[resource.Key]usageSteps{},
 	}
 	var routes []*resource.Route
-	namespaces := map[string]bool{}
+	affectedNamespaces := map[string]bool{}
 
 	for _, ch := range c.changes {
-		holder, ok := ch.Object.(resource.PolicyHolder)
-		if ok && !c.isValid(holder) {
+		holder, hasSteps := ch.Object.(resource.PolicyHolder)
+		if hasSteps && !c.isValid(holder) {
 			return // reported elsewhere
 		}
-		u.changed[ch.Target()] = holder
+		usage.changed[ch.Target()] = holder
 		if route, isRoute := holder.(*resource.Route); isRoute {
 			routes = append(routes, route)
-		} else if ok && u.mayAffectRoutes(ch.Target()) {
-			namespaces[namespaceOf(ch.Target())] = true
+		} else if hasSteps && usage.mayAffectRoutes(ch.Target()) {
+			affectedNamespaces[namespaceOf(ch.Target())] = true
 		}
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(namespaces)) {
+	for _, name := range slices.Sorted(maps.Keys(affectedNamespaces)) {
 		if c.table.Namespaces[name] == nil {
 			continue
 		}
-		for _, p := range c.table.Namespaces[name].Routes {
-			if _, changed := u.changed[p.Resource.Key()]; !changed {
-				routes = append(routes, p.Resource)
+		for _, storedRoute := range c.table.Namespaces[name].Routes {
+			if _, changed := usage.changed[storedRoute.Resource.Key()]; !changed {
+				routes = append(routes, storedRoute.Resource)
 			}
 		}
 	}
 
 	slices.SortFunc(routes, func(a, b *resource.Route) int { return strings.Compare(a.Name, b.Name) })
-	reported := 0
+	errorCount := 0
 	for _, route := range routes {
-		if culprit, ok := u.lacksUsageReport(route); ok && reported < maxUsageErrors {
-			reported++
+		if culprit, ok := usage.lacksUsageReport(route); ok && errorCount < maxUsageErrors {
+			errorCount++
 			c.reject(culprit, resource.Invalid(
 				"use",
 				"",
@@ -67,8 +67,8 @@ func (c *checker) checkTokenLimits() {
 				route.Name,
 			))
 		}
-		if culprit, err := u.checkPrices(route); err != nil && reported < maxUsageErrors {
-			reported++
+		if culprit, err := usage.checkPrices(route); err != nil && errorCount < maxUsageErrors {
+			errorCount++
 			c.reject(culprit, err)
 		}
 	}
