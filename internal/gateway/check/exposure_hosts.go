@@ -140,7 +140,8 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 	before := e.before.Domains.OnPort(port)
 	changedOnPort := maps.Clone(changed)
 	for key, d := range changedOnPort {
-		if d != nil && !slices.Contains(d.Resource.PortsOrZero(), port) { // PortsOrZero are its ports, or 0
+		// On this port, a domain that does not list it counts as deleted. PortsOrZero returns [0] if it lists none.
+		if d != nil && !slices.Contains(d.Resource.PortsOrZero(), port) {
 			changedOnPort[key] = nil
 		}
 	}
