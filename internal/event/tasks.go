@@ -106,7 +106,8 @@ func (l *Log) Failing() (events []Event) {
 	return events
 }
 
-// Sweep forgets the tasks and warnings that are over. Their events remain.
+// Sweep forgets what is over: expired warnings, tasks that have worked for settleTime since they recovered, and tasks
+// whose subject no longer exists. Their events remain.
 func (l *Log) Sweep() {
 	toForget := map[Subject]task{}
 
@@ -121,7 +122,8 @@ func (l *Log) Sweep() {
 	}
 	l.mu.Unlock()
 
-	// The callbacks run unlocked, because they take locks that their owners hold while they call Set.
+	// Keep the tasks whose subjects still exist. The stillExists callbacks run without l.mu, because they take locks
+	// that their owners hold while they call Set.
 	maps.DeleteFunc(toForget, func(_ Subject, t task) bool { return t.stillExists() })
 
 	l.mu.Lock()

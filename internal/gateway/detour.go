@@ -87,10 +87,11 @@ func (n *Namespace) AsRoute(to http.RoundTripper, route *resource.Route, r hook.
 	return upstream.WithRouteSettings(to, req, r.Host)
 }
 
-// useService finds a service that a request is about to use. n is nil if the namespace does not exist.
+// useService finds a service that a request is about to use. If the request runs in a rehearsal or canary, it records
+// that use in the candidate's view. n is nil if the namespace does not exist.
 func (n *Namespace) useService(ctx context.Context, namespace, name string) (*upstream.Service, error) {
 	candidateView := overlay.ViewOf(ctx)
-	candidateView.RecordUse(resource.Key{Kind: "service", Namespace: namespace, Name: name})
+	candidateView.RecordUse(resource.Key{Kind: "service", Namespace: namespace, Name: name}) // does nothing for a nil view
 
 	if n == nil || n.Services[name] == nil {
 		var available []string

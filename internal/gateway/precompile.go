@@ -49,8 +49,9 @@ func bundlesInUse(t *Table) map[*script.Bundle]bool {
 	return used
 }
 
-// precompile compiles the modules of each table, until ctx is done. It compiles one at a time, which leaves processors
-// and memory for requests. A request that needs a module earlier compiles it itself.
+// precompile compiles the modules of each new routing table, until ctx is done. It compiles one bundle at a time, which
+// leaves processors and memory for requests. A request that needs a module earlier compiles it itself. Bundles that
+// have failed to load are tried again every moduleRetry.
 func (g *Gateway) precompile(ctx context.Context) {
 	retry := time.NewTicker(moduleRetry)
 	defer retry.Stop()

@@ -20,8 +20,9 @@ import (
 )
 
 // Explain matches a request as [gateway.Gateway.MatchIn] does, and describes the result. ns is the namespace that the
-// site has selected, or "". It marks all steps as running, and leaves their conditions to the caller. Without a route,
-// the match is nil.
+// site has selected, or "". The answer marks all steps as running, and leaves their conditions to the caller. Its
+// Others are the similar domains and routes that do not get the request. If no route matches, the returned match is
+// nil.
 func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *explain.Answer) {
 	r.URL.RawPath = urlpath.EscapeInvalidChars(r.URL.RawPath) // as the handler does
 	table := g.Table()
@@ -44,7 +45,7 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 	conditions := offlineEvaluator{g.Options()}
 	m, err := g.MatchWith(table, ns, r, conditions)
 	method := httpmsg.Method(r)
-	path := urlpath.NormalOf(r.URL) // it has no dot segments any more
+	path := urlpath.NormalOf(r.URL) // routing has already removed its dot segments
 	if m.Routing.Rejection != nil {
 		err = m.Routing.Rejection
 	}
@@ -55,7 +56,7 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 
 	if m.Route == nil {
 		if namespace != nil {
-			answer.Others = append(answer.Others, explainNearRoutes(namespace, r, conditions, method, path, nil)...)
+			answer.Others = append(answer.Others, explainNearRoutes(namespace, r, conditions, method, path, nil)...) // nil: no route has matched
 		}
 		answer.Others = append(answer.Others, routesInOtherNamespaces(table, namespace, r, conditions, method, path)...)
 		return nil, answer
@@ -67,8 +68,9 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 	return &m, answer
 }
 
-// explainNamespace returns the namespace of a request, or nil, and adds the reason to answer. port is 0 unless domains
-// are chosen by port, and withDefault lets the default namespace serve the hosts that no domain matches.
+// explainNamespace returns the namespace of a request, or nil, and adds the reason to answer. ns is the namespace that
+// the site has selected, or "" or [gateway.ByPort] to let the domains decide. port is 0 unless domains are chosen by
+// port, and withDefault lets the default namespace serve the hosts that no domain matches.
 func explainNamespace(
 	t *gateway.Table, ns, host string, port int, withDefault bool, answer *explain.Answer,
 ) *gateway.Namespace {
@@ -86,7 +88,7 @@ func explainNamespace(
 		answer.Because = "no domain matches the host"
 		if port != 0 {
 			answer.Because += " on this port"
-		} else if t.Domains.Owners[resource.DefaultNamespace] { // it has domains
+		} else if t.Domains.Owners[resource.DefaultNamespace] {
 			answer.Because += ", and the default namespace has domains"
 		}
 		return nil
@@ -127,7 +129,8 @@ func explainMatch(m gateway.Match, r *http.Request, winner *router.Entry, answer
 }
 
 // ExplainSplit completes the answer of [Explain]. It calls finish to set the states of the steps. A route with a split
-// divides its requests into shares, and each is explained separately; otherwise finish is called once.
+// divides its requests into shares. Each share is then explained and finished separately, and added to answer.Split,
+// and answer keeps only what they have in common. For any other route, finish is called once.
 func ExplainSplit(
 	m gateway.Match, r *http.Request, answer *explain.Answer, finish func(gateway.Match, *explain.Answer),
 ) {
@@ -165,7 +168,7 @@ func ExplainSplit(
 	}
 
 	// If every share is rejected, so is the request.
-	if !slices.ContainsFunc(answer.Split, func(share explain.Share) bool { return share.Status == 0 }) {
+	if !slices.ContainsFunc(answer.Split, func(share explain.Share) bool { return share.Status == 0 }) { // Status is 0 unless it is rejected
 		answer.Status = answer.Split[0].Status
 		answer.Error = answer.Split[0].Error
 	}
@@ -223,7 +226,8 @@ func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer)
 	}
 }
 
-// ExplainFetchUpstream adds the effects of the fetchUpstream hooks that run to answer. The states of the steps must be
+// ExplainFetchUpstream adds to answer a note for each fetchUpstream hook that may run. If such a hook may choose
+// another service, the steps of the route's service are marked as depending on it. The states of the steps must be
 // final.
 func ExplainFetchUpstream(m gateway.Match, answer *explain.Answer) {
 	hookName := hook.Hooks[hook.FetchUpstream].Name
@@ -233,7 +237,7 @@ func ExplainFetchUpstream(m gateway.Match, answer *explain.Answer) {
 
 	mayChangeService := false
 	for i, step := range answer.Steps {
-		belongsToService := i >= m.Chain().Common // the steps before Common belong to the namespace and the route
+		belongsToService := i >= m.Chain().Common // the common steps belong to the namespace and the route
 		if mayChangeService && belongsToService && step.State == explain.Runs {
 			answer.Steps[i].State = explain.Depends
 			answer.Steps[i].Why = "on " + hookName + ": another service has its own steps"

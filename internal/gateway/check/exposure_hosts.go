@@ -14,13 +14,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// hostMove says that hosts go from one namespace to another.
+// hostMove says that a change moves hosts from one namespace to another. A claim is a pattern by which a namespace gets
+// hosts; see [hostClaim].
 type hostMove struct {
 	from, to  string
 	examples  []movedHosts // one for each pair of claims that confirms the move
 	movesHost func(host string) bool
-	before    *router.Domains
-	after     func() *router.Domains
+	before    *router.Domains        // the domains before the change
+	after     func() *router.Domains // the domains after it, ranked on first use
 }
 
 // movedHosts are hosts that pass from one claim to another. host is one of them.
@@ -29,8 +30,9 @@ type movedHosts struct {
 	from, to resource.HostPattern
 }
 
-// movedHostsMatching returns the hosts that move and that match the host key of a route. A wildcard among them stands
-// for the names that no route lists.
+// movedHostsMatching returns the hosts that move and that match the host key of a route. A wildcard among them, which
+// has the form ".example.com", stands for the names that no route lists. It stops early if the budget for the search
+// runs out.
 func (m *hostMove) movedHostsMatching(key router.HostKey, budget *overlap.Budget) (found []router.HostKey) {
 	if key.Exact() {
 		if m.movesHost(string(key)) {
@@ -50,7 +52,9 @@ func (m *hostMove) movedHostsMatching(key router.HostKey, budget *overlap.Budget
 			continue
 		}
 
-		// The example may have routes of its own, so the other names are added too, as the narrowest of the wildcards.
+		// Both patterns match many names, and the example host may have routes of its own. So the other names are added
+		// too, as the narrowest wildcard among the key and the two patterns. If these have no name in common, that is
+		// noHost.
 		wildcard := key
 		for _, p := range [...]resource.HostPattern{moved.from, moved.to} {
 			if p.Form != resource.HostSuffix || p.Text[0] != '.' {
@@ -101,9 +105,9 @@ func (c hostClaim) mayTakeHostsOf(other hostClaim) bool {
 	return c.namespace != "" && (other.pattern.Form != resource.HostExact || c.pattern.Match(other.pattern.Text))
 }
 
-// hostMoves returns one move for each pair of namespaces between which the changes move hosts. It works like
-// [takeovers]: it pairs overlapping claims, of which at least one changes, and looks for a host that confirms each
-// pair. withDefault lets the default namespace serve the hosts that no domain matches.
+// hostMoves returns one move for each port and pair of namespaces between which the changes move hosts. It pairs
+// overlapping claims, of which at least one changes, and looks for a host that confirms each pair, as [takeovers] does
+// for routes. withDefault lets the default namespace serve the hosts that no domain matches.
 func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves []*hostMove) {
 	changedDomains := map[resource.Key]*router.Domain{} // nil if deleted
 	mayMoveHosts := false
@@ -135,7 +139,8 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 	return moves
 }
 
-// hostMovesOn returns the moves among the domains of a port, or for 0 those without ports.
+// hostMovesOn returns the moves among the domains of a port, or for port 0 among those without ports. changed has the
+// new version of each changed domain, or nil for a deleted one.
 func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain, withDefault bool) []*hostMove {
 	before := e.before.Domains.OnPort(port)
 	changedOnPort := maps.Clone(changed)
@@ -166,7 +171,8 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 	for _, pair := range pairs {
 		from := pair[0]
 		to := pair[1]
-		// The search excludes hosts until it finds one that went to from, and now goes to to.
+		// Search for a host that matches both patterns, went to the namespace of from, and now goes to that of to. For
+		// any other host, hostsToExclude returns a set of hosts that the search then skips.
 		hostsToExclude := func(host string) *overlap.Set {
 			return cmp.Or(
 				from.hostsGoingElsewhere(before, oldFallback, host),
@@ -225,8 +231,9 @@ func sameClaims(a, b *resource.Domain) bool {
 	return a.Priority == b.Priority && slices.Equal(a.Patterns, b.Patterns)
 }
 
-// pairClaims returns the pairs of an old and a new claim that may overlap. after has the domains that can compete for
-// their hosts after the change.
+// pairClaims returns the pairs of an old and a new claim that belong to different namespaces and may overlap. after has
+// the domains that can compete for their hosts after the change. Pairs are left out if the budget for the search runs
+// out.
 func (e *exposure) pairClaims(
 	removed, kept, added []*router.Domain, oldFallback, newFallback hostClaim,
 ) (pairs [][2]hostClaim, after *router.Domains) {
@@ -237,7 +244,8 @@ func (e *exposure) pairClaims(
 		}
 	}
 
-	// eachClaim sets key to the index key of the claim that it visits.
+	// eachClaim sets currentKey to the key under which an [overlap.Index] files the claim that it visits. Each claim
+	// also enlarges the budget.
 	var currentKey overlap.Key
 	eachClaim := func(all []*router.Domain, visit func(*router.Domain, hostClaim)) {
 		for _, d := range all {
@@ -251,17 +259,20 @@ func (e *exposure) pairClaims(
 
 	var removedClaims, addedClaims overlap.Index[hostClaim]
 	contenders := map[resource.Key]*router.Domain{}
+	// An added claim may take hosts from the old fallback.
 	eachClaim(added, func(d *router.Domain, c hostClaim) {
 		contenders[d.Resource.Key()] = d
 		addedClaims.Add(currentKey, c)
 		addPair(oldFallback, c)
 	})
+	// A removed claim may lose hosts to an added one, or to the new fallback.
 	eachClaim(removed, func(_ *router.Domain, c hostClaim) {
 		removedClaims.Add(currentKey, c)
 		for _, to := range append(addedClaims.Overlapping(nil, currentKey, &e.budget), newFallback) {
 			addPair(c, to)
 		}
 	})
+	// A kept claim may gain hosts from a removed one, or lose hosts to an added one.
 	eachClaim(kept, func(d *router.Domain, c hostClaim) {
 		if oldFallback != newFallback {
 			contenders[d.Resource.Key()] = d
@@ -299,7 +310,8 @@ func (c hostClaim) hostsGoingElsewhere(all *router.Domains, fallback, host strin
 	return overlap.Host(resource.HostPattern{Text: host})
 }
 
-// fallbackAfter names the namespace of hosts without a domain after the change.
+// fallbackAfter names the namespace that gets the hosts without a domain after the change. That depends on which
+// namespaces exist then, and on which of them have domains with and without ports.
 func (e *exposure) fallbackAfter(changed map[resource.Key]*router.Domain, withDefault bool) string {
 	withPlainDomains := map[string]bool{}
 	withPortDomains := map[string]bool{}
@@ -326,7 +338,7 @@ func (e *exposure) fallbackAfter(changed map[resource.Key]*router.Domain, withDe
 	maps.Copy(namespaces, e.before.Namespaces)
 	for name, draft := range e.draftsByName {
 		namespaces[name] = nil
-		if draft.after == nil {
+		if draft.after == nil { // the namespace is deleted
 			delete(namespaces, name)
 		}
 	}

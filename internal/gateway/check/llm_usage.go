@@ -31,6 +31,7 @@ func (c *checker) checkTokenLimits() {
 	var routes []*resource.Route
 	affectedNamespaces := map[string]bool{}
 
+	// Collect the changed routes, and the namespaces whose unchanged routes may be affected.
 	for _, ch := range c.changes {
 		holder, hasSteps := ch.Object.(resource.PolicyHolder)
 		if hasSteps && !c.isValid(holder) {
