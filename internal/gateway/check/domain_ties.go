@@ -19,28 +19,28 @@ type rankedPattern struct {
 // tieWarnings reports changed domains that share hosts with another namespace at equal priority, whichever one wins.
 func (c *checker) tieWarnings() {
 	mayReport := map[resource.Key]bool{} // has all changed domains; true if the caller may learn of other namespaces
-	var all []*router.Domain
+	var domains []*router.Domain
 	for _, ch := range c.changes {
 		if ch.Target().Kind == "domain" {
 			mayReport[ch.Target()] = !ch.Confined
 		}
 		if d, ok := ch.Object.(*resource.Domain); ok {
-			all = append(all, router.ParseDomain(d))
+			domains = append(domains, router.ParseDomain(d))
 		}
 	}
 
-	if len(all) == 0 {
+	if len(domains) == 0 {
 		return
 	}
 
 	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.Ported) { // those without and with ports
 		if _, replaced := mayReport[d.Resource.Key()]; !replaced {
-			all = append(all, d)
+			domains = append(domains, d)
 		}
 	}
 
 	var found lint.Findings
-	forEachTie(all, func(d, rival domainPattern) {
+	forEachTie(domains, func(d, rival domainPattern) {
 		if !mayReport[d.Key()] {
 			return
 		}

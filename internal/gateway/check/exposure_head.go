@@ -20,14 +20,14 @@ func servesHEADThroughGET(route *router.Route) bool {
 //
 // rival returns nil for a path that moves, and otherwise a set of paths to exclude from the search.
 func (t *takeovers) findShadowedHEAD(
-	pair takeover, rival func(path string) *overlap.Set, served func(path string) bool,
+	pair takeover, excludedPaths func(path string) *overlap.Set, isServed func(path string) bool,
 ) (string, bool) {
 	if t.getEndpoints == nil { // built on first use
 		t.getEndpoints = new(overlap.Index[endpoint])
-		for _, p := range slices.AppendSeq(slices.Collect(maps.Keys(t.moved)), maps.Values(t.contenders)) {
-			for get := range endpoints(p) {
-				if servesHEADThroughGET(p) {
-					t.getEndpoints.Add(get.key(nil), get)
+		for _, route := range slices.AppendSeq(slices.Collect(maps.Keys(t.moved)), maps.Values(t.contenders)) {
+			for getEndpoint := range endpoints(route) {
+				if servesHEADThroughGET(route) {
+					t.getEndpoints.Add(getEndpoint.key(nil), getEndpoint)
 				}
 			}
 		}
@@ -38,15 +38,15 @@ func (t *takeovers) findShadowedHEAD(
 		narrower = pair.to
 	}
 	paths := overlap.Path(narrower.pattern())
-	gets := t.getEndpoints.Overlapping(nil, narrower.key(nil), &t.budget)
-	slices.SortFunc(gets, endpoint.compare)
+	getEndpoints := t.getEndpoints.Overlapping(nil, narrower.key(nil), &t.budget)
+	slices.SortFunc(getEndpoints, endpoint.compare)
 
-	for _, get := range gets {
-		example, ok := overlap.Find(paths, overlap.Path(get.pattern()), &t.budget, func(path string) *overlap.Set {
-			if !served(path) {
+	for _, getEndpoint := range getEndpoints {
+		example, ok := overlap.Find(paths, overlap.Path(getEndpoint.pattern()), &t.budget, func(path string) *overlap.Set {
+			if !isServed(path) {
 				return paths // rival would exclude such paths one at a time
 			}
-			return rival(path)
+			return excludedPaths(path)
 		})
 		if ok {
 			return example, true

@@ -33,7 +33,7 @@ func (u *usageCheck) checkPrices(route *resource.Route) (culprit resource.Key, e
 }
 
 // checkSharePrices is checkPrices for one service. share has the additional steps of its share of a split, or is nil.
-func (u *usageCheck) checkSharePrices(route *resource.Route, share []resource.Step) (culprit resource.Key, _ error) {
+func (u *usageCheck) checkSharePrices(route *resource.Route, shareSteps []resource.Step) (culprit resource.Key, _ error) {
 	culprit = route.Key()
 
 	// stepsOf also makes the resource the culprit, unless a changed one has been found.
@@ -48,19 +48,19 @@ func (u *usageCheck) checkSharePrices(route *resource.Route, share []resource.St
 		return holder.Steps()
 	}
 
-	own := slices.Concat(route.Steps(), share)
-	inherited := stepsOf("namespace", "", route.Namespace)
+	routeSteps := slices.Concat(route.Steps(), shareSteps)
+	namespaceSteps := stepsOf("namespace", "", route.Namespace)
 
 	// Only the first llm step that applies runs, so one whose condition an earlier step covers is skipped.
 	seenConditions := map[string]bool{}
-	for _, step := range slices.Concat(own, stepsOf("service", route.Namespace, route.Service), inherited) {
+	for _, step := range slices.Concat(routeSteps, stepsOf("service", route.Namespace, route.Service), namespaceSteps) {
 		if step.Policy != "llm" || seenConditions[""] || seenConditions[step.When] { // "" is a step without a condition
 			continue
 		}
 		seenConditions[step.When] = true
 		for service, fix := range unpricedEntries(step) {
-			limits := slices.Concat(own, inherited, stepsOf("service", route.Namespace, cmp.Or(service, route.Service)))
-			if u.changed[culprit] != nil && limitsCost(limits, step.When) {
+			stepsOnPath := slices.Concat(routeSteps, namespaceSteps, stepsOf("service", route.Namespace, cmp.Or(service, route.Service)))
+			if u.changed[culprit] != nil && limitsCost(stepsOnPath, step.When) {
 				return culprit, resource.Invalid("use", "",
 					"leaves route %s with a cost budget, but a model without a price: %s, such as "+
 						"price: { input: 0.25, output: 2 } per million tokens", route.Name, fix)
@@ -124,26 +124,26 @@ func (c *checker) unpricedCallWarnings() {
 }
 
 // responderModuleAfterLLM returns the first module after llm that responds in place of the service, or "".
-func responderModuleAfterLLM(p *router.Route, program programOf) string {
-	llm := slices.IndexFunc(p.Steps, func(step resource.Step) bool { return step.Policy == "llm" })
-	if llm < 0 {
+func responderModuleAfterLLM(route *router.Route, programOfModule programOf) string {
+	llmPosition := slices.IndexFunc(route.Steps, func(step resource.Step) bool { return step.Policy == "llm" })
+	if llmPosition < 0 {
 		return ""
 	}
 
-	for _, step := range p.Steps[llm+1:] {
-		if step.Module != "" && hasHook(program(p, step.Module), hook.RequestHandler) {
+	for _, step := range route.Steps[llmPosition+1:] {
+		if step.Module != "" && hasHook(programOfModule(route, step.Module), hook.RequestHandler) {
 			return step.Module
 		}
 	}
 
 	// On a route with a service, the last module's requestHandler is called only if it is a Worker.
-	last := p.Resource.FinalModuleStep().Module
-	if last == "" {
+	finalModule := route.Resource.FinalModuleStep().Module
+	if finalModule == "" {
 		return ""
 	}
-	prog := program(p, last)
-	if hasHook(prog, hook.RequestHandler) && (p.Resource.Service == "" || script.RunsInFront(prog)) {
-		return last
+	prog := programOfModule(route, finalModule)
+	if hasHook(prog, hook.RequestHandler) && (route.Resource.Service == "" || script.RunsInFront(prog)) {
+		return finalModule
 	}
 	return ""
 }

@@ -42,15 +42,15 @@ func (c *checker) hasAddresses(s *resource.Service) bool {
 
 // cookieAffinityWarnings reports splits over services with cookie affinity, if the route or the service changes.
 func (c *checker) cookieAffinityWarnings() {
-	sticky := map[resource.Key]bool{} // whether each changed service has cookie affinity
+	changedServiceIsSticky := map[resource.Key]bool{} // whether each changed service has cookie affinity
 	var routes []*resource.Route
 	for _, ch := range c.changes {
 		switch obj := ch.Object.(type) {
 		case *resource.Route:
 			routes = append(routes, obj)
 		case *resource.Service:
-			sticky[obj.Key()] = hasCookieAffinity(obj)
-			if sticky[obj.Key()] {
+			changedServiceIsSticky[obj.Key()] = hasCookieAffinity(obj)
+			if changedServiceIsSticky[obj.Key()] {
 				routes = append(routes, c.unchangedSplits(obj)...)
 			}
 		}
@@ -62,7 +62,7 @@ func (c *checker) cookieAffinityWarnings() {
 			if share.Weight == 0 || share.Service == "" {
 				continue
 			}
-			isSticky, changed := sticky[resource.Key{Kind: "service", Namespace: route.Namespace, Name: share.Service}]
+			isSticky, changed := changedServiceIsSticky[resource.Key{Kind: "service", Namespace: route.Namespace, Name: share.Service}]
 			if s, err := c.table.Service(route.Namespace, share.Service); err == nil && !changed {
 				isSticky = hasCookieAffinity(s.Resource)
 			}

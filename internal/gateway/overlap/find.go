@@ -47,17 +47,17 @@ func Find(a, b *Set, budget *Budget, findRival func(candidate string) *Set) (exa
 			return "", false
 		}
 
-		other := findRival(example)
-		if other == nil {
+		rival := findRival(example)
+		if rival == nil {
 			return example, true
 		}
-		if other.text == a.text || other.text == b.text { // the rival takes all of a or b
+		if rival.text == a.text || rival.text == b.text { // the rival takes all of a or b
 			return "", false
 		}
-		if slices.ContainsFunc(sets, func(s *Set) bool { return s.text == other.text }) {
+		if slices.ContainsFunc(sets, func(s *Set) bool { return s.text == rival.text }) {
 			return example, true // the caller's matcher disagrees with the sets: assume the worst
 		}
-		sets = append(sets, other)
+		sets = append(sets, rival)
 	}
 }
 
@@ -141,7 +141,7 @@ func (s *Set) addThread(threads []uint32, pc uint32, at syntax.EmptyOp, budget *
 
 // step returns the state after r, or nil if one of the first two sets cannot match any more.
 func (st *state) step(sets []*Set, r rune, budget *Budget) *state {
-	var all [][]uint32
+	var threadsBySet [][]uint32
 	for i, s := range sets {
 		if !budget.Spend(1 + len(st.threads[i])) {
 			return nil
@@ -156,9 +156,9 @@ func (st *state) step(sets []*Set, r rune, budget *Budget) *state {
 		if threads == nil && i < 2 {
 			return nil
 		}
-		all = append(all, threads)
+		threadsBySet = append(threadsBySet, threads)
 	}
-	return &state{previous: st, input: r, threads: all}
+	return &state{previous: st, input: r, threads: threadsBySet}
 }
 
 // accepts reports whether the input so far is in the first two sets, and in none of the others.

@@ -50,7 +50,7 @@ type Domains struct {
 func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
 	byPort := map[int][]*Domain{}
 	portOwners := map[string]bool{}
-	var ported []*Domain
+	var withPorts []*Domain
 	var errs []error
 
 	for _, domain := range all {
@@ -58,16 +58,16 @@ func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
 			byPort[port] = append(byPort[port], domain)
 		}
 		if len(domain.Resource.Ports) > 0 {
-			ported = append(ported, domain)
+			withPorts = append(withPorts, domain)
 			portOwners[domain.Resource.Namespace] = true
 		}
 		errs = append(errs, domain.err)
 	}
 
-	slices.SortFunc(ported, func(a, b *Domain) int { return CompareDomains(a.Resource, b.Resource) })
+	slices.SortFunc(withPorts, func(a, b *Domain) int { return CompareDomains(a.Resource, b.Resource) })
 	d := RankDomains(byPort[0])
 	delete(byPort, 0)
-	d.Ported = ported
+	d.Ported = withPorts
 	d.PortOwners = portOwners
 	d.Ports = map[int]*Domains{}
 	for port, listed := range byPort {
@@ -147,18 +147,18 @@ func CompareDomains(a, b *resource.Domain) int {
 // FallbackNamespace returns the namespace for hosts that no domain matches, or "". That is the default namespace unless
 // it has a domain, or else the only namespace as long as there are no domains. owners is [Domains.Owners]. ported is
 // [Domains.PortOwners]; those namespaces are ignored in finding the only one.
-func FallbackNamespace[N any](namespaces map[string]N, owners, ported map[string]bool, withDefault bool) string {
-	if _, ok := namespaces[resource.DefaultNamespace]; ok && withDefault && !owners[resource.DefaultNamespace] {
+func FallbackNamespace[N any](namespaces map[string]N, withDomains, withPorts map[string]bool, allowDefault bool) string {
+	if _, ok := namespaces[resource.DefaultNamespace]; ok && allowDefault && !withDomains[resource.DefaultNamespace] {
 		return resource.DefaultNamespace
 	}
 
-	if len(owners) > 0 {
+	if len(withDomains) > 0 {
 		return ""
 	}
 
 	only := ""
 	for name := range namespaces {
-		if ported[name] {
+		if withPorts[name] {
 			continue
 		}
 		if only != "" {

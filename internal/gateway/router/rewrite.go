@@ -24,29 +24,29 @@ func (m *Match) setStrippedRest(rest string) {
 
 // rewrite fills in the route's template with the values as the client has escaped them. values are those of the pattern
 // in path, the normal form. The error is a 400 if a value could lead out of its place in the template.
-func (m *Match) rewrite(pattern *pathtree.Pattern, path string, values []string) error {
+func (m *Match) rewrite(pattern *pathtree.Pattern, normalPath string, values []string) error {
 	// offset converts a position in the normal form to one in the escaped path.
 	escapedOffset := func(at int) int {
-		return len(m.Path) - len(urlpath.EscapedSuffix(m.Path, len(urlpath.DecodeNormal(path[at:]))))
+		return len(m.Path) - len(urlpath.EscapedSuffix(m.Path, len(urlpath.DecodeNormal(normalPath[at:]))))
 	}
 
 	template := m.Route.template
 	var b strings.Builder
 	b.Grow(len(m.Route.Resource.Rewrite) + len(m.Path))
-	for n, name := range template.Params {
-		b.WriteString(template.Literals[n])
+	for place, name := range template.Params {
+		b.WriteString(template.Literals[place])
 
 		// Find the position of the parameter in the pattern.
-		i := 0
-		for pattern.Name(i) != name { // validation has checked that it exists
-			i++
+		paramIndex := 0
+		for pattern.Name(paramIndex) != name { // validation has checked that it exists
+			paramIndex++
 		}
 
-		at := pattern.Offset(values, i)
-		start := escapedOffset(at)
-		value := m.Path[start:max(start, escapedOffset(at+len(values[i])))]
+		normalStart := pattern.Offset(values, paramIndex)
+		start := escapedOffset(normalStart)
+		value := m.Path[start:max(start, escapedOffset(normalStart+len(values[paramIndex])))]
 		// A wildcard after a slash in the template is treated as with stripPath, so that no slash is doubled.
-		if i == len(values)-1 && pattern.Wildcard() && strings.HasSuffix(template.Literals[n], "/") {
+		if paramIndex == len(values)-1 && pattern.Wildcard() && strings.HasSuffix(template.Literals[place], "/") {
 			m.setStrippedRest(value)
 			if !strings.HasSuffix(m.Path[:start], "/") {
 				value = strings.TrimPrefix(value, "/")

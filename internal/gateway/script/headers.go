@@ -17,7 +17,7 @@ import (
 // upstream's. It undoes the hooks' changes of framing headers, such as Content-Length.
 func (rn *Runner) recordHookHeaders() {
 	header := rn.w.Header()
-	names := rn.state.Decisions().Headers
+	replacingNames := rn.state.Decisions().Headers
 	for name, values := range header {
 		before := rn.earlierHeaders.get(name)
 		if slices.Equal(values, before) {
@@ -25,8 +25,8 @@ func (rn *Runner) recordHookHeaders() {
 		}
 
 		rn.hasSetHeaders = true
-		replaces := name == "Set-Cookie" || !rn.addsToUpstream(name, before, values)
-		if replaces {
+		replacesUpstream := name == "Set-Cookie" || !rn.addsToUpstream(name, before, values)
+		if replacesUpstream {
 			rn.warnIfRestrictionReplaced(name)
 		}
 
@@ -35,9 +35,9 @@ func (rn *Runner) recordHookHeaders() {
 			delete(header, name)
 		case framing:
 			header[name] = before
-		case replaces && !slices.Contains(names, name):
-			names = append(slices.Clip(names), name)
-			rn.state.EditDecisions().Headers = names
+		case replacesUpstream && !slices.Contains(replacingNames, name):
+			replacingNames = append(slices.Clip(replacingNames), name)
+			rn.state.EditDecisions().Headers = replacingNames
 		}
 	}
 }

@@ -42,9 +42,9 @@ func (b *Bundle) RunScheduled(
 	stats := &compiled.stats.hooks[hook.Scheduled]
 	began := time.Now()
 	info := hook.Info{Namespace: namespace, MaxBody: compiled.maxBody()}
-	finish, err := hook.RunScheduled(ctx, vm, info, schedule, due)
-	if finish != nil {
-		err = errors.Join(err, finish())
+	awaitBackgroundTasks, err := hook.RunScheduled(ctx, vm, info, schedule, due)
+	if awaitBackgroundTasks != nil {
+		err = errors.Join(err, awaitBackgroundTasks())
 	}
 	if js.KindOf(err) == js.Cancelled && ctx.Err() != nil {
 		err = context.Cause(ctx)
