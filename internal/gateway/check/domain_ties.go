@@ -18,7 +18,9 @@ type rankedPattern struct {
 
 // tieWarnings reports changed domains that share hosts with another namespace at equal priority, whichever one wins.
 func (c *checker) tieWarnings() {
-	mayReport := map[resource.Key]bool{} // has all changed domains; true if the caller may learn of other namespaces
+	// mayReport has an entry for each changed domain. It is false if the caller must learn nothing about other
+	// namespaces.
+	mayReport := map[resource.Key]bool{}
 	var domains []*router.Domain
 	for _, ch := range c.changes {
 		if ch.Target().Kind == "domain" {
@@ -33,7 +35,8 @@ func (c *checker) tieWarnings() {
 		return
 	}
 
-	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.Ported) { // those without and with ports
+	// Add the stored domains that the changes leave alone.
+	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.Ported) {
 		if _, replaced := mayReport[d.Resource.Key()]; !replaced {
 			domains = append(domains, d)
 		}

@@ -53,7 +53,8 @@ func (u *usageCheck) checkSharePrices(route *resource.Route, shareSteps []resour
 
 	// Only the first llm step that applies runs, so one whose condition an earlier step covers is skipped.
 	seenConditions := map[string]bool{}
-	for _, step := range slices.Concat(routeSteps, stepsOf("service", route.Namespace, route.Service), namespaceSteps) {
+	serviceSteps := stepsOf("service", route.Namespace, route.Service)
+	for _, step := range slices.Concat(routeSteps, serviceSteps, namespaceSteps) {
 		if step.Policy != "llm" || seenConditions[""] || seenConditions[step.When] { // "" is a step without a condition
 			continue
 		}

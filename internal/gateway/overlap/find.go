@@ -27,6 +27,9 @@ func (b *Budget) Grant(n int) {
 // Exhausted reports whether work was abandoned.
 func (b *Budget) Exhausted() bool { return *b < 0 }
 
+// exhaust marks the work as abandoned, and its results as incomplete.
+func (b *Budget) exhaust() { *b = -1 }
+
 // maxStates bounds the memory of one search.
 const maxStates = 20_000
 
@@ -67,6 +70,9 @@ func (s *Set) Within(other *Set, budget *Budget) bool {
 	return !outside && !budget.Exhausted()
 }
 
+// requiredSets is how many of the sets of a search, from the first, must contain the string. The others must not.
+const requiredSets = 2
+
 // state is a state of the product automaton.
 type state struct {
 	previous *state     // nil at the start
@@ -80,7 +86,7 @@ func search(sets []*Set, budget *Budget) (string, bool) {
 	start := &state{threads: make([][]uint32, len(sets))}
 	for i, s := range sets {
 		if s.compile() != nil {
-			*budget = -1 // exhausted: the result is incomplete
+			budget.exhaust()
 			return "", false
 		}
 		start.threads[i] = s.addThread(nil, uint32(s.prog.Start), beginning, budget)
@@ -106,7 +112,7 @@ func search(sets []*Set, budget *Budget) (string, bool) {
 		}
 
 		if len(seen) > maxStates {
-			*budget = -1 // exhausted: the result is incomplete
+			budget.exhaust()
 		}
 	}
 	return "", false
@@ -115,6 +121,7 @@ func search(sets []*Set, budget *Budget) (string, bool) {
 const (
 	beginning = syntax.EmptyBeginText | syntax.EmptyBeginLine
 	ending    = syntax.EmptyEndText | syntax.EmptyEndLine
+	midText   = syntax.EmptyOp(0) // neither the beginning nor the end
 )
 
 // addThread adds the instruction pc to the sorted list threads, with all that it reaches without input. at says whether
@@ -150,10 +157,10 @@ func (st *state) step(sets []*Set, r rune, budget *Budget) *state {
 		var threads []uint32
 		for _, pc := range st.threads[i] {
 			if inst := &s.prog.Inst[pc]; inst.MatchRune(r) {
-				threads = s.addThread(threads, inst.Out, 0, budget) // 0: neither the beginning nor the end
+				threads = s.addThread(threads, inst.Out, midText, budget)
 			}
 		}
-		if threads == nil && i < 2 {
+		if threads == nil && i < requiredSets {
 			return nil
 		}
 		threadsBySet = append(threadsBySet, threads)
@@ -170,7 +177,7 @@ func (st *state) accepts(sets []*Set, budget *Budget) bool {
 		}
 
 		matches := slices.ContainsFunc(final, func(pc uint32) bool { return s.prog.Inst[pc].Op == syntax.InstMatch })
-		mustMatch := i < 2
+		mustMatch := i < requiredSets
 		if matches != mustMatch {
 			return false
 		}
