@@ -32,7 +32,7 @@ func (g *Gateway) swap(next *Table) {
 	for n := range next.servingNamespaces() {
 		services = slices.AppendSeq(services, maps.Values(n.Services))
 	}
-	g.pools.Swap(services, publish)
+	g.pools.Swap(services, publish) // calls publish while the proxies of both tables exist
 }
 
 // hasServicesOf reports whether t is known to have the same services as prev, which may be nil.
@@ -45,7 +45,7 @@ func (t *Table) hasServicesOf(prev *Table) bool {
 	})
 }
 
-// keepChains compiles the chains of some tables, and releases all others.
+// retainOnlyChainsOf compiles the chains of some tables, and releases all others.
 func (o *Options) keepChains(tables ...*Table) {
 	if o.Policies == nil {
 		return

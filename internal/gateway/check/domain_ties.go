@@ -47,7 +47,7 @@ func (c *checker) tieWarnings() {
 		if !mayReport[d.Key()] {
 			return
 		}
-		delete(mayReport, d.Key()) // One finding for each domain is enough.
+		delete(mayReport, d.Key()) // one finding for each domain is enough
 
 		winner := d
 		if router.CompareDomains(rival.Domain, d.Domain) < 0 {

@@ -14,11 +14,15 @@ func servesHEADThroughGET(route *router.Route) bool {
 	return route.Resource.Answers(http.MethodGet) && !route.Resource.Answers(http.MethodHead)
 }
 
-// findShadowedHEAD looks for a path on which a HEAD request moves between the routes of a pair. A GET route also serves
-// HEAD, so the caller's search has excluded all paths of one that got such a request. But it gets no HEAD where another
-// GET route takes precedence, so the paths of those GET routes are searched here.
+// findShadowedHEAD looks for a path on which a HEAD request went to the route pair.from before the change, and goes to
+// pair.to after it. It returns that path, and whether there is one.
 //
-// rival returns nil for a path that moves, and otherwise a set of paths to exclude from the search.
+// A route for GET also serves HEAD. Once the caller's own search has seen such a route get a HEAD request, it excludes
+// all paths of that route. That is too many, because the route gets no HEAD request where another GET route takes
+// precedence. So this function searches the paths of each GET route separately.
+//
+// excludedPaths returns nil for a path that moves between the routes, and otherwise a set of paths to exclude from the
+// search. isServed reports whether some route serves a path both before and after the change.
 func (t *takeovers) findShadowedHEAD(
 	pair takeover, excludedPaths func(path string) *overlap.Set, isServed func(path string) bool,
 ) (string, bool) {
@@ -33,6 +37,7 @@ func (t *takeovers) findShadowedHEAD(
 		}
 	}
 
+	// The path must match both patterns of the pair, so it is enough to search the narrower one.
 	narrower := pair.from
 	if overlap.Path(pair.to.pattern()).Within(overlap.Path(pair.from.pattern()), &t.budget) {
 		narrower = pair.to
@@ -44,7 +49,7 @@ func (t *takeovers) findShadowedHEAD(
 	for _, getEndpoint := range getEndpoints {
 		example, ok := overlap.Find(paths, overlap.Path(getEndpoint.pattern()), &t.budget, func(path string) *overlap.Set {
 			if !isServed(path) {
-				return paths // rival would exclude such paths one at a time
+				return paths // give up on this GET route, rather than exclude paths one at a time
 			}
 			return excludedPaths(path)
 		})

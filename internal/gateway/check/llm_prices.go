@@ -32,11 +32,13 @@ func (u *usageCheck) checkPrices(route *resource.Route) (culprit resource.Key, e
 	return culprit, err
 }
 
-// checkSharePrices is checkPrices for one service. share has the additional steps of its share of a split, or is nil.
+// checkSharePrices is checkPrices for one service. shareSteps are the additional steps of the route's share of a split,
+// or nil.
 func (u *usageCheck) checkSharePrices(route *resource.Route, shareSteps []resource.Step) (culprit resource.Key, _ error) {
 	culprit = route.Key()
 
-	// stepsOf also makes the resource the culprit, unless a changed one has been found.
+	// stepsOf returns the steps of a namespace or service. The error must name a changed resource, so as long as
+	// culprit is not one, stepsOf also makes this resource the culprit.
 	stepsOf := func(kind, namespace, name string) []resource.Step {
 		holder := u.holder(resource.Key{Kind: kind, Namespace: namespace, Name: name})
 		if holder == nil {
@@ -124,7 +126,8 @@ func (c *checker) unpricedCallWarnings() {
 	})
 }
 
-// responderModuleAfterLLM returns the first module after llm that responds in place of the service, or "".
+// responderModuleAfterLLM returns the name of the first module after the route's llm step that responds in place of the
+// service, or "".
 func responderModuleAfterLLM(route *router.Route, programOfModule programOf) string {
 	llmPosition := slices.IndexFunc(route.Steps, func(step resource.Step) bool { return step.Policy == "llm" })
 	if llmPosition < 0 {
@@ -137,7 +140,8 @@ func responderModuleAfterLLM(route *router.Route, programOfModule programOf) str
 		}
 	}
 
-	// On a route with a service, the last module's requestHandler is called only if it is a Worker.
+	// On a route with a service, the final module's requestHandler is called only if that module is a Worker: one with
+	// export default { fetch }.
 	finalModule := route.Resource.FinalModuleStep().Module
 	if finalModule == "" {
 		return ""

@@ -40,9 +40,10 @@ func (c *checker) hasAddresses(s *resource.Service) bool {
 	return found // an empty list is not stored
 }
 
-// cookieAffinityWarnings reports splits over services with cookie affinity, if the route or the service changes.
+// cookieAffinityWarnings reports routes that split their traffic among several services, of which one has cookie
+// affinity. It checks a route if the route or such a service changes.
 func (c *checker) cookieAffinityWarnings() {
-	changedServiceIsSticky := map[resource.Key]bool{} // whether each changed service has cookie affinity
+	changedServiceIsSticky := map[resource.Key]bool{} // sticky means that it has cookie affinity
 	var routes []*resource.Route
 	for _, ch := range c.changes {
 		switch obj := ch.Object.(type) {
@@ -62,6 +63,7 @@ func (c *checker) cookieAffinityWarnings() {
 			if share.Weight == 0 || share.Service == "" {
 				continue
 			}
+			// The changes take precedence over the stored service.
 			isSticky, changed := changedServiceIsSticky[resource.Key{Kind: "service", Namespace: route.Namespace, Name: share.Service}]
 			if s, err := c.table.Service(route.Namespace, share.Service); err == nil && !changed {
 				isSticky = hasCookieAffinity(s.Resource)

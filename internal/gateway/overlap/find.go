@@ -37,6 +37,7 @@ const maxStates = 20_000
 // candidate, and returns the set that takes precedence there, or nil to accept the candidate. The search is then
 // repeated without the members of that set.
 func Find(a, b *Set, budget *Budget, findRival func(candidate string) *Set) (example string, ok bool) {
+	// A literal set has one member, which is then the only candidate.
 	for _, s := range []*Set{a, b} {
 		if s.isLiteral {
 			return s.text, findRival(s.text) == nil
@@ -96,7 +97,7 @@ func search(sets []*Set, budget *Budget) (string, bool) {
 	seen := map[string]bool{}
 	for queue := []*state{start}; len(queue) > 0 && !budget.Exhausted(); queue = queue[1:] {
 		current := queue[0]
-		if current != start && current.accepts(sets, budget) {
+		if current != start && current.accepts(sets, budget) { // the empty string is never a result
 			return current.matchedText(), true
 		}
 
@@ -146,7 +147,8 @@ func (s *Set) addThread(threads []uint32, pc uint32, at syntax.EmptyOp, budget *
 	return threads
 }
 
-// step returns the state after r, or nil if one of the first two sets cannot match any more.
+// step returns the state after the input r. It returns nil if one of the first two sets cannot match any more, or if
+// the budget is exhausted.
 func (st *state) step(sets []*Set, r rune, budget *Budget) *state {
 	var threadsBySet [][]uint32
 	for i, s := range sets {

@@ -37,11 +37,11 @@ func ParseDomain(res *resource.Domain) *Domain {
 type Domains struct {
 	Ranked []*Domain // the best first
 	index  *hosts.Index
-	Owners map[string]bool // the namespaces that have a domain in Ranked
+	Owners map[string]bool // those that have a domain in Ranked
 
 	// Only the result of [NewDomains] has these.
 	Ported     []*Domain        // the domains with ports
-	PortOwners map[string]bool  // their namespaces
+	PortOwners map[string]bool  // those that have a domain with ports
 	Ports      map[int]*Domains // the same domains, by port
 }
 
@@ -144,9 +144,10 @@ func CompareDomains(a, b *resource.Domain) int {
 	)
 }
 
-// FallbackNamespace returns the namespace for hosts that no domain matches, or "". That is the default namespace unless
-// it has a domain, or else the only namespace as long as there are no domains. owners is [Domains.Owners]. ported is
-// [Domains.PortOwners]; those namespaces are ignored in finding the only one.
+// FallbackNamespace returns the namespace for hosts that no domain matches, or "". That is the default namespace, if
+// allowDefault is set and that namespace has no domain. Otherwise it is the only namespace, as long as there are no
+// domains without ports. withDomains is [Domains.NamespacesWithDomains]. withPorts is [Domains.NamespacesWithPorts];
+// those namespaces are ignored in finding the only one.
 func FallbackNamespace[N any](namespaces map[string]N, withDomains, withPorts map[string]bool, allowDefault bool) string {
 	if _, ok := namespaces[resource.DefaultNamespace]; ok && allowDefault && !withDomains[resource.DefaultNamespace] {
 		return resource.DefaultNamespace

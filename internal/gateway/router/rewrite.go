@@ -22,10 +22,12 @@ func (m *Match) setStrippedRest(rest string) {
 	}
 }
 
-// rewrite fills in the route's template with the values as the client has escaped them. values are those of the pattern
-// in path, the normal form. The error is a 400 if a value could lead out of its place in the template.
+// rewrite sets m.rewritten to the route's template, filled in with the path's parameters as the client has escaped
+// them. values are the parameters that pattern has matched in normalPath, the normalized form of the escaped m.Path.
+// The error is a 400 if a value could lead out of its place in the template.
 func (m *Match) rewrite(pattern *pathtree.Pattern, normalPath string, values []string) error {
-	// offset converts a position in the normal form to one in the escaped path.
+	// escapedOffset converts a position in normalPath to the same position in m.Path. It counts decoded bytes from the
+	// end.
 	escapedOffset := func(at int) int {
 		return len(m.Path) - len(urlpath.EscapedSuffix(m.Path, len(urlpath.DecodeNormal(normalPath[at:]))))
 	}
@@ -58,6 +60,7 @@ func (m *Match) rewrite(pattern *pathtree.Pattern, normalPath string, values []s
 	b.WriteString(template.Literals[len(template.Params)])
 	m.rewritten = b.String()
 
+	// A value such as .. must not add dot segments, not even encoded ones that only some upstreams would resolve.
 	gainsDots := !m.Dots && urlpath.HasDots(m.rewritten)
 	if gainsDots || (!m.Route.LiteralPaths && urlpath.HasHiddenDots(m.rewritten)) {
 		return httpmsg.Errorf(

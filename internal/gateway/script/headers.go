@@ -25,7 +25,7 @@ func (rn *Runner) recordHookHeaders() {
 		}
 
 		rn.hasSetHeaders = true
-		replacesUpstream := name == "Set-Cookie" || !rn.addsToUpstream(name, before, values)
+		replacesUpstream := name == "Set-Cookie" || !rn.addsToUpstream(name, before, values) // the proxy keeps the upstream's cookies anyway
 		if replacesUpstream {
 			rn.warnIfRestrictionReplaced(name)
 		}
@@ -52,8 +52,8 @@ func (rn *Runner) addsToUpstream(name string, before, values []string) bool {
 	return rn.destination == nil && (name == "Vary" || slices.Equal(values, rn.scope.AppendedHeaderValues(name)))
 }
 
-// KeepHookHeaders calls next, which may respond without the proxy. It removes any values that next adds to the response
-// headers that hooks have set.
+// KeepHookHeaders calls next, which may respond without the proxy. If next adds values to a response header that hooks
+// have set, it removes those values before the header is sent.
 func KeepHookHeaders(w http.ResponseWriter, r *http.Request, state *hook.State, next Next) error {
 	names := state.Decisions().Headers
 	if names == nil {
@@ -69,7 +69,8 @@ func KeepHookHeaders(w http.ResponseWriter, r *http.Request, state *hook.State, 
 		}
 	}
 
-	// A cache must get the upstream's own values, which may forbid storing, and which other clients are to get.
+	// While next runs, keep the proxy from dropping the upstream's values. A cache must see them, because they may
+	// forbid storing the response, and because other clients are to get them.
 	state.EditDecisions().Headers = nil
 	defer func() { state.EditDecisions().Headers = names }()
 	return next(keeper, r)

@@ -13,7 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// RunScheduled runs the hook scheduled, and waits for its ctx.waitUntil tasks. It also logs its error.
+// RunScheduled runs the module's hook named scheduled for the time due, and waits for the tasks that it has passed to
+// ctx.waitUntil. It logs the error that it returns.
 func (b *Bundle) RunScheduled(
 	ctx context.Context, namespace *resource.Namespace, schedule string, due time.Time,
 ) (err error) {
@@ -32,7 +33,7 @@ func (b *Bundle) RunScheduled(
 		return fmt.Errorf("compile: %w", err)
 	}
 
-	pool := compiled.pools.poolFor(nil) // nil: no candidate's view
+	pool := compiled.pools.poolFor(nil) // nil selects the pool for live traffic, not a candidate's
 	vm, err := pool.Get(ctx)
 	if err != nil {
 		return err
