@@ -40,13 +40,13 @@ type file struct {
 
 // compiledFiles compiles and compresses the files once, at the first request.
 var compiledFiles = sync.OnceValues(func() (map[string]file, error) {
-	plain, err := compileSources()
+	contentByName, err := compileSources()
 	if err != nil {
 		return nil, err
 	}
 
-	all := map[string]file{}
-	for name, data := range plain {
+	files := map[string]file{}
+	for name, data := range contentByName {
 		var compressed bytes.Buffer
 		w, _ := gzip.NewWriterLevel(&compressed, gzip.BestCompression) // the level is valid
 		if _, err := w.Write(data); err != nil {
@@ -57,9 +57,9 @@ var compiledFiles = sync.OnceValues(func() (map[string]file, error) {
 		}
 
 		sum := sha256.Sum256(data)
-		all[name] = file{plain: data, gzip: compressed.Bytes(), etag: hex.EncodeToString(sum[:12])}
+		files[name] = file{plain: data, gzip: compressed.Bytes(), etag: hex.EncodeToString(sum[:12])}
 	}
-	return all, nil
+	return files, nil
 })
 
 // Wanted reports whether a request comes from a browser that opens the page. Programs do not ask for HTML.
@@ -67,12 +67,12 @@ func Wanted(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept
 
 // Serve responds with the named file.
 func Serve(w http.ResponseWriter, r *http.Request, name string) error {
-	all, err := compiledFiles()
+	files, err := compiledFiles()
 	if err != nil {
 		return err
 	}
 
-	f := all[name]
+	f := files[name]
 	header := w.Header()
 	header.Set("Content-Type", contentTypes[name])
 	header.Set("Content-Security-Policy", contentPolicy)

@@ -20,7 +20,7 @@ func (n *Namespace) compileSplit(
 	route *resource.Route, before *Route, stats *RouteStats, objs *namespaceObjects, bundles script.Bundles,
 ) (_ *Route, err error) {
 	split := &Route{namespace: n.Resource}
-	var routed []*router.Route
+	var routerRoutes []*router.Route
 	for i, share := range route.Shares() {
 		var compiled *Route
 		if before != nil && before.Resource == route && before.shares[i].upToDate(before.shares[i].Resource, n, objs) {
@@ -32,10 +32,10 @@ func (n *Namespace) compileSplit(
 			compiled.stats = stats
 		}
 		split.shares = append(split.shares, compiled)
-		routed = append(routed, compiled.Route)
+		routerRoutes = append(routerRoutes, compiled.Route)
 	}
 
-	split.Route = router.NewSplit(route, routed)
+	split.Route = router.NewSplit(route, routerRoutes)
 	split.When = split.shares[0].When
 	split.Owner = split
 	split.Names.Namespace = route.Namespace

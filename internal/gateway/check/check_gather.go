@@ -31,8 +31,8 @@ func (c *checker) gatherAffected(r *state.Reader) error {
 			c.changedModules = append(c.changedModules, obj)
 			c.modules[obj.Key()] = obj
 		case *resource.Service:
-			if allowed := c.options.AllowedSocket; allowed != nil {
-				for _, err := range resource.CheckSockets(obj, allowed) {
+			if checkSocket := c.options.AllowedSocket; checkSocket != nil {
+				for _, err := range resource.CheckSockets(obj, checkSocket) {
 					c.reject(obj.Key(), err)
 				}
 			}
@@ -52,15 +52,15 @@ func (c *checker) gatherAffected(r *state.Reader) error {
 	if err := c.gatherModuleUsers(r); err != nil {
 		return err
 	}
-	for _, source := range c.moduleUsers {
-		if _, known := c.routes[source]; known || source.Kind != "route" {
+	for _, user := range c.moduleUsers {
+		if _, known := c.routes[user]; known || user.Kind != "route" {
 			continue
 		}
-		route, _, err := state.Load[*resource.Route](r, source)
+		route, _, err := state.Load[*resource.Route](r, user)
 		if err != nil {
 			return err
 		}
-		c.routes[source] = route
+		c.routes[user] = route
 	}
 
 	if err := c.gatherImportable(r); err != nil {
@@ -93,17 +93,17 @@ func (c *checker) gatherModuleUsers(r *state.Reader) error {
 	}
 
 	for i := 0; i < len(modules); i++ { // modules grows during the loop
-		for source, err := range r.Referrers(modules[i]) {
+		for referrer, err := range r.Referrers(modules[i]) {
 			switch {
 			case err != nil:
 				return err
-			case seen[source]:
-			case source.Kind == "module":
-				modules = append(modules, source)
+			case seen[referrer]:
+			case referrer.Kind == "module":
+				modules = append(modules, referrer)
 			default:
-				c.moduleUsers = append(c.moduleUsers, source)
+				c.moduleUsers = append(c.moduleUsers, referrer)
 			}
-			seen[source] = true
+			seen[referrer] = true
 		}
 	}
 	return nil
@@ -145,20 +145,20 @@ func (c *checker) loadModule(r *state.Reader, key resource.Key) error {
 // gatherStepLists sets stepLists for the resources that change. The list of a route also has the steps of its namespace
 // and its service. A route with a split has one list for each share of its requests.
 func (c *checker) gatherStepLists(r *state.Reader) error {
-	known := map[resource.Key]resource.PolicyHolder{}
-	c.holders = known
+	holders := map[resource.Key]resource.PolicyHolder{}
+	c.holders = holders
 	for _, ch := range c.changes {
 		if holder, ok := ch.Object.(resource.PolicyHolder); ok {
-			known[holder.Key()] = holder
+			holders[holder.Key()] = holder
 		}
 	}
 
 	find := func(key resource.Key) (resource.PolicyHolder, error) {
-		if holder, ok := known[key]; ok {
+		if holder, ok := holders[key]; ok {
 			return holder, nil
 		}
 		holder, _, err := state.Load[resource.PolicyHolder](r, key) // a missing one is reported elsewhere
-		known[key] = holder
+		holders[key] = holder
 		return holder, err
 	}
 
@@ -197,13 +197,13 @@ func (c *checker) gatherSharedHolders(r *state.Reader) error {
 		}
 	}
 
-	for _, source := range c.moduleUsers {
-		if _, known := c.holders[source]; !known && source.Kind != "route" {
-			holder, _, err := state.Load[resource.PolicyHolder](r, source)
+	for _, user := range c.moduleUsers {
+		if _, known := c.holders[user]; !known && user.Kind != "route" {
+			holder, _, err := state.Load[resource.PolicyHolder](r, user)
 			if err != nil {
 				return err
 			}
-			c.holders[source] = holder
+			c.holders[user] = holder
 		}
 	}
 

@@ -36,18 +36,18 @@ func (c *checker) canaryWarnings() {
 		}
 
 		// table is the routing table as the changes leave it.
-		table := &gateway.Table{Namespaces: maps.Clone(c.table.Namespaces)}
-		var names []string
-		for _, d := range c.exposure.changedDrafts() {
-			if ns := cand.Record.Namespace; ns == "" || ns == d.after.Name {
-				table.Namespaces[d.after.Name] = d.asNamespace()
-				names = append(names, d.after.Name)
+		tableAfter := &gateway.Table{Namespaces: maps.Clone(c.table.Namespaces)}
+		var affectedNamespaces []string
+		for _, draft := range c.exposure.changedDrafts() {
+			if ns := cand.Record.Namespace; ns == "" || ns == draft.after.Name {
+				tableAfter.Namespaces[draft.after.Name] = draft.asNamespace()
+				affectedNamespaces = append(affectedNamespaces, draft.after.Name)
 			}
 		}
 
-		existing := openingWarningsOf(canaryChanges, c.table, names) // what the canary opens by itself
-		for _, warning := range openingWarningsOf(canaryChanges, table, names) {
-			if !slices.Contains(existing, warning) {
+		ofCanaryAlone := openingWarningsOf(canaryChanges, c.table, affectedNamespaces) // what the canary opens by itself
+		for _, warning := range openingWarningsOf(canaryChanges, tableAfter, affectedNamespaces) {
+			if !slices.Contains(ofCanaryAlone, warning) {
 				warning.Message = "in the running canary, " + warning.Message
 				c.warn(warning)
 			}

@@ -32,8 +32,8 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 	hasConditionalGuard := false
 	possibleGuard := "" // a step that may be a guard, but is not declared as one
 	for i, step := range route.Steps {
-		g := asGuard(step)
-		traits := c.traitsOf(g).WithDeclaredGuard(step.Guard)
+		asRouterGuard := asGuard(step)
+		traits := c.traitsOf(asRouterGuard).WithDeclaredGuard(step.Guard)
 		switch {
 		case traits.Admits && router.CoversAllRequests(route.Steps, i): // every request passes a guard
 			return d
@@ -47,12 +47,12 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 			} else if step.When != "" {
 				fix += ", or public: true if anyone may get its responses"
 			}
-			reason := g.String() +
+			reason := asRouterGuard.String() +
 				" can serve requests before a guard has accepted them: move it after a guard, or " + fix
 			d = denial{all: step.When == "", reason: reason}
 			fallthrough
 		case possibleGuard == "":
-			possibleGuard = g.String()
+			possibleGuard = asRouterGuard.String()
 		}
 	}
 
@@ -129,27 +129,27 @@ func hasHook(prog *js.Program, index int) bool { return prog != nil && prog.Has(
 func (c *checker) checkDenials() {
 	e := c.exposure
 	warnings := 0
-	for _, d := range e.changedDrafts() {
-		if !d.after.DenyByDefault {
+	for _, draft := range e.changedDrafts() {
+		if !draft.after.DenyByDefault {
 			continue
 		}
 
-		for _, to := range d.expandSplits(d.affectedRouteNames()) {
-			from := d.storedCounterpart(to)
-			name := to.Resource.Name + shareNote(to)
-			if to.Resource.Service != "" && d.serviceAfter(to.Resource.Service) == nil { // reported elsewhere
+		for _, after := range draft.expandSplits(draft.affectedRouteNames()) {
+			before := draft.storedCounterpart(after)
+			name := after.Resource.Name + shareNote(after)
+			if after.Resource.Service != "" && draft.serviceAfter(after.Resource.Service) == nil { // reported elsewhere
 				continue
 			}
-			if len(c.errs) > 0 && slices.ContainsFunc(to.Steps, c.isInvalidStep) { // once corrected, it may be a guard
+			if len(c.errs) > 0 && slices.ContainsFunc(after.Steps, c.isInvalidStep) { // once corrected, it may be a guard
 				continue
 			}
 
-			key := to.Resource.Key()
-			denied := e.denialOf(to, e.programs.after)
-			edited := c.changed[key] || from == nil
+			key := after.Resource.Key()
+			denied := e.denialOf(after, e.programs.after)
+			edited := c.changed[key] || before == nil
 			switch {
 			case denied.reason == "": // no request is denied, but a step may be skipped
-				if skipped := e.skippedStep(to); skipped != "" && (edited || e.skippedStep(from) != skipped) {
+				if skipped := e.skippedStep(after); skipped != "" && (edited || e.skippedStep(before) != skipped) {
 					warnings++
 					if warnings <= maxListed {
 						c.warn(lint.DeniedByDefault.At(
@@ -165,10 +165,10 @@ func (c *checker) checkDenials() {
 			case c.changed[key] && denied.all:
 				c.rejectSteps(key, fmt.Sprintf(
 					"denyByDefault of namespace %s would reject every request to this route%s, because %s",
-					key.Namespace, shareNote(to), denied.reason,
+					key.Namespace, shareNote(after), denied.reason,
 				))
 			// The route is edited, or the denial is new.
-			case edited || !from.NeedsGuard() || e.denialOf(from, e.programs.before) != denied:
+			case edited || !before.NeedsGuard() || e.denialOf(before, e.programs.before) != denied:
 				warnings++
 				if warnings <= maxListed {
 					which := "some"

@@ -53,9 +53,9 @@ func (c *checker) newSecretWarnings() {
 			}
 
 			// Errors are ignored, because whatever else is wrong with the module is no reason to reject the secret.
-			found, _ := c.engine.CheckWithSecrets(c.ctx, script.Source(m), c.options.LimitsOf(m), isNew)
-			found = slices.DeleteFunc(found, func(f lint.Finding) bool { return f.Rule != lint.TopLevelSecret })
-			c.warn(found.UnderField("payload", "").AttributedTo(m.Key())...)
+			findings, _ := c.engine.CheckWithSecrets(c.ctx, script.Source(m), c.options.LimitsOf(m), isNew)
+			findings = slices.DeleteFunc(findings, func(f lint.Finding) bool { return f.Rule != lint.TopLevelSecret })
+			c.warn(findings.UnderField("payload", "").AttributedTo(m.Key())...)
 		}
 	}
 }

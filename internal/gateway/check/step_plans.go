@@ -31,7 +31,7 @@ func (c *checker) planWarnings() {
 // plansOf returns the plans of a namespace's rate limits after the changes.
 func (c *checker) plansOf(namespace string) []string {
 	var options struct{ Plans map[string]json.RawMessage }
-	add := func(holder resource.PolicyHolder) {
+	addPlans := func(holder resource.PolicyHolder) {
 		for _, step := range resource.ListedSteps(holder) {
 			if step.Policy == "rate-limit" {
 				_ = json.Unmarshal(step.Options, &options) // adds to the map; validatePolicies reports errors
@@ -40,10 +40,10 @@ func (c *checker) plansOf(namespace string) []string {
 	}
 
 	seen := map[string]bool{} // many routes have the same steps
-	addStored := func(holder resource.PolicyHolder, use []byte) {
-		if bytes.Contains(use, []byte(`"plans"`)) && !seen[string(use)] && !c.changed[holder.Key()] {
-			seen[string(use)] = true
-			add(holder)
+	addStored := func(holder resource.PolicyHolder, stepsJSON []byte) {
+		if bytes.Contains(stepsJSON, []byte(`"plans"`)) && !seen[string(stepsJSON)] && !c.changed[holder.Key()] {
+			seen[string(stepsJSON)] = true
+			addPlans(holder)
 		}
 	}
 
@@ -60,7 +60,7 @@ func (c *checker) plansOf(namespace string) []string {
 
 	for _, holder := range c.changedHolders {
 		if namespaceOf(holder.Key()) == namespace {
-			add(holder)
+			addPlans(holder)
 		}
 	}
 	return slices.Sorted(maps.Keys(options.Plans))
