@@ -179,7 +179,8 @@ func (c *Candidate) findServiceModules(live *Table) {
 				entryModules = append(entryModules, ref.Target.Name)
 			}
 		}
-		modules, _ := resource.WithImports(entryModules, n.variants.objs.module) // a missing one fails its requests
+		// The name of a missing module is ignored, because the requests that need that module fail anyway.
+		modules, _ := resource.WithImports(entryModules, n.variants.objs.module)
 		c.serviceModules[name] = slices.ContainsFunc(modules, changed)
 	}
 }

@@ -41,6 +41,7 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 			hasConditionalGuard = true
 		case traits.Guard != policyinfo.UnknownGuard, step.Public: // it certainly is no guard, or is meant for everyone
 		case !hasConditionalGuard && !d.all && (traits.MayReachUpstream || hasHandler(step.Module)):
+			// The step can serve requests itself, and no guard precedes it.
 			fix := "set guard: true on it if it is one"
 			if step.Module != "" && hasHook(program(route, step.Module), hook.Authenticate) {
 				fix = authenticateAdvice(step.Module)
@@ -50,7 +51,7 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 			reason := asRouterGuard.String() +
 				" can serve requests before a guard has accepted them: move it after a guard, or " + fix
 			d = denial{all: step.When == "", reason: reason}
-			fallthrough
+			possibleGuard = asRouterGuard.String()
 		case possibleGuard == "":
 			possibleGuard = asRouterGuard.String()
 		}
@@ -129,6 +130,12 @@ func hasHook(prog *js.Program, index int) bool { return prog != nil && prog.Has(
 func (c *checker) checkDenials() {
 	e := c.exposure
 	warnings := 0
+	warnUpToLimit := func(finding lint.Finding) {
+		warnings++
+		if warnings <= maxListed {
+			c.warn(finding)
+		}
+	}
 	for _, draft := range e.changedDrafts() {
 		if !draft.after.DenyByDefault {
 			continue
@@ -150,17 +157,11 @@ func (c *checker) checkDenials() {
 			switch {
 			case denied.reason == "": // no request is denied, but a step may be skipped
 				if skipped := e.skippedStep(after); skipped != "" && (edited || e.skippedStep(before) != skipped) {
-					warnings++
-					if warnings <= maxListed {
-						c.warn(lint.DeniedByDefault.At(
-							key,
-							"use",
-							"route %s: denyByDefault of namespace %s skips %s, because it comes before the first guard: move it after a guard",
-							name,
-							key.Namespace,
-							skipped,
-						))
-					}
+					warnUpToLimit(lint.DeniedByDefault.At(
+						key, "use",
+						"route %s: denyByDefault of namespace %s skips %s, because it comes before the first guard: move it after a guard",
+						name, key.Namespace, skipped,
+					))
 				}
 			case c.changed[key] && denied.all:
 				c.rejectSteps(key, fmt.Sprintf(
@@ -169,18 +170,15 @@ func (c *checker) checkDenials() {
 				))
 			// The route is edited, or the denial is new.
 			case edited || !before.NeedsGuard() || e.denialOf(before, e.programs.before) != denied:
-				warnings++
-				if warnings <= maxListed {
-					which := "some"
-					if denied.all {
-						which = "all"
-					}
-					c.warn(lint.DeniedByDefault.At(
-						key, "use",
-						"route %s: denyByDefault of namespace %s responds to %s of its requests with 403, because %s",
-						name, key.Namespace, which, denied.reason,
-					))
+				which := "some"
+				if denied.all {
+					which = "all"
 				}
+				warnUpToLimit(lint.DeniedByDefault.At(
+					key, "use",
+					"route %s: denyByDefault of namespace %s responds to %s of its requests with 403, because %s",
+					name, key.Namespace, which, denied.reason,
+				))
 			}
 		}
 	}

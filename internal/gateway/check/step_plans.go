@@ -34,7 +34,8 @@ func (c *checker) plansOf(namespace string) []string {
 	addPlans := func(holder resource.PolicyHolder) {
 		for _, step := range resource.ListedSteps(holder) {
 			if step.Policy == "rate-limit" {
-				_ = json.Unmarshal(step.Options, &options) // adds to the map; validatePolicies reports errors
+				// Unmarshal adds to options.Plans, and keeps the earlier entries. validatePolicies reports errors.
+				_ = json.Unmarshal(step.Options, &options)
 			}
 		}
 	}
