@@ -90,6 +90,6 @@ func Serve(w http.ResponseWriter, r *http.Request, name string) error {
 	}
 
 	header.Set("ETag", `"`+tag+`"`)
-	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(data))
+	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(data)) // no modification time
 	return nil
 }

@@ -198,6 +198,7 @@ func (m Match) UsedResources(ran func(module string) bool, proxied bool) (keys [
 		keys = append(keys, route.Service.ResourceKeys()...)
 	}
 
+	// The first module of a bundle has the hooks, and the others are its imports.
 	for _, bundle := range route.moduleLists() {
 		if ran(bundle[0].Name) {
 			for _, module := range bundle {

@@ -54,8 +54,9 @@ func (g *Gateway) MatchWith(t *Table, ns string, r *http.Request, conditions rou
 	}
 
 	m.port = PortOf(ns, r)
-	// With by_port no 421 is needed, because handshakes on such a port never get a cached certificate that the port's
-	// domains do not allow.
+	// A host is misdirected if it has a certificate only because of a domain that no longer matches it. With by_port
+	// (a port other than 0) that cannot happen, because handshakes on such a port never get a cached certificate that
+	// the port's domains do not allow.
 	if m.port == 0 && r.TLS != nil && g.hosts != nil && g.hosts.Misdirected(resource.CanonicalHost(r.Host)) {
 		return m, httpmsg.Errorf(http.StatusMisdirectedRequest, "no domain needs certificates for %s any more", r.Host)
 	}
@@ -80,6 +81,7 @@ func (g *Gateway) MatchWith(t *Table, ns string, r *http.Request, conditions rou
 	}
 
 	if m.Routing, err = m.namespace.Router.Match(r, conditions); err == nil {
+		// A route with a traffic split is matched as its first share, until [Match.PickSplitShare] is called.
 		if shares := m.Routing.Route.Shares; shares != nil {
 			m.Routing.Route = shares[0]
 		}

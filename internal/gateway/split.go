@@ -36,8 +36,8 @@ func (n *Namespace) compileSplit(
 	}
 
 	split.Route = router.NewSplit(route, routerRoutes)
-	split.When = split.shares[0].When
-	split.Owner = split
+	split.When = split.shares[0].When // all shares have the same condition
+	split.Owner = split               // lets [RouteOf] get from the router's route back to split
 	split.Names.Namespace = route.Namespace
 	split.Names.Route = route.Name
 	return split, nil
@@ -60,8 +60,8 @@ func (m *Match) DrawShare(r *http.Request, live *Match) {
 		m.splitTurn = m.Route.stats.turns.Add(1)
 	}
 
-	// Walk through the shares, subtracting the percentage of each, until the point is used up. The last one assigned
-	// wins.
+	// Each share owns an interval of the points from 0 to 100, as wide as its percentage. Subtract the intervals in
+	// order until the point is passed: the last share assigned is the one whose interval contains it.
 	point := percentile(m.splitTurn)
 	for _, share := range m.tableRoute().shares {
 		if share.Share.Weight > 0 && point >= 0 {

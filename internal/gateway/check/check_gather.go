@@ -43,7 +43,7 @@ func (c *checker) gatherAffected(r *state.Reader) error {
 			c.routes[obj.Key()] = obj
 		case nil: // a deletion
 			if ch.Key.Kind == "route" {
-				c.routes[ch.Key] = nil
+				c.routes[ch.Key] = nil // nil marks it as deleted
 			}
 		}
 	}
@@ -67,6 +67,7 @@ func (c *checker) gatherAffected(r *state.Reader) error {
 		return err
 	}
 
+	// Load the modules of each affected route that runs any.
 	for _, route := range c.routes {
 		if route == nil || !c.isValid(route) || len(route.EntryModules()) == 0 {
 			continue
@@ -83,7 +84,8 @@ func (c *checker) gatherAffected(r *state.Reader) error {
 	return nil
 }
 
-// gatherModuleUsers sets moduleUsers, by following the references to the changed modules through all that import them.
+// gatherModuleUsers sets c.moduleUsers to the stored resources, other than modules, that refer to a changed module,
+// directly or through modules that import it.
 func (c *checker) gatherModuleUsers(r *state.Reader) error {
 	var modules []resource.Key
 	seen := map[resource.Key]bool{}
@@ -142,8 +144,9 @@ func (c *checker) loadModule(r *state.Reader, key resource.Key) error {
 	return nil
 }
 
-// gatherStepLists sets stepLists for the resources that change. The list of a route also has the steps of its namespace
-// and its service. A route with a split has one list for each share of its requests.
+// gatherStepLists sets c.stepLists for the changed policy holders, which are the resources with a use list. The list of
+// a route also has the steps of its namespace and its service. A route with a split has one list for each share of its
+// requests. It also sets c.holders to all holders that it has looked at.
 func (c *checker) gatherStepLists(r *state.Reader) error {
 	holders := map[resource.Key]resource.PolicyHolder{}
 	c.holders = holders
@@ -188,8 +191,9 @@ func (c *checker) gatherStepLists(r *state.Reader) error {
 	return cmp.Or(errs...)
 }
 
-// gatherSharedHolders sets sharedHolders: the namespaces and services with module steps that change, that a changed
-// route uses, or whose modules change. It must be called after gatherStepLists.
+// gatherSharedHolders sets c.sharedHolders to the affected namespaces and services that have modules as steps, and
+// loads those modules. A holder is affected if it changes, if a changed route uses it, or if one of its modules
+// changes. It must be called after gatherStepLists, which fills c.holders.
 func (c *checker) gatherSharedHolders(r *state.Reader) error {
 	for _, ch := range c.changes {
 		if ch.Object == nil { // a deletion

@@ -35,7 +35,7 @@ func (c *checker) canaryWarnings() {
 			continue // the changes promote the canary, or make it outdated
 		}
 
-		// table is the routing table as the changes leave it.
+		// A draft is a namespace as the changes leave it. Put those that the canary covers into a copy of the table.
 		tableAfter := &gateway.Table{Namespaces: maps.Clone(c.table.Namespaces)}
 		var affectedNamespaces []string
 		for _, draft := range c.exposure.changedDrafts() {
@@ -45,7 +45,7 @@ func (c *checker) canaryWarnings() {
 			}
 		}
 
-		ofCanaryAlone := openingWarningsOf(canaryChanges, c.table, affectedNamespaces) // what the canary opens by itself
+		ofCanaryAlone := openingWarningsOf(canaryChanges, c.table, affectedNamespaces)
 		for _, warning := range openingWarningsOf(canaryChanges, tableAfter, affectedNamespaces) {
 			if !slices.Contains(ofCanaryAlone, warning) {
 				warning.Message = "in the running canary, " + warning.Message

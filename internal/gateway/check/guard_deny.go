@@ -20,7 +20,8 @@ type denial struct {
 	reason string // includes the fix
 }
 
-// denialOf says which requests of a route denyByDefault would reject, and why, whether or not its namespace has it.
+// denialOf says which requests of a route denyByDefault would reject, and why, even if the route's namespace does not
+// have that setting. program returns the compiled modules of the route.
 func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) {
 	if route.Resource.Public {
 		return d
@@ -57,9 +58,10 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 		}
 	}
 
+	// Some requests pass no guard. Choose the most specific advice.
 	unusedAuthModule := moduleWithUnusedAuth(route, program)
 	switch exempt := c.addressExemption(route); {
-	case hasConditionalGuard && d.reason != "":
+	case hasConditionalGuard && d.reason != "": // a step serves requests ahead of the guards
 		return d
 	case exempt != nil && exempt.Matcher == "client_ip":
 		return denial{reason: fmt.Sprintf(
@@ -125,8 +127,9 @@ func shareNote(p *router.Route) string {
 // hasHook reports whether a program, which may be nil, has the hook with an index in [hook.Hooks].
 func hasHook(prog *js.Program, index int) bool { return prog != nil && prog.Has(index) }
 
-// checkDenials rejects the changed routes all of whose requests denyByDefault would reject. It warns of those that
-// would get 403 for some requests, and of unchanged routes that denyByDefault begins to affect.
+// checkDenials rejects a changed route if denyByDefault would reject all of its requests. It warns about routes that
+// would get 403 for some requests or have a step skipped, and about unchanged routes that denyByDefault begins to
+// affect.
 func (c *checker) checkDenials() {
 	e := c.exposure
 	warnings := 0

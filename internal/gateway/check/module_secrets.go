@@ -55,7 +55,7 @@ func (c *checker) newSecretWarnings() {
 			// Errors are ignored, because whatever else is wrong with the module is no reason to reject the secret.
 			findings, _ := c.engine.CheckWithSecrets(c.ctx, script.Source(m), c.options.LimitsOf(m), isNew)
 			findings = slices.DeleteFunc(findings, func(f lint.Finding) bool { return f.Rule != lint.TopLevelSecret })
-			c.warn(findings.UnderField("payload", "").AttributedTo(m.Key())...)
+			c.warn(findings.UnderField("payload", "").AttributedTo(m.Key())...) // "": no prefix for the messages
 		}
 	}
 }

@@ -28,7 +28,7 @@ func (c *checker) planWarnings() {
 	}
 }
 
-// plansOf returns the plans of a namespace's rate limits after the changes.
+// plansOf returns the sorted names of the plans that a namespace's rate limits list after the changes.
 func (c *checker) plansOf(namespace string) []string {
 	var options struct{ Plans map[string]json.RawMessage }
 	addPlans := func(holder resource.PolicyHolder) {
