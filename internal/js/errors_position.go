@@ -25,35 +25,35 @@ var framePosition = regexp.MustCompile(`^\s*at (?:.* \()?(([^()\s]+):(\d+):(\d+)
 // value's stack property. Reading the value may run JavaScript; if that exceeds a limit, the error reports the limit
 // instead.
 func (vm *VM) thrownError(v goja.Value, frames []goja.StackFrame, kind Kind) *Error {
-	e := &Error{Kind: kind, Value: v}
-	if err := vm.runRecovering(func() { vm.describeThrown(e, v) }); err != nil {
+	result := &Error{Kind: kind, Value: v}
+	if err := vm.runRecovering(func() { vm.describeThrown(result, v) }); err != nil {
 		if _, ok := errors.AsType[*goja.Exception](err); !ok { // a limit or a Go panic
 			return vm.convertError(err, kind)
 		}
-		e.Message = "unreadable exception"
+		result.Message = "unreadable exception"
 	}
 
-	if e.Line == 0 { // the value had no usable stack
-		vm.setErrorPosition(e, frames)
+	if result.Line == 0 { // the value had no usable stack
+		vm.setErrorPosition(result, frames)
 	}
 
 	// If v was made from a Go error, keep that error, its kind of limit and its call site.
-	if c := vm.goCauseOf(v); c != nil {
-		e.Err = c.err
-		if limit, ok := errors.AsType[*LimitError](c.err); ok {
-			e.Kind = limit.Kind
+	if cause := vm.goCauseOf(v); cause != nil {
+		result.Err = cause.err
+		if limit, ok := errors.AsType[*LimitError](cause.err); ok {
+			result.Kind = limit.Kind
 		}
-		if e.Line == 0 {
-			vm.setErrorPosition(e, c.caller)
+		if result.Line == 0 {
+			vm.setErrorPosition(result, cause.caller)
 		}
 	}
 
-	if err := vm.runRecovering(func() { appendCauses(vm, e) }); err != nil {
+	if err := vm.runRecovering(func() { appendCauses(vm, result) }); err != nil {
 		if _, ok := errors.AsType[*goja.Exception](err); !ok {
 			return vm.convertError(err, kind)
 		}
 	}
-	return e
+	return result
 }
 
 // maxCauseChain is how many causes of an exception are shown. The chain may be a cycle.

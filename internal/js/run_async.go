@@ -34,20 +34,20 @@ func Async[T any](vm *VM, work func(context.Context) (T, error), convert func(*V
 func Cancelable[T any](
 	vm *VM, work func(context.Context) (T, error), convert func(*VM, T) goja.Value,
 ) (_ goja.Value, canceled func(reason goja.Value)) {
-	p, resolve, reject := vm.NewPromise()
+	promise, resolve, reject := vm.NewPromise()
 	if vm.loop.pending >= maxAsync {
 		reject(vm.Error(errTooManyAsync))
-		return p, func(goja.Value) {}
+		return promise, func(goja.Value) {}
 	}
 
 	caller := vm.captureCaller()
-	settle, abandon := vm.addAbandonableOperation()
+	settleOnEventLoop, abandon := vm.addAbandonableOperation()
 	ctx := vm.Context()
 	log := vm.log
 
 	go func() {
 		v, err := runWorkRecovering(ctx, log, work)
-		settle(func() {
+		settleOnEventLoop(func() {
 			if err != nil {
 				obj := vm.Error(err)
 				vm.recordCallSite(obj, caller)
@@ -72,7 +72,7 @@ func Cancelable[T any](
 		})
 	}()
 
-	return p, func(reason goja.Value) {
+	return promise, func(reason goja.Value) {
 		if abandon() && reason != nil {
 			reject(reason)
 		}

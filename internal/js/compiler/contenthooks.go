@@ -47,9 +47,9 @@ func describesContent(args []ast.Expression) bool {
 		return len(args) == 1 // a body, with the default status 200
 	}
 
-	_, empty := args[0].(*ast.NullLiteral) // as for a CORS preflight
+	_, hasNullBody := args[0].(*ast.NullLiteral) // as for a CORS preflight
 	options, ok := args[1].(*ast.ObjectLiteral)
-	if !ok || empty {
+	if !ok || hasNullBody {
 		return false
 	}
 

@@ -30,7 +30,7 @@ type nameHelper struct {
 // dropRedundantNameCalls removes redundant __name calls. code is the text of the program.
 func dropRedundantNameCalls(program *ast.Program, code string) {
 	helpers := nameHelpers{}
-	var defProp *ast.Binding
+	var defPropBinding *ast.Binding
 
 	walk(program, func(node any) {
 		switch node := node.(type) {
@@ -40,7 +40,7 @@ func dropRedundantNameCalls(program *ast.Program, code string) {
 				return
 			}
 			if id.Name == "__defProp" {
-				defProp = node
+				defPropBinding = node
 			}
 			if strings.HasPrefix(id.Name.String(), "__name") && isNameHelper(helpers.unwrap(node.Initializer)) {
 				helpers[id.Name] = &nameHelper{binding: node}
@@ -82,8 +82,8 @@ func dropRedundantNameCalls(program *ast.Program, code string) {
 	}
 
 	// __defProp is unused too if it occurs only in its declaration and in __name.
-	if allUnused && defProp != nil && strings.Count(code, "__defProp") == 2 {
-		defProp.Initializer = nil
+	if allUnused && defPropBinding != nil && strings.Count(code, "__defProp") == 2 {
+		defPropBinding.Initializer = nil
 	}
 }
 

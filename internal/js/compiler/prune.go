@@ -57,7 +57,7 @@ func usageOf(code string) *usage {
 			return nil
 		}
 
-		constructs := tracker.previous == "new"
+		followsNew := tracker.previous == "new"
 		tracker.follow(&s, u.thisFree)
 		if !isWordByte(code[s.start]) {
 			continue
@@ -69,7 +69,7 @@ func usageOf(code string) *usage {
 			member.next()
 			key := [2]string{name, rest[:member.pos]}
 			after := strings.TrimPrefix(rest[member.pos:], "?.")
-			called := !constructs && strings.HasPrefix(after, "(")
+			called := !followsNew && strings.HasPrefix(after, "(")
 			tagsTemplate := strings.HasPrefix(after, "`")
 			u.memberAccesses[key] = u.memberAccesses[key] || called || tagsTemplate
 			u.partial[name]++
@@ -138,12 +138,12 @@ func pruneNamespaces(code string) string {
 	}
 
 	out := []byte(code)
-	line := func(at int) string { return code[at : at+strings.IndexByte(code[at:], '\n')+1] }
-	blank := func(at int) { copy(out[at:], strings.Repeat(" ", len(line(at))-1)) }
+	lineAt := func(at int) string { return code[at : at+strings.IndexByte(code[at:], '\n')+1] }
+	blankLineAt := func(at int) { copy(out[at:], strings.Repeat(" ", len(lineAt(at))-1)) }
 
 	for range maxNamespaceDepth {
 		for _, at := range u.calls {
-			call := exportCall.FindStringSubmatch(line(at))
+			call := exportCall.FindStringSubmatch(lineAt(at))
 			if call == nil {
 				continue
 			}
@@ -155,14 +155,14 @@ func pruneNamespaces(code string) string {
 
 			u.whole[call[1]] = 0 // skip this namespace in later passes
 			for at, value := range u.unusedMembers(call[1], code, at+len(call[0])) {
-				blank(at)
+				blankLineAt(at)
 				u.whole[value]--
 			}
 		}
 	}
 
 	for _, at := range u.calls {
-		m := nameCall.FindStringSubmatch(line(at))
+		m := nameCall.FindStringSubmatch(lineAt(at))
 		if m == nil {
 			continue
 		}
@@ -170,7 +170,7 @@ func pruneNamespaces(code string) string {
 		keepsName := m[1] == m[2]
 		isUnused := u.whole[m[1]]+u.partial[m[1]] == 2 // the declaration and this call are two uses
 		if keepsName || isUnused {
-			blank(at)
+			blankLineAt(at)
 		}
 	}
 	return string(out)
@@ -179,7 +179,7 @@ func pruneNamespaces(code string) string {
 // unusedMembers finds the members of a namespace object that are never read. The member list starts at code[at]. The
 // result maps the offset of each unused member's line to the exported variable. It is nil if pruning is unsafe.
 func (u *usage) unusedMembers(object, code string, at int) map[int]string {
-	values := map[int]string{}
+	unused := map[int]string{}
 	for line := range strings.Lines(code[at:]) {
 		if line == "});\n" {
 			break
@@ -189,13 +189,13 @@ func (u *usage) unusedMembers(object, code string, at int) map[int]string {
 			return nil
 		}
 		if called, read := u.memberAccesses[[2]string{object, m[1]}]; !read {
-			values[at] = m[2]
+			unused[at] = m[2]
 		} else if called && !u.thisFree[m[2]] {
 			return nil // it could reach other members through this
 		}
 		at += len(line)
 	}
-	return values
+	return unused
 }
 
 // isInspected reports whether the bundle uses an Object.prototype method on the object, such as hasOwnProperty. Such a
