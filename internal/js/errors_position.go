@@ -135,12 +135,12 @@ func (vm *VM) parseStack(e *Error, stack string) {
 			continue
 		}
 
-		// m[1] is the whole position, and m[2:5] are its file, line and column.
-		inSuperCalls = inSuperCalls && slices.Contains(vm.prog.SuperCalls, m[1])
-		if _, ok := vm.prog.Files[m[2]]; ok {
-			e.File = m[2]
-			e.Line, _ = strconv.Atoi(m[3])
-			e.Column, _ = strconv.Atoi(m[4])
+		position, file, lineNumber, column := m[1], m[2], m[3], m[4]
+		inSuperCalls = inSuperCalls && slices.Contains(vm.prog.SuperCalls, position)
+		if _, isModule := vm.prog.Files[file]; isModule {
+			e.File = file
+			e.Line, _ = strconv.Atoi(lineNumber)
+			e.Column, _ = strconv.Atoi(column)
 		}
 	}
 

@@ -54,9 +54,9 @@ func Cancelable[T any](
 				reject(obj)
 				return
 			}
+
 			// If convert throws, the promise is rejected with the exception, which is given the position of the
 			// script's call.
-
 			var out goja.Value
 			if ex := vm.rt.Try(func() { out = convert(vm, v) }); ex != nil {
 				if obj, ok := ex.Value().(*goja.Object); ok {

@@ -147,16 +147,17 @@ func pruneNamespaces(code string) string {
 			if call == nil {
 				continue
 			}
-			usedAsWhole := u.whole[call[1]] != 2 // the declaration and this call are two uses
-			declaredAbove := strings.HasSuffix(code[:at], "\nvar "+call[1]+" = {};\n")
-			if usedAsWhole || !declaredAbove || u.isInspected(call[1]) {
+			namespace := call[1]
+			usedAsWhole := u.whole[namespace] != 2 // the declaration and this call are two uses
+			declaredAbove := strings.HasSuffix(code[:at], "\nvar "+namespace+" = {};\n")
+			if usedAsWhole || !declaredAbove || u.isInspected(namespace) {
 				continue
 			}
 
-			u.whole[call[1]] = 0 // skip this namespace in later passes
-			for at, value := range u.unusedMembers(call[1], code, at+len(call[0])) {
-				blankLineAt(at)
-				u.whole[value]--
+			u.whole[namespace] = 0 // skip this namespace in later passes
+			for memberOffset, variable := range u.unusedMembers(namespace, code, at+len(call[0])) {
+				blankLineAt(memberOffset)
+				u.whole[variable]--
 			}
 		}
 	}
@@ -167,8 +168,9 @@ func pruneNamespaces(code string) string {
 			continue
 		}
 
-		keepsName := m[1] == m[2]
-		isUnused := u.whole[m[1]]+u.partial[m[1]] == 2 // the declaration and this call are two uses
+		function, givenName := m[1], m[2]
+		keepsName := function == givenName
+		isUnused := u.whole[function]+u.partial[function] == 2 // the declaration and this call are two uses
 		if keepsName || isUnused {
 			blankLineAt(at)
 		}
@@ -188,9 +190,10 @@ func (u *usage) unusedMembers(object, code string, at int) map[int]string {
 		if m == nil {
 			return nil
 		}
-		if called, read := u.memberAccesses[[2]string{object, m[1]}]; !read {
-			unused[at] = m[2]
-		} else if called && !u.thisFree[m[2]] {
+		member, variable := m[1], m[2]
+		if called, read := u.memberAccesses[[2]string{object, member}]; !read {
+			unused[at] = variable
+		} else if called && !u.thisFree[variable] {
 			return nil // it could reach other members through this
 		}
 		at += len(line)

@@ -59,13 +59,16 @@ func newWorkerChecker(t *tree) workerChecker {
 
 		names := map[unistring.String]bool{}
 		for _, statement := range block.List {
-			if declaration, ok := statement.(*ast.VariableStatement); ok { // esbuild declares module variables with var
-				for _, b := range declaration.List {
-					eachBoundIdentifier(b.Target, func(id *ast.Identifier) { names[id.Name] = true })
-					if objectMembers(b.Initializer)["fetch"] != nil && t.editablePosition(b.Idx0()) != "" {
-						w.variables = names
-						w.fetchObject = spanOf(b.Initializer)
-					}
+			declaration, ok := statement.(*ast.VariableStatement) // esbuild declares module variables with var
+			if !ok {
+				continue
+			}
+			for _, b := range declaration.List {
+				eachBoundIdentifier(b.Target, func(id *ast.Identifier) { names[id.Name] = true })
+				// Code in a third-party package has no editable position.
+				if objectMembers(b.Initializer)["fetch"] != nil && t.editablePosition(b.Idx0()) != "" {
+					w.variables = names // the map also gets the variables that are declared later
+					w.fetchObject = spanOf(b.Initializer)
 				}
 			}
 		}
@@ -110,11 +113,10 @@ func (w workerChecker) differenceWarning(node any) string {
 			return "reading the request in waitUntil delays the response until the upload ends, where Workers rejects the read; await the body first"
 		}
 		if isNamed(n.Callee, "fetch") && len(n.ArgumentList) == 2 {
-			if init := objectMembers(
-				n.ArgumentList[1],
-			); init["redirect"] == nil &&
-				hasNamePrefix(init["body"], "body") &&
-				strings.Contains(w.textOf(init["body"]), "req") {
+			options := objectMembers(n.ArgumentList[1])
+			body := options["body"]
+			// The body is that of a request if it is written like request.body.
+			if options["redirect"] == nil && hasNamePrefix(body, "body") && strings.Contains(w.textOf(body), "req") {
 				return "with a streamed body, fetch returns a 307 or 308 response, where Workers rejects; set the option redirect to \"manual\" or \"error\""
 			}
 		}
