@@ -49,7 +49,7 @@ func (vm *VM) thrownError(v goja.Value, frames []goja.StackFrame, kind Kind) *Er
 	}
 
 	if err := vm.runRecovering(func() { appendCauses(vm, result) }); err != nil {
-		if _, ok := errors.AsType[*goja.Exception](err); !ok {
+		if _, ok := errors.AsType[*goja.Exception](err); !ok { // a limit or a Go panic
 			return vm.convertError(err, kind)
 		}
 	}

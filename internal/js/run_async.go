@@ -61,7 +61,7 @@ func Cancelable[T any](
 			if ex := vm.rt.Try(func() { out = convert(vm, v) }); ex != nil {
 				if obj, ok := ex.Value().(*goja.Object); ok {
 					if vm.goCauseOf(obj) == nil {
-						vm.rememberCause(obj, nil)
+						vm.rememberCause(obj, nil) // no Go error, but a record to hold the call site
 					}
 					vm.recordCallSite(obj, caller)
 				}

@@ -73,7 +73,7 @@ func (o *lazyObject) declares(key string) bool {
 	return slices.ContainsFunc(o.exports, func(x Export) bool { return x.Name == key })
 }
 
-// hostModules is the [VM.Value] key under which host module objects are cached.
+// hostModules is the [VM.CachedValue] key under which host module objects are cached.
 type hostModules struct{}
 
 // hostExport implements a bundle's imports of host modules. Its JavaScript arguments are the module name and the export

@@ -30,7 +30,7 @@ type nameHelper struct {
 // dropRedundantNameCalls removes redundant __name calls. code is the text of the program.
 func dropRedundantNameCalls(program *ast.Program, code string) {
 	helpers := nameHelpers{}
-	var defPropBinding *ast.Binding
+	var defPropBinding *ast.Binding // esbuild's alias of Object.defineProperty
 
 	walk(program, func(node any) {
 		switch node := node.(type) {

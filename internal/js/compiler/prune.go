@@ -77,7 +77,7 @@ func usageOf(code string) *usage {
 		}
 
 		u.whole[name]++
-		startsTopLevelLine := len(s.controlOpens) == 0 && strings.HasSuffix(code[:s.start], "\n") // no bracket is open
+		startsTopLevelLine := len(s.controlOpens) == 0 && strings.HasSuffix(code[:s.start], "\n")
 		if startsTopLevelLine && (name == "__export" || name == "__name") {
 			u.calls = append(u.calls, s.start)
 		}
@@ -98,7 +98,7 @@ type functionTracker struct {
 // "this".
 func (t *functionTracker) follow(s *scanner, thisFree map[string]bool) {
 	text := s.src[s.start:s.pos]
-	depth := len(s.controlOpens) // the number of open brackets
+	depth := len(s.controlOpens)
 	switch {
 	case depth < t.nested: // the nested function has ended
 		t.nested = 0
@@ -106,7 +106,7 @@ func (t *functionTracker) follow(s *scanner, thisFree map[string]bool) {
 		line, _, _ := strings.Cut(s.src[s.start:], "\n")
 		t.function = ""
 		if m := topFunction.FindStringSubmatch(line); m != nil {
-			t.function = m[1] + m[2]
+			t.function = m[1] + m[2] // only one of the two groups has matched
 			thisFree[t.function] = true
 		}
 	case t.nested > 0: // its this is not that of the top-level function
