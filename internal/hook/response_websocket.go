@@ -59,7 +59,7 @@ func (s *Scope) tunnel(upstream io.ReadWriteCloser) error {
 
 // acceptWebSocket accepts the client's WebSocket handshake, and returns a reader and a writer for the client's
 // connection.
-func (s *Scope) acceptWebSocket() (from io.ReadCloser, to io.Writer, _ error) {
+func (s *Scope) acceptWebSocket() (fromClient io.ReadCloser, toClient io.Writer, _ error) {
 	h := s.w.Header()
 	control := http.NewResponseController(s.w)
 

@@ -109,7 +109,7 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, 
 	timedOut := isTimeout(err)
 
 	// With max_conns_per_host, the time may have run out while the attempt waited behind other requests.
-	queued := timedOut && x.Service.settings.Transport.MaxConnsPerHost > 0 && !failedIn(err, "dial")
+	mayHaveQueued := timedOut && x.Service.settings.Transport.MaxConnsPerHost > 0 && !failedIn(err, "dial")
 	// Stale means that a reused connection was lost. If that happened quickly, the upstream had probably closed it as
 	// idle.
 	closedAsIdle := x.Stale && x.waited < longWait
@@ -124,7 +124,7 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, 
 		return attemptResult{outcome: tail.Gateway, status: http.StatusBadGateway}, x.withAddress(err)
 	case x.Refused: // an HTTP/2 upstream has refused the stream
 		result.evidence = troubled
-	case x.Stage == http1.Connecting && queued:
+	case x.Stage == http1.Connecting && mayHaveQueued:
 	case x.Stage == http1.Connecting && !errors.Is(err, errTotalTimeout):
 		result.evidence = unreachable
 	case timedOut && upload.unfinished && failedIn(err, "read"): // read_timeout also runs during an upload
@@ -319,22 +319,22 @@ func (x *Exchange) failedToServe(result attemptResult) bool {
 // against the health of each upstream.
 func (x *Exchange) recordHealth(result attemptResult) {
 	tr := x.tracker
-	failed := result.evidence >= troubled
-	if failed || x.failedToServe(result) {
+	countsAsFailure := result.evidence >= troubled
+	if countsAsFailure || x.failedToServe(result) {
 		tr.failures.Add(1)
 	}
 
-	x.endProbe(failed || result.markedUnhealthy)
+	x.endProbe(countsAsFailure || result.markedUnhealthy)
 	if result.evidence == healthy {
 		tr.recordSuccess()
 	}
 
-	if (!failed && !result.markedUnhealthy) || slices.Contains(x.blamed, tr) {
+	if (!countsAsFailure && !result.markedUnhealthy) || slices.Contains(x.blamed, tr) {
 		return
 	}
 	x.blamed = append(x.blamed, tr)
 
-	if failed {
+	if countsAsFailure {
 		cause := result.fault.Err
 		if cause == nil {
 			cause = fmt.Errorf("%s responded with %d", x.target.Dial, result.fault.Status)
