@@ -65,7 +65,8 @@ func (s *Scope) acceptWebSocket() (fromClient io.ReadCloser, toClient io.Writer,
 
 	if httpmsg.IsWebSocketConnect(s.r) { // HTTP/2 or HTTP/3
 		h.Del("Sec-WebSocket-Accept")
-		s.writeHeaderWithLength(http.StatusOK, -1)
+		const unknownLength = -1
+		s.writeHeaderWithLength(http.StatusOK, unknownLength)
 		return s.r.Body, FlushingWriter{s.w}, control.Flush()
 	}
 

@@ -122,17 +122,22 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, 
 		))
 	case x.Stage == http1.Rejected && !timedOut: // the transport would not send the request
 		return attemptResult{outcome: tail.Gateway, status: http.StatusBadGateway}, x.withAddress(err)
-	case x.Refused: // an HTTP/2 upstream has refused the stream
+	case x.Refused: // by an HTTP/2 upstream
 		result.evidence = troubled
 	case x.Stage == http1.Connecting && mayHaveQueued:
+	// The upstream may never have been contacted.
 	case x.Stage == http1.Connecting && !errors.Is(err, errTotalTimeout):
 		result.evidence = unreachable
-	case timedOut && upload.unfinished && failedIn(err, "read"): // read_timeout also runs during an upload
+	case timedOut && upload.unfinished && failedIn(err, "read"):
+	// read_timeout also runs during an upload, so the client may be the slow one.
 	case x.Stage == http1.Connecting, timedOut:
-		// unhealthy_latency applies even if other requests were served meanwhile.
-		result.evidence = x.suspectUnlessOthersServed(!x.passiveCheck().isTooSlow(x.waited))
-	case upload.slow: // upstreams close connections to slow clients
-	case closedAsIdle && x.tracker != nil && !x.tracker.recordLostConn(x.began): // the first such loss
+		// Other requests that were served meanwhile excuse a timeout, but not one that exceeds unhealthy_latency.
+		mayBeExcused := !x.passiveCheck().isTooSlow(x.waited)
+		result.evidence = x.suspectUnlessOthersServed(mayBeExcused)
+	case upload.slow:
+	// Upstreams close connections to slow clients.
+	case closedAsIdle && x.tracker != nil && !x.tracker.recordLostConn(x.began):
+	// recordLostConn reports whether the loss is a repeated one. The first may be a race with the idle timeout.
 	case upload.unfinished: // an upstream may also reject an upload by closing
 		result.evidence = troubled
 	default:
@@ -236,10 +241,11 @@ func (x *Exchange) judgeBody(ctx context.Context, body bodyProgress) attemptResu
 	case body.grpc != nil: // a gRPC call has failed
 		result = x.judgeGRPC(body.grpc)
 	case body.complete:
+	// The result of the status stands.
 	case upload.err != nil:
 		result, _ = judgeUpload(ctx, upload)
-		// The client has abandoned a download. Without a length, it may be a stream, which normally ends that way.
 	case ctx.Err() != nil && body.hasLength && result.outcome == tail.Success:
+		// The client has abandoned a download. A body without a length may be a stream, which normally ends that way.
 		result.outcome = tail.Client
 		result.status = httpmsg.StatusClientClosed
 		result.overridesStatus = true
@@ -346,7 +352,8 @@ func (x *Exchange) recordHealth(result attemptResult) {
 	switch {
 	case result.evidence == unreachable:
 		tr.addPassiveFailure(x.passiveCheck(), true /* certain */)
-	case result.markedUnhealthy: // the request may be the cause if it was only slow, or has already failed elsewhere
+	case result.markedUnhealthy:
+		// The request may be the cause if it was only slow, or if it has already failed on another upstream.
 		certain := len(x.blamed) == 1 && x.passiveCheck().listsStatus(result.status)
 		tr.addPassiveFailure(x.passiveCheck(), certain)
 	case result.evidence == suspect:
