@@ -28,8 +28,8 @@ func targetLists(vm *js.VM) map[string]targetList {
 // sameSlice reports whether a and b are the same slice, without comparing their items.
 func sameSlice(a, b []string) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
-// serviceTargets implements ctx.service().targets(). It returns the same array until the addresses change, which also
-// tells a script how long it can keep what it has computed from them.
+// serviceTargets implements ctx.service().targets(). It returns the same array until the addresses change, so a script
+// can keep what it has computed from them for as long as it gets that array.
 func serviceTargets(c *vmCache, _ goja.FunctionCall) goja.Value {
 	info := &c.currentFrame().scope.info
 	service := info.service()
@@ -40,7 +40,7 @@ func serviceTargets(c *vmCache, _ goja.FunctionCall) goja.Value {
 	lists := targetLists(c.vm)
 	var addresses []string
 	ctx := c.vm.Context()
-	// The wait for discovery is not CPU time.
+	// Targets may wait for DNS discovery. RunBlocking keeps that wait from counting as the script's CPU time.
 	c.vm.RunBlocking(func() { addresses = info.Services.Targets(ctx, service.Name) })
 
 	if known, ok := lists[service.Name]; !ok || !sameSlice(known.addresses, addresses) {
@@ -50,7 +50,8 @@ func serviceTargets(c *vmCache, _ goja.FunctionCall) goja.Value {
 	return lists[service.Name].array
 }
 
-// preferredAddresses converts an array that fetchUpstream has returned. The result is not nil.
+// preferredAddresses converts an array that the fetchUpstream hook has returned to the addresses that the script
+// prefers. On success, the result is never nil, even for an empty array.
 func (f *frame) preferredAddresses(list *goja.Object) ([]string, error) {
 	service := f.scope.info.service()
 	if service == nil {

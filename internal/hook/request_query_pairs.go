@@ -112,7 +112,7 @@ func (p *queryParams) names() []string {
 // set replaces the values of name, at the position of its first occurrence. A new name goes to the end.
 func (p *queryParams) set(name string, values ...string) {
 	positions := p.positionsOf(name)
-	p.delete(name)
+	p.delete(name) // this also marks the list as dirty
 	if len(positions) == 0 || len(values) == 0 {
 		for _, v := range values {
 			p.add(name, v)

@@ -33,15 +33,15 @@ func (r *record) find(key string) *field {
 	return nil
 }
 
-// Get implements goja.DynamicObject. It returns a field as a JavaScript value, or else a method.
+// Get implements goja.DynamicObject. It returns a field as a JavaScript value, or else one of [recordMethods], or nil.
 func (r *record) Get(key string) goja.Value {
 	r.f.Check() // throws if the request is finished
 	found := r.find(key)
 	if found == nil {
-		if key == "targets" && r.find("urls") == nil { // only a service has targets
+		if key == "targets" && r.find("urls") == nil { // only a service, which has "urls", has targets
 			return nil
 		}
-		return r.f.cache.record.Get(r.f.vm, r.f.cache, key)
+		return r.f.cache.record.Get(r.f.vm, r.f.cache, key) // this VM's function for the method
 	}
 
 	switch v := found.value.(type) {

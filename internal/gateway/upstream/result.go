@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// longWait is the threshold above which a wait is no longer the ordinary time of a request, and an upstream or a client
-// may have noticed it.
+// longWait is the threshold above which a wait is no longer the ordinary time of a request. After such a wait, an
+// upstream or a client may have given up on the other.
 const longWait = 500 * time.Millisecond
 
 // Attempts records the attempts of one request, which can go to several services.
@@ -63,8 +63,8 @@ type evidence uint8
 const (
 	inconclusive evidence = iota // neither a success nor a failure
 	healthy                      // it works, even if it responds with an error status
-	troubled                     // a failure that counts toward skipping, but not for passive checks
-	suspect                      // a failure that counts for both, but that the request may have caused
+	troubled                     // counts toward skipping the upstream, but not for passive checks
+	suspect                      // counts for both, but the request may have caused it
 	unreachable                  // there was no connection, which no request can cause
 )
 
@@ -98,7 +98,8 @@ type attemptResult struct {
 	fault           *Fault // nil unless the upstream has failed
 }
 
-// judgeFailure returns the result of an attempt that got no response, and the error for its request.
+// judgeFailure returns the result of an attempt that failed with err before it got a response, and the error to report
+// for the request. The table at [attemptResult] lists the usual cases.
 func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, error) {
 	upload := x.timeouts.upload.progressAfterPendingRead(ctx)
 	if result, ok := judgeUpload(ctx, upload); ok {
@@ -110,8 +111,7 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, 
 
 	// With max_conns_per_host, the time may have run out while the attempt waited behind other requests.
 	mayHaveQueued := timedOut && x.Service.settings.Transport.MaxConnsPerHost > 0 && !failedIn(err, "dial")
-	// Stale means that a reused connection was lost. If that happened quickly, the upstream had probably closed it as
-	// idle.
+	// If a reused connection was lost quickly, the upstream had probably closed it as idle.
 	closedAsIdle := x.Stale && x.waited < longWait
 
 	// An empty case leaves the evidence inconclusive.
@@ -174,10 +174,11 @@ func judgeUpload(ctx context.Context, upload uploadProgress) (attemptResult, boo
 }
 
 // judgeClientLeft returns the result of an attempt whose client has left before the response. If the upstream has kept
-// the client waiting, the fault names it. Its health suffers only if it has not even accepted the connection.
+// the client waiting, the result has a fault that names the upstream. The upstream's health suffers only if it has not
+// even accepted the connection.
 func (x *Exchange) judgeClientLeft(upload uploadProgress) attemptResult {
 	result := attemptResult{outcome: tail.Client, status: httpmsg.StatusClientClosed}
-	if x.waited < longWait || upload.waiting {
+	if x.waited < longWait || upload.waiting { // the client left early, or was still sending its body
 		return result
 	}
 
@@ -198,6 +199,7 @@ func (x *Exchange) judgeClientLeft(upload uploadProgress) attemptResult {
 // suspectUnlessOthersServed returns the evidence of a failure on a working connection. If the upstream has served other
 // requests during a long attempt, the failure is attributed to this request, and is inconclusive.
 func (x *Exchange) suspectUnlessOthersServed(tookLong bool) evidence {
+	// x.served is the tracker's count at the start of the attempt.
 	if tookLong && x.tracker != nil && x.tracker.served.Load() != x.served {
 		return inconclusive
 	}
@@ -216,7 +218,7 @@ func (x *Exchange) judgeStatus(status int) attemptResult {
 
 	if x.retriesOn(status) {
 		result.evidence = inconclusive
-		if result.outcome == tail.Upstream { // a 429 may concern one client
+		if result.outcome == tail.Upstream { // a 4xx, such as 429, may concern only this client
 			result.evidence = troubled
 		}
 	}
@@ -281,7 +283,7 @@ func (x *Exchange) recordResult(result attemptResult) {
 	svc := x.Service.Resource
 	key := traffic.Key{Kind: traffic.Service, Namespace: svc.Namespace, Name: svc.Name}
 	meter := &x.Service.Stats.meter
-	if x.tracker != nil {
+	if x.tracker != nil { // count for the upstream instead of the whole service
 		key.Address = x.tracker.key.address
 		meter = &x.tracker.meter
 	}
@@ -325,11 +327,12 @@ func (x *Exchange) failedToServe(result attemptResult) bool {
 // against the health of each upstream.
 func (x *Exchange) recordHealth(result attemptResult) {
 	tr := x.tracker
-	countsAsFailure := result.evidence >= troubled
+	countsAsFailure := result.evidence >= troubled // troubled, suspect or unreachable
 	if countsAsFailure || x.failedToServe(result) {
 		tr.failures.Add(1)
 	}
 
+	// If this attempt was the probe of a skipped upstream, report how it went.
 	x.endProbe(countsAsFailure || result.markedUnhealthy)
 	if result.evidence == healthy {
 		tr.recordSuccess()
@@ -348,7 +351,8 @@ func (x *Exchange) recordHealth(result attemptResult) {
 		tr.recordFailure(x.began, cause, result.evidence == unreachable)
 	}
 
-	// Passive checks remember the failure. Suspect ones wait for recordSuspectFailures, when all attempts are over.
+	// Passive checks remember the failure, and whether the upstream is certainly to blame. Suspect failures wait for
+	// recordSuspectFailures, which runs when all attempts are over.
 	switch {
 	case result.evidence == unreachable:
 		tr.addPassiveFailure(x.passiveCheck(), true /* certain */)

@@ -170,9 +170,9 @@ func (u *upload) progress() uploadProgress {
 	}
 }
 
-// progressAfterPendingRead is like progress, but if the request is canceled, it waits briefly for a long pending read
-// to return. Over HTTP/1.1, a read that fails cancels the request just before it returns, and only its error
-// distinguishes the server's timeout from a client that has left.
+// progressAfterPendingRead is like progress, but if the request is canceled while a read has been pending for longWait,
+// it first waits briefly for that read to return. Over HTTP/1.1, a failing read cancels the request just before it
+// returns, and only the read's error distinguishes the server's timeout from a client that has left.
 func (u *upload) progressAfterPendingRead(ctx context.Context) uploadProgress {
 	if u == nil || u.w == nil || ctx.Err() == nil {
 		return u.progress()
