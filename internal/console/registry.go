@@ -35,10 +35,10 @@ type field struct {
 func registryJSON() ([]byte, error) {
 	var kinds []kind
 	for _, k := range resource.All {
-		one := kind{Name: k.Name, Plural: k.Plural, Help: k.Help, Keys: k.KeyFields(), Routed: k.Routed}
-		refers := k.ReferencedKindsByField()
+		described := kind{Name: k.Name, Plural: k.Plural, Help: k.Help, Keys: k.KeyFields(), Routed: k.Routed}
+		referencedKinds := k.ReferencedKindsByField()
 		for _, f := range k.Fields {
-			one.Fields = append(one.Fields, field{
+			described.Fields = append(described.Fields, field{
 				Name:     f.Name,
 				Type:     f.Type,
 				Required: f.Required,
@@ -49,10 +49,10 @@ func registryJSON() ([]byte, error) {
 				Toggle:   f.Toggle,
 				Quiet:    f.Quiet,
 				Secret:   f.Secret,
-				Refers:   refers[f.Name],
+				Refers:   referencedKinds[f.Name],
 			})
 		}
-		kinds = append(kinds, one)
+		kinds = append(kinds, described)
 	}
 
 	policies, err := policyinfo.List()

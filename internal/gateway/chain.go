@@ -116,11 +116,11 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 		keyData = append(keyData, route.When...)
 	}
 
-	open := len(route.Modules) > 0 || slices.ContainsFunc(steps, func(s resource.Step) bool { return s.Module != "" })
+	mayChangeService := len(route.Modules) > 0 || slices.ContainsFunc(steps, func(s resource.Step) bool { return s.Module != "" })
 	chain := &Chain{
-		Key:           sha256.Sum256(strconv.AppendBool(append(keyData, byte(ends[0])), open)),
+		Key:           sha256.Sum256(strconv.AppendBool(append(keyData, byte(ends[0])), mayChangeService)),
 		Common:        ends[1],
-		Open:          open,
+		Open:          mayChangeService,
 		Captures:      captures,
 		Steps:         steps,
 		Inherited:     ends[0],

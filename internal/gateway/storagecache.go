@@ -11,24 +11,24 @@ import (
 // notifyStorageCache tells the cache of dgate/storage about the promotions and undos since the last call.
 func (b *builder) notifyStorageCache(r *state.Reader) {
 	cache := b.gateway.Cache
-	seen := b.lastTransaction
+	lastSeen := b.lastTransaction
 	b.lastTransaction = r.LastTransaction()
-	if cache == nil || b.lastTransaction == seen {
+	if cache == nil || b.lastTransaction == lastSeen {
 		return
 	}
 
-	index := r.Index()
+	tableIndex := r.Index()
 	// The history is read back to the last transaction seen.
 	for tx, err := range r.History(0) { // 0: from the newest
 		switch {
 		case err != nil: // it must not block changes
 			b.gateway.options.Load().Logger.Error("dgate/storage may keep outdated values", zap.Error(err))
-		case tx.Index <= seen:
+		case tx.Index <= lastSeen:
 			return
 		case tx.Canary.Action == candidate.Promoted:
 			cache.Promote(tx.Canary.ID, changedBy(tx))
 		case tx.Reverts != 0 || tx.Rollback:
-			cache.Undo(changedBy(tx), index)
+			cache.Undo(changedBy(tx), tableIndex)
 		}
 	}
 }

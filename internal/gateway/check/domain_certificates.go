@@ -24,34 +24,34 @@ func (c *checker) checkCertificateDates() {
 			continue // reported by validation
 		}
 
-		problem := ""
+		expiryProblem := ""
 		for i, cert := range chain {
 			if c.now.After(cert.NotAfter) {
 				which := ""
 				if i > 0 {
 					which = fmt.Sprintf("certificate %d of the chain, of %s, ", i+1, cert.Subject.CommonName)
 				}
-				problem = which + "expired at " + cert.NotAfter.UTC().Format(time.RFC3339)
+				expiryProblem = which + "expired at " + cert.NotAfter.UTC().Format(time.RFC3339)
 				break
 			}
 		}
-		if problem == "" {
+		if expiryProblem == "" {
 			c.warn(
 				lint.CertificateFindings(chain[0], c.now).UnderField("", "its certificate ").AttributedTo(d.Key())...)
 			continue
 		}
 
-		before, _, err := state.Load[*resource.Domain](c.db, d.Key())
+		stored, _, err := state.Load[*resource.Domain](c.db, d.Key())
 		switch {
 		case err != nil:
 			c.errs = append(c.errs, err)
-		case before != nil && before.Cert == d.Cert:
+		case stored != nil && stored.Cert == d.Cert:
 			c.warn(lint.CertificateDates.At(
 				d.Key(), "cert",
-				"domain %s: its certificate %s", d.Name, problem,
+				"domain %s: its certificate %s", d.Name, expiryProblem,
 			))
 		default:
-			fieldErr := &resource.FieldError{Field: "cert", Problem: problem}
+			fieldErr := &resource.FieldError{Field: "cert", Problem: expiryProblem}
 			if len(c.changes) > 1 {
 				fieldErr = fieldErr.WithResource(d.Key())
 			}

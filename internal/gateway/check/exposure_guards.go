@@ -261,10 +261,10 @@ func (e *exposure) loosenedOptions(before, after router.Guard) []string {
 // findWeakening reports whether to still has the i-th guard of from, and why it is weaker there, or "". It never quotes
 // options, which can be long or confidential.
 func (e *exposure) findWeakening(
-	from *router.Route, i int, to *router.Route, does readsParts,
+	from *router.Route, oldIndex int, to *router.Route, readsPart readsParts,
 ) (why string, stillPresent bool) {
-	oldGuard := from.Guards[i]
-	for j, newGuard := range to.Guards {
+	oldGuard := from.Guards[oldIndex]
+	for newIndex, newGuard := range to.Guards {
 		sameKind := newGuard.Policy == oldGuard.Policy && newGuard.Module == oldGuard.Module
 		if !sameKind || (oldGuard.Known && !newGuard.Known) { // Known is false for a step that only may be a guard
 			continue
@@ -275,7 +275,7 @@ func (e *exposure) findWeakening(
 			continue
 		}
 
-		difference := e.guardDifference(from, i, to, j, does)
+		difference := e.guardDifference(from, oldIndex, to, newIndex, readsPart)
 		if difference == "" {
 			return "", true
 		}
@@ -288,9 +288,9 @@ func (e *exposure) findWeakening(
 }
 
 // guardDifference says why the j-th guard of to may admit a request that the i-th guard of from rejects, or returns "".
-func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, j int, does readsParts) string {
-	oldGuard := from.Guards[i]
-	newGuard := to.Guards[j]
+func (e *exposure) guardDifference(from *router.Route, oldIndex int, to *router.Route, newIndex int, readsPart readsParts) string {
+	oldGuard := from.Guards[oldIndex]
+	newGuard := to.Guards[newIndex]
 	reads := when.Reads(newGuard.When)
 	switch {
 	case newGuard.When == "":
@@ -300,7 +300,7 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 		return oldGuard.String() + " now has a condition"
 	case oldGuard.When != newGuard.When:
 		return oldGuard.String() + " has a different condition"
-	case does(reads, policyinfo.Route) &&
+	case readsPart(reads, policyinfo.Route) &&
 		(from.Resource.Key() != to.Resource.Key() || from.Resource.Service != to.Resource.Service),
 		!slices.Equal(from.Resource.Paths, to.Resource.Paths) && reads.Params != nil:
 		return "the condition of " + oldGuard.String() + " depends on the route"
@@ -311,8 +311,8 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 	}
 
 	// Modules and directives can respond before a guard runs.
-	for _, early := range to.Guards[:j] {
-		if !early.Known && !slices.Contains(from.Guards[:i], early) && slices.Contains(from.Guards[i:], early) {
+	for _, early := range to.Guards[:newIndex] {
+		if !early.Known && !slices.Contains(from.Guards[:oldIndex], early) && slices.Contains(from.Guards[oldIndex:], early) {
 			return early.String() + " now runs before " + oldGuard.String()
 		}
 	}
@@ -322,8 +322,8 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 	}
 
 	// A guard with a condition, or an unknown one, may depend on what earlier steps do to the request.
-	before := e.stepsBefore(from, i)
-	after := e.stepsBefore(to, j)
+	before := e.stepsBefore(from, oldIndex)
+	after := e.stepsBefore(to, newIndex)
 	before = slices.DeleteFunc(slices.Clone(before), func(step resource.Step) bool {
 		return !step.Guard && isDeclaredNoGuard(to, step.Module) // this change may have added the declaration
 	})
@@ -332,7 +332,7 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 	}
 
 	if (!newGuard.Known || !reads.ReadsOnly(apartFromIdentity)) &&
-		!e.sameIdentity(before, after, to, does(reads, policyinfo.User)) {
+		!e.sameIdentity(before, after, to, readsPart(reads, policyinfo.User)) {
 		return "authentication differs before " + oldGuard.String() + ", which may depend on it"
 	}
 	return ""
