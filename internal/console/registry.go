@@ -63,5 +63,5 @@ func registryJSON() ([]byte, error) {
 		Kinds         []kind              `json:"kinds"`
 		Policies      []policyinfo.Policy `json:"policies"`
 		SafeNamespace *resource.Namespace `json:"safeNamespace"`
-	}{kinds, policies, resource.SafeNamespace("")})
+	}{Kinds: kinds, Policies: policies, SafeNamespace: resource.SafeNamespace("")})
 }

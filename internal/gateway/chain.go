@@ -103,7 +103,9 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 		}
 	}
 
-	// The key covers the steps, the route's condition if it sets captures, and the fields Inherited and Open.
+	namespaceSteps, commonSteps := ends[0], ends[1]
+
+	// The key covers the steps, the route's condition if it sets captures, namespaceSteps and mayChangeService.
 	var keyData []byte
 	for _, step := range steps {
 		digest := step.Digest()
@@ -116,14 +118,18 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 		keyData = append(keyData, route.When...)
 	}
 
-	mayChangeService := len(route.Modules) > 0 || slices.ContainsFunc(steps, func(s resource.Step) bool { return s.Module != "" })
+	isModuleStep := func(s resource.Step) bool { return s.Module != "" }
+	mayChangeService := len(route.Modules) > 0 || slices.ContainsFunc(steps, isModuleStep)
+	keyData = append(keyData, byte(namespaceSteps))
+	keyData = strconv.AppendBool(keyData, mayChangeService)
+
 	chain := &Chain{
-		Key:           sha256.Sum256(strconv.AppendBool(append(keyData, byte(ends[0])), mayChangeService)),
-		Common:        ends[1],
+		Key:           sha256.Sum256(keyData),
+		Common:        commonSteps,
 		Open:          mayChangeService,
 		Captures:      captures,
 		Steps:         steps,
-		Inherited:     ends[0],
+		Inherited:     namespaceSteps,
 		IDs:           ids,
 		Users:         owners,
 		modelServices: modelServices,

@@ -52,13 +52,12 @@ func (d *destination) Origin(w http.ResponseWriter, r *http.Request) http.RoundT
 func (o *origin) RoundTrip(r *http.Request) (*http.Response, error) {
 	req := o.request
 	overlay.ViewOf(r.Context()).RecordUse(req.Service.ResourceKeys()...)
-	switch rest, below := strings.CutPrefix(r.URL.EscapedPath(), o.prefix); {
-	case r.URL.Path == o.path: // the same path, so the route's rewriting applies
-		// A path below the stripped prefix loses that prefix too. Any other path is sent as it is.
-	case below && o.prefix != "":
+	switch rest, hasPrefix := strings.CutPrefix(r.URL.EscapedPath(), o.prefix); {
+	case r.URL.Path == o.path: // the client's path, so the route's rewriting applies
+	case hasPrefix && o.prefix != "": // a path below the stripped prefix loses that prefix too
 		req.Path = urlpath.Clean("/" + rest)
 		req.Slash = false
-	default:
+	default: // any other path is sent as it is
 		req.OwnPath = true
 	}
 

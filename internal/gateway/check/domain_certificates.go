@@ -36,8 +36,9 @@ func (c *checker) checkCertificateDates() {
 			}
 		}
 		if expiryProblem == "" {
-			c.warn(
-				lint.CertificateFindings(chain[0], c.now).UnderField("", "its certificate ").AttributedTo(d.Key())...)
+			const parentField, messagePrefix = "", "its certificate "
+			leafFindings := lint.CertificateFindings(chain[0], c.now)
+			c.warn(leafFindings.UnderField(parentField, messagePrefix).AttributedTo(d.Key())...)
 			continue
 		}
 

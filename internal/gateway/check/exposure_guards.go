@@ -75,8 +75,8 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 
 	for i, g := range from.Guards {
 		rule := lint.GuardWeakened
-		// The first comparison uses what conditions certainly read. If that finds nothing and the condition is opaque,
-		// the second assumes that it reads everything.
+		// The first comparison uses what conditions certainly read. If that finds nothing, and the condition is opaque
+		// (it reads something that is not recognized), the second assumes that it reads everything.
 		phrase, stillPresent := e.findWeakening(from, i, to, policyinfo.Reads.IsKnownToRead)
 		if stillPresent && phrase == "" && when.Reads(g.When).IsKnownToRead(policyinfo.Unknown) {
 			rule = lint.OpaqueCondition
@@ -84,18 +84,18 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 		}
 
 		certainGuard := e.isCertainGuard(from, g)
-		// The empty cases are losses that do not matter.
 		switch {
-		case stillPresent && phrase == "", !stillPresent && how.acknowledged:
-		case !certainGuard && isDeclaredNoGuard(to, g.Module):
-		case g.Module != "" && !e.moduleMayHaveGuarded(from, to, g, stillPresent, how):
-		case i == len(from.Guards)-1 && e.editsFixedResponse(from, to):
+		case stillPresent && phrase == "": // the guard is as strong as before
+		case !stillPresent && how.acknowledged: // the route is declared public
+		case !certainGuard && isDeclaredNoGuard(to, g.Module): // the module is declared not to be a guard
+		case g.Module != "" && !e.moduleMayHaveGuarded(from, to, g, stillPresent, how): // it has held nothing back
+		case i == len(from.Guards)-1 && e.editsFixedResponse(from, to): // there is nothing behind it to protect
 		case stillPresent:
 			l.add(rule, "use", "may admit more clients: "+phrase, certainGuard)
 		case certainGuard:
-			l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), true /* certainGuard */)
+			l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), certainGuard)
 		default:
-			l.add(lint.GuardRemoved, "use", "is no longer checked by "+g.String()+", which may be a guard", false)
+			l.add(lint.GuardRemoved, "use", "is no longer checked by "+g.String()+", which may be a guard", certainGuard)
 		}
 	}
 
@@ -218,10 +218,15 @@ func (e *exposure) describeNewCredentials(from, to *router.Route) string {
 					return strings.EqualFold(own, name)
 				})
 			}
-			switch {
-			case slices.ContainsFunc(before, func(old router.Guard) bool {
+			// An old step with the same policy may accept at least the same credentials.
+			coversNewStep := func(old router.Guard) bool {
 				return old.Policy == newStep.Policy && e.loosenedOptions(old, newStep) == nil
-			}): // an old step accepts at least the same credentials
+			}
+			if slices.ContainsFunc(before, coversNewStep) {
+				continue
+			}
+
+			switch {
 			case oldStep.Policy == newStep.Policy:
 				return "may admit more clients: " + oldStep.String() + " differs in " +
 					joinAbbreviated(e.loosenedOptions(oldStep, newStep))
@@ -292,18 +297,22 @@ func (e *exposure) guardDifference(from *router.Route, oldIndex int, to *router.
 	oldGuard := from.Guards[oldIndex]
 	newGuard := to.Guards[newIndex]
 	reads := when.Reads(newGuard.When)
-	switch {
-	case newGuard.When == "":
-	case to.NeedsGuard() && slices.Equal(e.denyByDefaultGuards(to), []router.Guard{newGuard}):
-		// A request that skips the guard gets 403.
-	case oldGuard.When == "":
-		return oldGuard.String() + " now has a condition"
-	case oldGuard.When != newGuard.When:
-		return oldGuard.String() + " has a different condition"
-	case readsPart(reads, policyinfo.Route) &&
-		(from.Resource.Key() != to.Resource.Key() || from.Resource.Service != to.Resource.Service),
-		!slices.Equal(from.Resource.Paths, to.Resource.Paths) && reads.Params != nil:
-		return "the condition of " + oldGuard.String() + " depends on the route"
+
+	// A condition weakens nothing if a request that skips the guard gets 403 from denyByDefault.
+	canBeSkipped := newGuard.When != "" &&
+		(!to.NeedsGuard() || !slices.Equal(e.denyByDefaultGuards(to), []router.Guard{newGuard}))
+	if canBeSkipped {
+		routeDiffers := from.Resource.Key() != to.Resource.Key() || from.Resource.Service != to.Resource.Service
+		pathsDiffer := !slices.Equal(from.Resource.Paths, to.Resource.Paths)
+		readsPathParams := reads.Params != nil
+		switch {
+		case oldGuard.When == "":
+			return oldGuard.String() + " now has a condition"
+		case oldGuard.When != newGuard.When:
+			return oldGuard.String() + " has a different condition"
+		case readsPart(reads, policyinfo.Route) && routeDiffers, readsPathParams && pathsDiffer:
+			return "the condition of " + oldGuard.String() + " depends on the route"
+		}
 	}
 
 	if names := e.loosenedOptions(oldGuard, newGuard); names != nil {
@@ -331,8 +340,8 @@ func (e *exposure) guardDifference(from *router.Route, oldIndex int, to *router.
 		return "the request may be rewritten differently before " + oldGuard.String()
 	}
 
-	if (!newGuard.Known || !reads.ReadsOnly(apartFromIdentity)) &&
-		!e.sameIdentity(before, after, to, readsPart(reads, policyinfo.User)) {
+	mayDependOnIdentity := !newGuard.Known || !reads.ReadsOnly(apartFromIdentity)
+	if mayDependOnIdentity && !e.sameIdentity(before, after, to, readsPart(reads, policyinfo.User)) {
 		return "authentication differs before " + oldGuard.String() + ", which may depend on it"
 	}
 	return ""
