@@ -62,7 +62,8 @@ type Chain struct {
 	runsModules   bool                // whether any step runs a module
 }
 
-// newChain returns the chain of a route, or nil if it has no steps. compiled supplies its condition, share and service.
+// newChain returns the chain of a route, or nil if it has no steps. compiled is the route as compiled so far, and
+// supplies its condition, share and service. A holder is a resource that has a use list.
 func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bundles script.Bundles) (*Chain, error) {
 	holders := []resource.PolicyHolder{objs.namespace, route}
 	if compiled.Share != nil {
@@ -87,7 +88,7 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 		return nil, nil
 	}
 
-	// Of the other services that llm may use, only the steps that need token usage apply.
+	// The policy llm may send a request to other services. Of their steps, only those that need token usage apply.
 	var modelServices []*resource.Service
 	if slices.ContainsFunc(steps, func(s resource.Step) bool { return s.Policy == "llm" }) {
 		modelServices = objs.modelServices(route, holders)

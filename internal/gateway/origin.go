@@ -24,7 +24,8 @@ type origin struct {
 	tls        *tls.ConnectionState
 }
 
-// Origin implements [script.Destination].
+// Origin implements [script.Destination]. It returns the transport with which a Worker fetches from the route's
+// service.
 func (d *destination) Origin(w http.ResponseWriter, r *http.Request) http.RoundTripper {
 	o := &origin{
 		pools:      &d.gateway.pools,
@@ -35,7 +36,8 @@ func (d *destination) Origin(w http.ResponseWriter, r *http.Request) http.RoundT
 		tls:        r.TLS,
 	}
 
-	// The Worker's Response overrides the headers of earlier hooks, so it must not get the upstream's values of them.
+	// The headers of the Worker's Response override those that earlier hooks have set. So drop the upstream's values of
+	// these headers, as the proxy would.
 	if decided := d.trace.Script.Decisions(); decided.Headers != nil {
 		o.request.Replaced = decided.Headers
 		o.request.Header = w.Header().Clone()
@@ -65,8 +67,8 @@ func (o *origin) RoundTrip(r *http.Request) (*http.Response, error) {
 		req.Host = r.Host
 	}
 
-	// Like the client's request, it gets true X-Forwarded-* headers in place of those that the Worker has copied.
-	r = r.WithContext(r.Context())
+	// The X-Forwarded-* headers are derived from the client's connection, and replace those that the Worker has copied.
+	r = r.WithContext(r.Context()) // a shallow copy
 	r.RemoteAddr = o.remoteAddr
 	r.TLS = o.tls
 	return o.pools.TransportForWorker(req, o.chosen).RoundTrip(r)

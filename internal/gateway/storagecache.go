@@ -8,7 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// notifyStorageCache tells the cache of dgate/storage about the promotions and undos since the last call.
+// notifyStorageCache tells the cache of dgate/storage about the canaries that were promoted, and the changes that were
+// reverted or rolled back, since the last call.
 func (b *builder) notifyStorageCache(r *state.Reader) {
 	cache := b.gateway.Cache
 	lastSeen := b.lastTransaction
@@ -21,7 +22,7 @@ func (b *builder) notifyStorageCache(r *state.Reader) {
 	// The history is read back to the last transaction seen.
 	for tx, err := range r.History(0) { // 0: from the newest
 		switch {
-		case err != nil: // it must not block changes
+		case err != nil: // only logged, so that it blocks no change
 			b.gateway.options.Load().Logger.Error("dgate/storage may keep outdated values", zap.Error(err))
 		case tx.Index <= lastSeen:
 			return

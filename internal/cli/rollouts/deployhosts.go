@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// withoutHosts replaces each list of the plan's hosts in the message of a warning, because they differ between
-// environments. A mark remains, so that the result never equals a message that has named no host.
+// withoutHosts replaces each list of the plan's hosts in the message of a warning with "<hosts>", because hosts differ
+// between environments. That mark keeps the result from ever equaling a message that has named no host.
 func (d *deployment) withoutHosts(message string) string {
 	var quoted []string
 	for _, host := range hostsOf(d.plan) {
@@ -41,7 +41,7 @@ func hostsOf(p *plan.Plan) []string {
 			hosts = append(hosts, object.Patterns...)
 		}
 
-		for _, f := range p.Effects.Each[i].Fields {
+		for _, f := range p.Effects.Each[i].Fields { // the fields that the operation changes
 			var before []string
 			if (f.Field == "hosts" || f.Field == "patterns") && json.Unmarshal(f.Old, &before) == nil {
 				hosts = append(hosts, before...)

@@ -46,7 +46,8 @@ func (l *loss) add(rule lint.Rule, field, phrase string, certainGuard bool) {
 // ruled out.
 type readsParts func(policyinfo.Reads, policyinfo.Parts) bool
 
-// handover says how requests get from a stored route to a draft's route.
+// handover says how requests get from a stored route to a draft's route, which is a route as it would be after the
+// change. Throughout this file, from is the stored route and to is the draft's.
 type handover struct {
 	acknowledged bool // the change declares them public, so guards may be absent, but not weaker
 	ownRouteGone bool // another route gets them because their own is deleted or changed
@@ -263,15 +264,16 @@ func (e *exposure) loosenedOptions(before, after router.Guard) []string {
 	return names
 }
 
-// findWeakening reports whether to still has the i-th guard of from, and why it is weaker there, or "". It never quotes
-// options, which can be long or confidential.
+// findWeakening looks in to for the guard from.Guards[oldIndex]. stillPresent reports whether to has a version of it,
+// and why says how that version is weaker, or is "" if it is not. why never quotes options, which can be long or
+// confidential.
 func (e *exposure) findWeakening(
 	from *router.Route, oldIndex int, to *router.Route, readsPart readsParts,
 ) (why string, stillPresent bool) {
 	oldGuard := from.Guards[oldIndex]
 	for newIndex, newGuard := range to.Guards {
 		sameKind := newGuard.Policy == oldGuard.Policy && newGuard.Module == oldGuard.Module
-		if !sameKind || (oldGuard.Known && !newGuard.Known) { // Known is false for a step that only may be a guard
+		if !sameKind || (oldGuard.Known && !newGuard.Known) {
 			continue
 		}
 		// A module counts only within the same namespace, and only if it can still stop requests.
@@ -292,7 +294,7 @@ func (e *exposure) findWeakening(
 	return why, why != ""
 }
 
-// guardDifference says why the j-th guard of to may admit a request that the i-th guard of from rejects, or returns "".
+// guardDifference says why to.Guards[newIndex] may admit a request that from.Guards[oldIndex] rejects, or returns "".
 func (e *exposure) guardDifference(from *router.Route, oldIndex int, to *router.Route, newIndex int, readsPart readsParts) string {
 	oldGuard := from.Guards[oldIndex]
 	newGuard := to.Guards[newIndex]
@@ -319,7 +321,7 @@ func (e *exposure) guardDifference(from *router.Route, oldIndex int, to *router.
 		return oldGuard.String() + " differs in " + joinAbbreviated(names)
 	}
 
-	// Modules and directives can respond before a guard runs.
+	// Modules and directives can respond before a guard runs, so it matters if one has moved in front of this guard.
 	for _, early := range to.Guards[:newIndex] {
 		if !early.Known && !slices.Contains(from.Guards[:oldIndex], early) && slices.Contains(from.Guards[oldIndex:], early) {
 			return early.String() + " now runs before " + oldGuard.String()
@@ -330,7 +332,7 @@ func (e *exposure) guardDifference(from *router.Route, oldIndex int, to *router.
 		return ""
 	}
 
-	// A guard with a condition, or an unknown one, may depend on what earlier steps do to the request.
+	// A guard with a condition, or a step that only may be a guard, can depend on what earlier steps do to the request.
 	before := e.stepsBefore(from, oldIndex)
 	after := e.stepsBefore(to, newIndex)
 	before = slices.DeleteFunc(slices.Clone(before), func(step resource.Step) bool {
@@ -353,7 +355,8 @@ const apartFromIdentity = policyinfo.Method | policyinfo.Host | policyinfo.Path 
 	policyinfo.Client | policyinfo.Connection
 
 // sameIdentity reports whether a guard of to sees the same identity as before the change. before and after are the
-// steps that precede it. A removed step is ignored, because it gets its own warning.
+// steps that precede it in the old and the new route, and readsUser says whether its condition reads the user. A
+// removed guard is ignored, because it gets its own warning.
 func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route, readsUser bool) bool {
 	remaining := e.authenticatingSteps(to.Steps)
 	old := slices.DeleteFunc(e.authenticatingSteps(before), func(g router.Guard) bool {
@@ -362,7 +365,7 @@ func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route,
 	})
 
 	next := e.authenticatingSteps(after)
-	if !readsUser { // further authentication only rejects more
+	if !readsUser { // further authentication only rejects more, so compare only the last steps
 		next = next[max(0, len(next)-len(old)):]
 	}
 
