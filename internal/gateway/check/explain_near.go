@@ -39,41 +39,41 @@ func (n neighbour) similarity() int {
 // explainNearRoutes says why similar routes do not get a request. winner is the entry that has matched, or nil. The
 // most similar come first.
 func explainNearRoutes(
-	n *gateway.Namespace, r *http.Request, conditions offlineEvaluator, method, path string, winner *router.Entry,
-) (all []explain.Other) {
-	var found []neighbour
+	ns *gateway.Namespace, r *http.Request, conditions offlineEvaluator, method, path string, winner *router.Entry,
+) (explanations []explain.Other) {
+	var neighbours []neighbour
 	host := router.HostKey(resource.CanonicalHost(r.Host))
-	for _, compiled := range n.Routes {
+	for _, compiled := range ns.Routes {
 		route := compiled.Route
 		isWinner := winner != nil && route == winner.Route
 		// All paths have the first slash in common.
 		if common, whole := pathSimilarity(route, path); !isWinner && (common > 1 || whole) {
-			found = append(found, neighbour{route: route, commonPrefix: common, otherHosts: !route.HasHost(host)})
+			neighbours = append(neighbours, neighbour{route: route, commonPrefix: common, otherHosts: !route.HasHost(host)})
 		}
 	}
 
-	slices.SortFunc(found, func(a, b neighbour) int {
+	slices.SortFunc(neighbours, func(a, b neighbour) int {
 		return cmp.Or(
 			cmp.Compare(b.similarity(), a.similarity()),
 			cmp.Compare(a.route.Resource.Name, b.route.Resource.Name),
 		)
 	})
 
-	for _, near := range found[:min(len(found), maxExamined)] {
+	for _, near := range neighbours[:min(len(neighbours), maxExamined)] {
 		why, pathAndMethodMatch := explainMiss(near.route, method, path)
-		condition := ""
+		conditionProblem := ""
 		if pathAndMethodMatch && !near.otherHosts {
-			condition = explainUnmetCondition(near.route, r, conditions, method, path, winner)
+			conditionProblem = explainUnmetCondition(near.route, r, conditions, method, path, winner)
 		}
 
-		wonByHost := winner != nil && winner.Host != router.AnyHost
+		winnerNamesHost := winner != nil && winner.Host != router.AnyHost
 		switch {
-		case pathAndMethodMatch && near.otherHosts && !wonByHost:
+		case pathAndMethodMatch && near.otherHosts && !winnerNamesHost:
 			why = "its hosts are " + joinAbbreviated(near.route.Resource.Hosts)
 		case near.otherHosts:
 			continue
-		case condition != "":
-			why = condition
+		case conditionProblem != "":
+			why = conditionProblem
 		case pathAndMethodMatch && winner == nil:
 			continue // the path was rejected
 		case pathAndMethodMatch:
@@ -91,14 +91,14 @@ func explainNearRoutes(
 			why = "its paths are " + strings.Join(near.route.Resource.Paths, ", ")
 		}
 
-		all = append(all, explain.Other{
-			Kind: "route", Namespace: n.Resource.Name, Name: near.route.Resource.Name, Why: why,
+		explanations = append(explanations, explain.Other{
+			Kind: "route", Namespace: ns.Resource.Name, Name: near.route.Resource.Name, Why: why,
 		})
-		if len(all) == maxNear {
+		if len(explanations) == maxNear {
 			break
 		}
 	}
-	return all
+	return explanations
 }
 
 // pathSimilarity returns the length of the longest common prefix of path and any of the route's patterns, ignoring
@@ -162,16 +162,16 @@ func explainMiss(route *router.Route, method, path string) (why string, pathAndM
 		return "", true
 	}
 
-	allowed := func(path string) []string { return alone.Allowed(probe, path) }
-	if methods := allowed(path); methods != nil {
+	allowedMethods := func(path string) []string { return alone.Allowed(probe, path) }
+	if methods := allowedMethods(path); methods != nil {
 		return "it does not accept " + method + ", only " + strings.Join(methods, ", "), false
 	}
 
 	withoutSlash := strings.TrimSuffix(path, "/")
 	switch {
-	case withoutSlash != path && allowed(withoutSlash) != nil:
+	case withoutSlash != path && allowedMethods(withoutSlash) != nil:
 		return "its path has no trailing slash", false
-	case allowed(path+"/") != nil:
+	case allowedMethods(path+"/") != nil:
 		return "its path has a trailing slash", false
 	}
 
@@ -185,26 +185,26 @@ func explainMiss(route *router.Route, method, path string) (why string, pathAndM
 
 // routesInOtherNamespaces finds routes of other namespaces that would take the request.
 func routesInOtherNamespaces(
-	t *gateway.Table, here *gateway.Namespace, r *http.Request, conditions router.Evaluator, method, path string,
-) (all []explain.Other) {
+	t *gateway.Table, current *gateway.Namespace, r *http.Request, conditions router.Evaluator, method, path string,
+) (explanations []explain.Other) {
 	for _, name := range slices.Sorted(maps.Keys(t.Namespaces)) {
 		n := t.Namespaces[name]
-		if n == here {
+		if n == current {
 			continue
 		}
 		if entry := n.Router.Lookup(r, conditions, method, path); entry != nil {
-			all = append(all, explain.Other{
+			explanations = append(explanations, explain.Other{
 				Kind:      "route",
 				Namespace: name,
 				Name:      entry.Route.Resource.Name,
 				Why:       describeNamespaceHosts(t.Domains, name),
 			})
-			if len(all) == maxNear {
+			if len(explanations) == maxNear {
 				break
 			}
 		}
 	}
-	return all
+	return explanations
 }
 
 // describeNamespaceHosts says why a host is not routed in a namespace.
@@ -228,7 +228,7 @@ func describeNamespaceHosts(d *router.Domains, namespace string) string {
 }
 
 // explainNearDomains lists the domains that match a host but have lost, or similar ones if none matches.
-func explainNearDomains(d *router.Domains, host string) (all []explain.Other) {
+func explainNearDomains(d *router.Domains, host string) (explanations []explain.Other) {
 	winner := d.Find(host)
 	for _, domain := range d.Ranked {
 		var why string
@@ -252,14 +252,14 @@ func explainNearDomains(d *router.Domains, host string) (all []explain.Other) {
 			continue
 		}
 
-		all = append(all, explain.Other{
+		explanations = append(explanations, explain.Other{
 			Kind: "domain", Namespace: domain.Resource.Namespace, Name: domain.Resource.Name, Why: why,
 		})
-		if len(all) == maxNear {
+		if len(explanations) == maxNear {
 			break
 		}
 	}
-	return all
+	return explanations
 }
 
 // isSimilarHost reports whether a pattern is similar to a host: one is a subdomain of the other, or they differ by a

@@ -138,18 +138,18 @@ func (t *takeovers) pairWithUnmoved(d *namespaceDraft, moved []*router.Route) {
 			getRoutes = append(getRoutes, route.Resource.Name)
 		}
 
-		for n, other := range found {
-			order := staying.host.Compare(other.host)
-			alwaysWins := order < 0 || (order == 0 && outranks(staying.pattern(), other.pattern()))
+		for i, other := range found {
+			hostOrder := staying.host.Compare(other.host)
+			alwaysWins := hostOrder < 0 || (hostOrder == 0 && outranks(staying.pattern(), other.pattern()))
 			if alwaysWins || t.moved[route] {
 				continue
 			}
 
-			next := d.routeAfter(route.Resource.Name)
-			t.contenders[route.Resource.Name] = next
-			if n < removedCount {
+			routeAfter := d.routeAfter(route.Resource.Name)
+			t.contenders[route.Resource.Name] = routeAfter
+			if i < removedCount {
 				// The staying route may get the removed one's requests.
-				t.addPair(other, endpoint{route: next, index: entry.Index, host: entry.Host})
+				t.addPair(other, endpoint{route: routeAfter, index: entry.Index, host: entry.Host})
 			} else {
 				t.addPair(staying, other) // the added route may take the staying one's requests
 			}
@@ -260,11 +260,11 @@ func (t *takeovers) confirmPairs(hosts func(router.HostKey) []router.HostKey) {
 func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.Router) bool {
 	from := overlap.Path(pair.from.pattern())
 	to := overlap.Path(pair.to.pattern())
-	o := opening{loss: pair.loss, host: host.String(), from: pair.from.route, to: pair.to.route}
-	probe := router.Probe{Host: host, When: [2]string{o.from.Resource.When, o.to.Resource.When}}
+	found := opening{loss: pair.loss, host: host.String(), from: pair.from.route, to: pair.to.route}
+	probe := router.Probe{Host: host, When: [2]string{found.from.Resource.When, found.to.Resource.When}}
 
-	for _, method := range commonMethods(o.from.Resource, o.to.Resource) {
-		if method == http.MethodHead && slices.Contains(o.methods, http.MethodGet) {
+	for _, method := range commonMethods(found.from.Resource, found.to.Resource) {
+		if method == http.MethodHead && slices.Contains(found.methods, http.MethodGet) {
 			continue // GET implies HEAD
 		}
 
@@ -272,7 +272,7 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 		isGETRoute := func(entry *router.Entry) bool { return entry != nil && servesHEADThroughGET(entry.Route) }
 		// The search excludes paths until it finds one that went to pair.from, and now goes to pair.to.
 		excludedPaths := func(path string) *overlap.Set {
-			if method == http.MethodHead && o.from.Resource.Answers(method) {
+			if method == http.MethodHead && found.from.Resource.Answers(method) {
 				old := t.stored.Router.Find(probe, method, path)
 				next := after.Find(probe, method, path)
 				headGoesToGETRoute = headGoesToGETRoute || isGETRoute(old) || isGETRoute(next)
@@ -290,15 +290,15 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 			})
 		}
 		if ok {
-			o.methods = append(o.methods, method)
-			o.paths = func() string { return pair.describePaths(example) }
+			found.methods = append(found.methods, method)
+			found.paths = func() string { return pair.describePaths(example) }
 		}
 	}
 
-	if o.methods != nil {
-		t.openings = append(t.openings, o)
+	if found.methods != nil {
+		t.openings = append(t.openings, found)
 	}
-	return o.methods != nil
+	return found.methods != nil
 }
 
 // pathsGoingElsewhere returns nil if the router sends a request to the endpoint. Otherwise it returns a set of paths,

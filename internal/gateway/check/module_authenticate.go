@@ -90,9 +90,9 @@ func authenticateAdvice(module string) string {
 // such as the requestHandler of a login page, any route of the namespace will do.
 func (c *checker) checkSkippedHooks() {
 	// Only the modules that the change has compiled are checked, so that editing a service stays fast.
-	compiled := func(p *router.Route, module string) *js.Program {
-		key := resource.Key{Kind: "module", Namespace: p.Resource.Namespace, Name: module}
-		return cmp.Or(c.programs[routeEntry{p.Resource.Key(), module}], c.sharedPrograms[key])
+	compiledByChange := func(route *router.Route, module string) *js.Program {
+		key := resource.Key{Kind: "module", Namespace: route.Resource.Namespace, Name: module}
+		return cmp.Or(c.programs[routeEntry{route.Resource.Key(), module}], c.sharedPrograms[key])
 	}
 
 	c.warnOfAffectedRoutes(func(d *namespaceDraft, route *router.Route) (f lint.Finding, found bool) {
@@ -112,7 +112,7 @@ func (c *checker) checkSkippedHooks() {
 			return lint.UnusedAuthenticate.At(key, "use", "%s", problem), true
 		}
 
-		for _, skipped := range skippedHooks(route, compiled) {
+		for _, skipped := range skippedHooks(route, compiledByChange) {
 			isAuthenticate := skipped.hook == hook.Authenticate
 			decidesAdmission := skipped.hook == hook.RequestModifier || (isAuthenticate && !route.Resource.Public)
 			switch {

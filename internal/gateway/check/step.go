@@ -36,9 +36,9 @@ func newStepList(changed resource.PolicyHolder, chain []resource.PolicyHolder) s
 			continue
 		}
 
-		list := "use"
+		listField := "use"
 		if share, ok := holder.(*resource.Share); ok {
-			list = fmt.Sprintf("split[%d].use", share.Index)
+			listField = fmt.Sprintf("split[%d].use", share.Index)
 		}
 
 		for i, step := range holder.Steps() {
@@ -51,7 +51,7 @@ func newStepList(changed resource.PolicyHolder, chain []resource.PolicyHolder) s
 			}
 
 			out.steps = append(out.steps, step)
-			place := stepPlace{name: name, holder: holder.Key(), field: fmt.Sprintf("%s[%d]", list, i)}
+			place := stepPlace{name: name, holder: holder.Key(), field: fmt.Sprintf("%s[%d]", listField, i)}
 			out.places = append(out.places, place)
 		}
 	}
@@ -61,7 +61,7 @@ func newStepList(changed resource.PolicyHolder, chain []resource.PolicyHolder) s
 // hasRouteFunc returns a function that reports whether a path has a route in the holder's namespace after the changes.
 // It returns nil unless holder is a route.
 func (c *checker) hasRouteFunc(
-	holder resource.PolicyHolder, changes func() map[string]*changedRoutes,
+	holder resource.PolicyHolder, changedByNamespace func() map[string]*changedRoutes,
 ) func(path string) bool {
 	route, ok := holder.(*resource.Route)
 	if !ok {
@@ -72,7 +72,7 @@ func (c *checker) hasRouteFunc(
 	return func(path string) bool {
 		// The probe stands for a request that has the route's first host and meets its condition.
 		probe := router.Probe{Host: draftRoute(route, nil, false).HostKeys()[0], When: [2]string{route.When}}
-		changed := changes()[namespace]
+		changed := changedByNamespace()[namespace]
 		if found := changed.router.Find(probe, http.MethodGet, path); found != nil {
 			return true
 		}
@@ -177,14 +177,14 @@ func (c *checker) stepWarnings() {
 		return
 	}
 
-	described := map[[sha256.Size]byte]lint.Step{}
+	descriptionCache := map[[sha256.Size]byte]lint.Step{}
 	// Few policies need the changed routes, but a policy of a namespace needs them once for each route.
-	changes := sync.OnceValue(c.changedRoutes)
+	changedByNamespace := sync.OnceValue(c.changedRoutes)
 	for _, list := range c.stepLists {
-		hasRoute := c.hasRouteFunc(list.holder, changes)
+		hasRoute := c.hasRouteFunc(list.holder, changedByNamespace)
 		steps := make([]*lint.Step, len(list.steps))
 		for i, step := range list.steps {
-			steps[i] = c.describeStep(step, hasRoute, described)
+			steps[i] = c.describeStep(step, hasRoute, descriptionCache)
 			place := list.places[i]
 			steps[i].Name = place.name
 			steps[i].Holder = place.holder
