@@ -46,9 +46,11 @@ func explainNearRoutes(
 	for _, compiled := range ns.Routes {
 		route := compiled.Route
 		isWinner := winner != nil && route == winner.Route
-		// All paths have the first slash in common.
-		if common, whole := pathSimilarity(route, path); !isWinner && (common > 1 || whole) {
-			neighbours = append(neighbours, neighbour{route: route, commonPrefix: common, otherHosts: !route.HasHost(host)})
+		commonPrefix, matchesLiteral := pathSimilarity(route, path)
+		if !isWinner && (commonPrefix > len("/") || matchesLiteral) { // all paths share the first slash
+			neighbours = append(neighbours, neighbour{
+				route: route, commonPrefix: commonPrefix, otherHosts: !route.HasHost(host),
+			})
 		}
 	}
 

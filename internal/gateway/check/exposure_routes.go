@@ -124,7 +124,8 @@ func (t *takeovers) pairWithUnmoved(d *namespaceDraft, moved []*router.Route) {
 
 	var key overlap.Key
 	var found []endpoint
-	var getRoutes []string // whatever their precedence, the guards of these routes decide where HEAD goes
+	// These routes serve HEAD through GET. Whatever their precedence, their guards decide where a HEAD request goes.
+	var getRoutes []string
 
 	visit := func(entry *router.Entry) {
 		route := entry.Route

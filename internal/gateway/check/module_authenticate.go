@@ -117,6 +117,7 @@ func (c *checker) checkSkippedHooks() {
 			decidesAdmission := skipped.hook == hook.RequestModifier || (isAuthenticate && !route.Resource.Public)
 			switch {
 			case !decidesAdmission && d.runsAnywhere(moduleRun{name: skipped.module, authenticates: isAuthenticate}):
+				continue // another route calls the hook
 			case isAuthenticate:
 				return lint.UnusedAuthenticate.At(key, "use",
 					"route %s: no step runs the hook authenticate of module %s: %s",

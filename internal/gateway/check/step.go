@@ -71,7 +71,8 @@ func (c *checker) hasRouteFunc(
 	namespace := route.Namespace
 	return func(path string) bool {
 		// The probe stands for a request that has the route's first host and meets its condition.
-		probe := router.Probe{Host: draftRoute(route, nil, false).HostKeys()[0], When: [2]string{route.When}}
+		host := draftRoute(route, nil, false /* denyByDefault */).HostKeys()[0]
+		probe := router.Probe{Host: host, When: [2]string{route.When}}
 		changed := changedByNamespace()[namespace]
 		if found := changed.router.Find(probe, http.MethodGet, path); found != nil {
 			return true
@@ -190,8 +191,8 @@ func (c *checker) stepWarnings() {
 			steps[i].Holder = place.holder
 			steps[i].Field = place.field
 		}
-		c.warn(
-			lint.StepFindings(steps, hasRoute != nil).AttributedTo(list.holder.Key())...) // only a route has hasRoute
+		onRoute := hasRoute != nil
+		c.warn(lint.StepFindings(steps, onRoute).AttributedTo(list.holder.Key())...)
 	}
 }
 
