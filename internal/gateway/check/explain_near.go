@@ -36,8 +36,8 @@ func (n neighbour) similarity() int {
 	return n.commonPrefix
 }
 
-// explainNearRoutes says why similar routes do not get a request. winner is the entry that has matched, or nil. The
-// most similar come first.
+// explainNearRoutes lists the routes that are similar to a request, most similar first, each with the reason why it
+// does not get the request. winner is the router's entry that has matched, or nil.
 func explainNearRoutes(
 	ns *gateway.Namespace, r *http.Request, conditions offlineEvaluator, method, path string, winner *router.Entry,
 ) (explanations []explain.Other) {
@@ -73,11 +73,11 @@ func explainNearRoutes(
 		case pathAndMethodMatch && near.otherHosts && !winnerNamesHost:
 			why = "its hosts are " + joinAbbreviated(near.route.Resource.Hosts)
 		case near.otherHosts:
-			continue
+			continue // a route for other hosts is not worth listing
 		case conditionProblem != "":
 			why = conditionProblem
 		case pathAndMethodMatch && winner == nil:
-			continue // the path was rejected
+			continue // the route matches, but the request's path was rejected
 		case pathAndMethodMatch:
 			why = fmt.Sprintf(
 				"%s takes precedence, with %s",
@@ -122,8 +122,8 @@ func pathSimilarity(route *router.Route, path string) (common int, whole bool) {
 	return common, whole
 }
 
-// explainUnmetCondition says why the condition of a matching route keeps it from taking precedence over winner, or
-// returns "".
+// explainUnmetCondition is for a route that matches the request's host, method and path. If the route would take
+// precedence over winner but for its condition, it says what is wrong with the condition. Otherwise it returns "".
 func explainUnmetCondition(
 	route *router.Route, r *http.Request, conditions offlineEvaluator, method, path string, winner *router.Entry,
 ) string {
@@ -131,14 +131,14 @@ func explainUnmetCondition(
 		return ""
 	}
 
-	// In a router with only this route, a probe for which its condition holds finds the entry that would match.
+	// Find the entry of this route that would match if its condition held, using a router that has only this route.
 	alone := routerOf(map[string]*router.Route{route.Resource.Name: route})
 	entry := alone.Find(
 		router.Probe{Host: router.HostKey(resource.CanonicalHost(r.Host)), When: [2]string{route.Resource.When}},
 		method,
 		path,
 	)
-	if winner != nil && router.Compare(winner, entry) < 0 {
+	if winner != nil && router.Compare(winner, entry) < 0 { // winner ranks higher anyway
 		return ""
 	}
 
@@ -229,7 +229,8 @@ func describeNamespaceHosts(d *router.Domains, namespace string) string {
 	return "its namespace has the hosts " + strings.Join(patterns, ", ") + more
 }
 
-// explainNearDomains lists the domains that match a host but have lost, or similar ones if none matches.
+// explainNearDomains lists the domains that match a host but rank below the one that gets it. If no domain gets the
+// host, it lists those with similar hosts.
 func explainNearDomains(d *router.Domains, host string) (explanations []explain.Other) {
 	winner := d.Find(host)
 	for _, domain := range d.Ranked {

@@ -50,14 +50,16 @@ func (ep endpoint) compare(other endpoint) int {
 	)
 }
 
-// takeover is a pair of endpoints. A request that moves from the first to the second loses a guard.
+// takeover is a pair of endpoints. A request that the change moves from the first to the second loses a guard.
 type takeover struct {
 	from, to endpoint
 	loss
 }
 
-// takeovers finds requests that change their route. It pairs endpoints that may overlap, and then looks for a
-// request that the old and the new router really send to them.
+// takeovers finds the requests that a change moves to another route. It pairs endpoints that may overlap, and then
+// looks for a request that the stored router sends to the first of a pair, and the new router to the second.
+//
+// The search is limited by a budget of work, which grows with the number of patterns that are examined.
 type takeovers struct {
 	*exposure
 	stored         *gateway.Namespace
@@ -68,7 +70,7 @@ type takeovers struct {
 	getEndpoints   *overlap.Index[endpoint] // the endpoints of GET routes; built by findShadowedHEAD
 }
 
-// newTakeovers pairs the removed endpoints with the added ones.
+// newTakeovers pairs each endpoint of the removed routes with the overlapping endpoints of the added routes.
 func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*router.Route) *takeovers {
 	t := &takeovers{
 		exposure:   e,
@@ -87,9 +89,9 @@ func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*rou
 
 	for _, route := range removed {
 		t.moved[route] = true
-		// Protections are its guards and the steps that set identity headers.
+		// A route's Protections are its guards and the steps that set identity headers.
 		if len(route.Protections) == 0 && !deniesUnguarded(route) && !e.recordAllMoves {
-			continue // it has nothing to lose
+			continue // its requests cannot lose any protection
 		}
 
 		t.grantBudgetFor(route)
@@ -117,8 +119,8 @@ func (e *exposure) grantBudgetFor(route *router.Route) {
 	e.budget.Grant(count * patternBudget)
 }
 
-// pairWithUnmoved pairs the removed and the added endpoints with the overlapping ones that stay. moved holds the routes
-// of the removed and added ones.
+// pairWithUnmoved pairs the removed and the added endpoints with the overlapping endpoints that the change leaves in
+// place. moved has the routes that the removed and added endpoints belong to.
 func (t *takeovers) pairWithUnmoved(d *namespaceDraft, moved []*router.Route) {
 	t.budget.Grant(len(t.stored.Routes) * patternBudget)
 
@@ -140,7 +142,7 @@ func (t *takeovers) pairWithUnmoved(d *namespaceDraft, moved []*router.Route) {
 		}
 
 		for i, other := range found {
-			hostOrder := staying.host.Compare(other.host)
+			hostOrder := staying.host.Compare(other.host) // negative if the staying host takes precedence
 			alwaysWins := hostOrder < 0 || (hostOrder == 0 && outranks(staying.pattern(), other.pattern()))
 			if alwaysWins || t.moved[route] {
 				continue
@@ -213,9 +215,9 @@ func (t *takeovers) addPair(from, to endpoint) {
 	}
 }
 
-// isAcknowledged reports whether the field public of a route covers the requests that the route takes over. It does not
-// cover those that fall to it because another route or a domain changes, unless the change declares these very paths
-// public.
+// isAcknowledged reports whether "public: true" on the route of to shows that the author means to expose the requests
+// that move there from from. It does not cover requests that fall to the route because another route or a domain
+// changes, unless the change declares those very paths public.
 func (t *takeovers) isAcknowledged(from, to endpoint) bool {
 	old := from.route.Resource
 	next := to.route.Resource
@@ -224,7 +226,7 @@ func (t *takeovers) isAcknowledged(from, to endpoint) bool {
 		return false
 	case old.Namespace != next.Namespace: // a host moves, which only a new route acknowledges
 		return d.routeBefore(next.Name) == nil
-	case !t.moved[from.route]: // it takes requests from a route that stays
+	case !t.moved[from.route]: // to takes requests from a route that stays
 		return true
 	case t.unattended: // nobody reviews the change
 		return false
@@ -234,8 +236,8 @@ func (t *takeovers) isAcknowledged(from, to endpoint) bool {
 	}
 }
 
-// confirmPairs records an opening for each pair that a request really moves between. hosts returns the hosts to try,
-// given the narrower host of a pair.
+// confirmPairs records an opening, which is a set of requests that lose guards, for each pair that some request really
+// moves between. hosts returns the hosts to try, given the narrower host of a pair.
 func (t *takeovers) confirmPairs(hosts func(router.HostKey) []router.HostKey) {
 	if len(t.pairs) == 0 {
 		return
@@ -256,8 +258,9 @@ func (t *takeovers) confirmPairs(hosts func(router.HostKey) []router.HostKey) {
 	}
 }
 
-// confirmOn looks for a request on host that moves between the endpoints of a pair, and records an opening if there is
-// one. The request meets the conditions of the two routes and no others: any further one could only take it elsewhere.
+// confirmOn looks for a request on host that moves between the endpoints of a pair. If there is one, it records an
+// opening and returns true. after is the router after the change. The request is assumed to meet the conditions of the
+// two routes and no others, because meeting another condition could only send it to a third route.
 func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.Router) bool {
 	from := overlap.Path(pair.from.pattern())
 	to := overlap.Path(pair.to.pattern())
@@ -271,7 +274,8 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 
 		headGoesToGETRoute := false
 		isGETRoute := func(entry *router.Entry) bool { return entry != nil && servesHEADThroughGET(entry.Route) }
-		// The search excludes paths until it finds one that went to pair.from, and now goes to pair.to.
+		// overlap.Find proposes paths that both patterns match. excludedPaths accepts one by returning nil, if it went
+		// to pair.from and now goes to pair.to. Otherwise it returns paths to exclude from the search.
 		excludedPaths := func(path string) *overlap.Set {
 			if method == http.MethodHead && found.from.Resource.Answers(method) {
 				old := t.stored.Router.Find(probe, method, path)
@@ -285,6 +289,8 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 		}
 
 		example, ok := overlap.Find(from, to, &t.budget, excludedPaths)
+		// The search may have excluded too much: a GET route gets HEAD requests only where no other GET route outranks
+		// it.
 		if !ok && headGoesToGETRoute {
 			example, ok = t.findShadowedHEAD(pair, excludedPaths, func(path string) bool {
 				return t.stored.Router.Find(probe, method, path) != nil && after.Find(probe, method, path) != nil

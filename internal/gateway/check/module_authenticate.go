@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// A module runs in one of two ways: the policy authenticate calls the hook of that name, and a module step calls all
-// others. The author of a module with both kinds may expect either way to run all of it.
+// A module runs in one of two ways: the policy authenticate calls only the module's hook authenticate, and a module
+// step calls all its other hooks. The author of a module with both kinds of hook may expect either way to run them all.
 
 // moduleRun is a module, and the way in which a route runs it.
 type moduleRun struct {
@@ -86,8 +86,9 @@ func authenticateAdvice(module string) string {
 	return fmt.Sprintf("add authenticate: { module: %s } to use, before the module", module)
 }
 
-// checkSkippedHooks reports skipped hooks. One that decides who gets in must run on the route itself. For the others,
-// such as the requestHandler of a login page, any route of the namespace will do.
+// checkSkippedHooks warns about hooks that a route never calls, although it runs their module. A hook that decides
+// whether a client is admitted must run on the route itself. Any other hook, such as the requestHandler of a login
+// page, only needs to run on some route of the namespace.
 func (c *checker) checkSkippedHooks() {
 	// Only the modules that the change has compiled are checked, so that editing a service stays fast.
 	compiledByChange := func(route *router.Route, module string) *js.Program {
@@ -97,6 +98,8 @@ func (c *checker) checkSkippedHooks() {
 
 	c.warnOfAffectedRoutes(func(d *namespaceDraft, route *router.Route) (f lint.Finding, found bool) {
 		key := route.Resource.Key()
+		// A module that is declared as a guard, but never authenticates, is the most serious case. With strictGuards, a
+		// change that introduces it is rejected.
 		if module := guardModuleWithSkippedAuth(route, c.exposure.programs.after); module != "" {
 			problem := fmt.Sprintf(
 				"route %s: no step runs the hook authenticate of module %s, not even with guard: true: %s",
@@ -107,7 +110,7 @@ func (c *checker) checkSkippedHooks() {
 				guardModuleWithSkippedAuth(stored, c.exposure.programs.before) != module
 			if d.after.StrictGuards && isNew {
 				c.rejectSteps(key, problem)
-				return f, false
+				return f, false // an error, so no warning
 			}
 			return lint.UnusedAuthenticate.At(key, "use", "%s", problem), true
 		}

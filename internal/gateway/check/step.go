@@ -28,7 +28,8 @@ type stepPlace struct {
 	field  string
 }
 
-// newStepList joins the steps of the resources in chain, which may contain nil. changed is the one that changes.
+// newStepList joins the steps of the resources in chain, in order, and records where each is declared. chain may
+// contain nil. changed is the resource that the change edits.
 func newStepList(changed resource.PolicyHolder, chain []resource.PolicyHolder) stepList {
 	out := stepList{holder: changed}
 	for _, holder := range chain {
@@ -37,7 +38,7 @@ func newStepList(changed resource.PolicyHolder, chain []resource.PolicyHolder) s
 		}
 
 		listField := "use"
-		if share, ok := holder.(*resource.Share); ok {
+		if share, ok := holder.(*resource.Share); ok { // a branch of a traffic split
 			listField = fmt.Sprintf("split[%d].use", share.Index)
 		}
 
@@ -172,14 +173,15 @@ func (c *checker) checkConditions() {
 	}
 }
 
-// stepWarnings reports what is probably unintended about the steps of the changed resources.
+// warnAboutSteps reports what is probably unintended about the steps of the changed resources.
 func (c *checker) stepWarnings() {
 	if c.options.Policies == nil {
 		return
 	}
 
 	descriptionCache := map[[sha256.Size]byte]lint.Step{}
-	// Few policies need the changed routes, but a policy of a namespace needs them once for each route.
+	// Few policies ask for the changed routes, so compute them lazily. Compute them only once, because a policy of a
+	// namespace asks for each of its routes.
 	changedByNamespace := sync.OnceValue(c.changedRoutes)
 	for _, list := range c.stepLists {
 		hasRoute := c.hasRouteFunc(list.holder, changedByNamespace)
@@ -196,8 +198,8 @@ func (c *checker) stepWarnings() {
 	}
 }
 
-// describeStep returns a new description of a step. Many routes can inherit one step, so cache keeps its description
-// for the next route, unless the policy has called hasRoute, whose results differ between routes.
+// describeStep returns a description of a step, which the caller may modify. Many routes can inherit one step, so the
+// description is cached, unless the policy has called hasRoute, whose results differ between routes.
 func (c *checker) describeStep(
 	step resource.Step, hasRoute func(path string) bool, cache map[[sha256.Size]byte]lint.Step,
 ) *lint.Step {

@@ -94,7 +94,7 @@ func (d *Data) Secret(ctx context.Context, namespace, name string) (value string
 
 	value, err = d.keys.Open(key, "data", stored.Data)
 	d.noteUse(key)
-	// A rehearsal collects the values of the secrets that it has read.
+	// A rehearsal collects the values of the secrets that it has read, so that its reports can hide them.
 	if run := rehearsal.Of(ctx); run != nil && run.Start.Secrets != nil {
 		run.Start.Secrets.Store(value, true)
 	}
