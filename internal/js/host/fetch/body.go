@@ -47,7 +47,7 @@ func (b *body) checkUsable(vm *js.VM) error {
 
 // bodyOf converts v, a body that a script has supplied. contentType is the Content-Type that the type of v implies, or
 // "" if it implies none.
-func (c *classes) bodyOf(what string, v goja.Value) (b *body, contentType string) {
+func (c *classes) bodyOf(caller string, v goja.Value) (b *body, contentType string) {
 	if native.IsNullish(v) {
 		return nil, ""
 	}
@@ -76,7 +76,7 @@ func (c *classes) bodyOf(what string, v goja.Value) (b *body, contentType string
 	}
 	c.vm.ThrowType(
 		"%s: body must be a string, an ArrayBuffer, a typed array, a Blob, a FormData, a URLSearchParams or a ReadableStream, got %s; use JSON.stringify for objects",
-		what,
+		caller,
 		native.TypeName(v),
 	)
 	return nil, ""

@@ -44,9 +44,9 @@ func prepareRedirect(req *http.Request, via []*http.Request) error {
 
 	status := req.Response.StatusCode
 	isRead := previous.Method == "" || previous.Method == http.MethodGet || previous.Method == http.MethodHead
-	movedPost := previous.Method == http.MethodPost &&
+	isRedirectedPost := previous.Method == http.MethodPost &&
 		(status == http.StatusMovedPermanently || status == http.StatusFound)
-	becomesGet := movedPost || (status == http.StatusSeeOther && !isRead)
+	becomesGet := isRedirectedPost || (status == http.StatusSeeOther && !isRead)
 	if becomesGet {
 		req.Method = http.MethodGet
 		req.Body = nil

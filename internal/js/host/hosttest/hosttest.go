@@ -40,12 +40,12 @@ func (h Host) Run(t *testing.T, cases map[string]Case) {
 			t.Parallel()
 			got, err := h.Eval(t, tt.Code)
 
-			text := ""
+			errMessage := ""
 			if err != nil {
-				text = js.Errors(err)[0].Message
+				errMessage = js.Errors(err)[0].Message
 			}
 
-			if diff := cmp.Diff(tt.Err, text); diff != "" {
+			if diff := cmp.Diff(tt.Err, errMessage); diff != "" {
 				t.Errorf("error (-want +got):\n%s", diff)
 			}
 			if diff := cmp.Diff(tt.Want, got); diff != "" {

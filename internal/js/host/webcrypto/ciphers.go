@@ -25,14 +25,14 @@ type transform func(data []byte) ([]byte, error)
 func encryption(p params, k *key) transform {
 	switch k.scheme.name {
 	case "AES-GCM":
-		c, iv, additional := gcm(p, k)
-		return func(data []byte) ([]byte, error) { return c.Seal(nil, iv, data, additional), nil }
+		aead, iv, additional := gcm(p, k)
+		return func(data []byte) ([]byte, error) { return aead.Seal(nil, iv, data, additional), nil }
 	case "AES-CBC":
 		c := newAESCipher(p, k)
 		iv := p.blockSizedBytes("iv")
 		return func(data []byte) ([]byte, error) {
-			n := aes.BlockSize - len(data)%aes.BlockSize // the length of the PKCS #7 padding
-			data = append(bytes.Clone(data), bytes.Repeat([]byte{byte(n)}, n)...)
+			padding := aes.BlockSize - len(data)%aes.BlockSize // the length of the PKCS #7 padding
+			data = append(bytes.Clone(data), bytes.Repeat([]byte{byte(padding)}, padding)...)
 			cipher.NewCBCEncrypter(c, iv).CryptBlocks(data, data)
 			return data, nil
 		}
@@ -58,8 +58,8 @@ func encryption(p params, k *key) transform {
 func decryption(p params, k *key) transform {
 	switch k.scheme.name {
 	case "AES-GCM":
-		c, iv, additional := gcm(p, k)
-		return func(data []byte) ([]byte, error) { return c.Open([]byte{}, iv, data, additional) }
+		aead, iv, additional := gcm(p, k)
+		return func(data []byte) ([]byte, error) { return aead.Open([]byte{}, iv, data, additional) }
 	case "AES-CBC":
 		c := newAESCipher(p, k)
 		iv := p.blockSizedBytes("iv")
@@ -70,11 +70,11 @@ func decryption(p params, k *key) transform {
 
 			data = bytes.Clone(data)
 			cipher.NewCBCDecrypter(c, iv).CryptBlocks(data, data)
-			n := int(data[len(data)-1]) // the length of the PKCS #7 padding
-			if n == 0 || n > aes.BlockSize || !bytes.HasSuffix(data, bytes.Repeat([]byte{byte(n)}, n)) {
+			padding := int(data[len(data)-1]) // the length of the PKCS #7 padding
+			if padding == 0 || padding > aes.BlockSize || !bytes.HasSuffix(data, bytes.Repeat([]byte{byte(padding)}, padding)) {
 				return nil, errors.New("wrong padding")
 			}
-			return data[:len(data)-n], nil
+			return data[:len(data)-padding], nil
 		}
 	case "AES-CTR":
 		return ctr(p, k)
@@ -124,13 +124,13 @@ func newAESCipher(p params, k *key) cipher.Block {
 func ctr(p params, k *key) transform {
 	c := newAESCipher(p, k)
 	counter := p.blockSizedBytes("counter")
-	length := p.integer("length", 1, 8*aes.BlockSize)
-	limit := new(big.Int).Lsh(big.NewInt(1), uint(length))
+	counterBits := p.integer("length", 1, 8*aes.BlockSize)
+	limit := new(big.Int).Lsh(big.NewInt(1), uint(counterBits))
 	blocksLeft := new(big.Int).Sub(limit, new(big.Int).Mod(new(big.Int).SetBytes(counter), limit))
 
 	return func(data []byte) ([]byte, error) {
 		blocks := (len(data) + aes.BlockSize - 1) / aes.BlockSize
-		if length < 8*aes.BlockSize && blocksLeft.Cmp(big.NewInt(int64(blocks))) < 0 {
+		if counterBits < 8*aes.BlockSize && blocksLeft.Cmp(big.NewInt(int64(blocks))) < 0 {
 			return nil, errors.New("the counter overflows its length")
 		}
 		out := make([]byte, len(data))
@@ -176,10 +176,10 @@ func decrypt(vm *js.VM, args []goja.Value) job {
 func wrapKey(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "wrapKey", args[3])
 	wrappingKey := usableKeyArg(p, args[2])
-	exported := exportKey(vm, args[:2])
+	exportJob := exportKey(vm, args[:2])
 	encryptData := encryption(p, wrappingKey)
 	return job{do: func() (any, error) {
-		v, err := exported.do()
+		v, err := exportJob.do()
 		if err != nil {
 			return nil, err
 		}

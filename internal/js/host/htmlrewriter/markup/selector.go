@@ -63,11 +63,11 @@ func (s *Selector) addComplex(text string) error {
 	var combinator byte
 	for {
 		end := indexTopLevel(text, space+">+~")
-		t, err := s.parseCompound(text[:end])
+		compoundTest, err := s.parseCompound(text[:end])
 		if err != nil {
 			return err
 		}
-		s.steps = append(s.steps, step{combinator: combinator, last: end == len(text), test: t})
+		s.steps = append(s.steps, step{combinator: combinator, last: end == len(text), test: compoundTest})
 
 		if end == len(text) {
 			return nil
