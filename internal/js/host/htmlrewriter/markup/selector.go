@@ -183,11 +183,13 @@ func parseNth(text string) (func(int) bool, error) {
 		return nil, fmt.Errorf("expected a position such as 2, 2n+1 or odd, got %q", text)
 	}
 
-	if m[3] != "" && m[2] == "" { // n stands for 1n
-		m[2] = "1"
+	signOfA, digitsOfA, hasN := m[1], m[2], m[3] != ""
+	signOfB, digitsOfB, plainNumber := m[4], m[5], m[6]
+	if hasN && digitsOfA == "" { // n stands for 1n
+		digitsOfA = "1"
 	}
-	a, _ := strconv.Atoi(m[1] + m[2]) // 0 if absent
-	b, _ := strconv.Atoi(m[4] + m[5] + m[6])
+	a, _ := strconv.Atoi(signOfA + digitsOfA) // 0 if absent
+	b, _ := strconv.Atoi(signOfB + digitsOfB + plainNumber)
 	return func(i int) bool { // whether i = a*n + b for some n >= 0
 		if a == 0 {
 			return i == b
@@ -211,9 +213,10 @@ func indexTopLevel(text, chars string) int {
 func tokenLength(text string) int {
 	switch c := text[0]; c {
 	case '\\':
+		// An escape is a backslash followed by up to 6 hexadecimal digits, or by any one character.
 		digits := min(6, len(text)-1-len(strings.TrimLeft(text[1:], "0123456789abcdefABCDEF")))
 		if digits > 0 && strings.IndexAny(text[1+digits:], space) == 0 {
-			return digits + 2 // a space ends a hexadecimal escape
+			return digits + 2 // with the backslash, and the space that ends a hexadecimal escape
 		}
 		return min(len(text), 1+max(digits, 1))
 	case '"', '\'':
