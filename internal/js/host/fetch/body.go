@@ -45,8 +45,8 @@ func (b *body) checkUsable(vm *js.VM) error {
 	return nil
 }
 
-// bodyOf converts v, a body that a script has supplied. contentType is the Content-Type that the type of v implies, or
-// "" if it implies none.
+// bodyOf converts v, a body that a script has supplied. caller names the JavaScript function, for errors. contentType
+// is the Content-Type that the type of v implies, or "" if it implies none.
 func (c *classes) bodyOf(caller string, v goja.Value) (b *body, contentType string) {
 	if native.IsNullish(v) {
 		return nil, ""
@@ -71,7 +71,7 @@ func (c *classes) bodyOf(caller string, v goja.Value) (b *body, contentType stri
 		return &body{data: data}, contentType
 	}
 
-	if _, ok := v.(*goja.Object); !ok {
+	if _, ok := v.(*goja.Object); !ok { // another primitive, such as a number
 		return &body{data: []byte(v.String())}, "text/plain;charset=UTF-8"
 	}
 	c.vm.ThrowType(
@@ -133,7 +133,7 @@ func (b *body) take(vm *js.VM) (*body, error) {
 	case nil: // the script produces the stream
 		return &body{stream: b.stream, length: stream.Length(vm, b.stream)}, nil
 	default:
-		return &body{src: &source{r: r, size: -1}}, nil
+		return &body{src: &source{r: r, size: -1}}, nil // -1: the size is unknown
 	}
 }
 

@@ -138,8 +138,9 @@ func (a *access) get(k key) []byte {
 		return a.getFromCanary(k)
 	}
 
-	// The caller's generation has no value. A canary runs no scheduled jobs, and a miss would not bring back a provided
-	// value, so both kinds are taken from the live generation.
+	// The caller's generation has no value. Two kinds of values are taken from the live generation whoever wrote them:
+	// those of scheduled jobs, because a canary runs none, and those that were stored without a lookup, such as a ban,
+	// because a miss would not make the script store them again.
 	e, ok := a.lookup(k.live())
 	inherited := e.scheduled || (e.provided && a.providedValue)
 	if ok && (inherited || !a.isOwnedByChange(changes, k, e)) {

@@ -31,7 +31,7 @@ func encryption(p params, k *key) transform {
 		c := newAESCipher(p, k)
 		iv := p.blockSizedBytes("iv")
 		return func(data []byte) ([]byte, error) {
-			padding := aes.BlockSize - len(data)%aes.BlockSize // the length of the PKCS #7 padding
+			padding := aes.BlockSize - len(data)%aes.BlockSize // its length in bytes, as in PKCS #7
 			data = append(bytes.Clone(data), bytes.Repeat([]byte{byte(padding)}, padding)...)
 			cipher.NewCBCEncrypter(c, iv).CryptBlocks(data, data)
 			return data, nil
@@ -70,7 +70,7 @@ func decryption(p params, k *key) transform {
 
 			data = bytes.Clone(data)
 			cipher.NewCBCDecrypter(c, iv).CryptBlocks(data, data)
-			padding := int(data[len(data)-1]) // the length of the PKCS #7 padding
+			padding := int(data[len(data)-1]) // its length in bytes, as in PKCS #7
 			if padding == 0 || padding > aes.BlockSize || !bytes.HasSuffix(data, bytes.Repeat([]byte{byte(padding)}, padding)) {
 				return nil, errors.New("wrong padding")
 			}

@@ -92,7 +92,8 @@ func (s *Selector) parseCompound(text string) (test, error) {
 
 	var tests []test
 	for text != "" {
-		// A simple selector extends to the start of the next one. Its first character, escape or bracket belongs to it.
+		// A simple selector extends to the start of the next one. The search for that skips the first character, or a
+		// leading escape or bracketed attribute as a whole.
 		end := 1 + indexTopLevel(text[1:], ":.#[")
 		if text[0] == '[' || text[0] == '\\' {
 			end = tokenLength(text)
