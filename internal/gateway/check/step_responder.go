@@ -45,11 +45,11 @@ func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program 
 		}
 	}
 
-	before := route.Steps[:max(order.lastGuard, 0)]
-	order.alwaysResponds = firstResponderIndex(route, before, program)
-	order.firstPublic = slices.IndexFunc(before, func(step resource.Step) bool { return step.Public })
+	beforeLastGuard := route.Steps[:max(order.lastGuard, 0)]
+	order.alwaysResponds = firstResponderIndex(route, beforeLastGuard, program)
+	order.firstPublic = slices.IndexFunc(beforeLastGuard, func(step resource.Step) bool { return step.Public })
 
-	for i, step := range slices.Backward(before) {
+	for i, step := range slices.Backward(beforeLastGuard) {
 		beforeAnyGuard := route.NeedsGuard() && i < firstGuard
 		switch {
 		case step.Public:
@@ -83,13 +83,13 @@ func (c traitCache) mayServeContent(
 
 // checkResponders reports guards that never run, and the routes whose guards need strictGuards.
 func (c *checker) checkResponders() {
-	e := c.exposure
-	c.warnOfAffectedRoutes(func(d *namespaceDraft, route *router.Route) (f lint.Finding, found bool) {
-		order := e.stepOrderOf(route, d.after.StrictGuards, e.programs.after)
+	exposure := c.exposure
+	c.warnOfAffectedRoutes(func(draft *namespaceDraft, route *router.Route) (f lint.Finding, found bool) {
+		order := exposure.stepOrderOf(route, draft.after.StrictGuards, exposure.programs.after)
 		key := route.Resource.Key()
 		switch {
-		case order.alwaysResponds < 0 && (order.mayRespond < 0 || d.after.StrictGuards):
-		case route.NeedsGuard() && e.denialOf(route, e.programs.after).all: // checkDenials reports that
+		case order.alwaysResponds < 0 && (order.mayRespond < 0 || draft.after.StrictGuards):
+		case route.NeedsGuard() && exposure.denialOf(route, exposure.programs.after).all: // checkDenials reports that
 		case order.alwaysResponds >= 0:
 			problem := fmt.Sprintf(
 				"%s never runs, because the requestHandler of module %s responds first: put the guard before the module",

@@ -26,14 +26,14 @@ func (rn *Runner) warnIfRestrictionReplaced(header string) {
 		return
 	}
 
-	earlier := rn.state.Decisions().OnReplace
+	previousCallback := rn.state.Decisions().OnReplace
 	rn.state.EditDecisions().OnReplace = func(name string, kept, dropped []string) {
 		switch {
-		case name != header && earlier != nil:
-			earlier(name, kept, dropped)
+		case name != header && previousCallback != nil:
+			previousCallback(name, kept, dropped)
 		case name == header && !warned.Load():
-			if what := describeLoss(kept, dropped); what != "" && !warned.Swap(true) {
-				rn.warnOfLoss(what)
+			if loss := describeLoss(kept, dropped); loss != "" && !warned.Swap(true) {
+				rn.warnOfLoss(loss)
 			}
 		}
 	}

@@ -66,7 +66,7 @@ func (w *recordWriter) upgradeFrame(f *frame) bool {
 }
 
 // convertCounts returns a response with another type of counts.
-func convertCounts[A, B any](in *responseOf[A], counts func(*A) B) *responseOf[B] {
+func convertCounts[A, B any](in *responseOf[A], convert func(*A) B) *responseOf[B] {
 	out := &responseOf[B]{
 		Timeline:     timelineOf[B]{Start: in.Timeline.Start, Step: in.Timeline.Step},
 		Ranking:      rankingOf[B]{From: in.Ranking.From, To: in.Ranking.To, Truncated: in.Ranking.Truncated},
@@ -79,11 +79,11 @@ func convertCounts[A, B any](in *responseOf[A], counts func(*A) B) *responseOf[B
 	}
 
 	for i := range in.Timeline.Points {
-		out.Timeline.Points = append(out.Timeline.Points, counts(&in.Timeline.Points[i]))
+		out.Timeline.Points = append(out.Timeline.Points, convert(&in.Timeline.Points[i]))
 	}
 	for i := range in.Ranking.Rows {
 		row := &in.Ranking.Rows[i]
-		out.Ranking.Rows = append(out.Ranking.Rows, rowOf[B]{row.Key, counts(&row.Counts)})
+		out.Ranking.Rows = append(out.Ranking.Rows, rowOf[B]{row.Key, convert(&row.Counts)})
 	}
 	return out
 }

@@ -69,7 +69,7 @@ func (q *Query) unixRange() (from, to int64) {
 
 // scan calls count with each record of the selected series in frames. count may call the reader's addTo, but must not
 // move it otherwise.
-func (h *history) scan(frames []frame, selected func(Key) bool, count func(*frame, *recordReader)) {
+func (h *history) scan(frames []frame, selected func(Key) bool, visit func(*frame, *recordReader)) {
 	wanted := make([]bool, len(h.series))
 	lastID := -1
 	for id, s := range h.series {
@@ -82,7 +82,7 @@ func (h *history) scan(frames []frame, selected func(Key) bool, count func(*fram
 	for i := range frames {
 		for r := (&recordReader{rest: frames[i].Data}); r.next() && int(r.id) <= lastID; {
 			if wanted[r.id] {
-				count(&frames[i], r)
+				visit(&frames[i], r)
 			}
 		}
 	}
