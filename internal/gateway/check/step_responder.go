@@ -49,13 +49,21 @@ func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program 
 	order.alwaysResponds = firstResponderIndex(route, beforeLastGuard, program)
 	order.firstPublic = slices.IndexFunc(beforeLastGuard, func(step resource.Step) bool { return step.Public })
 
+	// The loop runs backward, so mayRespond ends up as the first such step.
 	for i, step := range slices.Backward(beforeLastGuard) {
+		if step.Public {
+			continue
+		}
 		beforeAnyGuard := route.NeedsGuard() && i < firstGuard
-		switch {
-		case step.Public:
-		case strictGuards && (i < order.lastRequiredGuard || beforeAnyGuard): // its successful responses get 403
+		beforeRequiredGuard := i < order.lastRequiredGuard
+		if strictGuards && (beforeRequiredGuard || beforeAnyGuard) { // its successful responses get 403
 			order.responderBlocked = order.responderBlocked || i == order.alwaysResponds
-		case (i < order.lastRequiredGuard || order.lastRequiredGuard < 0) && c.mayServeContent(route, step, beforeAnyGuard, program):
+			continue
+		}
+
+		// If no guard is required of every request, the conditional ones count.
+		precedesGuard := beforeRequiredGuard || order.lastRequiredGuard < 0
+		if precedesGuard && c.mayServeContent(route, step, beforeAnyGuard, program) {
 			order.mayRespond = i
 		}
 	}
@@ -89,7 +97,9 @@ func (c *checker) checkResponders() {
 		key := route.Resource.Key()
 		switch {
 		case order.alwaysResponds < 0 && (order.mayRespond < 0 || draft.after.StrictGuards):
-		case route.NeedsGuard() && exposure.denialOf(route, exposure.programs.after).all: // checkDenials reports that
+		// No step responds early, or strictGuards already covers it.
+		case route.NeedsGuard() && exposure.denialOf(route, exposure.programs.after).all:
+			// denyByDefault rejects every request of the route, which checkDenials reports.
 		case order.alwaysResponds >= 0:
 			problem := fmt.Sprintf(
 				"%s never runs, because the requestHandler of module %s responds first: put the guard before the module",

@@ -61,15 +61,17 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 				return err
 			}
 		}
-		// Without guards or repeated values, no other reading can matter.
 	} else if len(s.guards) == 0 && s.repeats == 0 {
+		// The path is unambiguous, no route has a guard, and no value is repeated.
 		return nil
 	}
 
 	matched := entry
-	upper := strings.ToUpper(method) // some frameworks accept "get"
-	methods := [...]string{method, upper, upper}
-	if m.Route == unrouted { // the plain request would get 405 rather than fall through
+	upper := strings.ToUpper(method)             // some frameworks accept "get"
+	methods := [...]string{method, upper, upper} // an array, to avoid an allocation; Compact drops the duplicates
+	// Without a route, also try the routes for other methods: with the plain path, the request would have got 405 from
+	// them instead of falling through.
+	if m.Route == unrouted {
 		methods[2] = anyMethod
 	}
 
@@ -228,10 +230,8 @@ func (s *search) requireSteps(
 		for _, share := range servingEntry.Route.Shares {
 			entry := *servingEntry
 			entry.Route = share
-			shareSteps := slices.DeleteFunc(
-				slices.Clone(steps),
-				func(g Guard) bool { return !slices.Contains(share.checks, g) },
-			)
+			notInShare := func(g Guard) bool { return !slices.Contains(share.checks, g) }
+			shareSteps := slices.DeleteFunc(slices.Clone(steps), notInShare)
 			if err := s.requireSteps(m, &entry, shareSteps, method, reading); err != nil {
 				return err
 			}
@@ -249,27 +249,8 @@ func (s *search) requireSteps(
 			continue
 		}
 
-		// The error says what is ambiguous: the path, a repeated value or the method.
-		const problem = "an upstream may read %q as %s %q, for which route %s requires %s"
-		err := ambiguousPath(problem, m.Path, cmp.Or(method, "*"), reading, servingEntry.Route.Resource.Name, g)
-		if s.nth > 0 {
-			err = httpmsg.Errorf(
-				http.StatusBadRequest, "ambiguous request: with one of its repeated values, route %s requires %s",
-				servingEntry.Route.Resource.Name, g,
-			)
-		} else if method != anyMethod && method != httpmsg.Method(s.request) && reading == urlpath.Normalize(m.Path) {
-			err = httpmsg.Errorf(
-				http.StatusBadRequest,
-				"ambiguous method: "+problem,
-				m.Path,
-				method,
-				reading,
-				servingEntry.Route.Resource.Name,
-				g,
-			)
-		}
-
-		if !g.runsOnCopy {
+		err := s.missingStepError(m, servingEntry.Route, g, method, reading)
+		if !g.runsOnCopy { // the step cannot be tried on a copy of the request, so the request cannot pass it
 			return err
 		}
 		if m.Ambiguity == nil {
@@ -278,6 +259,24 @@ func (s *search) requireSteps(
 		m.Ambiguity.Routes = append(m.Ambiguity.Routes, servingEntry.Route)
 	}
 	return nil
+}
+
+// missingStepError returns the 400 error for a request that avoids the step g of the route other. It says what is
+// ambiguous: a repeated value, the method or the path.
+func (s *search) missingStepError(m *Match, other *Route, g Guard, method, reading string) *httpmsg.StatusError {
+	const problem = "an upstream may read %q as %s %q, for which route %s requires %s"
+	switch {
+	case s.nth > 0:
+		return httpmsg.Errorf(
+			http.StatusBadRequest, "ambiguous request: with one of its repeated values, route %s requires %s",
+			other.Resource.Name, g,
+		)
+	case method != anyMethod && method != httpmsg.Method(s.request) && reading == urlpath.Normalize(m.Path):
+		return httpmsg.Errorf(
+			http.StatusBadRequest, "ambiguous method: "+problem, m.Path, method, reading, other.Resource.Name, g,
+		)
+	}
+	return ambiguousPath(problem, m.Path, cmp.Or(method, "*"), reading, other.Resource.Name, g)
 }
 
 // checkSpellings repeats a lookup with the letter case and the trailing slash that the conditions of its routes name.
@@ -321,14 +320,16 @@ func (s *search) checkLooseMatches(m *Match, servingEntry *Entry, method, path s
 			return
 		}
 
-		folded := unsafe.String(unsafe.SliceData(s.folded), len(s.folded)) // nothing reads the values of this match
+		// No copy is needed: nothing reads the values that this match captures from the buffer.
+		folded := unsafe.String(unsafe.SliceData(s.folded), len(s.folded))
 		// Skip an entry that does not match even loosely, or that matches exactly and so was considered by the lookup.
 		if !s.matches(entry.folded(), folded) || s.matches(entry.matcher, path) || !s.mayHold(entry, method, path) {
 			return
 		}
 
-		if pattern := entry.Route.Resource.Paths[entry.Index]; servingEntry != nil && areTwins(entry, servingEntry) {
-			err = s.requireSteps(m, entry, entry.Route.accessChecks, method, pattern)
+		pattern := entry.Route.Resource.Paths[entry.Index]
+		if servingEntry != nil && areTwins(entry, servingEntry) {
+			err = s.requireSteps(m, entry, entry.Route.accessChecks, method, pattern) // only the guards; see areTwins
 		} else {
 			err = s.requireMissingSteps(m, entry, method, pattern)
 		}

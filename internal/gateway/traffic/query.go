@@ -226,9 +226,8 @@ func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 	for id, s := range h.series {
 		countsByID[id] = byKey[q.rowKey(s.Key)]
 	}
-	h.scan(frames, func(k Key) bool { return countsByID[h.ids[k]] != nil }, func(_ *frame, record *recordReader) {
-		record.addTo(countsByID[record.id])
-	})
+	hasRow := func(k Key) bool { return countsByID[h.ids[k]] != nil }
+	h.scan(frames, hasRow, func(_ *frame, record *recordReader) { record.addTo(countsByID[record.id]) })
 	return out
 }
 
