@@ -31,7 +31,9 @@ type stepOrder struct {
 	responderBlocked bool // strictGuards rejects the successful responses of alwaysResponds
 }
 
-// stepOrderOf finds the steps of a route that can respond before its guards.
+// stepOrderOf finds the steps of a route that can respond before its guards. strictGuards is the setting of the route's
+// namespace, which turns a success into 403 unless a guard has accepted the request. program looks up a module's
+// program.
 func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program programOf) stepOrder {
 	order := stepOrder{lastGuard: -1, lastRequiredGuard: -1, mayRespond: -1}
 	firstGuard := -1
@@ -89,7 +91,8 @@ func (c traitCache) mayServeContent(
 	return traits.Guard == policyinfo.UnknownGuard && !traits.NeverServes && !denied
 }
 
-// checkResponders reports guards that never run, and the routes whose guards need strictGuards.
+// checkResponders warns about guards that never run because a module responds first, and about routes whose guards need
+// strictGuards. It rejects a changed route if strictGuards would turn that module's responses into 403.
 func (c *checker) checkResponders() {
 	exposure := c.exposure
 	c.warnOfAffectedRoutes(func(draft *namespaceDraft, route *router.Route) (f lint.Finding, found bool) {

@@ -39,8 +39,8 @@ func rejectInReplay(ctx context.Context, collection resource.Key) error {
 	return nil
 }
 
-// simulateChanges applies document changes to the state of a replay, either all of them or none. Its errors have the
-// same codes as those of real writes.
+// simulateChanges applies document changes to the private state of a replay, either all of them or none. It returns
+// each document after its change, or nil for a deletion. Its errors have the same codes as those of real writes.
 func (d *Data) simulateChanges(
 	ctx context.Context, run *rehearsal.Run, changes []change.Change,
 ) ([]*resource.Document, error) {
@@ -102,6 +102,7 @@ func (r reader) simulateChange(c change.Change) (*state.Record, error) {
 		return nil, resource.ValidationError(err)
 	}
 
+	// The time and the version derive from the moment at which the replayed request began.
 	now := r.run.Start.Time.UTC()
 	rec := &state.Record{
 		Key: c.Key, CreatedAt: now, UpdatedAt: now, Version: max(before.Version, r.run.Start.Index) + 1,
@@ -114,6 +115,7 @@ func (r reader) simulateChange(c change.Change) (*state.Record, error) {
 	if found {
 		rec.CreatedAt = before.CreatedAt
 	}
+	// An increment adds to the stored document if there is one, and otherwise to the data of the change.
 	if c.Increment != nil {
 		if found {
 			rec.Data = before.Data

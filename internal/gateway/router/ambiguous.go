@@ -41,10 +41,11 @@ func ambiguousPath(format string, args ...any) *httpmsg.StatusError {
 // and its repeated values. If a reading leads to a route with a step that can reject requests and that the matched
 // route lacks, it returns a 400 error or sets m.Ambiguity.
 //
-// The last lookup of s must be the one that has found entry for path, which is in normal form.
+// path is the request's path in normal form, and entry is what the last lookup of s has found for it. No other lookup
+// may come between that one and this call.
 func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *httpmsg.StatusError {
-	// Other readings of the path are listed only if they can matter: for a public part of a closed service, for steps
-	// that decide by parameters, or for the guards of other routes.
+	// Other readings of the path are listed only if they can matter: if the route opens a part of a service that is
+	// otherwise closed, if one of its steps decides by path parameters, or if other routes have other guards.
 	var pathReadings []string
 	if !m.Route.LiteralPaths && m.mayHaveOtherReadings() {
 		if urlpath.HasHiddenDots(m.Path) || urlpath.HasHiddenDots(m.rest) {
@@ -75,8 +76,9 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 		methods[2] = anyMethod
 	}
 
-	// Try each method with each combination of the repeated values, which s.nth selects, and each reading of the path.
-	// With the first method and s.nth 0, the request is as it was sent.
+	// Try each method, with each of the repeated values, with each reading of the path. s.repeatIndex selects the value
+	// that conditions see: 1 for the first, and 0 for all of them together. With the first method and index 0, the
+	// request is as it was sent. The lookups may raise s.maxRepeatCount.
 	for methodIndex, method := range slices.Compact(methods[:]) {
 		for s.nth = 0; s.nth <= s.repeats; s.nth++ {
 			if s.repeats > MaxRepeats && s.hasOtherGuards(m.Route) {
@@ -90,7 +92,7 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 				break
 			}
 
-			s.reading = ""
+			s.reading = "" // conditions see the request's own path
 			if methodIndex > 0 || s.nth > 0 {
 				entry = s.lookup(method, path)
 			}
@@ -163,8 +165,8 @@ func (s *search) params(entry *Entry, path string) []urlpath.Param {
 // unrouted stands for the handler to which a request without a route falls through. It has no steps.
 var unrouted = &Route{Resource: new(resource.Route)} //nolint:gochecknoglobals // it never changes
 
-// checkUnrouted is checkAmbiguity for a request that matches no route. It returns nil if the request may fall through
-// to the next handler without further steps.
+// checkUnrouted is checkAmbiguity for a request that matches no route. rejection is the error of routing it, and
+// escaped is its path. It returns nil if the request may fall through to the next handler without further steps.
 func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped string) *Ambiguity {
 	if len(s.guards) == 0 || rejection.Status != http.StatusNotFound || s.err != nil {
 		return nil
@@ -177,7 +179,7 @@ func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped s
 
 	path := urlpath.Normalize(m.Path)
 	err := s.checkAmbiguityOrRedirect(&m, s.lookup(method, path), method, path)
-	err = cmp.Or(err, s.err)
+	err = cmp.Or(err, s.err) // s.err is set if a condition could not be evaluated
 	s.err = nil
 	if err != nil {
 		return &Ambiguity{Err: err}
@@ -218,7 +220,7 @@ func (s *search) requireMissingSteps(m *Match, servingEntry *Entry, method, read
 	return s.requireSteps(m, servingEntry, servingEntry.Route.checks, method, reading)
 }
 
-// requireSteps is like requireMissingSteps, for only the given steps of servingEntry.
+// requireSteps is like requireMissingSteps, but considers only the given steps of servingEntry.
 func (s *search) requireSteps(
 	m *Match,
 	servingEntry *Entry,
@@ -279,8 +281,8 @@ func (s *search) missingStepError(m *Match, other *Route, g Guard, method, readi
 	return ambiguousPath(problem, m.Path, cmp.Or(method, "*"), reading, other.Resource.Name, g)
 }
 
-// checkSpellings repeats a lookup with the letter case and the trailing slash that the conditions of its routes name.
-// Only the conditions see these spellings; checkLooseMatches covers the patterns.
+// checkSpellings repeats a lookup for each spelling of the path that a route's condition names: with another letter
+// case or trailing slash. Only the conditions see these spellings; checkLooseMatches covers the patterns.
 func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusError {
 	defer func(reading string) { s.reading = reading }(s.reading)
 	spellings := []string{cmp.Or(s.reading, s.request.URL.Path)}
@@ -296,6 +298,7 @@ func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusEr
 		return ambiguousPath("upstreams may read %q in too many ways", m.Path)
 	}
 
+	// The first spelling is the one that has been checked. The loop assigns to the field, which conditions read.
 	for _, s.reading = range spellings[1:] {
 		if err := s.requireMissingSteps(m, s.lookup(method, path), method, s.reading); err != nil {
 			return err

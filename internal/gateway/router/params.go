@@ -28,13 +28,14 @@ func (pr *ParamReader) ParamIn(m Match, reading, name string) string {
 	return pr.Param(m, name)
 }
 
-// find returns the value of a parameter in the most specific pattern of the route that matches a normal path.
+// find returns the value of a parameter in the most specific pattern of the route that matches a normalized path.
+// matched is false if no pattern does.
 func (pr *ParamReader) find(route *Route, path, name string) (value string, matched bool) {
 	if route == nil {
 		return "", false
 	}
 
-	s := searches.Get().(*search)
+	s := searches.Get().(*search) // only for its buffer of captured values
 	defer searches.Put(s)
 
 	var best *pathtree.Pattern

@@ -8,8 +8,9 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// warnIfRestrictionReplaced arranges for one warning if a header that the hooks have set replaces a restriction of the
-// upstream. Hooks set it before there is a response, so their author may not know that some pages have their own.
+// warnIfRestrictionReplaced arranges for a warning if header, which a hook has set, later replaces a restriction that
+// the upstream sends in the same header. Hooks set it before there is a response, so their author may not know that
+// some pages have their own. The runner warns at most once for each header.
 func (rn *Runner) warnIfRestrictionReplaced(header string) {
 	var (
 		warned       *atomic.Bool
@@ -26,6 +27,8 @@ func (rn *Runner) warnIfRestrictionReplaced(header string) {
 		return
 	}
 
+	// Wrap the callback that handles the other header, if there is one. kept are the values that the client gets, and
+	// dropped are those of the upstream that it loses.
 	previousCallback := rn.state.Decisions().OnReplace
 	rn.state.EditDecisions().OnReplace = func(name string, kept, dropped []string) {
 		switch {
@@ -41,7 +44,7 @@ func (rn *Runner) warnIfRestrictionReplaced(header string) {
 
 func (rn *Runner) warnOfLoss(what string) {
 	fix := "call ctx.response().headers.add"
-	if rn.destination != nil { // there, an added value replaces the upstream's too
+	if rn.destination != nil { // the route's last module, where an added value replaces the upstream's too
 		fix = "call ctx.upstream().headers.add in responseModifier"
 	}
 	message := "a hook's header has replaced the upstream's " + what + ": to send both, " + fix

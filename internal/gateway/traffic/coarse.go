@@ -21,6 +21,7 @@ func (c *Counts) toCoarse() (out coarseCounts) {
 }
 
 // toFine spreads the requests of each coarse bucket evenly over its fine ones. [Counts.toCoarse] reverses that exactly.
+// In both types, the columns before firstBucket are counters other than latencies.
 func (c *coarseCounts) toFine() (out Counts) {
 	copy(out[:], c[:firstBucket])
 	var lower time.Duration
@@ -29,7 +30,7 @@ func (c *coarseCounts) toFine() (out Counts) {
 			density := float64(remaining) / float64(upper-lower)
 			last := bucketOf(upper)
 			for bucket := bucketOf(lower + 1); bucket <= last; bucket++ {
-				// above is the number of requests that belong to later buckets.
+				// above is the number of requests that belong to later buckets, rounded to the nearest.
 				above := min(uint64(density*float64(upper-upperBound(bucket))+.5), remaining)
 				out[firstBucket+bucket] = remaining - above
 				remaining = above
@@ -43,14 +44,15 @@ func (c *coarseCounts) toFine() (out Counts) {
 }
 
 // upgradeFrame converts the data of a frame from format 1, and reports whether it is valid. In that format, a record
-// has the distance to the previous ID, a bit mask of the columns that are not zero, and their values.
+// has the difference between its series ID and the previous one, a bit mask of the columns that are not zero, and
+// their values.
 func (w *recordWriter) upgradeFrame(f *frame) bool {
 	r := recordReader{rest: f.Data}
 	for len(r.rest) > 0 {
 		var c coarseCounts
 		r.id += uint32(r.readUvarint())
 		mask := r.readUvarint()
-		if mask>>len(c) != 0 {
+		if mask>>len(c) != 0 { // it names a column that does not exist
 			return false
 		}
 
@@ -65,7 +67,7 @@ func (w *recordWriter) upgradeFrame(f *frame) bool {
 	return !r.damaged
 }
 
-// convertCounts returns a response with another type of counts.
+// convertCounts returns a copy of a node's response in which convert has replaced each value of the counts.
 func convertCounts[A, B any](in *responseOf[A], convert func(*A) B) *responseOf[B] {
 	out := &responseOf[B]{
 		Timeline:     timelineOf[B]{Start: in.Timeline.Start, Step: in.Timeline.Step},

@@ -67,19 +67,20 @@ func (q *Query) unixRange() (from, to int64) {
 	return q.From.Unix(), q.To.Add(time.Second - 1).Unix()
 }
 
-// scan calls count with each record of the selected series in frames. count may call the reader's addTo, but must not
-// move it otherwise.
+// scan calls visit for each record in frames that belongs to a selected series. visit may call the reader's addTo, but
+// must not advance it in any other way.
 func (h *history) scan(frames []frame, selected func(Key) bool, visit func(*frame, *recordReader)) {
 	wanted := make([]bool, len(h.series))
 	lastID := -1
 	for id, s := range h.series {
-		if s.Last != 0 && selected(s.Key) {
+		if s.Last != 0 && selected(s.Key) { // Last is 0 for a series that has no counts
 			wanted[id] = true
 			lastID = id
 		}
 	}
 
 	for i := range frames {
+		// Records are ordered by ID, so a frame has nothing of interest after lastID.
 		for r := (&recordReader{rest: frames[i].Data}); r.next() && int(r.id) <= lastID; {
 			if wanted[r.id] {
 				visit(&frames[i], r)
@@ -102,8 +103,8 @@ type timelineOf[C any] struct {
 	Points      []C
 }
 
-// timeline returns this node's time series for a query. Its step is that of the widest frame in the range, if that is
-// more than the query's.
+// timeline returns this node's time series for a query. A frame holds the stored counts of one interval, and older
+// frames are wider. The step is at least the width of the widest frame in the range.
 func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -122,7 +123,8 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 		name = q.Service
 	}
 
-	// The step is the first frame width that is large enough for the query, for maxPoints and for the stored frames.
+	// The step, in seconds, is the smallest frame width that is at least the query's step, keeps the points near
+	// maxPoints, and is no narrower than the stored frames. If there is none, it is the largest width.
 	from, to := q.unixRange()
 	minStep := max(int64((q.Step+time.Second-1)/time.Second), (to-from-1)/maxPoints)
 	first, end := h.framesOverlapping(from, to)
@@ -192,8 +194,9 @@ func (q *Query) isRanked(k Key) bool {
 	return !q.ByAddress || (k.Address != "" && matchesFilter(q.Service, k.Name))
 }
 
-// ranking returns up to MaxRows series. It reads the frames twice, first for the scores and then for the rows, so that
-// it needs no histogram for the series that are left out.
+// ranking returns the highest ranking series for a query, at most MaxRows, or else those that q.Only lists. It reads
+// the frames twice, first for the scores and then for the rows, so that it needs no histogram for the series that are
+// left out.
 func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -222,6 +225,7 @@ func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 		byKey[keys[i]] = &out.Rows[i].Counts
 	}
 
+	// Several series can add to one row. A series without a row gets nil.
 	countsByID := make([]*Counts, len(h.series))
 	for id, s := range h.series {
 		countsByID[id] = byKey[q.rowKey(s.Key)]
@@ -231,7 +235,8 @@ func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 	return out
 }
 
-// topKeys returns the keys of the rows that have requests in frames, best first, and at most one more than MaxRows.
+// topKeys returns the keys of the rows that have requests in frames, best first. It returns up to MaxRows+1 keys, so
+// that the caller can tell whether the ranking is truncated.
 func (h *history) topKeys(frames []frame, q *Query) []Key {
 	scores := make([]score, len(h.series))
 	h.scan(frames, q.isRanked, func(_ *frame, record *recordReader) {
@@ -242,6 +247,7 @@ func (h *history) topKeys(frames []frame, q *Query) []Key {
 		}
 	})
 
+	// Add up the scores of the series that share a row.
 	rows := map[Key]*score{}
 	for id := range scores {
 		key := q.rowKey(h.series[id].Key)
