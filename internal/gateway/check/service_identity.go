@@ -36,26 +36,26 @@ func (c *checker) identityWarnings() {
 // first, sorted by name. The others are left out if no step sets an identity header, because no warning is about them.
 func (d *namespaceDraft) routesOfAffectedServices() map[string][]*router.Route {
 	routes := map[string][]*router.Route{}
-	setsHeaders := false
+	setsIdentityHeaders := false
 	for _, route := range d.expandSplits(d.affectedRouteNames()) {
 		if route.Resource.Service != "" {
 			routes[route.Resource.Service] = append(routes[route.Resource.Service], route)
 			// Protections has the guards, followed by the identity headers that steps set.
-			setsHeaders = setsHeaders || len(route.Protections) > len(route.Guards)
+			setsIdentityHeaders = setsIdentityHeaders || len(route.Protections) > len(route.Guards)
 		}
 	}
 
 	if d.before == nil || len(routes) == 0 {
 		return routes
 	}
-	if !setsHeaders && !d.before.Router.SetsIdentityHeaders() {
+	if !setsIdentityHeaders && !d.before.Router.SetsIdentityHeaders() {
 		return routes
 	}
 
 	for _, stored := range d.before.Routes {
 		for _, route := range stored.ServingRoutes() {
-			if others := routes[route.Resource.Service]; others != nil && !d.affects(stored.Route) {
-				routes[route.Resource.Service] = append(others, route)
+			if routesOfService := routes[route.Resource.Service]; routesOfService != nil && !d.affects(stored.Route) {
+				routes[route.Resource.Service] = append(routesOfService, route)
 			}
 		}
 	}
@@ -83,19 +83,19 @@ func (d *namespaceDraft) preferredRouteForWarning(a, b *router.Route) *router.Ro
 // warnOfForgeableHeaders reports the headers that a service has reason to trust, and that clients can send on some of
 // its routes. reserved has the headers that strictGuards removes.
 func (c *checker) warnOfForgeableHeaders(
-	d *namespaceDraft, service *resource.Service, routes []*router.Route, reserved map[string]bool,
+	draft *namespaceDraft, service *resource.Service, routes []*router.Route, reserved map[string]bool,
 ) {
 	// setters holds a route that sets each header, or nil for a header that only the service has set.
 	setters := map[string]*router.Route{}
-	if d.before != nil && d.before.Services[service.Name] != nil {
-		for header := range d.before.Services[service.Name].IdentityHeaders {
+	if draft.before != nil && draft.before.Services[service.Name] != nil {
+		for header := range draft.before.Services[service.Name].IdentityHeaders {
 			setters[header] = nil
 		}
 	}
 
 	for _, route := range routes {
 		for _, g := range route.Protections[len(route.Guards):] { // the identity headers that steps set
-			setters[g.Header()] = d.preferredRouteForWarning(setters[g.Header()], route)
+			setters[g.Header()] = draft.preferredRouteForWarning(setters[g.Header()], route)
 		}
 	}
 
@@ -104,12 +104,12 @@ func (c *checker) warnOfForgeableHeaders(
 		delete(setters, header)
 	}
 
-	count := 0
+	forgeableCount := 0
 	for _, header := range slices.Sorted(maps.Keys(setters)) {
 		var forgeableOn *router.Route
 		for _, route := range routes {
-			if d.traits.forwardsHeader(route, header) {
-				forgeableOn = d.preferredRouteForWarning(forgeableOn, route)
+			if draft.traits.forwardsHeader(route, header) {
+				forgeableOn = draft.preferredRouteForWarning(forgeableOn, route)
 			}
 		}
 
@@ -126,7 +126,7 @@ func (c *checker) warnOfForgeableHeaders(
 				header,
 				forgeableOn.Resource.Name,
 			))
-		} else if d.affects(setter) || d.affects(forgeableOn) {
+		} else if draft.affects(setter) || draft.affects(forgeableOn) {
 			finding := lint.ForgeableIdentity.At(service.Key(), "identityHeaders",
 				"service %s: route %s sets %s from credentials, but route %s lets clients send it: "+
 					"add it to identityHeaders of the service, or remove it on that route",
@@ -135,8 +135,8 @@ func (c *checker) warnOfForgeableHeaders(
 			c.warn(finding)
 		}
 
-		count++
-		if count == maxListed { // the limit keeps the work linear
+		forgeableCount++
+		if forgeableCount == maxListed { // the limit keeps the work linear
 			return
 		}
 	}
@@ -161,15 +161,15 @@ func (c traitCache) forwardsHeader(p *router.Route, header string) bool {
 // warnOfReplacedHeaders reports the first step that sets an identity header of its service without setting the
 // identity.
 func (c *checker) warnOfReplacedHeaders(d *namespaceDraft, service *resource.Service, routes []*router.Route) {
-	owned := resource.IdentityHeadersOf(service)
+	serviceHeaders := resource.IdentityHeadersOf(service)
 	for _, route := range routes {
-		if owned == nil || !d.affects(route) {
+		if serviceHeaders == nil || !d.affects(route) {
 			continue
 		}
 		for _, step := range route.Steps {
 			traits := d.traits.traitsOf(asGuard(step))
 			for _, header := range traits.IdentityHeaders {
-				if !traits.Identifies && owned[http.CanonicalHeaderKey(header)].Claim != "" {
+				if !traits.Identifies && serviceHeaders[http.CanonicalHeaderKey(header)].Claim != "" {
 					c.warn(lint.ReplacedIdentity.At(route.Resource.Key(), "use",
 						"route %s: identityHeaders of service %s replaces the %s that the step %s sets: remove one",
 						route.Resource.Name, service.Name, header, step.Policy))

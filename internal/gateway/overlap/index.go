@@ -20,10 +20,10 @@ const (
 
 // RouteKey returns the key of a route pattern on a host, or with suffix, on all hosts that end like that. The host is
 // reversed, so that its suffixes become prefixes. It reuses the memory of buf.
-func RouteKey(buf Key, host string, suffix bool, p resource.Pattern) Key {
+func RouteKey(buf Key, host string, isHostSuffix bool, p resource.Pattern) Key {
 	key := append(buf[:0], host...)
 	slices.Reverse(key)
-	if suffix {
+	if isHostSuffix {
 		key = append(key, anySegment)
 	}
 

@@ -44,7 +44,7 @@ type Route struct {
 func NewRoute(
 	route *resource.Route, steps []resource.Step, denyByDefault bool, owners ...resource.Key,
 ) (*Route, error) {
-	compiled := &Route{
+	prepared := &Route{
 		Resource:      route,
 		Steps:         steps,
 		denyByDefault: denyByDefault,
@@ -52,19 +52,19 @@ func NewRoute(
 		condition:     newCondition(route.When),
 	}
 	for i, path := range route.Paths {
-		compiled.Patterns[i] = resource.ParsePattern(path)
+		prepared.Patterns[i] = resource.ParsePattern(path)
 	}
 	for _, host := range route.HostPatterns() {
-		compiled.hosts = append(compiled.hosts, HostKey(host.Text))
+		prepared.hosts = append(prepared.hosts, HostKey(host.Text))
 	}
 
-	compiled.setGuards(owners)
+	prepared.setGuards(owners)
 	if route.Rewrite == "" {
-		return compiled, nil
+		return prepared, nil
 	}
 	template, err := resource.ParseRewrite(route.Rewrite)
-	compiled.template = &template
-	return compiled, err
+	prepared.template = &template
+	return prepared, err
 }
 
 // routable is a *Route, or a type that embeds one.

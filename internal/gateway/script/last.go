@@ -47,11 +47,11 @@ func (rn *Runner) callDestination(target hook.Target) error {
 		return rn.callNext(rn.destination.Detour)
 	}
 
-	modifies := rn.prog.Has(hook.ResponseModifier)
-	if modifies || rn.prog.Has(hook.ErrorHandler) {
+	hasResponseModifier := rn.prog.Has(hook.ResponseModifier)
+	if hasResponseModifier || rn.prog.Has(hook.ErrorHandler) {
 		rn.scope.KeepBodyCopy()
 	}
-	if !modifies {
+	if !hasResponseModifier {
 		rn.releaseVM()
 	}
 

@@ -22,7 +22,7 @@ func (rn *Runner) serve(next Next) error {
 	defer rn.finish()
 	rn.state.Admission.BeginHooks(rn.guard)
 
-	host := rn.req.Host
+	hostBeforeHooks := rn.req.Host
 	target, err := rn.fetchUpstream()
 	if err == nil && !rn.scope.Answered() && rn.prog.Has(hook.RequestModifier) {
 		err = rn.runHook(hook.RequestModifier, func(vm *js.VM) error {
@@ -42,10 +42,10 @@ func (rn *Runner) serve(next Next) error {
 			rn.state.Admission.BeginHandler()
 			err = rn.runRequestHandler()
 		case rn.destination != nil:
-			rn.recordDecisions(host)
+			rn.recordDecisions(hostBeforeHooks)
 			return rn.callDestination(target)
 		default:
-			rn.recordDecisions(host)
+			rn.recordDecisions(hostBeforeHooks)
 			return rn.callNext(next)
 		}
 	}
@@ -84,10 +84,10 @@ func (rn *Runner) fetchUpstream() (target hook.Target, err error) {
 	}
 
 	if target.Chosen() {
-		d := rn.state.EditDecisions()
-		d.Service = cmp.Or(target.Service, d.Service)
-		d.URL = target.URL
-		d.Preferred = target.Preferred
+		decisions := rn.state.EditDecisions()
+		decisions.Service = cmp.Or(target.Service, decisions.Service)
+		decisions.URL = target.URL
+		decisions.Preferred = target.Preferred
 	}
 
 	// An unknown address does not fail the request, because an instance can leave at any time.
@@ -123,11 +123,11 @@ func (rn *Runner) recordDecisions(host string) {
 
 // callNext calls next, and passes its response to responseModifier, or its error to errorHandler.
 func (rn *Runner) callNext(next Next) error {
-	modifies := rn.prog.Has(hook.ResponseModifier)
+	hasResponseModifier := rn.prog.Has(hook.ResponseModifier)
 	switch {
 	case rn.readsResponseBody():
 		httpmsg.DropUnreadableEncodings(rn.req.Header)
-	case modifies: // keep the VM for the hook
+	case hasResponseModifier: // keep the VM for the hook
 	case rn.prog.Has(hook.ErrorHandler):
 		rn.releaseVM()
 	default: // no hook follows
@@ -140,8 +140,8 @@ func (rn *Runner) callNext(next Next) error {
 	}
 
 	rn.scope.KeepBodyCopy()
-	w := &modifierWriter{runner: rn, w: rn.w, modifies: modifies, earlier: rn.earlierHeaders}
-	if modifies && rn.hasSetHeaders {
+	w := &modifierWriter{runner: rn, w: rn.w, modifies: hasResponseModifier, earlier: rn.earlierHeaders}
+	if hasResponseModifier && rn.hasSetHeaders {
 		w.earlier = saveHeader(rn.w.Header())
 	}
 
@@ -163,9 +163,9 @@ func (rn *Runner) handleError(cause error) error {
 	}
 
 	statusErr := statusErrorOf(rn.req.Context(), cause)
-	notByScript := len(rn.failures) == 0 // the upstream or the gateway has failed
+	isNotScriptFailure := len(rn.failures) == 0 // the upstream or the gateway has failed
 	if rn.scope.Answered() {
-		if notByScript {
+		if isNotScriptFailure {
 			rn.logRescuedRequest(cause)
 		}
 		rn.logFailures(zapcore.ErrorLevel, msgFailedAfterResponse)
@@ -192,7 +192,7 @@ func (rn *Runner) handleError(cause error) error {
 	})
 	switch {
 	case responded:
-		if notByScript {
+		if isNotScriptFailure {
 			rn.logRescuedRequest(cause)
 		}
 		rn.logFailures(zapcore.WarnLevel, msgHookRescued)

@@ -130,17 +130,17 @@ func verifyFile(file io.ReaderAt, size int64) (isOldFormat bool, _ error) {
 	}
 
 	head := make([]byte, len(magic))
-	stored := make([]byte, crc32.Size)
+	storedSum := make([]byte, crc32.Size)
 	sum := crc32.NewIEEE()
 	_, headErr := file.ReadAt(head, 0)
 	_, bodyErr := io.Copy(sum, io.NewSectionReader(file, 0, size-crc32.Size))
-	_, sumErr := file.ReadAt(stored, size-crc32.Size)
+	_, sumErr := file.ReadAt(storedSum, size-crc32.Size)
 	if err := errors.Join(headErr, bodyErr, sumErr); err != nil {
 		return false, err
 	}
 
 	isOldFormat = string(head) == coarseMagic
-	if (!isOldFormat && string(head) != magic) || !bytes.Equal(stored, sum.Sum(nil)) {
+	if (!isOldFormat && string(head) != magic) || !bytes.Equal(storedSum, sum.Sum(nil)) {
 		return false, errDamaged
 	}
 	return isOldFormat, nil
