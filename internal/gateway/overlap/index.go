@@ -30,9 +30,10 @@ func RouteKey(buf Key, host string, isHostSuffix bool, p resource.Pattern) Key {
 	inVariable := false // the current segment has a parameter, so anySegment covers the rest of it
 	for i := 0; i < len(p.Text); i++ {
 		switch c := p.Text[i]; {
-		case !p.Fixed && (c == '*' || c == '%' || (c == '{' && maySpan(p.Text[i:]))): // an escape may stand for { or *
+		case !p.Fixed && (c == '*' || c == '%' || (c == '{' && maySpan(p.Text[i:]))):
+			// The rest may match anything. An escape counts too, because it may stand for { or *.
 			if inVariable {
-				key = key[:len(key)-1]
+				key = key[:len(key)-1] // anyRest replaces the anySegment
 			}
 			return append(key, anyRest)
 		case c == '{' && !p.Fixed:
@@ -96,7 +97,8 @@ func (x *Index[T]) Overlapping(found []T, key Key, budget *Budget) []T {
 		return found
 	}
 
-	if len(key) == 0 || (len(key) == 1 && key[0] < firstLiteral) { // only a wildcard is left, which may match nothing
+	// The key has ended, or has only a wildcard left, which may match the empty string.
+	if len(key) == 0 || (len(key) == 1 && key[0] < firstLiteral) {
 		found = x.appendValues(found, budget)
 	}
 

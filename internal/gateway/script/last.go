@@ -56,9 +56,11 @@ func (rn *Runner) callDestination(target hook.Target) error {
 	}
 
 	err := rn.destination.Forward(rn.w, rn.req, rn)
-	switch ctx := rn.req.Context(); {
-	// Unlike in callNext, a failure of the upstream drops the hook's headers, such as Cache-Control.
+	ctx := rn.req.Context()
+	switch {
 	case err == nil, rn.modifyErr == nil:
+	// responseModifier has not caused an error. Unlike in callNext, a failure of the upstream drops the headers that
+	// hooks have set, such as Cache-Control.
 	case errors.Is(rn.modifyErr, hook.ErrBodyTooLarge): // the upstream's body, so the status is not 413
 		err = &httpmsg.StatusError{Status: http.StatusInternalServerError, Err: rn.modifyErr}
 	case errors.Is(rn.modifyErr, hook.ErrUpstreamBody) && ctx.Err() == nil:
@@ -82,8 +84,9 @@ func (rn *Runner) ModifyResponse(res *http.Response) error {
 	// Put the values that earlier hooks have set in front of the upstream's, so that the hook sees them.
 	var hookHeaders savedHeader
 	for _, name := range rn.state.Decisions().Headers {
-		if values := rn.w.Header()[name]; len(values) > 0 && name != "Server" { // the exchange has copied that one
-			hookHeaders = append(hookHeaders, savedField{name, values})
+		// Server is skipped, because the proxy has already copied it into the response.
+		if values := rn.w.Header()[name]; len(values) > 0 && name != "Server" {
+			hookHeaders = append(hookHeaders, savedField{name: name, values: values})
 			res.Header[name] = slices.Concat(values, res.Header[name])
 		}
 	}

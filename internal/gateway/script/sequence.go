@@ -70,7 +70,8 @@ var errNoURL = errors.New(
 // A module in the route's field `modules`, unlike one in `use`, runs the hook only with a service, and fails unless it
 // chooses an upstream. Modules there rely on that failure to keep out unknown tenants.
 func (rn *Runner) fetchUpstream() (target hook.Target, err error) {
-	inModules := rn.destination != nil // a step with origin: true cannot have this hook
+	// The last module of a route is in that field, or in a step with origin: true, which cannot have this hook.
+	inModules := rn.destination != nil
 	applies := rn.hasService || (!inModules && !rn.usesRequestHandler())
 	if applies && rn.prog.Has(hook.FetchUpstream) {
 		err = rn.runHook(hook.FetchUpstream, func(vm *js.VM) (err error) {
@@ -182,9 +183,9 @@ func (rn *Runner) handleError(cause error) error {
 
 	var responded bool
 	err := rn.runHook(hook.ErrorHandler, func(vm *js.VM) (err error) {
-		// The error may be a guard's refusal, which the hook may reword, but not replace with content. true: it is an
-		// error, not a response.
-		if rn.state.Admission.NoteIfRefusal(statusErr.Status, true) {
+		// The error may be a guard's refusal, which the hook may reword, but not replace with content.
+		const isError = true // as opposed to a response
+		if rn.state.Admission.NoteIfRefusal(statusErr.Status, isError) {
 			rn.scope.RestrictAfterRefusal(vm, statusErr.Status)
 		}
 		responded, err = rn.scope.ErrorHandler(vm, causeError{error: statusErr.Err, status: statusErr.Status})

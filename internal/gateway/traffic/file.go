@@ -93,7 +93,7 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 	for i, h := range histories {
 		h.series = header.Series[i]
 		for id, s := range h.series {
-			if s.Last == 0 { // an unused ID
+			if s.Last == 0 { // Last is when it last had counts, so this ID is unused
 				h.free = append(h.free, uint32(id))
 			} else {
 				h.ids[s.Key] = uint32(id)
@@ -242,8 +242,8 @@ func (s *fileSaver) save() {
 			"failed to save request statistics; a restart would lose the newest", zap.Error(err),
 			event.StateOf("statistics"),
 		)
-		fallthrough
-	default:
+	}
+	if err != nil {
 		pause = max(pause, time.Minute)
 	}
 
