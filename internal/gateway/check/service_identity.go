@@ -32,8 +32,9 @@ func (c *checker) identityWarnings() {
 	}
 }
 
-// routesOfAffectedServices returns all routes of each service that has an affected route. The affected ones come
-// first, sorted by name. The others are left out if no step sets an identity header, because no warning is about them.
+// routesOfAffectedServices returns, by service name, all routes of each service that has a route which the changes
+// affect. The affected routes come first, sorted by name. The unaffected ones are left out if no step sets an identity
+// header, because no warning is about them.
 func (d *namespaceDraft) routesOfAffectedServices() map[string][]*router.Route {
 	routes := map[string][]*router.Route{}
 	setsIdentityHeaders := false
@@ -52,6 +53,7 @@ func (d *namespaceDraft) routesOfAffectedServices() map[string][]*router.Route {
 		return routes
 	}
 
+	// Add the unaffected routes of those services. d.before is the stored namespace.
 	for _, stored := range d.before.Routes {
 		for _, route := range stored.ServingRoutes() {
 			if routesOfService := routes[route.Resource.Service]; routesOfService != nil && !d.affects(stored.Route) {
@@ -81,11 +83,12 @@ func (d *namespaceDraft) preferredRouteForWarning(a, b *router.Route) *router.Ro
 }
 
 // warnOfForgeableHeaders reports the headers that a service has reason to trust, and that clients can send on some of
-// its routes. reserved has the headers that strictGuards removes.
+// its routes. The service has such a reason if a step sets the header from credentials, or if the header was in its
+// identityHeaders before the change. reserved has the headers that strictGuards removes.
 func (c *checker) warnOfForgeableHeaders(
 	draft *namespaceDraft, service *resource.Service, routes []*router.Route, reserved map[string]bool,
 ) {
-	// setters holds a route that sets each header, or nil for a header that only the service has set.
+	// setters holds a route whose steps set each header, or nil for a header that only the stored service has set.
 	setters := map[string]*router.Route{}
 	if draft.before != nil && draft.before.Services[service.Name] != nil {
 		for header := range draft.before.Services[service.Name].IdentityHeaders {
@@ -99,7 +102,7 @@ func (c *checker) warnOfForgeableHeaders(
 		}
 	}
 
-	// The service replaces these, so clients cannot forge them.
+	// The service replaces the headers in its new identityHeaders, so clients cannot forge them.
 	for header := range resource.IdentityHeadersOf(service) {
 		delete(setters, header)
 	}
@@ -158,8 +161,8 @@ func (c traitCache) forwardsHeader(p *router.Route, header string) bool {
 	})
 }
 
-// warnOfReplacedHeaders reports the first step that sets an identity header of its service without setting the
-// identity.
+// warnOfReplacedHeaders reports the first step that sets a header which the identityHeaders of its service then
+// replace. A step that authenticates clients is exempt.
 func (c *checker) warnOfReplacedHeaders(d *namespaceDraft, service *resource.Service, routes []*router.Route) {
 	serviceHeaders := resource.IdentityHeadersOf(service)
 	for _, route := range routes {

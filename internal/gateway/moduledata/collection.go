@@ -7,8 +7,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// readAllowedCollection returns the record of a collection, or an error unless modules of the namespace caller may read
-// it. The record is decoded only for modules of other namespaces, because schemas can be large.
+// readAllowedCollection returns the record of a collection. caller is the namespace of the calling module, and a
+// private collection of another namespace is an error. The record is decoded only for that check, because schemas can
+// be large.
 func (d *Data) readAllowedCollection(r reader, caller string, key resource.Key) (state.Record, error) {
 	rec, ok, err := r.get(key)
 	if ok {

@@ -18,8 +18,8 @@ const (
 	firstLiteral
 )
 
-// RouteKey returns the key of a route pattern on a host, or with suffix, on all hosts that end like that. The host is
-// reversed, so that its suffixes become prefixes. It reuses the memory of buf.
+// RouteKey returns the key of a route pattern on a host or, if isHostSuffix is set, on all hosts that end with host.
+// The host is reversed, so that its suffixes become prefixes. It reuses the memory of buf.
 func RouteKey(buf Key, host string, isHostSuffix bool, p resource.Pattern) Key {
 	key := append(buf[:0], host...)
 	slices.Reverse(key)
@@ -41,7 +41,7 @@ func RouteKey(buf Key, host string, isHostSuffix bool, p resource.Pattern) Key {
 				key = append(key, anySegment)
 				inVariable = true
 			}
-			i += resource.VariableLen(p.Text[i:]) - 1
+			i += resource.VariableLen(p.Text[i:]) - 1 // skips to the closing brace
 		case c == '/' || !inVariable:
 			key = append(key, max(c, firstLiteral)) // a literal must not look like anySegment or anyRest
 			inVariable = false
@@ -90,8 +90,8 @@ func (x *Index[T]) Add(key Key, value T) {
 	x.values = append(x.values, value)
 }
 
-// Overlapping appends the values whose keys may match a string that key matches. It walks the trie, where a wildcard on
-// either side consumes what it covers on the other.
+// Overlapping appends to found the values whose keys may match a string that key matches. It walks the trie, where a
+// wildcard on either side consumes what it covers on the other. The result is incomplete if the budget runs out.
 func (x *Index[T]) Overlapping(found []T, key Key, budget *Budget) []T {
 	if !budget.Spend(1) {
 		return found
@@ -104,9 +104,9 @@ func (x *Index[T]) Overlapping(found []T, key Key, budget *Budget) []T {
 
 	for i, label := range x.labels {
 		switch child := x.children[i]; {
-		case label == anyRest:
+		case label == anyRest: // the stored wildcard covers the rest of the key
 			found = child.appendValues(found, budget)
-		case len(key) == 0:
+		case len(key) == 0: // nothing is left to match this child
 		case key[0] == anyRest, key[0] == anySegment && label != '/': // the key's wildcard covers this byte
 			found = child.Overlapping(found, key, budget)
 		case key[0] == anySegment: // the key's wildcard ends at this slash

@@ -19,10 +19,12 @@ func (route *Route) SetLiteralPaths() {
 }
 
 // resolveDots resolves the dot segments of m.Path and of the request, unless the upstream is to get them as sent. It
-// must follow the lookup that has found entry, and returns the normal form of the resulting path.
+// must follow the lookup that has found entry for sent, the normal form of the unresolved path. It returns the normal
+// form of the resulting path, or a 400 error if the resolved path belongs to another entry.
 func (s *search) resolveDots(m *Match, entry *Entry, method, sent string) (path string, _ error) {
 	resolved := urlpath.Clean(m.Path)
 	path = urlpath.Normalize(resolved)
+	// Find the entry that would serve the resolved path, and let the conditions of routes see that path meanwhile.
 	s.reading = urlpath.DecodeNormal(path)
 	servingEntry := s.lookup(method, path)
 	s.reading = ""

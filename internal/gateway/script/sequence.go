@@ -68,7 +68,8 @@ var errNoURL = errors.New(
 // module that serves routes with and without a service can rely on ctx.service() in it.
 //
 // A module in the route's field `modules`, unlike one in `use`, runs the hook only with a service, and fails unless it
-// chooses an upstream. Modules there rely on that failure to keep out unknown tenants.
+// chooses an upstream. Modules there rely on that failure to keep out unknown tenants. A chosen target is also recorded
+// in the request's decisions, for the proxy.
 func (rn *Runner) fetchUpstream() (target hook.Target, err error) {
 	// The last module of a route is in that field, or in a step with origin: true, which cannot have this hook.
 	inModules := rn.destination != nil
@@ -136,6 +137,7 @@ func (rn *Runner) callNext(next Next) error {
 		return next(rn.w, rn.req)
 	}
 
+	// If the client asks for a partial response, responseModifier may need a second request for the whole one.
 	if rn.MayRepeat() {
 		rn.RepeatWith(next)
 	}

@@ -19,8 +19,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
 )
 
-// A file has the line magic, a gob stream, and the CRC-32 of both. The stream has a fileHeader, and then the frames of
-// each history one by one, so that no copy of all of them is needed.
+// A file consists of the line in the constant magic, a gob stream, and the CRC-32 of both. The stream has a fileHeader,
+// and then the frames of each history one by one, so that no copy of all of them is needed. A frame holds the counts of
+// one interval of time.
 const (
 	magic       = "dgate statistics 2\n"
 	coarseMagic = "dgate statistics 1\n" // its frames have [coarseCounts]
@@ -32,8 +33,8 @@ const maxFileSize = 128 << 20
 type fileHeader struct {
 	Sampled  int64
 	Failures []tail.Event
-	Series   [2][]series
-	Frames   [2]int
+	Series   [2][]series // of the totals, and of the details
+	Frames   [2]int      // how many of each history follow
 	Keys     []keyTime
 	Events   []event.Event
 	Runs     []event.Run
@@ -222,7 +223,8 @@ func (s *fileSaver) saveIfDue() {
 	}
 }
 
-// save writes the file if there is something new. Of a series of errors, it logs the first.
+// save writes the file if there is something new, and sets when the next save is due. Of a series of errors, it logs
+// the first.
 func (s *fileSaver) save() {
 	version := s.version()
 	if s.path == "" || version == s.saved {
