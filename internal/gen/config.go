@@ -25,24 +25,24 @@ or integer nanoseconds. Fields that are not set have their defaults.
 
 // configPage returns the reference of the configurable Caddy modules and the structs that they contain.
 func configPage() ([]byte, error) {
-	s, err := loadStructs(configPackages...)
+	docs, err := loadStructs(configPackages...)
 	if err != nil {
 		return nil, err
 	}
 
-	c := &configWriter{structDocs: s, titles: map[string]string{}}
-	c.WriteString(configHead)
-	for _, id := range slices.Sorted(maps.Keys(s.modules)) {
-		if name := s.modules[id]; len(s.fields(name)) > 0 {
-			c.writeSection("`"+id+"`", name)
+	page := &configWriter{structDocs: docs, titles: map[string]string{}}
+	page.WriteString(configHead)
+	for _, id := range slices.Sorted(maps.Keys(docs.modules)) {
+		if structName := docs.modules[id]; len(docs.fields(structName)) > 0 {
+			page.writeSection("`"+id+"`", structName)
 		}
 	}
 
 	// Writing a section may append to c.nested.
-	for i := 0; i < len(c.nested); i++ {
-		c.writeSection(c.titles[c.nested[i]], c.nested[i])
+	for i := 0; i < len(page.nested); i++ {
+		page.writeSection(page.titles[page.nested[i]], page.nested[i])
 	}
-	return c.Bytes(), nil
+	return page.Bytes(), nil
 }
 
 // configWriter builds the configuration reference.

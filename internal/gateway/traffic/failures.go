@@ -110,41 +110,41 @@ func (l *failureLog) add(event *tail.Event) {
 		client:    cmp.Or(stored.Consumer, stored.User),
 		status:    stored.Status,
 	}
-	c := &l.classes[0]
+	class := &l.classes[0]
 	if key.status/100 == 4 {
-		c = &l.classes[1]
+		class = &l.classes[1]
 	}
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	g := l.groups[key]
-	if g == nil {
+	group := l.groups[key]
+	if group == nil {
 		if l.groups == nil {
 			l.groups = map[groupKey]*failureGroup{}
 		}
-		g = &failureGroup{key: key}
-		l.groups[key] = g
+		group = &failureGroup{key: key}
+		l.groups[key] = group
 	}
 
-	e := l.spare // reusing an entry saves an allocation
+	entry := l.spare // reusing an entry saves an allocation
 	l.spare = nil
-	if e == nil {
-		e = new(failureEntry)
+	if entry == nil {
+		entry = new(failureEntry)
 	}
-	e.event = stored
-	e.end = stored.End().UnixMilli()
-	e.group = g
-	c.push(e)
+	entry.event = stored
+	entry.end = stored.End().UnixMilli()
+	entry.group = group
+	class.push(entry)
 	l.added++
 	if l.classes[0].size+l.classes[1].size <= MaxFailures {
 		return
 	}
 
-	c = &l.classes[0]
-	if c.size <= MaxFailures/2 {
-		c = &l.classes[1]
+	class = &l.classes[0]
+	if class.size <= MaxFailures/2 {
+		class = &l.classes[1]
 	}
-	l.spare = c.evict()
+	l.spare = class.evict()
 	if l.spare.group.size == 0 {
 		delete(l.groups, l.spare.group.key)
 	}

@@ -27,21 +27,21 @@ func (s *Service) ForReplay() *Service {
 	clone.replayed = true
 	clone.pool = new(atomic.Pointer[pool])
 
-	configured := &pool{proxied: s.proxied}
+	configuredPool := &pool{proxied: s.proxied}
 	for _, t := range s.targets {
 		target := *t
 		target.auth = nil
-		configured.targets = append(configured.targets, &target)
+		configuredPool.targets = append(configuredPool.targets, &target)
 	}
 
 	// The order is irrelevant to round robin. Sorting keeps a mere reordering of the URLs from showing as a difference.
 	if !bytes.Contains(s.Resource.Proxy, []byte(`"selection_policy"`)) {
-		slices.SortFunc(configured.targets, func(a, b *Target) int {
+		slices.SortFunc(configuredPool.targets, func(a, b *Target) int {
 			return cmp.Compare(a.comparisonKey(), b.comparisonKey())
 		})
 	}
 
-	clone.pool.Store(configured)
+	clone.pool.Store(configuredPool)
 	return &clone
 }
 
