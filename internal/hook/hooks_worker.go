@@ -97,8 +97,9 @@ func (c *vmCache) environment() goja.Value {
 		frozen := env
 		env = c.rt.CreateObject(secrets)
 		for _, name := range frozen.Keys() {
-			// cannot fail on a new object
-			_ = env.DefineDataProperty(name, frozen.Get(name), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_TRUE)
+			const writable, configurable, enumerable = goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_TRUE
+			// This cannot fail on a new object.
+			_ = env.DefineDataProperty(name, frozen.Get(name), writable, configurable, enumerable)
 		}
 	}
 	return env

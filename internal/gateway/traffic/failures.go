@@ -22,6 +22,12 @@ const (
 	floodStart   = 3
 )
 
+// The indexes of failureLog.classes.
+const (
+	otherClass       = 0
+	clientErrorClass = 1 // status 4xx
+)
+
 // failureLog keeps the last failed requests, in two classes: 4xx, and all others. When it is full, it evicts an entry
 // from the class that has more than half of them. Within the class, that is an entry of the largest flood, or else the
 // oldest.
@@ -110,9 +116,9 @@ func (l *failureLog) add(event *tail.Event) {
 		client:    cmp.Or(stored.Consumer, stored.User),
 		status:    stored.Status,
 	}
-	class := &l.classes[0]
+	class := &l.classes[otherClass]
 	if key.status/100 == 4 {
-		class = &l.classes[1]
+		class = &l.classes[clientErrorClass]
 	}
 
 	l.mu.Lock()
@@ -136,15 +142,15 @@ func (l *failureLog) add(event *tail.Event) {
 	entry.group = group
 	class.push(entry)
 	l.added++
-	if l.classes[0].size+l.classes[1].size <= MaxFailures {
+	if l.classes[otherClass].size+l.classes[clientErrorClass].size <= MaxFailures {
 		return
 	}
 
-	class = &l.classes[0]
-	if class.size <= MaxFailures/2 {
-		class = &l.classes[1]
+	largerClass := &l.classes[otherClass]
+	if largerClass.size <= MaxFailures/2 {
+		largerClass = &l.classes[clientErrorClass]
 	}
-	l.spare = class.evict()
+	l.spare = largerClass.evict()
 	if l.spare.group.size == 0 {
 		delete(l.groups, l.spare.group.key)
 	}
@@ -220,7 +226,8 @@ func (g *failureGroup) removeOne() *failureEntry {
 	smallestGap := math.Inf(1)
 	for i := floodStart; isFlood && i < len(g.samples); i++ {
 		end := g.samples[i].end
-		if gap := float64(end-g.samples[i-1].end) / float64(max(g.newest.end-end, 1)); gap <= smallestGap {
+		age := max(g.newest.end-end, 1)
+		if gap := float64(end-g.samples[i-1].end) / float64(age); gap <= smallestGap {
 			chosen = i
 			smallestGap = gap
 		}

@@ -175,8 +175,8 @@ func (x *Exchange) SettingsToCompare() (sending, delivery map[string]string, err
 
 	// Secrets are not compared. It is enough to know that the candidate changes one that the service sends.
 	sendsCredentials := !x.targets[0].Transport.Scripted && s.auth != nil
-	if sendsCredentials && s.auth.overlay != nil &&
-		slices.ContainsFunc(CredentialKeys(s.Resource), s.auth.overlay.Changes) {
+	belongsToCandidate := sendsCredentials && s.auth.overlay != nil
+	if belongsToCandidate && slices.ContainsFunc(CredentialKeys(s.Resource), s.auth.overlay.Changes) {
 		sending["service secret"] = "changed"
 	}
 	return sending, delivery, err
