@@ -38,7 +38,7 @@ func configPage() ([]byte, error) {
 		}
 	}
 
-	// Writing a section may append to c.nested.
+	// Writing a section may append to page.nested.
 	for i := 0; i < len(page.nested); i++ {
 		page.writeSection(page.titles[page.nested[i]], page.nested[i])
 	}

@@ -64,7 +64,7 @@ func (c *vmCache) toStoredValue(key string, v goja.Value) storedValue {
 
 	switch class := native.TypeName(v); class {
 	case "Date":
-		if t, ok := obj.Export().(time.Time); ok {
+		if t, ok := obj.Export().(time.Time); ok { // fails for an invalid date
 			return storedValue{kind: storedDate, v: t}
 		}
 	case "Function", "Promise", "Map", "Set", "WeakMap", "WeakSet", "RegExp":
@@ -79,7 +79,7 @@ func (c *vmCache) toStoredValue(key string, v goja.Value) storedValue {
 			hint,
 		)
 	}
-	return c.toStoredJSON(v)
+	return c.toStoredJSON(v) // any other object
 }
 
 // viewClass returns the name of the global class that recreates view from its bytes.

@@ -36,10 +36,10 @@ func (f *frame) webRequest() *goja.Object {
 		Header: r.Header,
 		Host:   r.Host,
 		Size:   r.ContentLength,
-		Origin: f.origin,
+		Origin: f.origin,      // decides where a fetch of this request goes
 		Trace:  f.hostTrace(), // marks URLs that are made from the client's host
 		Client: f.scope.info.RemoteAddr,
-		Leaves: f.background.onDisconnect, // registers a callback for when the client disconnects
+		Leaves: f.background.onDisconnect,
 	}
 
 	if httpmsg.IsWebSocketConnect(r) { // a WebSocket over HTTP/2 or HTTP/3
@@ -52,7 +52,7 @@ func (f *frame) webRequest() *goja.Object {
 		// The script gets a compressed body decoded, so the headers that describe the compressed form are removed.
 		if codings, err := fetch.Codings(r.Header["Content-Encoding"]); err == nil && len(codings) > 0 {
 			body = fetch.Decode(body, codings...)
-			init.Size = -1
+			init.Size = -1 // unknown
 			init.Header = r.Header.Clone()
 			deleteEncodingHeaders(init.Header)
 			delete(init.Header, "Content-Length")

@@ -33,7 +33,7 @@ const (
 // oldest.
 type failureLog struct {
 	mu      sync.Mutex
-	classes [2]failureClass // the second has the 4xx
+	classes [2]failureClass // by otherClass and clientErrorClass
 	groups  map[groupKey]*failureGroup
 	spare   *failureEntry // the last evicted entry, for reuse
 	added   uint64
@@ -62,14 +62,14 @@ type failureGroup struct {
 
 type failureEntry struct {
 	event        tail.Event
-	end          int64 // of the request, in milliseconds since the epoch
+	end          int64 // when the request ended, since the epoch
 	group        *failureGroup
 	older, newer *failureEntry // in its class
-	next         *failureEntry // in its group
+	next         *failureEntry
 }
 
-// detachStrings bounds the strings that come from a client or a script, and copies them into one allocation. Otherwise
-// a short path could keep a long request line in memory.
+// detachStrings truncates the strings that come from a client or a script, and copies them into one allocation.
+// Otherwise a short path could keep a long request line in memory. It also drops the event's steps.
 func detachStrings(e *tail.Event) {
 	fields := [...]struct {
 		value *string
@@ -212,11 +212,12 @@ func (c *failureClass) evict() *failureEntry {
 	return e
 }
 
-// removeOne removes and returns the group's oldest entry. A flood instead gives up the sample with the smallest gap to
-// its predecessor, relative to its age. That keeps the first failure after a pause, and spreads the others over time.
+// removeOne removes and returns the group's oldest entry. If the group is a flood, it instead removes the sample that
+// is closest in time to the sample before it, relative to its age. That keeps the first failure after a pause, and
+// spreads the remaining samples over time. The caller updates g.size.
 func (g *failureGroup) removeOne() *failureEntry {
 	isFlood := g.size > floodSize
-	// Entries move from the queue to the samples, from which one is chosen.
+	// Move entries from the queue to the samples, until there is one, or for a flood one more than it may keep.
 	for len(g.samples) == 0 || (isFlood && len(g.samples) <= floodSamples) {
 		g.samples = append(g.samples, g.oldest)
 		g.oldest = g.oldest.next

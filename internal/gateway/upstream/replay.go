@@ -34,7 +34,8 @@ func (s *Service) ForReplay() *Service {
 		configuredPool.targets = append(configuredPool.targets, &target)
 	}
 
-	// The order is irrelevant to round robin. Sorting keeps a mere reordering of the URLs from showing as a difference.
+	// Without a selection policy, targets are chosen by round robin, for which their order is irrelevant. Sorting them
+	// keeps a mere reordering of the URLs from showing as a difference.
 	if !bytes.Contains(s.Resource.Proxy, []byte(`"selection_policy"`)) {
 		slices.SortFunc(configuredPool.targets, func(a, b *Target) int {
 			return cmp.Compare(a.comparisonKey(), b.comparisonKey())
@@ -96,9 +97,11 @@ func (x *Exchange) HeaderTimeout() time.Duration {
 }
 
 // SettingsToCompare returns the settings whose effects a replayed request does not show, so that a rehearsal can
-// compare them directly: the compiled targets, and the other fields of the service. Those in sending decide how
-// requests are sent, and those in delivery how responses reach the client. A key is a path with spaces, such as
-// "service proxy transport". A new field is included by default.
+// compare them directly. These are the compiled targets, and all fields of the service that are not cleared below, so
+// that a new field is included by default.
+//
+// The settings in sending decide how requests are sent, and those in delivery how responses reach the client. In both,
+// a key is a path with spaces, such as "service proxy transport".
 func (x *Exchange) SettingsToCompare() (sending, delivery map[string]string, err error) {
 	s := x.Service
 	remaining := *s.Resource
@@ -124,7 +127,7 @@ func (x *Exchange) SettingsToCompare() (sending, delivery map[string]string, err
 		remaining.ClientCertificate = ""
 	}
 
-	// The fields of the service go to sending, and those of its proxy object go to delivery at first.
+	// Give each field of the service its own key in sending. The fields of its proxy object start out in delivery.
 	data, err := resource.Encode(&remaining)
 	sending = map[string]string{"service": string(data)}
 	delivery = map[string]string{}
@@ -133,7 +136,8 @@ func (x *Exchange) SettingsToCompare() (sending, delivery map[string]string, err
 		flattenObject(delivery, "service proxy headers", delivery),
 	)
 
-	// These nested settings stay in delivery, because they can fail requests to a working upstream.
+	// The objects transport, health_checks and load_balancing move to sending below. Some settings within them also get
+	// a key in delivery, because they can fail requests to a working upstream.
 	nested := maps.Clone(delivery)
 	for _, name := range [...]string{"transport", "health_checks", "load_balancing"} {
 		err = cmp.Or(err, flattenObject(nested, "service proxy "+name, nested))
@@ -163,7 +167,7 @@ func (x *Exchange) SettingsToCompare() (sending, delivery map[string]string, err
 	}
 
 	for _, t := range x.targets {
-		if len(x.targets) > 1 { // the request shows only the first
+		if len(x.targets) > 1 { // the replayed request shows only the first target
 			sending["service urls"] += t.comparisonKey()
 		}
 		for field, value := range reflect.ValueOf(t.Transport).Fields() {
