@@ -258,8 +258,8 @@ func (c *converter) fieldToJSON(f *resource.Field, node *yaml.Node) (json.RawMes
 			return json.RawMessage(number), nil
 		}
 	case f.Type == "bool" && value.Kind == yaml.ScalarNode:
-		if flag, ok := yamlBooleans[strings.ToLower(value.Value)]; ok {
-			return jsonOf(flag), nil
+		if boolean, ok := yamlBooleans[strings.ToLower(value.Value)]; ok {
+			return jsonOf(boolean), nil
 		}
 	case f.Type == "bytes" && value.ShortTag() == "!!binary":
 		return jsonOf(withoutSpace(value.Value)), nil

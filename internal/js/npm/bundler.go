@@ -139,8 +139,8 @@ func (b *bundler) recordAndWatch(file string) {
 		if _, done := b.watched.LoadOrStore(dir, true); done { // its ancestors are watched too
 			return
 		}
-		bases, _ := filepath.Glob(filepath.Join(dir, "tsconfig.*.json")) // fails only if dir is an invalid pattern
-		for _, path := range append(bases, filepath.Join(dir, "tsconfig.json"), filepath.Join(dir, "package.json")) {
+		baseConfigs, _ := filepath.Glob(filepath.Join(dir, "tsconfig.*.json")) // fails only if dir is an invalid pattern
+		for _, path := range append(baseConfigs, filepath.Join(dir, "tsconfig.json"), filepath.Join(dir, "package.json")) {
 			b.Watch(path)
 		}
 	}

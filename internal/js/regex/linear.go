@@ -46,21 +46,21 @@ func linearSource(w Written) string {
 		out.WriteString("(?i)")
 	}
 
-	hasChoice := []bool{false} // for each open group, whether it has a quantifier or alternatives
-	ambiguous := false         // a repeated group has a quantifier or alternatives
+	hasChoice := []bool{false}         // for each open group, whether it has a quantifier or alternatives
+	mayBacktrackExponentially := false // a repeated group has a quantifier or alternatives
 	inClass := false
 
 	for rest := w.Source; rest != ""; {
 		c := rest[0]
-		n := 1
+		consumed := 1
 		piece := rest[:1]
 		switch {
 		case c == '\\' || c >= utf8.RuneSelf:
-			piece, n = linearCharacter(rest, inClass, w.Has('i'))
-			if n == 0 {
+			piece, consumed = linearCharacter(rest, inClass, w.Has('i'))
+			if consumed == 0 {
 				return ""
 			}
-			beforeHyphen := strings.HasPrefix(rest[n:], "-") && !strings.HasPrefix(rest[n:], "-]")
+			beforeHyphen := strings.HasPrefix(rest[consumed:], "-") && !strings.HasPrefix(rest[consumed:], "-]")
 			looksLikeRange := beforeHyphen || strings.HasSuffix(out.String(), "-")
 			if inClass && isClassEscape(rest) && looksLikeRange {
 				return "" // in JavaScript, a hyphen next to a class escape does not form a range
@@ -78,16 +78,16 @@ func linearSource(w Written) string {
 		case c == '(':
 			hasChoice = append(hasChoice, false)
 			piece = "(?:"
-			n = groupOpeningLength(rest)
-			if n == 0 {
+			consumed = groupOpeningLength(rest)
+			if consumed == 0 {
 				return ""
 			}
 		case c == ')' && len(hasChoice) > 1:
-			inner := hasChoice[len(hasChoice)-1]
+			groupHasChoice := hasChoice[len(hasChoice)-1]
 			hasChoice = hasChoice[:len(hasChoice)-1]
-			hasChoice[len(hasChoice)-1] = hasChoice[len(hasChoice)-1] || inner
+			hasChoice[len(hasChoice)-1] = hasChoice[len(hasChoice)-1] || groupHasChoice
 			isRepeated := len(rest) > 1 && strings.IndexByte("*+{", rest[1]) >= 0
-			ambiguous = ambiguous || (inner && isRepeated)
+			mayBacktrackExponentially = mayBacktrackExponentially || (groupHasChoice && isRepeated)
 		case c == '.' && w.Has('s'):
 			piece = "(?s:.)"
 		case c == '.':
@@ -101,10 +101,10 @@ func linearSource(w Written) string {
 		}
 
 		out.WriteString(piece)
-		rest = rest[n:]
+		rest = rest[consumed:]
 	}
 
-	if !ambiguous {
+	if !mayBacktrackExponentially {
 		return ""
 	}
 	return out.String()
