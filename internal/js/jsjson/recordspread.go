@@ -43,7 +43,8 @@ func (c *objectCopier) spread(call goja.FunctionCall) goja.Value {
 	pairs := call.Arguments[1:last]
 	source := call.Arguments[last]
 	sourceRecord := recordOf(source)
-	if sourceRecord != nil && goja.IsNull(draft) && len(pairs) <= 2 { // the usual cases need no ordinary draft
+	// The usual cases, {...source} and {key: value, ...source}, need no ordinary draft.
+	if sourceRecord != nil && goja.IsNull(draft) && len(pairs) <= 2 {
 		if r := sourceRecord.clone(); len(pairs) == 0 || r.prepend(pairs[0].String(), pairs[1]) {
 			return r.newProxy()
 		}

@@ -149,7 +149,8 @@ func (b *bundler) recordAndWatch(file string) {
 // convertErrors converts esbuild's messages to errors, with hints.
 func (b *bundler) convertErrors(messages []api.Message) error {
 	var errs []error
-	for _, m := range messages[:min(len(messages), 5)] {
+	const maxErrors = 5
+	for _, m := range messages[:min(len(messages), maxErrors)] {
 		text := m.Text
 		if l := m.Location; l != nil {
 			if quoted, ok := strings.CutPrefix(text, "Could not resolve "); ok {
