@@ -54,6 +54,7 @@ func (c *converter) mappingEntries(node *yaml.Node) ([]entry, error) {
 		key := node.Content[i]
 		value := node.Content[i+1]
 		if key.Tag == "!!merge" {
+			// The value of << is a mapping, or a list of mappings.
 			if list := resolveAlias(value); list.Kind == yaml.SequenceNode {
 				merged = append(merged, list.Content...)
 			} else {

@@ -9,7 +9,8 @@ import (
 )
 
 // objectCopier implements the functions that the compiler substitutes for object spread and rest; see lowerObjects in
-// package compiler. They copy a record without parsing its values.
+// package compiler. They copy a record, which is a JSON object whose values are parsed on first use, without parsing
+// its values. Scripts see a record as a proxy.
 //
 // An object literal is built in steps, each of which returns a draft that no script can see. A draft is null at first,
 // and then a record or an object without a prototype, in which assigning a property is the same as defining it.
@@ -147,10 +148,10 @@ func (c *objectCopier) rest(call goja.FunctionCall) goja.Value {
 			continue
 		}
 		if c.isEnumerable(goja.FunctionCall{This: source, Arguments: args[1:2]}).ToBoolean() {
-			v := jsval.OrUndefined(c.get.Call(args[:2]...))
+			v := jsval.OrUndefined(c.get.Call(args[:2]...)) // Reflect.get(source, key)
 			args[0] = obj
 			args[2] = v
-			c.set.Call(args...)
+			c.set.Call(args...) // Reflect.set(obj, key, v)
 		}
 	}
 	_ = obj.SetPrototype(c.prototype)

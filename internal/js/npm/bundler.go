@@ -77,6 +77,7 @@ func (b *bundler) build(extra string) (*output, error) {
 	for _, file := range result.OutputFiles {
 		switch filepath.Base(file.Path) { // CSS modules of packages also produce a style sheet
 		case opts.Outfile:
+			// The source map's comment goes after the code, whichever of the two files comes first.
 			out.code = append(b.restoreRequire(file.Contents), out.code...)
 		case opts.Outfile + ".map":
 			m, err := reduceSourceMap(file.Contents)
@@ -120,8 +121,8 @@ func (b *bundler) setup(build api.PluginBuild) {
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsMissing}, loadMissing)
 }
 
-// recordAndWatch passes a file to Watch, along with the configuration files that affect it. For an installed package,
-// it watches only the package.json.
+// recordAndWatch records a file as an input of the bundle, and passes it to Watch, along with the configuration files
+// that affect it. For a file of an installed package, it watches only the package.json.
 func (b *bundler) recordAndWatch(file string) {
 	b.inputs.addSource(file)
 	if b.Watch == nil {
@@ -157,7 +158,7 @@ func (b *bundler) convertErrors(messages []api.Message) error {
 				text = b.explainUnresolved(quoted, m)
 			}
 			line, column := b.position(l)
-			file := l.File[max(0, strings.LastIndex(l.File, packagesDir)):]
+			file := l.File[max(0, strings.LastIndex(l.File, packagesDir)):] // from node_modules on, if the path has that
 			text = fmt.Sprintf("%s:%d:%d: %s", file, line, column, text)
 		}
 		errs = append(errs, errors.New(text))

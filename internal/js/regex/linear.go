@@ -53,7 +53,7 @@ func linearSource(w Written) string {
 	for rest := w.Source; rest != ""; {
 		c := rest[0]
 		consumed := 1
-		piece := rest[:1]
+		piece := rest[:1] // the translation of the consumed bytes
 		switch {
 		case c == '\\' || c >= utf8.RuneSelf:
 			piece, consumed = linearCharacter(rest, inClass, w.Has('i'))
@@ -95,7 +95,7 @@ func linearSource(w Written) string {
 		case (c == '^' || c == '$') && w.Has('m'):
 			return "" // Go has other line terminators
 		case c == '{' && leadingZero.MatchString(rest):
-			return ""
+			return "" // Go would take the count for a literal
 		case strings.IndexByte("*+?|", c) >= 0, c == '{' && strings.Contains(rest[:quantifierLength(rest)], ","):
 			hasChoice[len(hasChoice)-1] = true
 		}
