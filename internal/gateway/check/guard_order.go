@@ -51,9 +51,9 @@ func (c traitCache) avoidedServiceGuards(
 ) (found lint.Findings) {
 	// common holds the steps of the namespace and the route.
 	common := route.Steps[:min(len(route.Steps), len(n.Steps())+len(route.Resource.Steps()))]
-	for _, late := range route.Steps[len(common):] {
-		guard := asGuard(late)
-		traits := c.traitsOf(guard).WithDeclaredGuard(late.Guard)
+	for _, lateStep := range route.Steps[len(common):] {
+		guard := asGuard(lateStep)
+		traits := c.traitsOf(guard).WithDeclaredGuard(lateStep.Guard)
 		repeated := slices.ContainsFunc(common, func(step resource.Step) bool { return asGuard(step) == guard })
 		if repeated || (!traits.Admits && traits.Guard != policyinfo.PartialGuard) { // or it rejects no clients
 			continue
@@ -120,13 +120,13 @@ func isLimitByUser(step resource.Step) bool {
 
 // withheldResponses reports the steps whose content strictGuards rejects.
 func (c traitCache) withheldResponses(route *router.Route, program programOf) (found lint.Findings) {
-	guard := c.stepOrderOf(route, true /* strictGuards */, program).lastRequiredGuard
-	for _, step := range route.Steps[:max(guard, 0)] {
+	guardIndex := c.stepOrderOf(route, true /* strictGuards */, program).lastRequiredGuard
+	for _, step := range route.Steps[:max(guardIndex, 0)] {
 		if !step.Public && c.servesContent(route, step, program) {
 			found.Add(lint.WithheldResponse, "",
 				"%s responds before a later %s, which strictGuards turns into 403: "+
 					"set public: true on the step if anyone may get its response, or move it after the guard",
-				asGuard(step), asGuard(route.Steps[guard]))
+				asGuard(step), asGuard(route.Steps[guardIndex]))
 		}
 	}
 	return found

@@ -11,15 +11,15 @@ type Diversion struct{ From, To resource.Key }
 // Diversions returns the diversions that valid changes would cause. complete is false if the patterns are too complex
 // to tell.
 func (g Changes) Diversions(changes []change.Change) (all []Diversion, complete bool) {
-	e := uncompiledExposure(changes, g.Table())
+	exposure := uncompiledExposure(changes, g.Table())
 	// Every request that moves is then recorded as an opening, even if it loses no guard.
-	e.recordAllMoves = true
+	exposure.recordAllMoves = true
 
-	for _, d := range e.changedDrafts() {
-		e.findOpeningsIn(d)
+	for _, d := range exposure.changedDrafts() {
+		exposure.findOpeningsIn(d)
 	}
 
-	for _, o := range e.openings {
+	for _, o := range exposure.openings {
 		from := o.from.Resource.Key()
 		to := o.to.Resource.Key()
 		if from != to {
@@ -28,8 +28,8 @@ func (g Changes) Diversions(changes []change.Change) (all []Diversion, complete 
 	}
 
 	namespace := resource.MustKind("namespace")
-	for _, move := range e.hostMoves(changes, !g.Options().NoDefault) {
+	for _, move := range exposure.hostMoves(changes, !g.Options().NoDefault) {
 		all = append(all, Diversion{From: namespace.KeyOf(move.from), To: namespace.KeyOf(move.to)})
 	}
-	return all, !e.budget.Exhausted()
+	return all, !exposure.budget.Exhausted()
 }

@@ -24,22 +24,22 @@ func (d *Data) SecretGeneration(ctx context.Context) (uint64, error) {
 		return 0, err
 	}
 
-	s := &d.secrets
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.feed == nil {
-		s.feed = db.Subscribe(db.Applied())
-		s.generation = 1
+	tracker := &d.secrets
+	tracker.mu.Lock()
+	defer tracker.mu.Unlock()
+	if tracker.feed == nil {
+		tracker.feed = db.Subscribe(db.Applied())
+		tracker.generation = 1
 	}
 
-	changes, resync, err := s.feed.Poll()
+	changes, resync, err := tracker.feed.Poll()
 	if err != nil {
 		return 0, err
 	}
 	if resync || slices.ContainsFunc(changes, changesSecret) { // resync: changes were missed
-		s.generation++
+		tracker.generation++
 	}
-	return s.generation, nil
+	return tracker.generation, nil
 }
 
 func changesSecret(c state.Change) bool {

@@ -39,11 +39,11 @@ func (m Match) CheckSkippedStep(step int, u *url.URL, holds func(*url.URL) bool)
 		}
 	}
 
-	for _, candidate := range slices.Compact(paths) {
+	for _, readPath := range slices.Compact(paths) {
 		// Without strictPaths there is only one spelling, to which Compact reduces the array.
-		spellings := [...]string{candidate, candidate, candidate, candidate}
+		spellings := [...]string{readPath, readPath, readPath, readPath}
 		if m.strict {
-			spellings = cond.spellings(candidate)
+			spellings = cond.spellings(readPath)
 		}
 		for _, spelling := range slices.Compact(spellings[:]) {
 			if spelling != u.Path && holds(&url.URL{Path: spelling, RawQuery: u.RawQuery}) {
@@ -81,11 +81,11 @@ func newPathCondition(g Guard) *pathCondition {
 			continue
 		}
 
-		named := strings.ToLower(compared.Value)
-		if dir, ok := strings.CutSuffix(strings.TrimRight(named, ".*"), "/"); ok {
+		lowerValue := strings.ToLower(compared.Value)
+		if dir, ok := strings.CutSuffix(strings.TrimRight(lowerValue, ".*"), "/"); ok {
 			c.withSlash = append(c.withSlash, dir)
 		} else {
-			c.withoutSlash = append(c.withoutSlash, named)
+			c.withoutSlash = append(c.withoutSlash, lowerValue)
 		}
 		if compared.Input != "path" { // that matcher ignores case
 			c.words = append(c.words, strings.FieldsFunc(compared.Value, notLetter)...)

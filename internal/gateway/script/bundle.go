@@ -109,9 +109,9 @@ func (b *Bundle) ensureCompiled(ctx context.Context) (*program, error) {
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	before := b.current.Load()
-	if before.hasSettings(limits, env) {
-		return before, nil
+	previous := b.current.Load()
+	if previous.hasSettings(limits, env) {
+		return previous, nil
 	}
 
 	if err := opts.MaxLimits.Check(b.moduleLimits); err != nil {
@@ -123,7 +123,7 @@ func (b *Bundle) ensureCompiled(ctx context.Context) (*program, error) {
 		return nil, err
 	}
 
-	if before == nil { // the first load; a module that an earlier release has stored was never checked for these
+	if previous == nil { // the first load; a module that an earlier release has stored was never checked for these
 		for _, warning := range prog.Warnings() {
 			b.runtime.logger(b.name()).Warn(warning.Message, zap.String("rule", string(warning.Rule)))
 		}
@@ -145,8 +145,8 @@ func (b *Bundle) ensureCompiled(ctx context.Context) (*program, error) {
 
 	b.current.Store(compiled)
 	b.failed.Store(nil)
-	if before != nil {
-		before.pools.close() // requests that have it already finish on it
+	if previous != nil {
+		previous.pools.close() // requests that have it already finish on it
 	}
 	if b.closed {
 		compiled.pools.close()

@@ -171,8 +171,8 @@ func (rn *Runner) finishInBackground(vm *js.VM, finish func() error) {
 	// The next hook changes these fields.
 	pool := rn.pool
 	leave := rn.leaveView
-	index := rn.currentHook
-	alreadyCounted := slices.ContainsFunc(rn.failures, func(f failure) bool { return f.hook == index })
+	hookIndex := rn.currentHook
+	alreadyCounted := slices.ContainsFunc(rn.failures, func(f failure) bool { return f.hook == hookIndex })
 
 	// finishOnce reports whether the work has failed. A canary calls it too, to wait for that result.
 	finishOnce := sync.OnceValue(func() bool {
@@ -190,9 +190,9 @@ func (rn *Runner) finishInBackground(vm *js.VM, finish func() error) {
 		}
 
 		if !alreadyCounted {
-			rn.stats.hooks[index].Failures.Add(1)
+			rn.stats.hooks[hookIndex].Failures.Add(1)
 		}
-		rn.runtime.logFailure(zapcore.ErrorLevel, msgBackgroundFailed, rn.names, hook.Hooks[index].Name, err)
+		rn.runtime.logFailure(zapcore.ErrorLevel, msgBackgroundFailed, rn.names, hook.Hooks[hookIndex].Name, err)
 		return true
 	})
 
