@@ -54,8 +54,9 @@ func (c traitCache) avoidedServiceGuards(
 	for _, lateStep := range route.Steps[len(common):] {
 		guard := asGuard(lateStep)
 		traits := c.traitsOf(guard).WithDeclaredGuard(lateStep.Guard)
-		repeated := slices.ContainsFunc(common, func(step resource.Step) bool { return asGuard(step) == guard })
-		if repeated || (!traits.Admits && traits.Guard != policyinfo.PartialGuard) { // or it rejects no clients
+		alsoRunsEarlier := slices.ContainsFunc(common, func(step resource.Step) bool { return asGuard(step) == guard })
+		rejectsClients := traits.Admits || traits.Guard == policyinfo.PartialGuard
+		if alsoRunsEarlier || !rejectsClients {
 			continue
 		}
 
@@ -63,8 +64,10 @@ func (c traitCache) avoidedServiceGuards(
 			if step.Module == "" {
 				continue
 			}
-			// Without strictGuards, the rule early-response covers the module.
-			actsBeforeLogin := n.StrictGuards && traits.Identifies && i >= len(n.Steps()) && !step.Public
+			// Without strictGuards, the rule early-response covers the module. A public step is meant to run for
+			// everyone.
+			isRouteStep := i >= len(n.Steps())
+			actsBeforeLogin := n.StrictGuards && traits.Identifies && isRouteStep && !step.Public
 			switch prog := program(route, step.Module); {
 			case hasHook(prog, hook.FetchUpstream):
 				found.Add(lint.AvoidableGuard, "",

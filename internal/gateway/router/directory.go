@@ -45,17 +45,24 @@ func (s *search) checkAmbiguityOrRedirect(m *Match, entry *Entry, method, path s
 		return err
 	}
 
-	switch dir := s.directoryRoute(m, method, path); {
-	case dir == nil:
-	case atBarePrefix && dir.Resource.ForwardPrefix && sameApplication(m.Route, dir):
-		return ErrDirectory
-	case !ambiguous || !lacksGuard(m.Route, dir):
-	case err != nil:
-		return ErrDirectory
-	default: // a client that passes the steps is served at /x
-		m.Ambiguity.Err = ErrDirectory
+	dir := s.directoryRoute(m, method, path)
+	if dir == nil {
+		return err
 	}
-	return err
+	if atBarePrefix && dir.Resource.ForwardPrefix && sameApplication(m.Route, dir) {
+		return ErrDirectory
+	}
+	if !ambiguous || !lacksGuard(m.Route, dir) {
+		return err
+	}
+
+	if err != nil {
+		return ErrDirectory // instead of the rejection
+	}
+	// The request first has to pass the steps of the other routes. A client that does is served at /x, and any other is
+	// redirected.
+	m.Ambiguity.Err = ErrDirectory
+	return nil
 }
 
 // isNavigation reports whether a browser is loading a page. Without HTTPS, browsers do not send Sec-Fetch-Mode.

@@ -123,7 +123,9 @@ func (b *Bundle) ensureCompiled(ctx context.Context) (*program, error) {
 		return nil, err
 	}
 
-	if previous == nil { // the first load; a module that an earlier release has stored was never checked for these
+	// Log the warnings at the first load, because a module that an earlier release has stored was never checked for
+	// them.
+	if previous == nil {
 		for _, warning := range prog.Warnings() {
 			b.runtime.logger(b.name()).Warn(warning.Message, zap.String("rule", string(warning.Rule)))
 		}
@@ -249,7 +251,7 @@ type Bundles struct {
 }
 
 // NewBundles returns an empty set.
-func (rt *Runtime) NewBundles() Bundles { return Bundles{rt, map[bundleKey]*Bundle{}} }
+func (rt *Runtime) NewBundles() Bundles { return Bundles{runtime: rt, byKey: map[bundleKey]*Bundle{}} }
 
 // Get returns the bundle of a list of modules, the entry first.
 func (b Bundles) Get(modules []*resource.Module) *Bundle {

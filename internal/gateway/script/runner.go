@@ -120,8 +120,9 @@ func (rn *Runner) borrowVM() (err error) {
 // errorHandler can see the thrown value. After other failures it may be unusable, and is released.
 func (rn *Runner) handleHookResult(err error) error {
 	failure := err
-	// ErrRefused means that the hook has tried to serve a request that a guard has refused.
-	if errors.Is(err, hook.ErrRefused) { // any client can cause it, so it must not look like an outage
+	// ErrRefused means that the hook has tried to serve a request that a guard has refused. Any client can cause that,
+	// so it is not counted as a failure, which would look like an outage.
+	if errors.Is(err, hook.ErrRefused) {
 		failure = nil
 		rn.warnOnce(&rn.warnedOfRefusal, hook.Hooks[rn.currentHook].Name+" cannot serve a refused request, "+
 			"unless its module is a step with servesRefused: true", err)
