@@ -12,7 +12,7 @@ type Diversion struct{ From, To resource.Key }
 // to tell.
 func (g Changes) Diversions(changes []change.Change) (all []Diversion, complete bool) {
 	exposure := uncompiledExposure(changes, g.Table())
-	// Every request that moves is then recorded as an opening, even if it loses no guard.
+	// An opening normally records requests that move to a route with fewer guards. This makes every move an opening.
 	exposure.recordAllMoves = true
 
 	for _, d := range exposure.changedDrafts() {

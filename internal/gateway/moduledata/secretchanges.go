@@ -19,7 +19,7 @@ type secretChanges struct {
 
 // SecretGeneration implements [secret.Source]. It returns a number that grows when any secret may have changed.
 func (d *Data) SecretGeneration(ctx context.Context) (uint64, error) {
-	db, err := d.consumers.openDB(ctx, d) // the cache keeps the database at hand
+	db, err := d.consumers.openDB(ctx, d)
 	if err != nil {
 		return 0, err
 	}

@@ -34,9 +34,9 @@ func (s *search) directoryRoute(m *Match, method, path string) *Route {
 	return entry.Route
 }
 
-// checkAmbiguityOrRedirect is like checkAmbiguity, but redirects /x to /x/ in two cases: if the steps of /x/* would
-// reject it as ambiguous, or if a browser would resolve the links of an application under forwardPrefix against the
-// wrong directory.
+// checkAmbiguityOrRedirect is like checkAmbiguity, which guards against paths that an upstream may read differently.
+// But it redirects /x to /x/ in two cases: if a guard of the route /x/* makes /x ambiguous, or if a browser would
+// resolve the links of an application under forwardPrefix against the wrong directory.
 func (s *search) checkAmbiguityOrRedirect(m *Match, entry *Entry, method, path string) *httpmsg.StatusError {
 	err := s.checkAmbiguity(m, entry, method, path)
 	ambiguous := s.strict && (err != nil || m.Ambiguity != nil)

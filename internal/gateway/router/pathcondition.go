@@ -15,8 +15,8 @@ import (
 
 // CheckSkippedStep is called when the condition of a step is false for a request. It returns a 400 error if the step
 // can reject requests, and the condition is true for another reading: a path that an upstream may take this one for.
-// Otherwise //admin/x would avoid a guard with {path}.startsWith('/admin/'). holds evaluates the condition for another
-// URL.
+// Otherwise //admin/x would avoid a guard with {path}.startsWith('/admin/'). step is the step's index, u is the
+// request's current URL, and holds evaluates the condition for another URL.
 func (m Match) CheckSkippedStep(step int, u *url.URL, holds func(*url.URL) bool) error {
 	if m.Route == nil || m.Route.pathConditions[step] == nil || m.Route.LiteralPaths {
 		return nil
@@ -40,7 +40,8 @@ func (m Match) CheckSkippedStep(step int, u *url.URL, holds func(*url.URL) bool)
 	}
 
 	for _, readPath := range slices.Compact(paths) {
-		// Without strictPaths there is only one spelling, to which Compact reduces the array.
+		// A spelling differs in letter case or in a trailing slash. Without strictPaths only the path itself counts:
+		// Compact reduces its copies to one.
 		spellings := [...]string{readPath, readPath, readPath, readPath}
 		if m.strict {
 			spellings = cond.spellings(readPath)
@@ -82,12 +83,13 @@ func newPathCondition(g Guard) *pathCondition {
 		}
 
 		lowerValue := strings.ToLower(compared.Value)
+		// A wildcard at the end is ignored, so /admin/* and /admin/.* both name /admin/.
 		if dir, ok := strings.CutSuffix(strings.TrimRight(lowerValue, ".*"), "/"); ok {
 			c.withSlash = append(c.withSlash, dir)
 		} else {
 			c.withoutSlash = append(c.withoutSlash, lowerValue)
 		}
-		if compared.Input != "path" { // that matcher ignores case
+		if compared.Input != "path" { // the matcher path() ignores case
 			c.words = append(c.words, strings.FieldsFunc(compared.Value, notLetter)...)
 		}
 	}

@@ -98,7 +98,8 @@ func (b *Bundle) limits(opts *Options) js.Limits {
 	return opts.MaxLimits.Apply(opts.Limits, b.moduleLimits)
 }
 
-// ensureCompiled returns the program for the current settings, and compiles it if there is none.
+// ensureCompiled returns the program for the current settings. If there is none, it compiles one, which replaces the
+// previous program.
 func (b *Bundle) ensureCompiled(ctx context.Context) (*program, error) {
 	opts := b.runtime.options.Load()
 	limits := b.limits(opts)
@@ -148,7 +149,7 @@ func (b *Bundle) ensureCompiled(ctx context.Context) (*program, error) {
 	b.current.Store(compiled)
 	b.failed.Store(nil)
 	if previous != nil {
-		previous.pools.close() // requests that have it already finish on it
+		previous.pools.close() // requests that already use the old program finish on it
 	}
 	if b.closed {
 		compiled.pools.close()

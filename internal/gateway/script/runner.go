@@ -166,10 +166,10 @@ func (rn *Runner) releaseVM() {
 	}
 }
 
-// finishInBackground completes the ctx.waitUntil work of the last hook in the background, records its outcome, and then
-// returns vm to its pool.
+// finishInBackground calls finish in the background, which completes the ctx.waitUntil work of the last hook. It
+// records the outcome, and then returns vm to its pool.
 func (rn *Runner) finishInBackground(vm *js.VM, finish func() error) {
-	// The next hook changes these fields.
+	// Copy the fields that the next hook changes.
 	pool := rn.pool
 	leave := rn.leaveView
 	hookIndex := rn.currentHook
@@ -186,7 +186,7 @@ func (rn *Runner) finishInBackground(vm *js.VM, finish func() error) {
 		}
 
 		rn.reportBackground(err)
-		if err == nil || errors.Is(err, context.Canceled) { // the client left before the work was registered
+		if err == nil || errors.Is(err, context.Canceled) { // canceled: the client left before the work was registered
 			return false
 		}
 
