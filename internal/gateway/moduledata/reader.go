@@ -62,13 +62,13 @@ func (r reader) replayDifferences(selected func(resource.Key) bool) map[resource
 // request sees differently from the store, because of a candidate or a replay.
 func (r reader) page(ctx context.Context, collection resource.Key, offset int) iter.Seq2[state.Record, error] {
 	prefix := resource.DocumentNamePrefix(collection.Name)
-	patches, err := r.patches(collection, prefix)
-	if len(patches) == 0 && err == nil {
+	patches, patchesErr := r.patches(collection, prefix)
+	if len(patches) == 0 && patchesErr == nil {
 		return r.stored.Page(ctx, "document", collection.Namespace, prefix, offset)
 	}
 
 	// The patches are merged into the stored documents by name. A nil patch is a deletion.
-	keys := slices.SortedFunc(maps.Keys(patches), func(a, b resource.Key) int {
+	pendingKeys := slices.SortedFunc(maps.Keys(patches), func(a, b resource.Key) int {
 		return strings.Compare(a.Name, b.Name)
 	})
 	return func(yield func(state.Record, error) bool) {
@@ -80,8 +80,8 @@ func (r reader) page(ctx context.Context, collection resource.Key, offset int) i
 			return offset >= 0 || yield(*rec, nil)
 		}
 
-		if err != nil {
-			yield(state.Record{}, err)
+		if patchesErr != nil {
+			yield(state.Record{}, patchesErr)
 			return
 		}
 
@@ -90,8 +90,8 @@ func (r reader) page(ctx context.Context, collection resource.Key, offset int) i
 				yield(rec, err)
 				return
 			}
-			for ; len(keys) > 0 && keys[0].Name <= rec.Key.Name; keys = keys[1:] {
-				if !emit(patches[keys[0]]) {
+			for ; len(pendingKeys) > 0 && pendingKeys[0].Name <= rec.Key.Name; pendingKeys = pendingKeys[1:] {
+				if !emit(patches[pendingKeys[0]]) {
 					return
 				}
 			}
@@ -100,7 +100,7 @@ func (r reader) page(ctx context.Context, collection resource.Key, offset int) i
 			}
 		}
 
-		for _, key := range keys {
+		for _, key := range pendingKeys {
 			if !emit(patches[key]) {
 				return
 			}

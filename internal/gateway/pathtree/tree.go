@@ -88,9 +88,9 @@ func (t *Tree[T]) updateChild(k key, edit func([]T) []T) {
 		common++
 	}
 	if common < len(child.label) { // split the child where its label differs
-		lower := *child
-		lower.label = child.label[common:]
-		child = &Tree[T]{label: text[:common], initials: lower.label[:1], children: []*Tree[T]{&lower}}
+		tail := *child
+		tail.label = child.label[common:]
+		child = &Tree[T]{label: text[:common], initials: tail.label[:1], children: []*Tree[T]{&tail}}
 	}
 
 	k.literals[0] = text[common:]

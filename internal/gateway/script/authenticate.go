@@ -17,7 +17,7 @@ func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.In
 	}
 	defer runner.finish()
 
-	host := r.Host
+	hostBeforeHook := r.Host
 	err = runner.runHook(hook.Authenticate, func(vm *js.VM) (err error) {
 		result, err = runner.scope.Authenticate(vm)
 		return err
@@ -25,7 +25,7 @@ func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.In
 
 	// host is the Host from before the hook, by which a change of it is noticed.
 	if err == nil && !result.Responded {
-		runner.recordDecisions(host)
+		runner.recordDecisions(hostBeforeHook)
 	}
 	if err == nil || result.Responded {
 		runner.logFailures(zapcore.ErrorLevel, msgFailedAfterResponse)

@@ -249,20 +249,20 @@ func unixTime(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
 // the requests of the namespaces.
 func (r *Reporter) Series(ctx context.Context, q Query) Series {
 	cq := r.newClusterQuery()
-	nodes := cq.askNodes(ctx, topicTimeline, q)
+	responses := cq.askNodes(ctx, topicTimeline, q)
 
 	// Nodes may respond with different steps. They are then asked again for the coarsest, as long as that grows.
 	byStep := func(a, b *nodeResponse) int { return cmp.Compare(a.Timeline.Step, b.Timeline.Step) }
-	for step := int64(0); ; nodes = cq.askNodes(ctx, topicTimeline, q) {
-		coarsest := slices.MaxFunc(nodes, byStep).Timeline.Step
-		if coarsest == slices.MinFunc(nodes, byStep).Timeline.Step || coarsest <= step {
+	for step := int64(0); ; responses = cq.askNodes(ctx, topicTimeline, q) {
+		coarsest := slices.MaxFunc(responses, byStep).Timeline.Step
+		if coarsest == slices.MinFunc(responses, byStep).Timeline.Step || coarsest <= step {
 			break
 		}
 		step = coarsest
 		q.Step = time.Duration(coarsest) * time.Second
 	}
 
-	timeline := nodes[0].Timeline
+	timeline := responses[0].Timeline
 	out := Series{
 		Range: Range{
 			From:    unixTime(timeline.Start),
@@ -272,19 +272,19 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 		Step:     time.Duration(timeline.Step) * time.Second,
 		Points:   make([]Point, len(timeline.Points)),
 		Bounds:   Bounds[:],
-		InFlight: mergeInFlight(nodes),
+		InFlight: mergeInFlight(responses),
 	}
 
 	var total Counts
 	for i := range timeline.Points {
-		var c Counts
-		for _, n := range nodes {
+		var pointCounts Counts
+		for _, n := range responses {
 			if i < len(n.Timeline.Points) {
-				c.add(&n.Timeline.Points[i])
+				pointCounts.add(&n.Timeline.Points[i])
 			}
 		}
-		total.add(&c)
-		out.Points[i] = Point{Time: unixTime(timeline.Start + timeline.Step*int64(i)), Summary: c.summary()}
+		total.add(&pointCounts)
+		out.Points[i] = Point{Time: unixTime(timeline.Start + timeline.Step*int64(i)), Summary: pointCounts.summary()}
 	}
 
 	coarse := total.toCoarse()
@@ -312,25 +312,25 @@ type Row struct {
 // first MaxRows of any node.
 func (r *Reporter) Ranking(ctx context.Context, q Query) Ranking {
 	cq := r.newClusterQuery()
-	t := topicRanking
+	queryTopic := topicRanking
 	if q.ByAddress {
-		t = topicInstances
+		queryTopic = topicInstances
 	}
 
-	nodes := cq.askNodes(ctx, t, q)
-	rows := mergeRows(nodes, &q)
+	responses := cq.askNodes(ctx, queryTopic, q)
+	rows := mergeRows(responses, &q)
 
 	// A node that has truncated its ranking may have left out its part of a row, so all are asked for these rows.
-	if len(nodes) > 1 && slices.ContainsFunc(nodes, func(n *nodeResponse) bool { return n.Ranking.Truncated }) {
+	if len(responses) > 1 && slices.ContainsFunc(responses, func(n *nodeResponse) bool { return n.Ranking.Truncated }) {
 		for _, row := range rows {
 			q.Only = append(q.Only, row.Key)
 		}
-		nodes = cq.askNodes(ctx, t, q)
-		rows = mergeRows(nodes, &q)
+		responses = cq.askNodes(ctx, queryTopic, q)
+		rows = mergeRows(responses, &q)
 	}
 
 	from, to := q.unixRange()
-	for _, n := range nodes {
+	for _, n := range responses {
 		from = min(from, n.Ranking.From)
 		to = max(to, n.Ranking.To)
 	}
@@ -365,9 +365,9 @@ func mergeRows(nodes []*nodeResponse, q *Query) (rows []*rankedRow) {
 	}
 
 	slices.SortFunc(rows, func(a, b *rankedRow) int {
-		x := q.score(&a.Counts)
-		y := q.score(&b.Counts)
-		return compareRanks(&x, &y, &a.Key, &b.Key)
+		scoreA := q.score(&a.Counts)
+		scoreB := q.score(&b.Counts)
+		return compareRanks(&scoreA, &scoreB, &a.Key, &b.Key)
 	})
 	rows, _ = truncate(rows, q.Limit)
 	return rows

@@ -43,20 +43,20 @@ func (r *Recorder) RecordKeyUse(id uint64, at int64) {
 		return
 	}
 
-	l := &r.keys
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.used == nil {
-		l.used = map[uint64]int64{}
+	log := &r.keys
+	log.mu.Lock()
+	defer log.mu.Unlock()
+	if log.used == nil {
+		log.used = map[uint64]int64{}
 	}
-	l.used[id] = at
-	l.changes.Add(1)
+	log.used[id] = at
+	log.changes.Add(1)
 
-	if len(l.used) > maxKeys {
-		all := l.entries()
+	if len(log.used) > maxKeys {
+		all := log.entries()
 		slices.SortFunc(all, func(a, b keyTime) int { return cmp.Compare(a.Used, b.Used) })
 		for _, key := range all[:maxKeys/10] {
-			delete(l.used, key.ID)
+			delete(log.used, key.ID)
 		}
 	}
 }
@@ -127,8 +127,8 @@ func (r *Reporter) Keys(ctx context.Context, q Query) (KeyUses, error) {
 			ids[i] = batch[i].ID
 		}
 
-		for _, n := range cq.askNodes(ctx, topicKeys, Query{KeyIDs: ids}) {
-			for i, at := range n.KeysUsed {
+		for _, response := range cq.askNodes(ctx, topicKeys, Query{KeyIDs: ids}) {
+			for i, at := range response.KeysUsed {
 				if i < len(batch) && at != 0 && unixTime(at).After(batch[i].LastUsed) {
 					batch[i].LastUsed = unixTime(at)
 				}
