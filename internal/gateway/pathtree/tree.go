@@ -57,7 +57,8 @@ func (t *Tree[T]) update(k key, edit func([]T) []T) *Tree[T] {
 	case k.literals[0] != "":
 		next.updateChild(k, edit)
 	case len(k.literals) > 1:
-		next.param = next.param.update(key{k.literals[1:], k.openEnded}, edit)
+		afterParam := key{literals: k.literals[1:], openEnded: k.openEnded}
+		next.param = next.param.update(afterParam, edit)
 	case k.openEnded:
 		next.openEnded = edit(slices.Clone(next.openEnded))
 	default:

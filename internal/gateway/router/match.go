@@ -94,7 +94,9 @@ func (s *search) match(method, path string) (Match, error) {
 			referenced.Rejection = httpmsg.Errorf(http.StatusMethodNotAllowed, "no route for %s %s", method, path)
 			return referenced, nil
 		}
-		s.lookup(method, path) // checkAmbiguity continues from the last lookup
+		// referencedMatch has looked up another method. Repeat the lookup, because the check for ambiguity below
+		// continues from the last one.
+		s.lookup(method, path)
 	}
 
 	m := Match{Route: entry.Route, Path: escaped, wildcard: entry.matcher.Wildcard(), strict: s.strict}

@@ -43,34 +43,47 @@ func SafeReason(scriptErr *js.Error, modules []*resource.Module) string {
 		return scriptErr.Error()
 	}
 
-	name := errorName.FindString(scriptErr.Message)
-	message := scriptErr.Message[len(name):]
-	safeText := prefixInSource(message, modules)
-	// Use the first that applies: a known message of the gateway; its message without the script's values; a known
-	// message of the engine, whose identifier must be in the source; or the longest safe beginning, followed by a safe
-	// cause.
+	name := errorName.FindString(scriptErr.Message) // such as "TypeError: "
+	safe := *scriptErr
+	safe.Message = name + safePartOfMessage(scriptErr.Message[len(name):], scriptErr, modules)
+	return safe.Error()
+}
+
+// safePartOfMessage returns what may be shown of message, which is that of scriptErr without the name of the error.
+// "…" stands for what is left out.
+func safePartOfMessage(message string, scriptErr *js.Error, modules []*resource.Module) string {
+	isInSource := func(text string) bool { return prefixInSource(text, modules) == text }
+
+	// Messages that the gateway has written are safe, apart from the script's values in them.
 	if strings.HasSuffix(message, errEventStream.Error()) {
-		safeText = errEventStream.Error()
-	} else if fromHost := hostMessage(scriptErr.Err, modules); fromHost != "" && !failedService.MatchString(message) {
-		safeText = fromHost
-	} else if parts := engineMessage.FindStringSubmatch(message); parts != nil {
-		identifier := strings.Join(parts[1:], "")
-		safeText = message
-		if prefixInSource(identifier, modules) != identifier {
-			safeText = strings.Replace(message, identifier, "…", 1)
-		}
-	} else if safeText != message {
-		if m := failedService.FindStringSubmatch(message); m != nil && len(m[0]) > len(safeText) &&
-			prefixInSource(m[1], modules) == m[1] {
-			safeText = m[0]
-		}
-		safeText = max(safeText, fixedStart.FindString(message)) // both are prefixes of message, so this is the longer
-		safeText += "…" + safeCause(scriptErr)
+		return errEventStream.Error()
+	}
+	if fromGateway := hostMessage(scriptErr.Err, modules); fromGateway != "" && !failedService.MatchString(message) {
+		return fromGateway
 	}
 
-	safe := *scriptErr
-	safe.Message = name + safeText
-	return safe.Error()
+	// So are the known messages of the engine, apart from an identifier that is not in the source.
+	if groups := engineMessage.FindStringSubmatch(message); groups != nil {
+		identifier := strings.Join(groups[1:], "") // at most one group has matched
+		if !isInSource(identifier) {
+			return strings.Replace(message, identifier, "…", 1)
+		}
+		return message
+	}
+
+	// Of any other message, keep the longest safe beginning, followed by a safe cause.
+	safeStart := prefixInSource(message, modules)
+	if safeStart == message {
+		return message
+	}
+	if groups := failedService.FindStringSubmatch(message); groups != nil {
+		start, serviceName := groups[0], groups[1]
+		if len(start) > len(safeStart) && isInSource(serviceName) {
+			safeStart = start
+		}
+	}
+	safeStart = max(safeStart, fixedStart.FindString(message)) // both are prefixes of message, so this is the longer
+	return safeStart + "…" + safeCause(scriptErr)
 }
 
 // safeCause returns a space and the cause of an exception, if that is known to have no data of the request.

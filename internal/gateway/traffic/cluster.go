@@ -253,13 +253,16 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 
 	// Nodes may respond with different steps. They are then asked again for the coarsest, as long as that grows.
 	byStep := func(a, b *nodeResponse) int { return cmp.Compare(a.Timeline.Step, b.Timeline.Step) }
-	for step := int64(0); ; responses = cq.askNodes(ctx, topicTimeline, q) {
+	var requestedStep int64 // in seconds
+	for {
 		coarsest := slices.MaxFunc(responses, byStep).Timeline.Step
-		if coarsest == slices.MinFunc(responses, byStep).Timeline.Step || coarsest <= step {
+		finest := slices.MinFunc(responses, byStep).Timeline.Step
+		if coarsest == finest || coarsest <= requestedStep {
 			break
 		}
-		step = coarsest
+		requestedStep = coarsest
 		q.Step = time.Duration(coarsest) * time.Second
+		responses = cq.askNodes(ctx, topicTimeline, q)
 	}
 
 	timeline := responses[0].Timeline
@@ -389,7 +392,8 @@ func (r *Reporter) Failures(ctx context.Context, q Query) Failures {
 	var omitted int
 	for _, n := range cq.askNodes(ctx, topicFailures, q) {
 		for _, e := range n.Failures {
-			if e.NodeName == "" { // otherwise, it is from a node that has left
+			// An event that has a node name already is from a node that has left the cluster.
+			if e.NodeName == "" {
 				e.Node = n.id
 			}
 			events = append(events, e)
@@ -399,8 +403,8 @@ func (r *Reporter) Failures(ctx context.Context, q Query) Failures {
 
 	slices.SortStableFunc(events, func(a, b tail.Event) int { return byEnd(b, a) })
 	events, more := truncate(events, q.Limit)
-	// The returned function fills in the names of the nodes.
-	r.NodeNamer()(events)
+	setNodeNames := r.NodeNamer()
+	setNodeNames(events)
 	return Failures{
 		Range:  Range{From: q.From.UTC(), To: cmp.Or(q.To, time.Now()).UTC(), Missing: cq.missingNodes},
 		Events: events,

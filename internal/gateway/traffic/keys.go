@@ -74,7 +74,7 @@ func (r *Recorder) mergeKeyUses(keys []keyTime) {
 func (l *keyLog) entries() []keyTime {
 	all := make([]keyTime, 0, len(l.used))
 	for id, at := range l.used {
-		all = append(all, keyTime{id, at})
+		all = append(all, keyTime{ID: id, Used: at})
 	}
 	return all
 }
