@@ -72,6 +72,7 @@ func (r reader) page(ctx context.Context, collection resource.Key, offset int) i
 		return strings.Compare(a.Name, b.Name)
 	})
 	return func(yield func(state.Record, error) bool) {
+		// emit yields a record, unless it is a deletion or comes before the offset. It reports whether to go on.
 		emit := func(rec *state.Record) bool {
 			if rec == nil {
 				return true
@@ -90,6 +91,7 @@ func (r reader) page(ctx context.Context, collection resource.Key, offset int) i
 				yield(rec, err)
 				return
 			}
+			// Emit the patches up to this name first. A patch for the same document replaces it.
 			for ; len(pendingKeys) > 0 && pendingKeys[0].Name <= rec.Key.Name; pendingKeys = pendingKeys[1:] {
 				if !emit(patches[pendingKeys[0]]) {
 					return
@@ -108,7 +110,8 @@ func (r reader) page(ctx context.Context, collection resource.Key, offset int) i
 	}
 }
 
-// patches returns the documents of a collection that the request sees differently from the store.
+// patches returns the documents of a collection that the request sees differently from the store, with nil for those
+// that it does not see at all. prefix is the start of the names of the collection's documents.
 func (r reader) patches(collection resource.Key, prefix string) (patches map[resource.Key]*state.Record, err error) {
 	changed := r.view.ChangedDocuments(collection)
 	r.view.RecordUse(changed...) // notes that the request depends on them

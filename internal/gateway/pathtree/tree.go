@@ -45,8 +45,8 @@ func (p *Pattern) key() key {
 // a place. edit may modify its argument.
 func (t *Tree[T]) Update(p *Pattern, edit func([]T) []T) *Tree[T] { return t.update(p.key(), edit) }
 
-// update returns a copy of t with the edit applied, or nil if that is empty. k starts after the label of t, and is
-// modified.
+// update returns a copy of t with the edit applied at k, or nil if the copy is empty. k is the part of the key that
+// follows the label of t. Its literals are modified.
 func (t *Tree[T]) update(k key, edit func([]T) []T) *Tree[T] {
 	next := new(Tree[T])
 	if t != nil {
@@ -139,7 +139,7 @@ func AppendFolded(dst []byte, path string) []byte {
 			c += 'a' - 'A'
 		} else if c >= utf8.RuneSelf {
 			if r, size := utf8.DecodeRuneInString(path[i:]); size > 1 {
-				dst = utf8.AppendRune(dst, unicode.ToLower(unicode.ToUpper(r))) // ſ is s only by way of S
+				dst = utf8.AppendRune(dst, unicode.ToLower(unicode.ToUpper(r))) // ſ (long s) folds to s only by way of S
 				i += size - 1
 				continue
 			}

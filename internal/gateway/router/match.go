@@ -123,7 +123,7 @@ func (m *Match) capture(s *search, entry *Entry, path string) error {
 		return nil
 	}
 
-	s.matches(entry.matcher, path)
+	s.matches(entry.matcher, path) // fills s.values
 	if strips {
 		wildcardValue := urlpath.DecodeNormal(s.values[len(s.values)-1]) // the wildcard is the last value
 		m.setStrippedRest(urlpath.EscapedSuffix(m.Path, len(wildcardValue)))
@@ -145,8 +145,9 @@ func paramsOf(pattern *pathtree.Pattern, values []string) []urlpath.Param {
 	return params
 }
 
-// referencedMatch returns the route that a CORS preflight or a PURGE refers to, provided that it has steps, one of
-// which may respond. Its hooks get the parameters, by which they may choose the service that has such a step.
+// referencedMatch returns the route of the request that a CORS preflight announces, or of the GET that a PURGE is
+// about. The route must have steps, because only a step can respond to either. Otherwise the result has no Route.
+// The parameters are captured too, because the route's hooks may use them to choose a service that has such a step.
 func (s *search) referencedMatch(path string) (m Match) {
 	var method string
 	switch s.request.Method {
@@ -162,7 +163,7 @@ func (s *search) referencedMatch(path string) (m Match) {
 	if entry := s.lookup(method, path); entry != nil && len(entry.Route.Steps) > 0 {
 		m.Route = entry.Route
 		if entry.Route.NeedsParams {
-			s.matches(entry.matcher, path)
+			s.matches(entry.matcher, path) // fills s.values
 			m.Params = paramsOf(entry.matcher, s.values)
 		}
 	}

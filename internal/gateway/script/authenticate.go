@@ -23,7 +23,6 @@ func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.In
 		return err
 	})
 
-	// host is the Host from before the hook, by which a change of it is noticed.
 	if err == nil && !result.Responded {
 		runner.recordDecisions(hostBeforeHook)
 	}

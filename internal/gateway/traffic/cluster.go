@@ -265,7 +265,7 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 		responses = cq.askNodes(ctx, topicTimeline, q)
 	}
 
-	timeline := responses[0].Timeline
+	timeline := responses[0].Timeline // that of this node
 	out := Series{
 		Range: Range{
 			From:    unixTime(timeline.Start),
@@ -291,7 +291,7 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 	}
 
 	coarse := total.toCoarse()
-	// The columns before firstBucket count statuses.
+	// The counts before firstBucket are those of statuses, and the rest are the buckets of the latency histogram.
 	out.Total = Total{Summary: total.summary(), Histogram: coarse[firstBucket:]}
 	return out
 }
