@@ -267,10 +267,10 @@ func (p *Pattern) Expr() string {
 func padUnanchored(tree *syntax.Regexp, anchor syntax.Op) *syntax.Regexp {
 	anything := &syntax.Regexp{Op: syntax.OpStar, Sub: []*syntax.Regexp{{Op: syntax.OpAnyChar}}}
 	padded := []*syntax.Regexp{anything, tree}
-	edge := 0
+	anchorIndex := 0
 	if anchor == syntax.OpEndText {
 		padded = []*syntax.Regexp{tree, anything}
-		edge = len(tree.Sub) - 1
+		anchorIndex = len(tree.Sub) - 1
 	}
 
 	switch tree.Op {
@@ -281,7 +281,7 @@ func padUnanchored(tree *syntax.Regexp, anchor syntax.Op) *syntax.Regexp {
 		}
 		// The anchor would be in the first or the last element.
 	case syntax.OpConcat, syntax.OpCapture:
-		tree.Sub[edge] = padUnanchored(tree.Sub[edge], anchor)
+		tree.Sub[anchorIndex] = padUnanchored(tree.Sub[anchorIndex], anchor)
 	default:
 		return &syntax.Regexp{Op: syntax.OpConcat, Sub: padded}
 	}

@@ -105,26 +105,26 @@ func namedMethods[R routable](routes map[string]R) []string {
 // findClashes lists the method and pattern pairs that several routes have. Only an older release can have stored them,
 // with one pattern written with escapes.
 func findClashes[R routable](routes map[string]R) []string {
-	anyRespelled := false
+	anyNormalized := false
 	for _, route := range routes {
-		anyRespelled = anyRespelled ||
+		anyNormalized = anyNormalized ||
 			slices.ContainsFunc(route.self().Patterns, func(pattern resource.Pattern) bool { return pattern.Respelled })
 	}
-	if !anyRespelled {
+	if !anyNormalized {
 		return nil
 	}
 
-	owners := map[string][]string{}
+	routesByClaim := map[string][]string{}
 	for name, route := range routes {
 		for _, claim := range route.self().Resource.Claims() {
-			if !slices.Contains(owners[claim.Token], name) {
-				owners[claim.Token] = append(owners[claim.Token], name)
+			if !slices.Contains(routesByClaim[claim.Token], name) {
+				routesByClaim[claim.Token] = append(routesByClaim[claim.Token], name)
 			}
 		}
 	}
 
 	var found []string
-	for token, names := range owners {
+	for token, names := range routesByClaim {
 		if len(names) > 1 {
 			slices.Sort(names)
 			found = append(found, token+": "+strings.Join(names, ", "))

@@ -20,11 +20,11 @@ func statusErrorOf(ctx context.Context, err error) *httpmsg.StatusError {
 		return timeout
 	}
 
-	statusErr, ok := errors.AsType[*httpmsg.StatusError](err)
-	if httpmsg.ClientLeft(ctx, err) && (!ok || statusErr.Status != httpmsg.StatusClientClosed) {
+	statusErr, hasStatus := errors.AsType[*httpmsg.StatusError](err)
+	if httpmsg.ClientLeft(ctx, err) && (!hasStatus || statusErr.Status != httpmsg.StatusClientClosed) {
 		return &httpmsg.StatusError{Status: httpmsg.StatusClientClosed, Err: err}
 	}
-	if ok {
+	if hasStatus {
 		return statusErr
 	}
 

@@ -21,12 +21,12 @@ const (
 // events and runs, so that no request counts twice if the node returns. path may be empty.
 func (r *Recorder) HandOver(id, name, path string, send func(message []byte) error) error {
 	handed := &Recorder{totals: r.totals, details: r.details}
-	for _, e := range r.failures.all() {
-		if e.NodeName == "" { // otherwise, this node has taken it over
-			e.Node = id
-			e.NodeName = name
+	for _, failure := range r.failures.all() {
+		if failure.NodeName == "" { // otherwise, this node has taken it over
+			failure.Node = id
+			failure.NodeName = name
 		}
-		handed.RecordFailure(&e)
+		handed.RecordFailure(&failure)
 	}
 	handed.mergeKeyUses(r.keys.list())
 

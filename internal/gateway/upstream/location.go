@@ -45,8 +45,8 @@ func (x *Exchange) rewriteLocation(h http.Header) {
 // makePublic changes a URL that the upstream redirects to into the one under which the client reaches it. It returns
 // false if the original should stay.
 func (x *Exchange) makePublic(to *url.URL) bool {
-	base := strings.TrimSuffix(x.target.path, "/") // of the service's URL
-	prefix := x.forwardedPrefix()                  // what the route has stripped from the client's path
+	basePath := strings.TrimSuffix(x.target.path, "/") // of the service's URL
+	prefix := x.forwardedPrefix()                      // what the route has stripped from the client's path
 
 	switch {
 	case to.Host == "" && !strings.HasPrefix(to.Path, "/"):
@@ -60,7 +60,7 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 		*to = *root.ResolveReference(to)
 	case to.Host == "": // an absolute path
 	case hasHost(to, x.ClientHost):
-		if x.leadsToOtherApp(to, base) {
+		if x.leadsToOtherApp(to, basePath) {
 			return false
 		}
 	case x.namesUpstream(to):
@@ -74,11 +74,11 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 
 	// The service's base path is replaced with the prefix that the route has stripped.
 	path := cmp.Or(to.EscapedPath(), "/")
-	inBase := isBelow(path, base)
+	inBase := isBelow(path, basePath)
 	switch {
-	case isBelow(path, prefix) && (!inBase || len(prefix) >= len(base)): // the application has added the prefix
+	case isBelow(path, prefix) && (!inBase || len(prefix) >= len(basePath)): // the application has added the prefix
 	case inBase:
-		path = cmp.Or(prefix+path[len(base):], "/")
+		path = cmp.Or(prefix+path[len(basePath):], "/")
 	default: // the route does not lead there, but another may
 	}
 
