@@ -242,14 +242,17 @@ func (p *Pattern) Expr() string {
 	for i, param := range p.params {
 		switch {
 		case param.expr != nil:
-			tree := padUnanchored(padUnanchored(syntaxTreeOf(param.expr), syntax.OpBeginText), syntax.OpEndText)
+			// A parameter's expression may match only a part of the value, so pad it, and then drop its anchors and
+			// groups.
+			tree := padUnanchored(syntaxTreeOf(param.expr), syntax.OpBeginText)
+			tree = padUnanchored(tree, syntax.OpEndText)
 			makeEmbeddable(tree)
 			if p.endsSegment(i) {
 				excludeSlash(tree)
 			}
 			b.WriteString("(?:" + tree.String() + ")")
-			// A plain parameter must not be empty if no literal text follows it, or if it is a whole segment.
 		case param.suffix == "", p.endsSegment(i) && strings.HasSuffix(b.String(), "/"):
+			// A plain parameter must not be empty if no literal text follows it, or if it is a whole segment.
 			b.WriteString(`[^/]+`)
 		default:
 			b.WriteString(`[^/]*`)
@@ -279,8 +282,7 @@ func padUnanchored(tree *syntax.Regexp, anchor syntax.Op) *syntax.Regexp {
 		for i, sub := range tree.Sub {
 			tree.Sub[i] = padUnanchored(sub, anchor)
 		}
-		// The anchor would be in the first or the last element.
-	case syntax.OpConcat, syntax.OpCapture:
+	case syntax.OpConcat, syntax.OpCapture: // the anchor would be in the first or the last element
 		tree.Sub[anchorIndex] = padUnanchored(tree.Sub[anchorIndex], anchor)
 	default:
 		return &syntax.Regexp{Op: syntax.OpConcat, Sub: padded}

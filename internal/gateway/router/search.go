@@ -168,9 +168,11 @@ func (s *search) holds(entry *Entry, method, path string) (bool, error) {
 	if s.request != nil && method != httpmsg.Method(s.request) {
 		reading.Method = method
 	}
-	if entry.Route.condition.readsParams &&
-		((s.reading != "" && s.matches(entry.matcher, s.reading)) || s.matches(entry.matcher, path)) {
-		reading.Params = paramsOf(entry.matcher, s.values)
+	if entry.Route.condition.readsParams {
+		// Take the parameters from the path that the condition sees if the pattern matches it, and else from path.
+		if (s.reading != "" && s.matches(entry.matcher, s.reading)) || s.matches(entry.matcher, path) {
+			reading.Params = paramsOf(entry.matcher, s.values)
+		}
 	}
 
 	holds, repeats, err := s.conditions.Holds(entry.Route, s.request, reading)

@@ -50,8 +50,9 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 
 	switch {
 	case to.Host == "" && !strings.HasPrefix(to.Path, "/"):
-		// A relative path is right as it is, except that the client would resolve it against /app instead of /app/.
-		atBarePrefix := x.Stripped == prefix && len(x.Path) <= 1 && !x.Slash
+		// A relative path needs no change, unless the client has requested just the prefix: it would then resolve the
+		// path against /app instead of /app/.
+		atBarePrefix := x.Stripped == prefix && len(x.Path) <= len("/") && !x.Slash
 		if to.Path == "" || !atBarePrefix {
 			return false
 		}
