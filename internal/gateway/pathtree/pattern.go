@@ -93,7 +93,7 @@ func (p *Pattern) Folded() *Pattern {
 		if param.expr == nil {
 			continue
 		}
-		// The flag alone would narrow a negated class such as [^A-Z].
+		// Keep the original as an alternative, because the flag (?i) alone would narrow a negated class such as [^A-Z].
 		if expr, err := regexp.Compile("(?i:" + param.expr.String() + ")|" + param.expr.String()); err == nil {
 			folded.params[i].expr = expr
 		}
@@ -231,8 +231,9 @@ func appendLiteralElements(key []byte, literal string) []byte {
 	return key
 }
 
-// Expr returns an unanchored regular expression for the whole paths that match, for comparing patterns with each
-// other. It ignores word boundaries, and paths in which a parameter is an empty segment.
+// Expr returns a regular expression, without anchors, that describes the whole paths which the pattern matches. It is
+// for comparing patterns with each other. It ignores word boundaries, and paths in which a parameter is an empty
+// segment.
 func (p *Pattern) Expr() string {
 	// The conversion replaces invalid UTF-8, which package regexp would reject.
 	quote := func(literal string) string { return regexp.QuoteMeta(string([]rune(literal))) }
@@ -266,7 +267,8 @@ func (p *Pattern) Expr() string {
 	return b.String()
 }
 
-// padUnanchored allows any text at one end of the alternatives that lack the anchor for that end: ^a|b$ matches "ax".
+// padUnanchored adds ".*" at one end of each alternative that lacks the anchor for that end, which is OpBeginText or
+// OpEndText. For example, ^a|b$ matches "ax", so with OpEndText it becomes ^a.*|b$. It may modify tree.
 func padUnanchored(tree *syntax.Regexp, anchor syntax.Op) *syntax.Regexp {
 	anything := &syntax.Regexp{Op: syntax.OpStar, Sub: []*syntax.Regexp{{Op: syntax.OpAnyChar}}}
 	padded := []*syntax.Regexp{anything, tree}

@@ -62,8 +62,7 @@ func (e *Entry) precedes(other *Entry) bool {
 func compareEntries(a, b *Entry) int {
 	return cmp.Or(
 		compareBools(a.Route.Resource.AnyMethod(), b.Route.Resource.AnyMethod()),
-		// A pattern is respelled if it is written with escapes. Earlier versions found only the others, so those still
-		// win.
+		// Earlier releases could match only the patterns that were written in normal form, so those still win.
 		compareBools(a.Pattern().Respelled, b.Pattern().Respelled),
 		cmp.Compare(a.Route.Resource.Name, b.Route.Resource.Name),
 		cmp.Compare(a.Index, b.Index),
@@ -102,8 +101,9 @@ func namedMethods[R routable](routes map[string]R) []string {
 	return slices.Sorted(maps.Keys(found))
 }
 
-// findClashes lists the method and pattern pairs that several routes have. Only an older release can have stored them,
-// with one pattern written with escapes.
+// findClashes returns a description of each combination of method and pattern that several routes have, with the names
+// of those routes. The store rejects such routes, but an older release accepted them if one of the patterns was not in
+// normal form, such as /%61 for /a.
 func findClashes[R routable](routes map[string]R) []string {
 	anyNormalized := false
 	for _, route := range routes {
@@ -114,6 +114,7 @@ func findClashes[R routable](routes map[string]R) []string {
 		return nil
 	}
 
+	// A claim is a combination of host, method, pattern and condition. Equal tokens mean that two claims collide.
 	routesByClaim := map[string][]string{}
 	for name, route := range routes {
 		for _, claim := range route.self().Resource.Claims() {

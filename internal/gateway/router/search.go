@@ -20,12 +20,12 @@ type search struct {
 	preflight  bool
 	reading    string // the path that conditions see in place of the request's, or ""
 
-	nth     int // the value of repeated fields that conditions see, from 1; 0 for all
+	nth     int // which value of a repeated field conditions see, from 1; 0 for all
 	repeats int // the most values of a field that a condition has read, if there were several
 
 	err            *httpmsg.StatusError // of the first condition that could not be evaluated
 	pathConditions []*pathCondition     // those that the last lookup has evaluated, with strictPaths
-	testedPath     bool                 // any lookup has evaluated a condition on the path
+	testedPath     bool                 // in any lookup of this search
 
 	folded      []byte   // the case-folded path of the last lookup
 	values      []string // of the last successful call of matches
@@ -97,7 +97,8 @@ func (s *search) lookup(method, path string) *Entry {
 	return entry
 }
 
-// bestEntry returns the entry that takes precedence for exactly one method. s.folded must hold the folded path.
+// bestEntry returns the entry that takes precedence for exactly one method, or nil. The routes of a more specific host
+// win over all others. s.folded must hold the folded path.
 func (s *search) bestEntry(method, path string) *Entry {
 	for tree := range s.trees(s.host) {
 		var best *Entry
@@ -123,15 +124,16 @@ func (s *search) bestEntry(method, path string) *Entry {
 	return nil
 }
 
-// tryConditions returns the first entry of s.conditional that matches and precedes fallback, or else fallback, which
-// has no condition and may be nil. A condition that fails counts as true, and sets s.err.
+// tryConditions returns the best entry of s.conditional that matches and outranks fallback. If there is none, it
+// returns fallback, which has no condition and may be nil. A condition that cannot be evaluated counts as true, and
+// sets s.err.
 //
-// A CORS preflight lacks the headers of the request that it asks about. If no route on a pattern matches it, the first
-// with a condition on headers gets it.
+// A CORS preflight lacks the headers of the request that it asks about. So if no route with a pattern matches a
+// preflight, the first one with a condition on headers gets it.
 func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 	slices.SortFunc(s.conditional, Compare)
 	for _, entry := range s.conditional {
-		// This entry and all later ones are less specific.
+		// The entries are sorted, so if this one is less specific than fallback, so are all later ones.
 		if fallback != nil && compareSpecificity(fallback, entry) < 0 {
 			break
 		}

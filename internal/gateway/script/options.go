@@ -19,20 +19,21 @@ type filledOptions struct {
 // SchemaError reports that a module's export `options` is not a JSON Schema.
 type SchemaError struct{ error }
 
-// FillOptions adds the defaults of the JSON Schema that a module exports as `options`, if it does, and validates the
-// options against it. The error joins field errors about "data", or is a [SchemaError].
+// FillOptions returns options with the defaults of the JSON Schema that the module exports as `options`, and validates
+// them against that schema. Without such an export, it returns them unchanged. The error is a [SchemaError] if the
+// schema is invalid. Otherwise it joins field errors, which call the options "data".
 func FillOptions(prog *js.Program, options json.RawMessage) (json.RawMessage, error) {
 	schema := prog.Data("options")
 	if schema == nil {
 		return options, nil
 	}
 
-	// A collection compiles the schema and explains violations.
+	// Borrow the validation of documents: a collection compiles the schema and explains violations.
 	collection := &resource.Collection{Name: "options", Namespace: resource.DefaultNamespace, Schema: schema}
 	if err := collection.Validate(); err != nil {
 		return nil, SchemaError{err}
 	}
-	if collection.Schema == nil {
+	if collection.Schema == nil { // Validate has dropped the schema null
 		return nil, SchemaError{errors.New("schema must be an object")}
 	}
 

@@ -16,13 +16,15 @@ const (
 	handoverDetailsBudget = 3 << 19
 )
 
-// HandOver is for a node that leaves the cluster. It calls send with a message for another node's [Recorder.TakeOver].
-// The recorder must have stopped, and id and name are those of its node. After a success, the file at path keeps only
-// events and runs, so that no request counts twice if the node returns. path may be empty.
+// HandOver gives the statistics of a node that leaves the cluster to another node: it calls send with a message for
+// that node's [Recorder.TakeOver]. The recorder must have stopped, and id and name are those of its node.
+//
+// After a success, it rewrites the statistics file at path with only the events and the runs of scheduled jobs, so that
+// no request counts twice if the node returns. path may be empty.
 func (r *Recorder) HandOver(id, name, path string, send func(message []byte) error) error {
-	handed := &Recorder{totals: r.totals, details: r.details}
+	handed := &Recorder{totals: r.totals, details: r.details} // shares the histories with r
 	for _, failure := range r.failures.all() {
-		if failure.NodeName == "" { // otherwise, this node has taken it over
+		if failure.NodeName == "" { // otherwise, it was taken over from another node
 			failure.Node = id
 			failure.NodeName = name
 		}
@@ -34,7 +36,7 @@ func (r *Recorder) HandOver(id, name, path string, send func(message []byte) err
 	r.mu.Lock()
 	r.totals.budget = handoverTotalsBudget
 	r.details.budget = handoverDetailsBudget
-	r.takeSample(time.Now().Unix()) // applies the budgets
+	r.takeSample(time.Now().Unix()) // shrinks the histories to the new budgets
 	err := handed.encode(&message)
 	r.mu.Unlock()
 

@@ -42,10 +42,10 @@ func (x *Exchange) rewriteLocation(h http.Header) {
 	}
 }
 
-// makePublic changes a URL that the upstream redirects to into the one under which the client reaches it. It returns
-// false if the original should stay.
+// makePublic rewrites to, the URL that the upstream redirects to, in place, into the URL under which the client reaches
+// that location. It returns false if the original Location should stay.
 func (x *Exchange) makePublic(to *url.URL) bool {
-	basePath := strings.TrimSuffix(x.target.path, "/") // of the service's URL
+	basePath := strings.TrimSuffix(x.target.path, "/") // the path of the service's URL
 	prefix := x.forwardedPrefix()                      // what the route has stripped from the client's path
 
 	switch {
@@ -65,7 +65,7 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 			return false
 		}
 	case x.namesUpstream(to):
-		// Only the client knows its scheme and port for sure, since there may be other proxies on the way.
+		// Drop the origin: only the client knows its own scheme and port, since other proxies may be on the way.
 		to.Scheme = ""
 		to.User = nil
 		to.Host = ""
@@ -73,14 +73,14 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 		return false
 	}
 
-	// The service's base path is replaced with the prefix that the route has stripped.
+	// Replace the service's base path with the prefix that the route has stripped.
 	path := cmp.Or(to.EscapedPath(), "/")
 	inBase := isBelow(path, basePath)
 	switch {
-	case isBelow(path, prefix) && (!inBase || len(prefix) >= len(basePath)): // the application has added the prefix
+	case isBelow(path, prefix) && (!inBase || len(prefix) >= len(basePath)): // it has the prefix already
 	case inBase:
 		path = cmp.Or(prefix+path[len(basePath):], "/")
-	default: // the route does not lead there, but another may
+	default: // outside the base path, which another route may serve
 	}
 
 	if to.Host == "" && strings.HasPrefix(path, "//") {
