@@ -60,7 +60,7 @@ func (o *object) merge(node *yaml.Node) {
 		return
 	}
 
-	var merged []*yaml.Node
+	var included []*yaml.Node
 	for i := 0; i+1 < len(node.Content); i += 2 {
 		key := node.Content[i]
 		value := resolveAlias(node.Content[i+1])
@@ -69,9 +69,9 @@ func (o *object) merge(node *yaml.Node) {
 		}
 		switch _, known := o.lines[key.Value]; {
 		case key.Tag == "!!merge" && value != nil && value.Kind == yaml.SequenceNode:
-			merged = append(merged, value.Content...)
+			included = append(included, value.Content...)
 		case key.Tag == "!!merge":
-			merged = append(merged, value)
+			included = append(included, value)
 		case !known:
 			o.keys = append(o.keys, key)
 			o.values[key.Value] = value
@@ -80,7 +80,7 @@ func (o *object) merge(node *yaml.Node) {
 	}
 
 	// The mappings of << come last, because the object's own fields take precedence.
-	for _, m := range merged {
+	for _, m := range included {
 		o.merge(m)
 	}
 }

@@ -43,12 +43,12 @@ var (
 // parse replaces the variables in a text, and returns the root of its only document, and the number of its lines. Nodes
 // have the line numbers of the text before substitution, plus offset.
 func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, err error) {
-	var rendered, marked []byte // with and without the values of decK's templates
-	origins := []int{0}         // the original line of each line of rendered
+	var rendered, withMarkers []byte // with and without the values of decK's templates
+	origins := []int{0}              // the original line of each line of rendered
 	for line := range bytes.Lines(text) {
 		lines++
-		plain := variableReference.ReplaceAllFunc(line, c.markVariable)
-		line = plain
+		markedLine := variableReference.ReplaceAllFunc(line, c.markVariable)
+		line = markedLine
 		if hasContent.Match(line) {
 			line = marker.ReplaceAllFunc(
 				line,
@@ -57,7 +57,7 @@ func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, 
 		}
 
 		rendered = append(rendered, line...)
-		marked = append(marked, plain...)
+		withMarkers = append(withMarkers, markedLine...)
 		for range bytes.Lines(line) {
 			origins = append(origins, lines)
 		}
@@ -70,7 +70,7 @@ func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, 
 	}
 
 	// If the text is invalid even without the values, report that error.
-	if _, err := parseYAML(marked); err != nil {
+	if _, err := parseYAML(withMarkers); err != nil {
 		return nil, 0, err
 	}
 	// Otherwise a value has caused the error. The parser's message may quote that value, so it is replaced.

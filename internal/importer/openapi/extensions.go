@@ -69,7 +69,7 @@ type access struct {
 // readAccess reads the security requirements of an operation, and warns about its x-kong extensions. path has the other
 // objects that may have those. A description without any requirements may just be silent, so it counts as open only if
 // the user has passed --security.
-func (r *reader) readAccess(op node, path ...node) (a access) {
+func (r *reader) readAccess(op node, enclosing ...node) (a access) {
 	root := node{value: r.files[""].root} // "" is the main file
 	schemes := root.member("components").member("securitySchemes")
 	requirements := op.member("security")
@@ -85,7 +85,7 @@ func (r *reader) readAccess(op node, path ...node) (a access) {
 	a.open = declaredOpen || (requirements.value == nil && r.options.Security)
 	a.hasRequirements = len(list) > 0
 
-	objects := append([]node{root, op}, path...)
+	objects := append([]node{root, op}, enclosing...)
 	for _, requirement := range requirements.items() {
 		// An empty requirement, {}, makes authentication optional.
 		a.open = a.open || (requirement.object() != nil && len(requirement.object()) == 0)

@@ -17,7 +17,7 @@ import (
 func (r *reader) authenticationSteps(
 	place string,
 	op *openapi3.Operation,
-) (steps []object, credentials map[string]bool) {
+) (steps []object, credentialFields map[string]bool) {
 	requirements := *cmp.Or(op.Security, &r.doc.Security)
 	// Each requirement is an alternative, and may combine several schemes. One with a scheme that has no step is
 	// dropped.
@@ -71,19 +71,19 @@ func (r *reader) authenticationSteps(
 	}
 
 	// key-auth removes the key from a request, so validate must not require it.
-	credentials = map[string]bool{}
+	credentialFields = map[string]bool{}
 	for _, step := range enforced {
 		options, _ := step["key-auth"].(object)
-		for option, part := range map[string]string{
+		for option, requestPart := range map[string]string{
 			"key_header": "headers", "key_query": "query", "key_cookie": "cookies",
 		} {
 			if name, ok := options[option].(string); ok {
-				credentials[part+"."+name] = true
-				credentials[part+"."+strings.ToLower(name)] = true
+				credentialFields[requestPart+"."+name] = true
+				credentialFields[requestPart+"."+strings.ToLower(name)] = true
 			}
 		}
 	}
-	return steps, credentials
+	return steps, credentialFields
 }
 
 // stepForScheme returns the step for a security scheme: key-auth for an API key or an opaque bearer token, and jwt for

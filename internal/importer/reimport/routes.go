@@ -192,10 +192,10 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 		consumerDirective := consumerList.Find(step.Options)
 		adjustable := step.Policy == "rate-limit" || step.Policy == "cors" || consumerDirective != nil
 		mapsConsumerIDs := bytes.Contains(consumerDirective, []byte("-ID"))
-		mayChange := (!p.owned[route.Key()] && adjustable) || mapsConsumerIDs
+		optionsMayChange := (!p.owned[route.Key()] && adjustable) || mapsConsumerIDs
 		if !slices.ContainsFunc(remaining, func(s resource.Step) bool {
 			sameStep := s.Policy == step.Policy && s.Module == step.Module && s.When == step.When
-			updated := mayChange && bytes.HasPrefix(s.Options, consumerDirective)
+			updated := optionsMayChange && bytes.HasPrefix(s.Options, consumerDirective)
 			equal := modernizeIdentityDirective.Replace(
 				string(s.Options),
 			) == modernizeIdentityDirective.Replace(
