@@ -78,7 +78,7 @@ func (c *converter) load(file *object) {
 	}
 
 	for _, o := range file.children("certificates", "certificate") {
-		c.register("certificate", o, o)
+		c.register("certificate", o, o) // the object itself serves as the entity
 		o.checkFields("certificate")
 	}
 	if file.has("snis") {

@@ -67,7 +67,8 @@ func (o *object) merge(node *yaml.Node) {
 		if key.Kind == yaml.AliasNode {
 			key = key.Alias
 		}
-		switch _, known := o.lines[key.Value]; {
+		_, known := o.lines[key.Value]
+		switch {
 		case key.Tag == "!!merge" && value != nil && value.Kind == yaml.SequenceNode:
 			included = append(included, value.Content...)
 		case key.Tag == "!!merge":

@@ -48,17 +48,15 @@ func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, 
 	for line := range bytes.Lines(text) {
 		lines++
 		markedLine := variableReference.ReplaceAllFunc(line, c.markVariable)
-		line = markedLine
-		if hasContent.Match(line) {
-			line = marker.ReplaceAllFunc(
-				line,
-				func(found []byte) []byte { return c.renderDeckTemplate(found, offset+lines) },
-			)
+		renderedLine := markedLine
+		if hasContent.Match(markedLine) {
+			render := func(found []byte) []byte { return c.renderDeckTemplate(found, offset+lines) }
+			renderedLine = marker.ReplaceAllFunc(markedLine, render)
 		}
 
-		rendered = append(rendered, line...)
+		rendered = append(rendered, renderedLine...)
 		withMarkers = append(withMarkers, markedLine...)
-		for range bytes.Lines(line) {
+		for range bytes.Lines(renderedLine) { // a value may have several lines
 			origins = append(origins, lines)
 		}
 	}
@@ -187,9 +185,8 @@ func parseYAML(text []byte) (*yaml.Node, error) {
 	if yaml.Unmarshal(text, &document) == nil && len(document.Content) == 1 {
 		return document.Content[0], nil
 	}
-	return manifest.YAMLFromJSON(
-		data,
-	) // a form that only manifest reads, such as a %YAML 1.2 directive, loses its lines
+	// Only package manifest can read this form, such as one with a %YAML 1.2 directive. The line numbers are lost.
+	return manifest.YAMLFromJSON(data)
 }
 
 // expanded is a scalar with the values of its variables.
@@ -212,9 +209,10 @@ func (c *converter) expand(node *yaml.Node) (e expanded) {
 	name := ""
 	if m := vaultEnv.FindStringSubmatch(node.Value); m != nil {
 		name = strings.ToUpper(strings.ReplaceAll(m[1], "-", "_"))
-	} else if m := lowerCaseVariable.FindStringSubmatch(node.Value); m != nil && m[1] != "" {
-		return expanded{text: node.Value[1:]}
-	} else if m != nil {
+	} else if m := lowerCaseVariable.FindStringSubmatch(node.Value); m != nil {
+		if isEscaped := m[1] != ""; isEscaped {
+			return expanded{text: node.Value[1:]}
+		}
 		name = m[2]
 	}
 

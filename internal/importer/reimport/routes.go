@@ -189,20 +189,20 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 	lostCount := 0
 	remaining := slices.Concat(route.Steps(), next.Steps())
 	for i, step := range old.Steps() {
+		// consumerDirective is the beginning of the step's directive if that lists Kong's consumers, and otherwise nil.
 		consumerDirective := consumerList.Find(step.Options)
 		adjustable := step.Policy == "rate-limit" || step.Policy == "cors" || consumerDirective != nil
 		mapsConsumerIDs := bytes.Contains(consumerDirective, []byte("-ID"))
 		optionsMayChange := (!p.owned[route.Key()] && adjustable) || mapsConsumerIDs
-		if !slices.ContainsFunc(remaining, func(s resource.Step) bool {
+		oldOptions := modernizeIdentityDirective.Replace(string(step.Options))
+
+		isCounterpart := func(s resource.Step) bool {
 			sameStep := s.Policy == step.Policy && s.Module == step.Module && s.When == step.When
-			updated := optionsMayChange && bytes.HasPrefix(s.Options, consumerDirective)
-			equal := modernizeIdentityDirective.Replace(
-				string(s.Options),
-			) == modernizeIdentityDirective.Replace(
-				string(step.Options),
-			)
-			return sameStep && (updated || equal)
-		}) {
+			isAllowedUpdate := optionsMayChange && bytes.HasPrefix(s.Options, consumerDirective)
+			sameOptions := modernizeIdentityDirective.Replace(string(s.Options)) == oldOptions
+			return sameStep && (isAllowedUpdate || sameOptions)
+		}
+		if !slices.ContainsFunc(remaining, isCounterpart) {
 			lostCount = i + 1
 		}
 	}
