@@ -56,7 +56,8 @@ type plugin struct {
 	converted *conversion // cached if it does not depend on the route
 }
 
-// load reads all entities of a file, each kind after those that it can refer to.
+// load reads all entities of a file, each kind after those that it can refer to. Problems are recorded in the
+// converter.
 func (c *converter) load(file *object) {
 	c.upstreams = map[string]*upstream{}
 	c.plugins = map[scope][]*plugin{}
@@ -70,6 +71,7 @@ func (c *converter) load(file *object) {
 		file.invalid("_format_version", `must be "1.1", "2.1" or "3.0"`)
 	}
 
+	// With _transform: false, Kong stores the passwords as they are, so the file has their hashes.
 	c.passwordsAreHashed = !file.boolean("_transform", true)
 	c.defaults = file.child("_info").child("defaults")
 	c.sharedConfigs = file.child("_plugin_configs")
@@ -116,7 +118,8 @@ func (c *converter) load(file *object) {
 		c.loadPlugins(group, scope{})
 	}
 
-	// Filter chains are treated as a global plugin without a converter, so that they close every route.
+	// Filter chains are treated as a global plugin that cannot be converted, so that they close every route: it
+	// responds with an error.
 	if file.has("filter_chains") {
 		file.start = file.line("filter_chains")
 		c.attachPlugin(&plugin{object: file, name: "filter_chains", config: c.object("", nil)})
@@ -204,7 +207,8 @@ func (c *converter) loadRoute(o *object, parent *service) {
 }
 
 // loadPlugins reads the plugins that an entity lists, checks their fields, and attaches those that are enabled for
-// HTTP. parent is the scope that they get from that entity.
+// HTTP. parent is the scope that they get from that entity. What cannot be converted becomes a blocking finding of the
+// plugin, which closes its routes.
 func (c *converter) loadPlugins(owner *object, parent scope) {
 	for _, o := range owner.children("plugins", "plugin") {
 		p := &plugin{object: o, scope: parent, name: o.text("name")}
@@ -215,7 +219,7 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 		o.label = fmt.Sprintf("plugin %.64s", p.name)
 		p.config = o.child("config")
 		p.config.label = o.label
-		if name := o.text("_config"); name != "" {
+		if name := o.text("_config"); name != "" { // a reference to a shared configuration of decK
 			if !c.sharedConfigs.has(name) {
 				o.invalid("_config", "is not in _plugin_configs")
 			}
@@ -228,7 +232,7 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 		}
 
 		o.checkFields("plugin")
-		if kongFields[o.label] != nil {
+		if kongFields[o.label] != nil { // the plugin's schema is known
 			p.config.checkFields(o.label)
 			p.blocks = append(p.blocks, p.config.blocks...)
 		}
@@ -239,7 +243,7 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 			))
 		}
 		if o.has("consumer_group") || owner.label == "consumer group" {
-			p.name += " for a consumer group" // it overrides no other plugin
+			p.name += " for a consumer group" // with this name, it overrides no other plugin
 		}
 		c.attachPlugin(p)
 	}
@@ -261,6 +265,8 @@ func (p *plugin) resolveScope() {
 // attachPlugin indexes an enabled plugin by its scope. It rejects a second plugin with the same name and scope, unless
 // neither has a configuration.
 func (c *converter) attachPlugin(p *plugin) {
+	// A plugin that runs before the consumer is known cannot be limited to one. Alone, it has no effect. On a route or
+	// service, it closes the routes.
 	if p.consumer != nil && slices.Contains(pluginsBeforeIdentity, p.name) {
 		const problem = "%s cannot be applied to a consumer, also in Kong"
 		if p.route == nil && p.service == nil {
@@ -280,7 +286,8 @@ func (c *converter) attachPlugin(p *plugin) {
 		}))
 
 	key := [2]string{"plugin", fmt.Sprintf("%s %p %p %p", p.name, p.route, p.service, p.consumer)}
-	// A name with a space has been changed for a plugin that cannot be converted, and may occur several times.
+	// A space in the name comes from a suffix such as " for a consumer", which marks a plugin that cannot be converted.
+	// Such plugins may occur several times.
 	if twin, ok := c.byName[key].(*plugin); ok && !strings.Contains(p.name, " ") {
 		hasOwnConfig := !isEmpty(p.node("config")) || !isEmpty(twin.node("config"))
 		if hasOwnConfig || p.has("_config") || twin.has("_config") {

@@ -61,6 +61,7 @@ func (o *object) merge(node *yaml.Node) {
 	}
 
 	var included []*yaml.Node
+	// Content has the keys and values in turn.
 	for i := 0; i+1 < len(node.Content); i += 2 {
 		key := node.Content[i]
 		value := resolveAlias(node.Content[i+1])

@@ -40,11 +40,14 @@ var (
 	vaultEnv          = regexp.MustCompile(`^\{vault://env/([\w-]+)\}$`)
 )
 
-// parse replaces the variables in a text, and returns the root of its only document, and the number of its lines. Nodes
-// have the line numbers of the text before substitution, plus offset.
+// parse replaces the variables in a text. It returns the root of its only YAML document, and the number of lines in the
+// text. Nodes have the line numbers of the text before substitution, plus offset.
+//
+// All variables first become markers. Those of decK's templates, ${{ env "NAME" }}, are then rendered, that is,
+// replaced by their values, because decK does that before it parses the YAML.
 func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, err error) {
 	var rendered, withMarkers []byte // with and without the values of decK's templates
-	origins := []int{0}              // the original line of each line of rendered
+	origins := []int{0}              // by line of rendered, its original line; lines count from 1
 	for line := range bytes.Lines(text) {
 		lines++
 		markedLine := variableReference.ReplaceAllFunc(line, c.markVariable)
@@ -106,8 +109,9 @@ func (c *converter) markVariable(found []byte) []byte {
 	return []byte(markerStart + strconv.Itoa(len(c.variables)-1) + markerEnd)
 }
 
-// renderDeckTemplate replaces the marker of a decK template whose variable is set. As in decK, the value becomes part
-// of the YAML.
+// renderDeckTemplate returns the value for the marker found, if it belongs to a decK template whose variable is set,
+// and otherwise the marker itself. As in decK, the value becomes part of the YAML. The value and its line are recorded,
+// so that the value can later be traced to its variable.
 func (c *converter) renderDeckTemplate(found []byte, line int) []byte {
 	i, err := strconv.Atoi(strings.Trim(string(found), markerStart+markerEnd))
 	isTemplate := err == nil && i < len(c.variables) && c.variables[i].pipeline != nil
@@ -134,8 +138,8 @@ func (c *converter) renderDeckTemplate(found []byte, line int) []byte {
 	return []byte(value)
 }
 
-// expandListItem returns the elements that an item of a list stands for. In [$NAMES], there can be several, as after
-// envsubst.
+// expandListItem returns the elements that an item of a list stands for. An unquoted variable in a list such as
+// [$NAMES] can stand for several, as it would if envsubst had replaced it in the text.
 func (c *converter) expandListItem(list, item *yaml.Node) []*yaml.Node {
 	if list.Style&yaml.FlowStyle == 0 || item.Kind != yaml.ScalarNode || item.Style != 0 {
 		return []*yaml.Node{item}
@@ -197,7 +201,8 @@ type expanded struct {
 	unset    string // the first variable without a value
 }
 
-// expand returns the value of a scalar, with its variables and references to Kong's vault env replaced.
+// expand returns the value of a scalar, with its variables and its references to Kong's "env" vault replaced. A
+// variable without a value is noted in the result, and is no error.
 func (c *converter) expand(node *yaml.Node) (e expanded) {
 	// The whole value comes from a decK template, which was replaced before parsing.
 	if name := c.rendered[node.Value]; name != "" && c.renderedLines[node.Line] &&

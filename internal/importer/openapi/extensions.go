@@ -66,9 +66,11 @@ type access struct {
 	hasRequirements bool
 }
 
-// readAccess reads the security requirements of an operation, and warns about its x-kong extensions. path has the other
-// objects that may have those. A description without any requirements may just be silent, so it counts as open only if
-// the user has passed --security.
+// readAccess reads the security requirements of an operation. It also warns about the x-kong extensions of the
+// operation, the root, its security schemes and the enclosing objects, such as its path item.
+//
+// A description without any requirements may just not document them. So the operation counts as open only if the user
+// has passed --security.
 func (r *reader) readAccess(op node, enclosing ...node) (a access) {
 	root := node{value: r.files[""].root} // "" is the main file
 	schemes := root.member("components").member("securitySchemes")
@@ -91,7 +93,8 @@ func (r *reader) readAccess(op node, enclosing ...node) (a access) {
 		a.open = a.open || (requirement.object() != nil && len(requirement.object()) == 0)
 		for _, name := range slices.Sorted(maps.Keys(requirement.object())) {
 			scheme := schemes.member(name)
-			// Unlike follow, this tolerates a broken reference, which matters only with Options.Security.
+			// Follow the chain of references, since each link may have extensions. A broken reference just ends the
+			// chain, because it is an error only if the security requirements are imported.
 			for range maxReferences {
 				objects = append(objects, scheme)
 				ref := scheme.member("$ref").text()

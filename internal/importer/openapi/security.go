@@ -11,9 +11,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// authenticationSteps returns the steps for the security requirements of an operation, and the fields that they take
-// out of requests. It fails closed: a requirement that no policy can express admits nobody. If none is left, the route
-// responds 501: without it, a wider route could take the requests.
+// authenticationSteps returns the steps for the security requirements of an operation. credentialFields has the fields
+// that these steps remove from requests, such as "headers.X-API-Key".
+//
+// It fails closed: a requirement that no policy can express admits nobody. If no requirement is left, the route
+// responds with 501. It is not omitted, because a wider route could then take its requests.
 func (r *reader) authenticationSteps(
 	place string,
 	op *openapi3.Operation,
@@ -55,12 +57,12 @@ func (r *reader) authenticationSteps(
 	switch {
 	case optional && single != nil:
 		steps = []object{{"auth": object{"any": single, "optional": true}}}
-	case optional:
+	case optional: // no step is needed
 	case len(single) > 1:
 		steps = []object{{"auth": object{"any": single}}}
 	case single != nil:
 		steps = single
-	case alternatives != nil:
+	case alternatives != nil: // only combinations are left, so enforce the first
 		steps = alternatives[0]
 		enforced = alternatives[0]
 	default:
@@ -87,7 +89,7 @@ func (r *reader) authenticationSteps(
 }
 
 // stepForScheme returns the step for a security scheme: key-auth for an API key or an opaque bearer token, and jwt for
-// other tokens. If no policy fits, it reports that and returns nil.
+// other tokens. If no policy fits, it adds a warning or an error, and returns nil.
 func (r *reader) stepForScheme(name string, scopes []string) object {
 	place := "components.securitySchemes." + name
 	if r.swagger {

@@ -52,8 +52,9 @@ func (p *planner) recordVacatedPaths(route *resource.Route, paths []string) {
 // literalPrefix returns the part of a pattern before its first wildcard, parameter or escape.
 func literalPrefix(pattern string) string { return pattern[:strings.IndexAny(pattern+"*", "*{%")] }
 
-// weakeningReason says why a leftover route, which is from an earlier import but no longer in the files, or a resource
-// that it uses, may admit more than before. It returns "" if it does not.
+// weakeningReason says why obj may admit more requests after this import than before, or returns "" if it does not. obj
+// is a leftover route, which is from an earlier import but no longer in the files, or a resource that such a route
+// uses.
 func (p *planner) weakeningReason(obj resource.Object) string {
 	changed := p.ChangedSecrets[obj.Key()]
 	switch old := obj.(type) {
@@ -88,7 +89,7 @@ func (p *planner) weakeningReason(obj resource.Object) string {
 		return "it would admit new keys or groups"
 	}
 
-	// Follow what it uses, such as a route's service, but not resources of its own kind.
+	// Check the resources that obj uses, such as a route's service, but not those of its own kind.
 	for _, key := range dependenciesOf(obj) {
 		if used := p.byKey[key]; used != nil && used.Key().Kind != obj.Key().Kind {
 			if reason := p.weakeningReason(used); reason != "" {
@@ -174,9 +175,9 @@ var modernizeIdentityDirective = strings.NewReplacer(
 		`request_header -X-Consumer-Username\nrequest_header -X-Consumer-Groups\n`,
 )
 
-// keepServiceSteps appends to a route the steps that its service loses, together with the steps before them, which they
-// may depend on. For a route that this import has not made, new settings of limits and CORS, and new passwords, do not
-// count as a loss.
+// keepServiceSteps appends to a route the steps that its stored service loses through this import, and reports whether
+// there were any. The steps before a lost one are appended too, because it may depend on them. If this import has not
+// made the route, new settings of limits and CORS, and new passwords, do not count as a loss.
 func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 	key := serviceOf(route)
 	old, stored := p.byKey[key].(*resource.Service)
@@ -185,7 +186,7 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 		return false
 	}
 
-	// lostCount ends up as the number of old steps up to and including the last one that has no counterpart.
+	// lostCount is the number of old steps up to and including the last one that is lost.
 	lostCount := 0
 	remaining := slices.Concat(route.Steps(), next.Steps())
 	for i, step := range old.Steps() {
