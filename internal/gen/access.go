@@ -66,10 +66,10 @@ func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string
 	methods := map[string][]string{} // by path
 	for _, endpoint := range slices.Sorted(maps.Keys(needs)) {
 		method, path, _ := strings.Cut(endpoint, " ")
-		kind := kindOfPath(path)
+		kindPath := kindOfPath(path)
 		// A path below a kind is covered by the kind's own path if both require the same.
-		if kind != "" && needs[method+" "+kind] == needs[endpoint] {
-			path = kind
+		if kindPath != "" && needs[method+" "+kindPath] == needs[endpoint] {
+			path = kindPath
 		}
 		if needs[endpoint] == need && !slices.Contains(methods[path], method) {
 			methods[path] = append(methods[path], method)

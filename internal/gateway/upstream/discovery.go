@@ -224,7 +224,7 @@ func recheckMissingFamilies(
 		}
 
 		current, lookupErr := resolver.LookupNetIP(ctx, network, name)
-		if dns, ok := errors.AsType[*net.DNSError](lookupErr); ok && !dns.IsNotFound {
+		if dnsErr, ok := errors.AsType[*net.DNSError](lookupErr); ok && !dnsErr.IsNotFound {
 			current = earlier
 			err = lookupErr
 		}
