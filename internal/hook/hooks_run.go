@@ -81,34 +81,17 @@ func (s *Scope) runHookWithArgs(f *frame, hook int, onResult func(*frame, goja.V
 	return err
 }
 
-// finishHook waits for the running hook r, passes its return value to onResult as described for
-// [Scope.runHookWithArgs], sends any body that the script streams, and ends the hook. onResult may be nil.
+// finishHook waits for the running hook r, passes its return value to onResult if that value can matter, sends any body
+// that the script streams, and ends the hook. onResult may be nil.
 func (f *frame) finishHook(r *js.Run, onResult func(*frame, goja.Value) error) error {
 	var beforeWait func()
 	if !r.Done() {
 		beforeWait = f.flush
 	}
 
-	v, err := r.WaitEach(beforeWait)
+	result, err := r.WaitEach(beforeWait)
 	if err == nil {
-		obj, _ := v.(*goja.Object)
-		returnedPrimitive := obj == nil && v != nil && !goja.IsUndefined(v)
-		isDecision := returnedPrimitive && f.decidesAdmission()
-		mayBeResponse := obj != nil && obj != f.responseObj
-		mustReturnValue := f.hook == FetchUpstream || f.vm.IsMemberHook(f.hook) // IsMemberHook: a Worker's fetch method
-		if !mayBeResponse && !isDecision && !mustReturnValue {
-			onResult = nil
-		}
-
-		if onResult != nil || f.hasUnsavedCustomProps() {
-			err = r.Do(func() error {
-				f.saveCustomProps()
-				if onResult != nil {
-					f.vm.Must(onResult(f, v)) // throw, so that the error names the hook and module
-				}
-				return nil
-			})
-		}
+		err = f.handleResult(r, result, onResult)
 	}
 
 	if err == nil && f.streaming != nil {
@@ -124,6 +107,30 @@ func (f *frame) finishHook(r *js.Run, onResult func(*frame, goja.Value) error) e
 		})
 	}
 	return f.endHook(r, err)
+}
+
+// handleResult saves the properties that the hook r has added to ctx and other objects, and passes the hook's return
+// value to onResult, which may be nil. onResult is called only if the value may be a response other than
+// ctx.response(), if it is a primitive that admits or rejects the request, or if the hook must return a value.
+func (f *frame) handleResult(r *js.Run, result goja.Value, onResult func(*frame, goja.Value) error) error {
+	obj, _ := result.(*goja.Object)
+	returnedPrimitive := obj == nil && result != nil && !goja.IsUndefined(result)
+	isDecision := returnedPrimitive && f.decidesAdmission()
+	mayBeResponse := obj != nil && obj != f.responseObj
+	mustReturnValue := f.hook == FetchUpstream || f.vm.IsMemberHook(f.hook) // IsMemberHook: a Worker's fetch method
+	callsOnResult := onResult != nil && (mayBeResponse || isDecision || mustReturnValue)
+	if !callsOnResult && !f.hasUnsavedCustomProps() {
+		return nil
+	}
+
+	// Both steps may run script code, such as toJSON, so Do applies the hook's limits to them.
+	return r.Do(func() error {
+		f.saveCustomProps()
+		if callsOnResult {
+			f.vm.Must(onResult(f, result)) // throw, so that the error names the hook and module
+		}
+		return nil
+	})
 }
 
 // guardAcceptsTooEarly reports whether a guard is about to accept a request without awaiting work that may be its
@@ -149,7 +156,8 @@ func (f *frame) flush() {
 // endHook writes the hook's query changes to the request, and records and returns err, the hook's error if any. It also
 // ends r, unless the hook has left ctx.waitUntil work for [Scope.TakeBackgroundWork].
 func (f *frame) endHook(r *js.Run, err error) error {
-	f.refusal.settleHeldCalls(f.vm) // settles the outgoing calls that were held because the request was refused
+	// If the hook has rejected the request, its outgoing calls were held back. Release or reject them now.
+	f.refusal.settleHeldCalls(f.vm)
 	if q := f.scope.query; q != nil && q.dirty {
 		f.scope.r.URL.RawQuery = q.rawQuery()
 		q.dirty = false

@@ -159,11 +159,11 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 		if err != nil {
 			return nil, fmt.Errorf("service %s: urls[%d]: %w", res.Name, i, err)
 		}
-		if socket != "" { // a socket has no origin, so no URL of a script leads to it
+		if socket != "" {
 			t.Dial = "unix/" + socket
-			t.origin = ""
+			t.origin = "" // so that no URL that a script chooses leads to it
 			t.Transport.Socket = socket
-			t.Transport.Named = false
+			t.Transport.Named = false // it is not dialed by a host name
 		}
 
 		t.Index = i
@@ -199,23 +199,20 @@ func (s *Service) newTarget(u *url.URL) (*Target, error) {
 		}
 	}
 
+	t.Scheme = "http"
 	port := "80"
 	switch strings.ToLower(u.Scheme) {
 	case "http", "ws":
 	case "h2c":
 		t.Transport.HTTP2 = true
 	case "https", "wss":
+		t.Scheme = "https"
+		port = "443"
 		t.Transport.TLS = true
 		t.Transport.SkipVerify = s.Resource.TLSSkipVerify
-		port = "443"
 		t.Transport.AltNames = strings.Join(s.Resource.SubjectAltNames, " ")
 	default:
 		return nil, fmt.Errorf("scheme %q is not http, https, h2c, ws or wss", u.Scheme)
-	}
-
-	t.Scheme = "http"
-	if t.Transport.TLS {
-		t.Scheme = "https"
 	}
 
 	host := u.Hostname()
