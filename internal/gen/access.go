@@ -60,8 +60,9 @@ func describeToken(need adminext.Need) string {
 	return "`" + need.Role + "`"
 }
 
-// requestsThatNeed lists the endpoints that require need, as paths with their methods. The paths of resource kinds, and
-// those of the original DGate's /raftadmin commands, are grouped under their common prefix.
+// requestsThatNeed lists the endpoints that require exactly need, as paths with their methods, in Markdown. needs has
+// the requirement of every endpoint, keyed like "GET /dgate/healthz". The paths of resource kinds, and those of the
+// original DGate's /raftadmin commands, are grouped under their common prefix.
 func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string {
 	methods := map[string][]string{} // by path
 	for _, endpoint := range slices.Sorted(maps.Keys(needs)) {

@@ -9,7 +9,7 @@ import (
 )
 
 // ctxView is the object that every hook gets as its first argument. It is the request's state on one VM (a [frame]),
-// with the methods of a JavaScript object. Properties that scripts add are kept in ctxBag.
+// with the methods of a JavaScript object. Properties that scripts add are kept in ctxCustomProps.
 type ctxView frame
 
 var _ goja.DynamicObject = (*ctxView)(nil)
@@ -22,7 +22,7 @@ func (v *ctxView) Get(key string) goja.Value {
 		f.Check() // throws if the request is finished
 	}
 
-	// The listed properties reveal nothing about the client by themselves.
+	// Reading any property but the listed ones may reveal something about the client.
 	switch key {
 	case "request", "params", "options", "upstream", "query", "service", "route", "namespace", "pathParam",
 		"pathParams", "queryParam", "set", "waitUntil":
@@ -41,7 +41,7 @@ func (v *ctxView) Get(key string) goja.Value {
 		return f.consumer()
 	case "options", "claims": // a script's own property of the same name takes precedence
 		if f.ctxBag.has(f, &f.scope.ensureExtras().ctx, key) {
-			break
+			break // to the lookup of custom properties below
 		}
 		if key == "claims" {
 			return f.claims()

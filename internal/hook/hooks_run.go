@@ -69,13 +69,12 @@ func (s *Scope) runHook(vm *js.VM, hook int, onResult func(*frame, goja.Value) e
 	return s.runHookWithArgs(f, hook, onResult, f.ctxObject())
 }
 
-// runHookWithArgs runs a hook to completion and passes its return value to onResult. That is skipped if the hook
-// returned a primitive or ctx.response(), except for fetchUpstream and for a primitive from requestModifier or
-// authenticate.
+// runHookWithArgs runs a hook to completion, and passes its return value to onResult if that value can matter; see
+// [frame.handleResult].
 func (s *Scope) runHookWithArgs(f *frame, hook int, onResult func(*frame, goja.Value) error, args ...goja.Value) error {
 	f.hook = hook
 	s.unflushed = false
-	ctx := f.beginHook(s.info.Late) // Late: the script may use ctx.waitUntil
+	ctx := f.beginHook(s.info.Late)
 	err := f.finishHook(f.vm.Start(ctx, hook, f, args...), onResult)
 	f.background.hookEnded()
 	return err
@@ -179,7 +178,7 @@ func (f *frame) endHook(r *js.Run, err error) error {
 		return err
 	}
 	r.End()
-	headers.ForgetLastView(f.vm)
+	headers.ForgetLastView(f.vm) // so that the idle VM does not keep the request in memory
 	return err
 }
 

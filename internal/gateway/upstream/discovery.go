@@ -96,7 +96,8 @@ func (l *lookup) sleep(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// refresh looks the name up once, and publishes the result. If it finds nothing, the earlier addresses stay in use.
+// refresh looks the name up once, stores the result, and makes the services of ps use any new addresses. If it finds
+// nothing, the earlier addresses stay in use, and the next lookup comes early.
 func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 	endpoints, err := l.key.resolve(ctx, l.result.Load().endpoints)
 	if ctx.Err() != nil {
@@ -126,8 +127,8 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 	}
 }
 
-// resolve asks the DNS servers in order, until one has the name. before is the previous result. A list that is too long
-// is cut, and returned with an error.
+// resolve asks the DNS servers in order, until one has the name, and returns the endpoints sorted by address. before is
+// the previous result. A list that is too long is cut, and returned with an error.
 func (k lookupKey) resolve(ctx context.Context, before []endpoint) (endpoints []endpoint, err error) {
 	for server := range strings.SplitSeq(k.servers, ",") {
 		endpoints, err = k.query(ctx, server, before)
@@ -159,8 +160,8 @@ func (k lookupKey) resolve(ctx context.Context, before []endpoint) (endpoints []
 	return endpoints, err
 }
 
-// query asks one DNS server for the endpoints, or those of the system if server is "". before is the previous result.
-// If only some SRV targets can be resolved, it returns their endpoints together with an error.
+// query asks one DNS server for the endpoints. If server is "", it asks the system's DNS servers. before is the
+// previous result. If only some SRV targets can be resolved, it returns their endpoints together with an error.
 func (k lookupKey) query(ctx context.Context, server string, before []endpoint) (endpoints []endpoint, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
@@ -177,8 +178,8 @@ func (k lookupKey) query(ctx context.Context, server string, before []endpoint) 
 	for _, record := range records {
 		ips, recordErr := resolver.LookupNetIP(ctx, "ip", record.Target)
 		anyResolved = anyResolved || len(ips) > 0
-		// Earlier addresses may fill gaps in the answer, but count only if some record resolves. With SRV, a later one
-		// may.
+		// Earlier addresses may fill gaps in the answer, but only if at least one record resolves. With SRV, that may
+		// be a later record, so they are collected now, and dropped after the loop if none has resolved.
 		if anyResolved || k.srv {
 			retained, lookupErr := recheckMissingFamilies(ctx, resolver, record.Target, ips, before)
 			ips = append(ips, retained...)
@@ -205,9 +206,9 @@ func (k lookupKey) query(ctx context.Context, server string, before []endpoint) 
 	return endpoints, withActualServer(err, server)
 }
 
-// recheckMissingFamilies queries each IP family in which a name had addresses before, but has none in ips. It returns
-// the addresses found, or the earlier ones if the query fails. This is needed because the resolver hides a failed query
-// for one family if the other has records.
+// recheckMissingFamilies queries each IP family (IPv4 or IPv6) in which name had addresses in before, but has none in
+// ips. It returns the addresses found, or the earlier ones and the error if the query fails. This is needed because the
+// resolver hides a failed query for one family if the other has records.
 func recheckMissingFamilies(
 	ctx context.Context, resolver *net.Resolver, name string, ips []netip.Addr, before []endpoint,
 ) (retained []netip.Addr, err error) {

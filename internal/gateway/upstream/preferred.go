@@ -14,7 +14,7 @@ type directory struct {
 	byAddress map[string]*Target // also by [Target.normalizedURL]
 }
 
-// addressDirectory returns the directory of the pool, and builds it on first use.
+// addressDirectory returns the directory of the pool, and builds it on first use. It lists the targets by SRV priority.
 func (p *pool) addressDirectory() *directory {
 	if d := p.cachedDirectory.Load(); d != nil {
 		return d
@@ -37,6 +37,7 @@ func (p *pool) addressDirectory() *directory {
 		}
 	}
 
+	// If several goroutines have built one, all return the same.
 	p.cachedDirectory.CompareAndSwap(nil, d)
 	return p.cachedDirectory.Load()
 }
@@ -90,12 +91,12 @@ func (s *Service) findTarget(d *directory, address string) *Target {
 
 // targetsAt returns the targets with the given addresses, in that order and each once. Unknown ones are left out.
 func (s *Service) targetsAt(p *pool, addresses []string) []*Target {
-	if s.live != nil { // s is a copy for a rehearsal
+	if s.live != nil { // s is a rehearsal's copy of the service s.live
 		return s.live.targetsAtInReplay(addresses)
 	}
 
 	d := p.addressDirectory()
-	if slices.Equal(addresses, d.addresses) {
+	if slices.Equal(addresses, d.addresses) { // the addresses are the directory's own, in the same order
 		return d.targets
 	}
 

@@ -150,7 +150,7 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 		}
 
 		socket := resource.SocketPathOf(raw)
-		// A Unix socket gets the settings of a placeholder URL, and then its own address.
+		// For a Unix socket, newTarget gets a dummy URL. The socket's address replaces that URL's below.
 		if socket != "" {
 			u = &url.URL{Scheme: "http", Host: "localhost"}
 		}
@@ -226,13 +226,14 @@ func (s *Service) newTarget(u *url.URL) (*Target, error) {
 	t.Dial = net.JoinHostPort(host, port)
 	t.origin = t.Dial
 	_, parseErr := netip.ParseAddr(host)
-	t.Transport.Named = parseErr != nil
+	t.Transport.Named = parseErr != nil // a host name rather than an IP address
 	return t, nil
 }
 
-// targetsForScriptURL returns the targets for a URL that a script has chosen. If the URL has the host and port of one
-// of the service's URLs, discovered addresses or instances, the results are copies of the matching targets, which keep
-// their health and credentials. Any other URL gets a single target without those.
+// targetsForScriptURL returns the targets for a URL that a script has chosen. If the URL has the scheme, host and port
+// of one of the service's URLs, discovered addresses or instances, the results are copies of the matching targets of p.
+// They keep their health and credentials, but get the URL's path and query. Any other URL gets a single target without
+// those two.
 func (s *Service) targetsForScriptURL(u *url.URL, p *pool) (targets []*Target, _ error) {
 	chosen, err := s.newTarget(u)
 	if err != nil {
@@ -248,7 +249,7 @@ func (s *Service) targetsForScriptURL(u *url.URL, p *pool) (targets []*Target, _
 			clone.path = chosen.path
 			clone.query = chosen.query
 			clone.Transport.HTTP2 = chosen.Transport.HTTP2
-			if t.Dial == chosen.Dial { // the URL names the host, also for TLS
+			if t.Dial == chosen.Dial { // the URL names this very address, so its host applies, also for TLS
 				clone.Host = chosen.Host
 				clone.Transport.ServerName = ""
 			}
