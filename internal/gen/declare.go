@@ -34,7 +34,7 @@ func typeDeclarations() ([]byte, error) {
 	}
 	declareHooks(&b)
 
-	var fragments []string
+	var handwrittenFiles []string
 	for _, pattern := range []string{
 		"internal/hook/types.d.ts", "internal/js/types.d.ts", "internal/js/host/*/types.d.ts",
 	} {
@@ -42,10 +42,10 @@ func typeDeclarations() ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		fragments = append(fragments, found...)
+		handwrittenFiles = append(handwrittenFiles, found...)
 	}
 
-	for _, name := range fragments {
+	for _, name := range handwrittenFiles {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			return nil, err
@@ -63,16 +63,16 @@ func declareKinds(b *bytes.Buffer) {
 	for _, kind := range resource.All {
 		fmt.Fprintf(b, "\t/** %s */\n\tinterface %s {\n", kind.Help, capitalize(kind.Name))
 		for _, f := range kind.Fields {
-			optional := "?"
+			optionalMark := "?"
 			alwaysStored := kind.Name == "route" && f.Name == "methods" // optional, but validation fills it in
 			if f.Required || alwaysStored || slices.Contains(kind.KeyFields(), f.Name) {
-				optional = ""
+				optionalMark = ""
 			}
 			help := f.Help
 			if f.Type == "duration" {
 				help += " In nanoseconds."
 			}
-			fmt.Fprintf(b, "\t\t/** %s */\n\t\t%s%s: %s;\n", help, f.Name, optional, typeScriptType(f))
+			fmt.Fprintf(b, "\t\t/** %s */\n\t\t%s%s: %s;\n", help, f.Name, optionalMark, typeScriptType(f))
 		}
 		b.WriteString("\t}\n\n")
 	}

@@ -75,14 +75,14 @@ func (c *checker) run(ctx context.Context) {
 
 	// The upstream may be a site of this process that is not listening yet. A first check whose connection fails during
 	// startup therefore does not count, and is repeated when startup ends, which closes the channel starting.
-	for starting := c.pools.options.Load().startedIfPending(); ; starting = nil {
+	for startupEnd := c.pools.options.Load().startedIfPending(); ; startupEnd = nil {
 		var repeat <-chan struct{}
 		// Scripted is the forwarder for all of the gateway's own requests, not only those of scripts.
 		if prober, ok := c.pools.options.Load().Scripted.(Prober); ok {
 			p := &probe{checkedUpstream: *c.upstream.Load(), prober: prober}
 			result, passed := c.check(ctx, p)
-			if starting != nil && p.connFailed {
-				repeat = starting
+			if startupEnd != nil && p.connFailed {
+				repeat = startupEnd
 			} else if c.recordResult(ctx, result, passed, p.connected) {
 				prober.Changed(p.address, passed)
 			}

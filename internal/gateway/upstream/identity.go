@@ -31,17 +31,17 @@ func WithIdentity(ctx context.Context, who Identity) context.Context {
 // setIdentityHeaders sets the headers that tell the service who the client is, and removes any values that they had. It
 // works on a copy of r's header, because the original may also go to another service.
 func (x *Exchange) setIdentityHeaders(r *http.Request) {
-	s := x.Service
-	if s.IdentityHeaders == nil {
+	service := x.Service
+	if service.IdentityHeaders == nil {
 		return
 	}
 
-	header := make(http.Header, len(r.Header)+len(s.IdentityHeaders))
+	header := make(http.Header, len(r.Header)+len(service.IdentityHeaders))
 	maps.Copy(header, r.Header)
 	r.Header = header
 
-	who, authenticated := r.Context().Value(identityKey{}).(Identity)
-	for name, entry := range s.IdentityHeaders {
+	identity, authenticated := r.Context().Value(identityKey{}).(Identity)
+	for name, entry := range service.IdentityHeaders {
 		delete(header, name)
 		if !authenticated {
 			continue
@@ -50,9 +50,9 @@ func (x *Exchange) setIdentityHeaders(r *http.Request) {
 		var value string
 		// Join is the separator for a claim that is a list.
 		if entry.Join == "" {
-			value = who.Field(entry.Claim)
+			value = identity.Field(entry.Claim)
 		} else {
-			value = x.joinItems(name, who.Items(entry.Claim), entry.Join)
+			value = x.joinItems(name, identity.Items(entry.Claim), entry.Join)
 		}
 
 		// A value with spaces at either end is left out, because HTTP drops them, which would turn the user "ada " into

@@ -18,9 +18,9 @@ import (
 // that the gateway adds or removes. It modifies the header of req.
 func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost bool) *http.Request {
 	svc := x.Service.Resource
-	t := x.target
+	target := x.target
 	out := req.WithContext(ctx)
-	out.URL = x.urlAt(t, req.URL)
+	out.URL = x.urlAt(target, req.URL)
 	x.sentURL = out.URL
 
 	switch {
@@ -28,7 +28,7 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 	case x.Host != "":
 		out.Host = x.Host
 	case !x.preservesHost():
-		out.Host = t.Host
+		out.Host = target.Host
 	}
 
 	header := out.Header
@@ -51,7 +51,7 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 
 	// The client's value for the credential header is dropped, and Credentials.withCredential adds the real one later.
 	// A URL that a script has chosen outside the service (Scripted) gets no credential.
-	if auth := x.Service.auth; auth != nil && auth.credential.Secret != "" && !t.Transport.Scripted {
+	if auth := x.Service.auth; auth != nil && auth.credential.Secret != "" && !target.Transport.Scripted {
 		delete(header, auth.credential.HeaderName())
 	}
 	if x.Traced && header["Traceparent"] != nil { // Caddy has asked for it to be passed on
@@ -60,7 +60,7 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 
 	upgrade := header["Upgrade"]
 	offersH2C := len(upgrade) == 1 && upgrade[0] == "h2c"
-	if offersH2C && (t.Transport.TLS || t.Transport.HTTP2) { // the connection may use HTTP/2, which rejects the offer
+	if offersH2C && (target.Transport.TLS || target.Transport.HTTP2) { // the connection may use HTTP/2, which rejects the offer
 		delete(header, "Upgrade")
 		delete(header, "Connection")
 	}
@@ -100,7 +100,7 @@ func (r *Request) urlAt(t *Target, in *url.URL) *url.URL {
 	}
 	out.RawQuery = joinQuery(t.query, out.RawQuery)
 
-	base := t.path
+	servicePath := t.path
 	path := r.Path
 	if r.OwnPath { // the path of in replaces r.Path
 		path = "/" + strings.TrimPrefix(in.EscapedPath(), "/")
@@ -108,10 +108,10 @@ func (r *Request) urlAt(t *Target, in *url.URL) *url.URL {
 			path = urlpath.Clean(path)
 		}
 	} else if r.Slash { // the path must end in a slash, even if r.Path is "/"
-		base = strings.TrimSuffix(base, "/") + "/"
+		servicePath = strings.TrimSuffix(servicePath, "/") + "/"
 	}
 
-	urlpath.Set(out, joinPath(base, path))
+	urlpath.Set(out, joinPath(servicePath, path))
 	return out
 }
 
