@@ -69,7 +69,7 @@ func (f *frame) Permit() func(context.Context) error {
 
 	decided, decide := context.WithCancelCause(context.Background())
 	r.heldCalls = append(r.heldCalls, decide)
-	if r.ended {
+	if r.ended { // the call comes from background work, so it is decided at once
 		r.moveHeldCallsToBackground()
 		r.settleHeldCalls(f.vm)
 	} else {

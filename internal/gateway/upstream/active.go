@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math"
 	"net"
 	"net/http"
 	"net/url"
@@ -113,7 +112,8 @@ func (c *checker) check(ctx context.Context, p *probe) (result string, passed bo
 	// Without TLS, no HTTP version is negotiated, and a gRPC server's separate port for checks often speaks only
 	// HTTP/1.1. So a check that has failed there with cleartext HTTP/2 (h2c) is repeated with HTTP/1.1.
 	assumedH2C := c.Scheme == "" && p.target.Transport.HTTP2 && !p.target.Transport.TLS
-	if assumedH2C && p.connFailed && p.address != p.target.authority() {
+	onSeparatePort := p.address != p.target.authority()
+	if assumedH2C && p.connFailed && onSeparatePort {
 		p.target = p.target.withScheme("http")
 		return c.send(ctx, p)
 	}
@@ -164,7 +164,8 @@ func (c *checker) send(ctx context.Context, p *probe) (result string, passed boo
 		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
 	res, err := client.Do(req)
-	if urlErr, ok := errors.AsType[*url.Error](err); ok { // unwrapped, because its URL may hold a key
+	// Every error of Do is a *url.Error. Only its cause is reported, because its URL may hold a key.
+	if urlErr, ok := errors.AsType[*url.Error](err); ok {
 		return urlErr.Err.Error(), false
 	}
 	defer res.Body.Close() //nolint:errcheck // it has been read
@@ -209,15 +210,17 @@ func (c *checker) recordResult(ctx context.Context, result string, passed, conne
 	}
 
 	// The state changes after enough results in a row that contradict it.
-	needed := math.MaxInt
+	var needed int
 	switch isDown := tr.condition()&down != 0; {
 	case passed && isDown:
 		needed = c.Passes
 	case !passed && !isDown:
 		needed = c.Fails
-	default:
-		c.contraryResults = -1 // the increment below makes it 0
+	default: // the result confirms the state
+		c.contraryResults = 0
+		return false
 	}
+
 	c.contraryResults++
 	if c.contraryResults < needed {
 		return false
