@@ -41,10 +41,11 @@ func (s sharedScope) IsRequest(v goja.Value) bool { return s.f.IsRequest(v) }
 // a script has added.
 func (v *requestView) Get(key string) goja.Value {
 	f := (*frame)(v)
-	f.Check() // throws if the request is finished
+	f.Check()
 	r := f.scope.r
 
-	// A script's own property takes precedence over some built-in ones.
+	// A property that a script has added, which requestBag holds, takes precedence over some built-in ones. Without
+	// extras, no script has added any.
 	if isOverridable(key) && f.scope.info.State.extras != nil &&
 		f.requestBag.has(f, &f.scope.ensureExtras().request, key) {
 		f.noteClientDataRead()
@@ -84,6 +85,7 @@ func (v *requestView) Get(key string) goja.Value {
 		return f.cache.rt.ToValue(string(data))
 	}
 
+	// The methods of the request, such as readBody, are cached per VM.
 	if fn := f.cache.request.Get(f.vm, f.cache, key); fn != nil {
 		return fn
 	}
@@ -94,7 +96,7 @@ func (v *requestView) Get(key string) goja.Value {
 // properties are kept for later hooks.
 func (v *requestView) Set(key string, val goja.Value) bool {
 	f := (*frame)(v)
-	f.Check() // throws if the request is finished
+	f.Check()
 	s := f.scope
 	switch key {
 	case "method":
@@ -115,6 +117,7 @@ func (v *requestView) Set(key string, val goja.Value) bool {
 		if key == "url" {
 			js.WarnOnce(f.vm, "setting request.url does not change the request: set request.path, query or host")
 		}
+		// The methods of the request are read-only, unless scripts may override them.
 		if f.cache.request.Has(key) && !isOverridable(key) {
 			f.vm.ThrowType("request.%s is read-only", key)
 		}
@@ -169,7 +172,7 @@ func (f *frame) setPath(path string) {
 			"assign the decoded path, without encodeURIComponent")
 	}
 
-	escaped := urlpath.Respell(u, path) // escapes path, keeping the client's spelling where it is unchanged
+	escaped := urlpath.Respell(u, path)
 	if escaped != u.EscapedPath() {
 		if urlpath.GoesUp(escaped) {
 			f.vm.ThrowType("request.path: %q has a segment \"..\", which would allow path traversal", path)

@@ -59,14 +59,16 @@ func (f *frame) defaultStatus() int {
 	return http.StatusOK
 }
 
-// Permit implements the interface of [fetch.PermitOf]. It returns nil unless the request has been refused. Otherwise
-// the result waits until an outgoing call is released, and returns an error if the call is rejected.
+// Permit implements the interface of [fetch.PermitOf], and is called for each outgoing call of a script. It returns nil
+// unless the request has been refused. Otherwise it holds the call: the returned function waits until the call is
+// released, and returns an error if it is rejected.
 func (f *frame) Permit() func(context.Context) error {
 	r := f.refusal
 	if r == nil {
 		return nil
 	}
 
+	// The context carries the decision: decide(nil) releases the call, and decide(errRefusedCall) rejects it.
 	decided, decide := context.WithCancelCause(context.Background())
 	r.heldCalls = append(r.heldCalls, decide)
 	if r.ended { // the call comes from background work, so it is decided at once
@@ -78,7 +80,7 @@ func (f *frame) Permit() func(context.Context) error {
 		callNumber := len(r.heldCalls)
 		js.Subscribe(f.vm)(func() {
 			if callNumber > r.backgroundCalls {
-				js.DiscardAfterUse(f.vm) // discards the VM; see refusal.settleHeldCalls
+				js.DiscardAfterUse(f.vm) // see settleHeldCalls for the reason
 				decide(errRefusedCall)
 			}
 		})
@@ -119,7 +121,7 @@ func (r *refusal) settleHeldCalls(vm *js.VM) {
 		if i < r.backgroundCalls && !r.triedSuccess {
 			decide(nil)
 		} else {
-			js.DiscardAfterUse(vm) // discards the VM
+			js.DiscardAfterUse(vm)
 			decide(errRefusedCall)
 		}
 	}

@@ -73,10 +73,10 @@ func (c *checker) run(ctx context.Context) {
 	defer ticker.Stop()
 
 	// The upstream may be a site of this process that is not listening yet. A first check whose connection fails during
-	// startup therefore does not count, and is repeated when startup ends, which closes the channel starting.
+	// startup therefore does not count, and is repeated when startupEnd is closed. That channel is nil if startup is
+	// over.
 	for startupEnd := c.pools.options.Load().startedIfPending(); ; startupEnd = nil {
 		var repeat <-chan struct{}
-		// Scripted is the forwarder for all of the gateway's own requests, not only those of scripts.
 		if prober, ok := c.pools.options.Load().Scripted.(Prober); ok {
 			p := &probe{checkedUpstream: *c.upstream.Load(), prober: prober}
 			result, passed := c.check(ctx, p)
@@ -109,8 +109,8 @@ func (c *checker) check(ctx context.Context, p *probe) (result string, passed bo
 	p.target = p.target.withScheme(c.Scheme)
 	result, passed = c.send(ctx, p)
 
-	// Without TLS, no HTTP version is negotiated, and a gRPC server's separate port for checks often speaks only
-	// HTTP/1.1. So a check that has failed there with cleartext HTTP/2 (h2c) is repeated with HTTP/1.1.
+	// Without TLS, no HTTP version is negotiated. A gRPC server's separate port for checks often speaks only HTTP/1.1,
+	// so a check that has failed on a separate port with cleartext HTTP/2 (h2c) is repeated with HTTP/1.1.
 	assumedH2C := c.Scheme == "" && p.target.Transport.HTTP2 && !p.target.Transport.TLS
 	onSeparatePort := p.address != p.target.authority()
 	if assumedH2C && p.connFailed && onSeparatePort {
@@ -141,7 +141,8 @@ func (t *Target) withScheme(scheme string) *Target {
 	return &checked
 }
 
-// send sends the request of a check, and judges the response.
+// send sends the request of a check, and judges the response. result describes the outcome for people, as in "status
+// 200".
 func (c *checker) send(ctx context.Context, p *probe) (result string, passed bool) {
 	uri := strings.ReplaceAll(c.URI, " ", "%20") // net/url does not escape a query
 	req, err := http.NewRequestWithContext(
@@ -188,7 +189,8 @@ func (c *checker) send(ctx context.Context, p *probe) (result string, passed boo
 }
 
 // recordResult counts the result of a check, and reports whether the upstream has gone down or recovered because of it.
-// connected means that the check got a response from the upstream's own port. [tracker] explains the conditions.
+// connected means that the check got a response from the upstream's own port. The tracker keeps the upstream's
+// conditions as bits: down if it fails its checks, skipped if requests avoid it, and unready.
 func (c *checker) recordResult(ctx context.Context, result string, passed, connected bool) bool {
 	tr := c.tracker
 	tr.mu.Lock()
@@ -240,8 +242,8 @@ type probe struct {
 	connFailed bool // the connection failed before the check timed out
 }
 
-// RoundTrip implements [http.RoundTripper]. Only the upstream's own address gets the credential. A check on another
-// port gets the client certificate.
+// RoundTrip implements [http.RoundTripper]. Only a request to the upstream's own address gets the service's credential
+// header. The first request of a check on another port still gets its client certificate.
 func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 	var credentials *Credentials
 	isOwnAddress := req.URL.Host == p.target.authority()

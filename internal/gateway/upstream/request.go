@@ -24,7 +24,7 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 	x.sentURL = out.URL
 
 	switch {
-	case keepHost:
+	case keepHost: // out.Host stays as in req
 	case x.Host != "":
 		out.Host = x.Host
 	case !x.preservesHost():
@@ -54,7 +54,7 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 	if auth := x.Service.auth; auth != nil && auth.credential.Secret != "" && !target.Transport.Scripted {
 		delete(header, auth.credential.HeaderName())
 	}
-	if x.Traced && header["Traceparent"] != nil { // Caddy has asked for it to be passed on
+	if x.Traced && header["Traceparent"] != nil { // a trace context is passed on only if Caddy has added one
 		propagation.TraceContext{}.Inject(ctx, propagation.HeaderCarrier(header))
 	}
 
