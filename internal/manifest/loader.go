@@ -85,9 +85,9 @@ func (l *loader) loadFile(f inputFile) {
 		return
 	}
 
-	trees, err := parse(data)
-	belongsToOtherProgram := isForeignFile(trees) ||
-		(foreignFileName.MatchString(filepath.Base(f.name)) && !hasOnlyLists(trees))
+	documents, err := parse(data)
+	belongsToOtherProgram := isForeignFile(documents) ||
+		(foreignFileName.MatchString(filepath.Base(f.name)) && !hasOnlyLists(documents))
 	if err != nil { // the file cannot be parsed, so judge by its text
 		belongsToOtherProgram = !kindKeyPattern.Match(data)
 	}
@@ -106,9 +106,9 @@ func (l *loader) loadFile(f inputFile) {
 	l.converter = new(converter)
 	l.itemCount = 0
 	errorsBefore := len(l.errs)
-	l.edition = l.readEdition(trees)
-	for _, tree := range trees {
-		l.loadDocument(tree)
+	l.edition = l.readEdition(documents)
+	for _, document := range documents {
+		l.loadDocument(document)
 	}
 
 	if l.edition.name != "" && l.itemCount == 0 && len(l.errs) == errorsBefore {
@@ -196,7 +196,7 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 		l.addError(node.Line, kind.Name, err)
 		return
 	}
-	fields, src, ok := l.readPayloadFile(kind, node, fields)
+	fields, payload, ok := l.readPayloadFile(kind, node, fields)
 	if !ok {
 		return
 	}
@@ -216,8 +216,8 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 
 	obj, err := resource.Decode(kind, encodeObject(fields), resource.InFile)
 	if err == nil {
-		if m, ok := obj.(*resource.Module); ok && src.path != "" {
-			m.Payload = src.code
+		if m, ok := obj.(*resource.Module); ok && payload.path != "" {
+			m.Payload = payload.code
 		}
 		l.assignNamespace(kind, obj, fields)
 		if l.reader.Env != nil {
@@ -244,7 +244,7 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 	l.resources = append(l.resources, Resource{
 		Object:    obj,
 		Place:     place,
-		File:      src.path,
+		File:      payload.path,
 		Templates: l.templates,
 		itemIndex: l.itemCount,
 		undecoded: undecoded,
@@ -252,8 +252,8 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 	})
 
 	l.warnings = append(l.warnings, l.unexpanded.Unique().AttributedTo(obj.Key())...)
-	if src.module, ok = obj.(*resource.Module); ok && src.path != "" {
-		l.payloadFiles = append(l.payloadFiles, src)
+	if payload.module, ok = obj.(*resource.Module); ok && payload.path != "" {
+		l.payloadFiles = append(l.payloadFiles, payload)
 	}
 }
 
@@ -269,18 +269,18 @@ func (l *loader) readPayloadFile(
 		}
 
 		m := &fields[i]
-		name := fields[i].name
+		keyName := fields[i].name
 		path, isString := m.stringValue()
 		if !isString {
 			continue
 		}
 
 		if memberOf(fields, f.Name) != nil {
-			l.recordErrorAt(lineOfKey(node, name), "%s: %s and %s are given; one is enough", kind.Name, f.Name, name)
+			l.recordErrorAt(lineOfKey(node, keyName), "%s: %s and %s are given; one is enough", kind.Name, f.Name, keyName)
 			return nil, src, false
 		}
 		if l.reader.uploaded {
-			l.recordErrorAt(lineOfKey(node, name), "%s: %s: %w", kind.Name, name, errUploaded)
+			l.recordErrorAt(lineOfKey(node, keyName), "%s: %s: %w", kind.Name, keyName, errUploaded)
 			return nil, src, false
 		}
 
@@ -292,11 +292,11 @@ func (l *loader) readPayloadFile(
 		}
 		data, err := readText(path, kind.MaxBody)
 		if err != nil {
-			l.recordErrorAt(lineOfKey(node, name), "%s: %s: %w", kind.Name, name, err)
+			l.recordErrorAt(lineOfKey(node, keyName), "%s: %s: %w", kind.Name, keyName, err)
 			return nil, src, false
 		}
 
-		src = payloadFile{path: path, code: data, field: name, file: l.file, line: lineOfKey(node, name)}
+		src = payloadFile{path: path, code: data, field: keyName, file: l.file, line: lineOfKey(node, keyName)}
 		// The field gets only the first byte. loadResource sets the whole code, which is slow to pass through JSON.
 		m.name = f.Name
 		m.value = jsonOf(data[:min(len(data), 1)])

@@ -29,12 +29,12 @@ func UnreadFileWarnings(patterns []string) (warnings lint.Findings) {
 	}
 
 	limit := len(seen) + maxVisited
-	roots := slices.DeleteFunc(directoriesOf(patterns), func(dir string) bool { return !seen.addIfNew(dir) })
+	rootDirs := slices.DeleteFunc(directoriesOf(patterns), func(dir string) bool { return !seen.addIfNew(dir) })
 
 	// The search is breadth-first, so that a large tree of sources does not hide its siblings.
-	for i, dirs := 0, roots; i < len(dirs); i++ {
+	for i, dirs := 0, rootDirs; i < len(dirs); i++ {
 		reason := "subdirectories are not read"
-		if i < len(roots) {
+		if i < len(rootDirs) {
 			reason = "no pattern matches its extension"
 		}
 

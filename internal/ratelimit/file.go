@@ -102,16 +102,16 @@ func (k *persister) run(ctx context.Context) {
 
 	for {
 		// A failed attempt is repeated, also if nothing has been counted since.
-		due := l.FileError() != nil
+		isDue := l.FileError() != nil
 		select {
 		case <-ticker.C:
 		case <-l.saveNow:
-			due = true
+			isDue = true
 		case <-ctx.Done():
 		}
 
 		stopping := ctx.Err() != nil // read before saving, so that a last save follows if ctx ends meanwhile
-		if due || l.changeVersion() != k.savedVersion || (stopping && len(l.saveNow) > 0) {
+		if isDue || l.changeVersion() != k.savedVersion || (stopping && len(l.saveNow) > 0) {
 			k.save()
 		}
 		if stopping {
@@ -229,11 +229,11 @@ func (l *Limiter) mergeFile(saved []byte) error {
 			return errFile
 		}
 
-		from, err := l.readMessage(message, savedAt, 0) // no skew: the parts were numbered by this node's clock
+		header, err := l.readMessage(message, savedAt, 0) // no skew: the parts were numbered by this node's clock
 		if err != nil {
 			return errFile
 		}
-		if from.kind == kindLegacy {
+		if header.kind == kindLegacy {
 			l.upgrade.loadedLegacy.Store(true) // the file is from an older release
 		}
 	}

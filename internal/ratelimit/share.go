@@ -47,14 +47,14 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 	defer ticker.Stop()
 
 	for ctx.Err() == nil {
-		if sealing := cluster.Level() >= levelSums; l.totals.maySeal.Swap(sealing) != sealing {
+		if allReadSums := cluster.Level() >= levelSums; l.totals.maySeal.Swap(allReadSums) != allReadSums {
 			l.resendAll() // sums were held back until now
 		}
 
 		names := cluster.Others()
 		l.sharing.Store(len(names) > 0)
-		for name, o := range l.syncPeers(names) {
-			s := sender{peer: o, limiter: l, cluster: cluster, name: name}
+		for name, newPeer := range l.syncPeers(names) {
+			s := sender{peer: newPeer, limiter: l, cluster: cluster, name: name}
 			sending.Go(s.sendUpdates)
 			sending.Go(s.sendSnapshots)
 		}
@@ -78,11 +78,11 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 func (l *Limiter) syncPeers(names []string) map[string]*peer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for name, o := range l.peers {
+	for name, peer := range l.peers {
 		if !slices.Contains(names, name) {
-			o.cancel()
+			peer.cancel()
 			delete(l.peers, name)
-			l.relayCountsOf(o)
+			l.relayCountsOf(peer)
 		}
 	}
 
@@ -139,33 +139,33 @@ func (l *Limiter) relayCountsOf(gone *peer) {
 // and the counts of its last process are relayed to the others.
 func (l *Limiter) Hear(from string, message []byte) error {
 	// The message counts as written just now, and the sender's parts of a window may begin one part before ours.
-	h, err := l.readMessage(message, math.MaxInt64, 1)
+	msgHeader, err := l.readMessage(message, math.MaxInt64, 1)
 	if err != nil {
 		return err
 	}
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if h.kind == kindFarewell {
+	if msgHeader.kind == kindFarewell {
 		l.saveSoon() // the sender's disk may be discarded
 	}
 
-	o := l.peers[from]
-	if o == nil {
+	sender := l.peers[from]
+	if sender == nil {
 		return nil
 	}
 
-	empty := len(message) == headerSize // a greeting or a farewell
-	if empty {
-		o.stopped = h.kind == kindFarewell
+	isEmpty := len(message) == headerSize // a greeting or a farewell
+	if isEmpty {
+		sender.stopped = msgHeader.kind == kindFarewell
 	}
 
 	// The greeting alone is not enough, because it can arrive before this node knows of the member.
-	identifiesSender := empty || h.kind == kindUpdate || h.kind == kindBundle
-	if identifiesSender && o.processID.Load() != h.node {
-		l.relayCountsOf(o)
-		o.processID.Store(h.node)
-		o.requestSnapshot()
+	identifiesSender := isEmpty || msgHeader.kind == kindUpdate || msgHeader.kind == kindBundle
+	if identifiesSender && sender.processID.Load() != msgHeader.node {
+		l.relayCountsOf(sender)
+		sender.processID.Store(msgHeader.node)
+		sender.requestSnapshot()
 	}
 	return nil
 }
