@@ -107,10 +107,11 @@ var foreignFileName = regexp.MustCompile(`^((docker-)?compose([.-].+)?\.ya?ml|(v
 func hasOnlyLists(trees []*yaml.Node) (hasList bool) {
 	for _, tree := range trees {
 		for pair := range slices.Chunk(tree.Content, 2) {
-			if pair[0].Value == projectKey || pair[0].Value == editionKey {
+			key := pair[0].Value
+			if key == projectKey || key == editionKey {
 				continue
 			}
-			if tree.Kind != yaml.MappingNode || !slices.Contains(kindPlurals(), pair[0].Value) ||
+			if tree.Kind != yaml.MappingNode || !slices.Contains(kindPlurals(), key) ||
 				resolveAlias(pair[1]).Kind == yaml.MappingNode {
 				return false
 			}

@@ -229,7 +229,8 @@ func (l *Limiter) mergeFile(saved []byte) error {
 			return errFile
 		}
 
-		header, err := l.readMessage(message, savedAt, 0) // no skew: the parts were numbered by this node's clock
+		const noSkew = 0 // the parts were numbered by this node's clock
+		header, err := l.readMessage(message, savedAt, noSkew)
 		if err != nil {
 			return errFile
 		}

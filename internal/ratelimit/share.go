@@ -138,8 +138,10 @@ func (l *Limiter) relayCountsOf(gone *peer) {
 // Hear merges a message from another node. If that node has restarted, it knows nothing, so it is sent a full snapshot,
 // and the counts of its last process are relayed to the others.
 func (l *Limiter) Hear(from string, message []byte) error {
-	// The message counts as written just now, and the sender's parts of a window may begin one part before ours.
-	msgHeader, err := l.readMessage(message, math.MaxInt64, 1)
+	// The message counts as written just now. Windows are counted in parts, and the sender's may begin one part before
+	// ours.
+	const writtenAt, skewParts = math.MaxInt64, 1
+	msgHeader, err := l.readMessage(message, writtenAt, skewParts)
 	if err != nil {
 		return err
 	}
@@ -195,7 +197,8 @@ func (l *Limiter) encodeChanges(emit func(message []byte)) {
 		s.unsentKeys = s.unsentKeys[:0]
 		s.mu.Unlock()
 
-		if len(message) >= maxMessage || (i == shardCount-1 && len(message) > headerSize) {
+		isLastShard := i == shardCount-1
+		if len(message) >= maxMessage || (isLastShard && len(message) > headerSize) {
 			emit(message)
 			message = newMessage(messageKind, l.processID)
 		}
