@@ -155,7 +155,7 @@ func (l *loader) loadDocument(node *yaml.Node) {
 			continue
 		case key.Value == editionKey:
 			continue // readEdition has read it
-		case !ok || key.Value != kind.Plural:
+		case !ok || key.Value != kind.Plural: // only a kind's plural name is a key
 			l.recordErrorAt(
 				key.Line, "%q is not a kind of resource%s", key.Value,
 				resource.Hint(key.Value, "the kinds are", kindPlurals()),
@@ -330,7 +330,7 @@ func (l *loader) convertFields(kind *resource.Kind, node *yaml.Node) ([]member, 
 		if !ok {
 			f = new(resource.Field) // an unknown field has no type to convert to
 		}
-		if fields[i].name == literalKey {
+		if fields[i].name == literalKey { // it turns off placeholders, and is no field of the kind
 			f = &resource.Field{Type: "bool"}
 		}
 		if fields[i].value, err = l.converter.fieldToJSON(f, e.value); err != nil {

@@ -212,9 +212,9 @@ func (l *Limiter) writeFile(path string, k kind, selected func(*counter) bool) e
 
 var errFile = errors.New("it is damaged")
 
-// mergeFile merges the contents of a file. Parts have the same numbers as when it was saved, so that a restart does not
-// make a request count for longer. If the clock has been set back since, the file is treated as if it was saved just
-// now.
+// mergeFile merges the contents of a file. A window is counted in numbered parts, which keep the numbers that they had
+// when the file was saved, so that a restart does not make a request count for longer. If the clock has been set back
+// since, the file is treated as if it was saved just now.
 func (l *Limiter) mergeFile(saved []byte) error {
 	m := reader{rest: saved}
 	head := m.bytes(8)

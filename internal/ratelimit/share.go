@@ -73,7 +73,7 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 	sending.Wait()
 }
 
-// syncPeers makes l.others match the names. It stops the senders of nodes that are gone, and returns the nodes that are
+// syncPeers makes l.peers match the names. It stops the senders of nodes that are gone, and returns the nodes that are
 // new.
 func (l *Limiter) syncPeers(names []string) map[string]*peer {
 	l.mu.Lock()
@@ -157,7 +157,7 @@ func (l *Limiter) Hear(from string, message []byte) error {
 		return nil
 	}
 
-	isEmpty := len(message) == headerSize // a greeting or a farewell
+	isEmpty := len(message) == headerSize // a greeting from a process that has started, or its farewell
 	if isEmpty {
 		sender.stopped = msgHeader.kind == kindFarewell
 	}
