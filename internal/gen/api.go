@@ -64,10 +64,10 @@ func addConfigNames(set nameSet) error {
 		return err
 	}
 
-	for id, name := range s.modules {
+	for id, structName := range s.modules {
 		set.add("json", id)
-		s.addJSONNames(set, id, name)
-		if grammar := s.caddyfileGrammar(name, "UnmarshalCaddyfile"); grammar != "" {
+		s.addJSONNames(set, id, structName)
+		if grammar := s.caddyfileGrammar(structName, "UnmarshalCaddyfile"); grammar != "" {
 			set.add("caddyfile", id)
 			s.addCaddyfileNames(set, id, grammar)
 		}
@@ -95,7 +95,7 @@ func (s *structDocs) addCaddyfileNames(set nameSet, path, grammar string) {
 	var blocks []string
 	for line := range strings.Lines(grammar) {
 		line = strings.TrimSpace(line)
-		first, _, _ := strings.Cut(line, " ")
+		firstWord, _, _ := strings.Cut(line, " ")
 		enclosing := strings.Join(blocks[min(1, len(blocks)):], " ") // the first is the directive
 		switch {
 		case line == "}":
@@ -107,12 +107,12 @@ func (s *structDocs) addCaddyfileNames(set nameSet, path, grammar string) {
 			s.addCaddyfileNames(set, includedPath, s.caddyfileGrammar(found[1], found[2]))
 			continue
 			// An option: a lowercase word inside a block, as opposed to a placeholder or a comment.
-		case len(blocks) > 0 && strings.Trim(first, "abcdefghijklmnopqrstuvwxyz_") == "":
-			set.add("caddyfile", path, enclosing, first)
+		case len(blocks) > 0 && strings.Trim(firstWord, "abcdefghijklmnopqrstuvwxyz_") == "":
+			set.add("caddyfile", path, enclosing, firstWord)
 		}
 
 		if strings.HasSuffix(line, "{") {
-			blocks = append(blocks, first)
+			blocks = append(blocks, firstWord)
 		}
 	}
 }

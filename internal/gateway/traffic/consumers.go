@@ -179,13 +179,13 @@ func (r *Reporter) Consumers(ctx context.Context, q Query) (out Consumers) {
 
 	cq := r.newClusterQuery()
 	counts := map[Key]uint64{}
-	for _, n := range cq.askNodes(ctx, topicConsumers, q) {
-		for _, row := range n.Consumers.Rows {
+	for _, response := range cq.askNodes(ctx, topicConsumers, q) {
+		for _, row := range response.Consumers.Rows {
 			counts[Key{Namespace: row.Namespace, Name: row.Name}] += row.Requests
 		}
-		out.Undercount += n.Consumers.Undercount
-		if n.Consumers.CompleteFrom.After(out.CompleteFrom) {
-			out.CompleteFrom = n.Consumers.CompleteFrom
+		out.Undercount += response.Consumers.Undercount
+		if response.Consumers.CompleteFrom.After(out.CompleteFrom) {
+			out.CompleteFrom = response.Consumers.CompleteFrom
 		}
 	}
 

@@ -60,10 +60,10 @@ func (r *Recorder) RecordFailure(e *tail.Event) { r.failures.add(e) }
 // takeSample moves what the meters have counted into the histories. The caller holds mu.
 func (r *Recorder) takeSample(now int64) {
 	// The timer fires just after the end of a frame, so the counts normally belong to the time of the last sample.
-	at := r.sampledAt
+	countedAt := r.sampledAt
 	elapsed := now - r.sampledAt
 	if elapsed < 0 || elapsed > 2*tick {
-		at = now
+		countedAt = now
 	}
 
 	if r.sampledAt != 0 && max(elapsed, -elapsed) > hour { // the clock has jumped
@@ -78,7 +78,7 @@ func (r *Recorder) takeSample(now int64) {
 
 	if len(queue) > 0 {
 		r.version++
-		r.recordTotals(r.recordDetails(queue, at), at)
+		r.recordTotals(r.recordDetails(queue, countedAt), countedAt)
 	}
 	r.totals.compact(now)
 	r.details.compact(now)
@@ -86,23 +86,23 @@ func (r *Recorder) takeSample(now int64) {
 
 // recordDetails moves the counts of the queued meters into a frame of routes and services, and returns the sums of the
 // routes by namespace.
-func (r *Recorder) recordDetails(queue []changedMeter, at int64) map[string]*Counts {
+func (r *Recorder) recordDetails(queue []changedMeter, countedAt int64) map[string]*Counts {
 	// Records must be written in the order of their IDs. So each sort key has the ID in its high 32 bits, and the index
 	// in queue in its low ones.
 	order := make([]uint64, len(queue))
 	for i := range queue {
-		order[i] = uint64(r.details.idFor(queue[i].key, at))<<32 | uint64(i)
+		order[i] = uint64(r.details.idFor(queue[i].key, countedAt))<<32 | uint64(i)
 	}
 	slices.Sort(order)
 
 	namespaces := map[string]*Counts{}
-	c := new(Counts)
+	counts := new(Counts)
 	for _, sortKey := range order {
 		item := &queue[uint32(sortKey)]
 		item.meter.queued.Store(false) // first, so that a request that is counted meanwhile queues it again
-		*c = Counts{}
-		item.meter.drainTo(c)
-		r.details.writer.write(uint32(sortKey>>32), c)
+		*counts = Counts{}
+		item.meter.drainTo(counts)
+		r.details.writer.write(uint32(sortKey>>32), counts)
 
 		if item.key.Kind == Route {
 			total := namespaces[item.key.Namespace]
@@ -110,11 +110,11 @@ func (r *Recorder) recordDetails(queue []changedMeter, at int64) map[string]*Cou
 				total = new(Counts)
 				namespaces[item.key.Namespace] = total
 			}
-			total.add(c)
+			total.add(counts)
 		}
 	}
 
-	r.details.commitFrame(at)
+	r.details.commitFrame(countedAt)
 	return namespaces
 }
 
