@@ -96,7 +96,8 @@ func (s *structDocs) addCaddyfileNames(set nameSet, path, grammar string) {
 	for line := range strings.Lines(grammar) {
 		line = strings.TrimSpace(line)
 		firstWord, _, _ := strings.Cut(line, " ")
-		enclosing := strings.Join(blocks[min(1, len(blocks)):], " ") // the first is the directive
+		enclosing := strings.Join(blocks[min(1, len(blocks)):], " ") // without the outermost, which is the directive
+		isLowercaseWord := strings.Trim(firstWord, "abcdefghijklmnopqrstuvwxyz_") == ""
 		switch {
 		case line == "}":
 			blocks = blocks[:max(len(blocks)-1, 0)]
@@ -104,10 +105,10 @@ func (s *structDocs) addCaddyfileNames(set nameSet, path, grammar string) {
 		case grammarReference.MatchString(line):
 			includedPath := path + " " + enclosing
 			found := grammarReference.FindStringSubmatch(line)
-			s.addCaddyfileNames(set, includedPath, s.caddyfileGrammar(found[1], found[2]))
+			pkg, function := found[1], found[2]
+			s.addCaddyfileNames(set, includedPath, s.caddyfileGrammar(pkg, function))
 			continue
-			// An option: a lowercase word inside a block, as opposed to a placeholder or a comment.
-		case len(blocks) > 0 && strings.Trim(firstWord, "abcdefghijklmnopqrstuvwxyz_") == "":
+		case len(blocks) > 0 && isLowercaseWord: // an option, as opposed to a placeholder or a comment
 			set.add("caddyfile", path, enclosing, firstWord)
 		}
 
@@ -172,13 +173,17 @@ func addScriptNames(set nameSet) error {
 		if found == nil {
 			found = scriptMember.FindStringSubmatch(code)
 		}
-		// The indentation is the nesting depth.
-		if depth := len(line) - len(code); found != nil && depth <= len(blocks) {
-			blocks = append(blocks[:depth], found[1]+found[2])
-			set.add("script", strings.Join(blocks, " "))
-			if base := scriptBase.FindStringSubmatch(code); base != nil {
-				bases[strings.Join(blocks, " ")] = strings.Join(append(slices.Clone(blocks[:depth]), base[1]), " ")
-			}
+		depth := len(line) - len(code) // the indentation is the nesting depth
+		if found == nil || depth > len(blocks) {
+			continue
+		}
+
+		name := found[1] + found[2] // one of the two groups is empty
+		blocks = append(blocks[:depth], name)
+		qualifiedName := strings.Join(blocks, " ")
+		set.add("script", qualifiedName)
+		if base := scriptBase.FindStringSubmatch(code); base != nil {
+			bases[qualifiedName] = strings.Join(append(slices.Clone(blocks[:depth]), base[1]), " ")
 		}
 	}
 

@@ -78,7 +78,8 @@ func (r *Recorder) takeSample(now int64) {
 
 	if len(queue) > 0 {
 		r.version++
-		r.recordTotals(r.recordDetails(queue, countedAt), countedAt)
+		namespaceSums := r.recordDetails(queue, countedAt)
+		r.recordTotals(namespaceSums, countedAt)
 	}
 	r.totals.compact(now)
 	r.details.compact(now)
@@ -98,11 +99,12 @@ func (r *Recorder) recordDetails(queue []changedMeter, countedAt int64) map[stri
 	namespaces := map[string]*Counts{}
 	counts := new(Counts)
 	for _, sortKey := range order {
-		item := &queue[uint32(sortKey)]
+		seriesID, queueIndex := uint32(sortKey>>32), uint32(sortKey)
+		item := &queue[queueIndex]
 		item.meter.queued.Store(false) // first, so that a request that is counted meanwhile queues it again
 		*counts = Counts{}
 		item.meter.drainTo(counts)
-		r.details.writer.write(uint32(sortKey>>32), counts)
+		r.details.writer.write(seriesID, counts)
 
 		if item.key.Kind == Route {
 			total := namespaces[item.key.Namespace]
@@ -127,7 +129,8 @@ func (r *Recorder) recordTotals(namespaces map[string]*Counts, at int64) {
 
 	records := make([]record, 0, len(namespaces))
 	for name, c := range namespaces {
-		records = append(records, record{r.totals.idFor(Key{Kind: Namespace, Namespace: name}, at), c})
+		id := r.totals.idFor(Key{Kind: Namespace, Namespace: name}, at)
+		records = append(records, record{id: id, counts: c})
 	}
 	slices.SortFunc(records, func(a, b record) int { return cmp.Compare(a.id, b.id) })
 
@@ -161,9 +164,9 @@ func (r *Recorder) Start(path string, logger func() *zap.Logger) func(context.Co
 
 	return func(ctx context.Context) {
 		for ctx.Err() == nil {
-			// Samples are taken at multiples of tick.
+			nextSample := time.Unix(roundDown(time.Now().Unix(), tick)+tick, 0) // the next multiple of tickSeconds
 			select {
-			case <-time.After(time.Until(time.Unix(roundDown(time.Now().Unix(), tick)+tick, 0))):
+			case <-time.After(time.Until(nextSample)):
 			case <-ctx.Done():
 			}
 			r.Tick(time.Now())

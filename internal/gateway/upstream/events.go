@@ -26,12 +26,12 @@ func (ps *Pools) reportHealth(tr *tracker) {
 		Task:      "upstream",
 		Name:      tr.key.address + " of " + tr.key.service,
 	}
-	// The function tells the event log whether the upstream still exists.
-	ps.Traffic.Events.Set(subject, err, func() bool {
+	stillExists := func() bool {
 		ps.mu.Lock()
 		defer ps.mu.Unlock()
 		return ps.health[tr.key] == tr
-	})
+	}
+	ps.Traffic.Events.Set(subject, err, stillExists)
 }
 
 // recordLookupEvents records a lookup's failure, recovery or new addresses in each namespace that uses it.

@@ -156,19 +156,21 @@ func (tr *tracker) setCondition(c condition, on bool) {
 	}
 	tr.state.Store(uint32(after))
 
-	if (before^after)&(skipped|failsChecks) != 0 {
+	if changed := before ^ after; changed&(skipped|failsChecks) != 0 {
 		tr.report(tr)
 	}
 
+	failedChecks := before&failsChecks != 0
+	nowFailsChecks := after&failsChecks != 0
 	switch {
-	case before&failsChecks == 0 && after&failsChecks != 0:
+	case !failedChecks && nowFailsChecks:
 		tr.failsChecksSince = time.Now()
 		tr.log().Warn(
 			"upstream fails its health checks",
 			zap.String("last_active_check", tr.lastCheck),
 			zap.Int("recent_failures", len(tr.passiveFailures)),
 		)
-	case before&failsChecks != 0 && after&failsChecks == 0:
+	case failedChecks && !nowFailsChecks:
 		tr.log().Info("upstream passes its health checks again")
 	}
 }
