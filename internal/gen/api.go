@@ -90,7 +90,8 @@ func (s *structDocs) addJSONNames(set nameSet, path, name string) {
 // grammarReference matches a line such as "[pkg.Func]", with which one grammar includes that of another function.
 var grammarReference = regexp.MustCompile(`\[(\w+)\.(\w+)\]$`)
 
-// addCaddyfileNames adds the options of a grammar, each with the blocks that enclose it.
+// addCaddyfileNames adds the options of a grammar, each with the blocks that enclose it. A grammar is the Caddyfile
+// syntax that a doc comment shows. path begins each line: the module's ID, and the blocks around an included grammar.
 func (s *structDocs) addCaddyfileNames(set nameSet, path, grammar string) {
 	var blocks []string
 	for line := range strings.Lines(grammar) {

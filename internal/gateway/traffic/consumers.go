@@ -137,7 +137,7 @@ func (c *Consumers) setRows(counts map[Key]uint64) {
 	}
 }
 
-// busiest adds up the lists of this node that a query selects.
+// busiest adds up those of this node's lists that a query selects, and returns the consumers with the most requests.
 func (cl *consumerLog) busiest(q *Query) Consumers {
 	cl.mu.Lock()
 	lists := slices.Clone(cl.lists)

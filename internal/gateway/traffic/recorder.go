@@ -57,9 +57,11 @@ func NewRecorder() *Recorder {
 // RecordFailure keeps a failed request.
 func (r *Recorder) RecordFailure(e *tail.Event) { r.failures.add(e) }
 
-// takeSample moves what the meters have counted into the histories. The caller holds mu.
+// takeSample moves what the meters have counted into the histories, as a frame: the counts of one span of time. now is
+// in Unix seconds. The caller holds mu.
 func (r *Recorder) takeSample(now int64) {
-	// The timer fires just after the end of a frame, so the counts normally belong to the time of the last sample.
+	// The timer fires just after the end of a frame, so the counts normally belong to the frame that began at the last
+	// sample. If that sample is too long ago, or in the future, they belong to the present.
 	countedAt := r.sampledAt
 	elapsed := now - r.sampledAt
 	if elapsed < 0 || elapsed > 2*tick {
@@ -88,8 +90,8 @@ func (r *Recorder) takeSample(now int64) {
 // recordDetails moves the counts of the queued meters into a frame of routes and services, and returns the sums of the
 // routes by namespace.
 func (r *Recorder) recordDetails(queue []changedMeter, countedAt int64) map[string]*Counts {
-	// Records must be written in the order of their IDs. So each sort key has the ID in its high 32 bits, and the index
-	// in queue in its low ones.
+	// A frame's records must be written in the order of their series IDs. So each sort key has the ID in its high 32
+	// bits, and the index in queue in its low ones.
 	order := make([]uint64, len(queue))
 	for i := range queue {
 		order[i] = uint64(r.details.idFor(queue[i].key, countedAt))<<32 | uint64(i)
@@ -155,8 +157,8 @@ func (r *Recorder) Tick(now time.Time) {
 	r.details.expire(now.Unix())
 }
 
-// Start loads a file, unless path is empty. The function that it returns takes samples and saves them until its context
-// ends, and then once more.
+// Start loads the saved statistics from the file at path, unless path is empty. The function that it returns takes
+// samples and saves them until its context ends, and then once more.
 func (r *Recorder) Start(path string, logger func() *zap.Logger) func(context.Context) {
 	file := &fileSaver{recorder: r, path: path, logger: logger}
 	file.load()

@@ -41,7 +41,8 @@ func newProxied(s *Service) (*Proxied, error) {
 	}
 
 	// The key leaves out the fields that the proxy does not use, so that editing them keeps the proxy and the results
-	// of its health checks. With stream_close_delay, every edit must end the streams, so those fields count too.
+	// of its health checks. But with stream_close_delay, every edit must close open streams such as WebSockets, which
+	// takes a new proxy, so those fields count too.
 	keyed := *s.Resource
 	keyed.Project = ""
 	if !bytes.Contains(keyed.Proxy, []byte(`"stream_close_delay"`)) {
