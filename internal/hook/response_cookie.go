@@ -119,11 +119,11 @@ func (f *frame) applyCookieOptions(cookie *http.Cookie, options *goja.Object) {
 		cookie.Path = cleanCookieAttribute(v.String())
 	}
 	if v := options.Get("maxAge"); !native.IsNullish(v) {
-		n := v.ToNumber().ToFloat()
-		if n != n || n > 1<<31 || n < -(1<<31) { // n != n is true for NaN
+		seconds := v.ToNumber().ToFloat()
+		if seconds != seconds || seconds > 1<<31 || seconds < -(1<<31) { // n != n is true for NaN
 			f.vm.ThrowType("response.cookie: maxAge is %s, expected seconds", v.String())
 		}
-		cookie.MaxAge = int(n)
+		cookie.MaxAge = int(seconds)
 		if cookie.MaxAge <= 0 { // http.Cookie represents Max-Age=0 as a negative value
 			cookie.MaxAge = -1
 		}

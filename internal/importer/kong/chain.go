@@ -98,15 +98,15 @@ func (c *converter) newChain(r *route) *chain {
 	ch.selectPlugins()
 
 	// The plugins that no converter claims are reported at the end.
-	unconverted := map[string]bool{}
+	lacksConverter := map[string]bool{}
 	generalNames := slices.Collect(maps.Keys(ch.generalPlugins))
 	consumerNames := slices.Collect(maps.Keys(ch.consumerPlugins))
 	for _, name := range slices.Concat(generalNames, consumerNames) {
-		unconverted[name] = !slices.Contains(pluginsBeforeIdentity, name)
+		lacksConverter[name] = !slices.Contains(pluginsBeforeIdentity, name)
 	}
 
 	for _, entry := range converters {
-		delete(unconverted, entry.name)
+		delete(lacksConverter, entry.name)
 		if entry.name == "" {
 			ch.convertAuthentication()
 			continue
@@ -125,8 +125,8 @@ func (c *converter) newChain(r *route) *chain {
 		})
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(unconverted)) {
-		if unconverted[name] {
+	for _, name := range slices.Sorted(maps.Keys(lacksConverter)) {
+		if lacksConverter[name] {
 			ch.addPlugins(name, reportUnconverted)
 		}
 	}
@@ -156,10 +156,10 @@ func (ch *chain) requireTLS(protocols []string) {
 // selectPlugins finds the plugin of each name that Kong would run.
 func (ch *chain) selectPlugins() {
 	r := ch.route
-	all := ch.route.conv.plugins
-	candidates := slices.Concat(all[scope{route: r}], all[scope{}])
+	pluginsByScope := ch.route.conv.plugins
+	candidates := slices.Concat(pluginsByScope[scope{route: r}], pluginsByScope[scope{}])
 	if r.service != nil {
-		candidates = slices.Concat(all[scope{route: r, service: r.service}], all[scope{service: r.service}], candidates)
+		candidates = slices.Concat(pluginsByScope[scope{route: r, service: r.service}], pluginsByScope[scope{service: r.service}], candidates)
 	}
 	slices.SortStableFunc(candidates, func(a, b *plugin) int { return b.precedence() - a.precedence() })
 
@@ -190,10 +190,10 @@ func (ch *chain) selectPlugins() {
 // then the general one for all other requests. Consumers whose steps are equal share them.
 func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 	// The plugins for single consumers are grouped by their encoded steps. order has those keys as they first occur.
-	var overriding []*consumer
-	var order []string
-	consumers := map[string][]*consumer{}
-	steps := map[string][]step{}
+	var consumersWithOverride []*consumer
+	var keys []string
+	consumersByKey := map[string][]*consumer{}
+	stepsByKey := map[string][]step{}
 	for _, p := range ch.consumerPlugins[name] {
 		p.used = p.used || ch.identity != identity{} || ch.blocks != nil
 		// No condition can select the consumer.
@@ -212,12 +212,12 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 		}
 
 		key := string(toJSON(result.steps))
-		if consumers[key] == nil {
-			order = append(order, key)
-			steps[key] = result.steps
+		if consumersByKey[key] == nil {
+			keys = append(keys, key)
+			stepsByKey[key] = result.steps
 		}
-		consumers[key] = append(consumers[key], p.consumer)
-		overriding = append(overriding, p.consumer)
+		consumersByKey[key] = append(consumersByKey[key], p.consumer)
+		consumersWithOverride = append(consumersWithOverride, p.consumer)
 		ch.changesIdentity = ch.changesIdentity || result.changesIdentity
 		if ch.changesIdentity && ch.identity.namePlaceholder == headerPlaceholder {
 			ch.closeRoute(p.start, "%s depends on the header %s, which a transformer changes", p.label, identityHeader)
@@ -225,34 +225,34 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 	}
 
 	if ch.identity.namePlaceholder == "" {
-		overriding = nil
-		order = nil
+		consumersWithOverride = nil
+		keys = nil
 	}
-	for _, key := range order {
+	for _, key := range keys {
 		ch.addSteps(
-			steps[key],
-			ch.identity.isOneOf(consumers[key]),
+			stepsByKey[key],
+			ch.identity.isOneOf(consumersByKey[key]),
 			slices.ContainsFunc(ch.consumerPlugins[name], func(p *plugin) bool { return p.route != nil }),
 		)
 	}
 
-	p := ch.generalPlugins[name]
-	if p == nil {
+	general := ch.generalPlugins[name]
+	if general == nil {
 		return
 	}
-	result := convert(p)
-	others := ""
-	if overriding != nil {
-		others = not(ch.identity.isOneOf(overriding))
+	result := convert(general)
+	forOtherConsumers := ""
+	if consumersWithOverride != nil {
+		forOtherConsumers = not(ch.identity.isOneOf(consumersWithOverride))
 		if result.uri != nil || result.preserveHost {
-			ch.closeRoute(p.start, "%s changes the path or the host, but not for all consumers", p.label)
+			ch.closeRoute(general.start, "%s changes the path or the host, but not for all consumers", general.label)
 		}
 	}
 
-	ch.addSteps(result.steps, others, p.route != nil)
+	ch.addSteps(result.steps, forOtherConsumers, general.route != nil)
 	ch.blocks = append(ch.blocks, result.blocks...)
 	ch.preserveHost = ch.preserveHost || result.preserveHost
-	ch.responds = ch.responds || (result.responds && overriding == nil)
+	ch.responds = ch.responds || (result.responds && consumersWithOverride == nil)
 	ch.changesIdentity = ch.changesIdentity || result.changesIdentity
 	if result.uri != nil {
 		ch.uri = result.uri
@@ -260,9 +260,9 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 }
 
 // addSteps appends steps that run only if condition holds. It may be empty. local is as in [step].
-func (ch *chain) addSteps(steps []step, condition string, local bool) {
+func (ch *chain) addSteps(steps []step, condition string, staysOnRoute bool) {
 	for _, s := range steps {
-		s.local = s.local || local
+		s.local = s.local || staysOnRoute
 		ch.steps = append(ch.steps, s.onlyIf(condition))
 	}
 }
