@@ -128,7 +128,7 @@ func (up *upstreamResponse) beforeRead(f *frame) {
 	}
 
 	if up.types.Declared != nil { // the module declares types, so the type of the whole response is needed
-		up.partial.fetchMissingHeaders()
+		up.partial.fetchMissingHeaders() // does nothing if up.partial is nil
 	}
 	if !up.types.allows(up.contentType) {
 		err := f.cache.rt.NewTypeError(
@@ -172,7 +172,8 @@ func (up *upstreamResponse) readAsync(f *frame, convert func([]byte) (goja.Value
 		return promise // an earlier call has already arranged to wake all waiters
 	}
 
-	settle := f.vm.Pending() // settle runs a function on the VM's event loop
+	// Pending keeps the script's call alive until settle is called. settle runs a function on the VM's event loop.
+	settle := f.vm.Pending()
 	switch {
 	case up.src == nil: // the body will come through ResponseModifierRun.Deliver
 		up.load = &bodyLoad{done: make(chan struct{})}
@@ -324,10 +325,11 @@ func (up *upstreamResponse) prepareForSending() {
 	}
 
 	bodyless := !bodyAllowed(resp.StatusCode)
+	wasUpgrade := up.originalStatus == http.StatusSwitchingProtocols
 	switch {
-	case resp.StatusCode == http.StatusSwitchingProtocols && up.originalStatus == resp.StatusCode:
-		// The upgraded connection stays the body.
-	case bodyless && bodyAllowed(up.originalStatus), up.originalStatus == http.StatusSwitchingProtocols && !up.replaced:
+	case wasUpgrade && resp.StatusCode == http.StatusSwitchingProtocols:
+	// The upgraded connection stays the body.
+	case bodyless && bodyAllowed(up.originalStatus), wasUpgrade && !up.replaced:
 		// The script has changed the status, so the original body no longer fits.
 		up.closeOriginal()
 		resp.Body = http.NoBody

@@ -85,7 +85,7 @@ func (c *converter) newChain(r *route) *chain {
 	ch := &chain{
 		route:        r,
 		stripsPath:   r.boolean("strip_path", !onlyGRPC),
-		concatenates: r.choice("path_handling", "v0", "v1") == "v1",
+		concatenates: r.choice("path_handling", "v0", "v1") == "v1", // the first choice is the default
 	}
 
 	ch.preserveHost = r.boolean("preserve_host", false)
@@ -111,7 +111,8 @@ func (c *converter) newChain(r *route) *chain {
 			ch.convertAuthentication()
 			continue
 		}
-		if entry.name == "proxy-cache" && r.service != nil { // as in Kong, they override a transformer
+		// Set the X-Forwarded headers after the transformers, so that they override a transformer's values, as in Kong.
+		if entry.name == "proxy-cache" && r.service != nil {
 			ch.steps = append(ch.steps, forwardedSteps()...)
 		}
 		ch.addPlugins(entry.name, func(p *plugin) *conversion {
@@ -195,11 +196,14 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 	consumersByKey := map[string][]*consumer{}
 	stepsByKey := map[string][]step{}
 	for _, p := range ch.consumerPlugins[name] {
-		p.used = p.used || ch.identity != identity{} || ch.blocks != nil
-		// No condition can select the consumer.
+		hasAuthentication := ch.identity != identity{}
+		p.used = p.used || hasAuthentication || ch.blocks != nil
+
+		// No condition can select the consumer if its name is in no placeholder, or is not known yet when the plugin
+		// runs.
 		indistinguishable := ch.identity.lacksPlaceholder || name == "pre-function"
-		anonymous := ch.identity.namePlaceholder == "" && !indistinguishable
-		if anonymous || p.consumer == ch.identity.rejected {
+		routeHasNoConsumers := ch.identity.namePlaceholder == "" && !indistinguishable
+		if routeHasNoConsumers || p.consumer == ch.identity.rejected {
 			continue // no request has this consumer
 		}
 
@@ -229,11 +233,8 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 		keys = nil
 	}
 	for _, key := range keys {
-		ch.addSteps(
-			stepsByKey[key],
-			ch.identity.isOneOf(consumersByKey[key]),
-			slices.ContainsFunc(ch.consumerPlugins[name], func(p *plugin) bool { return p.route != nil }),
-		)
+		anyIsForRoute := slices.ContainsFunc(ch.consumerPlugins[name], func(p *plugin) bool { return p.route != nil })
+		ch.addSteps(stepsByKey[key], ch.identity.isOneOf(consumersByKey[key]), anyIsForRoute)
 	}
 
 	general := ch.generalPlugins[name]

@@ -32,15 +32,19 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 		)
 	}
 
-	if config.node("header_names") != nil && !config.has("header_names") {
+	if config.node("header_names") != nil && !config.has("header_names") { // present, but empty
 		c.report(
 			Omitted, config.line("header_names"),
 			"%s: header_names is empty, but tokens are also read from Authorization", p.label,
 		)
 	}
 
-	cookies := append(config.texts("cookie_names"), "") // so that cookies[0] exists
-	if len(cookies) > 2 {
+	cookieNames := config.texts("cookie_names")
+	firstCookie := ""
+	if len(cookieNames) > 0 {
+		firstCookie = cookieNames[0]
+	}
+	if len(cookieNames) > 1 {
 		c.report(Omitted, config.line("cookie_names"), "%s: only the first of cookie_names is read", p.label)
 	}
 
@@ -75,7 +79,8 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 			}
 
 			method.verify = append(method.verify, step{
-				policy: "jwt", options: append(claimOptions, keyOption()).with("cookie", cookies[0]).with("leeway", leeway),
+				policy:  "jwt",
+				options: append(claimOptions, keyOption()).with("cookie", firstCookie).with("leeway", leeway),
 			})
 			logins = append(logins, login{claimValue, owner})
 		}
