@@ -29,8 +29,9 @@ func setCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 		f.applyCookieOptions(cookie, options)
 	}
 
-	// The value is inserted by hand, because http.Cookie would drop characters from it.
-	cookieName, attributes, _ := strings.Cut(cookie.String(), "=") // what follows the empty value
+	// http.Cookie would drop characters from the value, so the cookie is formatted without one, as in "name=; Path=/",
+	// and the value is inserted afterwards.
+	cookieName, attributes, _ := strings.Cut(cookie.String(), "=")
 	h := f.scope.w.Header()
 	h["Set-Cookie"] = append(h["Set-Cookie"], cookieName+"="+value+attributes)
 	return f.response()
@@ -120,7 +121,7 @@ func (f *frame) applyCookieOptions(cookie *http.Cookie, options *goja.Object) {
 	}
 	if v := options.Get("maxAge"); !native.IsNullish(v) {
 		seconds := v.ToNumber().ToFloat()
-		if seconds != seconds || seconds > 1<<31 || seconds < -(1<<31) { // n != n is true for NaN
+		if seconds != seconds || seconds > 1<<31 || seconds < -(1<<31) { // only NaN differs from itself
 			f.vm.ThrowType("response.cookie: maxAge is %s, expected seconds", v.String())
 		}
 		cookie.MaxAge = int(seconds)

@@ -18,7 +18,7 @@ import (
 // Reading does not consume the body: the client still receives it.
 type upstreamResponse struct {
 	resp *http.Response
-	// src is the original response body, or nil if the body will be passed to [ResponseModifierRun.Deliver] instead.
+	// originalBody is nil if the body will be passed to [ResponseModifierRun.Deliver] instead.
 	src io.ReadCloser
 	// originalStatus and encoding hold the values from the upstream's original response.
 	originalStatus  int
@@ -31,7 +31,7 @@ type upstreamResponse struct {
 	contentType string           // the type of the whole body, or "" if it is unknown
 	partial     *partialResponse // nil if the response is whole
 
-	load           *bodyLoad    // the result of reading src; nil until a script needs the body
+	load           *bodyLoad    // the result of reading originalBody; nil until a script needs the body
 	waiters        []func()     // called on the VM's event loop once the body is loaded
 	settleDelivery func(func()) // resumes the hook that is waiting for Deliver
 	decoded        []byte
@@ -121,13 +121,14 @@ func (l *bodyLoad) read(src io.Reader, size, limit int64) {
 }
 
 // beforeRead prepares for a script that reads the body. It throws if the module's export `bodies` does not cover the
-// response's type.
+// response's type. A script always reads the whole body, so a partial response, such as a 206, gets the status and
+// headers of the whole one.
 func (up *upstreamResponse) beforeRead(f *frame) {
 	if up.replaced {
 		return
 	}
 
-	if up.types.Declared != nil { // the module declares types, so the type of the whole response is needed
+	if up.types.Declared != nil { // checking them needs the Content-Type of the whole response
 		up.partial.fetchMissingHeaders() // does nothing if up.partial is nil
 	}
 	if !up.types.allows(up.contentType) {
@@ -299,7 +300,8 @@ func (up *upstreamResponse) replace(data []byte) {
 }
 
 // prepareForSending sets resp.Body, and the headers that describe it, after the hook has ended. The body is the
-// script's, the one that it has read, the untouched original, or none if the final status allows none.
+// script's replacement, the buffered original if the script has read it, or else the untouched original. There is none
+// if the final status allows none.
 func (up *upstreamResponse) prepareForSending() {
 	resp := up.resp
 	isHead := resp.Request != nil && resp.Request.Method == http.MethodHead

@@ -97,7 +97,7 @@ func (c *converter) newChain(r *route) *chain {
 	ch.requireTLS(protocols)
 	ch.selectPlugins()
 
-	// The plugins that no converter claims are reported at the end.
+	// Plugins that have no converter are reported at the end. Those in pluginsBeforeIdentity are handled elsewhere.
 	lacksConverter := map[string]bool{}
 	generalNames := slices.Collect(maps.Keys(ch.generalPlugins))
 	consumerNames := slices.Collect(maps.Keys(ch.consumerPlugins))
@@ -107,7 +107,7 @@ func (c *converter) newChain(r *route) *chain {
 
 	for _, entry := range converters {
 		delete(lacksConverter, entry.name)
-		if entry.name == "" {
+		if entry.name == "" { // the place of authentication and acl in the order
 			ch.convertAuthentication()
 			continue
 		}
@@ -172,11 +172,12 @@ func (ch *chain) selectPlugins() {
 	}
 	overridden := map[override]bool{}
 
-	// The candidates are in order of precedence, so the first for each name and consumer wins.
+	// The candidates are in order of precedence, so the first for each name and consumer wins. Whether the plugin of a
+	// consumer applies depends on the route's authentication, so addPlugins decides that for the winners.
 	for _, p := range candidates {
 		p.used = p.used || p.consumer == nil
 		switch key := (override{p.name, p.consumer}); {
-		case ch.generalPlugins[p.name] != nil || overridden[key]:
+		case ch.generalPlugins[p.name] != nil || overridden[key]: // a plugin with higher precedence has won
 			p.used = true
 		case p.consumer == nil:
 			ch.generalPlugins[p.name] = p
@@ -190,7 +191,8 @@ func (ch *chain) selectPlugins() {
 // addPlugins adds the steps of the plugins with a name: first those for single consumers, each under a condition, and
 // then the general one for all other requests. Consumers whose steps are equal share them.
 func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
-	// The plugins for single consumers are grouped by their encoded steps. order has those keys as they first occur.
+	// The plugins for single consumers are grouped by their steps, with the JSON of the steps as the key. keys is in
+	// the order of first occurrence.
 	var consumersWithOverride []*consumer
 	var keys []string
 	consumersByKey := map[string][]*consumer{}
@@ -228,6 +230,7 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 		}
 	}
 
+	// Without a placeholder for the consumer's name, no step can be limited to some consumers.
 	if ch.identity.namePlaceholder == "" {
 		consumersWithOverride = nil
 		keys = nil
@@ -260,7 +263,8 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 	}
 }
 
-// addSteps appends steps that run only if condition holds. It may be empty. local is as in [step].
+// addSteps appends steps that run only if condition holds, or always if it is empty. If staysOnRoute is set, the steps
+// are not moved to the service, even if all its routes have them.
 func (ch *chain) addSteps(steps []step, condition string, staysOnRoute bool) {
 	for _, s := range steps {
 		s.local = s.local || staysOnRoute

@@ -11,8 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// convertJWT returns one jwt step for each credential of the consumers that the rules admit. soleMethod says that no
-// other plugin can accept the request instead.
+// convertJWT converts a jwt plugin to a method of authentication, with one jwt step for each credential of the
+// consumers that the rules admit. soleMethod says that no other plugin can accept the request instead. Problems that
+// close the route are added to result.
 func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (method authMethod) {
 	config := p.config
 	c := p.conv
@@ -86,6 +87,7 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 		}
 	}
 
+	// Add the step that names the consumer in identityHeader, if the consumer can be determined.
 	switch {
 	// No credential is usable and there is no other way in, so the route is closed.
 	case method.verify == nil && unusable != nil && soleMethod:
@@ -93,13 +95,13 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 			f.Severity = Blocked
 		}
 		result.blocks = append(result.blocks, unusable...)
-	case method.verify == nil:
+	case method.verify == nil: // the method admits nobody
 	case len(method.verify) >= resource.MaxSteps:
 		result.blocks = append(result.blocks, c.report(
 			Blocked, p.start, "%s has more than %d credentials; use one issuer with a JWKS", p.label,
 			resource.MaxSteps-1,
 		))
-		method.verify = method.verify[:1]
+		method.verify = method.verify[:1] // the route is closed anyway
 	case keyClaim == "iss" && !soleMethod: // another method may have accepted the request, and set no issuer
 		method.identify = []step{identifyBy("{http.auth.user.iss}", logins).onlyIf("{http.auth.user.iss} != ''")}
 		// The issuer identifies the consumer, or there is only one consumer.
