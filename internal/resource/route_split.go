@@ -123,16 +123,16 @@ func (r *Route) normalizeSplit() []error {
 		return errs
 	}
 
-	total := 0
+	totalWeight := 0
 	for i, entry := range r.splitEntries() {
 		entryPath := indexPath("split", i)
-		total += entry.Weight
+		totalWeight += entry.Weight
 		if decoded[i].(map[string]any)["weight"] == nil { // a missing weight and 0 differ only in the JSON
 			errs = append(errs, errorAt(entryPath+".weight", "is required")...)
 		}
 		errs = append(errs, entry.check(entryPath)...)
 	}
-	if errs == nil && total == 0 {
+	if errs == nil && totalWeight == 0 {
 		return errorAt("split", "needs a weight above 0")
 	}
 	return errs

@@ -59,31 +59,31 @@ func isSetBySteps(name string) bool {
 
 // stepConditionFindings returns the findings about the condition of a step. onRoute is false for a step of a namespace
 // or service. mayBeAuthenticated is true if an earlier step may authenticate.
-func stepConditionFindings(step *Step, onRoute, mayBeAuthenticated bool) (f Findings) {
+func stepConditionFindings(step *Step, onRoute, mayBeAuthenticated bool) (findings Findings) {
 	c := step.Condition
 	for _, name := range c.Unset {
-		f.Add(unknownPlaceholder, "",
+		findings.Add(unknownPlaceholder, "",
 			"has a condition on %s, which no request sets, so it is always empty: check its spelling",
 			policyinfo.FormatPlaceholder(name))
 	}
 	for _, name := range c.Params {
-		f.addIf(!onRoute, missingParameter, "", // routes.go checks the steps of a route
+		findings.addIf(!onRoute, missingParameter, "", // routes.go checks the steps of a route
 			"has a condition on {path.%s}, which is empty on routes without the parameter {%[1]s}", name)
 	}
 
-	f.addIf(onRoute && !mayBeAuthenticated && c.IsKnownToRead(policyinfo.User), conditionTooEarly, "",
+	findings.addIf(onRoute && !mayBeAuthenticated && c.IsKnownToRead(policyinfo.User), conditionTooEarly, "",
 		"has a condition on the user, but no earlier step authenticates: the user is empty unless the site does")
 
 	mayGuard := step.Traits.Guard != policyinfo.NoGuard
 	if input := c.firstComparedInput(readsEncodedInput); input != "" && mayGuard && !c.MentionsEscapes {
-		f.Add(encodedInput, "",
+		findings.Add(encodedInput, "",
 			"has a condition on %s, which clients can spell in several ways: use {path}, {query.name} or {cookie.name}",
 			input)
 	}
 	if input := c.firstComparedInput(comparesWholeList); input != "" {
-		f.Add(listAsString, "", "compares all of %s as one string: to find an item, write 'item' in %[1]s", input)
+		findings.Add(listAsString, "", "compares all of %s as one string: to find an item, write 'item' in %[1]s", input)
 	}
-	return append(f, c.deadComparisonFindings()...)
+	return append(findings, c.deadComparisonFindings()...)
 }
 
 // firstComparedInput returns the input of the first comparison for which selects is true, as messages show it, or "". A

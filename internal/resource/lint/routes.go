@@ -37,39 +37,39 @@ var (
 // RouteFindings returns the findings about a route by itself: its paths, methods and rewrite, and the parameters that
 // its conditions and steps use. readsOf returns what a condition reads.
 func RouteFindings(r *resource.Route, readsOf func(condition string) policyinfo.Reads) Findings {
-	var f Findings
-	f.addIf(!r.HasUpstream() && len(r.Modules) == 0 && r.Use == nil, noTarget, "service",
+	var findings Findings
+	findings.addIf(!r.HasUpstream() && len(r.Modules) == 0 && r.Use == nil, noTarget, "service",
 		"it has neither a service nor modules, so its requests get 501")
 
 	for i, path := range r.Paths {
 		problem := pathProblem(path)
-		f.addIf(problem != "", pathSyntax, itemPath("paths", i), "path %s %s", path, problem)
+		findings.addIf(problem != "", pathSyntax, itemPath("paths", i), "path %s %s", path, problem)
 	}
 	for i, method := range r.Methods {
 		intended := intendedMethod(method)
-		f.addIf(intended != "", unknownMethod, itemPath("methods", i),
+		findings.addIf(intended != "", unknownMethod, itemPath("methods", i),
 			"%s is not a standard method; did you mean %s?", method, intended)
 	}
 
 	// A foreign reference is one in the syntax of another gateway, such as $1.
 	foreignRef := foreignReference.FindString(r.Rewrite)
-	f.addIf(foreignRef != "", rewriteSyntax, "rewrite",
+	findings.addIf(foreignRef != "", rewriteSyntax, "rewrite",
 		"rewrite sends %s literally; a parameter is written {name}, and the wildcard {*}", foreignRef)
 
 	// The last three arguments are the finding's field, and how its message names the place.
-	f.checkParameters(r, readsOf(r.When), "when", "when", "")
+	findings.checkParameters(r, readsOf(r.When), "when", "when", "")
 	for field, step := range resource.ListedSteps(r) {
-		f.checkParameters(r, readsOf(step.When), field+".when", field, " in when")
+		findings.checkParameters(r, readsOf(step.When), field+".when", field, " in when")
 
 		field += "." + step.Policy
 		optionReads := policyinfo.TraitsOf(step.Policy, step.Options).Reads
 		if step.Policy == "rate-limit" {
-			f.checkParameters(r, optionReads, field+".by", field, " in by")
+			findings.checkParameters(r, optionReads, field+".by", field, " in by")
 		} else if step.Policy != "" {
-			f.checkParameters(r, optionReads, field, field, "")
+			findings.checkParameters(r, optionReads, field, field, "")
 		}
 	}
-	return f.AttributedTo(r.Key())
+	return findings.AttributedTo(r.Key())
 }
 
 // checkParameters warns about the placeholders in a field that will not have the value of a route's parameter. The
