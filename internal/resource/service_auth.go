@@ -54,7 +54,8 @@ func (c Credential) HeaderValue(secret string) (string, error) {
 // ParseClientCertificate parses the secret that `clientCertificate` names. The error completes "the secret …", and
 // never quotes it.
 func ParseClientCertificate(secret string) (*tls.Certificate, error) {
-	blocks, err := decodePEM("", secret, MaxSecretSize)
+	const noField = "" // only the problem of the error is used
+	blocks, err := decodePEM(noField, secret, MaxSecretSize)
 	if fieldErr, ok := errors.AsType[*FieldError](err); ok {
 		return nil, errors.New(fieldErr.Problem)
 	}

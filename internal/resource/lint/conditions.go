@@ -129,9 +129,9 @@ var deadComparisons = []struct {
 func (c Condition) deadComparisonFindings() (f Findings) {
 	for _, dead := range deadComparisons {
 		input := c.firstComparedInput(func(comparison policyinfo.Comparison) bool {
-			// A regular expression such as (?i)get may well match a method.
-			exact := comparison.Whole || comparison.Parts != policyinfo.Method
-			return comparison.Input == dead.input && exact && dead.value.MatchString(comparison.Value)
+			// A regular expression such as (?i)get may well match a method, so a method must be compared as a whole.
+			isConclusive := comparison.Whole || comparison.Parts != policyinfo.Method
+			return comparison.Input == dead.input && isConclusive && dead.value.MatchString(comparison.Value)
 		})
 		f.addIf(input != "", deadComparison, "", "%s", dead.message)
 	}
