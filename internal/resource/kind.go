@@ -183,7 +183,7 @@ type Field struct {
 	// Choices are the values that forms offer, if a string has only a few.
 	Choices []string
 
-	// Toggle marks a bool for which false differs from no value.
+	// IsToggle marks a bool for which false differs from no value.
 	Toggle bool
 	// Quiet fields are never repeated in an error, because they are large or secret.
 	Quiet bool
@@ -255,7 +255,8 @@ func newKinds(definitions ...Kind) []*Kind {
 	return all
 }
 
-// fieldsFromStructTags reads the tags json (name), dgate (options), label and help of a resource's struct.
+// fieldsFromStructTags returns the fields of a resource's struct, as the tags json (name), dgate (options), label and
+// help describe them. It panics if an option is invalid.
 func fieldsFromStructTags(t reflect.Type) []Field {
 	var fields []Field
 	for _, structField := range reflect.VisibleFields(t) {

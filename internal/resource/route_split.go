@@ -97,7 +97,7 @@ func splitShape() shape {
 	)
 }
 
-// normalizeSplit validates the field split. An empty list is the same as none.
+// normalizeSplit validates the field split, and brings its JSON into canonical form. An empty list is the same as none.
 func (r *Route) normalizeSplit() []error {
 	if errs := normalizeOptionalJSON("split", &r.Split, MaxUseSize); errs != nil || r.Split == nil {
 		return errs
@@ -118,6 +118,7 @@ func (r *Route) normalizeSplit() []error {
 		return errorAt("split", "cannot be combined with service: remove that, and list %s in split", r.Service)
 	}
 
+	// The shape checks the structure and the types of the JSON, and the loop below what the entries say.
 	errs := splitShape().check("split", decoded)
 	if errs != nil {
 		return errs

@@ -75,6 +75,7 @@ func stepConditionFindings(step *Step, onRoute, mayBeAuthenticated bool) (findin
 		"has a condition on the user, but no earlier step authenticates: the user is empty unless the site does")
 
 	mayGuard := step.Traits.Guard != policyinfo.NoGuard
+	// A condition with a percent sign (MentionsEscapes) is about the encoding itself, so it reads the input on purpose.
 	if input := c.firstComparedInput(readsEncodedInput); input != "" && mayGuard && !c.MentionsEscapes {
 		findings.Add(encodedInput, "",
 			"has a condition on %s, which clients can spell in several ways: use {path}, {query.name} or {cookie.name}",
