@@ -31,9 +31,9 @@ type field struct {
 }
 
 // loadStructs reads the packages that match some patterns.
-func loadStructs(dirs ...string) (*structDocs, error) {
+func loadStructs(patterns ...string) (*structDocs, error) {
 	s := &structDocs{types: map[string]*doc.Type{}, funcs: map[string]string{}, modules: map[string]string{}}
-	for _, pattern := range dirs {
+	for _, pattern := range patterns {
 		files, _ := filepath.Glob(filepath.Join(pattern, "*.go"))
 		if files == nil {
 			return nil, fmt.Errorf("%s has no Go files", pattern)
@@ -81,11 +81,11 @@ func (s *structDocs) loadPackage(dir string) error {
 		}
 	}
 
-	docs, err := doc.NewFromFiles(fileSet, files, pkg, doc.AllDecls)
+	pkgDocs, err := doc.NewFromFiles(fileSet, files, pkg, doc.AllDecls)
 	if err != nil {
 		return err
 	}
-	for _, t := range docs.Types {
+	for _, t := range pkgDocs.Types {
 		s.types[pkg+"."+t.Name] = t
 	}
 	return nil
@@ -180,8 +180,8 @@ func (s *structDocs) fields(name string) []field {
 		}
 
 		tag, _ := strconv.Unquote(f.Tag.Value)
-		key, _, _ := strings.Cut(reflect.StructTag(tag).Get("json"), ",")
-		if key == "" || key == "-" {
+		jsonName, _, _ := strings.Cut(reflect.StructTag(tag).Get("json"), ",")
+		if jsonName == "" || jsonName == "-" {
 			continue
 		}
 
@@ -190,7 +190,7 @@ func (s *structDocs) fields(name string) []field {
 			structName = ""
 		}
 		list = append(list, field{
-			name: key, doc: f.Doc.Text(), typ: typ, structName: structName,
+			name: jsonName, doc: f.Doc.Text(), typ: typ, structName: structName,
 			siteOnly: reflect.StructTag(tag).Get("use") == "-", // the tag use:"-"
 		})
 	}

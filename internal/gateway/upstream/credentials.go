@@ -88,9 +88,9 @@ func (a *serviceAuth) currentCredentials(ctx context.Context) (*Credentials, err
 		return nil, err
 	}
 
-	last := a.last.Load()
-	if last != nil && last.index == index {
-		return last, nil
+	previous := a.last.Load()
+	if previous != nil && previous.index == index {
+		return previous, nil
 	}
 
 	// A candidate's service reads secrets through an overlay of the candidate's changes, and others read the stored
@@ -99,14 +99,14 @@ func (a *serviceAuth) currentCredentials(ctx context.Context) (*Credentials, err
 	if a.overlay != nil {
 		view = a.overlay.View(overlay.InCanary)
 	}
-	c := &Credentials{index: index}
+	current := &Credentials{index: index}
 	ctx = view.With(ctx)
-	if err := errors.Join(a.readCredential(ctx, c), a.readCertificate(ctx, c, last)); err != nil {
+	if err := errors.Join(a.readCredential(ctx, current), a.readCertificate(ctx, current, previous)); err != nil {
 		return nil, err
 	}
 
-	a.last.Store(c)
-	return c, nil
+	a.last.Store(current)
+	return current, nil
 }
 
 // readCredential sets the header and value of c, if the service has a credential.
