@@ -138,56 +138,23 @@ func (ps *Pools) bindService(
 	s *Service, oldHealth map[trackerKey]*tracker, oldLookups map[lookupKey]*lookup, options *Options,
 ) {
 	p := s.pool.Load()
-	var lookups []*lookup
-	var results []*lookupResult
-	for _, t := range s.targets {
-		if key, ok := s.lookupKey(t, options); ok {
-			ps.lookups[key] = cmp.Or(ps.lookups[key], oldLookups[key])
-			if ps.lookups[key] == nil {
-				ps.lookups[key] = ps.startLookup(key)
-			}
-			lookups = append(lookups, ps.lookups[key])
-			results = append(results, ps.lookups[key].result.Load())
-		}
-	}
+	lookups, results := ps.bindLookups(s, oldLookups, options)
+	instances := ps.instancesOf(s, options)
 
 	sameEndpoints := func(a, b *lookupResult) bool { return slices.Equal(a.endpoints, b.endpoints) }
-	instances := ps.instancesOf(s, options)
 	sameLookups := slices.Equal(lookups, p.lookups) && slices.EqualFunc(results, p.results, sameEndpoints)
-	if !p.hasTrackers || !sameLookups || !slices.Equal(instances, p.instances) {
-		// A service that is bound for the first time gets access to secrets.
-		if !p.hasTrackers && s.auth != nil {
-			s.auth.pools = ps
+	isFirstBinding := !p.hasTrackers
+	if isFirstBinding || !sameLookups || !slices.Equal(instances, p.instances) {
+		if isFirstBinding && s.auth != nil {
+			s.auth.pools = ps // gives it access to secrets
 		}
 
-		// Only an address that joins a list in use waits for its first check. At startup, no address is known to be
-		// better than another.
-		awaitsCheck := p.hasTrackers && instances != nil && s.settings.HealthChecks.Active != nil
+		// Only an address that joins a list of instances in use waits for its first check. At startup, no address is
+		// known to be better than another.
+		newTargetsAwaitCheck := !isFirstBinding && instances != nil && s.settings.HealthChecks.Active != nil
 		p = s.newPool(lookups, results, instances)
-
 		for _, t := range p.targets {
-			key := trackerKey{
-				namespace: s.Resource.Namespace,
-				service:   s.Resource.Name,
-				canary:    s.canary,
-				url:       t.label(),
-				address:   t.Dial,
-			}
-			t.health = cmp.Or(ps.health[key], oldHealth[key])
-			if t.health == nil {
-				t.health = &tracker{key: key, logger: ps.log, report: ps.reportHealth}
-				if awaitsCheck {
-					t.health.proxyKey = s.proxied.Key // or bindChecks would reset the state
-					t.health.state.Store(uint32(unready))
-				}
-			}
-
-			ps.health[key] = t.health
-			// A canary's target also refers to the tracker of the same upstream outside the canary.
-			if s.canary != "" {
-				key.canary = ""
-				t.baseline = cmp.Or(ps.health[key], oldHealth[key])
-			}
+			ps.bindTracker(s, t, oldHealth, newTargetsAwaitCheck)
 		}
 		s.pool.Store(p)
 	}
@@ -195,6 +162,55 @@ func (ps *Pools) bindService(
 	for _, t := range p.targets {
 		ps.health[t.health.key] = t.health
 		ps.bindChecks(s, p, t)
+	}
+}
+
+// bindLookups enters in ps.lookups the lookups that discover the addresses of a service, and returns them with their
+// current results. It reuses those in oldLookups, and starts the others. The caller holds mu.
+func (ps *Pools) bindLookups(
+	s *Service, oldLookups map[lookupKey]*lookup, options *Options,
+) (lookups []*lookup, results []*lookupResult) {
+	for _, t := range s.targets {
+		key, isDiscovered := s.lookupKey(t, options)
+		if !isDiscovered {
+			continue
+		}
+
+		ps.lookups[key] = cmp.Or(ps.lookups[key], oldLookups[key])
+		if ps.lookups[key] == nil {
+			ps.lookups[key] = ps.startLookup(key)
+		}
+		lookups = append(lookups, ps.lookups[key])
+		results = append(results, ps.lookups[key].result.Load())
+	}
+	return lookups, results
+}
+
+// bindTracker gives a target of a new pool the tracker of its health, and enters that in ps.health. It reuses the
+// upstream's existing tracker, if any. With awaitsCheck, a new tracker counts as unready until it has passed an active
+// check. The caller holds mu.
+func (ps *Pools) bindTracker(s *Service, t *Target, oldHealth map[trackerKey]*tracker, awaitsCheck bool) {
+	key := trackerKey{
+		namespace: s.Resource.Namespace,
+		service:   s.Resource.Name,
+		canary:    s.canary,
+		url:       t.label(),
+		address:   t.Dial,
+	}
+	t.health = cmp.Or(ps.health[key], oldHealth[key])
+	if t.health == nil {
+		t.health = &tracker{key: key, logger: ps.log, report: ps.reportHealth}
+		if awaitsCheck {
+			t.health.proxyKey = s.proxied.Key // otherwise bindChecks would reset the state
+			t.health.state.Store(uint32(unready))
+		}
+	}
+	ps.health[key] = t.health
+
+	// A canary's target also refers to the tracker of the same upstream outside the canary.
+	if s.canary != "" {
+		key.canary = ""
+		t.baseline = cmp.Or(ps.health[key], oldHealth[key])
 	}
 }
 
