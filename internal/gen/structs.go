@@ -191,7 +191,7 @@ func (s *structDocs) fields(name string) []field {
 		}
 		list = append(list, field{
 			name: jsonName, doc: f.Doc.Text(), typ: typ, structName: structName,
-			siteOnly: reflect.StructTag(tag).Get("use") == "-", // the tag use:"-"
+			siteOnly: reflect.StructTag(tag).Get("use") == "-",
 		})
 	}
 	return list

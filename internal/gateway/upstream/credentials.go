@@ -81,8 +81,8 @@ func (a *serviceAuth) currentCredentials(ctx context.Context) (*Credentials, err
 		return nil, errors.New("secrets are not available here")
 	}
 
-	// The index comes from the store, because a change of a secret is acknowledged before the routing table has caught
-	// up.
+	// Ask the store for its index rather than the routing table, which may not have caught up yet when a change of a
+	// secret is acknowledged.
 	index, err := a.pools.Secrets.Applied(ctx)
 	if err != nil {
 		return nil, err
@@ -93,8 +93,9 @@ func (a *serviceAuth) currentCredentials(ctx context.Context) (*Credentials, err
 		return previous, nil
 	}
 
-	// A candidate's service reads secrets through an overlay of the candidate's changes, and others read the stored
-	// ones (a nil view). This replaces the request's view, because all requests share the result.
+	// A candidate's service reads secrets through a view of the candidate's changes. Any other service reads the stored
+	// ones, with a nil view. Either replaces the view that the request has in ctx, because all requests share the
+	// result.
 	var view *overlay.View
 	if a.overlay != nil {
 		view = a.overlay.View(overlay.InCanary)

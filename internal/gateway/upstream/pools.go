@@ -218,7 +218,7 @@ func (ps *Pools) bindTracker(s *Service, t *Target, oldHealth map[trackerKey]*tr
 // changed.
 func (ps *Pools) bindChecks(s *Service, p *pool, t *Target) {
 	tr := t.health
-	proxyKey := [32]byte{}
+	proxyKey := [32]byte{} // a hash of the service's proxy; zero without one
 	if s.proxied != nil {
 		proxyKey = s.proxied.Key
 	}

@@ -70,7 +70,7 @@ func (t *timeouts) startWatchdog(ctx context.Context, began time.Time) (context.
 		return ctx, nil
 	}
 
-	// total shrinks to what is left of it. Otherwise, progress of the upload would restart the whole of totalTimeout,
+	// Shrink t.total to what is left of it. Otherwise, progress of the upload would restart the whole of totalTimeout,
 	// and give back the time of earlier attempts.
 	if deadline, ok := t.deadline(); ok {
 		t.since = began
