@@ -17,42 +17,42 @@ import (
 
 // loadPolicies describes the policies that resources can use, from the comments of their option structs.
 func loadPolicies() ([]policyinfo.Policy, error) {
-	s, err := loadStructs("handlers/policy/*/")
+	structs, err := loadStructs("handlers/policy/*/")
 	if err != nil {
 		return nil, err
 	}
 
 	var all []policyinfo.Policy
 	for _, info := range handlers.PolicyInfos() {
-		name := info.Options.String()
-		if s.types[name] == nil {
-			return nil, fmt.Errorf("%s has no comment", name)
+		structName := info.Options.String()
+		if structs.types[structName] == nil {
+			return nil, fmt.Errorf("%s has no comment", structName)
 		}
 
-		p := policyinfo.Policy{
-			Name: info.Name, Help: helpOf(s.types[name].Doc), Example: info.Example, Options: []policyinfo.Option{},
+		policy := policyinfo.Policy{
+			Name: info.Name, Help: helpOf(structs.types[structName].Doc), Example: info.Example, Options: []policyinfo.Option{},
 		}
 
-		for _, f := range s.fields(name) {
+		for _, f := range structs.fields(structName) {
 			if f.siteOnly {
 				continue
 			}
-			o := policyinfo.Option{Name: f.name, Type: f.typ, Help: strings.Join(strings.Fields(f.doc), " ")}
-			if m := defaultText.FindStringSubmatch(o.Help); m != nil {
-				o.Default = m[1]
-				o.Help = strings.Replace(o.Help, m[0], "", 1)
+			option := policyinfo.Option{Name: f.name, Type: f.typ, Help: strings.Join(strings.Fields(f.doc), " ")}
+			if m := defaultText.FindStringSubmatch(option.Help); m != nil {
+				option.Default = m[1]
+				option.Help = strings.Replace(option.Help, m[0], "", 1)
 			}
-			if help, ok := strings.CutSuffix(o.Help, " Required."); ok {
-				o.Required = true
-				o.Help = help
+			if help, ok := strings.CutSuffix(option.Help, " Required."); ok {
+				option.Required = true
+				option.Help = help
 			}
-			p.Options = append(p.Options, o)
+			policy.Options = append(policy.Options, option)
 		}
 
 		// A policy without options that decodes itself is written as a plain string.
-		p.TakesString = len(p.Options) == 0 &&
+		policy.TakesString = len(policy.Options) == 0 &&
 			reflect.PointerTo(info.Options).Implements(reflect.TypeFor[json.Unmarshaler]())
-		all = append(all, p)
+		all = append(all, policy)
 	}
 	return all, nil
 }
@@ -154,11 +154,11 @@ func declareSteps(b *bytes.Buffer) error {
 				optional = ""
 			}
 
-			declared, known := optionTypes[o.Type]
+			tsType, known := optionTypes[o.Type]
 			if !known {
 				return fmt.Errorf("%s.%s: the type %q is not among optionTypes", p.Name, o.Name, o.Type)
 			}
-			fmt.Fprintf(b, "\t\t\t/** %s */\n\t\t\t%s%s: %s;\n", help, o.Name, optional, declared)
+			fmt.Fprintf(b, "\t\t\t/** %s */\n\t\t\t%s%s: %s;\n", help, o.Name, optional, tsType)
 		}
 		b.WriteString("\t\t};\n")
 	}

@@ -28,20 +28,20 @@ func (t Target) Chosen() bool { return t.Service != "" || t.URL != nil || t.Pref
 // FetchUpstream runs the fetchUpstream hook. The target is empty if the hook returns nothing, or responds to the
 // request.
 func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
-	err := s.runHook(vm, FetchUpstream, func(f *frame, v goja.Value) (err error) {
-		if err := f.respondWithResult(v); err != nil {
+	err := s.runHook(vm, FetchUpstream, func(f *frame, result goja.Value) (err error) {
+		if err := f.respondWithResult(result); err != nil {
 			return err
 		}
-		if responded := s.headerWritten || s.status != 0 || f.streaming != nil; responded || native.IsNullish(v) {
+		if responded := s.headerWritten || s.status != 0 || f.streaming != nil; responded || native.IsNullish(result) {
 			return nil
 		}
 
-		if list, ok := v.(*goja.Object); ok && jsjson.ClassName(list) == "Array" {
+		if list, ok := result.(*goja.Object); ok && jsjson.ClassName(list) == "Array" {
 			target.Preferred, err = f.preferredAddresses(list)
 		} else {
-			target.Service = fetch.ServiceName(v)
+			target.Service = fetch.ServiceName(result)
 			if target.Service == "" {
-				target.URL, err = targetURL(v)
+				target.URL, err = targetURL(result)
 			}
 		}
 		return err

@@ -14,21 +14,21 @@ import (
 // error if the response was truncated, whether here or earlier while the script was streaming it.
 func (s *Scope) SendPendingResponse() error {
 	answer := s.pendingResponse
-	u := s.upload
+	upload := s.upload
 	err := s.truncatedBy
 	s.pendingResponse = nil
 
-	if u != nil && s.r.Body == io.ReadCloser(u) { // remove the wrapper that KeepBodyCopy installed
-		s.r.Body = u.ReadCloser
-		u = nil
+	if upload != nil && s.r.Body == io.ReadCloser(upload) { // remove the wrapper that KeepBodyCopy installed
+		s.r.Body = upload.ReadCloser
+		upload = nil
 	}
-	if u != nil {
-		defer u.end()
+	if upload != nil {
+		defer upload.end()
 	}
 
 	if !s.headerWritten || (answer != nil && answer.IsInMemory()) {
 		// The upload finishes first, because many clients stop sending once they have the whole response.
-		u.awaitBuffered(true /* untilPause */)
+		upload.awaitBuffered(true /* untilPause */)
 	}
 
 	switch {
@@ -43,9 +43,9 @@ func (s *Scope) SendPendingResponse() error {
 	// response first.
 	responded := err == nil && s.headerWritten
 
-	if responded && u.isPending() && u.workDone != nil {
+	if responded && upload.isPending() && upload.workDone != nil {
 		_ = http.NewResponseController(s.w).Flush() // flushing may be unsupported
-		u.awaitBuffered(false /* untilPause */)
+		upload.awaitBuffered(false /* untilPause */)
 	}
 	return err
 }
@@ -68,14 +68,14 @@ func (s *Scope) sendAnswer(answer *fetch.Answer) error {
 	}
 
 	s.writeHeaderWithLength(answer.Status, answer.Size)
-	var to io.Writer = &sizedBody{s.w, answer.Size}
+	var dst io.Writer = &sizedBody{s.w, answer.Size}
 	if answer.Size < 0 || duplex {
-		to = FlushingWriter{s.w}
+		dst = FlushingWriter{s.w}
 	}
 
 	buf := sendBuffers.Get().(*sendBuffer)
 	defer sendBuffers.Put(buf)
-	n, err := io.CopyBuffer(to, answer.Body, buf[:])
+	n, err := io.CopyBuffer(dst, answer.Body, buf[:])
 	switch {
 	case errors.Is(err, http.ErrBodyNotAllowed): // the status or method allows no body
 		return nil

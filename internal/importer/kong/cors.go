@@ -43,16 +43,16 @@ func convertCORS(p *plugin, result *conversion) {
 		)
 	}
 
-	o := options{{"origins", origins}}.
+	corsOptions := options{{"origins", origins}}.
 		with("methods", config.texts("methods")).
 		with("headers", config.texts("headers")).
 		with("expose_headers", config.texts("exposed_headers")).
 		with("credentials", credentials)
 	if age := config.number("max_age", 0); age > 0 {
-		o.set("max_age", formatSeconds(age))
+		corsOptions.set("max_age", formatSeconds(age))
 	}
 	if origins != nil {
-		result.steps = []step{{policy: "cors", options: o}}
+		result.steps = []step{{policy: "cors", options: corsOptions}}
 	}
 }
 

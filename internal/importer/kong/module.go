@@ -87,11 +87,11 @@ func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []
 	if strings.Contains(body, "secret(") {
 		source += helperSource
 	}
-	parts := slices.DeleteFunc([]string{"headers", "query"}, func(part string) bool {
+	usedParts := slices.DeleteFunc([]string{"headers", "query"}, func(part string) bool {
 		return !strings.Contains(body, part+".")
 	})
 	source += "\nexport const requestModifier: DGate.RequestModifier = (ctx) => {\n  const { " +
-		strings.Join(parts, ", ") + " } = ctx.request();\n  " + body + "\n};\n"
+		strings.Join(usedParts, ", ") + " } = ctx.request();\n  " + body + "\n};\n"
 
 	if c.modules[source] == "" {
 		m := &resource.Module{
