@@ -30,7 +30,10 @@ func loadPolicies() ([]policyinfo.Policy, error) {
 		}
 
 		policy := policyinfo.Policy{
-			Name: info.Name, Help: helpOf(structs.types[structName].Doc), Example: info.Example, Options: []policyinfo.Option{},
+			Name:    info.Name,
+			Help:    helpOf(structs.types[structName].Doc),
+			Example: info.Example,
+			Options: []policyinfo.Option{},
 		}
 
 		for _, f := range structs.fields(structName) {
@@ -38,9 +41,10 @@ func loadPolicies() ([]policyinfo.Policy, error) {
 				continue
 			}
 			option := policyinfo.Option{Name: f.name, Type: f.typ, Help: strings.Join(strings.Fields(f.doc), " ")}
-			if m := defaultText.FindStringSubmatch(option.Help); m != nil {
-				option.Default = m[1]
-				option.Help = strings.Replace(option.Help, m[0], "", 1)
+			if match := defaultText.FindStringSubmatch(option.Help); match != nil {
+				sentence, value := match[0], match[1]
+				option.Default = value
+				option.Help = strings.Replace(option.Help, sentence, "", 1)
 			}
 			if help, ok := strings.CutSuffix(option.Help, " Required."); ok {
 				option.Required = true

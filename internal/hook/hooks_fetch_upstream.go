@@ -47,8 +47,14 @@ func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 		return err
 	})
 
-	if err != nil || s.sendPendingStatus(0) {
+	if err != nil {
 		return Target{}, err
+	}
+
+	// If the hook has only set a status, that becomes the response.
+	const noFallbackStatus = 0
+	if responded := s.sendPendingStatus(noFallbackStatus); responded {
+		return Target{}, nil
 	}
 	return target, nil
 }

@@ -18,7 +18,8 @@ func (s *Scope) SendPendingResponse() error {
 	err := s.truncatedBy
 	s.pendingResponse = nil
 
-	if upload != nil && s.r.Body == io.ReadCloser(upload) { // remove the wrapper that KeepBodyCopy installed
+	// If no one has replaced the wrapper that KeepBodyCopy put around the request body, remove it again.
+	if upload != nil && s.r.Body == io.ReadCloser(upload) {
 		s.r.Body = upload.ReadCloser
 		upload = nil
 	}
@@ -39,11 +40,11 @@ func (s *Scope) SendPendingResponse() error {
 		err = s.sendAnswer(answer)
 	}
 
-	// Background work is still reading the upload, which would end when the handler returns. The client gets the
-	// response first.
+	// The upload would end when the handler returns. If background work is still reading it, send the client the
+	// response now, and then wait for the rest of the upload.
 	responded := err == nil && s.headerWritten
-
-	if responded && upload.isPending() && upload.workDone != nil {
+	hasBackgroundWork := upload != nil && upload.workDone != nil
+	if responded && upload.isPending() && hasBackgroundWork {
 		_ = http.NewResponseController(s.w).Flush() // flushing may be unsupported
 		upload.awaitBuffered(false /* untilPause */)
 	}
@@ -68,7 +69,7 @@ func (s *Scope) sendAnswer(answer *fetch.Answer) error {
 	}
 
 	s.writeHeaderWithLength(answer.Status, answer.Size)
-	var dst io.Writer = &sizedBody{s.w, answer.Size}
+	var dst io.Writer = &sizedBody{w: s.w, left: answer.Size}
 	if answer.Size < 0 || duplex {
 		dst = FlushingWriter{s.w}
 	}

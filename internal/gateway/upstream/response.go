@@ -23,8 +23,9 @@ func (x *Exchange) prepareForClient(res *http.Response) error {
 		if x.tracker != nil && result.evidence == healthy {
 			x.tracker.recordResponseHeader(x.began)
 		}
-		// listed means that the status is in unhealthy_status. After a 101, there is no body to wait for.
-		if result.evidence != healthy || result.markedUnhealthy || res.StatusCode == http.StatusSwitchingProtocols {
+		// A healthy-looking response may still break off, so its result waits for the body. A 101 has no body.
+		isDecided := result.evidence != healthy || result.markedUnhealthy
+		if isDecided || res.StatusCode == http.StatusSwitchingProtocols {
 			x.recordResult(result)
 		} else if result.fault != nil {
 			x.Attempts.Fault = result.fault

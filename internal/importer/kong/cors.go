@@ -71,15 +71,17 @@ func convertOrigin(origin string) []string {
 		)
 	}
 
-	// m[1] is the scheme, which may end with the ? of a regular expression, and m[2] the host with its port.
-	m := simpleOrigin.FindStringSubmatch(origin)
-	switch {
-	case m == nil:
-		return nil
-	case m[1] == "https?":
-		return []string{"http://" + m[2], "https://" + m[2]}
-	case strings.HasSuffix(m[1], "?"):
+	match := simpleOrigin.FindStringSubmatch(origin)
+	if match == nil {
 		return nil
 	}
-	return []string{m[1] + "://" + m[2]}
+
+	scheme, host := match[1], match[2] // host includes the port
+	switch {
+	case scheme == "https?":
+		return []string{"http://" + host, "https://" + host}
+	case strings.HasSuffix(scheme, "?"): // some other regular expression
+		return nil
+	}
+	return []string{scheme + "://" + host}
 }

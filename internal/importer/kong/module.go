@@ -28,7 +28,9 @@ const repairQuery = `ctx.request().query = query.toString().replace(/^\?|;|%(?![
 // addTransformerModule generates a TypeScript module that applies the edits of a request-transformer, and adds a step
 // that runs it. Plugins with the same code share one module.
 func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []edit) {
-	owner := "global" // the names must not collide with those that another file brings into the namespace
+	// The names of the module and its secrets begin with the plugin's owner, so that they do not collide with those
+	// that another file brings into the namespace.
+	owner := "global"
 	switch {
 	case p.route != nil:
 		owner = p.route.name
@@ -46,6 +48,8 @@ func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []
 			target = "query"
 		}
 
+		// This is the new name for a rename. For actions that write a value, it becomes the variable that holds the
+		// value.
 		value := string(toJSON(e.value.text))
 		if e.action != "remove" && e.action != "rename" {
 			code, ok := c.compileTemplate(owner, e)
@@ -75,7 +79,8 @@ func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []
 		return
 	}
 
-	for i, code := range values { // all templates see the request as it arrives
+	// Compute all values before the first edit, so that the templates see the request as it arrived.
+	for i, code := range values {
 		values[i] = fmt.Sprintf("const value%d = %s;", i+1, code)
 	}
 	body := strings.Join(slices.Concat(values, statements), "\n  ")
@@ -135,10 +140,9 @@ func (c *converter) compileTemplate(owner string, e edit) (code string, ok bool)
 		if publicLiteral.MatchString(text) {
 			return string(toJSON(text))
 		}
-		// The secret comes from no environment variable ("").
-		return "secret(" + string(
-			toJSON(c.ensureSecret(e.value.line, owner+"-"+strings.ToLower(e.name), text, "")),
-		) + ")"
+		const noEnvVariable = ""
+		secretName := c.ensureSecret(e.value.line, owner+"-"+strings.ToLower(e.name), text, noEnvVariable)
+		return "secret(" + string(toJSON(secretName)) + ")"
 	}
 	return l.template(e.value.text)
 }
@@ -165,7 +169,9 @@ func (l *luaCompiler) template(text string) (code string, ok bool) {
 
 		parts = append(parts, "String(("+expr+`) || "")`) // nil and false are empty
 		// Continue after the last token that was consumed, which is the closing parenthesis.
-		text = rest[positions[len(positions)-len(l.rest)-1][1]:]
+		numConsumed := len(positions) - len(l.rest)
+		endOfLastToken := positions[numConsumed-1][1]
+		text = rest[endOfLastToken:]
 	}
 }
 
