@@ -37,7 +37,7 @@ func loadPolicies() ([]policyinfo.Policy, error) {
 		}
 
 		for _, f := range structs.fields(structName) {
-			if f.siteOnly {
+			if f.siteOnly { // resources cannot use the option
 				continue
 			}
 			option := policyinfo.Option{Name: f.name, Type: f.typ, Help: strings.Join(strings.Fields(f.doc), " ")}
@@ -142,7 +142,7 @@ func declareSteps(b *bytes.Buffer) error {
 	)
 	for _, p := range all {
 		fmt.Fprintf(b, "\t\t/** %s */\n\t\t%q: ", p.Help, p.Name)
-		if len(p.Options) == 0 {
+		if len(p.Options) == 0 { // its step has a string in place of options
 			b.WriteString("string;\n")
 			continue
 		}

@@ -25,8 +25,8 @@ type Target struct {
 // Chosen reports whether a field is set.
 func (t Target) Chosen() bool { return t.Service != "" || t.URL != nil || t.Preferred != nil }
 
-// FetchUpstream runs the fetchUpstream hook. The target is empty if the hook returns nothing, or responds to the
-// request.
+// FetchUpstream runs the fetchUpstream hook, which may return a service, a URL or a list of addresses. The target is
+// empty if the hook returns nothing, or responds to the request itself.
 func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 	err := s.runHook(vm, FetchUpstream, func(f *frame, result goja.Value) (err error) {
 		if err := f.respondWithResult(result); err != nil {

@@ -62,8 +62,9 @@ func (f *frame) parseQueryValue(v goja.Value) []queryParam {
 	if jsjson.ClassName(obj) != "Object" {
 		f.vm.ThrowType("request.query: expected a string or an object, got %s", native.TypeName(v))
 	}
+	// A URLSearchParams has no enumerable properties, but its own toString gives the query.
 	if len(obj.Keys()) == 0 && obj.Get("toString") != nil {
-		if text := obj.String(); !strings.HasPrefix(text, "[object ") { // a URLSearchParams
+		if text := obj.String(); !strings.HasPrefix(text, "[object ") { // not the default toString
 			return parseQuery(escapeQuery(text))
 		}
 	}

@@ -28,13 +28,13 @@ func (s *Scope) SendPendingResponse() error {
 	}
 
 	if !s.headerWritten || (answer != nil && answer.IsInMemory()) {
-		// The upload finishes first, because many clients stop sending once they have the whole response.
+		// Let the upload finish first, because many clients stop sending once they have the whole response.
 		upload.awaitBuffered(true /* untilPause */)
 	}
 
 	switch {
 	case answer == nil:
-	case answer.Socket != nil:
+	case answer.Socket != nil: // an upgraded WebSocket
 		return s.tunnel(answer.Socket)
 	default:
 		err = s.sendAnswer(answer)
@@ -59,7 +59,8 @@ func (s *Scope) sendAnswer(answer *fetch.Answer) error {
 	}
 	defer func() { _ = answer.Body.Close() }() // Read reports the errors that matter
 
-	// Parts of the response may depend on parts of the request that are still to come.
+	// While the upload continues, parts of a streamed response may depend on parts of the request that are still to
+	// come.
 	duplex := s.upload.isPending() && !answer.IsInMemory()
 	if duplex && answer.EchoesRequestBody() {
 		// The response echoes the request body, so the client may need a 100 Continue, which must precede the response

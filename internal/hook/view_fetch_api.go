@@ -13,12 +13,13 @@ import (
 // the methods that they share with those classes, and the warnings for what they cannot share.
 
 // withFetchBodyMethods adds the body methods of the Fetch API (json, text and arrayBuffer) to table, and returns it.
-// read returns the converted body or a promise of it, and parse converts it for json.
+// read reads the body, and returns the result of convert or a promise of it. parse is the conversion for json.
 func withFetchBodyMethods(
 	table map[string]method,
 	read func(f *frame, convert func([]byte) (goja.Value, error)) goja.Value,
 	parse func(c *vmCache, data []byte) (goja.Value, error),
 ) map[string]method {
+	// writeMethod is the method that an error suggests to a script that tries to replace the body.
 	add := func(name, writeMethod string, convert func(*vmCache, []byte) (goja.Value, error)) {
 		table[name] = method{Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 			f := c.currentFrame()
@@ -36,7 +37,7 @@ func withFetchBodyMethods(
 
 	add("json", "writeJson", parse)
 	add("text", "writeBody", func(c *vmCache, data []byte) (goja.Value, error) {
-		return c.str(native.DecodeUTF8(bytes.TrimPrefix(data, []byte("\ufeff")))), nil
+		return c.str(native.DecodeUTF8(bytes.TrimPrefix(data, []byte("\ufeff")))), nil // without a byte order mark
 	})
 	add("arrayBuffer", "writeBody", func(c *vmCache, data []byte) (goja.Value, error) {
 		return c.vm.ArrayBuffer(bytes.Clone(data)), nil

@@ -16,6 +16,7 @@ import (
 // prepareForClient prepares the response of the current attempt for the client, and runs the hooks on it. If the status
 // alone decides the attempt's result, that is recorded now, and otherwise when the exchange ends.
 func (x *Exchange) prepareForClient(res *http.Response) error {
+	// Once the response has begun, the upload may pause for any time, as in a two-way stream.
 	x.timeouts.upload.removeStallLimit()
 
 	if x.awaitsResult {
@@ -30,7 +31,7 @@ func (x *Exchange) prepareForClient(res *http.Response) error {
 		} else if result.fault != nil {
 			x.Attempts.Fault = result.fault
 		}
-		x.endProbe(false /* failed */)
+		x.endProbe(false /* failed */) // if this attempt was testing a skipped upstream
 	}
 
 	if res.StatusCode != http.StatusSwitchingProtocols {
@@ -39,7 +40,8 @@ func (x *Exchange) prepareForClient(res *http.Response) error {
 	return x.runResponseHooks(res)
 }
 
-// runResponseHooks reports the final response to Attempts.OnResult, adjusts its header, and passes it to the hooks.
+// runResponseHooks reports the final response to Attempts.OnResult, adjusts its header, and passes it to the hooks. If
+// a hook fails, it closes the body.
 func (x *Exchange) runResponseHooks(res *http.Response) error {
 	if x.Attempts.OnResult != nil {
 		x.Attempts.OnResult(res, nil)
@@ -54,7 +56,7 @@ func (x *Exchange) runResponseHooks(res *http.Response) error {
 	for _, name := range x.Replaced {
 		switch values := x.Header[name]; {
 		case len(values) == 0, name == "Set-Cookie": // the upstream's values stay
-		case name == "Server": // proxies send only the upstream's
+		case name == "Server": // the proxy would send only the upstream's value
 			res.Header[name] = values
 		default:
 			if x.OnReplace != nil {
@@ -96,7 +98,7 @@ type bodyProgress struct {
 	grpc         *grpcCode // nil unless it is a gRPC call that has failed
 }
 
-// watch makes b the body of res, unless res has none.
+// wrap makes b the body of res, so that b can note how the body ends. It leaves a response without a body unchanged.
 func (b *responseBody) watch(res *http.Response) {
 	b.progress = bodyProgress{
 		status:    res.StatusCode,
@@ -136,7 +138,7 @@ func (b *responseBody) Read(p []byte) (int, error) {
 	switch {
 	case err == nil:
 		b.idleSince = time.Now()
-	case b.closed || b.progress.complete: // it has already ended, so the error says nothing
+	case b.closed || b.progress.complete: // the body has ended, so ignore the error
 	case err != io.EOF: //nolint:errorlint // readers return it unwrapped
 		b.progress.err = err
 	default:

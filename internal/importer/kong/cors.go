@@ -51,19 +51,20 @@ func convertCORS(p *plugin, result *conversion) {
 	if age := config.number("max_age", 0); age > 0 {
 		corsOptions.set("max_age", formatSeconds(age))
 	}
-	if origins != nil {
+	if origins != nil { // nil if no origin could be converted
 		result.steps = []step{{policy: "cors", options: corsOptions}}
 	}
 }
 
-// convertOrigin returns the origins for one of Kong's, which may be a regular expression, or nil.
+// convertOrigin converts one of Kong's origins, which may be a regular expression, to the equivalent origins of the
+// policy cors. It returns nil if there are none.
 func convertOrigin(origin string) []string {
 	if !plainOrigin.MatchString(origin) {
 		origin = strings.TrimSuffix(strings.TrimPrefix(origin, "^"), "$")
 		if origin == "*" || origin == ".*" || origin == ".+" {
 			return []string{"*"}
 		}
-		if strings.Contains(origin, "://*") { // it repeats the slash, and matches no subdomain
+		if strings.Contains(origin, "://*") { // in a regular expression, /* repeats the slash
 			return nil
 		}
 		origin = strings.NewReplacer(`\.`, ".", `\/`, "/", `\-`, "-").Replace(

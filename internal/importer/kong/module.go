@@ -125,17 +125,18 @@ type luaCompiler struct {
 	literal func(string) string // compiles a string
 }
 
-// compileTemplate returns an expression for a value in which $(…) is Lua.
+// compileTemplate returns a TypeScript expression for the value of an edit, in which $(…) encloses Lua. ok is false if
+// the Lua is not supported. If the value is a secret, its strings are stored as secrets, whose names begin with owner.
 func (c *converter) compileTemplate(owner string, e edit) (code string, ok bool) {
 	l := &luaCompiler{literal: func(text string) string { return string(toJSON(text)) }}
 	if code, ok = l.template(e.value.text); !ok || !e.isSecret() {
 		return code, ok
 	}
 
-	if !strings.Contains(e.value.text, "$(") { // which is Lua here
+	if !strings.Contains(e.value.text, "$(") { // $( begins Lua here, not a reference
 		c.rejectReference(e.value.line, "the value of "+e.name, e.value.expanded)
 	}
-	// The second pass stores secrets, now that they are certain to be used.
+	// The template compiles, so compile it again and store its strings as secrets, which are now certain to be used.
 	l.literal = func(text string) string {
 		if publicLiteral.MatchString(text) {
 			return string(toJSON(text))
@@ -195,7 +196,7 @@ func (l *luaCompiler) binary(level int) string {
 		switch {
 		case operator == "+": // like Lua, these throw for nil
 			code += "!.concat(" + right + "!.toString())"
-		case operator == "&&" && right == `""`: // true in Lua, and false here
+		case operator == "&&" && right == `""`: // "" is truthy in Lua, but falsy in TypeScript
 			l.failed = true
 		default:
 			code += " " + operator + " " + right
@@ -232,7 +233,7 @@ func (l *luaCompiler) operand() (code string) {
 	}
 
 	for l.accept(":") {
-		code += "!" + l.method()
+		code += "!" + l.method() // TypeScript's non-null assertion
 	}
 	return code
 }
