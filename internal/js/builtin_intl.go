@@ -146,15 +146,15 @@ func (vm *VM) plural(call goja.FunctionCall) goja.Value {
 
 	whole := call.Argument(2).String()
 	fraction := call.Argument(3).String()
-	number := func(s string) int {
+	lastDigits := func(s string) int {
 		n, _ := strconv.Atoi("0" + s[max(0, len(s)-9):]) // nine digits are enough for plural rules, and cannot overflow
 		return n
 	}
 
-	trimmed := strings.TrimRight(fraction, "0")
+	significantFraction := strings.TrimRight(fraction, "0")
 	form := rules.MatchPlural(
-		language.Make(call.Argument(0).String()), number(whole), len(fraction), len(trimmed), number(fraction),
-		number(trimmed),
+		language.Make(call.Argument(0).String()), lastDigits(whole), len(fraction), len(significantFraction), lastDigits(fraction),
+		lastDigits(significantFraction),
 	)
 
 	categories := [...]string{

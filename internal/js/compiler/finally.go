@@ -39,11 +39,11 @@ func correctFinally(program *ast.Program, code string) {
 	}
 
 	// End each such finally block with "v: try { return v } finally { break v }", which only sets the register.
-	for try, v := range resultVars {
-		try.Finally.List = append(try.Finally.List, &ast.LabelledStatement{Label: v, Statement: &ast.TryStatement{
-			Try:     v.Idx,
-			Body:    newBlock(v, &ast.ReturnStatement{Return: v.Idx, Argument: v}),
-			Finally: newBlock(v, &ast.BranchStatement{Idx: v.Idx, Token: jstoken.BREAK, Label: v}),
+	for try, resultVar := range resultVars {
+		try.Finally.List = append(try.Finally.List, &ast.LabelledStatement{Label: resultVar, Statement: &ast.TryStatement{
+			Try:     resultVar.Idx,
+			Body:    newBlock(resultVar, &ast.ReturnStatement{Return: resultVar.Idx, Argument: resultVar}),
+			Finally: newBlock(resultVar, &ast.BranchStatement{Idx: resultVar.Idx, Token: jstoken.BREAK, Label: resultVar}),
 		}})
 	}
 
@@ -79,7 +79,7 @@ type tryBlock struct {
 
 // eachReturn calls f with every return statement and the blocks that enclose it in its function, outermost first.
 func eachReturn(program *ast.Program, f func(*ast.ReturnStatement, []tryBlock)) {
-	owners := map[ast.Node]*ast.TryStatement{}
+	tryOfBlock := map[ast.Node]*ast.TryStatement{}
 	// walk has no callback for leaving a node, so enclosing pops the blocks that do not contain n.
 	var open []tryBlock
 	enclosing := func(n ast.Node) []tryBlock {
@@ -92,17 +92,17 @@ func eachReturn(program *ast.Program, f func(*ast.ReturnStatement, []tryBlock)) 
 	walk(program, func(node any) {
 		switch n := node.(type) {
 		case *ast.FunctionLiteral:
-			owners[n.Body] = nil
+			tryOfBlock[n.Body] = nil
 		case *ast.ArrowFunctionLiteral:
-			owners[n.Body] = nil
+			tryOfBlock[n.Body] = nil
 		case *ast.TryStatement:
-			owners[n.Body] = n
-			owners[n.Finally] = n
+			tryOfBlock[n.Body] = n
+			tryOfBlock[n.Finally] = n
 			if n.Catch != nil {
-				owners[n.Catch.Body] = n
+				tryOfBlock[n.Catch.Body] = n
 			}
 		case *ast.BlockStatement:
-			if try, ok := owners[n]; ok {
+			if try, ok := tryOfBlock[n]; ok {
 				open = append(enclosing(n), tryBlock{block: n, try: try})
 			}
 		case *ast.ReturnStatement:

@@ -33,18 +33,18 @@ func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
 		return api.OnLoadResult{Contents: &code, Loader: api.LoaderJSON}, nil
 	}
 
-	comment := noSourceMap
+	sourceMapComment := noSourceMap
 	// The source is itself a bundle, with an inline source map.
 	if src.inline != nil {
 		code = pruneNamespaces(code)
-		comment = "\n" + src.inline.Comment()
+		sourceMapComment = "\n" + src.inline.Comment()
 	}
 
 	code += jsx.RuntimePragma(code) // a pragma, if the code chooses its own JSX runtime
 	if args.Path == b.entry.Name {
 		code += b.declaredHooksCode(src)
 	}
-	code += comment
+	code += sourceMapComment
 
 	loader := api.LoaderTS
 	switch {
