@@ -33,10 +33,11 @@ var readLocales = sync.OnceValue(func() localeData {
 	d := localeData{values: map[string]string{}}
 	for line := range strings.Lines(string(text)) {
 		fields := strings.SplitN(strings.TrimSuffix(line, "\n"), "\t", 3)
-		if len(d.locales) == 0 || d.locales[len(d.locales)-1] != fields[0] {
-			d.locales = append(d.locales, fields[0])
+		locale, key, value := fields[0], fields[1], fields[2]
+		if len(d.locales) == 0 || d.locales[len(d.locales)-1] != locale {
+			d.locales = append(d.locales, locale)
 		}
-		d.values[fields[0]+" "+fields[1]] = fields[2]
+		d.values[locale+" "+key] = value
 	}
 	return d
 })
@@ -51,7 +52,8 @@ func newIntl(vm *VM) goja.Value {
 	}
 	_ = host.Set("locales", vm.rt.NewArray(locales...))
 
-	for name, fn := range map[string]func(goja.FunctionCall) goja.Value{
+	natives := map[string]func(goja.FunctionCall) goja.Value{
+		// data(locale, key) returns a value from intl.txt.
 		"data": func(call goja.FunctionCall) goja.Value {
 			return vm.rt.ToValue(data.values[call.Argument(0).String()+" "+call.Argument(1).String()])
 		},
@@ -74,7 +76,8 @@ func newIntl(vm *VM) goja.Value {
 			})
 			return goja.Undefined()
 		},
-	} {
+	}
+	for name, fn := range natives {
 		_ = host.Set(name, fn)
 	}
 	return vm.runPolyfill("intl.js", host)
@@ -184,28 +187,33 @@ var digitRun = regexp.MustCompile(`0*(\d+)`)
 // collator returns a function that compares strings in a locale's collation order. Its arguments are the locale and
 // the options sensitivity and numeric of Intl.Collator.
 func (vm *VM) collator(call goja.FunctionCall) goja.Value {
+	locale := call.Argument(0)
+	sensitivity := call.Argument(1)
+	numeric := call.Argument(2)
+
 	var options []collate.Option
-	switch call.Argument(1).String() {
+	switch sensitivity.String() {
 	case "base":
 		options = append(options, collate.IgnoreCase, collate.IgnoreDiacritics)
 	case "accent":
 		options = append(options, collate.IgnoreCase)
 	}
 
-	prepare := func(s string) string { return s }
-	if call.Argument(1).String() == "case" {
+	prepare := func(s string) string { return s } // is applied to both strings before they are compared
+	if sensitivity.String() == "case" {
 		prepare = withoutMarks
 	}
-	if call.Argument(2).ToBoolean() {
+	if numeric.ToBoolean() {
 		options = append(options, collate.Numeric)
-		// collate sorts 1.0.5 after 1.1.0, because it gives zero no weight. A leading 1 avoids zero and keeps the
-		// order.
+		// collate sorts 1.0.5 after 1.1.0, because it gives zero no weight. Putting the digit 1 before each number
+		// avoids zero and keeps the order.
 		prepareLetters := prepare
 		prepare = func(s string) string { return digitRun.ReplaceAllString(prepareLetters(s), "1$1") }
 	}
 
-	c := collate.New(language.Make(call.Argument(0).String()), options...)
-	return vm.Func("", 2, func(call goja.FunctionCall) goja.Value {
+	c := collate.New(language.Make(locale.String()), options...)
+	const name, arity = "", 2
+	return vm.Func(name, arity, func(call goja.FunctionCall) goja.Value {
 		a := vm.toString(call.Argument(0))
 		b := vm.toString(call.Argument(1))
 		vm.checkLength("compare", a, maxNormalized)

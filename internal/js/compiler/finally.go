@@ -23,7 +23,8 @@ func correctFinally(program *ast.Program, code string) {
 	resultVars := map[*ast.TryStatement]*ast.Identifier{}
 	eachReturn(program, func(_ *ast.ReturnStatement, enclosing []tryBlock) {
 		for i, b := range enclosing {
-			if i < len(enclosing)-1 && b.block == b.try.Finally && resultVars[b.try] == nil {
+			hasInnerTry := i < len(enclosing)-1
+			if hasInnerTry && b.block == b.try.Finally && resultVars[b.try] == nil {
 				resultVars[b.try] = &ast.Identifier{
 					Idx: b.block.RightBrace, Name: unistring.String(fmt.Sprint("result ", len(resultVars))),
 				}
