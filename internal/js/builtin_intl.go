@@ -61,6 +61,7 @@ func newIntl(vm *VM) goja.Value {
 		"fields":   vm.timeFields,
 		"plural":   vm.plural,
 		"collator": vm.collator,
+		// ignored(option) and unknown(locale) log warnings about what Intl does not support.
 		"ignored": func(call goja.FunctionCall) goja.Value {
 			WarnOnce(vm, "Intl ignores the option "+call.Argument(0).String())
 			return goja.Undefined()
@@ -155,6 +156,7 @@ func (vm *VM) plural(call goja.FunctionCall) goja.Value {
 	}
 
 	significantFraction := strings.TrimRight(fraction, "0")
+	// MatchPlural takes the operands that CLDR calls i, v, w, f and t.
 	form := rules.MatchPlural(
 		language.Make(call.Argument(0).String()), lastDigits(whole), len(fraction), len(significantFraction), lastDigits(fraction),
 		lastDigits(significantFraction),

@@ -48,6 +48,7 @@ func newWeakRef(vm *VM) goja.Value {
 		_ = obj.SetPrototype(call.This.Prototype())
 		return obj
 	}).(*goja.Object)
+	// The flags make the properties read-only, configurable and not enumerable, as for built-in classes.
 	_ = class.DefineDataProperty("name", vm.rt.ToValue("WeakRef"), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 
 	proto := class.Get("prototype").(*goja.Object)

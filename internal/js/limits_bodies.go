@@ -141,8 +141,8 @@ func (r *bufferedReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Add reserves n more bytes until the call ends. It waits if the budget is exhausted. If the wait times out, the call
-// fails with a [Busy] error, which the script cannot catch.
+// Add counts n more buffered bytes, and reserves memory for them until the call ends. It waits if the budget is
+// exhausted. If the wait times out, the call fails with a [Busy] error, which the script cannot catch.
 func (b *Bodies) Add(n int) {
 	// One call never reserves more than a full reservation.
 	size := min(b.size.Add(int64(n)), max(b.budget.fullReservation, smallBody))
@@ -161,6 +161,7 @@ func (b *Bodies) Add(n int) {
 		return
 	}
 
+	// Try to extend the partial reservation without waiting.
 	if b.budget.addPartial(missing) {
 		if b.budget.bytes.TryAcquire(missing) {
 			b.reserved = size
@@ -171,7 +172,7 @@ func (b *Bodies) Add(n int) {
 
 	// No partial reservation is available, so wait for a full one.
 	if b.acquireOrFailCall(b.budget.bytes, b.budget.fullReservation-b.reserved, errNoMemory) {
-		b.budget.partial.Add(-b.reserved)
+		b.budget.partial.Add(-b.reserved) // the earlier reservation is no longer a partial one
 		b.reserved = b.budget.fullReservation
 		b.hasFullReservation = true
 	}
@@ -211,8 +212,8 @@ func (b *Bodies) release() {
 }
 
 // prepareToProcessBodies raises the call's CPU and heap limits in proportion to its buffered bodies. It is called just
-// before a script receives the result of asynchronous or blocking Go code, between vm.slot.enterScript and
-// vm.slot.leaveScript.
+// before a script receives the result of asynchronous or blocking Go code, while the watchdog that enforces these
+// limits counts the script as running.
 //
 // If a large body has grown, prepareToProcessBodies also waits for a permit from Engine.bodyPermits. There is one
 // permit per processor. Parsed bodies are many times larger than their text, so more concurrency would only use more
@@ -228,7 +229,7 @@ func (vm *VM) prepareToProcessBodies() bool {
 		return true
 	}
 
-	vm.slot.leaveScript()
+	vm.slot.leaveScript() // the wait below is not the script's CPU time
 	b.returnUnusedReservation()
 	vm.slot.growth.chargeBodies(uint64(b.size.Load()))
 	// The call holds a permit while vm.permitTimer is set.

@@ -33,10 +33,10 @@ func (b *bundleObject) extractHooks() ([]goja.Callable, *Error) {
 	return hooks, failed
 }
 
-// findHook returns the function for the hook h at index i of Options.Hooks, or nil if the module does not define it.
+// findHook returns the function for the hook h at index i of Options.Hooks, or nil if the module does not define it. It
+// returns an error if the module defines the hook as something other than a function.
 func (b *bundleObject) findHook(i int, h hookName) (goja.Callable, *Error) {
-	// An explicit hook counts only as a named export. The bundle stores its exports under "exported", and its other
-	// top-level names under "declared".
+	// The bundle stores its exports under "exported", and its other top-level names under "declared".
 	if h.explicit {
 		fn, _ := goja.AssertFunction(presentProperty(objectAt(b.obj, "exported"), h.name))
 		return fn, nil
@@ -63,7 +63,7 @@ func (b *bundleObject) findHook(i int, h hookName) (goja.Callable, *Error) {
 
 		fn, err := b.toHookFunction(name, v, this)
 		if err != nil && h.lenient {
-			return nil, nil // a lenient hook that is not a function is ignored
+			return nil, nil
 		}
 		return fn, err
 	}
@@ -116,12 +116,12 @@ func (b *bundleObject) warnIfWorkerHelper(name string) bool {
 	}
 	isHelper = isHelper && b.isWorker()
 
-	// InLiteral means that a separate object literal also defines a method of this name. That literal might be the
-	// default export, and its method the real hook. So treat the member as a helper only if the default export is a
-	// class instance, which cannot be that literal.
+	// Some other object literal may also define a method of this name. That literal might be the default export, and
+	// its method the real hook. In that case, treat the member as a helper only if the default export is a class
+	// instance, which cannot be that literal.
 	if isHelper && declaration.InLiteral {
 		proto := b.defaultExport().Prototype()
-		isHelper = proto != nil && proto.Prototype() != nil
+		isHelper = proto != nil && proto.Prototype() != nil // that of a literal is Object.prototype, which has none
 	}
 
 	// Warn that the gateway will not call the method, because its author may rely on it for access control. Do not warn
@@ -151,7 +151,7 @@ func (b *bundleObject) findUnexported(name string) goja.Value {
 
 	_, isFunc := goja.AssertFunction(v)
 	switch exportsHook := b.exportsHook(); {
-	case decl.Foreign: // declared by a file other than the entry
+	case decl.Foreign:
 		if isFunc && !decl.Used {
 			b.warnAmbiguousHook(
 				"", "%s is not a hook, because another file declares it; to run it, export it from this module", name,

@@ -11,8 +11,9 @@ import (
 )
 
 // correctFinally works around a goja bug. A call has one register for the value that it returns after its finally
-// blocks, so a return in such a block replaces the value even if an exception or a break then cancels that return.
-// Where this can happen, the value is kept in a variable too. code is the text of the program.
+// blocks. A return inside a finally block overwrites that register, even if an exception or a break then cancels that
+// return. Where this can happen, correctFinally edits the syntax tree so that the value is kept in a variable too, and
+// is restored at the end of the finally block. code is the text of the program.
 func correctFinally(program *ast.Program, code string) {
 	if !strings.Contains(code, "finally") {
 		return
@@ -39,7 +40,8 @@ func correctFinally(program *ast.Program, code string) {
 		return &ast.BlockStatement{LeftBrace: at.Idx0(), List: list, RightBrace: at.Idx0()}
 	}
 
-	// End each such finally block with "v: try { return v } finally { break v }", which only sets the register.
+	// End each such finally block with "v: try { return v } finally { break v }", where v is the variable and also the
+	// label. The break cancels the return, so this only restores the register.
 	for try, resultVar := range resultVars {
 		try.Finally.List = append(try.Finally.List, &ast.LabelledStatement{Label: resultVar, Statement: &ast.TryStatement{
 			Try:     resultVar.Idx,
@@ -48,12 +50,13 @@ func correctFinally(program *ast.Program, code string) {
 		}})
 	}
 
-	// Make the returns in the try and catch blocks store their value in the variable.
+	// Make the returns in the try and catch blocks store their value: "return x" becomes "return v = (void v, x)". The
+	// comma expression keeps an anonymous function from getting the variable's name.
 	eachReturn(program, func(n *ast.ReturnStatement, enclosing []tryBlock) {
 		for _, b := range enclosing {
 			if v := resultVars[b.try]; v != nil && b.block != b.try.Finally {
 				values := []ast.Expression{&ast.UnaryExpression{Operator: jstoken.VOID, Idx: n.Return, Operand: v}}
-				if n.Argument != nil { // in a sequence, an anonymous function does not get the variable's name
+				if n.Argument != nil {
 					values = append(values, n.Argument)
 				}
 				n.Argument = &ast.AssignExpression{
@@ -80,7 +83,7 @@ type tryBlock struct {
 
 // eachReturn calls f with every return statement and the blocks that enclose it in its function, outermost first.
 func eachReturn(program *ast.Program, f func(*ast.ReturnStatement, []tryBlock)) {
-	tryOfBlock := map[ast.Node]*ast.TryStatement{}
+	tryOfBlock := map[ast.Node]*ast.TryStatement{} // nil for the body of a function
 	// walk has no callback for leaving a node, so enclosing pops the blocks that do not contain n.
 	var open []tryBlock
 	enclosing := func(n ast.Node) []tryBlock {

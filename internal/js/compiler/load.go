@@ -34,7 +34,7 @@ func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	}
 
 	sourceMapComment := noSourceMap
-	// The source is itself a bundle, with an inline source map.
+	// A source with an inline source map is itself a bundle.
 	if src.inline != nil {
 		code = pruneNamespaces(code)
 		sourceMapComment = "\n" + src.inline.Comment()

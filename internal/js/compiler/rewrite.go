@@ -53,8 +53,8 @@ func errorAt(program *ast.Program, at file.Idx, message string) error {
 	}
 }
 
-// guardBigInts adds size checks to shifts and exponentiation, which can produce a huge BigInt in one step. esbuild has
-// already rewritten exponentiation to calls of __pow.
+// guardBigInts adds size checks to shifts and exponentiation, which can produce a huge BigInt in one step. It routes
+// them through functions of the runtime, and records in s which of these the script needs.
 func (s *Script) guardBigInts(program *ast.Program) {
 	runtimeFunc := func(name string) ast.Expression {
 		return &ast.DotExpression{
@@ -102,9 +102,10 @@ func (s *Script) guardBigInts(program *ast.Program) {
 			}
 		case *ast.AssignExpression:
 			if node.Operator == jstoken.SHIFT_LEFT || node.Operator == jstoken.SHIFT_RIGHT {
-				node.Right = checkedCount(nil, node.Right)
+				node.Right = checkedCount(nil, node.Right) // nil: the type of the left operand is unknown
 			}
 		case *ast.Binding:
+			// esbuild has rewritten exponentiation to calls of "var __pow = Math.pow". Replace that definition.
 			id, ok := node.Target.(*ast.Identifier)
 			if ok && strings.HasPrefix(id.Name.String(), "__pow") && isMathPow(node.Initializer) {
 				node.Initializer = runtimeFunc("pow")
