@@ -33,8 +33,8 @@ func (o *Options) AddPasswordHashes(text []byte) {
 }
 
 // convertBasicAuth returns a basic_auth directive with the users of the consumers that the rules admit.
-func convertBasicAuth(p *plugin, result *conversion, rules acl) (m authMethod) {
-	hide := p.config.boolean("hide_credentials", false)
+func convertBasicAuth(p *plugin, result *conversion, rules acl) (method authMethod) {
+	hideCredentials := p.config.boolean("hide_credentials", false)
 	lines := []string{"basic_auth {"}
 	if realm := p.config.text("realm"); realm != "" && realm != "service" {
 		if quoted, ok := caddyfileToken(realm); ok {
@@ -69,14 +69,14 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (m authMethod) {
 	}
 
 	if logins == nil {
-		return m
+		return method
 	}
-	m.verify = []step{caddyStep(append(lines, "}")...)}
-	m.identify = []step{identifyBy(userPlaceholder, logins)}
-	if hide {
-		m.after = []step{caddyStep("request_header -Authorization")}
+	method.verify = []step{caddyStep(append(lines, "}")...)}
+	method.identify = []step{identifyBy(userPlaceholder, logins)}
+	if hideCredentials {
+		method.after = []step{caddyStep("request_header -Authorization")}
 	}
-	return m
+	return method
 }
 
 // passwordHash returns the bcrypt hash of a credential's password. If that cannot be converted, it reports why and

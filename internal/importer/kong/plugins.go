@@ -74,31 +74,31 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 
 	// by is the key by which requests are counted. If it is empty, the policy's default applies.
 	by := ""
-	kind := config.choice("limit_by", "consumer", "credential", "ip", "service", "header", "path", "consumer-group")
+	limitBy := config.choice("limit_by", "consumer", "credential", "ip", "service", "header", "path", "consumer-group")
 	switch {
-	case kind == "ip":
+	case limitBy == "ip":
 		by = "{client_ip}"
-	case kind == "service":
+	case limitBy == "service":
 		by = "all"
 		if name == "global" && ch.route.service != nil {
 			name = "global-" + ch.route.service.name
 		}
-	case kind == "header" && strings.EqualFold(config.text("header_name"), "Host"):
+	case limitBy == "header" && strings.EqualFold(config.text("header_name"), "Host"):
 		by = "{host}"
-	case kind == "header" && headerName.MatchString(config.text("header_name")):
+	case limitBy == "header" && headerName.MatchString(config.text("header_name")):
 		config.reportHeadersDroppedByCaddy("header_name", config.text("header_name"))
 		by = "{header." + config.text("header_name") + "}"
-	case kind == "credential" && ch.identity.namePlaceholder == userPlaceholder:
+	case limitBy == "credential" && ch.identity.namePlaceholder == userPlaceholder:
 		by = "{http.auth.user.key}"
-	case kind != "consumer" && kind != "credential":
+	case limitBy != "consumer" && limitBy != "credential":
 		by = "{client_ip}"
 		p.conv.report(
-			Omitted, config.line("limit_by"), "%s: limit_by %s; requests count by client address", p.label, kind,
+			Omitted, config.line("limit_by"), "%s: limit_by %s; requests count by client address", p.label, limitBy,
 		)
 	case ch.identity.namePlaceholder == headerPlaceholder,
 		ch.identity.namePlaceholder != "" && p.route == nil && p.conv.identifiesByHeader:
 		by = headerPlaceholder
-		if kind == "credential" {
+		if limitBy == "credential" {
 			p.conv.report(
 				Omitted, config.line("limit_by"),
 				"%s: limit_by credential needs key-auth alone; requests count by consumer", p.label,
@@ -161,24 +161,24 @@ func convertTermination(p *plugin, result *conversion) {
 		body = ""
 	}
 
-	s := caddyStep("header Content-Type "+quotedType, fmt.Sprintf("respond * `%s` %d", body, status))
+	respond := caddyStep("header Content-Type "+quotedType, fmt.Sprintf("respond * `%s` %d", body, status))
 	if body == "" && status >= 400 {
-		s = caddyStep("error " + strconv.Itoa(status))
+		respond = caddyStep("error " + strconv.Itoa(status))
 	} else if body == "" {
-		s = caddyStep("respond " + strconv.Itoa(status))
+		respond = caddyStep("respond " + strconv.Itoa(status))
 	}
 
 	switch trigger := config.text("trigger"); {
 	case trigger == "":
 		result.responds = true
-		s.guard = status >= 400
+		respond.guard = status >= 400
 	case headerName.MatchString(trigger):
 		config.reportHeadersDroppedByCaddy("trigger", trigger)
-		s.when = or("header({"+quote(trigger)+": '*'})", "query({"+quote(trigger)+": '*'})")
+		respond.when = or("header({"+quote(trigger)+": '*'})", "query({"+quote(trigger)+": '*'})")
 	default:
 		p.reportUnsupported(result, true, "trigger") // true: it may restrict requests
 	}
-	result.steps = []step{s}
+	result.steps = []step{respond}
 }
 
 // convertRedirect converts the plugin redirect.
@@ -230,22 +230,22 @@ func droppedIfBlank(code string) (header string, ok bool) {
 // convertFunction converts the plugins pre-function and post-function. Apart from one known snippet, their Lua is only
 // reported, and blocks the route if it may reject requests.
 func convertFunction(p *plugin, result *conversion) {
-	for _, key := range p.config.keys {
-		for _, node := range p.config.scalars(key.Value) {
+	for _, phase := range p.config.keys {
+		for _, node := range p.config.scalars(phase.Value) {
 			code := strings.Join(strings.Fields(node.Value), " ")
 			header, dropsHeader := droppedIfBlank(code)
 			switch {
-			case key.Value == "access" && dropsHeader:
+			case phase.Value == "access" && dropsHeader:
 				result.steps = append(
 					result.steps, caddyStep("request_header -"+header).onlyIf("{header."+header+`}.matches('^\\s*$')`),
 				)
-			case key.Value == "log",
-				key.Value == "header_filter" && !mayReject.MatchString(code) && !marker.MatchString(code):
-				p.conv.report(Omitted, node.Line, "%s: Lua in the phase %s; rewrite it as a module", p.label, key.Value)
+			case phase.Value == "log",
+				phase.Value == "header_filter" && !mayReject.MatchString(code) && !marker.MatchString(code):
+				p.conv.report(Omitted, node.Line, "%s: Lua in the phase %s; rewrite it as a module", p.label, phase.Value)
 			default:
 				result.blocks = append(result.blocks, p.conv.report(
 					Blocked, node.Line, "%s: Lua in the phase %.64s may be a guard; rewrite it as a module", p.label,
-					key.Value,
+					phase.Value,
 				))
 			}
 		}

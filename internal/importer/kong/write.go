@@ -45,11 +45,11 @@ func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 
 	root := document.Content[0]
 	layout := &layout{seen: map[string]*yaml.Node{}, anchors: map[string]int{}}
-	reasons := map[string][]string{} // why a route responds 501, by its name
+	blockReasons := map[string][]string{} // why a route responds 501, by its name
 	for _, f := range r.Findings {
 		for _, name := range f.Routes {
-			reasons[name] = append(
-				reasons[name], "Line "+strconv.Itoa(f.Line)+": "+strings.Join(strings.Fields(f.Problem), " ")+".",
+			blockReasons[name] = append(
+				blockReasons[name], "Line "+strconv.Itoa(f.Line)+": "+strings.Join(strings.Fields(f.Problem), " ")+".",
 			)
 		}
 	}
@@ -62,8 +62,8 @@ func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 		})
 		for j, item := range root.Content[i+1].Content {
 			files = append(files, r.referToValue(objs[j], item)...)
-			if key := objs[j].Key(); key.Kind == "route" && reasons[key.Name] != nil {
-				item.HeadComment = strings.Join(reasons[key.Name], "\n") +
+			if key := objs[j].Key(); key.Kind == "route" && blockReasons[key.Name] != nil {
+				item.HeadComment = strings.Join(blockReasons[key.Name], "\n") +
 					"\nThe first step responds 501. Replace it with an equivalent, or remove it."
 			}
 			layout.compactResource(item)

@@ -142,7 +142,7 @@ var variantCondition = regexp.MustCompile(`^(query\(\{'[^']+': '[^']+'\}\)| && |
 
 // updatedRoute returns an existing route with the changes of the description. With prune, the route may lose its
 // guards.
-func (f *Found) updatedRoute(place string, route resource.Route, imported *resource.Route, prune bool) *resource.Route {
+func (f *Found) updatedRoute(place string, route resource.Route, imported *resource.Route, mayLoseGuards bool) *resource.Route {
 	// A step by which an earlier import has closed the route for denyByDefault is removed. It is added again if needed.
 	route.Use = replaceValidateStep(
 		encode(slices.DeleteFunc(stepsOf(route.Use), isDirective(closedByDefault))),
@@ -167,7 +167,7 @@ func (f *Found) updatedRoute(place string, route resource.Route, imported *resou
 	}
 
 	f.hasRequirements[&route] = f.hasRequirements[imported]
-	f.updateGuards(place, &route, guardsOf(imported.Use), prune)
+	f.updateGuards(place, &route, guardsOf(imported.Use), mayLoseGuards)
 	return &route
 }
 
@@ -176,15 +176,15 @@ func (f *Found) updatedRoute(place string, route resource.Route, imported *resou
 func withParameterNames(imported *resource.Route, pattern string) json.RawMessage {
 	steps := stepsOf(imported.Use)
 	index := indexOfPolicy(steps, "validate")
-	from := parameterNames(imported.Paths[0])
-	to := parameterNames(pattern)
-	if index < 0 || len(from) != len(to) || slices.Equal(from, to) {
+	importedNames := parameterNames(imported.Paths[0])
+	existingNames := parameterNames(pattern)
+	if index < 0 || len(importedNames) != len(existingNames) || slices.Equal(importedNames, existingNames) {
 		return imported.Use
 	}
 
 	renamed := func(name string) string {
-		if i := slices.Index(from, name); i >= 0 {
-			return to[i]
+		if i := slices.Index(importedNames, name); i >= 0 {
+			return existingNames[i]
 		}
 		return name
 	}
