@@ -40,7 +40,7 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (method authMeth
 		if quoted, ok := caddyfileToken(realm); ok {
 			lines[0] = "basic_auth bcrypt " + quoted + " {"
 		} else {
-			p.reportUnsupported(result, false, "realm") // false: it restricts no requests
+			p.reportUnsupported(result, restrictsNothing, "realm")
 		}
 	}
 
@@ -96,7 +96,8 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 		problem = "has a user name that basic_auth cannot take"
 	case password == "" || len(password) > 72:
 		problem = "needs a password of 1 to 72 bytes"
-	case c.passwordsAreHashed || kongHash.MatchString(password): // as in a dump; it must not become the password
+	case c.passwordsAreHashed || kongHash.MatchString(password):
+		// A dump of Kong has hashes, which must not become passwords.
 		problem = "has Kong's hash in place of the password; put the password there"
 	}
 	if problem != "" {
@@ -105,8 +106,8 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 	}
 
 	if c.MaxPasswords > 0 && len(c.hashes) >= c.MaxPasswords {
-		// The error has no line (0).
-		c.addError(0, "the file has more than %d basic-auth passwords; use dgate-cli import", c.MaxPasswords)
+		const noLine = 0
+		c.addError(noLine, "the file has more than %d basic-auth passwords; use dgate-cli import", c.MaxPasswords)
 		return ""
 	}
 	if resource.IsUnexpandedReference(password) {

@@ -58,33 +58,25 @@ func (c *converter) readFiles(files []File) (*object, error) {
 		file := c.object("the file", root)
 		for _, key := range file.keys {
 			name := key.Value
-			// A field that several files have is joined if it is a list, merged if it is a mapping, and must otherwise
-			// be equal.
+			// A field that several files have is joined if it is a list, merged if it is a mapping other than _konnect,
+			// and must otherwise be equal. Of several comments, the last is kept.
 			switch earlier, value := all.values[name], file.values[name]; {
 			case isEmpty(value):
 			case !slices.Contains(known, name):
 				c.addError(key.Line, "the file: unknown field %.64q%s", name, didYouMean(name, known))
 			case isEmpty(earlier) || name == "_comment":
-				all.values[name] = new(*value)
+				all.values[name] = new(*value) // a copy, because later files may append to it
 				all.lines[name] = key.Line
 			case earlier.Kind == yaml.SequenceNode:
 				earlier.Content = append(slices.Clip(earlier.Content), file.items(name)...)
 			case earlier.Kind == yaml.MappingNode && name != "_konnect":
 				all.values[name] = c.mergeDefaults(earlier, value)
-			case name == "_workspace" && c.canonicalValue(earlier) != c.canonicalValue(value):
-				file.invalid(
-					name,
-					"differs from that at "+c.formatLine(
-						all.line(name),
-					)+"; import each workspace into its own namespace",
-				)
 			case c.canonicalValue(earlier) != c.canonicalValue(value):
-				file.invalid(
-					name,
-					"differs from that at "+c.formatLine(
-						all.line(name),
-					)+"; make them equal, or import the files separately",
-				)
+				advice := "; make them equal, or import the files separately"
+				if name == "_workspace" {
+					advice = "; import each workspace into its own namespace"
+				}
+				file.invalid(name, "differs from that at "+c.formatLine(all.line(name))+advice)
 			}
 		}
 	}

@@ -11,12 +11,18 @@ import (
 	"strings"
 )
 
+// These values tell [plugin.reportUnsupported] whether an option may restrict requests. If so, the route is closed.
+const (
+	restrictsNothing    = false
+	mayRestrictRequests = true
+)
+
 // convertCorrelationID converts the plugin correlation-id.
 func convertCorrelationID(p *plugin, result *conversion) {
 	name := cmp.Or(p.config.text("header_name"), "Kong-Request-ID")
 	echo := p.config.boolean("echo_downstream", false)
 	if !headerName.MatchString(name) {
-		p.reportUnsupported(result, false, "header_name") // false: it restricts no requests
+		p.reportUnsupported(result, restrictsNothing, "header_name")
 		return
 	}
 
@@ -54,7 +60,7 @@ func convertSizeLimit(p *plugin, result *conversion) {
 	unit := map[string]string{"megabytes": "MiB", "kilobytes": "KiB"}[kongUnit]
 	size := p.config.integer("allowed_payload_size", 128)
 	if size <= 0 { // Caddy would take that for no limit
-		p.reportUnsupported(result, true, "allowed_payload_size") // true: it may restrict requests
+		p.reportUnsupported(result, mayRestrictRequests, "allowed_payload_size")
 		return
 	}
 	result.steps = []step{caddyStep("request_body {", "  max_size "+strconv.Itoa(size)+unit, "}")}
@@ -122,7 +128,7 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 	}
 
 	if result.steps == nil && config.has("year") {
-		p.reportUnsupported(result, true, "year") // true: it may restrict requests
+		p.reportUnsupported(result, mayRestrictRequests, "year")
 	} else if result.steps == nil {
 		config.invalid("minute", "or another period is required")
 	}
@@ -161,10 +167,13 @@ func convertTermination(p *plugin, result *conversion) {
 		body = ""
 	}
 
-	respond := caddyStep("header Content-Type "+quotedType, fmt.Sprintf("respond * `%s` %d", body, status))
-	if body == "" && status >= 400 {
+	var respond step
+	switch {
+	case body != "":
+		respond = caddyStep("header Content-Type "+quotedType, fmt.Sprintf("respond * `%s` %d", body, status))
+	case status >= 400:
 		respond = caddyStep("error " + strconv.Itoa(status))
-	} else if body == "" {
+	default:
 		respond = caddyStep("respond " + strconv.Itoa(status))
 	}
 
@@ -176,7 +185,7 @@ func convertTermination(p *plugin, result *conversion) {
 		config.reportHeadersDroppedByCaddy("trigger", trigger)
 		respond.when = or("header({"+quote(trigger)+": '*'})", "query({"+quote(trigger)+": '*'})")
 	default:
-		p.reportUnsupported(result, true, "trigger") // true: it may restrict requests
+		p.reportUnsupported(result, mayRestrictRequests, "trigger")
 	}
 	result.steps = []step{respond}
 }
@@ -197,8 +206,11 @@ func convertRedirect(p *plugin, result *conversion) {
 		suffix = "{uri}"
 	}
 
-	if quoted, _ := caddyfileToken(location); quoted != location || status/100 != 3 {
-		p.reportUnsupported(result, true, "location") // true: it may restrict requests
+	quoted, _ := caddyfileToken(location)
+	needsQuotes := quoted != location
+	isRedirectStatus := status/100 == 3
+	if needsQuotes || !isRedirectStatus {
+		p.reportUnsupported(result, mayRestrictRequests, "location")
 		return
 	}
 	result.steps = []step{caddyStep("redir " + location + suffix + " " + strconv.Itoa(status))}

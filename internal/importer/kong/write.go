@@ -142,7 +142,7 @@ func (l *layout) compactResource(item *yaml.Node) {
 
 // compactStep shortens the YAML of a step, and replaces options that an earlier step has too with an alias.
 func (l *layout) compactStep(s *yaml.Node) {
-	policy := s.Content[0].Value
+	policy := s.Content[0].Value // a step's first member is its policy, with the options as its value
 	options := s.Content[1]
 	inlineShort(options)
 	if policy == "caddy" && strings.Contains(options.Value, "\n") {
@@ -151,25 +151,26 @@ func (l *layout) compactStep(s *yaml.Node) {
 
 	// Options that are worth sharing get an anchor, which is named after policy.
 	text := flowText(options)
+	anchorName := policy
 	switch {
 	case options.Value == clearIdentity:
-		policy = "drop-identity-headers"
+		anchorName = "drop-identity-headers"
 	case options.Value == forwardedHeaders:
-		policy = "forwarded-headers"
+		anchorName = "forwarded-headers"
 	case len(text) < shortLine*2/3 || !slices.Contains([]string{"cors", "jwt", "auth"}, policy):
 		return
 	}
 
-	first := l.seen[policy+" "+text]
+	first := l.seen[anchorName+" "+text]
 	if first == nil {
-		l.seen[policy+" "+text] = options
+		l.seen[anchorName+" "+text] = options
 		return
 	}
 
 	if first.Anchor == "" {
-		l.anchors[policy]++
-		// The first anchor has no number.
-		first.Anchor = strings.TrimSuffix(policy+"-"+strconv.Itoa(l.anchors[policy]), "-1")
+		l.anchors[anchorName]++
+		// The first anchor of a name has no number.
+		first.Anchor = strings.TrimSuffix(anchorName+"-"+strconv.Itoa(l.anchors[anchorName]), "-1")
 	}
 	s.Content[1] = &yaml.Node{Kind: yaml.AliasNode, Alias: first, Value: first.Anchor}
 }
