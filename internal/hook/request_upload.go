@@ -70,8 +70,8 @@ func (u *upload) Read(p []byte) (int, error) {
 	return n, u.err
 }
 
-// readFromClient makes one read from the client, and records a copy of a small body. The caller holds u.mu, which is
-// released during the read.
+// readFromClient makes one read from the client into p, and returns the number of bytes. It stores any error in u.err,
+// and records a copy of a small body. The caller holds u.mu, which is released during the read.
 func (u *upload) readFromClient(p []byte) int {
 	u.reading = true
 	u.mu.Unlock()
@@ -85,6 +85,7 @@ func (u *upload) readFromClient(p []byte) int {
 	}
 
 	u.err = err
+	// Recording up to one byte too many lets [upload.whole] see that a body of unknown size is too large.
 	if max(u.size, int64(len(u.recorded))) <= maxCopiedBody {
 		u.recorded = append(u.recorded, p[:min(n, maxCopiedBody+1)]...)
 	}
@@ -109,7 +110,8 @@ func (u *upload) whole() ([]byte, bool) {
 func (u *upload) isPending() bool { return u != nil && !u.allArrived.Load() }
 
 // startBuffering starts a goroutine that reads the rest of the request body into u.readAhead, for use by ctx.waitUntil
-// work. The goroutine pauses while u.readAhead holds more than limit bytes, and stops reading once hookCtx is done.
+// work. The goroutine pauses while u.readAhead holds more than limit bytes, and stops reading once hookCtx is done. The
+// buffered bytes are reserved in bodies, the hook's share of the memory budget.
 func (u *upload) startBuffering(hookCtx context.Context, bodies *js.Bodies, limit int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -130,8 +132,7 @@ func (u *upload) startBuffering(hookCtx context.Context, bodies *js.Bodies, limi
 
 			n := u.readFromClient(buf)
 			u.readAhead.Write(buf[:n])
-			// Only growth beyond the buffer's largest size so far is charged. Charging may block, so the lock is
-			// released.
+			// Only growth beyond the buffer's largest size so far is charged. That may block, so the lock is released.
 			if more := u.readAhead.Len() - charged; more > 0 {
 				charged += more
 				u.mu.Unlock()

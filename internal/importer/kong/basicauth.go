@@ -32,11 +32,12 @@ func (o *Options) AddPasswordHashes(text []byte) {
 	}
 }
 
-// convertBasicAuth returns a basic_auth directive with the users of the consumers that the rules admit.
+// convertBasicAuth converts the plugin basic-auth to a basic_auth directive, with the users of the consumers that the
+// ACL rules admit. The result has no steps, and so admits nobody, if there are no such users or too many.
 func convertBasicAuth(p *plugin, result *conversion, rules acl) (method authMethod) {
 	hideCredentials := p.config.boolean("hide_credentials", false)
 	lines := []string{"basic_auth {"}
-	if realm := p.config.text("realm"); realm != "" && realm != "service" {
+	if realm := p.config.text("realm"); realm != "" && realm != "service" { // "service" is Kong's default
 		if quoted, ok := caddyfileToken(realm); ok {
 			lines[0] = "basic_auth bcrypt " + quoted + " {"
 		} else {
@@ -92,7 +93,7 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 	c.rejectReference(cred.line("password"), cred.label+": password", cred.credential("password"))
 	problem := ""
 	switch {
-	case !userName.MatchString(name) || name == "import":
+	case !userName.MatchString(name) || name == "import": // the Caddyfile would read "import" as its directive
 		problem = "has a user name that basic_auth cannot take"
 	case password == "" || len(password) > 72:
 		problem = "needs a password of 1 to 72 bytes"

@@ -31,17 +31,18 @@ func (c *converter) formatLine(line int) string {
 	return fmt.Sprintf("%s:%d", at.File, at.Line)
 }
 
-// readFiles combines files as decK does: their lists are joined, and their defaults and shared configurations apply to
-// all.
+// readFiles parses files and combines them into one object, as decK, Kong's configuration tool, does: their lists are
+// joined, and their defaults and shared configurations apply to all. It returns an error only if a file cannot be
+// parsed. Other problems are recorded in c.
 func (c *converter) readFiles(files []File) (*object, error) {
 	all := c.object("the file", nil)
-	offset := 0
+	offset := 0 // the number of lines in the preceding files
 	known := strings.Fields(topLevel)
 
 	for _, f := range files {
 		c.offsets = append(c.offsets, Position{File: f.Name, Line: offset})
 		if len(files) > 1 && !hasContent.Match(f.Content) {
-			continue
+			continue // a file with only comments is skipped, unless it is the only one
 		}
 
 		root, lines, err := c.parse(f.Content, offset)

@@ -103,6 +103,8 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 		)
 	case ch.identity.namePlaceholder == headerPlaceholder,
 		ch.identity.namePlaceholder != "" && p.route == nil && p.conv.identifiesByHeader:
+		// The consumer's name is taken from the identity header: on this route, or on another one that shares the
+		// limit.
 		by = headerPlaceholder
 		if limitBy == "credential" {
 			p.conv.report(
@@ -149,7 +151,8 @@ func convertTermination(p *plugin, result *conversion) {
 	}
 
 	message := config.text("message")
-	// A response with a body is used, because the directive error would not get the headers of response-transformer.
+	// Prefer a response with a body, because one from the directive "error" would not get the headers that the plugin
+	// response-transformer adds.
 	if message == "" && status >= 400 {
 		message = http.StatusText(status)
 	}
@@ -181,7 +184,7 @@ func convertTermination(p *plugin, result *conversion) {
 	case trigger == "":
 		result.responds = true
 		respond.guard = status >= 400
-	case headerName.MatchString(trigger):
+	case headerName.MatchString(trigger): // it responds only if a header or query parameter has that name
 		config.reportHeadersDroppedByCaddy("trigger", trigger)
 		respond.when = or("header({"+quote(trigger)+": '*'})", "query({"+quote(trigger)+": '*'})")
 	default:
@@ -239,8 +242,8 @@ func droppedIfBlank(code string) (header string, ok bool) {
 	return read, testsWhatItRead && read == cleared && headerName.MatchString(read)
 }
 
-// convertFunction converts the plugins pre-function and post-function. Apart from one known snippet, their Lua is only
-// reported, and blocks the route if it may reject requests.
+// convertFunction converts the plugins pre-function and post-function, whose options map Kong's phases, such as access,
+// to Lua code. Apart from one known snippet, the code is only reported, and closes the route if it may reject requests.
 func convertFunction(p *plugin, result *conversion) {
 	for _, phase := range p.config.keys {
 		for _, node := range p.config.scalars(phase.Value) {
@@ -253,6 +256,8 @@ func convertFunction(p *plugin, result *conversion) {
 				)
 			case phase.Value == "log",
 				phase.Value == "header_filter" && !mayReject.MatchString(code) && !marker.MatchString(code):
+				// This code cannot reject a request. In header_filter, that is known only if it has no variable
+				// (marker) either.
 				p.conv.report(Omitted, node.Line, "%s: Lua in the phase %s; rewrite it as a module", p.label, phase.Value)
 			default:
 				result.blocks = append(result.blocks, p.conv.report(

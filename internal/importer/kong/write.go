@@ -26,9 +26,10 @@ type File struct {
 	Secret bool
 }
 
-// Files returns the result as a resource file, which comes last, and the files that it refers to. Keys are hashes and
-// secrets are separate files, unless they came from a variable: then they refer to it.
+// Files returns the result as a resource file, which comes last, and the files that it refers to. API keys are written
+// as hashes and secrets as separate files, unless their value came from an environment variable: then they refer to it.
 func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
+	// Write plain YAML first, and then edit its syntax tree.
 	var plain bytes.Buffer
 	writer.File = func(name string, content []byte) error {
 		files = append(files, File{Name: name, Content: content})
@@ -54,7 +55,8 @@ func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 		}
 	}
 
-	// The root maps each kind's plural to its resources, which are in the same order as in r.Objects.
+	// The root maps each kind's plural to its resources, which are in the same order as in r.Objects. The content of a
+	// YAML mapping alternates between keys and values.
 	for i := 0; i < len(root.Content); i += 2 {
 		root.Content[i].HeadComment = ""
 		objs := slices.DeleteFunc(slices.Clone(r.Objects), func(obj resource.Object) bool {
@@ -79,8 +81,8 @@ func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 	return append(files, File{Name: ResourceFile, Content: text}), err
 }
 
-// referToValue replaces the value of a secret or key in item with a reference: to its variable if it came from one, and
-// otherwise, for a secret, to a file. It returns that file.
+// referToValue replaces the value of a secret or API key in item, the YAML of obj, with a reference: to its environment
+// variable if it came from one, and otherwise, for a secret, to a file. It returns that file, if there is one.
 func (r *Result) referToValue(obj resource.Object, item *yaml.Node) (files []File) {
 	variable := r.sources[obj.Key()]
 	for i := 0; i < len(item.Content); i += 2 {
@@ -125,7 +127,7 @@ func (l *layout) compactResource(item *yaml.Node) {
 		value := item.Content[i+1]
 		switch d, err := duration.Parse(value.Value); {
 		case key.Value == "methods" && len(value.Content) == 1 && value.Content[0].Value == "*":
-			continue
+			continue // the default needs no line
 		case strings.HasSuffix(key.Value, "Timeout") && err == nil:
 			value.Value = formatSeconds(d.Seconds())
 		case key.Value == "use":
@@ -149,7 +151,8 @@ func (l *layout) compactStep(s *yaml.Node) {
 		options.Style = yaml.LiteralStyle
 	}
 
-	// Options that are worth sharing get an anchor, which is named after policy.
+	// Only some options are worth sharing. Their anchor is named after the policy, or after the purpose of a known
+	// snippet.
 	text := flowText(options)
 	anchorName := policy
 	switch {

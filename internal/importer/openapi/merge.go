@@ -14,10 +14,10 @@ import (
 // step is an element of a use list.
 type step = map[string]json.RawMessage
 
-// Merge replaces each imported route by an updated copy of the existing route for the same requests, if there is one.
-// Its first validate step follows the description, and so does its authentication unless the user has edited it. The
-// resources for which followsDescription is true can also lose their authentication, or get another service. Merge
-// reports whether any route exists already.
+// Merge replaces each route in f.Routes, which come from an OpenAPI description, by an updated copy of the existing
+// route for the same requests, if there is one. The copy's first validate step follows the description, and so does its
+// authentication unless the user has edited it. The resources for which followsDescription is true can also lose their
+// authentication, or get another service. Merge reports whether any route exists already.
 func (f *Found) Merge(existing []*resource.Route, followsDescription func(resource.Key) bool) (anyExists bool) {
 	// A claim stands for the requests that one pattern of a route matches. Routes for the same requests have equal
 	// tokens.
@@ -54,8 +54,9 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 		}
 		follows := old != nil && followsDescription(old.Key())
 
-		// A variant is an operation that differs from another only by a query, and so has a condition. A new one must
-		// not bypass the steps of the route that now has its requests, so it starts as a copy of that route.
+		// A variant is an operation that differs from another only by its query string, and so has a condition. A new
+		// variant must not bypass the steps of the route that now gets its requests, so it starts as a copy of that
+		// route.
 		if old == nil && route.When != "" {
 			plain := resource.Route{Paths: route.Paths, Methods: route.Methods}
 			if base := cmp.Or(byClaim[plain.Claims()[0].Token], byPath[route.Methods[0]+route.Paths[0]]); base != nil {
@@ -75,6 +76,8 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 
 		switch {
 		case old == nil:
+			// A new route. A tag records its imported guards, so that a later import can tell whether the user has
+			// edited them.
 			route.Tags = withDigest(route.Tags, guardsOf(route.Use))
 			if nameInUse[route.Name] {
 				namesake := byName[route.Name]
@@ -87,7 +90,7 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 					})
 				}
 			}
-			// Drop the fallback pattern if a stored route has it.
+			// An imported route may have a second, fallback pattern. Drop it if a stored route already has it.
 			if len(claims) > 1 && byClaim[claims[1].Token] != nil {
 				route.Paths = route.Paths[:1]
 			}
@@ -140,8 +143,8 @@ func (f *Found) SkipForeign(existing []*resource.Route, foreign func(resource.Ke
 // variantCondition matches the conditions that separateVariants writes, for operations that differ only by a query.
 var variantCondition = regexp.MustCompile(`^(query\(\{'[^']+': '[^']+'\}\)| && |!\(|\))+$`)
 
-// updatedRoute returns an existing route with the changes of the description. With prune, the route may lose its
-// guards.
+// updatedRoute returns route, a copy of an existing one, with the changes that the imported route brings. place is the
+// operation's position in the description, for warnings. Only with mayLoseGuards are guards removed.
 func (f *Found) updatedRoute(place string, route resource.Route, imported *resource.Route, mayLoseGuards bool) *resource.Route {
 	// A step by which an earlier import has closed the route for denyByDefault is removed. It is added again if needed.
 	route.Use = replaceValidateStep(
@@ -149,9 +152,11 @@ func (f *Found) updatedRoute(place string, route resource.Route, imported *resou
 		withParameterNames(imported, route.Paths[0]),
 	)
 
+	// A condition that the user has written is kept.
 	if route.When == "" || (variantCondition.MatchString(route.When) && f.hasQuery[imported]) {
 		route.When = imported.When
 	}
+	// f.Service is the description's main server. An operation with another service has a server of its own.
 	if route.Service != imported.Service && imported.Service != f.Service.Name {
 		f.Warnings = append(f.Warnings, Warning{
 			Rule: lint.ImportKeepsEdit, Place: place, Resource: route.Key(),
@@ -171,8 +176,8 @@ func (f *Found) updatedRoute(place string, route resource.Route, imported *resou
 	return &route
 }
 
-// withParameterNames returns the steps of an imported route with the names that an existing route's pattern has for the
-// path parameters. Renaming those instead could break its modules.
+// withParameterNames returns the steps of an imported route, with the path parameters in its validate step renamed to
+// those of pattern, the path of the existing route. Renaming the route's parameters instead could break its modules.
 func withParameterNames(imported *resource.Route, pattern string) json.RawMessage {
 	steps := stepsOf(imported.Use)
 	index := indexOfPolicy(steps, "validate")
