@@ -237,9 +237,9 @@ func (s *Set) policySchema(p policyinfo.Policy) Schema {
 		schema := s.optionSchema(option.Type)
 		switch p.Name + "." + option.Name { // the registry does not describe nested options
 		case "llm.models":
-			rate := s.orVariable(Schema{"type": "number"})
-			price := Schema{"input": rate, "output": rate, "cached": rate, "cache_write": rate, "cache_write_1h": rate}
-			price["tiers"] = Schema{"type": "object", "additionalProperties": rate}
+			priceSchema := s.orVariable(Schema{"type": "number"})
+			price := Schema{"input": priceSchema, "output": priceSchema, "cached": priceSchema, "cache_write": priceSchema, "cache_write_1h": priceSchema}
+			price["tiers"] = Schema{"type": "object", "additionalProperties": priceSchema}
 
 			entry := Schema{
 				"service":        s.optionSchema("string"),

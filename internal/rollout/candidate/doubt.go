@@ -15,21 +15,21 @@ func (j *Judge) describeDoubt(hasEvidence evidenceTest) string {
 		return j.describeUnexplained(hasEvidence)
 	}
 
-	for r, signal := range j.comparisons {
-		l := j.limits[signal]
+	for route, signal := range j.comparisons {
+		limit := j.limits[signal]
 		if isLatency(signal) {
-			if r.Canary.Slow[signal].Rate() > l.harmlessRate+l.margin {
-				return r.describeSlow(signal)
+			if route.Canary.Slow[signal].Rate() > limit.harmlessRate+limit.margin {
+				return route.describeSlow(signal)
 			}
 			continue
 		}
 
-		usual := r.Live.sample(signal)
-		if usual.n < Enough { // too small a baseline: add the requests from before the canary
-			usual = usual.plus(r.bySignal[signal].earlier)
+		baseline := route.Live.sample(signal)
+		if baseline.n < Enough { // too small a baseline: add the requests from before the canary
+			baseline = baseline.plus(route.bySignal[signal].earlier)
 		}
-		if r.Canary.sample(signal).rate() > usual.rate()+l.margin {
-			return r.describe(signal)
+		if route.Canary.sample(signal).rate() > baseline.rate()+limit.margin {
+			return route.describe(signal)
 		}
 	}
 
@@ -87,10 +87,10 @@ func (j *Judge) isBaselineDown(r *judgedRoute, signal int) bool {
 		return r.Canary.Redirected > 0 && r.Live.sample(signal).n+r.bySignal[signal].earlier.n == 0
 	}
 
-	usual := r.Live.Served
-	if signal == sigRejections || usual.Requests == 0 {
-		usual.add(j.earlier[r.withoutIndirect()].Served)
+	baseline := r.Live.Served
+	if signal == sigRejections || baseline.Requests == 0 {
+		baseline.add(j.earlier[r.withoutIndirect()].Served)
 	}
-	responses := usual.Requests - usual.Failures
-	return responses < Enough && usual.Failures >= max(enoughFailures, responses)
+	responses := baseline.Requests - baseline.Failures
+	return responses < Enough && baseline.Failures >= max(enoughFailures, responses)
 }

@@ -180,25 +180,25 @@ func (k *Keyring) currentDataKey(ctx context.Context, db *state.DB) (string, *da
 		}
 
 		// Find the newest key that this node can decrypt. locked collects the newer ones.
-		var unwrapErr error
-		var locked []string
+		var decryptErr error
+		var undecryptable []string
 		for _, rec := range slices.Backward(records) {
 			dk, err := k.decryptCached(db, rec)
 			if err == nil && time.Since(rec.CreatedAt) < maxDataKeyAge {
 				return rec.Key.Name, dk, nil
 			}
 			if err == nil {
-				locked = nil
+				undecryptable = nil
 				break // too old, but this node shares a KEK with the cluster, so it may create the next key
 			}
-			unwrapErr = err
-			locked = append(locked, rec.Key.Name)
+			decryptErr = err
+			undecryptable = append(undecryptable, rec.Key.Name)
 		}
 
 		// A new key would hide that this node lacks the cluster's KEK, so create one only if the locked keys are
 		// unused.
-		if len(locked) > 0 {
-			if err := checkUnused(db, locked, unwrapErr); err != nil {
+		if len(undecryptable) > 0 {
+			if err := checkUnused(db, undecryptable, decryptErr); err != nil {
 				return "", nil, err
 			}
 		}
@@ -299,14 +299,14 @@ func (k *Keyring) unlockAll(
 ) (renewed int, needsRetry bool, err error) {
 	var problems []error
 	for _, rec := range records {
-		changed, err := k.unlock(ctx, db, rec, needsRewrap)
+		wasRenewed, err := k.unlock(ctx, db, rec, needsRewrap)
 		if err != nil {
 			problems = append(problems, fmt.Errorf(
 				"data key %s of %s: %w", rec.Key.Name, rec.CreatedAt.Format(time.DateOnly), err,
 			))
 			needsRetry = needsRetry || !IsMissingKEK(err)
 		}
-		if changed {
+		if wasRenewed {
 			renewed++
 		}
 	}
@@ -326,8 +326,8 @@ func (k *Keyring) unlock(
 ) (renewed bool, err error) {
 	dk, err := k.decryptCached(db, rec)
 	if err != nil {
-		used, usersErr := k.cachedKeyUsers(db)
-		if _, ok := used[rec.Key.Name]; !ok {
+		userByDataKey, usersErr := k.cachedKeyUsers(db)
+		if _, ok := userByDataKey[rec.Key.Name]; !ok {
 			return false, usersErr
 		}
 		return false, err

@@ -120,18 +120,18 @@ func (p *plan) loadEffect(key resource.Key) (*effect, error) {
 // addOperation applies c, the command's operation number i, to the plan, and appends its result. A failed condition is
 // recorded in p.failures, and only database errors are returned.
 func (p *plan) addOperation(i int, c change) error {
-	e, err := p.loadEffect(c.key)
+	effect, err := p.loadEffect(c.key)
 	if err != nil {
 		return err
 	}
 
-	if problem := c.cond.check(c.key, e.new); problem != nil {
+	if problem := c.cond.check(c.key, effect.new); problem != nil {
 		p.fail(i, c.key, problem)
-	} else if c.typ == deleteResource && e.new == nil {
+	} else if c.typ == deleteResource && effect.new == nil {
 		p.fail(i, c.key, resource.Errorf(resource.NotFound, "%s", resource.MissingText(c.key)))
 	}
 	if c.typ == incrementResource {
-		if c, err = c.incremented(e.new); err != nil {
+		if c, err = c.incremented(effect.new); err != nil {
 			p.fail(i, c.key, err)
 		}
 	}
@@ -139,23 +139,23 @@ func (p *plan) addOperation(i int, c change) error {
 	result := OpResult{Record: Record{Key: c.key}}
 	switch {
 	case c.typ == requireResource: // only a condition, so nothing is written
-		if e.new != nil {
-			result.Version = e.new.version
-			result.Record = e.new.record(c.key)
+		if effect.new != nil {
+			result.Version = effect.new.version
+			result.Record = effect.new.record(c.key)
 		}
 		p.results = append(p.results, result)
 		return nil
 	case c.typ == deleteResource:
-		result.Changed = e.new != nil
+		result.Changed = effect.new != nil
 		result.Version = p.version
-		e.new = nil
-		e.validatedRefs = nil
-	case e.new != nil && bytes.Equal(e.new.data, c.data): // the data is unchanged
-		result.Version = e.new.version
-		result.Record = e.new.record(c.key)
-		e.validatedRefs = c.refs
+		effect.new = nil
+		effect.validatedRefs = nil
+	case effect.new != nil && bytes.Equal(effect.new.data, c.data): // the data is unchanged
+		result.Version = effect.new.version
+		result.Record = effect.new.record(c.key)
+		effect.validatedRefs = c.refs
 	default: // a put or an increment with new data
-		result.Created = e.new == nil
+		result.Created = effect.new == nil
 		result.Changed = true
 		result.Version = p.version
 		next := &storedValue{
@@ -163,17 +163,17 @@ func (p *plan) addOperation(i int, c change) error {
 			data: c.data, refs: withoutFingerprints(c.refs), claims: c.claims, fingerprint: c.fingerprint,
 			expires: c.expires,
 		}
-		if e.new != nil {
-			next.created = e.new.created
+		if effect.new != nil {
+			next.created = effect.new.created
 		}
-		e.new = next
-		e.validatedRefs = c.refs
+		effect.new = next
+		effect.validatedRefs = c.refs
 		result.Record = next.record(c.key)
 	}
 
-	e.op = i
-	e.pending = c.pending
-	e.revalidated = c.revalidated
+	effect.op = i
+	effect.pending = c.pending
+	effect.revalidated = c.revalidated
 	p.results = append(p.results, result)
 	return nil
 }
@@ -280,11 +280,11 @@ func (p *plan) apply() error {
 
 // getStored reads a resource, including its references and claims. It returns nil if the resource does not exist.
 func getStored(tx *bolt.Tx, key resource.Key) (*storedValue, error) {
-	kind := tx.Bucket(bucketResources).Bucket([]byte(key.Kind))
-	if kind == nil {
+	kindBucket := tx.Bucket(bucketResources).Bucket([]byte(key.Kind))
+	if kindBucket == nil {
 		return nil, nil
 	}
-	value := kind.Get(itemKey(key))
+	value := kindBucket.Get(itemKey(key))
 	if value == nil {
 		return nil, nil
 	}
