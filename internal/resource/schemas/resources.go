@@ -87,9 +87,10 @@ func (s *Set) InputResource(kind *resource.Kind) Schema {
 		var required []string
 		var alternatives []Schema
 		for _, f := range kind.Fields {
-			switch names := s.addField(properties, kind, f); {
-			// In a request, the key fields may be in the URL instead.
-			case !f.Required, !s.forFiles && slices.Contains(kind.KeyFields(), f.Name):
+			names := s.addField(properties, kind, f)
+			mayBeInURL := !s.forFiles && slices.Contains(kind.KeyFields(), f.Name) // as a key field in a request
+			switch {
+			case !f.Required, mayBeInURL:
 			case kind.Name == "namespace": // without a name, it is the namespace of the files
 			case len(names) == 1:
 				required = append(required, f.Name)
