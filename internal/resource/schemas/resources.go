@@ -132,7 +132,7 @@ func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field)
 		schema = s.withVariables(schema)
 	}
 
-	// For these two, only null declines the default of an edition.
+	// An edition gives these two fields a default, which a file can decline only with null.
 	if s.forFiles && kind.Name == "namespace" && (f.Name == "errors" || f.Name == "preserveHost") {
 		schema = AnyOf(schema, Schema{"type": "null"})
 	}
@@ -319,7 +319,8 @@ func (s *Set) orVariable(schema Schema) Schema {
 		}
 	})
 
-	// With anyOf, errors would ask for a variable. Editors do not complete values from "else", but from "examples".
+	// if and else stand in for anyOf, with which an editor's errors would ask for a variable. Editors do not complete
+	// values from "else", so "examples" repeats them.
 	either := Schema{"if": variable, "else": schema}
 	if help, ok := schema["description"]; ok {
 		either["description"] = help

@@ -6,10 +6,11 @@ import (
 )
 
 // describeDoubt describes a limit that the canary is not known to keep, or returns "". Unlike the tests that abort a
-// canary, it takes the rates as they are, with all clients and bursts. hasEvidence applies only to an unattended
-// canary, whose doubt needs evidence.
+// canary, it takes the rates as they are, without leaving out the worst clients or bursts of failures. hasEvidence is
+// used only for an unattended canary, which is doubted only if there is evidence against it.
 //
-// A signal is a rate that is compared: of failures, 4xx statuses, redirects or slow responses. Live is the baseline.
+// A signal is a rate that is compared: of failures, 4xx statuses, redirects or slow responses. Canary is the traffic
+// with the changes, and Live the baseline without them.
 func (j *Judge) describeDoubt(hasEvidence evidenceTest) string {
 	if j.doubtNeedsEvidence {
 		return j.describeUnexplained(hasEvidence)
@@ -36,7 +37,7 @@ func (j *Judge) describeDoubt(hasEvidence evidenceTest) string {
 	if len(j.routes) == 0 {
 		return ""
 	}
-	total := j.routes[0].Canary
+	total := j.routes[0].Canary // the first entry is the total of all routes
 	noneSucceeded := total.Requests > 0 && total.Requests == total.Failures+total.Rejected
 	if noneSucceeded && j.needsSuccess {
 		return "the latency could not be judged, because no request has succeeded with the changes"

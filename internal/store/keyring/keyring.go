@@ -179,7 +179,7 @@ func (k *Keyring) currentDataKey(ctx context.Context, db *state.DB) (string, *da
 			return "", nil, err
 		}
 
-		// Find the newest key that this node can decrypt. locked collects the newer ones.
+		// Find the newest key that this node can decrypt. undecryptable collects the names of the newer ones.
 		var decryptErr error
 		var undecryptable []string
 		for _, rec := range slices.Backward(records) {
@@ -195,8 +195,8 @@ func (k *Keyring) currentDataKey(ctx context.Context, db *state.DB) (string, *da
 			undecryptable = append(undecryptable, rec.Key.Name)
 		}
 
-		// A new key would hide that this node lacks the cluster's KEK, so create one only if the locked keys are
-		// unused.
+		// A new key would hide that this node lacks the cluster's KEK, so create one only if no value uses the keys
+		// that it cannot decrypt.
 		if len(undecryptable) > 0 {
 			if err := checkUnused(db, undecryptable, decryptErr); err != nil {
 				return "", nil, err
@@ -319,8 +319,8 @@ func (k *Keyring) usesOlderKEK(dk *dataKey, keks []*KEK) bool {
 	return !ok
 }
 
-// unlock decrypts one data key, and re-encrypts it with the first KEK if needsRewrap returns true. A key that cannot be
-// decrypted is an error only if it is in use.
+// unlock decrypts one data key, and re-encrypts it with the first KEK if needsRewrap returns true. renewed reports
+// whether this call has done so. A key that cannot be decrypted is an error only if it is in use.
 func (k *Keyring) unlock(
 	ctx context.Context, db *state.DB, rec state.Record, needsRewrap func(*dataKey, []*KEK) bool,
 ) (renewed bool, err error) {
@@ -334,7 +334,7 @@ func (k *Keyring) unlock(
 	}
 
 	k.keyFileMu.Lock()
-	keks, err := k.source.keys(generateKeyFile) // after a change of the configuration, the key may be in memory only
+	keks, err := k.source.keys(generateKeyFile) // the KEK may be in memory only, after a configuration change
 	k.keyFileMu.Unlock()
 	if err != nil {
 		return false, err
