@@ -39,21 +39,21 @@ func RunScheduled(
 	})
 
 	// If the module exports strictSchedule = true, work that is canceled when the job ends becomes this error.
-	var unfinished error
+	var canceledWorkErr error
 	if string(vm.Program().Data(strictSchedule)) == "true" {
-		run.RequireFinished(&unfinished)
+		run.RequireFinished(&canceledWorkErr)
 	}
 	err = f.finishHook(run, nil) // the return value is ignored
 	f.background.hookEnded()
 
 	if finishBackground := s.TakeBackgroundWork(); finishBackground != nil {
 		return func() error {
-			err := finishBackground() // this call sets unfinished
-			return errors.Join(err, unfinished)
+			backgroundErr := finishBackground() // this call sets unfinished
+			return errors.Join(backgroundErr, canceledWorkErr)
 		}, err
 	}
 	if err == nil {
-		err = unfinished
+		err = canceledWorkErr
 	}
 	return nil, err
 }

@@ -25,7 +25,7 @@ func convertCache(p *plugin, result *conversion) {
 		statuses = []int{200, 301, 404}
 	}
 
-	var ranges, exact []string
+	var wildcardTypes, exactTypes []string
 	for _, media := range types {
 		switch {
 		case !mediaRange.MatchString(media):
@@ -35,23 +35,23 @@ func convertCache(p *plugin, result *conversion) {
 			)
 			return
 		case strings.HasSuffix(media, "*"):
-			ranges = append(ranges, strings.TrimPrefix(media, "*/"))
+			wildcardTypes = append(wildcardTypes, strings.TrimPrefix(media, "*/"))
 		default:
-			exact = append(exact, media)
+			exactTypes = append(exactTypes, media)
 		}
 	}
 	if config.omitted != nil { // an option that limits what is cached has no equivalent
 		return
 	}
 
-	store := fmt.Sprintf("%s max-age=%d", cacheRule, config.integer("cache_ttl", 300))
-	skip := cacheRule + " no-store"
+	storeAction := fmt.Sprintf("%s max-age=%d", cacheRule, config.integer("cache_ttl", 300))
+	skipAction := cacheRule + " no-store"
 	if config.boolean("cache_control", false) {
-		store = "-" + cacheRule
+		storeAction = "-" + cacheRule
 	}
 
 	// By default, nothing is stored. Each further rule overrides the earlier ones for some responses.
-	rules := []string{"header >" + skip}
+	rules := []string{"header >" + skipAction}
 	addRule := func(action, header string, values ...string) {
 		lines := []string{"status " + strings.Trim(fmt.Sprint(statuses), "[]")}
 		for _, value := range values {
@@ -62,12 +62,12 @@ func convertCache(p *plugin, result *conversion) {
 		}
 	}
 
-	if ranges != nil {
-		addRule(store, "Content-Type", ranges...)
-		addRule(skip, "Content-Type", "*;*") // Kong also compares the parameters
+	if wildcardTypes != nil {
+		addRule(storeAction, "Content-Type", wildcardTypes...)
+		addRule(skipAction, "Content-Type", "*;*") // Kong also compares the parameters
 	}
-	addRule(store, "Content-Type", exact...)
-	addRule(skip, "Cache-Control", "*private*", "*no-store*", "*no-cache*")
+	addRule(storeAction, "Content-Type", exactTypes...)
+	addRule(skipAction, "Cache-Control", "*private*", "*no-store*", "*no-cache*")
 	slices.Reverse(rules) // deferred directives run from last to first
 
 	p.conv.report(

@@ -70,8 +70,8 @@ func (ch *chain) addConsumerHeaderSteps(rules acl) {
 // written as directives, it reports that and returns no steps. The result is never nil, so that callers can cache it.
 func (c *converter) mapHeader(header, field string, valueOf func(*consumer) string) []step {
 	var values []string
-	names := map[string][]string{} // patterns for the consumers' names, by value
-	size := 0
+	namePatternsByValue := map[string][]string{} // patterns for the consumers' names, by value
+	directiveBytes := 0
 
 	for _, cons := range c.consumers {
 		text := valueOf(cons)
@@ -79,13 +79,13 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 			continue
 		}
 		value, ok := caddyfileToken(strings.ReplaceAll(text, "$", "$$")) // $$ is a literal $ in a replacement
-		size += len(cons.name)
-		if names[value] == nil {
+		directiveBytes += len(cons.name)
+		if namePatternsByValue[value] == nil {
 			values = append(values, value)
-			size += len("request_header " + header + value)
+			directiveBytes += len("request_header " + header + value)
 		}
 
-		if !ok || text[0] == '=' || size > maxMappingSize {
+		if !ok || text[0] == '=' || directiveBytes > maxMappingSize {
 			c.report(
 				Omitted, cons.line(field),
 				"%s: %s has unsupported characters, or too many consumers have it; upstreams do not get Kong's %s",
@@ -93,7 +93,7 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 			)
 			return []step{}
 		}
-		names[value] = append(names[value], literalRegexp(cons.name))
+		namePatternsByValue[value] = append(namePatternsByValue[value], literalRegexp(cons.name))
 	}
 
 	if values == nil {
@@ -104,7 +104,7 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 	// only one replacement applies. If none has, the last step removes the header.
 	lines := []string{"request_header " + header + " =" + headerPlaceholder}
 	for _, value := range values {
-		lines = append(lines, "request_header "+header+" `^=("+strings.Join(names[value], "|")+")$` "+value)
+		lines = append(lines, "request_header "+header+" `^=("+strings.Join(namePatternsByValue[value], "|")+")$` "+value)
 	}
 	return []step{
 		caddyStep(lines...), caddyStep("request_header -" + header).onlyIf("{header." + header + "}.startsWith('=')"),
@@ -115,7 +115,7 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 // the two differ. A username can equal only the name of an earlier consumer, so no value is replaced twice.
 func (c *converter) restoreUsernames() []step {
 	var lines []string
-	size := 0
+	directiveBytes := 0
 
 	for _, cons := range c.consumers {
 		username := cons.text("username")
@@ -124,8 +124,8 @@ func (c *converter) restoreUsernames() []step {
 		}
 		value, ok := caddyfileToken(strings.ReplaceAll(username, "$", "$$"))
 		line := "request_header " + identityHeader + " `^" + literalRegexp(cons.name) + "$` " + value
-		size += len(line)
-		if !ok || size > maxMappingSize {
+		directiveBytes += len(line)
+		if !ok || directiveBytes > maxMappingSize {
 			c.report(
 				Omitted,
 				cons.line("username"),

@@ -34,7 +34,7 @@ func (c *converter) prioritize(matches []*match) {
 
 	rivals := findRivals(ordered)
 	for i, m := range ordered {
-		var ifConditional []*match
+		var winnersIfConditional []*match
 		for _, j := range slices.Compact(slices.Sorted(slices.Values(rivals[i]))) {
 			// In the first three cases, nothing needs to change: the two share no request, Kong may pick either, or it
 			// makes no difference.
@@ -49,7 +49,7 @@ func (c *converter) prioritize(matches []*match) {
 				m.excludeEncoded(winner, true)
 				// Routes with conditions are tried in order of name, and before the one without. So m needs to exclude
 				// the winner only if it has a condition itself.
-				ifConditional = append(ifConditional, winner)
+				winnersIfConditional = append(winnersIfConditional, winner)
 			default:
 				m.excludeEncoded(winner, true)
 				c.yieldTo(m, winner)
@@ -57,7 +57,7 @@ func (c *converter) prioritize(matches []*match) {
 		}
 
 		if m.when() != "" {
-			for _, winner := range ifConditional {
+			for _, winner := range winnersIfConditional {
 				c.yieldTo(m, winner)
 			}
 		}
