@@ -31,12 +31,13 @@ func RunScheduled(
 	s := NewScope(httpwriter.Discard{}, r, info)
 	f := s.frameOn(vm)
 	f.hook = Scheduled
-	run := vm.StartWith(f.beginHook(true /* detachable */), Scheduled, f, func() []goja.Value {
+	args := func() []goja.Value {
 		event := f.cache.rt.NewObject()
 		_ = event.Set("cron", schedule) // cannot fail on a new plain object
 		_ = event.Set("scheduledTime", due.UnixMilli())
 		return []goja.Value{event, f.cache.environment(), f.ctxObject()}
-	})
+	}
+	run := vm.StartWith(f.beginHook(true /* detachable */), Scheduled, f, args)
 
 	// If the module exports strictSchedule = true, work that is canceled when the job ends becomes this error.
 	var canceledWorkErr error

@@ -36,22 +36,20 @@ func (c *converter) prioritize(matches []*match) {
 	for i, m := range ordered {
 		var winnersIfConditional []*match
 		for _, j := range slices.Compact(slices.Sorted(slices.Values(rivals[i]))) {
-			// In the first three cases, nothing needs to change: the two share no request, Kong may pick either, or it
-			// makes no difference.
 			switch winner := ordered[j]; {
-			case m.shadowed || winner.shadowed || !mayOverlap(winner, m):
-			case winner.rank == m.rank && !matchAlike(winner, m):
-			case servesAlike(winner, m) && !samePattern(winner, m):
+			case m.shadowed || winner.shadowed || !mayOverlap(winner, m): // they share no request
+			case winner.rank == m.rank && !matchAlike(winner, m): // Kong may pick either
+			case servesAlike(winner, m) && !samePattern(winner, m): // it makes no difference
 			case isTriedFirst(winner, m):
 				m.excludeEncoded(winner, winner.path.needsCondition) // the gateway agrees with Kong already
 			case sameHostClass(winner, m) && samePattern(winner, m) &&
 				(winner.path.needsCondition || winner.conditions != nil):
-				m.excludeEncoded(winner, true)
+				m.excludeEncoded(winner, true /* byCondition */)
 				// Routes with conditions are tried in order of name, and before the one without. So m needs to exclude
 				// the winner only if it has a condition itself.
 				winnersIfConditional = append(winnersIfConditional, winner)
 			default:
-				m.excludeEncoded(winner, true)
+				m.excludeEncoded(winner, true /* byCondition */)
 				c.yieldTo(m, winner)
 			}
 		}
@@ -82,8 +80,10 @@ func boolToInt(b bool) int {
 // findRivals returns, for each match, the indexes of the earlier ones whose literal prefix and hosts allow a common
 // request.
 func findRivals(ordered []*match) [][]int {
-	const anyHost, someHost = "*", "" // the buckets of matches without exact hosts, and of all others
-	index := map[[2]string][]int{}
+	// A match with only exact hosts is indexed under each of them and under someHost. Any other is under anyHost.
+	const anyHost, someHost = "*", ""
+	type bucketKey struct{ host, literalPrefix string }
+	index := map[bucketKey][]int{}
 	hasOnlyExactHosts := func(m *match) bool {
 		low, _ := hostClasses(m)
 		return low == exactHost
@@ -95,7 +95,8 @@ func findRivals(ordered []*match) [][]int {
 			buckets = append([]string{someHost}, m.hosts...)
 		}
 		for _, host := range buckets {
-			index[[2]string{host, m.path.literalPrefix}] = append(index[[2]string{host, m.path.literalPrefix}], i)
+			key := bucketKey{host: host, literalPrefix: m.path.literalPrefix}
+			index[key] = append(index[key], i)
 		}
 	}
 
@@ -108,7 +109,7 @@ func findRivals(ordered []*match) [][]int {
 		}
 		for end := range len(m.path.literalPrefix) {
 			for _, host := range buckets {
-				for _, j := range index[[2]string{host, m.path.literalPrefix[:end+1]}] {
+				for _, j := range index[bucketKey{host: host, literalPrefix: m.path.literalPrefix[:end+1]}] {
 					other := ordered[j]
 					earlierTwin := j < i && other.rank == m.rank && samePattern(other, m)
 					// Matches of equal rank compete only if they have the same pattern and conditions.
@@ -306,11 +307,8 @@ func (m *match) excludeEncoded(winner *match, byCondition bool) {
 
 	mayAvoidGuard := winner.guarded && winner.chain != m.chain
 	if mayAvoidGuard && escapes != nil && winner.path.condition != m.path.condition {
-		m.exclude(and(
-			prefixRule(
-				winner.path.literalPrefix,
-			).condition,
-			"{uri}.matches('(?i)^[^?]*%("+strings.Join(escapes, "|")+")')",
-		))
+		hasPrefix := prefixRule(winner.path.literalPrefix).condition
+		hasEscape := "{uri}.matches('(?i)^[^?]*%(" + strings.Join(escapes, "|") + ")')"
+		m.exclude(and(hasPrefix, hasEscape))
 	}
 }
