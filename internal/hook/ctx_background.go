@@ -29,12 +29,12 @@ type backgroundWork struct {
 	stopWatches []func() bool // each function unregisters one onDisconnect callback
 }
 
-// beginHook prepares f for a hook and returns the context to run the hook in. If detachable is true, the context can
-// outlive the request.
+// beginHook prepares f, the state of a request on one VM, for a hook. It returns the context to run the hook in. If
+// detachable is true, the context can outlive the request.
 func (f *frame) beginHook(detachable bool) context.Context {
 	requestCtx := f.scope.r.Context()
 	f.background = nil
-	f.claimsObj = nil
+	f.claimsObj = nil // the JavaScript objects are built anew for each hook
 	f.consumerObj = nil
 
 	// These are copied for background work, which must not access the request.

@@ -49,7 +49,7 @@ func RunScheduled(
 
 	if finishBackground := s.TakeBackgroundWork(); finishBackground != nil {
 		return func() error {
-			backgroundErr := finishBackground() // this call sets unfinished
+			backgroundErr := finishBackground() // this call may set canceledWorkErr
 			return errors.Join(backgroundErr, canceledWorkErr)
 		}, err
 	}

@@ -47,7 +47,7 @@ func (v *responseView) Get(key string) goja.Value {
 		return f.cache.rt.ToValue(cmp.Or(f.scope.status, f.defaultStatus()))
 	}
 
-	if fn := f.cache.response.Get(f.vm, f.cache, key); fn != nil {
+	if fn := f.cache.response.Get(f.vm, f.cache, key); fn != nil { // one of responseMethods
 		return fn
 	}
 	return f.responseBag.get(f, &f.scope.ensureExtras().response, key)

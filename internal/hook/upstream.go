@@ -46,7 +46,8 @@ func (v *upstreamView) Get(key string) goja.Value {
 	case "headers":
 		if f.upstreamHeaders == nil {
 			f.upstreamHeaders = new(headers.View)
-			// If the response is to HEAD, a range or a condition, reading a header may repeat the request.
+			// A response to HEAD, or to a request with a range or a condition, is partial. Reading a header that it
+			// lacks may repeat the request.
 			if up.partial != nil {
 				f.upstreamHeaders.Watcher = up.partial
 			}
@@ -83,7 +84,7 @@ func (v *upstreamView) Get(key string) goja.Value {
 	case "body": // the whole body as a string, for compatibility with the Rust version of DGate
 		return c.rt.ToValue(string(up.readSync(f)))
 	}
-	return c.upstream.Get(f.vm, c, key)
+	return c.upstream.Get(f.vm, c, key) // one of upstreamMethods, or nil
 }
 
 // Set implements goja.DynamicObject.

@@ -12,8 +12,8 @@ const cacheRule = "CDN-Cache-Control"
 
 var mediaRange = regexp.MustCompile(`^(?:(?:\*|[\w.+-]+)/\*|[\w.+-]+/[\w.+-]+(?: ?; ?[\w-]+=[\w.-]+)*)$`)
 
-// convertCache converts the plugin proxy-cache. The result stores no response that Kong would not store, and none for
-// longer.
+// convertCache converts the plugin proxy-cache to the policy cache, followed by header directives that mark the
+// responses which it may store. The result stores no response that Kong would not store, and none for longer.
 func convertCache(p *plugin, result *conversion) {
 	config := p.config
 	types := config.texts("content_type")
@@ -47,10 +47,11 @@ func convertCache(p *plugin, result *conversion) {
 	storeAction := fmt.Sprintf("%s max-age=%d", cacheRule, config.integer("cache_ttl", 300))
 	skipAction := cacheRule + " no-store"
 	if config.boolean("cache_control", false) {
-		storeAction = "-" + cacheRule
+		storeAction = "-" + cacheRule // remove the header, so that the upstream's Cache-Control decides
 	}
 
-	// By default, nothing is stored. Each further rule overrides the earlier ones for some responses.
+	// By default, nothing is stored: ">" defers the directive until the response is written. Each further rule
+	// overrides the earlier ones for the responses that have one of the statuses, and one of the values in a header.
 	rules := []string{"header >" + skipAction}
 	addRule := func(action, header string, values ...string) {
 		lines := []string{"status " + strings.Trim(fmt.Sprint(statuses), "[]")}

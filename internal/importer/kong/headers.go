@@ -70,7 +70,7 @@ func (ch *chain) addConsumerHeaderSteps(rules acl) {
 // written as directives, it reports that and returns no steps. The result is never nil, so that callers can cache it.
 func (c *converter) mapHeader(header, field string, valueOf func(*consumer) string) []step {
 	var values []string
-	namePatternsByValue := map[string][]string{} // patterns for the consumers' names, by value
+	namePatternsByValue := map[string][]string{}
 	directiveBytes := 0
 
 	for _, cons := range c.consumers {

@@ -12,7 +12,8 @@ import (
 
 // Kong prefers the route with the most criteria, then regular expressions, then the longest prefix; that order is a
 // match's rank. The gateway prefers the most specific host, then the most specific pattern. Where the two can disagree,
-// the route that loses in Kong gets a condition that excludes the requests of the winner.
+// the route that loses in Kong gets a condition that excludes the requests of the winner. A match is shadowed if other
+// matches take all of its requests.
 
 // demotedRank is the rank of a match that responds 501 only to requests that no other route takes.
 const demotedRank = -1
@@ -21,7 +22,8 @@ const demotedRank = -1
 func (c *converter) prioritize(matches []*match) {
 	for _, m := range matches {
 		if m.inexact != nil && !m.guarded {
-			// It protects nothing, so it need not take requests from routes that work.
+			// The match could not be converted exactly, and responds with 501. Without a guard it protects nothing, so
+			// it need not take requests from routes that work.
 			m.rank = rank{expression: demotedRank}
 		}
 	}
@@ -240,16 +242,16 @@ func (c *converter) yieldTo(m, winner *match) {
 	}
 
 	switch {
-	case winner.inexact != nil && required == nil && winner.methods == nil:
+	case winner.inexact != nil && required == nil && winner.methods == nil: // in Kong it may take fewer requests
 		m.shadowed = true
 		c.report(
 			Omitted, m.route.start, "%s is left out for %s, because route %s may take its requests", m.route.label,
 			m.path.pattern, winner.route.name,
 		)
 		return
-	case required == nil && winner.methods == nil:
+	case required == nil && winner.methods == nil: // the winner takes all of m's requests
 		m.shadowed = true
-	case required == nil && m.methods != nil:
+	case required == nil && m.methods != nil: // only the methods differ
 		m.methods = slices.DeleteFunc(slices.Clone(m.methods), func(method string) bool {
 			return slices.Contains(winner.methods, method)
 		})
@@ -262,7 +264,7 @@ func (c *converter) yieldTo(m, winner *match) {
 	}
 
 	switch {
-	case m.chain == winner.chain:
+	case m.chain == winner.chain: // both run the same steps, so there is nothing to report
 	case m.shadowed && m.rank.expression == demotedRank:
 		c.report(
 			Omitted, m.route.start, "%s is left out for %s; route %s gets its requests", m.route.label, m.path.pattern,
