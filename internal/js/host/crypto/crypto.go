@@ -33,10 +33,10 @@ func Module() js.Module {
 		native.Function("verifyPassword", 2, verifyPassword),
 	}
 
-	for _, a := range algorithms {
-		exports = append(exports, native.Function(a.export, 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			h := a.new()
-			writeToHash(vm, h, bytesArg(vm, a.export, call.Argument(0)))
+	for _, alg := range algorithms {
+		exports = append(exports, native.Function(alg.export, 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
+			h := alg.new()
+			writeToHash(vm, h, bytesArg(vm, alg.export, call.Argument(0)))
 			return encodeDigest(vm, h.Sum(nil), call.Argument(1))
 		}))
 	}
@@ -90,8 +90,8 @@ func randomInt(vm *js.VM, call goja.FunctionCall) goja.Value {
 	}
 
 	const maxSafeInteger = 1 << 53
-	integers := low == float64(int64(low)) && high == float64(int64(high))
-	if !integers || low < -maxSafeInteger || high > maxSafeInteger {
+	areIntegers := low == float64(int64(low)) && high == float64(int64(high))
+	if !areIntegers || low < -maxSafeInteger || high > maxSafeInteger {
 		vm.ThrowType("randomInt: expected safe integers, as in randomInt(max) or randomInt(min, max)")
 	}
 	if high <= low {

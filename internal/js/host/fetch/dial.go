@@ -145,19 +145,19 @@ func (r *rules) checkForbidden(target netip.AddrPort) error {
 }
 
 // reachesListener reports whether connecting to ip reaches a listener on addr.
-func reachesListener(addr, ip netip.Addr) bool {
+func reachesListener(listenIP, targetIP netip.Addr) bool {
 	switch {
-	case !addr.IsValid():
+	case !listenIP.IsValid():
 		return false
-	case addr == ip:
+	case listenIP == targetIP:
 		return true
-	case ip.IsUnspecified(): // dialing 0.0.0.0 or :: connects to this machine's loopback address
-		return addr.IsLoopback() || addr.IsUnspecified()
-	case addr.IsLoopback() && ip.IsLoopback():
+	case targetIP.IsUnspecified(): // dialing 0.0.0.0 or :: connects to this machine's loopback address
+		return listenIP.IsLoopback() || listenIP.IsUnspecified()
+	case listenIP.IsLoopback() && targetIP.IsLoopback():
 		return true // a listener on "localhost" may be bound to any loopback address
-	case !addr.IsUnspecified():
+	case !listenIP.IsUnspecified():
 		return false
-	case ip.IsLoopback():
+	case targetIP.IsLoopback():
 		return true
 	}
 
@@ -167,7 +167,7 @@ func reachesListener(addr, ip netip.Addr) bool {
 		return true // the local addresses are unknown, so fail closed
 	}
 	for _, a := range addrs {
-		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().Unmap() == ip {
+		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().Unmap() == targetIP {
 			return true
 		}
 	}

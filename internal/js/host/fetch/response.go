@@ -115,7 +115,7 @@ var responseStatic = map[string]native.Method[*classes]{
 }
 
 // readResponse creates a response from the options of the Response constructor.
-func (c *classes) readResponse(what string, options goja.Value) *Response {
+func (c *classes) readResponse(apiName string, options goja.Value) *Response {
 	r := &Response{message: message{classes: c, header: make(http.Header)}, status: http.StatusOK, kind: "default"}
 	if native.IsNullish(options) {
 		return r
@@ -123,7 +123,7 @@ func (c *classes) readResponse(what string, options goja.Value) *Response {
 
 	obj, ok := options.(*goja.Object)
 	if !ok {
-		c.vm.ThrowType("%s: expected an options object, got %s", what, native.TypeName(options))
+		c.vm.ThrowType("%s: expected an options object, got %s", apiName, native.TypeName(options))
 	}
 
 	if from, ok := native.GoData[*Response](obj); ok && from.status == http.StatusSwitchingProtocols {
@@ -132,14 +132,14 @@ func (c *classes) readResponse(what string, options goja.Value) *Response {
 		r.status = from.status
 		r.exchange = from.exchange
 	} else if v := obj.Get("status"); v != nil && !goja.IsUndefined(v) {
-		r.status = c.statusArg(what, v)
+		r.status = c.statusArg(apiName, v)
 	}
 
 	if v := obj.Get("statusText"); v != nil && !goja.IsUndefined(v) {
 		r.statusText = headers.ReplaceControlCharacters(v.String())
 	}
 	if v := obj.Get("headers"); !native.IsNullish(v) {
-		r.header = headers.From(c.vm, what, v)
+		r.header = headers.From(c.vm, apiName, v)
 	}
 	return r
 }

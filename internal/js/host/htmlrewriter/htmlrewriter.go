@@ -64,33 +64,33 @@ type rule struct {
 // newRule implements rule(handlers, selector) for htmlrewriter.js. selector is undefined if the handlers were passed to
 // HTMLRewriter.onDocument.
 func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
-	what := "HTMLRewriter.onDocument"
-	names := map[markup.Kind]string{markup.Text: "text", markup.Comment: "comments"}
+	apiName := "HTMLRewriter.onDocument"
+	handlerNames := map[markup.Kind]string{markup.Text: "text", markup.Comment: "comments"}
 	r := &rule{this: call.Argument(0), handlers: map[markup.Kind]goja.Callable{}}
 	if selector := call.Argument(1); goja.IsUndefined(selector) {
-		names[markup.Doctype] = "doctype"
-		names[markup.End] = "end"
+		handlerNames[markup.Doctype] = "doctype"
+		handlerNames[markup.End] = "end"
 	} else {
-		what = "HTMLRewriter.on"
-		names[markup.Element] = "element"
+		apiName = "HTMLRewriter.on"
+		handlerNames[markup.Element] = "element"
 		var err error
 		if r.Selector, err = markup.ParseSelector(selector.String()); err != nil {
-			vm.ThrowType("%s: %v", what, err)
+			vm.ThrowType("%s: %v", apiName, err)
 		}
 	}
 
 	obj, ok := r.this.(*goja.Object)
 	if _, isFunction := goja.AssertFunction(r.this); !ok || isFunction {
 		vm.ThrowType(
-			"%s: expected an object with handlers, such as { text(chunk) {} }, got %s", what, native.TypeName(r.this),
+			"%s: expected an object with handlers, such as { text(chunk) {} }, got %s", apiName, native.TypeName(r.this),
 		)
 	}
 
 	// Each kind is one bit, so this visits all of them.
 	for kind := markup.Element; kind <= markup.End; kind <<= 1 {
-		if name := names[kind]; name != "" {
+		if name := handlerNames[kind]; name != "" {
 			if v := obj.Get(name); !native.IsNullish(v) {
-				r.handlers[kind] = native.RequireFunction(vm, what+": "+name, v)
+				r.handlers[kind] = native.RequireFunction(vm, apiName+": "+name, v)
 				r.Kinds |= kind
 			}
 		}

@@ -101,19 +101,19 @@ func (u *Unit) Text() string {
 		return s
 	}
 
-	body, ok := strings.CutPrefix(s, "<!--")
+	afterOpening, isRegular := strings.CutPrefix(s, "<!--")
 	switch {
 	case strings.HasPrefix(s, "<?"):
 		return strings.TrimSuffix(s[1:], ">")
-	case !ok: // markup that HTML parses as a bogus comment, such as <!x> or </1>
+	case !isRegular: // markup that HTML parses as a bogus comment, such as <!x> or </1>
 		return strings.TrimSuffix(s[2:], ">")
-	case body == ">" || body == "->":
+	case afterOpening == ">" || afterOpening == "->":
 		return ""
 	}
-	if text, ok := strings.CutSuffix(body, "--!>"); ok {
+	if text, ok := strings.CutSuffix(afterOpening, "--!>"); ok {
 		return text
 	}
-	return strings.TrimSuffix(body, "-->")
+	return strings.TrimSuffix(afterOpening, "-->")
 }
 
 // SetText changes the text of a comment.
