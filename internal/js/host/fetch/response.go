@@ -91,7 +91,8 @@ func (c *classes) newResponse(x *exchange) goja.Value {
 	switch {
 	case r.status == http.StatusSwitchingProtocols:
 		// Keep the connection open, because the hook may return this Response to its client.
-	case resp.Body != http.NoBody && !slices.Contains(nullBodyStatuses, r.status): // a service wraps even an empty one
+	case resp.Body != http.NoBody && !slices.Contains(nullBodyStatuses, r.status):
+		// The status is checked too, because a response from a service wraps even an empty body.
 		r.body = &body{src: decodedSource(x)}
 		js.TrackUnread(c.vm, r.body.src)
 	default:
