@@ -13,7 +13,8 @@ import (
 //go:embed asynchooks.js
 var code string
 
-// Module returns the module "async_hooks".
+// Module returns the module "async_hooks". Its classes are written in JavaScript, with three native helpers: get and
+// set for the context that follows asynchronous code, and call for the sequence number of the running call on the VM.
 func Module() js.Module {
 	script := native.NewScript("async_hooks", code, native.PassAsObject(
 		native.Function("get", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {

@@ -20,6 +20,7 @@ const maxRandom = 1 << 20
 
 // Module returns the module "dgate/crypto".
 func Module() js.Module {
+	// The numbers are the functions' "length" properties: how many arguments they declare.
 	exports := []js.Export{
 		native.Function("createHash", 1, createHash),
 		native.Function("getHashes", 0, getHashes),
@@ -33,6 +34,7 @@ func Module() js.Module {
 		native.Function("verifyPassword", 2, verifyPassword),
 	}
 
+	// Each algorithm also has a function that hashes in one step, such as sha256(data, encoding).
 	for _, alg := range algorithms {
 		exports = append(exports, native.Function(alg.export, 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			h := alg.new()
@@ -100,6 +102,7 @@ func randomInt(vm *js.VM, call goja.FunctionCall) goja.Value {
 		)
 	}
 
+	// The label keeps the numbers repeatable when a rehearsal replays the request.
 	n, err := rand.Int(vm.Random("integers"), big.NewInt(int64(high)-int64(low)))
 	vm.Must(err)
 	return vm.Runtime().ToValue(int64(low) + n.Int64())

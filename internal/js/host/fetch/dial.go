@@ -123,8 +123,7 @@ func (c *Client) Allowed(target netip.AddrPort) error {
 func (c *Client) Forbidden(target netip.AddrPort) error { return c.rules.Load().checkForbidden(target) }
 
 // NeedsAddress reports whether the caller must check a target's IP address before connecting to it on port. That is the
-// case if a script chose the target (scripted is true) and the policy is not [Any], or if Options.Forbidden has an
-// entry with that port.
+// case if a script chose the target and the policy is not [Any], or if Options.Forbidden has an entry with that port.
 func (c *Client) NeedsAddress(port uint16, chosenByScript bool) bool {
 	r := c.rules.Load()
 	return (chosenByScript && r.Policy != Any) ||
@@ -144,7 +143,7 @@ func (r *rules) checkForbidden(target netip.AddrPort) error {
 	return nil
 }
 
-// reachesListener reports whether connecting to ip reaches a listener on addr.
+// reachesListener reports whether connecting to targetIP reaches a listener that is bound to listenIP.
 func reachesListener(listenIP, targetIP netip.Addr) bool {
 	switch {
 	case !listenIP.IsValid():
@@ -155,7 +154,7 @@ func reachesListener(listenIP, targetIP netip.Addr) bool {
 		return listenIP.IsLoopback() || listenIP.IsUnspecified()
 	case listenIP.IsLoopback() && targetIP.IsLoopback():
 		return true // a listener on "localhost" may be bound to any loopback address
-	case !listenIP.IsUnspecified():
+	case !listenIP.IsUnspecified(): // the listener is bound to another specific address
 		return false
 	case targetIP.IsLoopback():
 		return true

@@ -96,7 +96,7 @@ func (c *classes) newResponse(x *exchange) goja.Value {
 		r.body = &body{src: decodedSource(x)}
 		js.TrackUnread(c.vm, r.body.src)
 	default:
-		x.end()
+		x.end() // there is no body to read, so release the connection
 	}
 	return c.responseClass().Object(r)
 }
@@ -115,7 +115,8 @@ var responseStatic = map[string]native.Method[*classes]{
 	}},
 }
 
-// readResponse creates a response from the options of the Response constructor.
+// responseFromOptions creates a response without a body from the options of the Response constructor. apiName, such as
+// "Response.json", begins the messages of the errors that it throws.
 func (c *classes) readResponse(apiName string, options goja.Value) *Response {
 	r := &Response{message: message{classes: c, header: make(http.Header)}, status: http.StatusOK, kind: "default"}
 	if native.IsNullish(options) {

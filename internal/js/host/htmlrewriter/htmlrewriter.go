@@ -86,7 +86,7 @@ func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 		)
 	}
 
-	// Each kind is one bit, so this visits all of them.
+	// Look up the handler for each kind of unit. The kinds are bit flags from Element to End.
 	for kind := markup.Element; kind <= markup.End; kind <<= 1 {
 		if name := handlerNames[kind]; name != "" {
 			if v := obj.Get(name); !native.IsNullish(v) {
@@ -153,7 +153,7 @@ func (s *session) run() goja.Value {
 	for {
 		if handler, this := s.nextHandler(); handler != nil {
 			result, ok := native.Invoke(handler, this, s.object).(*goja.Object)
-			if ok && native.Truthy(result.Get("then")) {
+			if ok && native.Truthy(result.Get("then")) { // an async handler has returned a promise
 				return result
 			}
 			continue
@@ -167,7 +167,7 @@ func (s *session) run() goja.Value {
 
 		s.advance()
 		switch {
-		case s.unit != nil: // a unit for the handlers
+		case s.unit != nil: // the next iteration calls its handlers
 		case s.doc.Done():
 			return s.vm.Runtime().ToValue("done")
 		case s.doc.NeedsInput():

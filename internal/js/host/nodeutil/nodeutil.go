@@ -70,7 +70,7 @@ func inspect(vm *js.VM, v, depth goja.Value) string {
 // types returns the predicates of util.types.
 func types() []js.Export {
 	// goja's class names do not tell newer built-ins apart, so most tests use t, the Go type that obj would be exported
-	// as.
+	// as. For example, goja exports a Map as [][2]any, and both a Set and an Array as []any.
 	tests := []struct {
 		name string
 		is   func(obj *goja.Object, t reflect.Type) bool
@@ -84,6 +84,8 @@ func types() []js.Export {
 		{"isNativeError", func(obj *goja.Object, _ reflect.Type) bool { return obj.ClassName() == "Error" }},
 		{"isPromise", func(_ *goja.Object, t reflect.Type) bool { return t == reflect.TypeFor[*goja.Promise]() }},
 		{"isProxy", func(obj *goja.Object, t reflect.Type) bool {
+			// Instances of native classes and lazily parsed JSON are implemented as proxies, but must not look like
+			// them.
 			return t == reflect.TypeFor[goja.Proxy]() && js.InstanceData(obj) == nil && !jsjson.IsLazy(obj)
 		}},
 		{"isRegExp", func(obj *goja.Object, _ reflect.Type) bool { return obj.ClassName() == "RegExp" }},

@@ -21,8 +21,8 @@ type flight struct {
 	outcome outcome
 }
 
-// leaderChangedGeneration reports whether the leader, the caller that computes the value, has left the generation of f,
-// as after an undo. The other callers then must not get its outcome.
+// leaderChangedGeneration reports whether the leader, the caller that computes the value, now uses another generation
+// of the cache than when f began, as after an undo. The other callers then must not get its outcome.
 func (f *flight) leaderChangedGeneration() bool { return f.leader.currentKey(f.key) != f.key }
 
 // outcome is how a flight has ended. It is zero if the flight was abandoned.
@@ -31,8 +31,8 @@ type outcome struct {
 	failure []byte // the thrown value, as compute.js describes it
 }
 
-// join returns the value in s, or else the flight that computes it. If isLeader is true, the flight is new, and the
-// caller must end it.
+// join returns the value that s has cached for k, or else the flight that computes it. If isLeader is true, the flight
+// is new, and the caller must compute the value and end the flight.
 func (fs *flights) join(s store, k key) (value []byte, f *flight, isLeader bool) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()

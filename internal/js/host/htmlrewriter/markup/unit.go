@@ -104,10 +104,10 @@ func (u *Unit) Text() string {
 	afterOpening, isRegular := strings.CutPrefix(s, "<!--")
 	switch {
 	case strings.HasPrefix(s, "<?"):
-		return strings.TrimSuffix(s[1:], ">")
+		return strings.TrimSuffix(s[1:], ">") // a processing instruction, which HTML parses as a comment
 	case !isRegular: // markup that HTML parses as a bogus comment, such as <!x> or </1>
 		return strings.TrimSuffix(s[2:], ">")
-	case afterOpening == ">" || afterOpening == "->":
+	case afterOpening == ">" || afterOpening == "->": // <!--> and <!---> are complete, empty comments
 		return ""
 	}
 	if text, ok := strings.CutSuffix(afterOpening, "--!>"); ok {
