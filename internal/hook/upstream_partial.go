@@ -282,9 +282,9 @@ func (p *partialResponse) restoreFirstResponse() {
 	}
 
 	isErrorPage := p.headersIncomplete && resp.StatusCode >= http.StatusBadRequest
-	multipart := p.ranged && p.first.Header["Content-Range"] == nil
+	isMultipart := p.ranged && p.first.Header["Content-Range"] == nil
 	// The hook's Content-Type is meant for the content, and not for an error page or a multipart envelope.
-	notContent := isErrorPage || multipart
+	notContent := isErrorPage || isMultipart
 	headersAdopted := p.headersRequested || p.whole != nil
 	for _, name := range contentHeaders {
 		if notContent || (headersAdopted && !p.edited[name]) {

@@ -22,28 +22,28 @@ type field struct {
 
 // fieldsByKind indexes the table kongFields by the kind of entity, and then by the path of the field.
 var fieldsByKind = sync.OnceValue(func() map[string]map[string]field {
-	all := map[string]map[string]field{}
+	byKind := map[string]map[string]field{}
 	for kind, rows := range kongFields {
-		all[kind] = map[string]field{}
+		byKind[kind] = map[string]field{}
 		if !strings.HasPrefix(kind, "plugin ") {
 			rows = append(slices.Clip(rows), fieldRow{class: noEffect, names: metadata})
 		}
 
 		for _, r := range rows {
 			for entry := range strings.FieldsSeq(r.names) {
-				path, covered, _ := strings.Cut(entry, "=")
-				all[kind][path] = field{fieldRow: r, covered: strings.Split(covered, "|")}
+				path, harmless, _ := strings.Cut(entry, "=")
+				byKind[kind][path] = field{fieldRow: r, covered: strings.Split(harmless, "|")}
 
 				// Each prefix of a dotted path is a record.
 				for i, char := range path {
 					if char == '.' {
-						all[kind][path[:i]] = field{record: true}
+						byKind[kind][path[:i]] = field{record: true}
 					}
 				}
 			}
 		}
 	}
-	return all
+	return byKind
 })
 
 // checkFields reports each value of an entity that the conversion does not cover, according to the table kongFields.
@@ -107,9 +107,9 @@ func (c *converter) canonicalValue(node *yaml.Node) string {
 	switch {
 	case node == nil:
 	case node.Kind == yaml.ScalarNode:
-		e := c.expand(node)
-		text := strings.ReplaceAll(strings.ToLower(e.text), " ", "+")
-		return cmp.Or(e.unset, booleans[text], text)
+		value := c.expand(node)
+		text := strings.ReplaceAll(strings.ToLower(value.text), " ", "+")
+		return cmp.Or(value.unset, booleans[text], text)
 	case node.Kind == yaml.SequenceNode:
 		for _, item := range node.Content {
 			parts = append(parts, c.canonicalValue(item))

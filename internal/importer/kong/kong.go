@@ -194,17 +194,17 @@ func newConverter(options Options) *converter {
 // Convert converts one or more files in YAML or JSON. The error joins a [*manifest.Error] for each problem.
 func Convert(files []File, options Options) (*Result, error) {
 	c := newConverter(options)
-	all, err := c.readFiles(files)
+	documents, err := c.readFiles(files)
 	if err != nil {
 		return nil, err
 	}
 
-	c.load(all)
+	c.load(documents)
 	if c.errs == nil {
 		c.convertConsumers()
 		c.convertRoutes()
 		c.reportUnusedPlugins()
-		c.convertWorkspace(all)
+		c.convertWorkspace(documents)
 	}
 	if c.errs == nil {
 		c.validate()

@@ -161,29 +161,29 @@ func (s *service) addresses() []string {
 // ensureVariant returns the resource whose URLs have the given path, and creates it on first use. With preserveHost, it
 // lacks the upstream's host_header.
 func (s *service) ensureVariant(path string, preserveHost bool) *serviceVariant {
-	u := s.conv.upstreams[s.host]
-	preserveHost = preserveHost && u != nil && u.has("host_header")
+	upstreamEntity := s.conv.upstreams[s.host]
+	preserveHost = preserveHost && upstreamEntity != nil && upstreamEntity.has("host_header")
 	isWanted := func(v *serviceVariant) bool { return v.path == path && v.preserveHost == preserveHost }
 	if i := slices.IndexFunc(s.variants, isWanted); i >= 0 {
 		return s.variants[i]
 	}
 
-	v := &serviceVariant{Service: new(s.settings), path: path, preserveHost: preserveHost}
-	v.Name = s.name
-	v.Namespace = s.conv.Namespace
+	variant := &serviceVariant{Service: new(s.settings), path: path, preserveHost: preserveHost}
+	variant.Name = s.name
+	variant.Namespace = s.conv.Namespace
 	if len(s.variants) > 0 {
-		v.Name = s.conv.uniqueName("service", s.name)
+		variant.Name = s.conv.uniqueName("service", s.name)
 	}
 
 	for _, address := range s.addresses() {
 		host := strings.TrimSuffix(address, ":"+strconv.Itoa(defaultPort(s.scheme)))
-		v.URLs = append(v.URLs, s.scheme+"://"+host+path)
+		variant.URLs = append(variant.URLs, s.scheme+"://"+host+path)
 	}
-	if u != nil {
-		v.Proxy = u.proxyField(s.scheme, preserveHost)
+	if upstreamEntity != nil {
+		variant.Proxy = upstreamEntity.proxyField(s.scheme, preserveHost)
 	}
 
-	s.variants = append(s.variants, v)
-	s.conv.addResource(s.start, v.Service)
-	return v
+	s.variants = append(s.variants, variant)
+	s.conv.addResource(s.start, variant.Service)
+	return variant
 }

@@ -72,22 +72,22 @@ func (r *reader) validateOptions(
 
 // addParameter adds the schema and the style of a parameter to the checks. option is that of its location.
 func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parameter) {
-	s, _ := r.sourceOf(p.Extensions)
-	schema := r.convertSchema(s.schema, nil) // nil: it is not a named definition
+	paramSource, _ := r.sourceOf(p.Extensions)
+	schema := r.convertSchema(paramSource.schema, nil) // nil: it is not a named definition
 	var style object
 	// The parameter has a media type instead of a style. Only the first one counts.
 	if len(p.Content) > 0 {
 		media := slices.Min(slices.Collect(maps.Keys(p.Content)))
-		inner, _ := r.sourceOf(p.Content[media].Schema.Value.Extensions)
-		schema = r.convertSchema(inner.schema, nil)
+		contentSource, _ := r.sourceOf(p.Content[media].Schema.Value.Extensions)
+		schema = r.convertSchema(contentSource.schema, nil)
 		if isJSON(mediaType(media)) {
 			style = object{"style": "json"}
 		} else if !allowsType(schema, "string") {
-			r.warn(lint.OpenAPIUnchecked, s.place, "is not checked: its media type is not JSON")
+			r.warn(lint.OpenAPIUnchecked, paramSource.place, "is not checked: its media type is not JSON")
 			schema = true
 		}
 	} else {
-		schema, style = r.styleOf(s, option, p.Style, p.Explode, schema)
+		schema, style = r.styleOf(paramSource, option, p.Style, p.Explode, schema)
 	}
 
 	if option == "path" && style == nil && acceptsAnyString(schema) {
@@ -113,15 +113,15 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 	required := p.Required && option != "path" // the route has matched it
 	switch {
 	case option == "headers" && strings.ContainsAny(name, "_."):
-		r.warn(lint.DroppedHeaderOption, s.place, fmt.Sprintf(
+		r.warn(lint.DroppedHeaderOption, paramSource.place, fmt.Sprintf(
 			"is the header %s, which Caddy drops unless the global option servers lists it in expected_underscore_headers "+
 				"or expected_dot_headers; it is checked only if it arrives",
 			name,
 		))
 	case option == "headers" && required &&
 		slices.Contains([]string{"connection", "content-length", "trailer", "transfer-encoding"}, name):
-		r.warn(lint.OpenAPIUnchecked, s.place, "is not required: the header depends on the HTTP version")
-	case required && schema == true && isNestedArray(r.convertSchema(s.schema, nil)): // its fields can have any names
+		r.warn(lint.OpenAPIUnchecked, paramSource.place, "is not required: the header depends on the HTTP version")
+	case required && schema == true && isNestedArray(r.convertSchema(paramSource.schema, nil)): // its fields can have any names
 	case required:
 		names, _ := locationSchema["required"].([]any)
 		locationSchema["required"] = append(names, name)
@@ -179,10 +179,10 @@ func (r *reader) styleOf(s source, option, styleName string, explode *bool, sche
 // assemble returns the options as JSON. If they are too large for a route, it leaves out the deepest levels.
 // needsDialect sets the option openapi even if no schema needs it.
 func (r *reader) assemble(place string, c *checks, needsDialect bool) json.RawMessage {
-	a := &assembly{maxDepth: unlimited}
-	options := c.encode(a)
+	attempt := &assembly{maxDepth: unlimited}
+	options := c.encode(attempt)
 	// If a schema accepts too much, keywords such as not and oneOf could reject valid values, so they are loosened.
-	if options != nil && a.lossy {
+	if options != nil && attempt.lossy {
 		options = c.encode(&assembly{maxDepth: unlimited, loose: true})
 	}
 
@@ -190,13 +190,13 @@ func (r *reader) assemble(place string, c *checks, needsDialect bool) json.RawMe
 		// Find the greatest depth that fits.
 		depth := 0
 		for ; ; depth++ {
-			a = &assembly{maxDepth: depth, loose: true}
-			next := c.encode(a)
+			attempt = &assembly{maxDepth: depth, loose: true}
+			next := c.encode(attempt)
 			if next == nil {
 				break
 			}
 			options = next
-			if !a.truncated {
+			if !attempt.truncated {
 				break
 			}
 		}
@@ -249,11 +249,11 @@ func (c *checks) encode(a *assembly) *encodedOptions {
 			if part.from[key] == sameAsBody {
 				continue
 			}
-			standalone := a.standalone(part.from[key])
+			selfContained := a.standalone(part.from[key])
 			if a.size > maxOptions {
 				return nil
 			}
-			data := encode(standalone)
+			data := encode(selfContained)
 			part.to[key] = data
 			e.schemas = append(e.schemas, data)
 		}
