@@ -215,7 +215,9 @@ func (p *partialResponse) chooseWholeOrFirst() error {
 		return nil
 	}
 
-	if len(up.waiters) > 0 && up.src != nil { // ctx.waitUntil work reads the body, and gets any error then
+	// Work in ctx.waitUntil is waiting for the body, so fetch it while the request can still be repeated. That work
+	// gets any error.
+	if len(up.waiters) > 0 && up.src != nil {
 		_, _ = p.wholeBody(nil)
 	}
 

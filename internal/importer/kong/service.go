@@ -73,7 +73,8 @@ func (s *service) readAddress() {
 		errsBefore := len(s.conv.errs)
 		u, err := url.Parse(s.text("url"))
 		if err != nil || u.Hostname() == "" {
-			if len(s.conv.errs) == errsBefore { // an unset variable has not been reported already
+			// If url has an unset variable, reading it has already added an error.
+			if len(s.conv.errs) == errsBefore {
 				s.invalid("url", "must be an absolute URL such as http://orders:8080")
 			}
 			return

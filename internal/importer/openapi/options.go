@@ -121,7 +121,8 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 	case option == "headers" && required &&
 		slices.Contains([]string{"connection", "content-length", "trailer", "transfer-encoding"}, name):
 		r.warn(lint.OpenAPIUnchecked, paramSource.place, "is not required: the header depends on the HTTP version")
-	case required && schema == true && isNestedArray(r.convertSchema(paramSource.schema, nil)): // its fields can have any names
+	case required && schema == true && isNestedArray(r.convertSchema(paramSource.schema, nil)):
+		// An unchecked list of lists or objects can arrive in fields with any names, so none can be required.
 	case required:
 		names, _ := locationSchema["required"].([]any)
 		locationSchema["required"] = append(names, name)
@@ -164,8 +165,8 @@ func (r *reader) styleOf(s source, option, styleName string, explode *bool, sche
 			"is not checked: only deepObject and JSON can serialize a list of lists or objects",
 		)
 		return true, nil
-	case styleName == "label" || styleName == "matrix", isObject: // needs the entry below
-	case !allowsType(schema, "array"), exploded && defaultStyle == "form":
+	case styleName == "label" || styleName == "matrix", isObject: // these always need an entry
+	case !allowsType(schema, "array"), exploded && defaultStyle == "form": // a scalar, or a list as repeated fields
 		return schema, nil
 	}
 
