@@ -41,8 +41,9 @@ type partialResponse struct {
 // contentHeaders differ between a partial response and the whole one, even if both have them.
 var contentHeaders = []string{"Content-Type", "Content-Length", "Content-Encoding", "Content-Range"}
 
-// newPartialResponse returns nil if the response is whole. Otherwise it works out what is known about the whole one,
-// and presents the response as that at once if the module is expected to read such a body. repeater may be nil.
+// newPartialResponse returns nil if the upstream's response is whole. Otherwise it works out what is known about the
+// whole response. If the module is expected to read a body of this content type, the hook is shown the whole response
+// from the start. repeater sends the request again, and may be nil.
 func newPartialResponse(f *frame, up *upstreamResponse, repeater *Repeater) *partialResponse {
 	if repeater == nil {
 		return nil
@@ -132,7 +133,7 @@ func (p *partialResponse) fetchMissingHeaders() {
 	p.fetchWhole() // not every upstream supports HEAD, and a URL may be signed for GET
 }
 
-// fetchWhole repeats the request as a GET, once. It sets either whole or err.
+// fetchWhole repeats the request as a GET, at most once. It sets either p.whole or p.err.
 func (p *partialResponse) fetchWhole() {
 	if p.whole != nil || p.err != nil {
 		return
@@ -146,7 +147,7 @@ func (p *partialResponse) fetchWhole() {
 	switch {
 	case err != nil:
 		p.err = repeatError(err)
-	// The hook would take an error page for content.
+		// The hook has been shown a 200, so it would take an error page for the content.
 	case p.up.originalStatus == http.StatusOK && res.status != http.StatusOK:
 		p.err = repeatError(fmt.Errorf("got status %d", res.status))
 	default:
@@ -181,7 +182,8 @@ func (p *partialResponse) adoptHeaders(whole http.Header) {
 		}
 	}
 
-	// Validators and digests of the whole body count as original, so that they are dropped if the hook replaces it.
+	// Record the validators and digests of the whole body, such as ETag, as the upstream's own, so that they are
+	// dropped if the hook replaces the body.
 	for i, name := range bodyHeaderNames {
 		if up.originalHeaders.values[i] == nil {
 			up.originalHeaders.values[i] = whole[name]
@@ -251,8 +253,8 @@ func (p *partialResponse) hookEnded() {
 	}
 }
 
-// mayDifferFromWhole reports whether the hook has read and accepted a whole response that the first response may not be
-// a part of.
+// mayDifferFromWhole reports whether the hook has read the whole body, and the first response may not be a part of
+// that. The first response must then not be sent, because the hook has not checked it.
 func (p *partialResponse) mayDifferFromWhole() bool {
 	up := p.up
 	switch {
@@ -296,7 +298,8 @@ func (p *partialResponse) restoreFirstResponse() {
 
 	copyField(h, p.first.Header, "Content-Range")
 	if isErrorPage {
-		// With the lifetime that the hook has given to a 200, caches would serve the error to other requests.
+		// Undo the hook's caching headers. With the lifetime that it has meant for a 200, caches would serve the error
+		// to other requests.
 		for name, values := range h {
 			if allowsCaching(name, values) {
 				copyField(h, p.first.Header, name)

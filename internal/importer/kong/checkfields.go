@@ -30,6 +30,7 @@ var fieldsByKind = sync.OnceValue(func() map[string]map[string]field {
 		}
 
 		for _, r := range rows {
+			// An entry is a dotted path, optionally with the values that need no conversion, as in "config.mode=a|b".
 			for entry := range strings.FieldsSeq(r.names) {
 				path, harmless, _ := strings.Cut(entry, "=")
 				byKind[kind][path] = field{fieldRow: r, covered: strings.Split(harmless, "|")}
@@ -47,24 +48,25 @@ var fieldsByKind = sync.OnceValue(func() map[string]map[string]field {
 })
 
 // checkFields reports each value of an entity that the conversion does not cover, according to the table kongFields.
-// Values that may restrict requests are added to o.blocks, with which the caller closes the routes that depend on the
-// entity.
+// Values that may restrict requests are added to o.blockingFindings, with which the caller closes the routes that
+// depend on the entity.
 func (o *object) checkFields(kind string) { o.checkRecordFields(kind, o, "") }
 
-// checkRecordFields is checkFields for a nested record of o, whose paths begin with prefix.
+// checkRecordFields is checkFields for record, which is o itself or a mapping nested in it. The paths of its fields
+// begin with prefix.
 func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 	schema := fieldsByKind()[kind]
 	for _, key := range record.keys {
 		path := prefix + key.Value
 		value := record.values[key.Value]
 		f, known := schema[path]
-		advice := strings.TrimSuffix("; "+f.advice, "; ")
+		advice := strings.TrimSuffix("; "+f.advice, "; ") // empty without advice
 
 		switch {
 		case isEmpty(value):
 		case !known || strings.Contains(key.Value, "."):
 			hint := didYouMean(path, slices.Sorted(maps.Keys(schema)))
-			// In an entity whose fields are all known, a near miss is probably a typo.
+			// Outside plugins, all top-level fields of an entity are known, so a near miss is probably a typo.
 			if hint != "" && prefix == "" && !strings.HasPrefix(kind, "plugin ") {
 				o.conv.addError(key.Line, "%s: unknown field %.64q%s", o.label, path, hint)
 			}
@@ -74,7 +76,7 @@ func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 			))
 		case f.record:
 			o.checkRecordFields(kind, record.child(key.Value), path+".")
-		// This field is converted, or its value has no effect.
+			// The classes before omitted are those of fields that are converted or have no effect.
 		case f.class < omitted || slices.Contains(f.covered, o.conv.canonicalValue(value)):
 		case f.class == omitted:
 			o.conv.report(Omitted, key.Line, "%s: %s has no equivalent%s", o.label, path, advice)
@@ -99,8 +101,8 @@ func didYouMean(name string, known []string) string {
 // booleans has the other spellings of YAML 1.1, which Kong and decK read.
 var booleans = map[string]string{"yes": "true", "on": "true", "no": "false", "off": "false"}
 
-// canonicalValue returns a value in lower case and with + for spaces. Lists and mappings are sorted, and joined by
-// commas.
+// canonicalValue returns a value in lower case and with + for spaces, the form in which the table kongFields lists
+// values. Lists and mappings are sorted, and joined by commas. A variable without a value stands for itself.
 func (c *converter) canonicalValue(node *yaml.Node) string {
 	var parts []string
 	node = resolveAlias(node)

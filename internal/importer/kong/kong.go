@@ -213,6 +213,7 @@ func Convert(files []File, options Options) (*Result, error) {
 		return nil, c.joinErrors()
 	}
 
+	// So far, lines are counted across all files. Sort by them, and then convert them to positions in a file.
 	slices.SortStableFunc(c.Findings, func(a, b *Finding) int { return cmp.Compare(a.Line, b.Line) })
 	for _, f := range c.Findings {
 		f.Position = c.position(f.Line)

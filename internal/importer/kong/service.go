@@ -62,7 +62,7 @@ func (c *converter) loadService(o *object) {
 	}
 }
 
-// readAddress reads url, which overrides protocol, host, port and path.
+// readAddress reads the scheme, host, port and path of the service. The field url overrides the separate fields.
 func (s *service) readAddress() {
 	protocol := cmp.Or(s.text("protocol"), "http")
 	s.host = s.text("host")
@@ -123,7 +123,7 @@ func (s *service) readSettings() {
 		return resource.Duration(time.Duration(min(n, math.MaxInt32)) * time.Millisecond)
 	}
 
-	s.settings.Retries = s.integer("retries", 5)
+	s.settings.Retries = s.integer("retries", 5) // 5 is Kong's default
 	if s.settings.Retries > resource.MaxRetries {
 		s.settings.Retries = resource.MaxRetries
 		s.conv.report(Omitted, s.line("retries"), "%s: retries above %d", s.label, resource.MaxRetries)
@@ -140,6 +140,7 @@ func (s *service) readSettings() {
 	}
 
 	s.settings.TLSSkipVerify = !s.boolean("tls_verify", true) && s.scheme == "https"
+	// If the host names an upstream entity of Kong, whatever closes that entity's routes closes the service's too.
 	if u := s.conv.upstreams[s.host]; u != nil {
 		s.blocks = append(s.blocks, u.blocks...)
 	}
@@ -159,8 +160,8 @@ func (s *service) addresses() []string {
 	return []string{net.JoinHostPort(s.host, strconv.Itoa(s.port))}
 }
 
-// ensureVariant returns the resource whose URLs have the given path, and creates it on first use. With preserveHost, it
-// lacks the upstream's host_header.
+// ensureVariant returns the resource whose URLs have the given path, and creates it on first use. With preserveHost,
+// the resource leaves out the host_header of Kong's upstream entity, so that it does not replace the client's Host.
 func (s *service) ensureVariant(path string, preserveHost bool) *serviceVariant {
 	upstreamEntity := s.conv.upstreams[s.host]
 	preserveHost = preserveHost && upstreamEntity != nil && upstreamEntity.has("host_header")

@@ -36,8 +36,9 @@ var stylesOf = map[string][]string{
 // collectionFormats has the styles for Swagger 2.0 that are not the default.
 var collectionFormats = map[string]string{"ssv": "spaceDelimited", "pipes": "pipeDelimited", "tsv": "tabDelimited"}
 
-// validateOptions returns the options of the validate step for an operation, or nil if there is nothing to check.
-// inPath has the path parameters of the route, and credentials the fields that authentication removes.
+// validateOptions returns the options of the validate step for an operation, or nil if there is nothing to check. place
+// is the operation's location in the document, and ends with its method. inPath has the path parameters of the route,
+// and credentials the fields that authentication removes, such as "headers.x-api-key".
 func (r *reader) validateOptions(
 	place string, op *openapi3.Operation, inPath, credentials map[string]bool,
 ) json.RawMessage {
@@ -65,17 +66,18 @@ func (r *reader) validateOptions(
 		return nil
 	}
 
-	// Without the option openapi, a DELETE request needs no body.
+	// validate requires the body of a DELETE request only if it has the option openapi.
 	deleteNeedsBody := strings.HasSuffix(place, ".delete") && op.RequestBody != nil && c.others["optional_body"] == nil
 	return r.assemble(place, c, deleteNeedsBody)
 }
 
-// addParameter adds the schema and the style of a parameter to the checks. option is that of its location.
+// addParameter adds the schema and the style of a parameter to the checks. option is the option of validate for the
+// parameter's location, such as "headers". The schema true accepts every value.
 func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parameter) {
 	paramSource, _ := r.sourceOf(p.Extensions)
 	schema := r.convertSchema(paramSource.schema, nil) // nil: it is not a named definition
 	var style object
-	// The parameter has a media type instead of a style. Only the first one counts.
+	// The parameter has media types instead of a style. Only the first in alphabetical order counts.
 	if len(p.Content) > 0 {
 		media := slices.Min(slices.Collect(maps.Keys(p.Content)))
 		contentSource, _ := r.sourceOf(p.Content[media].Schema.Value.Extensions)
@@ -110,7 +112,7 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 	}
 	locationSchema["properties"].(object)[name] = schema //nolint:forcetypeassert // see above
 
-	required := p.Required && option != "path" // the route has matched it
+	required := p.Required && option != "path" // a match of the route implies its path parameters
 	switch {
 	case option == "headers" && strings.ContainsAny(name, "_."):
 		r.warn(lint.DroppedHeaderOption, paramSource.place, fmt.Sprintf(
@@ -136,7 +138,8 @@ func mergeInto(a, b object) object {
 }
 
 // styleOf returns the schema to check a field with, and the field's entry in the option styles, or nil if it needs
-// none. A style says how a value is serialized. If that is undefined, the schema is true, which accepts everything.
+// none. A style says how a value is serialized. If OpenAPI defines no serialization for the field, the returned schema
+// is true, which accepts everything.
 func (r *reader) styleOf(s source, option, styleName string, explode *bool, schema any) (any, object) {
 	defaultStyle := stylesOf[option][0]
 	styleName = cmp.Or(styleName, defaultStyle)
@@ -149,6 +152,7 @@ func (r *reader) styleOf(s source, option, styleName string, explode *bool, sche
 		return true, nil
 	}
 
+	// Swagger 2.0 has collectionFormat instead of style and explode.
 	if s.collectionFormat != "" && allowsType(schema, "array") {
 		styleName = cmp.Or(collectionFormats[s.collectionFormat], defaultStyle)
 		explode = new(s.collectionFormat == "multi")
@@ -177,12 +181,13 @@ func (r *reader) styleOf(s source, option, styleName string, explode *bool, sche
 	return schema, style
 }
 
-// assemble returns the options as JSON. If they are too large for a route, it leaves out the deepest levels.
-// needsDialect sets the option openapi even if no schema needs it.
+// assemble returns the options of validate as JSON, or nil if they cannot be used. If they are too large for a route,
+// it leaves out the deepest levels of the schemas. needsDialect sets the option openapi even if no schema needs it.
 func (r *reader) assemble(place string, c *checks, needsDialect bool) json.RawMessage {
 	attempt := &assembly{maxDepth: unlimited}
 	options := c.encode(attempt)
-	// If a schema accepts too much, keywords such as not and oneOf could reject valid values, so they are loosened.
+	// If a subschema accepts more than the document says, keywords such as not and oneOf could reject valid values. A
+	// loose assembly leaves those keywords out.
 	if options != nil && attempt.lossy {
 		options = c.encode(&assembly{maxDepth: unlimited, loose: true})
 	}
@@ -197,7 +202,7 @@ func (r *reader) assemble(place string, c *checks, needsDialect bool) json.RawMe
 				break
 			}
 			options = next
-			if !attempt.truncated {
+			if !attempt.truncated { // no level was left out, so a greater depth adds nothing
 				break
 			}
 		}
@@ -244,6 +249,7 @@ type encodedOptions struct {
 func (c *checks) encode(a *assembly) *encodedOptions {
 	e := &encodedOptions{all: maps.Clone(c.others)}
 	content := object{}
+	// Encode the schemas of the options into e.all, and those of the media types into content.
 	for _, part := range []struct{ from, to object }{{c.schemas, e.all}, {c.content, content}} {
 		for _, key := range slices.Sorted(maps.Keys(part.from)) {
 			part.to[key] = part.from[key]
