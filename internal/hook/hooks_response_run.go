@@ -110,9 +110,9 @@ func (r *ResponseModifierRun) Abandon() {
 // delivered and the hook did not replace it.
 func (r *ResponseModifierRun) Finish() error {
 	f := r.f
-	v, err := r.run.Wait()
-	if _, isObject := v.(*goja.Object); err == nil && isObject {
-		err = r.up.replaceWith(f, r.run, v)
+	returned, err := r.run.Wait()
+	if _, isObject := returned.(*goja.Object); err == nil && isObject {
+		err = r.up.replaceWith(f, r.run, returned)
 	}
 
 	// If a step has refused the request, the hook must not turn that into a success.
@@ -120,7 +120,7 @@ func (r *ResponseModifierRun) Finish() error {
 		err = f.refusal.checkStatus(r.up.resp.StatusCode)
 	}
 	if err == nil {
-		r.up.warnOfMistakes(f, v)
+		r.up.warnOfMistakes(f, returned)
 	}
 
 	if err == nil && f.hasUnsavedCustomProps() {

@@ -104,7 +104,7 @@ func (ch *chain) convertAuthentication() {
 	ch.authenticates = required != nil || optional != nil
 	rules := ch.readACL()
 
-	first := len(ch.steps)
+	firstAuthStep := len(ch.steps)
 	switch {
 	case required != nil:
 		for _, p := range optional {
@@ -130,7 +130,7 @@ func (ch *chain) convertAuthentication() {
 	}
 
 	ch.addConsumerHeaderSteps(rules)
-	for i := first; i < len(ch.steps); i++ {
+	for i := firstAuthStep; i < len(ch.steps); i++ {
 		ch.steps[i].local = hasRoutePlugin // if so, the steps stay on the route, and do not move to its service
 	}
 }
@@ -296,19 +296,19 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 // convertKeyAuth converts the plugin key-auth, for the consumers that rules admit.
 func convertKeyAuth(p *plugin, rules acl) authMethod {
 	config := p.config
-	names := config.texts("key_names")
-	if names == nil {
-		names = []string{"apikey"}
+	keyNames := config.texts("key_names")
+	if keyNames == nil {
+		keyNames = []string{"apikey"}
 	}
 
 	var opts options
 	if config.boolean("key_in_header", true) {
-		opts.set("key_header", names)
-		config.reportHeadersDroppedByCaddy("key_names", names...)
+		opts.set("key_header", keyNames)
+		config.reportHeadersDroppedByCaddy("key_names", keyNames...)
 	}
 	if config.boolean("key_in_query", true) {
-		opts.set("key_query", names[0])
-		if len(names) > 1 {
+		opts.set("key_query", keyNames[0])
+		if len(keyNames) > 1 {
 			p.conv.report(
 				Omitted, config.line("key_names"), "%s: in the query, only the first of key_names is read", p.label,
 			)

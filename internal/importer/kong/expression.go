@@ -89,14 +89,14 @@ func (m *match) addPredicate(p predicate) (ok bool) {
 	firstPath := p.field == "http.path" && m.path.condition == "" // the match has no rule for the path yet
 	setsMethod := p.field == "http.method" && p.operator == "==" && m.methods == nil
 	setsHost := p.field == "http.host" && p.operator == "==" && m.hosts == nil
-	anchored := strings.HasPrefix(p.value, "^") && !strings.Contains(p.value, "|") // in ^a|b, only a is anchored
+	isAnchored := strings.HasPrefix(p.value, "^") && !strings.Contains(p.value, "|") // in ^a|b, only a is anchored
 
 	switch {
 	case firstPath && p.operator == "==" && strings.HasPrefix(p.value, "/"):
 		m.path = exactRule(p.value)
 	case firstPath && p.operator == "^=" && strings.HasPrefix(p.value, "/"):
 		m.path = prefixRule(p.value)
-	case firstPath && p.operator == "~" && anchored:
+	case firstPath && p.operator == "~" && isAnchored:
 		m.path, ok = regexpRule(p.value)
 		return ok
 	case setsMethod && methodName.MatchString(p.value):
@@ -158,14 +158,14 @@ func (ps *exprParser) term() alternatives {
 
 	var conditions []string
 	for _, predicates := range inner {
-		var all []string
+		var conjuncts []string
 		for _, p := range predicates {
 			if p.condition == "" {
 				return alternatives{{{}}}
 			}
-			all = append(all, p.condition)
+			conjuncts = append(conjuncts, p.condition)
 		}
-		conditions = append(conditions, and(all...))
+		conditions = append(conditions, and(conjuncts...))
 	}
 	return alternatives{{{condition: "!(" + strings.Join(conditions, " || ") + ")"}}}
 }
@@ -212,24 +212,24 @@ func (p predicate) toCondition(lower bool) string {
 	header, isHeader := strings.CutPrefix(p.field, "http.headers.")
 	comparison := comparisons[p.operator]
 	placeholder := placeholders[p.field]
-	expr := anchored(comparison, literalRegexp(p.value))
+	pattern := anchored(comparison, literalRegexp(p.value))
 	if p.operator == "~" {
-		expr = p.value
+		pattern = p.value
 		if p.field == "http.path" {
 			// The expression cannot be converted if it depends on escaped delimiters. %2F is the exception, because the
 			// gateway itself checks a path both with and without it.
-			if rule, _ := regexpRule(expr); strings.Trim(rule.encodedOnlyChars, "/") != "" {
+			if rule, _ := regexpRule(pattern); strings.Trim(rule.encodedOnlyChars, "/") != "" {
 				return ""
 			}
-			expr = widenClassesForDelimiters(expr)
+			pattern = widenClassesForDelimiters(pattern)
 		}
 	}
 
 	ignoreCase := lower || p.field == "http.host"
 	if ignoreCase {
-		expr = "(?i)" + expr
+		pattern = "(?i)" + pattern
 	}
-	expr, ok := withoutRegexpBraces(expr)
+	pattern, isValidPattern := withoutRegexpBraces(pattern)
 
 	ordinaryHeader := isHeader && headerName.MatchString(header) && !sensitiveName.MatchString(header)
 	var condition string
@@ -237,14 +237,14 @@ func (p predicate) toCondition(lower bool) string {
 	case p.field == "net.src.ip" && validRange(p.value) &&
 		slices.Contains([]string{"==", "!=", "in", "not in"}, p.operator):
 		condition = "remote_ip(" + quote(p.value) + ")"
-	case !ok || (comparison == "" && p.operator != "~"):
+	case !isValidPattern || (comparison == "" && p.operator != "~"):
 		return ""
 	case ordinaryHeader && p.operator != "!=":
-		condition = "header_regexp(" + quoteAll([]string{strings.ReplaceAll(header, "_", "-"), expr}) + ")"
+		condition = "header_regexp(" + quoteAll([]string{strings.ReplaceAll(header, "_", "-"), pattern}) + ")"
 	case placeholder == "":
 		return ""
 	case ignoreCase || p.operator == "~":
-		condition = placeholder + ".matches(" + quote(expr) + ")"
+		condition = placeholder + ".matches(" + quote(pattern) + ")"
 	default:
 		condition = compare(placeholder, comparison, p.value)
 	}
