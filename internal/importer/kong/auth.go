@@ -113,10 +113,11 @@ func (ch *chain) convertAuthentication() {
 		ch.openPreflights = true
 		ch.steps = append(ch.steps, step{policy: "caddy", options: clearIdentity})
 		// Only the last plugin identifies the consumer, so acl applies only to that.
+		const isLast = true
 		for _, p := range required[:len(required)-1] {
-			ch.requireMethod(p, acl{}, false)
+			ch.requireMethod(p, acl{}, !isLast)
 		}
-		ch.requireMethod(required[len(required)-1], rules, true)
+		ch.requireMethod(required[len(required)-1], rules, isLast)
 	case optional != nil && anonymous != nil:
 		ch.steps = append(ch.steps, step{policy: "caddy", options: clearIdentity})
 		ch.convertWithAnonymous(optional, rules, anonymous)
@@ -130,8 +131,9 @@ func (ch *chain) convertAuthentication() {
 	}
 
 	ch.addConsumerHeaderSteps(rules)
+	// The steps of a route's own plugins do not move to its service.
 	for i := firstAuthStep; i < len(ch.steps); i++ {
-		ch.steps[i].local = hasRoutePlugin // if so, the steps stay on the route, and do not move to its service
+		ch.steps[i].local = hasRoutePlugin
 	}
 }
 
@@ -188,8 +190,9 @@ func (ch *chain) convertAuthPlugin(p *plugin, rules acl, sole bool) (m authMetho
 
 // requireMethod adds the steps of a plugin that every request must pass. If it is the last, it identifies the consumer.
 func (ch *chain) requireMethod(p *plugin, rules acl, isLast bool) {
-	m := ch.convertAuthPlugin(p, rules, true)                   // true: no other plugin can accept the request instead
-	steps := append([]step{anyOf(m.verify, false)}, m.after...) // false: not optional
+	const sole, optional = true, false
+	m := ch.convertAuthPlugin(p, rules, sole)
+	steps := append([]step{anyOf(m.verify, optional)}, m.after...)
 	if isLast && m.verify != nil {
 		steps = append(steps, m.identify...)
 		ch.identity = identity{namePlaceholder: headerPlaceholder}
@@ -207,7 +210,8 @@ func (ch *chain) requireMethod(p *plugin, rules acl, isLast bool) {
 	}
 
 	ch.openPreflights = ch.openPreflights && condition != ""
-	ch.addSteps(steps, condition, false) // false: not local to the route
+	const staysOnRoute = false
+	ch.addSteps(steps, condition, staysOnRoute)
 }
 
 // anyOf returns one step that accepts what any of some key-auth and jwt steps accepts. If it is optional, requests
@@ -233,9 +237,11 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 	admitsGuests := rules.admits(anonymous) &&
 		!slices.ContainsFunc(ch.consumerPlugins["request-termination"], terminatesAnonymous)
 
+	// bearer combines the plugins key-auth and jwt, which can be alternatives within one step.
 	var bearer, basic authMethod
 	for _, p := range plugins {
-		m := ch.convertAuthPlugin(p, rules, false)
+		const sole = false
+		m := ch.convertAuthPlugin(p, rules, sole)
 		if m.lacksIdentityHeader {
 			ch.closeRoute(p.start, "%s: anonymous with a key_claim_name other than iss has no equivalent", p.label)
 		}
@@ -261,19 +267,20 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 	}
 
 	// basic_auth cannot be an alternative within one step, so a condition on the Authorization header chooses between
-	// it and the other methods. No step is local to the route (false).
+	// it and the other methods.
 	basicSteps := slices.Concat(basic.verify, basic.identify, basic.after) // after removes the credentials
 	bearerSteps := slices.Concat([]step{anyOf(bearer.verify, admitsGuests)}, bearer.after, bearer.identify)
+	const always, staysOnRoute = "", false
 	switch {
 	case bearer.verify == nil && basic.verify != nil && !admitsGuests:
-		ch.addSteps(basicSteps, "", false)
+		ch.addSteps(basicSteps, always, staysOnRoute)
 	case bearer.verify == nil && admitsGuests:
-		ch.addSteps(basicSteps, basicCredentials, false)
+		ch.addSteps(basicSteps, basicCredentials, staysOnRoute)
 	case basic.verify == nil:
-		ch.addSteps(bearerSteps, "", false)
+		ch.addSteps(bearerSteps, always, staysOnRoute)
 	default:
-		ch.addSteps(bearerSteps, not(basicCredentials), false)
-		ch.addSteps(basicSteps, basicCredentials, false)
+		ch.addSteps(bearerSteps, not(basicCredentials), staysOnRoute)
+		ch.addSteps(basicSteps, basicCredentials, staysOnRoute)
 	}
 
 	if !admitsGuests {
