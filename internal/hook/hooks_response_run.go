@@ -35,7 +35,7 @@ func (s *Scope) StartResponseModifier(
 	f.upstreamObj = nil
 	f.upstreamHeaders = nil
 
-	ctx := f.beginHook(s.info.Late) // Late: the script may use ctx.waitUntil
+	ctx := f.beginHook(s.info.Late)
 	return &ResponseModifierRun{f: f, up: up, run: vm.Start(ctx, ResponseModifier, f, f.ctxObject(), f.upstream())}
 }
 
@@ -76,7 +76,7 @@ func (r *ResponseModifierRun) FailBodyReads(why error) {
 }
 
 // completeBodyLoad completes the loading of the body with its bytes or an error, and wakes the hook if it waits for
-// that. It does nothing if the body has another source, or is already loaded.
+// that. It does nothing if the response has a body of its own to read from, or if that is already loaded.
 func (r *ResponseModifierRun) completeBodyLoad(body []byte, err error) {
 	up := r.up
 	if up.src != nil || up.tryLoad() {
@@ -111,6 +111,7 @@ func (r *ResponseModifierRun) Abandon() {
 func (r *ResponseModifierRun) Finish() error {
 	f := r.f
 	returned, err := r.run.Wait()
+	// The hook may return a Response to replace the upstream's.
 	if _, isObject := returned.(*goja.Object); err == nil && isObject {
 		err = r.up.replaceWith(f, r.run, returned)
 	}
@@ -126,7 +127,8 @@ func (r *ResponseModifierRun) Finish() error {
 	if err == nil && f.hasUnsavedCustomProps() {
 		err = r.run.Do(func() error { f.saveCustomProps(); return nil })
 	}
-	// If the client asked for only a part of the response, it gets either that part or the whole one that the hook saw.
+	// If the client asked for only a part of the response, the hook may have seen the whole one. Decide which of the
+	// two the client gets.
 	if err == nil && r.up.partial != nil && !f.scope.headerWritten {
 		err = r.run.Do(func() error { f.vm.Must(r.up.partial.chooseWholeOrFirst()); return nil })
 	}

@@ -197,7 +197,7 @@ func (b *bag) delete(f *frame, saved *[]byte, key string) bool {
 }
 
 // save saves the bag's properties in *saved as JSON, which omits functions. If serialization fails, for example
-// because of a cycle, close drops all the properties and logs a warning.
+// because of a cycle, it drops all the properties and logs a warning.
 func (b *bag) save(f *frame, saved *[]byte) {
 	if b.obj == nil {
 		return

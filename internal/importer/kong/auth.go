@@ -148,9 +148,9 @@ request_header -X-Anonymous-Consumer
 `
 
 // clearIdentityOnOpenRoutes adds the step clearIdentity to the routes without authentication, if another route of their
-// service has it. Kong passes the client's headers on there, but the upstream cannot tell them from verified ones. The
-// service's identityHeaders are no substitute: they know the consumer only for key-auth, and neither Kong's usernames
-// nor its IDs.
+// service has that step. On such routes Kong passes the client's identity headers on, and the upstream cannot tell them
+// from verified ones. The service's field identityHeaders is no substitute: it knows the consumer only for key-auth,
+// and knows neither Kong's usernames nor its IDs.
 func clearIdentityOnOpenRoutes(chains []*chain) {
 	getsIdentity := map[*service]bool{}
 	for _, ch := range chains {
@@ -231,7 +231,7 @@ func anyOf(steps []step, optional bool) step {
 func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *consumer) {
 	ch.identity = identity{namePlaceholder: headerPlaceholder}
 	terminatesAnonymous := func(p *plugin) bool {
-		return p.consumer == anonymous && !p.config.has("trigger") && p.config.integer("status_code", 503) >= 400
+		return p.consumer == anonymous && !p.config.has("trigger") && p.config.integer("status_code", 503) >= 400 // 503 is Kong's default
 	}
 	// Guests are in effect rejected if acl excludes the anonymous consumer, or request-termination ends its requests.
 	admitsGuests := rules.admits(anonymous) &&
@@ -292,6 +292,7 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 		return
 	}
 
+	// A request that no plugin has identified gets the anonymous consumer.
 	guest := caddyStep("request_header "+identityHeader+" "+anonymous.name, "request_header X-Anonymous-Consumer true")
 	ch.steps = append(ch.steps, guest.onlyIf(headerPlaceholder+" == ''"))
 	ch.route.conv.report(
@@ -324,10 +325,11 @@ func convertKeyAuth(p *plugin, rules acl) authMethod {
 
 	opts.set("forward", !config.boolean("hide_credentials", false))
 	if !config.boolean("key_in_header", true) && !config.boolean("key_in_query", true) {
-		return authMethod{}
+		return authMethod{} // no request can have a key, so it admits nobody
 	}
 
 	opts.set("tags", rules.allow)
+	// headers maps the headers for the upstream to the fields of the consumer.
 	headers := options{{identityHeader, "id"}}
 	if rules.sendGroups {
 		headers.set("X-Consumer-Groups", "tags")

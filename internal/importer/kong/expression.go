@@ -156,12 +156,13 @@ func (ps *exprParser) term() alternatives {
 		return inner
 	}
 
+	// A negated group becomes one predicate, which needs the conditions of all its parts.
 	var conditions []string
 	for _, predicates := range inner {
 		var conjuncts []string
 		for _, p := range predicates {
 			if p.condition == "" {
-				return alternatives{{{}}}
+				return alternatives{{{}}} // a predicate without an equivalent
 			}
 			conjuncts = append(conjuncts, p.condition)
 		}
@@ -172,6 +173,7 @@ func (ps *exprParser) term() alternatives {
 
 // predicate parses a comparison such as lower(http.path) == "/a".
 func (ps *exprParser) predicate() (p predicate) {
+	// A name that is followed by "(" is a function around the field.
 	var functions []string
 	for p.field = ps.next(); ps.accept("("); p.field = ps.next() {
 		functions = append(functions, p.field)
@@ -202,7 +204,7 @@ var (
 		"http.path": "{path}", "http.method": "{method}", "http.host": "{host}", "net.protocol": "{scheme}",
 	}
 	comparisons = map[string]string{
-		"==": "==", "!=": "==", "^=": "startsWith", "=^": "endsWith", "contains": "contains",
+		"==": "==", "!=": "==", "^=": "startsWith", "=^": "endsWith", "contains": "contains", // != is negated later
 	}
 )
 
@@ -216,8 +218,9 @@ func (p predicate) toCondition(lower bool) string {
 	if p.operator == "~" {
 		pattern = p.value
 		if p.field == "http.path" {
-			// The expression cannot be converted if it depends on escaped delimiters. %2F is the exception, because the
-			// gateway itself checks a path both with and without it.
+			// The pattern cannot be converted if it matches some delimiters only in percent-encoded form, because
+			// conditions see the decoded path. %2F is the exception: the gateway itself checks a path both with and
+			// without it.
 			if rule, _ := regexpRule(pattern); strings.Trim(rule.encodedOnlyChars, "/") != "" {
 				return ""
 			}
