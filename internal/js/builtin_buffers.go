@@ -28,20 +28,20 @@ func (vm *VM) limitedBufferConstructor(name string) goja.Value {
 		vm.rt.Get("BigInt") // initializes the lazy global, whose methods the elements can reach
 	}
 
-	if w := vm.builtin(name).Get("BYTES_PER_ELEMENT"); w != nil {
-		elementSize = w.ToFloat()
+	if bytesPerElement := vm.builtin(name).Get("BYTES_PER_ELEMENT"); bytesPerElement != nil {
+		elementSize = bytesPerElement.ToFloat()
 		vm.limitTypedArrayMethods(vm.builtin(name))
 	}
 
 	return vm.checkedConstructor(name, func(call *goja.ConstructorCall) {
-		n := vm.requestedElements(call.Argument(0))
-		if n*elementSize > float64(vm.limits.Heap) {
+		elementCount := vm.requestedElements(call.Argument(0))
+		if elementCount*elementSize > float64(vm.limits.Heap) {
 			vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d bytes", name, vm.limits.Heap)})
 		}
-		if n > shortIteration {
+		if elementCount > shortIteration {
 			vm.makeArrayIteratorsInterruptible()
 		}
-		if n > maxElements {
+		if elementCount > maxElements {
 			vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d elements", name, maxElements)})
 		}
 	})
@@ -60,11 +60,11 @@ func (vm *VM) limitTransfer() {
 					return
 				}
 
-				n := call.Argument(0).ToNumber()
-				if n.ToFloat() > float64(min(vm.limits.Heap, maxElements)) {
+				newLength := call.Argument(0).ToNumber()
+				if newLength.ToFloat() > float64(min(vm.limits.Heap, maxElements)) {
 					vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d bytes", name, min(vm.limits.Heap, maxElements))})
 				}
-				call.Arguments = []goja.Value{n}
+				call.Arguments = []goja.Value{newLength}
 			})
 		}
 		return nil
@@ -83,11 +83,11 @@ func (vm *VM) limitTypedArrayMethods(constructor *goja.Object) {
 	}
 	vm.typedArraysLimited = true
 
-	describe := jsval.NativeFunc(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
-	descriptor := describe(goja.FunctionCall{Arguments: []goja.Value{sharedProto, vm.rt.ToValue("length")}})
-	length := jsval.NativeFunc(descriptor.(*goja.Object).Get("get"))
+	getDescriptor := jsval.NativeFunc(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
+	descriptor := getDescriptor(goja.FunctionCall{Arguments: []goja.Value{sharedProto, vm.rt.ToValue("length")}})
+	getLength := jsval.NativeFunc(descriptor.(*goja.Object).Get("get"))
 
-	_ = vm.limitJoin(sharedProto, func(o *goja.Object) goja.Value { return length(goja.FunctionCall{This: o}) })
+	_ = vm.limitJoin(sharedProto, func(o *goja.Object) goja.Value { return getLength(goja.FunctionCall{This: o}) })
 	_ = vm.addCheck(sharedProto, "sort", vm.keepSortStable)
 	_ = vm.addCheck(sharedProto, "toSorted", vm.keepSortStable)
 	_ = vm.addCheck(constructor.Prototype(), "from", func(_ string, call *goja.FunctionCall) {

@@ -47,31 +47,31 @@ func (c *converter) convertRoutes() {
 
 	// Each match becomes a route. Matches that differ only in their paths are merged into one.
 	var outputs []*pendingRoute
-	merged := map[string]*pendingRoute{}
-	named := map[*route]bool{}
+	outputByContent := map[string]*pendingRoute{}
+	isNameTaken := map[*route]bool{}
 	for _, m := range matches {
 		if m.shadowed {
 			continue
 		}
 
-		out, variant, blocks := c.convertMatch(m)
+		out, variant, blockers := c.convertMatch(m)
 		key := fmt.Sprintf("%p %s %s", m.route, toJSON(out.Route), toJSON(out.steps))
 		maxPaths := min(resource.MaxPaths, resource.MaxHostPaths/max(len(m.hosts), 1))
-		if twin := merged[key]; twin != nil && len(twin.Paths) < maxPaths {
+		if twin := outputByContent[key]; twin != nil && len(twin.Paths) < maxPaths {
 			twin.Paths = append(twin.Paths, m.path.pattern)
 			continue
 		}
 
 		out.Name = m.route.name
 		out.Paths = []string{m.path.pattern}
-		if named[m.route] {
+		if isNameTaken[m.route] {
 			out.Name = c.uniqueName("route", m.route.name)
 		}
-		merged[key] = out
-		named[m.route] = true
+		outputByContent[key] = out
+		isNameTaken[m.route] = true
 		outputs = append(outputs, out)
 
-		for _, f := range blocks {
+		for _, f := range blockers {
 			f.Routes = append(f.Routes, out.Name)
 		}
 		if variant != nil {
@@ -99,23 +99,23 @@ func (c *converter) convertRoutes() {
 
 // convertMatch returns a route without name and paths, the service resource that it uses (or nil), and the reasons why
 // it responds 501.
-func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceVariant, blocks []*Finding) {
+func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceVariant, blockers []*Finding) {
 	r := m.route
 	out = &pendingRoute{
 		Route: &resource.Route{Namespace: c.Namespace, Hosts: m.hosts, Methods: m.methods, When: m.when()},
 		steps: slices.Clone(m.steps),
 	}
 
-	blocks = slices.Clone(m.blocks)
+	blockers = slices.Clone(m.blocks)
 	if m.inexact != nil {
-		blocks = append(blocks, m.inexact)
+		blockers = append(blockers, m.inexact)
 	}
 
 	switch {
 	case r.service != nil && len(r.service.addresses()) > 0:
 		path, problem := out.convertPath(m)
 		if problem != nil {
-			blocks = append(blocks, problem)
+			blockers = append(blockers, problem)
 		}
 		variant = r.service.ensureVariant(path, m.preserveHost)
 		out.Service = variant.Name
@@ -131,32 +131,32 @@ func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceV
 
 	// Room is left for the blocking step.
 	if len(out.steps) >= resource.MaxSteps || len(toJSON(out.steps)) > resource.MaxUseSize-1024 {
-		blocks = append(
-			blocks, c.report(Blocked, r.start, "%s needs more steps than a route can have", r.label),
+		blockers = append(
+			blockers, c.report(Blocked, r.start, "%s needs more steps than a route can have", r.label),
 		)
 		out.steps = nil
 	}
-	if blocks != nil {
-		out.steps = slices.Insert(out.steps, 0, c.blockingStep(blocks))
+	if blockers != nil {
+		out.steps = slices.Insert(out.steps, 0, c.blockingStep(blockers))
 	}
 
 	hasOpenPreflights := m.openPreflights && (m.methods == nil || slices.Contains(m.methods, "OPTIONS"))
 	admitsGuests := hasOpenPreflights || !slices.ContainsFunc(out.steps, func(s step) bool { return s.guard })
-	out.Public = c.DenyByDefault && blocks == nil && admitsGuests
+	out.Public = c.DenyByDefault && blockers == nil && admitsGuests
 	// Only caddy steps need guard: true, and only under denyByDefault. The server knows which other policies are
 	// guards.
 	for i, s := range out.steps {
 		out.steps[i].guard = s.guard && s.policy == "caddy" && c.DenyByDefault
 	}
-	return out, variant, blocks
+	return out, variant, blockers
 }
 
 // blockingStep returns the first step of a route that must not serve requests. If the user removes it, the rest of the
 // route is converted and works.
-func (c *converter) blockingStep(blocks []*Finding) step {
+func (c *converter) blockingStep(blockers []*Finding) step {
 	var lines []int
-	file := c.position(blocks[0].Line).File
-	for _, f := range blocks {
+	file := c.position(blockers[0].Line).File
+	for _, f := range blockers {
 		if at := c.position(f.Line); at.File == file {
 			lines = append(lines, at.Line)
 		}
@@ -176,43 +176,43 @@ func (c *converter) blockingStep(blocks []*Finding) step {
 func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Finding) {
 	r := m.route
 	rule := m.path
-	base := m.route.service.path
+	basePath := m.route.service.path
 	strips := m.stripsPath && (rule.condition != "" || m.concatenates)
 
-	s := caddyStep("request_header -X-Forwarded-Prefix")
+	prefixStep := caddyStep("request_header -X-Forwarded-Prefix")
 	stripsFixedPrefix := strips && rule.regexp == "" && rule.literalPrefix != "/"
 	if prefix, ok := caddyfileToken(patternEscape.Replace(rule.literalPrefix)); ok && stripsFixedPrefix {
-		s = caddyStep("request_header X-Forwarded-Prefix " + prefix)
-		s.local = true
+		prefixStep = caddyStep("request_header X-Forwarded-Prefix " + prefix)
+		prefixStep.local = true
 	}
-	out.steps = slices.Insert(out.steps, 0, s)
+	out.steps = slices.Insert(out.steps, 0, prefixStep)
 
 	switch {
 	case m.uri != nil:
 		if !out.replaceURI(rule, m.uri.text) {
-			return base, r.conv.report(
+			return basePath, r.conv.report(
 				Blocked,
 				m.uri.line,
 				"plugin request-transformer: replace.uri can use only fixed text and the route's uri_captures, and no query",
 			)
 		}
 		return "", nil
-	case m.concatenates && base != "" && !strings.HasSuffix(base, "/"):
+	case m.concatenates && basePath != "" && !strings.HasSuffix(basePath, "/"):
 		if !rule.isPrefix() {
-			return base, r.conv.report(
+			return basePath, r.conv.report(
 				Blocked, r.line("path_handling"), "%s: path_handling v1 is converted only for prefixes", r.label,
 			)
 		}
 		if !strips {
-			base += rule.literalPrefix[1:]
+			basePath += rule.literalPrefix[1:]
 		}
-		out.Rewrite = patternEscape.Replace(base) + "{*}"
+		out.Rewrite = patternEscape.Replace(basePath) + "{*}"
 		return "", nil
 	case !strips:
-		return base, nil
+		return basePath, nil
 	case rule.needsCondition:
 		if !out.replacePath(rule, "/?", "/") { // an optional slash after the match is replaced too
-			return base, r.conv.report(
+			return basePath, r.conv.report(
 				Blocked, r.line("paths"), "%s: strip_path cannot be converted for this regular expression", r.label,
 			)
 		}
@@ -223,9 +223,9 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 	}
 
 	// If nothing remains of the path, Kong keeps the request's trailing slash, and the gateway that of the URL.
-	switch trimmed := strings.TrimSuffix(base, "/"); {
-	case base == "" || m.concatenates:
-		return base, nil
+	switch trimmed := strings.TrimSuffix(basePath, "/"); {
+	case basePath == "" || m.concatenates:
+		return basePath, nil
 	case strings.HasSuffix(strings.TrimSuffix(rule.pattern, "*"), "/") && !rule.needsCondition && !rule.coversRest:
 		return trimmed + "/", nil
 	default:
@@ -263,33 +263,33 @@ var uriCapture = regexp.MustCompile(`\$\(\s*uri_captures(?:\.(\w+)|\[\s*["']?(\w
 // whether that was possible. It uses the route's rewrite if the captures are parameters of its pattern, and otherwise a
 // step.
 func (out *pendingRoute) replaceURI(rule pathRule, template string) bool {
-	fixed := uriCapture.ReplaceAllString(template, "x")
-	if _, err := resource.ParseRewrite(fixed); err != nil || strings.ContainsAny(fixed, "${") {
+	withoutCaptures := uriCapture.ReplaceAllString(template, "x")
+	if _, err := resource.ParseRewrite(withoutCaptures); err != nil || strings.ContainsAny(withoutCaptures, "${") {
 		return false
 	}
 
-	ok := true
+	convertible := true
 	// substitute returns the template with each capture replaced. following is the text after the capture.
 	substitute := func(replacement func(group, following string) string) string {
 		var b strings.Builder
-		done := 0
+		copiedUpTo := 0
 		for _, at := range uriCapture.FindAllStringIndex(template, -1) {
 			m := uriCapture.FindStringSubmatch(template[at[0]:at[1]])
-			b.WriteString(template[done:at[0]] + replacement(m[1]+m[2], template[at[1]:]))
-			done = at[1]
+			b.WriteString(template[copiedUpTo:at[0]] + replacement(m[1]+m[2], template[at[1]:]))
+			copiedUpTo = at[1]
 		}
-		return b.String() + template[done:]
+		return b.String() + template[copiedUpTo:]
 	}
 
-	if !rule.needsCondition || fixed == template {
+	if !rule.needsCondition || withoutCaptures == template {
 		rewrite := substitute(func(group, _ string) string {
-			ok = ok && rule.params[group] != ""
+			convertible = convertible && rule.params[group] != ""
 			return "{" + rule.params[group] + "}"
 		})
-		if ok {
+		if convertible {
 			out.Rewrite = rewrite
 		}
-		return ok
+		return convertible
 	}
 
 	re := regexp.MustCompile(rule.regexp)
@@ -299,10 +299,10 @@ func (out *pendingRoute) replaceURI(rule pathRule, template string) bool {
 			n = re.SubexpIndex(group)
 		}
 		groupExists := n >= 0 && n <= re.NumSubexp()
-		ok = ok && groupExists && !wordStart.MatchString(following) // ${1}x would need braces
+		convertible = convertible && groupExists && !wordStart.MatchString(following) // ${1}x would need braces
 		return "$" + strconv.Itoa(n)
 	})
-	return ok && out.replacePath(rule, "(?s:.*)", replacement)
+	return convertible && out.replacePath(rule, "(?s:.*)", replacement)
 }
 
 var wordStart = regexp.MustCompile(`^\w`)

@@ -44,30 +44,30 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 	for _, key := range slices.Sorted(maps.Keys(body.Content)) {
 		content := body.Content[key]
 		// A schema has no source in the description if the library has made it from Swagger's formData parameters.
-		s, ok := r.sourceOf(content.Schema.Value.Extensions)
-		if !ok {
+		src, hasSource := r.sourceOf(content.Schema.Value.Extensions)
+		if !hasSource {
 			required = r.addSwaggerForm(c, body.Content, content.Schema.Value)
 			break
 		}
 
 		media := mediaType(key)
-		schema := r.convertSchema(s.schema, nil)
+		schema := r.convertSchema(src.schema, nil)
 		isRange := strings.HasSuffix(media, "/*")
 		switch {
 		case media == "":
-			r.warn(lint.OpenAPIUnchecked, s.place, "is not a media type, so other media types pass unchecked")
+			r.warn(lint.OpenAPIUnchecked, src.place, "is not a media type, so other media types pass unchecked")
 			media = "*/*"
 			schema = true
-		case s.schema.value == nil && (isJSON(media) || isForm(media)):
-			r.warn(lint.OpenAPIUnchecked, s.place, "has no schema, so the body is not checked")
+		case src.schema.value == nil && (isJSON(media) || isForm(media)):
+			r.warn(lint.OpenAPIUnchecked, src.place, "has no schema, so the body is not checked")
 		case acceptsAnyString(schema) && (!isJSON(media) || isBinary(schema)):
 			schema = true
 		case isRange:
-			r.warn(lint.OpenAPIUnchecked, s.place, "accepts any media type, but only JSON and forms are checked")
+			r.warn(lint.OpenAPIUnchecked, src.place, "accepts any media type, but only JSON and forms are checked")
 		case isForm(media):
-			r.addEncoding(c, s, media, schema, content.Encoding)
+			r.addEncoding(c, src, media, schema, content.Encoding)
 		case !isJSON(media):
-			r.warn(lint.OpenAPIUnchecked, s.place, "is not checked, because only JSON and forms are")
+			r.warn(lint.OpenAPIUnchecked, src.place, "is not checked, because only JSON and forms are")
 			schema = true
 		}
 
@@ -101,9 +101,9 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 func (c *checks) moveJSONSchemaToBody() {
 	for _, media := range append([]string{"application/json"}, slices.Sorted(maps.Keys(c.content))...) {
 		schema := c.content[media]
-		constrains := schema != nil && schema != true
+		constrainsBody := schema != nil && schema != true
 		coversJSON := isJSON(media) || media == "*/*"
-		if c.schemas["body"] == nil && constrains && coversJSON {
+		if c.schemas["body"] == nil && constrainsBody && coversJSON {
 			c.schemas["body"] = schema
 		}
 	}
@@ -113,12 +113,12 @@ func (c *checks) moveJSONSchemaToBody() {
 	}
 
 	// Media types with the same schema are now covered by body, or refer to it.
-	body := string(encode(c.schemas["body"]))
+	bodySchema := string(encode(c.schemas["body"]))
 	jsonSuffixDiffers := c.content["application/*+json"] != nil &&
-		string(encode(c.content["application/*+json"])) != body
+		string(encode(c.content["application/*+json"])) != bodySchema
 	for media, schema := range c.content {
 		switch {
-		case string(encode(schema)) != body: // it keeps its own schema
+		case string(encode(schema)) != bodySchema: // it keeps its own schema
 		case media == "application/json", strings.HasSuffix(media, "+json") && !jsonSuffixDiffers:
 			delete(c.content, media)
 		default:

@@ -168,8 +168,8 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 	}
 
 	r.separateVariants()
-	for _, c := range r.drafts {
-		r.addUnlessClaimed(c.place, c.Route)
+	for _, draft := range r.drafts {
+		r.addUnlessClaimed(draft.place, draft.Route)
 	}
 	return r.found, errors.Join(r.errs...)
 }
@@ -191,11 +191,11 @@ func (r *reader) warn(rule lint.Rule, place, problem string) {
 }
 
 // readPath makes a route for each operation of a path item.
-func (r *reader) readPath(path string, n node) {
-	item := r.follow(n, remoteIsError)
+func (r *reader) readPath(path string, pathNode node) {
+	item := r.follow(pathNode, remoteIsError)
 	// Fields beside $ref take precedence.
 	field := func(name string) node {
-		if own := n.member(name); own.value != nil {
+		if own := pathNode.member(name); own.value != nil {
 			return own
 		}
 		return item.member(name)
@@ -217,7 +217,7 @@ func (r *reader) readPath(path string, n node) {
 			continue
 		}
 
-		place := n.member(method).place
+		place := pathNode.member(method).place
 		model, err := r.operationModel(op, field("parameters"))
 		if err != nil {
 			r.addError(place, "is invalid: "+err.Error())
@@ -225,20 +225,20 @@ func (r *reader) readPath(path string, n node) {
 		}
 
 		name := nameFrom(model.OperationID, nameFrom(method+path, method))
-		service, base := r.serverOf(op.member("servers"), field("servers"))
+		service, basePath := r.serverOf(op.member("servers"), field("servers"))
 		route := &resource.Route{
 			Name:      r.routeNames.unique(name),
 			Namespace: r.options.Namespace,
 			Service:   service,
 			Methods:   []string{strings.ToUpper(method)},
 		}
-		r.completeRoute(place, base+path, route, model, r.readAccess(op, n, item, field(method)))
+		r.completeRoute(place, basePath+path, route, model, r.readAccess(op, pathNode, item, field(method)))
 	}
 }
 
 // completeRoute gives the route of an operation its paths, its authentication and its validate step, and adds it to the
 // drafts. template is its path in the description.
-func (r *reader) completeRoute(place, template string, route *resource.Route, op *openapi3.Operation, a access) {
+func (r *reader) completeRoute(place, template string, route *resource.Route, op *openapi3.Operation, access access) {
 	var pathParams map[string]bool
 	route.Paths, pathParams = r.routePatterns(template, op)
 	if err := route.Validate(); err != nil {
@@ -246,14 +246,14 @@ func (r *reader) completeRoute(place, template string, route *resource.Route, op
 		return
 	}
 
-	steps, credentials := r.authenticationSteps(place, op)
-	r.found.openToEveryone[route] = a.open
-	r.found.hasRequirements[route] = a.hasRequirements
-	if a.hasKongGuard {
+	steps, credentialFields := r.authenticationSteps(place, op)
+	r.found.openToEveryone[route] = access.open
+	r.found.hasRequirements[route] = access.hasRequirements
+	if access.hasKongGuard {
 		steps = slices.Insert(steps, 0, object{"caddy": closedByKong})
 	}
 
-	if options := r.validateOptions(place, op, pathParams, credentials); options != nil {
+	if options := r.validateOptions(place, op, pathParams, credentialFields); options != nil {
 		steps = append(steps, object{"validate": options})
 	}
 	if steps != nil {
