@@ -112,6 +112,7 @@ func (vm *VM) checkedConstructor(name string, check func(*goja.ConstructorCall))
 
 	// capped and its prototype property are ordinary objects, so the calls below cannot fail.
 	_ = wrapper.SetPrototype(original.Prototype()) // inheriting from original would expose it to scripts
+	const enumerable = goja.FLAG_FALSE
 	for _, static := range original.GetOwnPropertyNames() {
 		writable := goja.FLAG_TRUE
 		configurable := goja.FLAG_TRUE
@@ -122,16 +123,17 @@ func (vm *VM) checkedConstructor(name string, check func(*goja.ConstructorCall))
 		case "name", "length":
 			writable = goja.FLAG_FALSE
 		}
-		_ = wrapper.DefineDataProperty(static, original.Get(static), writable, configurable, goja.FLAG_FALSE)
+		_ = wrapper.DefineDataProperty(static, original.Get(static), writable, configurable, enumerable)
 	}
 
+	const writable, configurable = goja.FLAG_TRUE, goja.FLAG_TRUE
 	if wrapper.GetSymbol(goja.SymSpecies) == nil { // typed arrays inherit Symbol.species
-		species := vm.Func("get [Symbol.species]", 0, func(call goja.FunctionCall) goja.Value { return call.This })
-		_ = wrapper.DefineAccessorPropertySymbol(goja.SymSpecies, species, nil, goja.FLAG_TRUE, goja.FLAG_FALSE)
+		getter := vm.Func("get [Symbol.species]", 0, func(call goja.FunctionCall) goja.Value { return call.This })
+		_ = wrapper.DefineAccessorPropertySymbol(goja.SymSpecies, getter, nil, configurable, enumerable)
 	}
 
 	proto := original.Get("prototype").(*goja.Object)
-	_ = proto.DefineDataProperty("constructor", wrapper, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
+	_ = proto.DefineDataProperty("constructor", wrapper, writable, configurable, enumerable)
 	return wrapper
 }
 

@@ -29,7 +29,7 @@ func (c *converter) convertRoutes() {
 				Differs, r.service.line("enabled"), "%s and its routes are left out, because it is disabled",
 				r.service.label,
 			)
-		case !servesHTTP(r.texts("protocols")) || (r.service != nil && r.service.scheme == ""):
+		case !servesHTTP(r.texts("protocols")) || (r.service != nil && r.service.scheme == ""): // "" unless HTTP
 			c.report(Omitted, r.start, "%s is for TCP or UDP; only HTTP is proxied", r.label)
 		default:
 			ch := c.newChain(r)
@@ -80,10 +80,12 @@ func (c *converter) convertRoutes() {
 		c.addResource(m.route.start, out.Route)
 	}
 
-	// A service without routes is converted too.
+	// A variant is a DGate service. A Kong service needs several if its routes need different paths or hosts upstream.
+	// One without routes gets a single variant.
 	for _, s := range c.services {
 		if s.variants == nil && s.enabled && s.scheme != "" && len(s.addresses()) > 0 {
-			s.ensureVariant(s.path, false) // false: without preserveHost
+			const preserveHost = false
+			s.ensureVariant(s.path, preserveHost)
 		}
 		for _, variant := range s.variants {
 			variant.hoistSteps()
@@ -129,8 +131,8 @@ func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceV
 		out.steps = append(out.steps, guardStep("error 503"))
 	}
 
-	// Room is left for the blocking step.
-	if len(out.steps) >= resource.MaxSteps || len(toJSON(out.steps)) > resource.MaxUseSize-1024 {
+	const blockingStepBytes = 1024 // room for the step that closes the route
+	if len(out.steps) >= resource.MaxSteps || len(toJSON(out.steps)) > resource.MaxUseSize-blockingStepBytes {
 		blockers = append(
 			blockers, c.report(Blocked, r.start, "%s needs more steps than a route can have", r.label),
 		)
@@ -177,7 +179,8 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 	r := m.route
 	rule := m.path
 	basePath := m.route.service.path
-	strips := m.stripsPath && (rule.condition != "" || m.concatenates)
+	isRootPrefix := rule.condition == "" // the prefix /, of which there is nothing to strip with path_handling v0
+	strips := m.stripsPath && (!isRootPrefix || m.concatenates)
 
 	prefixStep := caddyStep("request_header -X-Forwarded-Prefix")
 	stripsFixedPrefix := strips && rule.regexp == "" && rule.literalPrefix != "/"
@@ -273,10 +276,12 @@ func (out *pendingRoute) replaceURI(rule pathRule, template string) bool {
 	substitute := func(replacement func(group, following string) string) string {
 		var b strings.Builder
 		copiedUpTo := 0
-		for _, at := range uriCapture.FindAllStringIndex(template, -1) {
-			m := uriCapture.FindStringSubmatch(template[at[0]:at[1]])
-			b.WriteString(template[copiedUpTo:at[0]] + replacement(m[1]+m[2], template[at[1]:]))
-			copiedUpTo = at[1]
+		for _, span := range uriCapture.FindAllStringIndex(template, -1) {
+			start, end := span[0], span[1]
+			submatches := uriCapture.FindStringSubmatch(template[start:end])
+			group := submatches[1] + submatches[2] // as in uri_captures.id or uri_captures["id"]; the other is empty
+			b.WriteString(template[copiedUpTo:start] + replacement(group, template[end:]))
+			copiedUpTo = end
 		}
 		return b.String() + template[copiedUpTo:]
 	}

@@ -51,7 +51,7 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 		}
 
 		media := mediaType(key)
-		schema := r.convertSchema(src.schema, nil)
+		schema := r.convertSchema(src.schema, nil) // nil: the schema is inline, not a definition
 		isRange := strings.HasSuffix(media, "/*")
 		switch {
 		case media == "":
@@ -176,6 +176,7 @@ func (r *reader) addSwaggerForm(c *checks, content openapi3.Content, form *opena
 	properties := object{}
 	for _, name := range slices.Sorted(maps.Keys(form.Properties)) {
 		s, _ := r.sourceOf(form.Properties[name].Value.Extensions)
+		// Swagger has neither style nor explode. Its collectionFormat, which s has, decides instead.
 		schema, style := r.styleOf(s, "body", "", nil, r.convertSchema(s.schema, nil))
 		if isBinary(schema) {
 			style = nil

@@ -265,7 +265,9 @@ func (r *reader) completeRoute(place, template string, route *resource.Route, op
 		route.Use = replaceValidateStep(encode(steps), nil) // nil removes the step
 	}
 
-	query, _, _ := strings.Cut(strings.TrimPrefix(template[len(withoutQuery(template)):], "?"), "#")
+	// A template may have a query and a fragment, as in /items?type=a#x.
+	afterPath := template[len(withoutQuery(template)):]
+	query, _, _ := strings.Cut(strings.TrimPrefix(afterPath, "?"), "#")
 	r.drafts = append(r.drafts, routeDraft{Route: route, place: place, query: query})
 	r.found.hasQuery[route] = query != ""
 }
@@ -315,7 +317,7 @@ func (r *reader) shareRoute(place string, first, second *resource.Route) {
 		return
 	}
 
-	// Without their validate steps, only their guards remain.
+	// Replacing the validate step with nil removes it, so that only the guards remain.
 	guards := replaceValidateStep(first.Use, nil)
 	secondGuards := replaceValidateStep(second.Use, nil)
 	first.Use = guards
