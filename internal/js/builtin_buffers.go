@@ -28,7 +28,7 @@ func (vm *VM) limitedBufferConstructor(name string) goja.Value {
 		vm.rt.Get("BigInt") // initializes the lazy global, whose methods the elements can reach
 	}
 
-	if bytesPerElement := vm.builtin(name).Get("BYTES_PER_ELEMENT"); bytesPerElement != nil {
+	if bytesPerElement := vm.builtin(name).Get("BYTES_PER_ELEMENT"); bytesPerElement != nil { // a typed array, not ArrayBuffer
 		elementSize = bytesPerElement.ToFloat()
 		vm.limitTypedArrayMethods(vm.builtin(name))
 	}
@@ -47,10 +47,11 @@ func (vm *VM) limitedBufferConstructor(name string) goja.Value {
 	})
 }
 
-// transferLimitedKey is the [VM.Value] key that records that limitTransfer has run.
+// transferLimitedKey is the [VM.Value] key that records that limitArrayBufferTransfer has run.
 type transferLimitedKey struct{}
 
-// limitTransfer bounds the size of the ArrayBuffer that transfer and transferToFixedLength create.
+// limitArrayBufferTransfer bounds the size of the ArrayBuffer that transfer and transferToFixedLength create. Only its
+// first call on a VM does anything.
 func (vm *VM) limitTransfer() {
 	vm.Value(transferLimitedKey{}, func(*VM) any {
 		proto := vm.builtin("ArrayBuffer").Get("prototype").(*goja.Object)
@@ -64,7 +65,7 @@ func (vm *VM) limitTransfer() {
 				if newLength.ToFloat() > float64(min(vm.limits.Heap, maxElements)) {
 					vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d bytes", name, min(vm.limits.Heap, maxElements))})
 				}
-				call.Arguments = []goja.Value{newLength}
+				call.Arguments = []goja.Value{newLength} // pass the checked number, so that it is not converted again
 			})
 		}
 		return nil
@@ -110,7 +111,7 @@ func (vm *VM) checkedConstructor(name string, check func(*goja.ConstructorCall))
 		return obj
 	}).(*goja.Object)
 
-	// capped and its prototype property are ordinary objects, so the calls below cannot fail.
+	// wrapper and the prototype are ordinary objects, so the calls below cannot fail.
 	_ = wrapper.SetPrototype(original.Prototype()) // inheriting from original would expose it to scripts
 	const enumerable = goja.FLAG_FALSE
 	for _, static := range original.GetOwnPropertyNames() {

@@ -45,7 +45,8 @@ func (c *converter) convertRoutes() {
 	clearIdentityOnOpenRoutes(chains)
 	c.prioritize(matches)
 
-	// Each match becomes a route. Matches that differ only in their paths are merged into one.
+	// A match is one path of a Kong route with its other criteria. Each becomes a DGate route, but matches of one Kong
+	// route that differ only in their paths are merged into one.
 	var outputs []*pendingRoute
 	outputByContent := map[string]*pendingRoute{}
 	isNameTaken := map[*route]bool{}
@@ -64,7 +65,7 @@ func (c *converter) convertRoutes() {
 
 		out.Name = m.route.name
 		out.Paths = []string{m.path.pattern}
-		if isNameTaken[m.route] {
+		if isNameTaken[m.route] { // an earlier output of the same Kong route has its name
 			out.Name = c.uniqueName("route", m.route.name)
 		}
 		outputByContent[key] = out
@@ -99,8 +100,8 @@ func (c *converter) convertRoutes() {
 	}
 }
 
-// convertMatch returns a route without name and paths, the service resource that it uses (or nil), and the reasons why
-// it responds 501.
+// convertMatch returns a route without name and paths, and the DGate service that it uses, or nil. blockers are the
+// problems that close the route, so that it responds with 501.
 func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceVariant, blockers []*Finding) {
 	r := m.route
 	out = &pendingRoute{
@@ -182,6 +183,7 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 	isRootPrefix := rule.condition == "" // the prefix /, of which there is nothing to strip with path_handling v0
 	strips := m.stripsPath && (!isRootPrefix || m.concatenates)
 
+	// X-Forwarded-Prefix names the prefix that is stripped, if that is fixed. Otherwise the client's value is removed.
 	prefixStep := caddyStep("request_header -X-Forwarded-Prefix")
 	stripsFixedPrefix := strips && rule.regexp == "" && rule.literalPrefix != "/"
 	if prefix, ok := caddyfileToken(patternEscape.Replace(rule.literalPrefix)); ok && stripsFixedPrefix {
@@ -200,7 +202,7 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 			)
 		}
 		return "", nil
-	case m.concatenates && basePath != "" && !strings.HasSuffix(basePath, "/"):
+	case m.concatenates && basePath != "" && !strings.HasSuffix(basePath, "/"): // the path is appended without a slash
 		if !rule.isPrefix() {
 			return basePath, r.conv.report(
 				Blocked, r.line("path_handling"), "%s: path_handling v1 is converted only for prefixes", r.label,
@@ -213,7 +215,7 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 		return "", nil
 	case !strips:
 		return basePath, nil
-	case rule.needsCondition:
+	case rule.needsCondition: // the route's pattern cannot express the regular expression
 		if !out.replacePath(rule, "/?", "/") { // an optional slash after the match is replaced too
 			return basePath, r.conv.report(
 				Blocked, r.line("paths"), "%s: strip_path cannot be converted for this regular expression", r.label,
@@ -225,7 +227,8 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 		out.StripPath = true
 	}
 
-	// If nothing remains of the path, Kong keeps the request's trailing slash, and the gateway that of the URL.
+	// If nothing remains of the request's path, Kong keeps the request's trailing slash, but DGate keeps that of the
+	// service's URL. So give the URL a trailing slash exactly if the stripped prefix has one.
 	switch trimmed := strings.TrimSuffix(basePath, "/"); {
 	case basePath == "" || m.concatenates:
 		return basePath, nil
@@ -272,7 +275,8 @@ func (out *pendingRoute) replaceURI(rule pathRule, template string) bool {
 	}
 
 	convertible := true
-	// substitute returns the template with each capture replaced. following is the text after the capture.
+	// substitute returns the template with each capture replaced. group is the name or number of the capture, and
+	// following is the text after it.
 	substitute := func(replacement func(group, following string) string) string {
 		var b strings.Builder
 		copiedUpTo := 0
@@ -286,6 +290,7 @@ func (out *pendingRoute) replaceURI(rule pathRule, template string) bool {
 		return b.String() + template[copiedUpTo:]
 	}
 
+	// The route's rewrite suffices if its pattern expresses the rule exactly, or if the template has no captures.
 	if !rule.needsCondition || withoutCaptures == template {
 		rewrite := substitute(func(group, _ string) string {
 			convertible = convertible && rule.params[group] != ""

@@ -43,7 +43,8 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 	required := body.Required
 	for _, key := range slices.Sorted(maps.Keys(body.Content)) {
 		content := body.Content[key]
-		// A schema has no source in the description if the library has made it from Swagger's formData parameters.
+		// kin-openapi makes one schema of Swagger's formData parameters. Only that schema has no source in the
+		// description.
 		src, hasSource := r.sourceOf(content.Schema.Value.Extensions)
 		if !hasSource {
 			required = r.addSwaggerForm(c, body.Content, content.Schema.Value)
@@ -99,6 +100,7 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 // moveJSONSchemaToBody moves the schema for JSON to the option body, which stands for application/json and all types
 // with +json.
 func (c *checks) moveJSONSchemaToBody() {
+	// The first media type with a real schema provides the body, and application/json has priority.
 	for _, media := range append([]string{"application/json"}, slices.Sorted(maps.Keys(c.content))...) {
 		schema := c.content[media]
 		constrainsBody := schema != nil && schema != true
@@ -114,7 +116,7 @@ func (c *checks) moveJSONSchemaToBody() {
 
 	// Media types with the same schema are now covered by body, or refer to it.
 	bodySchema := string(encode(c.schemas["body"]))
-	jsonSuffixDiffers := c.content["application/*+json"] != nil &&
+	jsonSuffixDiffers := c.content["application/*+json"] != nil && // if so, the types with +json must stay listed
 		string(encode(c.content["application/*+json"])) != bodySchema
 	for media, schema := range c.content {
 		switch {

@@ -108,7 +108,7 @@ type reader struct {
 
 // Read converts a description, given as JSON, to services and routes. It reports all errors that it finds together.
 func Read(data json.RawMessage, options Options) (*Found, error) {
-	value, _ := decode(data)
+	value, _ := decode(data) // invalid JSON gives nil, which is rejected below
 	root := node{value: value}
 	if root.object() == nil {
 		return nil, errors.New("not an OpenAPI document: expected an object")
@@ -192,7 +192,7 @@ func (r *reader) warn(rule lint.Rule, place, problem string) {
 
 // readPath makes a route for each operation of a path item.
 func (r *reader) readPath(path string, pathNode node) {
-	item := r.follow(pathNode, remoteIsError)
+	item := r.follow(pathNode, remoteIsError) // the same as pathNode, unless that has a $ref
 	// Fields beside $ref take precedence.
 	field := func(name string) node {
 		if own := pathNode.member(name); own.value != nil {
@@ -272,8 +272,9 @@ func (r *reader) completeRoute(place, template string, route *resource.Route, op
 	r.found.hasQuery[route] = query != ""
 }
 
-// addUnlessClaimed adds a route, unless another one has its requests. A second pattern is only a fallback, and is
-// dropped if another route has it.
+// addOrMergeRoute adds a route to the result, or merges it into an earlier one that matches the same requests. A route
+// has one claim for each of its patterns, and two claims have the same token if they match the same requests. A second
+// pattern is only a fallback, and is dropped if another route has it.
 func (r *reader) addUnlessClaimed(place string, route *resource.Route) {
 	claims := route.Claims()
 	if first := r.claimed[claims[0].Token]; first != nil {
@@ -296,8 +297,8 @@ func (r *reader) warnNotImported(place, problem string) {
 	r.found.Incomplete = true
 }
 
-// shareRoute handles an operation whose requests another one matches, such as /a/{id} and /a/{name}. They share the
-// first route, which keeps the guards of both and no validate step unless their steps are equal.
+// mergeCollidingRoutes handles two operations that match the same requests, such as /a/{id} and /a/{name}. Only the
+// first route remains. Unless the steps of both are equal, it gets the guards of both, and no validate step.
 func (r *reader) shareRoute(place string, first, second *resource.Route) {
 	// The two collide only through the fallback pattern of the first, so each keeps just its own pattern.
 	if len(first.Paths) > 1 &&

@@ -10,7 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// checkNames rejects an import that gives another meaning to a name on which resources from elsewhere depend.
+// checkNames returns an error if an imported resource would take over a name that others depend on: that of a project's
+// resource, of a different resource from another import, or of a consumer whose keys were created elsewhere.
 func (p *planner) checkNames(imported []resource.Object) error {
 	for _, obj := range imported {
 		if old := p.byKey[obj.Key()]; p.format == Kong && old != nil && old.Metadata().Project != "" {
@@ -26,8 +27,8 @@ func (p *planner) checkNames(imported []resource.Object) error {
 		}
 	}
 
-	// A key that this import does not manage must not end up with another person, because its consumer's name is
-	// reused.
+	// If a consumer's name passes to another username, a key that this import does not manage would pass to that person
+	// too.
 	for _, k := range OfType[*resource.APIKey](p.stored) {
 		consumer := resource.Key{Kind: "consumer", Namespace: k.Namespace, Name: k.Consumer}
 		if p.imported[k.Key()] == nil && !p.owned[k.Key()] && p.changesUsername(consumer) {
