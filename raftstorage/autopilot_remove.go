@@ -106,14 +106,14 @@ func (a *autopilot) serveTransfer(ctx context.Context, _ peer.Identity, in serve
 // transferLeadership transfers leadership to the server with the given ID or name. An empty string selects a healthy
 // voter. transferLeadership returns when the transfer completes or times out.
 func (a *autopilot) transferLeadership(ctx context.Context, to string) error {
-	rn := a.currentRaftNode()
-	if rn == nil {
+	node := a.currentRaftNode()
+	if node == nil {
 		return notLeader()
 	}
 
 	var future raft.Future
 	if to == "" {
-		future = rn.transferToAny(ctx)
+		future = node.transferToAny(ctx)
 	} else {
 		server, err := a.findMember(a.servers(), to)
 		switch {
@@ -124,11 +124,11 @@ func (a *autopilot) transferLeadership(ctx context.Context, to string) error {
 		case server.Suffrage != raft.Voter:
 			return resource.Errorf(resource.Conflict, "server %s is not a voter and cannot become leader", server.ID)
 		}
-		future = rn.raft.LeadershipTransferToServer(server.ID, server.Address)
+		future = node.raft.LeadershipTransferToServer(server.ID, server.Address)
 	}
 
 	done := make(chan error, 1)
-	go func() { done <- rn.awaitFuture(future) }()
+	go func() { done <- node.awaitFuture(future) }()
 	select {
 	case err := <-done:
 		if err != nil {

@@ -59,12 +59,12 @@ func Clean(path string) string {
 	segments := strings.Split(path[1:], "/")
 	out := segments[:0]
 	for i, segment := range segments {
-		n := countDots(segment)
-		if n == 2 {
+		dots := countDots(segment)
+		if dots == 2 {
 			out = out[:max(0, len(out)-1)]
 		}
 		switch {
-		case n == 0:
+		case dots == 0:
 			out = append(out, segment)
 		case i == len(segments)-1: // "/a/." and "/a/b/.." become "/a/"
 			out = append(out, "")
