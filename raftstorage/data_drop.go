@@ -71,20 +71,23 @@ func (d *data) finishDrop() error {
 		return err
 	}
 
-	if !d.cfg.Memory {
+	if d.cfg.Memory {
+		d.snaps = &disk.Snapshots{SnapshotStore: raft.NewInmemSnapshotStore()}
+	} else {
 		if err := os.RemoveAll(d.cfg.path(disk.SnapshotDir)); err != nil {
 			return fmt.Errorf("snapshot directory: %w", err)
 		}
 		if d.snaps, err = disk.OpenSnapshots(d.cfg.dir(), newLogger(d.cfg.Logger)); err != nil {
 			return err
 		}
+
+		// The empty joiningFile marks a node that has no log and waits to be admitted.
+		const withSync = true
 		if err := errors.Join(
-			atomicfile.Remove(d.cfg.path(clusterIDFile)), atomicfile.Write(d.cfg.path(joiningFile), nil, true),
+			atomicfile.Remove(d.cfg.path(clusterIDFile)), atomicfile.Write(d.cfg.path(joiningFile), nil, withSync),
 		); err != nil {
 			return fmt.Errorf("data directory: %w", err)
 		}
-	} else {
-		d.snaps = &disk.Snapshots{SnapshotStore: raft.NewInmemSnapshotStore()}
 	}
 
 	if last > 0 {

@@ -147,31 +147,29 @@ func levelOfCandidate(data []byte) int {
 	if err != nil || record.Aborted != "" { // an undecodable or aborted candidate is never served
 		return LevelTrials
 	}
-	// The checks go from the newest feature to the oldest, so the first match is the highest level.
-	if record.Rules != 0 || record.Awaited != nil {
-		return max(LevelRules, levelOf(cmd.changes))
+
+	// The cases go from the newest feature to the oldest, so the first match is the highest level. The comments of the
+	// levels name the fields that each has added.
+	level := LevelTrials
+	switch {
+	case record.Rules != 0 || record.Awaited != nil:
+		level = LevelRules
+	case record.Unattended || record.Expected != nil:
+		level = LevelUnattended
+	case record.Conclusive:
+		level = LevelConclusive
+	case record.By == candidate.ByRequest || record.MaxLatency != 0 || record.AcceptUntested != nil:
+		level = LevelByRequest
+	case record.Schedule != nil && (record.StrictAll || record.Ignore != nil):
+		// An older leader would drop these when it advances the canary, and judge the promotion by other warnings.
+		level = LevelFindings
+	case record.Max4xx != nil || (record.Strict && record.Schedule != nil):
+		// An older leader would promote without these checks.
+		level = LevelDeny
+	case record.Schedule != nil || record.Seed != "":
+		level = LevelRollouts
 	}
-	if record.Unattended || record.Expected != nil {
-		return max(LevelUnattended, levelOf(cmd.changes))
-	}
-	if record.Conclusive {
-		return max(LevelConclusive, levelOf(cmd.changes))
-	}
-	if record.By == candidate.ByRequest || record.MaxLatency != 0 || record.AcceptUntested != nil {
-		return max(LevelByRequest, levelOf(cmd.changes))
-	}
-	// An older leader would drop these when it advances the canary, and judge the promotion by other warnings.
-	if record.Schedule != nil && (record.StrictAll || record.Ignore != nil) {
-		return max(LevelFindings, levelOf(cmd.changes))
-	}
-	// An older leader would promote without these checks.
-	if record.Max4xx != nil || (record.Strict && record.Schedule != nil) {
-		return max(LevelDeny, levelOf(cmd.changes))
-	}
-	if record.Schedule != nil || record.Seed != "" {
-		return max(LevelRollouts, levelOf(cmd.changes))
-	}
-	return max(LevelTrials, levelOf(cmd.changes))
+	return max(level, levelOf(cmd.changes))
 }
 
 // levelOfExpiry returns the level that a resource's expiry needs.
@@ -211,19 +209,22 @@ func (c *Command) levelWith(changes []change) int {
 		level = max(level, LevelAnew)
 	}
 
-	if c.Origin != nil {
-		level = max(level, LevelTrials)
+	origin := c.Origin
+	if origin == nil {
+		return level
 	}
-	if c.Origin != nil && c.Origin.Canary.ID != "" {
+
+	level = max(level, LevelTrials)
+	if origin.Canary.ID != "" {
 		level = max(level, LevelRollouts)
 	}
-	if c.Origin != nil && c.Origin.Rollback {
+	if origin.Rollback {
 		level = max(level, LevelRollback)
 	}
-	if c.Origin != nil && c.Origin.Deployment {
+	if origin.Deployment {
 		level = max(level, LevelDeployments)
 	}
-	if c.Origin != nil && c.Origin.Person != "" {
+	if origin.Person != "" {
 		level = max(level, LevelPersons)
 	}
 	return level

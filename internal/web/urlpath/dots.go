@@ -34,8 +34,7 @@ func countDots(segment string) int {
 		switch {
 		case segment[0] == '.':
 			segment = segment[1:]
-			// |0x20 makes a letter lower case.
-		case len(segment) >= 3 && segment[0] == '%' && segment[1] == '2' && segment[2]|0x20 == 'e':
+		case len(segment) >= 3 && segment[0] == '%' && segment[1] == '2' && segment[2]|0x20 == 'e': // "%2e" or "%2E"
 			segment = segment[3:]
 		default:
 			return 0
