@@ -70,8 +70,8 @@ func (s *store) trackCommitIndex(ctx context.Context) {
 	}
 }
 
-// raiseCatchUpTarget raises the catch-up target to index, unless the leader has changed since [leadership.get] returned
-// the channel.
+// raiseCatchUpTarget raises the catch-up target to index, unless the leader has changed since
+// [leadership.currentAndChanged] returned the channel.
 func (l *leadership) raiseCatchUpTarget(changed <-chan struct{}, index uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

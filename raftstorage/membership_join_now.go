@@ -31,7 +31,7 @@ func (ms *membership) joinNowThrough(ctx context.Context, entries []string) erro
 			continue
 		case info.Cluster == ownCluster && !ms.isRemoved():
 			return resource.Errorf(resource.Conflict, "this node is in cluster %s already", ownCluster)
-		case info.Cluster != ownCluster && ownCluster != "": // leaving is refused if this node has data or peers
+		case info.Cluster != ownCluster && ownCluster != "": // dropOwnCluster refuses if this node has data or peers
 			if err := ms.dropOwnCluster(info); err != nil {
 				return err
 			}

@@ -102,7 +102,8 @@ func truncateOrigin(name string) string {
 	return strings.ToValidUTF8(name[:min(len(name), maxOrigin)], "")
 }
 
-// decodeOrigin is the inverse of [Origin.encode]. It returns a non-nil Origin even after an error.
+// decodeOrigin is the inverse of [Origin.encode], whose field numbers it uses. It returns a non-nil Origin even after
+// an error.
 func decodeOrigin(msg []byte) (*Origin, error) {
 	o := &Origin{}
 	return o, eachField(msg, func(f field) (err error) {

@@ -39,7 +39,8 @@ type byteReader interface {
 	io.ByteReader
 }
 
-// readHeader reads everything before the compressed part.
+// readHeader reads everything before the compressed part, and adds it to sum. It returns the metadata, and the magic
+// string that tells a snapshot from a backup.
 func readHeader(r byteReader, sum hash.Hash) (m meta, magic string, err error) {
 	start := make([]byte, len(snapshotMagic)+1)
 	if _, err := io.ReadFull(r, start); err != nil {
@@ -106,7 +107,7 @@ func readSnapshot(r io.Reader, magic string, add func(s section, key, value []by
 			return m, err
 		}
 
-		if s == sectionUsage && magic != backupMagic {
+		if s == sectionUsage && magic != backupMagic { // only backups have this section
 			return m, errMalformed
 		}
 		if s < lastSection || (s == lastSection && bytes.Compare(key, lastKey) <= 0) {
