@@ -58,7 +58,7 @@ func (u *upstream) addTarget(o *object) {
 // proxyField returns the field proxy of a service, with the upstream's load balancing, health checks and Host header,
 // or nil if it needs none.
 func (u *upstream) proxyField(scheme string, preserveHost bool) json.RawMessage {
-	var proxy, host options
+	var proxy, hostHeader options
 	selection := u.selectionPolicy()
 	if slices.Min(u.weights) != slices.Max(u.weights) {
 		if selection == nil {
@@ -70,14 +70,14 @@ func (u *upstream) proxyField(scheme string, preserveHost bool) json.RawMessage 
 
 	proxy.set("load_balancing", options{}.with("selection_policy", selection))
 	if name := u.text("host_header"); name != "" {
-		host = options{{"Host", []string{name}}}
+		hostHeader = options{{"Host", []string{name}}}
 	}
 
 	if checks := u.activeChecks(scheme); checks != nil {
-		proxy.set("health_checks", options{{"active", checks.with("headers", host)}})
+		proxy.set("health_checks", options{{"active", checks.with("headers", hostHeader)}})
 	}
-	if host != nil && !preserveHost {
-		proxy.set("headers", options{{"request", options{{"set", host}}}})
+	if hostHeader != nil && !preserveHost {
+		proxy.set("headers", options{{"request", options{{"set", hostHeader}}}})
 	}
 
 	if proxy == nil {
@@ -147,9 +147,9 @@ func (u *upstream) weightedPolicy() options {
 // activeChecks converts active health checks. It returns nil if Kong would never mark a target as unhealthy with them,
 // or if one of their settings has no equivalent.
 func (u *upstream) activeChecks(scheme string) options {
-	o := u.child("healthchecks").child("active")
-	healthy := o.child("healthy")
-	unhealthy := o.child("unhealthy")
+	active := u.child("healthchecks").child("active")
+	healthy := active.child("healthy")
+	unhealthy := active.child("unhealthy")
 	interval := healthy.number("interval", 0)
 	fails := unhealthy.integer("http_failures", 0)
 
@@ -159,9 +159,9 @@ func (u *upstream) activeChecks(scheme string) options {
 			return strings.HasPrefix(path, strings.TrimSpace(activePrefix))
 		}):
 		return nil
-	case cmp.Or(o.text("type"), "http") != scheme || fails <= 0:
+	case cmp.Or(active.text("type"), "http") != scheme || fails <= 0:
 		u.conv.report(
-			Omitted, o.line("type"), "%s needs http_failures, and the service's protocol as its type; %s", o.label,
+			Omitted, active.line("type"), "%s needs http_failures, and the service's protocol as its type; %s", active.label,
 			noActiveChecks,
 		)
 		return nil
@@ -183,11 +183,11 @@ func (u *upstream) activeChecks(scheme string) options {
 		}
 	}
 
-	u.conv.report(Differs, o.start, "%s: a check fails unless http_path responds with 2xx", o.label)
+	u.conv.report(Differs, active.start, "%s: a check fails unless http_path responds with 2xx", active.label)
 	return options{
-		{"uri", cmp.Or(o.text("http_path"), "/")},
+		{"uri", cmp.Or(active.text("http_path"), "/")},
 		{"interval", formatSeconds(max(interval, 0.1))},
-		{"timeout", formatSeconds(o.number("timeout", 1))},
+		{"timeout", formatSeconds(active.number("timeout", 1))},
 		{"fails", fails},
 	}.with("passes", healthy.integer("successes", 0))
 }

@@ -96,8 +96,8 @@ func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key
 
 	for _, route := range f.Routes {
 		// A stored route that has a digest but no guards has lost them by the user's own edit.
-		lacking := !stored[route.Name] || (f.hasRequirements[route] && recordedDigest(route.Tags) == "")
-		if lacking && !f.openToEveryone[route] && guardsOf(route.Use) == nil {
+		neverSecured := !stored[route.Name] || (f.hasRequirements[route] && recordedDigest(route.Tags) == "")
+		if neverSecured && !f.openToEveryone[route] && guardsOf(route.Use) == nil {
 			return fmt.Errorf(
 				"the route %s would have no authentication, although an earlier import enforced the security requirements; pass --security",
 				route.Name,

@@ -97,23 +97,23 @@ const (
 // true for a subtype that inherits from the target. That does not need the discriminator, which would bring all other
 // subtypes along.
 func (r *reader) define(from node, ref string, inherits bool) *definition {
-	n, at, err := r.lookup(from.file, ref)
+	schema, location, err := r.lookup(from.file, ref)
 	if err != nil {
 		r.warn(lint.OpenAPIUnchecked, from.place, "is not checked: it "+err.Error())
 		return nil
 	}
 
-	keywords := n.object()
+	keywords := schema.object()
 	listsSubtypes := keywords["oneOf"] != nil || keywords["anyOf"] != nil
-	key := definitionKey{target: at, inheritedOnly: inherits && keywords["discriminator"] != nil && !listsSubtypes}
+	key := definitionKey{target: location, inheritedOnly: inherits && keywords["discriminator"] != nil && !listsSubtypes}
 	if d := r.schemas.defs[key]; d != nil {
 		return d
 	}
 
 	// The name is the last segment of the pointer, or else the file's name. A number in front makes it unique.
-	d := &definition{name: strings.TrimSuffix(path.Base(at.file), path.Ext(at.file))}
-	if at.pointer != "" {
-		d.name = pointerEscapes.Replace(at.pointer[strings.LastIndexByte(at.pointer, '/')+1:])
+	d := &definition{name: strings.TrimSuffix(path.Base(location.file), path.Ext(location.file))}
+	if location.pointer != "" {
+		d.name = pointerEscapes.Replace(location.pointer[strings.LastIndexByte(location.pointer, '/')+1:])
 	}
 	for name := d.name; r.schemas.named[d.name] > 0; r.schemas.named[name]++ {
 		d.name = strconv.Itoa(r.schemas.named[name]+1) + "/" + name // a discriminator looks at the last segment
@@ -124,17 +124,17 @@ func (r *reader) define(from node, ref string, inherits bool) *definition {
 	if key.inheritedOnly {
 		keywords = maps.Clone(keywords)
 		delete(keywords, "discriminator")
-		n.value = keywords
+		schema.value = keywords
 	}
-	d.schema = r.convertSchema(n, &at)
+	d.schema = r.convertSchema(schema, &location)
 	return d
 }
 
 // convertSchema returns a schema in the dialect of validate. definedAt is where a definition is, and nil for an inline
 // schema. What cannot be checked is left out, with a warning.
 func (r *reader) convertSchema(n node, definedAt *target) any {
-	from := n.object()
-	if from == nil {
+	source := n.object()
+	if source == nil {
 		if allowed, ok := n.value.(bool); ok || n.value == nil {
 			return allowed || !ok // a missing schema accepts everything
 		}
@@ -142,26 +142,26 @@ func (r *reader) convertSchema(n node, definedAt *target) any {
 		return object{lossyKeyword: true}
 	}
 
-	to := object{}
-	if from["nullable"] == true || from["x-nullable"] == true {
-		to["nullable"] = true
+	converted := object{}
+	if source["nullable"] == true || source["x-nullable"] == true {
+		converted["nullable"] = true
 	}
-	if from["readOnly"] == true {
-		to["readOnly"] = true
+	if source["readOnly"] == true {
+		converted["readOnly"] = true
 	}
 
-	if ref, ok := from["$ref"].(string); ok {
+	if ref, ok := source["$ref"].(string); ok {
 		if d := r.define(n, ref, wholeSchema); d != nil {
-			to["$ref"] = d
+			converted["$ref"] = d
 		} else {
-			to[lossyKeyword] = true
+			converted[lossyKeyword] = true
 		}
 		if !r.isVersion31 { // before 3.1, keywords beside $ref do not count
-			return to
+			return converted
 		}
 	}
 
-	for _, keyword := range slices.Sorted(maps.Keys(from)) {
+	for _, keyword := range slices.Sorted(maps.Keys(source)) {
 		value := n.member(keyword)
 		switch {
 		// These are handled above, or reject nothing.
@@ -169,37 +169,37 @@ func (r *reader) convertSchema(n node, definedAt *target) any {
 			strings.HasPrefix(keyword, "x-"),
 			slices.Contains(annotations, keyword), value.value == nil && keyword != "const":
 		case slices.Contains(schemaKeywords, keyword):
-			to[keyword] = r.convertSchema(value, nil)
+			converted[keyword] = r.convertSchema(value, nil)
 		case slices.Contains(schemaListKeywords, keyword) && len(value.items()) > 0:
 			// A definition that combines a reference with more in allOf is a subtype, and inherits from that reference.
-			hasSeveralParts := len(value.items()) > 1 || from["properties"] != nil
-			to[keyword] = r.convertList(value, keyword == "allOf" && definedAt != nil && hasSeveralParts)
+			hasSeveralParts := len(value.items()) > 1 || source["properties"] != nil
+			converted[keyword] = r.convertList(value, keyword == "allOf" && definedAt != nil && hasSeveralParts)
 		case keyword == "properties" && value.member("$ref").text() != "":
 			r.warn(
 				lint.OpenAPIUnchecked,
 				value.place,
 				"is not checked: a reference must stand for a schema, not for several",
 			)
-			to[lossyKeyword] = true
+			converted[lossyKeyword] = true
 		case slices.Contains(schemaMapKeywords, keyword) && value.object() != nil:
-			to[keyword] = r.convertMap(value, keyword, to)
+			converted[keyword] = r.convertMap(value, keyword, converted)
 		case keyword == "discriminator":
-			r.convertDiscriminator(n, definedAt, to)
+			r.convertDiscriminator(n, definedAt, converted)
 		default:
-			if problem := r.convertAssertion(keyword, from, to); problem != "" {
+			if problem := r.convertAssertion(keyword, source, converted); problem != "" {
 				r.warn(lint.OpenAPIUnchecked, value.place, "is not checked: "+problem)
 			}
 		}
 	}
 
-	if to["oneOf"] != nil && to["anyOf"] == nil && from["discriminator"] == nil {
-		r.inheritDiscriminator(n, to)
+	if converted["oneOf"] != nil && converted["anyOf"] == nil && source["discriminator"] == nil {
+		r.inheritDiscriminator(n, converted)
 	}
-	droppedProperties := to["properties"] == nil && from["properties"] != nil
-	if to[lossyKeyword] != nil && (to["patternProperties"] != nil || droppedProperties) {
-		delete(to, "additionalProperties") // it would apply to the properties that were left out
+	droppedProperties := converted["properties"] == nil && source["properties"] != nil
+	if converted[lossyKeyword] != nil && (converted["patternProperties"] != nil || droppedProperties) {
+		delete(converted, "additionalProperties") // it would apply to the properties that were left out
 	}
-	return to
+	return converted
 }
 
 func (r *reader) convertList(list node, inherits bool) (converted []any) {

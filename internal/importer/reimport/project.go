@@ -46,8 +46,8 @@ func CopyStoredSettings(stored, imported []resource.Object, usernames map[string
 	}
 	byKey := indexByKey(stored)
 	for _, c := range OfType[*resource.Consumer](imported) {
-		named, _ := byKey[c.Key()].(*resource.Consumer)
-		if old := cmp.Or(named, consumersByUsername[usernames[c.Name]]); old != nil {
+		sameName, _ := byKey[c.Key()].(*resource.Consumer)
+		if old := cmp.Or(sameName, consumersByUsername[usernames[c.Name]]); old != nil {
 			c.Plan = old.Plan
 			c.Data = dataWithoutImportMark(old)
 			c.Suspended = old.Suspended
