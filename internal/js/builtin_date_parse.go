@@ -123,18 +123,19 @@ func (d *dateFields) readLegacy(s string) bool {
 	var numbers []string
 	hasTime := false
 	for s != "" {
-		m := dateToken.FindStringSubmatch(s)
-		token := m[0]
-		rest := s[len(m[0]):]
+		match := dateToken.FindStringSubmatch(s)
+		token := match[0]
+		timeParts := match[1:] // hours, minutes, seconds and fraction; empty unless the token is a time
+		rest := s[len(token):]
 		sawNumber := hasTime || len(numbers) > 0
 
 		switch c := token[0]; {
-		case m[1] != "": // a time of day
+		case timeParts[0] != "": // a time of day
 			if hasTime || startsWithDigit(rest) {
 				return false
 			}
 			hasTime = true
-			d.setTime(m[1:])
+			d.setTime(timeParts)
 		case startsWithDigit(token):
 			numbers = append(numbers, token)
 			rest = strings.TrimPrefix(rest, "-") // a separator, not the sign of an offset
@@ -145,12 +146,12 @@ func (d *dateFields) readLegacy(s string) bool {
 			}
 			rest = s[n:]
 		case isDateWord(token):
-			if d.readWord(token, hasTime, sawNumber) {
-				if !hasTime && !d.hasZone {
-					rest = strings.TrimPrefix(rest, "-") // as in 18-Apr-2021
-				}
-			} else if sawNumber || startsWithDigit(rest) { // an unknown word is allowed only before the numbers
+			known := d.readWord(token, hasTime, sawNumber)
+			if !known && (sawNumber || startsWithDigit(rest)) { // an unknown word is allowed only before the numbers
 				return false
+			}
+			if known && !hasTime && !d.hasZone {
+				rest = strings.TrimPrefix(rest, "-") // as in 18-Apr-2021
 			}
 		case sawNumber && strings.Contains("+-):", token):
 			return false

@@ -153,12 +153,12 @@ func (u *upstream) activeChecks(scheme string) options {
 	interval := healthy.number("interval", 0)
 	fails := unhealthy.integer("http_failures", 0)
 
+	isActiveCheckField := func(path string) bool { return strings.HasPrefix(path, strings.TrimSpace(activePrefix)) }
 	switch {
-	case interval <= 0 || max(fails, unhealthy.integer("tcp_failures", 0), unhealthy.integer("timeouts", 0)) <= 0,
-		slices.ContainsFunc(u.omitted, func(path string) bool {
-			return strings.HasPrefix(path, strings.TrimSpace(activePrefix))
-		}):
-		return nil
+	case interval <= 0 || max(fails, unhealthy.integer("tcp_failures", 0), unhealthy.integer("timeouts", 0)) <= 0:
+		return nil // Kong would never mark a target as unhealthy
+	case slices.ContainsFunc(u.omitted, isActiveCheckField):
+		return nil // one of the settings has no equivalent
 	case cmp.Or(active.text("type"), "http") != scheme || fails <= 0:
 		u.conv.report(
 			Omitted, active.line("type"), "%s needs http_failures, and the service's protocol as its type; %s", active.label,
@@ -169,9 +169,9 @@ func (u *upstream) activeChecks(scheme string) options {
 
 	// Kong has separate values for unhealthy targets and for each kind of failure. Report those that differ from the
 	// ones used here.
-	for i, name := range []string{"interval", "tcp_failures", "timeouts"} {
+	for _, name := range []string{"interval", "tcp_failures", "timeouts"} {
 		used := float64(fails)
-		if i == 0 {
+		if name == "interval" {
 			used = interval
 		}
 		if n := unhealthy.number(name, 0); n != 0 && n != used {

@@ -80,7 +80,8 @@ var authenticators = []string{"key-auth", "jwt", "auth", "oidc"}
 func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key) bool) error {
 	stored := map[string]bool{}
 	wasSecured := false
-	kongOnlyDigest := digestOf([]step{{"caddy": encode(closedByKong)}}) // which is written without --security too
+	// The step that blocks a route with an unconverted Kong extension is written even without --security.
+	kongOnlyDigest := digestOf([]step{{"caddy": encode(closedByKong)}})
 	for _, route := range existing {
 		stored[route.Name] = true
 		if digest := recordedDigest(route.Tags); owns(route.Key()) && digest != "" && digest != kongOnlyDigest {
@@ -141,7 +142,8 @@ func (f *Found) updateGuards(place string, route *resource.Route, imported []ste
 	}
 
 	guarded := slices.ContainsFunc(steps, isImportedGuardKind)
-	if imported != nil && imported[0]["caddy"] != nil { // the user may have replaced the step that responds 501
+	// A caddy step in imported responds with 501. The user may have replaced it with a caddy or module step.
+	if imported != nil && imported[0]["caddy"] != nil {
 		guarded = guarded || indexOfPolicy(steps, "caddy", "module") >= 0
 	}
 
@@ -162,14 +164,14 @@ func (f *Found) updateGuards(place string, route *resource.Route, imported []ste
 		return
 	case !guarded:
 		steps = slices.Insert(steps, position, imported...)
-		// The description has gained a guard for Kong, which cannot be converted, so the route is closed.
 	case descriptionChanged && slices.ContainsFunc(imported, isDirective(closedByKong)) &&
 		!slices.ContainsFunc(steps, isDirective(closedByKong)):
+		// The description has gained a Kong guard that cannot be converted, so make the route respond with 501.
 		steps = slices.Insert(steps, 0, step{"caddy": encode(closedByKong)})
-		// The route lacks one of the imported guards, but has others, so it stays as it is.
 	case slices.ContainsFunc(imported, func(want step) bool {
 		return !slices.ContainsFunc(steps, func(s step) bool { return stepIncludes(s, want) })
 	}):
+		// The route lacks one of the imported guards, but has others, so it stays as it is.
 		problem := "keeps the authentication of its existing route, which differs from the document"
 		f.Warnings = append(f.Warnings, Warning{
 			Rule: lint.ImportKeepsEdit, Place: place, Problem: problem, Resource: route.Key(),

@@ -63,8 +63,11 @@ type schemas struct {
 // indexSchemas initializes r.schemas, and records which named schemas include which others with allOf.
 func (r *reader) indexSchemas(root node) {
 	r.schemas = schemas{
-		defs: map[definitionKey]*definition{}, named: map[string]int{}, prefix: "#/components/schemas/",
-		subtypes: map[target][]string{}, patterns: map[string]error{},
+		defs:     map[definitionKey]*definition{},
+		named:    map[string]int{},
+		prefix:   "#/components/schemas/",
+		subtypes: map[target][]string{},
+		patterns: map[string]error{},
 	}
 
 	definitions := root.member("components").member("schemas")
@@ -75,7 +78,8 @@ func (r *reader) indexSchemas(root node) {
 
 	for _, name := range slices.Sorted(maps.Keys(definitions.object())) {
 		for _, part := range definitions.member(name).member("allOf").items() {
-			if _, parent, err := r.lookup("", part.member("$ref").text()); err == nil && parent != (target{}) {
+			const mainFile = ""
+			if _, parent, err := r.lookup(mainFile, part.member("$ref").text()); err == nil && parent != (target{}) {
 				r.schemas.subtypes[parent] = append(r.schemas.subtypes[parent], name)
 			}
 		}
@@ -115,8 +119,13 @@ func (r *reader) define(from node, ref string, inherits bool) *definition {
 	if location.pointer != "" {
 		d.name = pointerEscapes.Replace(location.pointer[strings.LastIndexByte(location.pointer, '/')+1:])
 	}
-	for name := d.name; r.schemas.named[d.name] > 0; r.schemas.named[name]++ {
-		d.name = strconv.Itoa(r.schemas.named[name]+1) + "/" + name // a discriminator looks at the last segment
+
+	// Make the name unique with a number, as in "2/Pet". It goes in front, because a discriminator reads the last
+	// segment.
+	baseName := d.name
+	for r.schemas.named[d.name] > 0 {
+		d.name = strconv.Itoa(r.schemas.named[baseName]+1) + "/" + baseName
+		r.schemas.named[baseName]++
 	}
 	r.schemas.named[d.name] = 1
 	r.schemas.defs[key] = d // before the conversion, because a schema may refer to itself
@@ -135,8 +144,11 @@ func (r *reader) define(from node, ref string, inherits bool) *definition {
 func (r *reader) convertSchema(n node, definedAt *target) any {
 	source := n.object()
 	if source == nil {
-		if allowed, ok := n.value.(bool); ok || n.value == nil {
-			return allowed || !ok // a missing schema accepts everything
+		if n.value == nil { // a missing schema accepts everything
+			return true
+		}
+		if acceptsAll, ok := n.value.(bool); ok {
+			return acceptsAll
 		}
 		r.warn(lint.OpenAPIUnchecked, n.place, "is not checked: it is not a schema")
 		return object{lossyKeyword: true}
@@ -173,7 +185,8 @@ func (r *reader) convertSchema(n node, definedAt *target) any {
 		case slices.Contains(schemaListKeywords, keyword) && len(value.items()) > 0:
 			// A definition that combines a reference with more in allOf is a subtype, and inherits from that reference.
 			hasSeveralParts := len(value.items()) > 1 || source["properties"] != nil
-			converted[keyword] = r.convertList(value, keyword == "allOf" && definedAt != nil && hasSeveralParts)
+			inherits := keyword == "allOf" && definedAt != nil && hasSeveralParts
+			converted[keyword] = r.convertList(value, inherits)
 		case keyword == "properties" && value.member("$ref").text() != "":
 			r.warn(
 				lint.OpenAPIUnchecked,

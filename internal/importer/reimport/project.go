@@ -28,7 +28,8 @@ func CopyStoredSettings(stored, imported []resource.Object, usernames map[string
 		if old == nil {
 			continue
 		}
-		if !derivedKeyName.MatchString(old.Name) { // keep the name to adopt it, since two keys cannot share a hash
+		// Two keys cannot share a hash, so adopt a key from an import without a project by keeping its name.
+		if !derivedKeyName.MatchString(old.Name) {
 			k.Name = old.Name
 		}
 		if old.ExpiresAt.Unix() != revokedAt { // revokedAt is an import's own revocation, which ends here
