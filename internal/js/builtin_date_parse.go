@@ -153,7 +153,7 @@ func (d *dateFields) readLegacy(s string) bool {
 			if known && !hasTime && !d.hasZone {
 				rest = strings.TrimPrefix(rest, "-") // as in 18-Apr-2021
 			}
-		case sawNumber && strings.Contains("+-):", token):
+		case sawNumber && strings.Contains("+-):", token): // stray punctuation
 			return false
 		}
 		s = rest
@@ -164,7 +164,8 @@ func (d *dateFields) readLegacy(s string) bool {
 
 func startsWithDigit(s string) bool { return s != "" && s[0] >= '0' && s[0] <= '9' }
 
-// readWord reads a month, AM or PM, or a time zone, and reports whether the word is one of these.
+// readWord stores in d the meaning of a month, AM or PM, or a time zone, and reports whether the word is one of these.
+// A time zone counts only after a number.
 func (d *dateFields) readWord(word string, hasTime, sawNumber bool) bool {
 	months := []string{"jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"}
 	if i := slices.Index(months, word[:min(3, len(word))]); i >= 0 {
@@ -198,8 +199,8 @@ func zoneHours(name string) (hours int, ok bool) {
 	return hours, ok
 }
 
-// setDay sets the year, month and day from the numbers that are not part of the time of day. The first number is the
-// year if it cannot be a day.
+// setDay sets the year, month and day from the numbers that are not part of the time of day, and reports whether their
+// count is valid. The first number is the year if it cannot be a day. Otherwise the order is month, day, year.
 func (d *dateFields) setDay(numbers []string) bool {
 	maxNumbers := 3
 	if d.month != 0 { // the month was given by name

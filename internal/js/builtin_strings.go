@@ -168,8 +168,9 @@ func mayDelegate(call goja.FunctionCall) bool {
 	return jsval.IsObject(call.This) && jsval.IsObject(call.Argument(0))
 }
 
-// maxReplacedLength returns an upper bound on the length of s.replace(pattern, replacement), or 0 if no check is
-// needed. A replacer function needs none, because it can be interrupted.
+// maxReplacedLength returns an upper bound on the length of s.replace(pattern, replacement), whose arguments are in
+// call. It returns 0 if the result is certain to fit, or if the replacement is a function, which can be interrupted.
+// name is "replace" or "replaceAll", and replace is the original method.
 func (vm *VM) maxReplacedLength(name string, replace goja.Callable, s goja.String, call goja.FunctionCall) float64 {
 	replacement, ok := call.Argument(1).(goja.String)
 	if !ok {
@@ -194,6 +195,7 @@ func (vm *VM) maxReplacedLength(name string, replace goja.Callable, s goja.Strin
 		if name == "replaceAll" {
 			matches = strings.Count(s.String(), text.String())
 		}
+		// Each match is removed, and each reference to it in the replacement adds it again.
 		return length + float64(matches)*(perMatch+(groupRefs-1)*float64(text.Length()))
 	}
 
@@ -246,7 +248,8 @@ func (vm *VM) checkNormalized(name string, call *goja.FunctionCall) {
 	vm.checkLength(name, vm.coerceThis(call), maxNormalized)
 }
 
-// checkSearch applies size limits to the string methods that take a regular expression or a pattern string.
+// checkSearch applies size limits to the string methods that take a regular expression or a pattern string. It may
+// replace the pattern string in call with a RegExp.
 func (vm *VM) checkSearch(name string, call *goja.FunctionCall) {
 	if mayDelegate(*call) {
 		return
@@ -255,7 +258,7 @@ func (vm *VM) checkSearch(name string, call *goja.FunctionCall) {
 	vm.checkLength(name, vm.coerceThis(call), maxArray) // there may be a match for every character
 	if pattern := call.Argument(0); !goja.IsUndefined(pattern) && !jsval.IsObject(pattern) {
 		vm.checkPattern(pattern)
-		// A pattern that needs translation has to pass through the wrapped RegExp constructor.
+		// A pattern that goja cannot run as written must go through this VM's RegExp constructor, which translates it.
 		if regex.NeedsTranslation(regex.Written{Source: vm.patternText(pattern)}) {
 			flags := ""
 			if name == "matchAll" {
@@ -271,7 +274,8 @@ func (vm *VM) checkSearch(name string, call *goja.FunctionCall) {
 	}
 }
 
-// checkSplit throws if split would return too many parts.
+// checkSplit throws if String.prototype.split would return too many parts. It may convert the receiver and the limit in
+// call.
 func (vm *VM) checkSplit(name string, call *goja.FunctionCall) {
 	if mayDelegate(*call) {
 		return

@@ -55,12 +55,12 @@ func (u *upstream) addTarget(o *object) {
 	}
 }
 
-// proxyField returns the field proxy of a service, with the upstream's load balancing, health checks and Host header,
-// or nil if it needs none.
+// proxyField returns the field proxy of a service, which is the JSON of Caddy's reverse_proxy, with the upstream's load
+// balancing, health checks and Host header. It returns nil if the service needs none of these.
 func (u *upstream) proxyField(scheme string, preserveHost bool) json.RawMessage {
 	var proxy, hostHeader options
 	selection := u.selectionPolicy()
-	if slices.Min(u.weights) != slices.Max(u.weights) {
+	if slices.Min(u.weights) != slices.Max(u.weights) { // the weights differ
 		if selection == nil {
 			selection = u.weightedPolicy()
 		} else {
@@ -113,7 +113,8 @@ func (u *upstream) selectionPolicy() options {
 			Omitted, u.line("hash_on"),
 			"%s: hash_on cookie; clients stay with an upstream by the cookie lb, which the gateway sets", u.label,
 		)
-		return options{{"policy", "cookie"}} // with Kong's name, it would overwrite the application's cookie
+		// Do not use the name of Kong's cookie: Caddy would overwrite the application's cookie with that name.
+		return options{{"policy", "cookie"}}
 	case hashOn == "query_arg":
 		return options{{"policy", "query"}, {"key", u.text("hash_on_query_arg")}}
 	case hashOn != "none":

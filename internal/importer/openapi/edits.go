@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// digestTag begins a tag with the hash of what an import has written: the authentication of a route, or the URLs of a
-// service. It distinguishes the user's edits from changes of the description.
+// digestTag is the prefix of a tag that holds the hash of what an import has written: the guards of a route, or the
+// URLs of a service. It lets a later import tell the user's edits from changes in the OpenAPI description.
 const digestTag = "import-digest:"
 
 // digestOf returns the digest tag for what an import writes, or "" if that is nothing.
@@ -75,8 +75,9 @@ func (f *Found) HasUserEdits(service *resource.Service) bool {
 
 var authenticators = []string{"key-auth", "jwt", "auth", "oidc"}
 
-// CheckSecurity returns an error if a forgotten --security would leave routes unguarded, in an API whose authentication
-// an earlier import has written. owns reports whether that import has made a route. It is called after Merge.
+// CheckSecurity returns an error if an earlier import has enforced the API's security requirements, and this one, run
+// without --security, would leave a route unguarded. owns reports whether the earlier import has created a route. Call
+// it after Merge.
 func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key) bool) error {
 	stored := map[string]bool{}
 	wasSecured := false
@@ -96,7 +97,8 @@ func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key
 	}
 
 	for _, route := range f.Routes {
-		// A stored route that has a digest but no guards has lost them by the user's own edit.
+		// Only a route that is new, or that no import has secured, counts. If a stored route has a digest but no
+		// guards, the user has removed them.
 		neverSecured := !stored[route.Name] || (f.hasRequirements[route] && recordedDigest(route.Tags) == "")
 		if neverSecured && !f.openToEveryone[route] && guardsOf(route.Use) == nil {
 			return fmt.Errorf(
@@ -126,12 +128,12 @@ func guardsOf(use json.RawMessage) (guards []step) {
 	return guards
 }
 
-// updateGuards adds the imported guards to a route that has none, and replaces those of an earlier import that the user
-// has not edited. Only with prune does it leave a route without any. A tag of the route has the digest of the guards
-// that the last import wrote.
+// updateGuards merges the imported guards into a stored route. It adds them if the route has none, and replaces those
+// of an earlier import unless the user has edited them. It removes a route's last guards only with prune. place is the
+// location in the OpenAPI description, for warnings.
 func (f *Found) updateGuards(place string, route *resource.Route, imported []step, prune bool) {
 	steps := stepsOf(route.Use)
-	recorded := recordedDigest(route.Tags)
+	recorded := recordedDigest(route.Tags) // of the guards that the last import wrote
 	descriptionChanged := recorded != digestOf(imported)
 	routeUnedited := recorded == digestOf(guardsOf(route.Use))
 

@@ -51,7 +51,7 @@ type definitionKey struct {
 	inheritedOnly bool
 }
 
-// schemas is the state of their conversion. Each definition is converted once, whichever operations use it.
+// schemas is the state of the conversion of schemas. Each definition is converted once, whichever operations use it.
 type schemas struct {
 	defs     map[definitionKey]*definition
 	named    map[string]int      // how many definitions have a name
@@ -97,9 +97,11 @@ const (
 	inheritedPart = true
 )
 
-// define converts the target of a reference, once. If the reference is broken, it warns and returns nil. inherits is
-// true for a subtype that inherits from the target. That does not need the discriminator, which would bring all other
-// subtypes along.
+// define returns the definition for the schema that ref points to, and converts that schema on first use. from is the
+// node that has the reference. If the reference is broken, define warns and returns nil.
+//
+// inherits is true if the reference is that of a subtype to its parent. The parent's discriminator is then left out,
+// because it would bring all other subtypes along.
 func (r *reader) define(from node, ref string, inherits bool) *definition {
 	schema, location, err := r.lookup(from.file, ref)
 	if err != nil {
@@ -114,7 +116,7 @@ func (r *reader) define(from node, ref string, inherits bool) *definition {
 		return d
 	}
 
-	// The name is the last segment of the pointer, or else the file's name. A number in front makes it unique.
+	// The name is the last segment of the JSON pointer, or else the file's name.
 	d := &definition{name: strings.TrimSuffix(path.Base(location.file), path.Ext(location.file))}
 	if location.pointer != "" {
 		d.name = pointerEscapes.Replace(location.pointer[strings.LastIndexByte(location.pointer, '/')+1:])
@@ -139,8 +141,8 @@ func (r *reader) define(from node, ref string, inherits bool) *definition {
 	return d
 }
 
-// convertSchema returns a schema in the dialect of validate. definedAt is where a definition is, and nil for an inline
-// schema. What cannot be checked is left out, with a warning.
+// convertSchema converts an OpenAPI schema to the dialect of the policy validate. definedAt is the location of the
+// schema if it is a definition, and nil if it is inline. What cannot be checked is left out, with a warning.
 func (r *reader) convertSchema(n node, definedAt *target) any {
 	source := n.object()
 	if source == nil {
@@ -222,7 +224,7 @@ func (r *reader) convertList(list node, inherits bool) (converted []any) {
 	return converted
 }
 
-// convertReference is like convert. With inherits, a plain reference leads to what a subtype inherits.
+// convertReference is like convertSchema. With inherits, a plain reference leads only to what a subtype inherits.
 func (r *reader) convertReference(n node, inherits bool) any {
 	if ref := n.member("$ref").text(); inherits && ref != "" && len(n.object()) == 1 {
 		if d := r.define(n, ref, inheritedPart); d != nil {

@@ -13,9 +13,10 @@ import (
 // derivedKeyName matches the names that the conversion for a project gives to keys.
 var derivedKeyName = regexp.MustCompile(`-[0-9a-f]{8}(-\d+)?$`)
 
-// CopyStoredSettings copies from the stored resources what no Kong file can set: the expiry of a key, and the plan,
-// data and suspension of a consumer. An import for a project needs nothing else from them, because the server knows the
-// members. usernames is like [Options.Usernames].
+// CopyStoredSettings copies from stored to imported resources the settings that a Kong file cannot express: the expiry
+// of a key, and the plan, data and suspension of a consumer. It warns about keys that therefore stay expired. An import
+// for a project needs nothing else from the stored resources, because the server knows the project's members.
+// usernames maps the name of each imported consumer to its username in Kong.
 func CopyStoredSettings(stored, imported []resource.Object, usernames map[string]string) (warnings lint.Findings) {
 	keysByHash := map[string]*resource.APIKey{}
 	consumersByUsername := map[string]*resource.Consumer{}
@@ -32,7 +33,7 @@ func CopyStoredSettings(stored, imported []resource.Object, usernames map[string
 		if !derivedKeyName.MatchString(old.Name) {
 			k.Name = old.Name
 		}
-		if old.ExpiresAt.Unix() != revokedAt { // revokedAt is an import's own revocation, which ends here
+		if old.ExpiresAt.Unix() != revokedAt { // an import's own revocation is undone
 			k.ExpiresAt = old.ExpiresAt
 		}
 		if k.ExpiresAt.Passed(time.Now()) {
@@ -42,7 +43,7 @@ func CopyStoredSettings(stored, imported []resource.Object, usernames map[string
 
 	for _, old := range OfType[*resource.Consumer](stored) {
 		if username := usernameOf(old); username != "" {
-			consumersByUsername[username] = old // without a project, it got another name
+			consumersByUsername[username] = old // an earlier import may have named it differently
 		}
 	}
 	byKey := indexByKey(stored)
