@@ -132,7 +132,7 @@ func (vm *VM) flat(call goja.FunctionCall) goja.Value {
 
 // flatten appends the first n elements of o to result, and flattens nested arrays up to depth. level is the current
 // depth of recursion.
-func (vm *VM) flatten(result []any, o *goja.Object, n, depth int64, level int) []any {
+func (vm *VM) flatten(result []any, o *goja.Object, n, remainingDepth int64, level int) []any {
 	if level > vm.limits.Stack {
 		vm.Throw(&RangeError{"flat: arrays are nested too deeply"})
 	}
@@ -143,8 +143,8 @@ func (vm *VM) flatten(result []any, o *goja.Object, n, depth int64, level int) [
 			continue
 		}
 
-		if inner, ok := v.(*goja.Object); ok && depth > 0 && jsval.IsArray(vm.rt, inner) {
-			result = vm.flatten(result, inner, vm.checkedLength("flat", inner.Get("length")), depth-1, level+1)
+		if inner, ok := v.(*goja.Object); ok && remainingDepth > 0 && jsval.IsArray(vm.rt, inner) {
+			result = vm.flatten(result, inner, vm.checkedLength("flat", inner.Get("length")), remainingDepth-1, level+1)
 		} else {
 			result = append(result, v)
 		}

@@ -51,7 +51,7 @@ func (c *weakCache[T]) put(key [32]byte, v *T) {
 
 // compileCached compiles sources, or returns a cached result. If the entry module imports only host modules, the other
 // sources cannot affect the result and are left out of the cache key.
-func (e *Engine) compileCached(sources []Source, stubs bool) (*compiler.Script, error) {
+func (e *Engine) compileCached(sources []Source, stubMissing bool) (*compiler.Script, error) {
 	// These settings keep the keys of the three kinds of result apart.
 	const (
 		selfContained = iota
@@ -66,13 +66,13 @@ func (e *Engine) compileCached(sources []Source, stubs bool) (*compiler.Script, 
 		return script, nil
 	}
 
-	key := contentHash(sources, map[bool]uint64{false: linked, true: stubbed}[stubs])
+	key := contentHash(sources, map[bool]uint64{false: linked, true: stubbed}[stubMissing])
 	if script := e.scripts.get(key); script != nil {
 		return script, nil
 	}
 
 	options := e.compilerOptions
-	options.StubMissing = stubs
+	options.StubMissing = stubMissing
 	script, err := compiler.Compile(sources, options)
 	if err != nil {
 		return nil, err

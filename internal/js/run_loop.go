@@ -80,22 +80,22 @@ func (vm *VM) addAbandonableOperation() (settle func(fn func()), abandon func() 
 	l := &vm.loop
 	settlePending := vm.Pending()
 	epoch := l.epoch
-	needed := true // until the operation has completed or been abandoned
+	isAwaited := true // until the operation has completed or been abandoned
 	settle = func(fn func()) {
 		settlePending(func() {
-			if !needed {
+			if !isAwaited {
 				l.abandoned--
 			}
-			needed = false
+			isAwaited = false
 			fn()
 		})
 	}
 
 	return settle, func() bool {
-		if !needed || epoch != l.epoch {
+		if !isAwaited || epoch != l.epoch {
 			return false
 		}
-		needed = false
+		isAwaited = false
 		l.abandoned++
 		return true
 	}
@@ -113,7 +113,7 @@ func (l *loop) nextTimers() *timerQueue {
 	if len(t.kept) == 0 || l.hasUnfinishedWork() {
 		return &t.ofCall
 	}
-	if keptIsFirst := len(t.ofCall) == 0 || !t.kept[0].due.After(t.ofCall[0].due); keptIsFirst {
+	if earlierCallIsFirst := len(t.ofCall) == 0 || !t.kept[0].due.After(t.ofCall[0].due); earlierCallIsFirst {
 		return &t.kept
 	}
 	return &t.ofCall
