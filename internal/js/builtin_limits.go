@@ -51,10 +51,12 @@ var builtinLimits = map[string][]builtinLimit{
 		[]builtinLimit{
 			replaced("repeat", 1, (*VM).repeat),
 			replaced("padStart", 1, func(vm *VM, call goja.FunctionCall) goja.Value {
-				return vm.pad("padStart", call, true)
+				const atStart = true
+				return vm.pad("padStart", call, atStart)
 			}),
 			replaced("padEnd", 1, func(vm *VM, call goja.FunctionCall) goja.Value {
-				return vm.pad("padEnd", call, false)
+				const atStart = false
+				return vm.pad("padEnd", call, atStart)
 			}),
 			{"replace", (*VM).limitReplace},
 			{"replaceAll", (*VM).limitReplace},

@@ -49,10 +49,11 @@ func (c *weakCache[T]) put(key [32]byte, v *T) {
 	})
 }
 
-// compileCached compiles sources, or returns a cached result. If the entry module imports only host modules, the other
-// sources cannot affect the result and are left out of the cache key.
+// compileCached compiles sources, of which the first is the entry module, or returns a cached result. With stubMissing,
+// imports that cannot be resolved become stubs. If the entry module imports only host modules, which the runtime
+// provides, the other sources cannot affect the result and are left out of the cache key.
 func (e *Engine) compileCached(sources []Source, stubMissing bool) (*compiler.Script, error) {
-	// These settings keep the keys of the three kinds of result apart.
+	// Each kind of result has its own number in the cache key.
 	const (
 		selfContained = iota
 		linked
@@ -66,7 +67,11 @@ func (e *Engine) compileCached(sources []Source, stubMissing bool) (*compiler.Sc
 		return script, nil
 	}
 
-	key := contentHash(sources, map[bool]uint64{false: linked, true: stubbed}[stubMissing])
+	var resultKind uint64 = linked
+	if stubMissing {
+		resultKind = stubbed
+	}
+	key := contentHash(sources, resultKind)
 	if script := e.scripts.get(key); script != nil {
 		return script, nil
 	}

@@ -71,8 +71,8 @@ func decode(data json.RawMessage) (root any, err error) {
 	return root, err
 }
 
-// lookup returns what a reference points to. from is the file that has the reference, and "" stands for the main file.
-// It loads other files as needed, each only once.
+// lookup returns what a reference such as "pets.yaml#/components/schemas/Pet" points to: its value, and its identity.
+// from is the file that has the reference, and "" stands for the main file.
 func (r *reader) lookup(from, ref string) (node, target, error) {
 	name, pointer, _ := strings.Cut(ref, "#")
 	for _, part := range []*string{&name, &pointer} {
@@ -92,11 +92,29 @@ func (r *reader) lookup(from, ref string) (node, target, error) {
 		name = from
 	default:
 		name = path.Join(path.Dir(from), name)
-		if name == r.options.Name {
+		if name == r.options.Name { // the main file, referred to by its name
 			name = ""
 		}
 	}
 
+	f := r.loadFile(name)
+	if f.err != nil {
+		return fail(fmt.Errorf("cannot be read: %w", f.err))
+	}
+	value, tokens := resolvePointer(f.root, pointer)
+	if value == nil {
+		return fail(errNotFound)
+	}
+
+	place := strings.Join(tokens, ".")
+	if name != "" {
+		place = strings.TrimSuffix(name+"#"+place, "#")
+	}
+	return node{value: value, file: name, place: place}, target{file: name, pointer: pointer}, nil
+}
+
+// loadFile returns a file of the description. It loads each file only once.
+func (r *reader) loadFile(name string) file {
 	f, ok := r.files[name]
 	if !ok {
 		var data json.RawMessage
@@ -106,32 +124,31 @@ func (r *reader) lookup(from, ref string) (node, target, error) {
 		}
 		r.files[name] = f
 	}
-	if f.err != nil {
-		return fail(fmt.Errorf("cannot be read: %w", f.err))
+	return f
+}
+
+// resolvePointer returns the value in root that a JSON pointer (RFC 6901) selects, or nil. It also returns the
+// pointer's unescaped tokens.
+func resolvePointer(root any, pointer string) (value any, tokens []string) {
+	parts := strings.Split(pointer, "/")
+	if parts[0] != "" { // a pointer is empty or begins with a slash
+		return nil, nil
 	}
 
-	// Walk the JSON pointer (RFC 6901). It begins with a slash, so its first token is empty.
-	value := f.root
-	tokens := strings.Split(pointer, "/")
-	for i, token := range tokens[1:] {
+	value = root
+	for _, escaped := range parts[1:] {
+		token := pointerEscapes.Replace(escaped)
+		tokens = append(tokens, token)
+
 		list, _ := value.([]any)
 		members, _ := value.(object)
-		tokens[i+1] = pointerEscapes.Replace(token)
-		if index, err := strconv.Atoi(token); err == nil && index >= 0 && index < len(list) {
+		if index, err := strconv.Atoi(escaped); err == nil && index >= 0 && index < len(list) {
 			value = list[index]
 		} else {
-			value = members[tokens[i+1]]
+			value = members[token]
 		}
 	}
-	if value == nil || tokens[0] != "" {
-		return fail(errNotFound)
-	}
-
-	place := strings.Join(tokens[1:], ".")
-	if name != "" {
-		place = strings.TrimSuffix(name+"#"+place, "#")
-	}
-	return node{value: value, file: name, place: place}, target{file: name, pointer: pointer}, nil
+	return value, tokens
 }
 
 // maxReferences bounds a chain of references to references.

@@ -192,9 +192,11 @@ func (b *bundler) declaredHooksCode(entry *loadedSource) string {
 	if s.Len() == 0 {
 		return ""
 	}
-	// If the module assigns to exports itself, pass that object too. entry.inline is its inline source map, if any.
+	// If the module assigns to exports itself, pass that object too. A source map with several sources shows that the
+	// module is already a bundle, in which the assignment may belong to any of its parts.
 	extra := ""
-	if (entry.inline == nil || len(entry.inline.Sources) == 1) && assignsExports(entry.script) {
+	isSingleSource := entry.inline == nil || len(entry.inline.Sources) == 1
+	if isSingleSource && assignsExports(entry.script) {
 		extra = "exports: typeof exports === \"undefined\" ? undefined : exports, "
 	}
 	return fmt.Sprintf("\n;%s.declared = {%s%s};", runtimeParam, s.String(), extra)
