@@ -95,7 +95,8 @@ func (vm *VM) checkRaw(name string, call *goja.FunctionCall) {
 	}
 }
 
-// checkConcat bounds the result of Array.prototype.concat and String.prototype.concat.
+// checkConcat throws if the result of Array.prototype.concat or String.prototype.concat would be too large. name is the
+// method's name, for the error.
 func (vm *VM) checkConcat(name string, call *goja.FunctionCall) {
 	elements := 0.0
 	codeUnits := 0
@@ -130,8 +131,8 @@ func (vm *VM) flat(call goja.FunctionCall) goja.Value {
 	return vm.rt.NewArray(vm.flatten(nil, o, n, depth, 0)...)
 }
 
-// flatten appends the first n elements of o to result, and flattens nested arrays up to depth. level is the current
-// depth of recursion.
+// flatten appends the first n elements of o to result. It flattens nested arrays until remainingDepth is used up. level
+// is the current depth of recursion, which is limited separately.
 func (vm *VM) flatten(result []any, o *goja.Object, n, remainingDepth int64, level int) []any {
 	if level > vm.limits.Stack {
 		vm.Throw(&RangeError{"flat: arrays are nested too deeply"})

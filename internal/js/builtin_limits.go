@@ -132,7 +132,7 @@ var builtinLimits = map[string][]builtinLimit{
 
 // installBuiltinLimits sets up builtinLimits when the VM is created. It cannot wait until a script looks up a global
 // such as Array, because a script can reach the same objects without that lookup, for example as [].constructor or
-// through a caught error.
+// through a caught error. Most limits are only prepared here, and installed when their method is first accessed.
 func (vm *VM) installBuiltinLimits() error {
 	stringProto := vm.rt.ToValue("").ToObject(vm.rt).Prototype()
 	arrayProto := vm.rt.NewArray().Prototype()
@@ -142,10 +142,11 @@ func (vm *VM) installBuiltinLimits() error {
 	errs := []error{
 		vm.deferLimits(stringProto, builtinLimits["String.prototype"]),
 		vm.deferLimits(arrayProto, builtinLimits["Array.prototype"]),
-		// Any function leads to Function.prototype; vm.flat is just an example.
+		// Any function has Function.prototype as its prototype; vm.flat is an arbitrary one.
 		vm.deferLimits(vm.rt.ToValue(vm.flat).(*goja.Object).Prototype(), builtinLimits["Function.prototype"]),
 		vm.deferLimits(errorProto, builtinLimits["Error.prototype"]),
-		// vm.deferLimits cannot defer this limit, because the prototype of Object.prototype is immutable.
+		// This limit cannot be installed lazily, which would need to replace the immutable prototype of
+		// Object.prototype.
 		vm.limitRecursion(objectProto, "toLocaleString", nil),
 		vm.wrapHasOwnProperty(objectProto),
 		vm.addLegacyAccessors(objectProto),
@@ -158,7 +159,7 @@ func (vm *VM) installBuiltinLimits() error {
 	}
 
 	if vm.prog.UsesBigInt {
-		// initialize BigInt now, because a literal can use its methods without looking up the global
+		// Looking up the global initializes BigInt. A literal can use its methods without that lookup.
 		vm.rt.Get("BigInt")
 	}
 	if vm.prog.UsesRegex {

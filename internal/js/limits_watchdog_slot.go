@@ -162,10 +162,10 @@ func (s *watchSlot) runExempt(fn func()) {
 	fn()
 }
 
-// inspect is called on each watchdog tick, and interrupts the script if it has exceeded a limit. stretch is the value
-// that the watchdog read from s.stretch; it changes whenever the script waits. cpuUsed is the script's estimated CPU
-// time since the previous tick, and is charged only if stretch was the same at that tick. The heap's growth since then
-// is divided by suspects, the number of goroutines that may have caused it.
+// inspect is called on each watchdog tick, and interrupts the script if it has exceeded a limit. stretch is the number
+// of the running stretch, as the watchdog has read it from s.stretch. cpuUsed is the script's estimated CPU time since
+// the previous tick, and is charged only if the same stretch was running at that tick. The heap's growth since then is
+// divided by suspects, the number of goroutines that may have caused it. With 0 suspects, nobody is charged.
 func (s *watchSlot) inspect(stretch int64, cpuUsed time.Duration, heap heapSize, suspects int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -185,6 +185,7 @@ func (s *watchSlot) inspect(stretch int64, cpuUsed time.Duration, heap heapSize,
 		s.growth.observe(heap, suspects)
 	}
 
+	// The first tick of a stretch only starts its count.
 	switch {
 	case timing.stretch != stretch:
 		timing.stretch = stretch

@@ -83,6 +83,7 @@ func (vm *VM) addAbandonableOperation() (settle func(fn func()), abandon func() 
 	isAwaited := true // until the operation has completed or been abandoned
 	settle = func(fn func()) {
 		settlePending(func() {
+			// This runs only once, so the flag can only have been cleared by abandon.
 			if !isAwaited {
 				l.abandoned--
 			}
@@ -105,9 +106,9 @@ func (vm *VM) addAbandonableOperation() (settle func(fn func()), abandon func() 
 // [Subscribe].
 func (l *loop) hasUnfinishedWork() bool { return l.pending > l.abandoned }
 
-// nextTimers returns the queue that holds the next timer to run: timers.ofCall for the current call, or timers.kept for
-// earlier calls. timers.kept is skipped while the current call has an asynchronous operation pending. At other times
-// its timers must run, because the call may be awaiting a promise that one of them resolves.
+// nextTimers returns the queue that holds the next timer to run: timers.ofCall for the current call, or
+// timers.ofEarlierCalls. The latter is skipped while the current call has an asynchronous operation pending. At other
+// times its timers must run, because the call may be awaiting a promise that one of them resolves.
 func (l *loop) nextTimers() *timerQueue {
 	t := &l.timers
 	if len(t.kept) == 0 || l.hasUnfinishedWork() {
@@ -194,6 +195,7 @@ func (l *loop) reset() {
 	l.queue = l.queue[:0]
 	l.mu.Unlock()
 
+	// Drop a wake-up signal that nobody has received.
 	select {
 	case <-l.wake:
 	default:
@@ -221,8 +223,8 @@ func (r *Run) WaitUntil(shouldStop func() bool) bool {
 }
 
 // Await runs the script until the promise v settles, as part of the call and under its limits, and returns the result.
-// A value that is not a promise is returned unchanged. Call Await between Wait and End. If v is rejected, Await returns
-// the error, but the caller can still await other promises.
+// A value that is not a promise is returned unchanged. Call Await between [Run.Wait] and [Run.End]. If v is rejected,
+// Await returns the error, but the caller can still await other promises.
 func (r *Run) Await(v goja.Value) (goja.Value, error) {
 	obj, ok := v.(*goja.Object)
 	if !ok {
@@ -238,11 +240,13 @@ func (r *Run) Await(v goja.Value) (goja.Value, error) {
 		return nil, errors.New("js: the VM has been interrupted and cannot run any more")
 	}
 
-	// End normally reports r.err to Options.Failed. Report it here, because it is about to be cleared.
+	// [Run.End] normally counts the failure in r.err. Count it here, because it is about to be cleared. An error that
+	// comes from the stub of an unresolved import does not count.
 	if r.err != nil && !r.err.usedStub {
 		vm.engine.countFailure(r.hook, r.err.Kind)
 	}
 
+	// Start the run over, with p as the promise that it waits for.
 	r.promise = p
 	r.value = nil
 	r.err = nil

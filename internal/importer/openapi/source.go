@@ -160,8 +160,8 @@ const (
 	remoteIsWarning = true
 )
 
-// follow resolves the references of an object other than a schema. If it reports a problem, the result's value is nil.
-// With tolerateRemote, a reference to the network causes only a warning.
+// follow resolves the chain of references that begins at n, which is an object other than a schema. If it reports a
+// problem, the result's value is nil. With tolerateRemote, a reference to the network causes only a warning.
 func (r *reader) follow(n node, tolerateRemote bool) node {
 	place := n.place
 	for range maxReferences {

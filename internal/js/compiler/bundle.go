@@ -64,9 +64,9 @@ func newBundler(sources []Source, o Options) *bundler {
 	return b
 }
 
-// bundle runs esbuild, and returns the bundled code with its source map. It transpiles only the features that goja
-// lacks. Targeting an older ECMAScript version would also transpile classes and spread syntax, which then run four
-// times slower.
+// bundle runs esbuild, and returns the bundled code with its source map. It transpiles only the features that goja, the
+// JavaScript engine, lacks. Targeting an older ECMAScript version would also transpile classes and spread syntax, which
+// then run four times slower.
 func (b *bundler) bundle() (*bundleOutput, error) {
 	result := api.Build(b.options())
 
@@ -212,8 +212,9 @@ func (b *bundler) setup(build api.PluginBuild) {
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsAbsent}, loadAbsent)
 }
 
-// resolve maps an import to a host module (one that the runtime provides), a user module or a stub, or reports that it
-// is missing. A user module shadows a host module of the same name, unless that name is reserved.
+// resolve is esbuild's callback for each import. It maps the import to a host module (one that the runtime provides), a
+// user module or a stub, or reports that it is missing. A user module shadows a host module of the same name, unless
+// that name is reserved.
 func (b *bundler) resolve(args api.OnResolveArgs) (api.OnResolveResult, error) {
 	if args.Namespace == "file" || args.Namespace == "" { // the import in the generated entryCode
 		return api.OnResolveResult{Path: b.entry.Name, Namespace: nsUser}, nil
@@ -271,7 +272,7 @@ func (b *bundler) findUserModule(spec, importer string) (string, bool) {
 		names = append(names, path.Join(path.Dir(importer), spec))
 	}
 
-	// A user module may be its own JSX runtime.
+	// For JSX, esbuild imports "name/jsx-runtime". The user module "name" itself may serve as that.
 	if runtime, ok := strings.CutSuffix(spec, jsxRuntime); ok && !b.hasSource(spec) {
 		return b.findUserModule(runtime, importer)
 	}
