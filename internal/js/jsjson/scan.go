@@ -43,8 +43,8 @@ type scanner struct {
 
 // scanJSON returns the locations of the large arrays and objects in text. On invalid JSON, it fails exactly as
 // parser does.
-func scanJSON(c *Codec, text string, lazyFrom int) []jsonSpan {
-	s := scanner{lazyFrom: lazyFrom, keys: make([]string, 0, 32)}
+func scanJSON(c *Codec, text string, minLazySize int) []jsonSpan {
+	s := scanner{lazyFrom: minLazySize, keys: make([]string, 0, 32)}
 	s.codec = c
 	s.text = text
 	s.pos = s.scan(0)
@@ -139,7 +139,7 @@ func (s *scanner) scanContainer(start int) (end int) {
 // scanArray validates the array at span.start, fills in span, and returns the offset at which the array ends.
 func (s *scanner) scanArray(span *jsonSpan) int {
 	allPrimitive := true // whether all elements so far are primitives
-	first := len(s.elements)
+	firstElement := len(s.elements)
 	c, i := s.peekToken(span.start + 1)
 
 	// Each iteration scans one element, and i++ skips the comma after it.
@@ -158,10 +158,10 @@ func (s *scanner) scanArray(span *jsonSpan) int {
 	}
 
 	// Keep the offsets of the elements if the array is large and all of them are objects.
-	if i-span.start >= s.lazyFrom && len(s.elements)-first == span.count {
-		span.elements = slices.Clone(s.elements[first:])
+	if i-span.start >= s.lazyFrom && len(s.elements)-firstElement == span.count {
+		span.elements = slices.Clone(s.elements[firstElement:])
 	}
-	s.elements = s.elements[:first]
+	s.elements = s.elements[:firstElement]
 	span.eager = allPrimitive && span.count <= maxFlatArray
 	return i + 1
 }
@@ -177,7 +177,7 @@ func (s *scanner) expectClosing(i int, closing byte) {
 // scanObject validates the object at span.start, fills in span, and returns the offset at which the object ends.
 func (s *scanner) scanObject(span *jsonSpan) int {
 	text := s.text
-	first := len(s.keys)
+	firstKey := len(s.keys)
 	var seen [4]uint64 // a Bloom filter of the keys
 	c, i := s.peekToken(span.start + 1)
 
@@ -200,7 +200,7 @@ func (s *scanner) scanObject(span *jsonSpan) int {
 		span.count++
 		withinLimit := span.count <= maxCheckedKeys
 		reordered := withinLimit && isDigit(byteAt(key, 0)) && arrayIndex(key) >= 0 // JavaScript lists such keys first
-		duplicate := withinLimit && *word&bit != 0 && slices.Contains(s.keys[first:], key)
+		duplicate := withinLimit && *word&bit != 0 && slices.Contains(s.keys[firstKey:], key)
 		// The keys of a very large object are not checked, so assume the worst.
 		if !withinLimit || reordered || duplicate {
 			s.quirks |= quirkKeys
@@ -221,7 +221,7 @@ func (s *scanner) scanObject(span *jsonSpan) int {
 		}
 	}
 
-	s.keys = s.keys[:first]
+	s.keys = s.keys[:firstKey]
 	return i + 1
 }
 

@@ -131,9 +131,9 @@ func (in *inputs) addConfig(path string) bool {
 
 	data, _ := os.ReadFile(path) // if the file was just deleted, its recorded digest invalidates the bundle
 	path, _ = filepath.EvalSymlinks(path)
-	all := extendsProperty.FindAllStringSubmatch(string(data), -1)
-	foundAllBases := len(all) == strings.Count(string(data), `"extends"`)
-	for _, list := range all {
+	extendsMatches := extendsProperty.FindAllStringSubmatch(string(data), -1)
+	foundAllBases := len(extendsMatches) == strings.Count(string(data), `"extends"`)
+	for _, list := range extendsMatches {
 		for _, base := range quotedString.FindAllStringSubmatch(list[1], -1) {
 			foundAllBases = in.addBase(filepath.Dir(path), base[1]) && foundAllBases
 		}
@@ -184,8 +184,8 @@ func (in *inputs) addImport(build api.PluginBuild, args api.OnResolveArgs) {
 // unchanged reports whether all recorded files, imports and module lookups still give the same results, so that the
 // cached bundle of f is valid.
 func (in *inputs) unchanged(f File, checker *inputChecker) bool {
-	for path, module := range in.Modules {
-		if f.Module(path) != module {
+	for path, wasModule := range in.Modules {
+		if f.Module(path) != wasModule {
 			return false
 		}
 	}

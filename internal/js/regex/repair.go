@@ -66,81 +66,81 @@ const hyphens = `\x2d\xad\u058a\u1806\u2010\u2011\u2e17\u30fb\ufe63\uff0d\uff65`
 // rewriteInvalid makes one pass of [repairLegacySyntax]. With posix, it reads text such as [:digit:] as a POSIX class.
 func rewriteInvalid(w Written, posix bool) (source, problem string) {
 	t := translator{src: w.Source, unicode: w.Has('u') || w.Has('v')}
-	groups := t.countGroups()
+	groupCount := t.countGroups()
 
 	pieces := make([]string, 0, len(t.src))
-	// open has one entry per open group. If the group is a lookaround on which JavaScript forbids a quantifier, the
-	// entry is the index of its "(" in pieces, so that it can be wrapped in (?:…) if one follows. Otherwise the entry
-	// is -1.
-	var open []int
+	// openGroups has one entry per open group. If the group is a lookaround on which JavaScript forbids a quantifier,
+	// the entry is the index of its "(" in pieces, so that it can be wrapped in (?:…) if one follows. Otherwise the
+	// entry is -1.
+	var openGroups []int
 	classDepth := 0
 
 	for t.pos < len(t.src) {
 		rest := t.src[t.pos:]
-		assertion := -1 // the index in pieces of an assertion that ends here
+		assertionStart := -1 // the index in pieces of an assertion that ends here
 		if classDepth == 0 && t.atNonstandardGroup() {
 			problem = cmp.Or(
 				problem, "the group "+rest[:3]+"…) is not valid JavaScript; rewrite the pattern without it",
 			)
 		}
 
-		c := t.readRaw()
+		piece := t.readRaw()
 		switch {
-		case c == "[" && (classDepth == 0 || w.Has('v')):
+		case piece == "[" && (classDepth == 0 || w.Has('v')):
 			classDepth++
-		case c == "[" && posix && posixClass.MatchString(rest):
+		case piece == "[" && posix && posixClass.MatchString(rest):
 			class := posixClass.FindString(rest)
 			problem = cmp.Or(problem, "the POSIX class "+class+" is not valid JavaScript; list the characters instead")
-			t.pos += len(class) - len(c)
-			c = goClass("[" + class + "]")
-		case c == `\p{Hyphen}`:
+			t.pos += len(class) - len(piece)
+			piece = goClass("[" + class + "]")
+		case piece == `\p{Hyphen}`:
 			problem = cmp.Or(problem, `\p{Hyphen} is not valid JavaScript; write \p{Dash}`)
-			c = hyphens
+			piece = hyphens
 			if classDepth == 0 {
-				c = "[" + c + "]"
+				piece = "[" + piece + "]"
 			}
-		case len(c) == 2 && c[0] == '\\' && strings.IndexByte("aeAGzZ", c[1]) >= 0:
+		case len(piece) == 2 && piece[0] == '\\' && strings.IndexByte("aeAGzZ", piece[1]) >= 0:
 			problem = cmp.Or(
 				problem,
-				"in JavaScript, "+c+" matches the letter "+c[1:]+
+				"in JavaScript, "+piece+" matches the letter "+piece[1:]+
 					`; write ^ or $ for an anchor, and \xHH for a control character`,
 			)
-		case c == "[" && problem == "" && posixClass.MatchString(rest):
+		case piece == "[" && problem == "" && posixClass.MatchString(rest):
 			problem = "JavaScript has no POSIX classes, so " + posixClass.FindString(rest) +
 				" matches its own letters; list the characters instead"
-		case classDepth > 0 && c == "]":
+		case classDepth > 0 && piece == "]":
 			classDepth--
-		case classDepth == 0 && (c == "^" || c == "$" || c == `\b` || c == `\B`):
-			assertion = len(pieces)
-		case t.unicode && len(c) == 2 && c[0] == '\\':
-			if meant, n := invalidEscape(rest, classDepth > 0, groups, len(t.names) > 0); n > 0 {
+		case classDepth == 0 && (piece == "^" || piece == "$" || piece == `\b` || piece == `\B`):
+			assertionStart = len(pieces)
+		case t.unicode && len(piece) == 2 && piece[0] == '\\':
+			if meant, n := invalidEscape(rest, classDepth > 0, groupCount, len(t.names) > 0); n > 0 {
 				problem = cmp.Or(
 					problem, rest[:n]+" is not valid JavaScript with the flag u, and is read as "+meant+"; write that",
 				)
-				t.pos += n - len(c)
-				c = meant
+				t.pos += n - len(piece)
+				piece = meant
 			}
 		case classDepth > 0:
-		case c == "(":
-			open = append(open, -1)
+		case piece == "(":
+			openGroups = append(openGroups, -1)
 			lookbehind := t.lookingAt("?<=") || t.lookingAt("?<!")
 			lookahead := t.lookingAt("?=") || t.lookingAt("?!")
 			if lookbehind || (t.unicode && lookahead) { // without the flag u, a lookahead may be repeated
-				open[len(open)-1] = len(pieces)
+				openGroups[len(openGroups)-1] = len(pieces)
 			}
-		case c == ")" && len(open) > 0:
-			assertion = open[len(open)-1]
-			open = open[:len(open)-1]
+		case piece == ")" && len(openGroups) > 0:
+			assertionStart = openGroups[len(openGroups)-1]
+			openGroups = openGroups[:len(openGroups)-1]
 		}
 
-		pieces = append(pieces, c)
-		if assertion >= 0 && t.atQuantifier() {
+		pieces = append(pieces, piece)
+		if assertionStart >= 0 && t.atQuantifier() {
 			problem = cmp.Or(
 				problem,
-				c+t.src[t.pos:t.pos+1]+
+				piece+t.src[t.pos:t.pos+1]+
 					" repeats an assertion, which is not valid JavaScript and matches no characters; remove the quantifier, or write .* for any characters",
 			)
-			pieces[assertion] = "(?:" + pieces[assertion]
+			pieces[assertionStart] = "(?:" + pieces[assertionStart]
 			pieces = append(pieces, ")")
 		}
 	}

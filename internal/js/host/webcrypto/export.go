@@ -62,17 +62,17 @@ func (k *key) marshal(format string) ([]byte, error) {
 
 // generateKey implements generateKey(algorithm, extractable, usages).
 func generateKey(vm *js.VM, args []goja.Value) job {
-	p := paramsOf(vm, "generateKey", args[0])
-	k := newKey(p, args[1], args[2])
+	algorithm := paramsOf(vm, "generateKey", args[0])
+	k := newKey(algorithm, args[1], args[2])
 	switch k.scheme.jwkType {
 	case "oct": // a symmetric key
-		n := k.requestedBits(p) / 8
-		if k.scheme.isAES() && !isAESKeySize(n) {
+		byteLength := k.requestedBits(algorithm) / 8
+		if k.scheme.isAES() && !isAESKeySize(byteLength) {
 			domexception.Throw(
-				vm, "OperationError", "generateKey: the length is %d bits, expected 128, 192 or 256", 8*n,
+				vm, "OperationError", "generateKey: the length is %d bits, expected 128, 192 or 256", 8*byteLength,
 			)
 		}
-		secret := make([]byte, n)
+		secret := make([]byte, byteLength)
 		_, _ = rand.Read(secret) // crypto/rand.Read never fails
 		k.material = secret
 		return completedJob(k, k.checkUsages("generateKey"))
