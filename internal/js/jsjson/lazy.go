@@ -247,8 +247,9 @@ func (lv *lazyValue) propertyOrder() []int32 {
 func (lv *lazyValue) materialize() {
 	lv.locateEntries()
 	lv.codec.runExemptIf(lv.src.exempt, func() {
+		// Remove the prototype for now, so that adding the entries runs no inherited setter.
 		prototype := lv.target.Prototype()
-		_ = lv.target.SetPrototype(nil) // see putWithoutPrototype
+		_ = lv.target.SetPrototype(nil)
 		if lv.isArray {
 			for i, v := range lv.values {
 				lv.codec.host.Checkpoint()

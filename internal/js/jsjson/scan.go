@@ -142,8 +142,9 @@ func (s *scanner) scanArray(span *jsonSpan) int {
 	firstElement := len(s.elements)
 	c, i := s.peekToken(span.start + 1)
 
-	// Each iteration scans one element, and i++ skips the comma after it.
-	for empty := c == ']'; !empty; i++ {
+	// Each iteration scans one element, and i++ skips the comma after it. The loop ends at the closing bracket.
+	isEmpty := c == ']'
+	for ; !isEmpty; i++ {
 		c, i = s.peekToken(i)
 		allPrimitive = allPrimitive && c != '{' && c != '['
 		span.count++
@@ -181,8 +182,9 @@ func (s *scanner) scanObject(span *jsonSpan) int {
 	var seen [4]uint64 // a Bloom filter of the keys
 	c, i := s.peekToken(span.start + 1)
 
-	// Each iteration scans one member, and i++ skips the comma after it.
-	for empty := c == '}'; !empty; i++ {
+	// Each iteration scans one member, and i++ skips the comma after it. The loop ends at the closing brace.
+	isEmpty := c == '}'
+	for ; !isEmpty; i++ {
 		var key string
 		c, i = s.peekToken(i)
 		if end := asciiEnd(text, i+1); c == '"' && byteAt(text, end) == '"' {

@@ -195,29 +195,33 @@ func (in *inputs) unchanged(f File, checker *inputChecker) bool {
 		}
 	}
 
-	// Run esbuild only if the results that are already known do not confirm all imports.
+	// Run esbuild only if the cached results do not confirm all imports.
 	confirmed := 0
 	for key, path := range in.Imports {
 		if known, _ := checker.results.Load(key); known == path {
 			confirmed++
 		}
 	}
-	if confirmed < len(in.Imports) {
-		confirmed = 0
-		opts := buildOptions() // esbuild exposes its resolver only during a build, so run one without entry points
-		_, opts.PreserveSymlinks = bundleDirectory(f.Path)
-		opts.Sourcemap = api.SourceMapNone
-		opts.Plugins = []api.Plugin{{Name: "dgate", Setup: func(build api.PluginBuild) {
-			build.OnStart(func() (api.OnStartResult, error) {
-				for key, path := range in.Imports {
-					if checker.resolve(build, key) == path {
-						confirmed++
-					}
+	return confirmed == len(in.Imports) || in.importsResolveAsRecorded(f, checker)
+}
+
+// importsResolveAsRecorded reports whether esbuild still resolves each import of f's bundle to the recorded path.
+// esbuild exposes its resolver only during a build, so this runs one without entry points.
+func (in *inputs) importsResolveAsRecorded(f File, checker *inputChecker) bool {
+	confirmed := 0
+	opts := buildOptions()
+	_, opts.PreserveSymlinks = bundleDirectory(f.Path) // as when f is bundled
+	opts.Sourcemap = api.SourceMapNone
+	opts.Plugins = []api.Plugin{{Name: "dgate", Setup: func(build api.PluginBuild) {
+		build.OnStart(func() (api.OnStartResult, error) {
+			for key, path := range in.Imports {
+				if checker.resolve(build, key) == path {
+					confirmed++
 				}
-				return api.OnStartResult{}, nil
-			})
-		}}}
-		api.Build(opts)
-	}
+			}
+			return api.OnStartResult{}, nil
+		})
+	}}}
+	api.Build(opts)
 	return confirmed == len(in.Imports)
 }

@@ -173,9 +173,9 @@ func invalidEscape(s string, inClass bool, groups int, hasNamedGroups bool) (mea
 		n = len(octalEscape.FindString(s))
 		code, _ := strconv.ParseUint(s[1:n], 8, 8) // octalEscape has validated the digits
 		return fmt.Sprintf(`\x%02x`, code), n
-		// The backslash is dropped, and the character stands for itself.
 	case digits != "", c == 'B' && inClass, c == 'k' && (inClass || !hasNamedGroups),
 		strings.IndexByte("xukc", c) >= 0 && !wholeEscape.MatchString(s):
+		// The backslash is dropped, and the character stands for itself.
 		return fmt.Sprintf(`\x%02x`, c), 2
 	}
 	return "", 0

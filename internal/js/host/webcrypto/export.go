@@ -63,7 +63,8 @@ func (k *key) marshal(format string) ([]byte, error) {
 // generateKey implements generateKey(algorithm, extractable, usages).
 func generateKey(vm *js.VM, args []goja.Value) job {
 	algorithm := paramsOf(vm, "generateKey", args[0])
-	k := newKey(algorithm, args[1], args[2])
+	extractable, usages := args[1], args[2]
+	k := newKey(algorithm, extractable, usages) // without key material so far
 	switch k.scheme.jwkType {
 	case "oct": // a symmetric key
 		byteLength := k.requestedBits(algorithm) / 8
@@ -136,6 +137,9 @@ func keyPairJob(k *key, private, public any) job {
 		return &part
 	}
 
-	pair := keyPair{private: newHalf(private, forPrivate, k.extractable), public: newHalf(public, forPublic, true)}
+	pair := keyPair{
+		private: newHalf(private, forPrivate, k.extractable),
+		public:  newHalf(public, forPublic, true /* extractable */),
+	}
 	return completedJob(&pair, pair.private.checkUsages("generateKey"))
 }
