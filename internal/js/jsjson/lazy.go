@@ -81,7 +81,8 @@ func (lv *lazyValue) locateEntries() {
 			}
 		} else {
 			lv.members = p.members(make([]member, 0, lv.span.count+spare))
-			// The keys may be repeated or be integers, so bring the members into the form that JavaScript gives them.
+			// If keys may be repeated or be integers, bring the members into the order that JavaScript gives
+			// properties.
 			if lv.span.quirks&quirkKeys != 0 {
 				lv.members = asProperties(lv.members)
 			}
@@ -89,7 +90,7 @@ func (lv *lazyValue) locateEntries() {
 
 		count := len(lv.elements) + len(lv.members)
 		lv.values = make([]goja.Value, count, count+spare)
-		if len(lv.members) > maxCheckedKeys { // few keys are searched in order
+		if len(lv.members) > maxCheckedKeys { // a few keys are searched linearly
 			lv.buildKeyIndex()
 		}
 	})
@@ -165,8 +166,8 @@ func (lv *lazyValue) replace(i int, v goja.Value) {
 	lv.releaseIfMostlyDropped()
 }
 
-// dropSourceOf marks the source text of entry i as unused: it adds the text's size to lv.dropped and clears the entry's
-// position.
+// dropSourceOf marks the source text of entry i as unused: it adds the text's size to lv.droppedBytes and clears the
+// entry's position.
 func (lv *lazyValue) dropSourceOf(i int) {
 	pos := lv.position(i)
 	if pos == 0 {
@@ -228,7 +229,7 @@ func (lv *lazyValue) propertyOrder() []int32 {
 	var nonIndexKeys []int32
 	for i, v := range lv.values {
 		switch {
-		case v == absent:
+		case v == absent: // deleted
 		case lv.unsorted && arrayIndex(lv.members[i].key) < 0:
 			nonIndexKeys = append(nonIndexKeys, int32(i))
 		default:
@@ -243,7 +244,8 @@ func (lv *lazyValue) propertyOrder() []int32 {
 }
 
 // materialize parses all remaining entries into lv.target, and releases the source text. It also removes the proxy's
-// traps, so that operations go straight to lv.target. Only the Apply trap stays, because lazyOf needs it.
+// traps, so that operations go straight to lv.target. Only the Apply trap stays, because lazyOf finds the lazyValue of
+// a proxy through it.
 func (lv *lazyValue) materialize() {
 	lv.locateEntries()
 	lv.codec.runExemptIf(lv.src.exempt, func() {

@@ -100,7 +100,8 @@ func (s *scanner) scan(i int) int {
 	return s.pos
 }
 
-// scanContainer validates the array or object at start, and records its span (its location and size) if it is large.
+// scanContainer validates the array or object at start, and returns the offset at which it ends. If it is large, its
+// span (its location and size) is recorded.
 func (s *scanner) scanContainer(start int) (end int) {
 	s.codec.host.Checkpoint()
 	span := jsonSpan{start: start}
@@ -127,8 +128,8 @@ func (s *scanner) scanContainer(start int) (end int) {
 	}
 
 	s.spans = append(s.spans, span)
-	// An array or object that will be parsed on demand counts as only lazyFrom/8 bytes when its parent's size is
-	// compared with lazyFrom. One that must be parsed eagerly counts in full, so that its parent is parsed on demand
+	// An array or object that will be parsed on demand counts as only minLazySize/8 bytes when its parent's size is
+	// compared with minLazySize. One that must be parsed eagerly counts in full, so that its parent is parsed on demand
 	// instead.
 	if !span.eager {
 		s.deferredBytes = deferredBefore + span.size - s.lazyFrom/8
@@ -162,7 +163,7 @@ func (s *scanner) scanArray(span *jsonSpan) int {
 	if i-span.start >= s.lazyFrom && len(s.elements)-firstElement == span.count {
 		span.elements = slices.Clone(s.elements[firstElement:])
 	}
-	s.elements = s.elements[:firstElement]
+	s.elements = s.elements[:firstElement] // pop this array's offsets
 	span.eager = allPrimitive && span.count <= maxFlatArray
 	return i + 1
 }
@@ -194,7 +195,8 @@ func (s *scanner) scanObject(span *jsonSpan) int {
 			key, i = s.scanKey(i, span)
 		}
 
-		// A cheap hash of the key selects one of the filter's 256 bits. Only if that is set can the key be a duplicate.
+		// A cheap hash of the key selects one of the filter's 256 bits. The key can be a duplicate only if that bit is
+		// set.
 		hash := byte(len(key))*37 + byteAt(key, 0)*11 + byteAt(key, len(key)/2)*5 + byteAt(key, len(key)-1)
 		word := &seen[hash>>6]
 		bit := uint64(1) << (hash & 63)
@@ -223,7 +225,7 @@ func (s *scanner) scanObject(span *jsonSpan) int {
 		}
 	}
 
-	s.keys = s.keys[:firstKey]
+	s.keys = s.keys[:firstKey] // pop this object's keys
 	return i + 1
 }
 

@@ -121,7 +121,8 @@ var (
 	quotedString    = regexp.MustCompile(`"([^"]*)"`)
 )
 
-// addConfig records the tsconfig.json at path and the files that it extends. It reports whether path exists.
+// addConfig records the tsconfig.json at path and the files that it extends, its bases. It reports whether path exists.
+// If a base cannot be found, it sets in.incomplete.
 func (in *inputs) addConfig(path string) bool {
 	isNew := in.addFile(path)
 	exists := in.checker.digest(path) != ""
@@ -132,6 +133,7 @@ func (in *inputs) addConfig(path string) bool {
 	data, _ := os.ReadFile(path) // if the file was just deleted, its recorded digest invalidates the bundle
 	path, _ = filepath.EvalSymlinks(path)
 	extendsMatches := extendsProperty.FindAllStringSubmatch(string(data), -1)
+	// An "extends" that the pattern does not match may hide a base.
 	foundAllBases := len(extendsMatches) == strings.Count(string(data), `"extends"`)
 	for _, list := range extendsMatches {
 		for _, base := range quotedString.FindAllStringSubmatch(list[1], -1) {

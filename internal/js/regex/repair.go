@@ -63,21 +63,22 @@ func goClass(class string) string {
 // hyphens lists the characters with the Unicode property Hyphen.
 const hyphens = `\x2d\xad\u058a\u1806\u2010\u2011\u2e17\u30fb\ufe63\uff0d\uff65`
 
-// rewriteInvalid makes one pass of [repairLegacySyntax]. With posix, it reads text such as [:digit:] as a POSIX class.
+// rewriteInvalid makes one pass of [repairLegacySyntax], and has the same results. If posix is true, it reads text such
+// as [:digit:] as a POSIX class.
 func rewriteInvalid(w Written, posix bool) (source, problem string) {
 	t := translator{src: w.Source, unicode: w.Has('u') || w.Has('v')}
 	groupCount := t.countGroups()
 
-	pieces := make([]string, 0, len(t.src))
+	pieces := make([]string, 0, len(t.src)) // the output: one character or escape each, or its replacement
 	// openGroups has one entry per open group. If the group is a lookaround on which JavaScript forbids a quantifier,
 	// the entry is the index of its "(" in pieces, so that it can be wrapped in (?:…) if one follows. Otherwise the
 	// entry is -1.
 	var openGroups []int
-	classDepth := 0
+	classDepth := 0 // the number of open character classes, which nest with the flag v
 
 	for t.pos < len(t.src) {
 		rest := t.src[t.pos:]
-		assertionStart := -1 // the index in pieces of an assertion that ends here
+		assertionStart := -1 // if an assertion ends here, where it begins in pieces
 		if classDepth == 0 && t.atNonstandardGroup() {
 			problem = cmp.Or(
 				problem, "the group "+rest[:3]+"…) is not valid JavaScript; rewrite the pattern without it",
@@ -120,7 +121,7 @@ func rewriteInvalid(w Written, posix bool) (source, problem string) {
 				t.pos += n - len(piece)
 				piece = meant
 			}
-		case classDepth > 0:
+		case classDepth > 0: // inside a class, parentheses are ordinary characters
 		case piece == "(":
 			openGroups = append(openGroups, -1)
 			lookbehind := t.lookingAt("?<=") || t.lookingAt("?<!")

@@ -60,7 +60,7 @@ func (k *key) marshal(format string) ([]byte, error) {
 	return nil, nil
 }
 
-// generateKey implements generateKey(algorithm, extractable, usages).
+// generateKey implements generateKey(algorithm, extractable, usages). The result is a secret key or a key pair.
 func generateKey(vm *js.VM, args []goja.Value) job {
 	algorithm := paramsOf(vm, "generateKey", args[0])
 	extractable, usages := args[1], args[2]
