@@ -209,17 +209,17 @@ func (vm *VM) truncateBigInt(call goja.FunctionCall, signed bool) goja.Value {
 		x = bigIntOf(jsval.Must(fn(goja.Undefined(), v)))
 	}
 
-	size := x.BitLen() // excluding the sign
+	usedBits := x.BitLen() // excluding the sign
 	if x.Sign() < 0 {
-		size = new(big.Int).Not(x).BitLen()
+		usedBits = new(big.Int).Not(x).BitLen()
 	}
 
 	// A value that already fits is returned as it is, however large bits is.
-	valueBits := int64(bits)
+	availableBits := int64(bits)
 	if signed {
-		valueBits--
+		availableBits--
 	}
-	if int64(size) <= valueBits && (signed || x.Sign() >= 0) {
+	if int64(usedBits) <= availableBits && (signed || x.Sign() >= 0) {
 		return vm.rt.ToValue(x)
 	}
 

@@ -18,18 +18,18 @@ import (
 // replace shortcuts that avoid calling it. It also removes the legacy method compile.
 func (vm *VM) installMatching() error {
 	proto := vm.regexPrototype()
-	match := vm.limitMatch(jsval.NativeFunc(proto.Get("exec")))
+	limitedExec := vm.limitMatch(jsval.NativeFunc(proto.Get("exec")))
 	exec := func(call goja.FunctionCall) goja.Value {
 		m := vm.matcherOf(call.This)
 		if m == nil { // the pattern was not translated for goja
-			return match(call)
+			return limitedExec(call)
 		}
 
 		if vm.isRuledOutInLinearTime(m, call.This.(*goja.Object), call.Argument(0)) {
 			return goja.Null()
 		}
 
-		found := match(call)
+		found := limitedExec(call)
 		vm.addIndicesAndGroupNames(m, call.Argument(0), found)
 		return found
 	}
@@ -97,12 +97,12 @@ func (vm *VM) splitWithExec(
 		}
 
 		matchStart := int(found.Get("index").ToInteger())
-		end := int(splitter.Get("lastIndex").ToInteger())
+		matchEnd := int(splitter.Get("lastIndex").ToInteger())
 		switch {
 		case s.Length() == 0:
 			return vm.rt.NewArray()
-		case matchStart < s.Length() && end == partStart: // empty match directly after the previous one
-			if err := splitter.Set("lastIndex", nextIndex(s, end, strings.Contains(flags, "u"))); err != nil {
+		case matchStart < s.Length() && matchEnd == partStart: // empty match directly after the previous one
+			if err := splitter.Set("lastIndex", nextIndex(s, matchEnd, strings.Contains(flags, "u"))); err != nil {
 				panic(err)
 			}
 			continue
@@ -112,7 +112,7 @@ func (vm *VM) splitWithExec(
 			for i := range found.Get("length").ToInteger() - 1 {
 				parts = append(parts, found.Get(vm.rt.ToValue(i+1).String()))
 			}
-			partStart = end
+			partStart = matchEnd
 			continue
 		}
 		// The match is at the end of the text, where it separates nothing.

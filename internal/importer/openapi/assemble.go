@@ -68,7 +68,7 @@ func (a *assembly) enqueue(d *definition, level int) {
 // copySchema copies a converted schema that applies at some level of nesting. Below a.maxDepth, or once the size is
 // exceeded, it returns a schema that accepts everything.
 func (a *assembly) copySchema(schema any, level int) any {
-	from, ok := schema.(object)
+	original, ok := schema.(object)
 	a.size += 2 // the braces
 	// A schema that is not an object is true or false, and stays so.
 	if !ok || a.size > maxOptions {
@@ -79,7 +79,7 @@ func (a *assembly) copySchema(schema any, level int) any {
 		a.truncated = true
 		// Even a schema that is cut off keeps readOnly.
 		if slices.ContainsFunc(
-			applicableSchemas(from),
+			applicableSchemas(original),
 			func(keywords object) bool { return keywords["readOnly"] == true },
 		) {
 			return object{"readOnly": true}
@@ -87,11 +87,11 @@ func (a *assembly) copySchema(schema any, level int) any {
 		return true
 	}
 
-	to := make(object, len(from))
-	for keyword, value := range from {
-		next := level
+	result := make(object, len(original))
+	for keyword, value := range original {
+		childLevel := level
 		if slices.Contains(descendingKeywords, keyword) {
-			next++
+			childLevel++
 		}
 
 		list, _ := value.([]any)
@@ -111,35 +111,35 @@ func (a *assembly) copySchema(schema any, level int) any {
 			for d := range maps.Values(mapping) {
 				a.enqueue(d.(*definition), level) //nolint:forcetypeassert // as it was converted
 			}
-			to[keyword] = value
+			result[keyword] = value
 		case keyword == "$ref":
 			a.enqueue(value.(*definition), level) //nolint:forcetypeassert // as it was converted
-			to[keyword] = value
+			result[keyword] = value
 		case slices.Contains(schemaKeywords, keyword):
-			to[keyword] = a.copySchema(value, next)
+			result[keyword] = a.copySchema(value, childLevel)
 		case slices.Contains(schemaListKeywords, keyword):
 			copied := make([]any, len(list))
 			for i, each := range list {
-				copied[i] = a.copySchema(each, next)
+				copied[i] = a.copySchema(each, childLevel)
 			}
-			to[keyword] = copied
+			result[keyword] = copied
 		case slices.Contains(schemaMapKeywords, keyword):
 			members, _ := value.(object)
 			copied := make(object, len(members))
 			for name, each := range members {
 				a.size += len(name)
-				copied[name] = a.copySchema(each, next)
+				copied[name] = a.copySchema(each, childLevel)
 			}
-			to[keyword] = copied
+			result[keyword] = copied
 		default:
-			to[keyword] = value
+			result[keyword] = value
 		}
 	}
 
 	// A value could match several alternatives that accept too much, which oneOf would reject.
-	if a.loose && to["oneOf"] != nil {
-		to["anyOf"] = to["oneOf"]
-		delete(to, "oneOf")
+	if a.loose && result["oneOf"] != nil {
+		result["anyOf"] = result["oneOf"]
+		delete(result, "oneOf")
 	}
-	return to
+	return result
 }

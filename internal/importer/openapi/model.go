@@ -176,17 +176,17 @@ func (r *reader) operationModel(op, pathParameters node) (*openapi3.Operation, e
 			r.warn(lint.OpenAPIIgnored, list.place, "is ignored: it must be a list")
 		}
 		for _, n := range list.items() {
-			p := r.parameterOutline(r.follow(n, remoteIsWarning))
-			if p == nil {
+			parameter := r.parameterOutline(r.follow(n, remoteIsWarning))
+			if parameter == nil {
 				continue
 			}
 
-			key := [2]any{p["in"], p["name"]}
-			if p["in"] == "header" {
-				key[1] = strings.ToLower(fmt.Sprint(p["name"]))
+			key := [2]any{parameter["in"], parameter["name"]}
+			if parameter["in"] == "header" {
+				key[1] = strings.ToLower(fmt.Sprint(parameter["name"]))
 			}
 			if !seenByLocationAndName[key] {
-				parameters = append(parameters, p)
+				parameters = append(parameters, parameter)
 				seenByLocationAndName[key] = true
 			}
 		}
@@ -241,7 +241,7 @@ func (r *reader) parameterOutline(n node) object {
 	if n.value == nil {
 		return nil
 	}
-	p := r.pickFields(n, parameterFields)
+	outline := r.pickFields(n, parameterFields)
 
 	locations := []string{"query", "header", "path", "cookie"}
 	if r.swagger {
@@ -260,23 +260,23 @@ func (r *reader) parameterOutline(n node) object {
 		return nil
 	}
 
-	s := source{place: n.place, schema: n.member("schema")}
+	src := source{place: n.place, schema: n.member("schema")}
 	switch {
-	case r.swagger && p["in"] == "body":
-		p["schema"] = r.addSource(s)
-	case r.swagger && s.schema.value == nil: // the parameter is its own schema
+	case r.swagger && outline["in"] == "body":
+		outline["schema"] = r.addSource(src)
+	case r.swagger && src.schema.value == nil: // the parameter is its own schema
 		keywords := maps.Clone(n.object())
 		maps.DeleteFunc(keywords, func(name string, _ any) bool { return slices.Contains(otherParameterFields, name) })
-		s.schema = node{value: keywords, file: n.file, place: n.place}
-		s.collectionFormat = cmp.Or(n.member("collectionFormat").text(), "csv")
+		src.schema = node{value: keywords, file: n.file, place: n.place}
+		src.collectionFormat = cmp.Or(n.member("collectionFormat").text(), "csv")
 	case !r.swagger:
 		r.warnOfUnknownFields(n, otherParameterFields)
-		if content := n.member("content"); s.schema.value == nil && content.value != nil {
-			p["content"] = r.contentOutline(content)
+		if content := n.member("content"); src.schema.value == nil && content.value != nil {
+			outline["content"] = r.contentOutline(content)
 		}
 	}
-	maps.Copy(p, r.addSource(s))
-	return p
+	maps.Copy(outline, r.addSource(src))
+	return outline
 }
 
 func (r *reader) requestBodyOutline(n node) object {

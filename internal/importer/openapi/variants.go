@@ -44,25 +44,25 @@ func (c routeDraft) conditions() (conditions []string) {
 // most specific query wins.
 func (r *reader) separateVariants() {
 	conditionsByClaim := map[string][][]string{}
-	for _, c := range r.drafts {
-		token := c.Claims()[0].Token // equal for routes that match the same requests
-		conditionsByClaim[token] = append(conditionsByClaim[token], c.conditions())
+	for _, draft := range r.drafts {
+		token := draft.Claims()[0].Token // equal for routes that match the same requests
+		conditionsByClaim[token] = append(conditionsByClaim[token], draft.conditions())
 	}
 
-	for _, c := range r.drafts {
-		own := c.conditions()
-		siblings := conditionsByClaim[c.Claims()[0].Token]
+	for _, draft := range r.drafts {
+		own := draft.conditions()
+		siblings := conditionsByClaim[draft.Claims()[0].Token]
 		if own == nil || len(siblings) == 1 || len(siblings) > maxVariants {
-			if c.query != "" {
-				r.warn(lint.OpenAPIUnchecked, c.place, "has a query in its path, which is not checked")
+			if draft.query != "" {
+				r.warn(lint.OpenAPIUnchecked, draft.place, "has a query in its path, which is not checked")
 			}
 			continue
 		}
 
-		c.When = strings.Join(own, " && ")
+		draft.When = strings.Join(own, " && ")
 		for _, other := range siblings {
 			if implies(other, own) && !implies(own, other) { // other is more specific
-				c.When += " && !(" + strings.Join(other, " && ") + ")"
+				draft.When += " && !(" + strings.Join(other, " && ") + ")"
 			}
 		}
 	}
@@ -85,8 +85,8 @@ const isPreflight = "header({'Origin': '*', 'Access-Control-Request-Method': '*'
 func (f *Found) AddPreflights(existing []*resource.Route) {
 	// The token of a route's claim is equal for routes that match the same requests.
 	routesByClaim := map[string]*resource.Route{}
-	taken := nameSet{}
-	done := map[string]bool{}
+	takenNames := nameSet{}
+	claimsWithPreflight := map[string]bool{}
 
 	preflight := func(r *resource.Route) *resource.Route {
 		return &resource.Route{
@@ -102,19 +102,19 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 
 	for _, route := range slices.Concat(existing, f.Routes) {
 		routesByClaim[route.Claims()[0].Token] = route
-		taken[route.Name] = 1
+		takenNames[route.Name] = 1
 		if indexOfPolicy(stepsOf(route.Use), "cors") >= 0 { // the cors step responds to preflights itself
-			done[preflight(route).Claims()[0].Token] = true
+			claimsWithPreflight[preflight(route).Claims()[0].Token] = true
 		}
 	}
 
 	for _, route := range f.Routes {
 		added := preflight(route)
 		token := added.Claims()[0].Token
-		if done[token] || slices.ContainsFunc(stepsOf(route.Use), isDirective(closedByKong)) {
+		if claimsWithPreflight[token] || slices.ContainsFunc(stepsOf(route.Use), isDirective(closedByKong)) {
 			continue
 		}
-		done[token] = true
+		claimsWithPreflight[token] = true
 
 		// An existing preflight route is kept. It follows the operation's route if that moves to another service.
 		if routesByClaim[token] != nil {
@@ -123,7 +123,7 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 				added.Service = route.Service
 			}
 		} else {
-			added.Name = taken.unique(nameFrom(route.Name+"-preflight", ""))
+			added.Name = takenNames.unique(nameFrom(route.Name+"-preflight", ""))
 		}
 
 		f.Routes = append(f.Routes, added)
