@@ -103,9 +103,9 @@ func (vm *VM) newPow() func(goja.FunctionCall) goja.Value {
 			if exponent.Sign() > 0 {
 				exponent = big.NewInt(2 - int64(exponent.Bit(0)))
 			}
+		case exponent.BitLen() > 32 || (uint64(base.BitLen())-1)*exponent.Uint64() > maxBigInt:
 			// The result has at least (base.BitLen()-1) * exponent bits. The first test keeps that product from
 			// overflowing.
-		case exponent.BitLen() > 32 || (uint64(base.BitLen())-1)*exponent.Uint64() > maxBigInt:
 			vm.throwBigIntTooLarge()
 		}
 
@@ -131,10 +131,10 @@ func newBigInt(vm *VM) goja.Value {
 
 	_ = vm.localizeNumbers("BigInt")
 	_ = vm.defineMethod(fn, "asUintN", 2, func(call goja.FunctionCall) goja.Value {
-		return vm.truncateBigInt(call, false)
+		return vm.truncateBigInt(call, false /* signed */)
 	})
 	_ = vm.defineMethod(fn, "asIntN", 2, func(call goja.FunctionCall) goja.Value {
-		return vm.truncateBigInt(call, true)
+		return vm.truncateBigInt(call, true /* signed */)
 	})
 	return fn
 }

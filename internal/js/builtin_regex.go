@@ -98,25 +98,25 @@ func (vm *VM) splitWithExec(
 
 		matchStart := int(found.Get("index").ToInteger())
 		matchEnd := int(splitter.Get("lastIndex").ToInteger())
-		switch {
-		case s.Length() == 0:
+		if s.Length() == 0 { // a pattern that matches the empty text splits it into nothing
 			return vm.rt.NewArray()
-		case matchStart < s.Length() && matchEnd == partStart: // empty match directly after the previous one
+		}
+		if matchStart >= s.Length() { // a match at the end of the text separates nothing
+			break
+		}
+		if matchEnd == partStart { // an empty match directly after the previous one, so search on from the next character
 			if err := splitter.Set("lastIndex", nextIndex(s, matchEnd, strings.Contains(flags, "u"))); err != nil {
 				panic(err)
 			}
 			continue
-		case matchStart < s.Length():
-			parts = append(parts, s.Substring(partStart, matchStart))
-			// Capture groups become parts too.
-			for i := range found.Get("length").ToInteger() - 1 {
-				parts = append(parts, found.Get(vm.rt.ToValue(i+1).String()))
-			}
-			partStart = matchEnd
-			continue
 		}
-		// The match is at the end of the text, where it separates nothing.
-		break
+
+		parts = append(parts, s.Substring(partStart, matchStart))
+		// Capture groups become parts too.
+		for i := range found.Get("length").ToInteger() - 1 {
+			parts = append(parts, found.Get(vm.rt.ToValue(i+1).String()))
+		}
+		partStart = matchEnd
 	}
 
 	if uint32(len(parts)) < limit {

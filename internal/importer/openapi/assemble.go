@@ -78,10 +78,8 @@ func (a *assembly) copySchema(schema any, level int) any {
 	if level > a.maxDepth {
 		a.truncated = true
 		// Even a schema that is cut off keeps readOnly.
-		if slices.ContainsFunc(
-			applicableSchemas(original),
-			func(keywords object) bool { return keywords["readOnly"] == true },
-		) {
+		isReadOnly := func(keywords object) bool { return keywords["readOnly"] == true }
+		if slices.ContainsFunc(applicableSchemas(original), isReadOnly) {
 			return object{"readOnly": true}
 		}
 		return true
