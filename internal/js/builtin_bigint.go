@@ -125,6 +125,7 @@ func newBigInt(vm *VM) goja.Value {
 		return convert(goja.FunctionCall{Arguments: []goja.Value{v}})
 	})
 
+	// The flags are writable, configurable and enumerable.
 	proto := original.Get("prototype").(*goja.Object)
 	_ = fn.DefineDataProperty("prototype", proto, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
 	_ = proto.DefineDataProperty("constructor", fn, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
@@ -217,7 +218,7 @@ func (vm *VM) truncateBigInt(call goja.FunctionCall, signed bool) goja.Value {
 	// A value that already fits is returned as it is, however large bits is.
 	availableBits := int64(bits)
 	if signed {
-		availableBits--
+		availableBits-- // one bit holds the sign
 	}
 	if int64(usedBits) <= availableBits && (signed || x.Sign() >= 0) {
 		return vm.rt.ToValue(x)

@@ -63,6 +63,7 @@ func (vm *VM) installMatching() error {
 		return genericReplace(call)
 	})
 
+	// The flags make the properties writable and configurable, but not enumerable.
 	return errors.Join(
 		proto.DefineDataProperty("exec", execFn, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE),
 		proto.DefineDataPropertySymbol(goja.SymSplit, split, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE),
@@ -76,7 +77,7 @@ func (vm *VM) splitWithExec(
 	exec func(goja.FunctionCall) goja.Value, re *goja.Object, call goja.FunctionCall,
 ) goja.Value {
 	s := vm.toString(call.Argument(0))
-	// Search with a global, non-sticky copy of re, so that each exec finds the next separator.
+	// Search with a global (g), non-sticky (y) copy of re, so that each exec finds the next separator.
 	flags := strings.NewReplacer("y", "", "g", "", "d", "", "v", "u").Replace(re.Get("flags").String()) + "g"
 	splitter, err := vm.rt.New(vm.builtin("RegExp"), re, vm.rt.ToValue(flags))
 	if err != nil {

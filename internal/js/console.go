@@ -61,7 +61,7 @@ var consoleMethods = map[string]func(c *console, args []goja.Value){
 // console is the console state of a VM. It is reset for each call.
 type console struct {
 	vm          *VM
-	call        uint64 // the value of vm.call to which this state belongs
+	call        uint64 // the value of vm.callNumber to which this state belongs
 	lines       int
 	bytes       int
 	indent      string

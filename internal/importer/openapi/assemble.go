@@ -70,7 +70,7 @@ func (a *assembly) enqueue(d *definition, level int) {
 func (a *assembly) copySchema(schema any, level int) any {
 	original, ok := schema.(object)
 	a.size += 2 // the braces
-	// A schema that is not an object is true or false, and stays so.
+	// A schema that is not an object is true or false, and stays so. An object beyond the size becomes true.
 	if !ok || a.size > maxOptions {
 		return schema != false
 	}

@@ -31,8 +31,8 @@ type source struct {
 	collectionFormat string // Swagger 2.0; the library drops the default, tsv, and that of forms and headers
 }
 
-// The fields of objects that the library reads, each with a value of its type, and those that do not matter for
-// requests.
+// parameterFields, encodingFields and schemeFields have the fields that the library reads, each with a value of its
+// type. knownOperationFields and knownParameterFields list the fields that cause no warning as unknown.
 var (
 	parameterFields = map[string]any{
 		"name":            "",
@@ -137,7 +137,7 @@ func (r *reader) readSecurityAndServer(root node) (*openapi3.T, error) {
 		r.warn(lint.OpenAPIServer, "host", "is ignored: it must have no scheme and no path")
 		delete(outline, "host")
 	}
-	// Without this, the library chooses HTTPS.
+	// The library would choose HTTPS, even for a server that supports only HTTP.
 	listed := stringsIn(root.member("schemes"))
 	if slices.Contains(listed, "http") && !slices.Contains(listed, "https") {
 		outline["schemes"] = []string{"http"}
@@ -235,8 +235,8 @@ func (r *reader) swaggerOperation(op node, outline object) (*openapi3.Operation,
 	return model, nil
 }
 
-// parameterOutline returns the outline of a parameter: the fields that the library needs, with a reference in place of
-// its schema. It returns nil for a parameter that cannot be checked.
+// parameterOutline returns the outline of a parameter: the fields that the library needs, with the extension sourceKey
+// in place of its schema. It returns nil for a parameter that cannot be checked.
 func (r *reader) parameterOutline(n node) object {
 	if n.value == nil {
 		return nil

@@ -81,7 +81,7 @@ func implies(conditions, others []string) bool {
 const isPreflight = "header({'Origin': '*', 'Access-Control-Request-Method': '*'})"
 
 // AddPreflights adds, for each path, a route that passes CORS preflight requests to the upstream. These routes have no
-// guard, because such requests have no credentials.
+// guard, because such requests have no credentials. existing are the routes that are stored already.
 func (f *Found) AddPreflights(existing []*resource.Route) {
 	// The token of a route's claim is equal for routes that match the same requests.
 	routesByClaim := map[string]*resource.Route{}
@@ -102,7 +102,7 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 
 	for _, route := range slices.Concat(existing, f.Routes) {
 		routesByClaim[route.Claims()[0].Token] = route
-		takenNames[route.Name] = 1
+		takenNames[route.Name] = 1                          // 1: no number has been appended to it yet
 		if indexOfPolicy(stepsOf(route.Use), "cors") >= 0 { // the cors step responds to preflights itself
 			claimsWithPreflight[preflight(route).Claims()[0].Token] = true
 		}
@@ -111,6 +111,7 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 	for _, route := range f.Routes {
 		added := preflight(route)
 		token := added.Claims()[0].Token
+		// A route that only responds with 501, in place of a guard for Kong, needs no preflight.
 		if claimsWithPreflight[token] || slices.ContainsFunc(stepsOf(route.Use), isDirective(closedByKong)) {
 			continue
 		}
