@@ -68,19 +68,19 @@ func (n *Node) Open(ctx context.Context) error {
 		return nil
 	}
 
-	a := n.attempt
-	if a == nil {
-		a = &openAttempt{done: make(chan struct{})}
-		n.attempt = a
-		go n.open(a)
+	attempt := n.attempt
+	if attempt == nil {
+		attempt = &openAttempt{done: make(chan struct{})}
+		n.attempt = attempt
+		go n.open(attempt)
 	}
 	n.mu.Unlock()
 
 	ctx, cancel := context.WithTimeoutCause(ctx, n.cfg.timing.open, errors.New("timed out"))
 	defer cancel()
 	select {
-	case <-a.done:
-		return a.err
+	case <-attempt.done:
+		return attempt.err
 	case <-ctx.Done():
 		return fmt.Errorf("open store: %w", context.Cause(ctx))
 	}

@@ -73,11 +73,11 @@ func (rn *raftNode) shutdown() error {
 	go func() {
 		var err error
 		if rn.raft != nil {
-			stopped := rn.raft.Shutdown()
+			shutdownFuture := rn.raft.Shutdown()
 			if t, ok := rn.transport.(raft.WithClose); ok {
 				err = t.Close() // unblocks raft's network calls
 			}
-			err = errors.Join(err, stopped.Error())
+			err = errors.Join(err, shutdownFuture.Error())
 		} else if t, ok := rn.transport.(raft.WithClose); ok { // raft never started
 			err = t.Close()
 		}

@@ -201,9 +201,9 @@ func (c *Client) call(ctx context.Context, op string, req socketRequest) (socket
 func (c *Client) request(
 	ctx context.Context,
 	op string,
-	q socketRequest,
+	socketReq socketRequest,
 ) (res socketResponse, body io.Closer, err error) {
-	data, err := json.Marshal(q)
+	data, err := json.Marshal(socketReq)
 	if err != nil {
 		return res, nil, err
 	}
@@ -225,7 +225,7 @@ func (c *Client) request(
 	}
 	switch {
 	case res.Missing:
-		return res, resp.Body, pathError(op, q.Key, fs.ErrNotExist)
+		return res, resp.Body, pathError(op, socketReq.Key, fs.ErrNotExist)
 	case res.Error != "":
 		return res, resp.Body, &resource.Error{Code: res.Code, Message: res.Error}
 	}

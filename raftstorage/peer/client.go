@@ -112,7 +112,7 @@ func (c *client) connTo(address string) *pooledConn {
 
 	// Drop closed connections here. No request would ever notice one to a node that has left, and its buffers are
 	// large.
-	maps.DeleteFunc(c.conns, func(_ string, l *pooledConn) bool { return l.closed() })
+	maps.DeleteFunc(c.conns, func(_ string, other *pooledConn) bool { return other.closed() })
 
 	pooled := &pooledConn{ready: make(chan struct{})}
 	if !c.port.startGoroutine(func() { c.open(address, pooled) }) {

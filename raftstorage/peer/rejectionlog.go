@@ -47,9 +47,9 @@ func (l *rejectionLog) allow(reason string, now time.Time) (skipped int, ok bool
 // logRejection logs a rejected connection, or an error of the port if from is nil.
 func (p *Port) logRejection(from net.Conn, err error) {
 	reason := reasonOther
-	r, known := errors.AsType[*refusal](err)
-	if known {
-		reason = r.reason
+	refused, isRefusal := errors.AsType[*refusal](err)
+	if isRefusal {
+		reason = refused.reason
 	}
 	skipped, ok := p.rejectionLog.allow(reason, time.Now())
 	if !ok {
@@ -60,8 +60,8 @@ func (p *Port) logRejection(from net.Conn, err error) {
 	if from != nil {
 		fields = append(fields, zap.Stringer("peer", from.RemoteAddr()))
 	}
-	if known && r.err != nil && r.err.Error() != r.text {
-		fields = append(fields, zap.NamedError("cause", r.err))
+	if isRefusal && refused.err != nil && refused.err.Error() != refused.text {
+		fields = append(fields, zap.NamedError("cause", refused.err))
 	}
 	if skipped > 0 {
 		fields = append(fields, zap.Int("not_logged", skipped))

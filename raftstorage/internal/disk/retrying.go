@@ -129,14 +129,14 @@ func (s *RetryingStore) RecordResult(operation string, err error) {
 		return // it was not failing before either
 	}
 
-	task := event.StateOf("storage (" + operation + ")")
+	taskField := event.StateOf("storage (" + operation + ")")
 	switch {
 	case i < 0: // a new failure
 		s.failures = append(s.failures, failure{operation: operation, err: err, since: time.Now()})
-		s.Logger().Error("storage is failing; retrying", zap.String("operation", operation), zap.Error(err), task)
+		s.Logger().Error("storage is failing; retrying", zap.String("operation", operation), zap.Error(err), taskField)
 	case err == nil:
 		s.failures = slices.Delete(s.failures, i, i+1)
-		s.Logger().Info("storage recovered", zap.String("operation", operation), task)
+		s.Logger().Info("storage recovered", zap.String("operation", operation), taskField)
 	default:
 		s.failures[i].err = err
 	}

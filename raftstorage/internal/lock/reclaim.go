@@ -10,22 +10,22 @@ import (
 // ReleaseFromBeforeRestart releases, in the background, the locks that this node held before it restarted, so that
 // other nodes need not wait for them to expire. Call it before this node takes any lock.
 func (m *Manager) ReleaseFromBeforeRestart() {
-	earlier := map[string]bool{}
+	oldSessions := map[string]bool{}
 	server := m.serverID()
 	// This call only collects the names of this server's sessions, so it selects none.
 	_, err := m.endSessionOps(func(rec state.Record, data sessionData) bool {
 		if data.Server == server {
-			earlier[rec.Key.Name] = true
+			oldSessions[rec.Key.Name] = true
 		}
 		return false
 	})
-	if err != nil || len(earlier) == 0 {
+	if err != nil || len(oldSessions) == 0 {
 		return // the leader expires any remaining sessions later
 	}
 
 	m.startGoroutine(func() {
 		for {
-			ops, err := m.endSessionOps(func(rec state.Record, _ sessionData) bool { return earlier[rec.Key.Name] })
+			ops, err := m.endSessionOps(func(rec state.Record, _ sessionData) bool { return oldSessions[rec.Key.Name] })
 			if err != nil || len(ops) == 0 {
 				return
 			}
