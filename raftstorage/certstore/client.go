@@ -172,7 +172,8 @@ func (c *Client) acquireLock(ctx context.Context, op, name string) (bool, error)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.locks[name] = append(c.locks[name], &remoteLock{id: res.Lock, body: cancelOnClose{body, cancel}})
+	lock := &remoteLock{id: res.Lock, body: cancelOnClose{Closer: body, cancel: cancel}}
+	c.locks[name] = append(c.locks[name], lock)
 	return true, nil
 }
 
