@@ -151,8 +151,8 @@ func (c *Client) RenewLockLease(ctx context.Context, name string, lease time.Dur
 	return err
 }
 
-// acquireLock takes a lock in the serving process. op is "lock" or "trylock". That process holds the lock for as long
-// as the request stays open, so the response body is kept until Unlock.
+// acquireLock takes a lock in the serving process, and reports whether it has got it. op is "lock" or "trylock". That
+// process holds the lock for as long as the request stays open, so the response body is kept until Unlock.
 func (c *Client) acquireLock(ctx context.Context, op, name string) (bool, error) {
 	// The request stays open while the lock is held, so its context must outlive ctx.
 	requestCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -197,8 +197,8 @@ func (c *Client) call(ctx context.Context, op string, req socketRequest) (socket
 	return res, err
 }
 
-// request sends q to the process that has the store open. op names the operation, such as "load". The caller must close
-// body if it is not nil, even after an error.
+// request sends socketReq to the process that has the store open. op names the operation, such as "load". The caller
+// must close body if it is not nil, even after an error.
 func (c *Client) request(
 	ctx context.Context,
 	op string,

@@ -124,7 +124,7 @@ func (c *client) connTo(address string) *pooledConn {
 	return pooled
 }
 
-// open dials address, stores the result in l, and wakes the requests that are waiting for it.
+// open dials address, stores the result in pooled, and wakes the requests that are waiting for it.
 func (c *client) open(address string, pooled *pooledConn) {
 	pooled.conn, pooled.err = c.http.NewClientConn(c.port.ctx, "http", address)
 	if pooled.err != nil {
@@ -136,7 +136,8 @@ func (c *client) open(address string, pooled *pooledConn) {
 	close(pooled.ready)
 }
 
-// removeFromPool removes l from the pool, unless a newer connection has replaced it. It does not close the connection.
+// removeFromPool removes pooled from the pool, unless a newer connection has replaced it. It does not close the
+// connection.
 func (c *client) removeFromPool(address string, pooled *pooledConn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -60,6 +60,7 @@ func (p *Port) logRejection(from net.Conn, err error) {
 	if from != nil {
 		fields = append(fields, zap.Stringer("peer", from.RemoteAddr()))
 	}
+	// Add the underlying error, unless it only repeats the refusal's message.
 	if isRefusal && refused.err != nil && refused.err.Error() != refused.text {
 		fields = append(fields, zap.NamedError("cause", refused.err))
 	}

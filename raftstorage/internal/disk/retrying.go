@@ -59,14 +59,14 @@ type failure struct {
 // stable store operation returns its error immediately.
 func (s *RetryingStore) EnableRetries() { s.running.Store(true) }
 
-// Failed returns the current failures, or nil.
+// CurrentFailures returns the errors of the operations that are failing now, or nil.
 func (s *RetryingStore) Failed() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.failedLocked()
 }
 
-// failedLocked is like Failed, but the caller must hold s.mu.
+// currentFailuresLocked is like CurrentFailures, but the caller must hold s.mu.
 func (s *RetryingStore) failedLocked() error {
 	var errs []error
 	for _, f := range s.failures {
@@ -112,7 +112,7 @@ func (s *RetryingStore) Stalled() error {
 }
 
 // failureStallDivisor shortens the timeout for a disk that returns errors. Such a disk counts as stalled after
-// Options.Stall divided by this value.
+// Options.StallTimeout divided by this value.
 const failureStallDivisor = 8
 
 // RecordResult records that the named operation failed with err. A nil err records that the operation works again. It
