@@ -59,12 +59,12 @@ func (vm *VM) convertPanic(x any) *Error {
 // overflow or a Go panic, it also marks the VM as unusable, because it cannot safely run again.
 func (vm *VM) convertError(err error, kind Kind) *Error {
 	var (
-		scriptErr   *Error
-		gopanic     *goPanicError
-		interrupted *goja.InterruptedError
-		halted      *interruptError
-		overflow    *goja.StackOverflowError
-		exception   *goja.Exception
+		scriptErr          *Error
+		goPanic            *goPanicError
+		interrupted        *goja.InterruptedError
+		builtinInterrupted *interruptError
+		overflow           *goja.StackOverflowError
+		exception          *goja.Exception
 	)
 
 	switch {
@@ -74,19 +74,19 @@ func (vm *VM) convertError(err error, kind Kind) *Error {
 		interruptKind := vm.slot.leaveScript()
 		vm.slot.enterScript()
 		return vm.interruptError(interruptKind, interrupted.Stack())
-	case errors.As(err, &halted): // interrupted inside a built-in
+	case errors.As(err, &builtinInterrupted): // interrupted inside a built-in
 		interruptKind := vm.slot.leaveScript()
 		vm.slot.enterScript()
-		return vm.interruptError(interruptKind, halted.stack)
+		return vm.interruptError(interruptKind, builtinInterrupted.stack)
 	case errors.As(err, &overflow):
 		vm.unusable = true
 		e := &Error{Kind: Stack, Message: fmt.Sprintf("exceeded the call stack limit of %d", vm.limits.Stack)}
 		vm.setErrorPosition(e, overflow.Stack())
 		return e
-	case errors.As(err, &gopanic):
+	case errors.As(err, &goPanic):
 		vm.unusable = true
-		cause, _ := gopanic.value.(error)
-		return &Error{Kind: Panic, Message: gopanic.Error(), Stack: string(gopanic.stack), Err: cause}
+		cause, _ := goPanic.value.(error)
+		return &Error{Kind: Panic, Message: goPanic.Error(), Stack: string(goPanic.stack), Err: cause}
 	case errors.As(err, &exception):
 		return vm.thrownError(exception.Value(), exception.Stack(), kind)
 	case errors.As(err, &scriptErr):
@@ -197,12 +197,12 @@ func (r *Run) TakeUnhandledRejections() []*Error {
 	}
 
 	vm.slot.enterScript()
-	var all []*Error
+	var rejections []*Error
 	for _, p := range vm.rejected[:min(len(vm.rejected), 10)] {
 		if vm.unusable {
 			break
 		}
-		all = append(all, vm.thrownError(p.Result(), nil, Reject)) // vm.thrownError recovers from any panic itself
+		rejections = append(rejections, vm.thrownError(p.Result(), nil, Reject)) // vm.thrownError recovers from any panic itself
 	}
 
 	clear(vm.rejected)
@@ -210,5 +210,5 @@ func (r *Run) TakeUnhandledRejections() []*Error {
 	if interruptKind := vm.slot.leaveScript(); interruptKind != 0 { // reading a reason exceeded a limit
 		vm.unusable = true
 	}
-	return all
+	return rejections
 }

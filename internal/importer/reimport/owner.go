@@ -95,17 +95,17 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	}
 
 	// Releases before 0.4.0 did not mark what they imported.
-	meetsUnmarked := slices.ContainsFunc(byImportName[""], func(obj resource.Object) bool {
+	sharesUnmarked := slices.ContainsFunc(byImportName[""], func(obj resource.Object) bool {
 		return im.shared[obj.Key()] && (format == Kong || obj.Key().Kind == "route")
 	})
 
 	// Adopt the name and the resources of such an import. Others are doubtful if they have the same source, or no mark.
 	for _, obj := range stored {
-		if owner := importNameOf(obj); isOurs[owner] {
-			im.name = owner
+		if markedName := importNameOf(obj); isOurs[markedName] {
+			im.name = markedName
 			im.owned[obj.Key()] = true
 		} else {
-			im.doubtful[obj.Key()] = strings.HasPrefix(owner, sourceName) || (owner == "" && meetsUnmarked)
+			im.doubtful[obj.Key()] = strings.HasPrefix(markedName, sourceName) || (markedName == "" && sharesUnmarked)
 		}
 	}
 	return im
@@ -114,17 +114,17 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 // keepsMostOf reports whether the files still have most services or most routes of an earlier import. Consumers count
 // only if it has no routes, because teams share them.
 func keepsMostOf(previous, imported []resource.Object) bool {
-	named := indexByKey(imported)
-	claimed := indexByClaim(imported)
+	importedByKey := indexByKey(imported)
+	importedByClaim := indexByClaim(imported)
 	balance := map[string]int{} // by kind, those that remain minus those that are gone
 
 	for _, obj := range previous {
-		remains := named[obj.Key()] != nil
+		remains := importedByKey[obj.Key()] != nil
 		switch old := obj.(type) {
 		case *resource.Route:
-			remains = claimed[old.Claims()[0].Token] != nil
+			remains = importedByClaim[old.Claims()[0].Token] != nil
 		case *resource.Service: // many teams call theirs "api"
-			next, ok := named[old.Key()].(*resource.Service)
+			next, ok := importedByKey[old.Key()].(*resource.Service)
 			remains = ok && (next.URLs == nil || firstURL(next).Host == firstURL(old).Host)
 		}
 		if remains {
@@ -143,7 +143,7 @@ func keepsMostOf(previous, imported []resource.Object) bool {
 // findShared sets im.shared, which has the stored resources that the files also have.
 func (im *Import) findShared(imported []resource.Object) {
 	importedByKey := indexByKey(imported)
-	claimed := indexByClaim(imported)
+	importedByClaim := indexByClaim(imported)
 	hashes := groupBy(
 		OfType[*resource.APIKey](imported), func(k *resource.APIKey) string { return k.Hash },
 	)
@@ -154,7 +154,7 @@ func (im *Import) findShared(imported []resource.Object) {
 		switch old := obj.(type) {
 		case *resource.Route:
 			// A name identifies a route only for Kong. In OpenAPI, versions of an API have the same operation IDs.
-			sameRoute := (shared && im.format == Kong) || claimed[old.Claims()[0].Token] != nil
+			sameRoute := (shared && im.format == Kong) || importedByClaim[old.Claims()[0].Token] != nil
 			shared = sameRoute && (old.Service == "" || importedByKey[serviceOf(old)] != nil)
 		case *resource.APIKey:
 			shared = hashes[old.Hash] != nil
@@ -166,19 +166,19 @@ func (im *Import) findShared(imported []resource.Object) {
 // countShared counts the resources of an earlier import that the files also have, and all of its resources. If it has
 // routes, common consumers alone do not count.
 func (im *Import) countShared(previous []resource.Object) (shared, total int) {
-	related := OfType[*resource.Route](previous) == nil
+	isRelated := OfType[*resource.Route](previous) == nil
 	for _, obj := range previous {
 		route, isRoute := obj.(*resource.Route)
 		if im.shared[obj.Key()] {
 			shared++
-			related = related || isRoute || obj.Key().Kind == "service"
+			isRelated = isRelated || isRoute || obj.Key().Kind == "service"
 		} else if isRoute && route.When != "" && slices.Equal(route.Methods, []string{"OPTIONS"}) {
 			continue // routes for preflights are added later
 		}
 		total++
 	}
 
-	if !related {
+	if !isRelated {
 		return 0, total
 	}
 	return shared, total
