@@ -46,7 +46,8 @@ func (s *sharedRegexes) literal(source, flags string) *goja.Program {
 	literal.Pattern = source
 	literal.Flags = flags
 
-	p, _ := goja.CompileAST(program, false) // nil if invalid; the constructor reports the error
+	// false: not in strict mode. For an invalid pattern p is nil, and the RegExp constructor reports the error.
+	p, _ := goja.CompileAST(program, false)
 	s.programs.Store(key, p)
 	return p
 }

@@ -198,7 +198,8 @@ func (r *Run) TakeUnhandledRejections() []*Error {
 
 	vm.slot.enterScript()
 	var rejections []*Error
-	for _, p := range vm.rejected[:min(len(vm.rejected), 10)] {
+	const maxReturned = 10
+	for _, p := range vm.rejected[:min(len(vm.rejected), maxReturned)] {
 		if vm.unusable {
 			break
 		}

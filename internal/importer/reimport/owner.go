@@ -63,7 +63,8 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 		}
 	}
 
-	label = format + ":" + label[max(len(label)-90, 0):] + ":"
+	const maxLabelLength = 90
+	label = format + ":" + label[max(len(label)-maxLabelLength, 0):] + ":"
 	im := &Import{
 		format: format, name: fmt.Sprintf("%s%.4x", label, sha256.Sum256(identity)), stored: stored,
 		byKey: indexByKey(stored),
@@ -81,16 +82,19 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	}
 
 	isOurs := map[string]bool{} // by the name of an earlier import
-	for owner, objects := range byImportName {
+	for earlierName, objects := range byImportName {
 		shared, total := im.countShared(objects)
-		sameLabel := filepath.IsAbs(source) && strings.HasPrefix(owner, label) // another checkout, or another team
+		// The same directory and file name may be another checkout of the same files, or the files of another team.
+		sameLabel := filepath.IsAbs(source) && strings.HasPrefix(earlierName, label)
 		halfShared := shared > 0 && 2*shared >= min(total, len(imported))
-		repeated := 2*shared > total || (sameLabel && halfShared)
-		edited := strings.HasPrefix(owner, sourceName) && keepsMostOf(objects, imported)
-		isOurs[owner] = strings.HasPrefix(owner, format+":") && (repeated || edited)
+		isRepeated := 2*shared > total || (sameLabel && halfShared)
+		isEdited := strings.HasPrefix(earlierName, sourceName) && keepsMostOf(objects, imported)
+		isOurs[earlierName] = strings.HasPrefix(earlierName, format+":") && (isRepeated || isEdited)
 	}
 
-	if len(imported) == 0 { // an empty file removes an import, if no other has had its path
+	// An empty file removes the earlier import of its path, unless a second import, named "…-2", has used that path
+	// too.
+	if len(imported) == 0 {
 		isOurs[sourceName] = byImportName[sourceName+"-2"] == nil
 	}
 
