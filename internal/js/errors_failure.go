@@ -69,12 +69,12 @@ func (vm *VM) convertError(err error, kind Kind) *Error {
 
 	switch {
 	case errors.As(err, &interrupted):
-		// The slot is the watchdog's record of this VM. Only leaveScript reveals why the script was interrupted. The
-		// caller expects the script to count as running, so enterScript follows.
+		// Only leaveScript reveals why the watchdog has interrupted the script. The caller expects the script to count
+		// as running, so enterScript follows.
 		interruptKind := vm.slot.leaveScript()
 		vm.slot.enterScript()
 		return vm.interruptError(interruptKind, interrupted.Stack())
-	case errors.As(err, &builtinInterrupted): // interrupted inside a built-in
+	case errors.As(err, &builtinInterrupted):
 		interruptKind := vm.slot.leaveScript()
 		vm.slot.enterScript()
 		return vm.interruptError(interruptKind, builtinInterrupted.stack)
@@ -96,7 +96,8 @@ func (vm *VM) convertError(err error, kind Kind) *Error {
 	return &Error{Kind: kind, Message: err.Error(), Err: err}
 }
 
-// interruptError returns the error for an interrupt of the given kind. It marks the VM as unusable.
+// interruptError returns the error for an interrupt of the given kind. It marks the VM as unusable. The watchdog's slot
+// has the configured limits, and its methods cpuLimit and heapLimit add the allowances for bodies and streams.
 func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
 	vm.unusable = true
 	e := &Error{Kind: kind}
@@ -114,7 +115,7 @@ func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
 		if vm.slot.heapLimit() > vm.slot.heap {
 			e.Message += fmt.Sprintf(", raised to %d MiB for a large body", vm.slot.heapLimit()>>20)
 		}
-	case Busy:
+	case Busy: // the process is short of memory
 		growth := vm.slot.growth
 		e.Message = fmt.Sprintf(
 			"stopped under memory pressure: the heap grew by %d MiB, at least %d MiB of it while this script ran",
@@ -196,6 +197,7 @@ func (r *Run) TakeUnhandledRejections() []*Error {
 		return nil
 	}
 
+	// Describing the reason of a rejection can run JavaScript, so the watchdog must enforce the limits.
 	vm.slot.enterScript()
 	var rejections []*Error
 	const maxReturned = 10

@@ -188,7 +188,7 @@ func (r *Run) runLoop() {
 			return
 		}
 
-		// A stream has made progress, which counts like a wait.
+		// The script has sent part of a response, which resets its CPU time as a wait does.
 		if vm.cpuResetPending {
 			vm.cpuResetPending = false
 			vm.slot.resetCPUTime()
@@ -266,7 +266,8 @@ func (r *Run) End() {
 		return
 	}
 
-	// With RequireFinished, work that is still pending turns a success into a failure.
+	// If the caller has used RequireFinished, work that is still pending turns a success into a failure, which goes to
+	// *r.unfinishedErr.
 	if r.unfinishedErr != nil && r.err == nil && vm.loop.hasUnfinishedWork() {
 		*r.unfinishedErr = r.fail(&Error{Kind: Unfinished, Message: failUnfinished}).err
 	}

@@ -49,7 +49,8 @@ type Import struct {
 // mostly repeat that import. An equal source is not enough, because one path can hold the files of several teams in
 // turn.
 func New(format, source string, stored, imported []resource.Object) *Import {
-	// A path identifies an import by itself. For a channel such as stdin, the content has to.
+	// The import's name is "<format>:<label>:<hash of identity>". A path identifies an import by itself. For a channel
+	// such as stdin, the identity also needs the content.
 	label := source
 	identity := []byte(source)
 	if filepath.IsAbs(source) {
@@ -72,10 +73,11 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	}
 
 	im.findShared(imported)
-	// A member of a project may still have a mark, if it was exported.
+	// Members of a project belong to no import, although one that was exported may still have an import's mark.
 	stored = slices.DeleteFunc(slices.Clone(stored), func(o resource.Object) bool { return o.Metadata().Project != "" })
 	byImportName := groupBy(stored, importNameOf)
-	// Until an earlier import turns out to be this one, it has a name that none of them has.
+	// Give this import a name that no earlier one has. It keeps that name unless it turns out to repeat an earlier
+	// import.
 	sourceName := im.name
 	for n := 2; byImportName[im.name] != nil; n++ {
 		im.name = fmt.Sprintf("%s-%d", sourceName, n)
@@ -103,7 +105,8 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 		return im.shared[obj.Key()] && (format == Kong || obj.Key().Kind == "route")
 	})
 
-	// Adopt the name and the resources of such an import. Others are doubtful if they have the same source, or no mark.
+	// Adopt the name and the resources of an earlier import that is ours. Any other resource is doubtful if it comes
+	// from the same source, or if it has no mark and the files have some of the unmarked resources.
 	for _, obj := range stored {
 		if markedName := importNameOf(obj); isOurs[markedName] {
 			im.name = markedName
@@ -126,8 +129,9 @@ func keepsMostOf(previous, imported []resource.Object) bool {
 		remains := importedByKey[obj.Key()] != nil
 		switch old := obj.(type) {
 		case *resource.Route:
+			// A route remains if an imported one matches the same requests as its first method and path.
 			remains = importedByClaim[old.Claims()[0].Token] != nil
-		case *resource.Service: // many teams call theirs "api"
+		case *resource.Service: // many teams call theirs "api", so the host must match too
 			next, ok := importedByKey[old.Key()].(*resource.Service)
 			remains = ok && (next.URLs == nil || firstURL(next).Host == firstURL(old).Host)
 		}
@@ -144,7 +148,8 @@ func keepsMostOf(previous, imported []resource.Object) bool {
 	return balance["service"] > 0 || balance["route"] > 0
 }
 
-// findShared sets im.shared, which has the stored resources that the files also have.
+// findShared sets im.alsoInFiles, which says for each stored resource whether the files have it too. Keys are
+// recognized by their hash, and routes by the requests that they match and by their service.
 func (im *Import) findShared(imported []resource.Object) {
 	importedByKey := indexByKey(imported)
 	importedByClaim := indexByClaim(imported)
@@ -167,8 +172,8 @@ func (im *Import) findShared(imported []resource.Object) {
 	}
 }
 
-// countShared counts the resources of an earlier import that the files also have, and all of its resources. If it has
-// routes, common consumers alone do not count.
+// countShared counts the resources of an earlier import that the files also have, and all of its resources. If that
+// import has routes, shared is 0 unless the files have one of its routes or services.
 func (im *Import) countShared(previous []resource.Object) (shared, total int) {
 	isRelated := OfType[*resource.Route](previous) == nil
 	for _, obj := range previous {
