@@ -89,10 +89,10 @@ func (l *loader) checkEditions() {
 		}
 
 		// Another project lists it, and would turn the settings off again.
-		listed := l.resources[i]
-		if _, missing := required.WithSafeDefaults(*listed.Object.(*resource.Namespace)); len(missing) > 0 {
+		listedNamespace := l.resources[i]
+		if _, missing := required.WithSafeDefaults(*listedNamespace.Object.(*resource.Namespace)); len(missing) > 0 {
 			l.recordErrorFor(
-				listed, "%s lacks {%s}, which the edition at %s needs; add that, or list it alike in both projects",
+				listedNamespace, "%s lacks {%s}, which the edition at %s needs; add that, or list it alike in both projects",
 				namespace.Key(), strings.Join(missing, ", "), namespace.Place,
 			)
 		}

@@ -148,17 +148,17 @@ func (r Reader) Read(patterns []string) (Files, error) {
 		return Files{}, err
 	}
 
-	order := func(r Resource) int {
+	kindRank := func(r Resource) int {
 		return slices.IndexFunc(resource.All, func(k *resource.Kind) bool { return k.Name == r.Key().Kind })
 	}
-	slices.SortStableFunc(l.resources, func(a, b Resource) int { return order(a) - order(b) })
+	slices.SortStableFunc(l.resources, func(a, b Resource) int { return kindRank(a) - kindRank(b) })
 	slices.Sort(l.missing)
 
 	incomplete := slices.ContainsFunc(patterns, func(pattern string) bool {
 		found, _ := matchPattern(pattern) // expandPatterns has already returned any error
 		return !slices.ContainsFunc(found, func(f inputFile) bool { return !l.foreign[f.name] })
 	})
-	origin := l.warnOfLeftBehind()
+	routesWrittenFor := l.warnOfLeftBehind()
 	return Files{
 		Project:          soleProject(l.project.declared),
 		Projects:         projects,
@@ -169,7 +169,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 		Missing:          slices.Compact(l.missing),
 		Incomplete:       incomplete,
 		Warnings:         l.warnings.LimitPerRule(),
-		routesWrittenFor: origin,
+		routesWrittenFor: routesWrittenFor,
 		guarded:          l.moved.guarded,
 	}, nil
 }

@@ -89,10 +89,10 @@ func (l *Limiter) Take(key Key, r Rule) Decision { return l.Decide(&Claim{Key: k
 // of the claim's other keys (Also) are added, but not changed.
 func (l *Limiter) Decide(claim *Claim) Decision {
 	now := l.now()
-	var also tally
+	var otherKeysCounts tally
 	for _, key := range claim.Also {
 		key, _, _ = claim.Rule.currentKey(key, now)
-		l.addCounts(&also, key, now)
+		l.addCounts(&otherKeysCounts, key, now)
 	}
 
 	key, periodLeft, expires := claim.Rule.currentKey(claim.Key, now)
@@ -102,11 +102,11 @@ func (l *Limiter) Decide(claim *Claim) Decision {
 
 	// A claim that counts nothing must not create a counter.
 	if claim.Mode != Count && claim.Mode != Charge && s.counters[key] == nil {
-		return newCounter(key, claim.Rule.partLength, expires, now).decide(claim, &also, periodLeft, now)
+		return newCounter(key, claim.Rule.partLength, expires, now).decide(claim, &otherKeysCounts, periodLeft, now)
 	}
 
 	c := s.findOrCreateCounter(key, claim.Rule.partLength, expires, claim.Pool, now)
-	d := c.decide(claim, &also, periodLeft, now)
+	d := c.decide(claim, &otherKeysCounts, periodLeft, now)
 	if d.Receipt.cost > 0 {
 		l.markChanged(s, c, int64(d.Receipt.cost))
 	}
@@ -153,15 +153,15 @@ func (l *Limiter) markChanged(s *shard, c *counter, delta int64) {
 }
 
 // mergeRemote merges an entry of another node's message into its counter. See [counter.mergeRemote].
-func (l *Limiter) mergeRemote(from *header, entry *counterEntry, at, skew int64) {
-	if from.node == l.processID {
+func (l *Limiter) mergeRemote(sender *header, entry *counterEntry, writtenAt, skew int64) {
+	if sender.node == l.processID {
 		return
 	}
 
 	s := l.shard(entry.key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if known := s.counters[entry.key]; known != nil && from.kind == kindLegacy {
+	if known := s.counters[entry.key]; known != nil && sender.kind == kindLegacy {
 		entry.pool = known.pool // a legacy message does not have the pool
 	}
 
@@ -171,9 +171,9 @@ func (l *Limiter) mergeRemote(from *header, entry *counterEntry, at, skew int64)
 		s.changes++
 	}
 
-	c.mergeRemote(from, entry, min(at, now), skew, now)
+	c.mergeRemote(sender, entry, min(writtenAt, now), skew, now)
 	// An older release has counted in a calendar period. Its counts must be copied to the totals: see carry.go.
-	if entry.expires != 0 && !keepsTotals(from.node) {
+	if entry.expires != 0 && !keepsTotals(sender.node) {
 		l.totals.carryDue.Store(true)
 	}
 }

@@ -306,10 +306,10 @@ func (t *totals) merge(key totalKey, incoming totalPart) {
 		t.changes.Add(1)
 	}
 
-	from := incoming.fields()
-	for i, n := range part.fields() {
-		if *from[i] > *n {
-			*n = *from[i]
+	incomingAmounts := incoming.fields()
+	for i, amount := range part.fields() {
+		if *incomingAmounts[i] > *amount {
+			*amount = *incomingAmounts[i]
 			t.changes.Add(1)
 		}
 	}
