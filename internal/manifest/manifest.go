@@ -154,10 +154,13 @@ func (r Reader) Read(patterns []string) (Files, error) {
 	slices.SortStableFunc(l.resources, func(a, b Resource) int { return kindRank(a) - kindRank(b) })
 	slices.Sort(l.missing)
 
-	incomplete := slices.ContainsFunc(patterns, func(pattern string) bool {
+	lacksResourceFiles := func(pattern string) bool {
 		found, _ := matchPattern(pattern) // expandPatterns has already returned any error
 		return !slices.ContainsFunc(found, func(f inputFile) bool { return !l.foreign[f.name] })
-	})
+	}
+	incomplete := slices.ContainsFunc(patterns, lacksResourceFiles)
+
+	// Reader.Namespace may have moved resources away from the namespace that the files were written for.
 	routesWrittenFor := l.warnOfLeftBehind()
 	return Files{
 		Project:          soleProject(l.project.declared),

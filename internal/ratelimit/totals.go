@@ -290,8 +290,9 @@ func (t *totals) create(s *totalShard, key totalKey) *total {
 func (t *totals) merge(key totalKey, incoming totalPart) {
 	s := t.shard(key.Account)
 	now := clock.Now()
+	// Sealing sums up the parts of old totals. Postpone it, because more parts of this old total may follow.
 	if key.isPastNextPeriod(now) {
-		t.sealAt.Store(now.Add(sealDelay).Unix()) // postpone sealing, because more of its parts may follow
+		t.sealAt.Store(now.Add(sealDelay).Unix())
 	}
 
 	t.lockAndDropExpired(s, now)
