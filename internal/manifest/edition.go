@@ -36,7 +36,8 @@ type edition struct {
 	line int
 }
 
-// readEdition finds the edition of a file. It may follow the resources, or be in another of the file's documents.
+// readEdition finds the edition of a file, given the roots of its YAML documents. The edition may follow the resources,
+// or be in another document than they are. An unknown edition is recorded as an error.
 func (l *loader) readEdition(trees []*yaml.Node) (found edition) {
 	for _, tree := range trees {
 		if tree.Kind != yaml.MappingNode {
@@ -74,11 +75,11 @@ func (e edition) addDefaults(kind *resource.Kind, fields []member) []member {
 }
 
 // checkEditions compares the files with each other, once their projects are known. It warns if only some files of a
-// project have an edition. It records an error if one project's edition needs the safe defaults on a namespace that
-// another project lists without them.
+// project have an edition. It records an error if one project's edition needs the safe defaults, such as denyByDefault,
+// on a namespace that another project lists without them.
 func (l *loader) checkEditions() {
 	l.warnOfMixedEditions()
-	if l.reader.Env == nil { // the settings may be in variables
+	if l.reader.Env == nil { // without Env, settings that come from variables are unknown
 		return
 	}
 
@@ -88,7 +89,7 @@ func (l *loader) checkEditions() {
 			continue
 		}
 
-		// Another project lists it, and would turn the settings off again.
+		// Another project lists the namespace, and storing that would turn any missing settings off again.
 		listedNamespace := l.resources[i]
 		if _, missing := required.WithSafeDefaults(*listedNamespace.Object.(*resource.Namespace)); len(missing) > 0 {
 			l.recordErrorFor(
@@ -115,7 +116,8 @@ func (l *loader) warnOfMixedEditions() {
 			continue
 		}
 
-		// Users add their files to the package's project, whose own file has the settings written out.
+		// The file that DGate's installation package ships has no edition, but spells out the same settings. Users add
+		// their files to its project, which deserves no warning.
 		packaged := r.Metadata().Project == resource.PackagedProject && resource.IsAsInstalled(r.Object)
 		if file, _ := splitPlace(r.Place); !packaged && !warned[file] {
 			warned[file] = true

@@ -127,7 +127,7 @@ type Files struct {
 
 // Read reads the files that the glob patterns match, in the order of their names. A pattern without wildcards must name
 // a file or a directory. A directory stands for its .yaml, .yml and .json files that list resources, except for hidden
-// ones. The error joins an [Error] for every problem, and equal problems in one file share one.
+// ones. The error joins one [Error] for each problem; a problem that repeats within a file is reported once.
 func (r Reader) Read(patterns []string) (Files, error) {
 	files, unmatched, err := expandPatterns(patterns)
 	if err != nil {
@@ -148,6 +148,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 		return Files{}, err
 	}
 
+	// Sort the resources into dependency order, which is the order of the kinds.
 	kindRank := func(r Resource) int {
 		return slices.IndexFunc(resource.All, func(k *resource.Kind) bool { return k.Name == r.Key().Kind })
 	}

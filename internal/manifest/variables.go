@@ -69,7 +69,8 @@ func (l *loader) expandList(f *resource.Field, value json.RawMessage) (json.RawM
 }
 
 // listVariableItems returns the items of a variable that holds a JSON array, or comma-separated values. The result is
-// JSON without the brackets. Unless typed is set, comma-separated values are all strings.
+// JSON without the brackets. If typed is set, comma-separated values may become numbers and booleans. Otherwise they
+// are all strings.
 func (l *loader) listVariableItems(f *resource.Field, name string, typed bool) ([]byte, error) {
 	value, err := l.resolvePlaceholder(f, "env", name)
 	if err != nil {

@@ -85,8 +85,8 @@ func (l *Limiter) shard(key Key) *shard { return &l.shards[key[0]] }
 // Take decides about a request with the cost 1.
 func (l *Limiter) Take(key Key, r Rule) Decision { return l.Decide(&Claim{Key: key, Rule: r, Cost: 1}) }
 
-// Decide admits or rejects a claim, which asks for an amount of a limit, and counts it if its mode says so. The counts
-// of the claim's other keys (Also) are added, but not changed.
+// Decide admits or rejects a claim, which asks for an amount of a limit, and counts it if its mode says so. The
+// counters of claim.Also count toward the limit too, but are not changed.
 func (l *Limiter) Decide(claim *Claim) Decision {
 	now := l.now()
 	var otherKeysCounts tally
@@ -95,6 +95,7 @@ func (l *Limiter) Decide(claim *Claim) Decision {
 		l.addCounts(&otherKeysCounts, key, now)
 	}
 
+	// With a calendar, each period has its own counter key. Otherwise periodLeft and expires are 0.
 	key, periodLeft, expires := claim.Rule.currentKey(claim.Key, now)
 	s := l.shard(key)
 	s.mu.Lock()
@@ -107,7 +108,7 @@ func (l *Limiter) Decide(claim *Claim) Decision {
 
 	c := s.findOrCreateCounter(key, claim.Rule.partLength, expires, claim.Pool, now)
 	d := c.decide(claim, &otherKeysCounts, periodLeft, now)
-	if d.Receipt.cost > 0 {
+	if d.Receipt.cost > 0 { // the claim was counted
 		l.markChanged(s, c, int64(d.Receipt.cost))
 	}
 	return d
@@ -152,9 +153,10 @@ func (l *Limiter) markChanged(s *shard, c *counter, delta int64) {
 	}
 }
 
-// mergeRemote merges an entry of another node's message into its counter. See [counter.mergeRemote].
+// mergeRemote merges an entry of another node's message into its counter. The sender's window parts may begin up to
+// skew parts before this node's. See [counter.mergeRemote].
 func (l *Limiter) mergeRemote(sender *header, entry *counterEntry, writtenAt, skew int64) {
-	if sender.node == l.processID {
+	if sender.node == l.processID { // this node's own message
 		return
 	}
 
@@ -172,7 +174,8 @@ func (l *Limiter) mergeRemote(sender *header, entry *counterEntry, writtenAt, sk
 	}
 
 	c.mergeRemote(sender, entry, min(writtenAt, now), skew, now)
-	// An older release has counted in a calendar period. Its counts must be copied to the totals: see carry.go.
+	// Only the counters of calendar periods expire. If the sender is of an older release that keeps no billing totals,
+	// its counts must be copied to the totals; see carry.go.
 	if entry.expires != 0 && !keepsTotals(sender.node) {
 		l.totals.carryDue.Store(true)
 	}

@@ -326,7 +326,7 @@ func (l *Limiter) AddTotal(e Entry, more Amounts) {
 	t := &l.totals
 	now := clock.Now()
 	key := totalKey{
-		namespace: e.Namespace, Account: e.Account, Item: e.Item, date: e.Calendar.periodAt(now.Unix()).date,
+		namespace: e.Namespace, Account: e.Account, Item: e.Item, date: e.Calendar.periodAt(now.Unix()).date, // identifies the period
 	}
 	s := t.shard(e.Account)
 	t.lockAndDropExpired(s, now)
@@ -336,7 +336,7 @@ func (l *Limiter) AddTotal(e Entry, more Amounts) {
 		// Beyond maxUserTotals, new users are billed together.
 		overflow := Account{User: otherUsers}
 		if e.User != "" && e.Account != overflow && t.userTotals.Load() >= maxUserTotals {
-			s.mu.Unlock()
+			s.mu.Unlock() // the other account may be in another shard
 			e.Account = overflow
 			e.Plan = ""
 			l.AddTotal(e, more)

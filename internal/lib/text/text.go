@@ -121,8 +121,7 @@ func (e *Error) Problem() string {
 }
 
 // CleanCredential cleans up a key or token. It removes surrounding space, a byte-order mark, and the quotes that
-// `docker run
-// --env-file` leaves around values. It decodes s as [Decode] does.
+// Docker's --env-file leaves around values. It decodes s as [Decode] does.
 func CleanCredential(s string) string {
 	if decoded, err := Decode([]byte(s)); err == nil {
 		s = string(decoded)
