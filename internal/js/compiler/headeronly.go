@@ -151,10 +151,10 @@ func (c *headerCheck) typeOfCall(e *ast.CallExpression) string {
 
 // typeOfFunction returns "function" if the function is accepted as a hook, and otherwise "".
 func (c *headerCheck) typeOfFunction(params *ast.ParameterList, body ast.ConciseBody) string {
-	arguments := []string{"ctx", "response"}
-	ok := params.Rest == nil && len(params.List) <= len(arguments)
+	parameterTypes := []string{"ctx", "response"}
+	ok := params.Rest == nil && len(params.List) <= len(parameterTypes)
 	for i, param := range params.List {
-		ok = ok && param.Initializer == nil && c.declare(param.Target, arguments[i])
+		ok = ok && param.Initializer == nil && c.declare(param.Target, parameterTypes[i])
 	}
 
 	switch body := body.(type) {
