@@ -112,7 +112,7 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 
 	vm.loans = loans
 	if !retireUnlessConditionsHold(ctx, vm) || !runOverdueTimers(ctx, vm) {
-		// Either check has marked the VM as not reusable, so Put discards it. Try again with another.
+		// The call that returned false has marked the VM as not reusable, so Put discards it. Try again with another.
 		p.Put(vm)
 		return p.GetFor(ctx, route)
 	}
