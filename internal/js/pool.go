@@ -75,7 +75,7 @@ func (p *Pool) Get(ctx context.Context) (*VM, error) { return p.GetFor(ctx, "") 
 // The error is an *Error. Its kind is Busy if a wait timed out.
 func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	p.mu.Lock()
-	// First wait until the route may borrow another VM.
+	// First wait until the route may borrow another VM. A loan is one VM that a route has borrowed.
 	loans := p.loansOf(route)
 	if len(loans.waiting) > 0 || !p.tryAddLoan(loans) {
 		if _, err := p.await(ctx, &loans.waiting, poolWait); err != nil {
@@ -151,7 +151,7 @@ func (p *Pool) create(ctx context.Context, loans *routeLoans) (*VM, error) {
 	}
 
 	if err != nil {
-		p.engine.vms.Add(-1)
+		p.engine.vms.Add(-1) // it was counted in advance
 		p.endLoan(loans)
 		return nil, err
 	}

@@ -98,9 +98,9 @@ func (t *timers) fire(vm *VM, q *timerQueue) {
 		}
 	}
 
-	// The callback was interrupted, overflowed the stack or panicked. Run.recoverFromOldTimer may still let the call
-	// continue, so cancel the timer to keep it from repeating. Leave vm.inEarlierCall set, because that method needs to
-	// know whether the timer belongs to an earlier call.
+	// If the VM is unusable, the callback was interrupted, overflowed the stack or panicked. Run.recoverFromOldTimer
+	// may still let the call continue, so cancel the timer to keep it from repeating. Leave vm.inEarlierCall set,
+	// because that method needs to know whether the timer belongs to an earlier call.
 	if vm.unusable {
 		t.clear(entry.id)
 		return

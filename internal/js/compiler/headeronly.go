@@ -151,7 +151,7 @@ func (c *headerCheck) typeOfCall(e *ast.CallExpression) string {
 
 // typeOfFunction returns "function" if the function is accepted as a hook, and otherwise "".
 func (c *headerCheck) typeOfFunction(params *ast.ParameterList, body ast.ConciseBody) string {
-	parameterTypes := []string{"ctx", "response"}
+	parameterTypes := []string{"ctx", "response"} // a hook gets these, in this order
 	ok := params.Rest == nil && len(params.List) <= len(parameterTypes)
 	for i, param := range params.List {
 		ok = ok && param.Initializer == nil && c.declare(param.Target, parameterTypes[i])

@@ -144,7 +144,8 @@ func shareVariables(fn *ast.ArrowFunctionLiteral, modules []ast.Expression, code
 
 	isShared := func(b *ast.Binding) bool {
 		id, ok := b.Target.(*ast.Identifier)
-		// __await is always shared, because correctGeneratorBodies adds uses of it that are not in the text.
+		// esbuild's __await helpers are always shared, because a later rewrite of generators adds uses that are not in
+		// the text.
 		return ok && (words[id.Name.String()] || strings.HasPrefix(id.Name.String(), "__await"))
 	}
 
