@@ -21,9 +21,9 @@ type asyncContext struct {
 }
 
 func newAsyncContext(vm *VM) *asyncContext {
-	settled, resolve, _ := vm.NewPromise()
+	resolved, resolve, _ := vm.NewPromise()
 	resolve(goja.Undefined())
-	promise := settled.ToObject(vm.rt)
+	promise := resolved.ToObject(vm.rt)
 
 	// Promise.prototype.then looks up the promise's constructor. Set it to undefined, so that the lookup cannot run
 	// user code.

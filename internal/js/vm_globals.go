@@ -73,8 +73,8 @@ func (g *lazyGlobals) Get(key string) goja.Value {
 	}
 
 	var v goja.Value
-	if x := g.vm.engine.globals[key]; x != nil {
-		v = x.New(g.vm)
+	if export := g.vm.engine.globals[key]; export != nil {
+		v = export.New(g.vm)
 	} else {
 		v = g.original.Get(key)
 	}

@@ -56,8 +56,8 @@ func (b *bundler) convertErrors(msgs []api.Message) error {
 	var errs []error
 	for _, m := range msgs {
 		e := &Error{Module: b.entry.Name, Kind: Syntax, Message: m.Text}
-		fromResolver := strings.HasPrefix(m.Text, "module \"") && m.PluginName != ""
-		if fromResolver || strings.HasPrefix(m.Text, "No matching export") {
+		fromResolverPlugin := strings.HasPrefix(m.Text, "module \"") && m.PluginName != ""
+		if fromResolverPlugin || strings.HasPrefix(m.Text, "No matching export") {
 			e.Kind = Import
 			e.Message = strings.ReplaceAll(e.Message, `"`+nsHost+":", `"`) // hide esbuild's namespaces
 			e.Message = strings.ReplaceAll(e.Message, `"`+nsUser+":", `"`)

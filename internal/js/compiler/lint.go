@@ -41,9 +41,9 @@ func (s *Script) Lint(src Source, o Options) Findings {
 		b := newBundler([]Source{src}, o)
 		b.keepAllExports = true
 		b.tsx = s.tsx
-		if out, err := b.bundle(); err == nil {
-			if t, err := out.parse(); err == nil {
-				s.fullFindings = t.lint(src, o)
+		if bundled, err := b.bundle(); err == nil {
+			if parsed, err := bundled.parse(); err == nil {
+				s.fullFindings = parsed.lint(src, o)
 			}
 		}
 	})
@@ -52,7 +52,7 @@ func (s *Script) Lint(src Source, o Options) Findings {
 
 // lint returns the findings for a parsed bundle. It walks the tree once, and shows each node to every check.
 func (t *tree) lint(entry Source, o Options) (found Findings) {
-	g := &globals{
+	globalUses := &globals{
 		tree:   t,
 		exists: o.HasGlobal,
 		// CommonJS and built-in names.
@@ -62,14 +62,14 @@ func (t *tree) lint(entry Source, o Options) (found Findings) {
 
 	add := func(rule lint.Rule, node ast.Node, warning string) {
 		if len(found.Patterns) < MaxFindings {
-			if at := t.editablePosition(node.Idx0()); at != "" { // empty in a third-party package
-				found.Patterns.Add(rule, "", "%s: %s", at, warning)
+			if position := t.editablePosition(node.Idx0()); position != "" { // empty in a third-party package
+				found.Patterns.Add(rule, "", "%s: %s", position, warning)
 			}
 		}
 	}
 
 	walk(t.Program, func(node any) {
-		g.collect(node)
+		globalUses.collect(node)
 		findConstantTests(node, entry.StandardObjects, add)
 		if hook, ok := hookServingContent(node); ok {
 			found.ContentHooks = append(found.ContentHooks, hook)
@@ -77,15 +77,15 @@ func (t *tree) lint(entry Source, o Options) (found Findings) {
 
 		rule := lint.WorkersDifference
 		warning := cmp.Or(ineffectiveFeatureWarning(node), worker.differenceWarning(node))
-		if w, ok := constantPattern(node); ok {
+		if pattern, ok := constantPattern(node); ok {
 			rule = lint.RegexpSyntax
-			warning = regex.Warning(w)
+			warning = regex.Warning(pattern)
 		}
 		if warning != "" {
 			add(rule, node.(ast.Node), warning)
 		}
 	})
-	found.Globals = g.unguardedUses(MaxFindings)
+	found.Globals = globalUses.unguardedUses(MaxFindings)
 	return found
 }
 

@@ -8,27 +8,27 @@ import (
 // scanSlash reads a token that starts with "/": a division operator or a regular expression. If it could be either and
 // the choice affects later tokens, it sets s.fork to a scanner that made the other choice.
 func (s *scanner) scanSlash() {
-	end, risky := regexEnd(s.src[s.pos:])
-	divide := s.operand
+	regexLen, risky := regexEnd(s.src[s.pos:])
+	isDivision := s.operand
 	mayStartStatement := s.operand && s.newline
 	// As in f<T> or i++.
 	mayFollowOperand := s.firstByte == '>' || s.firstByte == '+' || s.firstByte == '-' || s.tok == tokPostfix
 	couldBeEither := s.ambiguous || mayStartStatement || mayFollowOperand
 
-	if end > 0 && risky && couldBeEither {
+	if regexLen > 0 && risky && couldBeEither {
 		other := s.clone()
-		if divide {
-			other.takeRegex(end)
+		if isDivision {
+			other.takeRegex(regexLen)
 		} else {
 			other.takeDivision()
 		}
 		s.fork = other
 	}
 
-	if divide || end == 0 {
+	if isDivision || regexLen == 0 {
 		s.takeDivision()
 	} else {
-		s.takeRegex(end)
+		s.takeRegex(regexLen)
 	}
 }
 

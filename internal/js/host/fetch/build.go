@@ -58,8 +58,8 @@ func (r *Request) buildHTTPRequest(x *exchange, b *body, destination *service) *
 // fetch x is aborted with the stream's error.
 func (c *classes) pipeRequestBody(x *exchange, b *body) io.ReadCloser {
 	vm := c.vm
-	r, w := io.Pipe()
-	context.AfterFunc(x.ctx, func() { _ = r.CloseWithError(context.Cause(x.ctx)) }) // unblocks reads by net/http
+	pipeReader, pipeWriter := io.Pipe()
+	context.AfterFunc(x.ctx, func() { _ = pipeReader.CloseWithError(context.Cause(x.ctx)) }) // unblocks reads by net/http
 
 	// readerGone is set once net/http has stopped reading r.
 	readerGone := false
@@ -67,7 +67,7 @@ func (c *classes) pipeRequestBody(x *exchange, b *body) io.ReadCloser {
 	sent := stream.ForEachChunk(vm, b.stream, func(data []byte) goja.Value {
 		chunk := slices.Clone(data)
 		return js.Async(vm, func(context.Context) (writeErr, err error) {
-			_, writeErr = w.Write(chunk) // cannot block forever: r is closed when x.ctx is done
+			_, writeErr = pipeWriter.Write(chunk) // cannot block forever: r is closed when x.ctx is done
 			return writeErr, nil
 		}, func(vm *js.VM, writeErr error) goja.Value {
 			readerGone = writeErr != nil
@@ -78,18 +78,18 @@ func (c *classes) pipeRequestBody(x *exchange, b *body) io.ReadCloser {
 		})
 	}, func() goja.Value {
 		x.sendingRequestStream = false
-		_ = w.Close() // closing a pipe cannot fail
+		_ = pipeWriter.Close() // closing a pipe cannot fail
 		return goja.Undefined()
 	})
 
 	native.Catch(vm, sent, func(reason goja.Value) {
 		x.sendingRequestStream = false
 		if !readerGone {
-			_ = w.CloseWithError(errAborted) // closing a pipe cannot fail
+			_ = pipeWriter.CloseWithError(errAborted) // closing a pipe cannot fail
 			x.abort(reason)
 		}
 	})
-	return r
+	return pipeReader
 }
 
 // outgoingHeader returns a copy of r's headers for sending, without the headers that net/http controls.
