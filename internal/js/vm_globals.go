@@ -36,9 +36,9 @@ func init() {
 		{"RegExp", newRegExp},
 		{"Proxy", newProxy},
 		{"queueMicrotask", newQueueMicrotask},
-		{"setTimeout", newTimer("setTimeout", true, false)},      // with a delay, once
-		{"setInterval", newTimer("setInterval", true, true)},     // with a delay, repeated
-		{"setImmediate", newTimer("setImmediate", false, false)}, // without a delay, once
+		{"setTimeout", newTimer("setTimeout", true /* hasDelay */, false /* repeats */)},
+		{"setInterval", newTimer("setInterval", true /* hasDelay */, true /* repeats */)},
+		{"setImmediate", newTimer("setImmediate", false /* hasDelay */, false /* repeats */)},
 		{"clearTimeout", newClearTimer("clearTimeout")},
 		{"clearInterval", newClearTimer("clearInterval")},
 		{"clearImmediate", newClearTimer("clearImmediate")},

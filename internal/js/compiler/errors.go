@@ -53,6 +53,7 @@ func (b *bundler) displayName(source string) string {
 
 // convertErrors converts up to 20 of esbuild's messages to [*Error] values.
 func (b *bundler) convertErrors(msgs []api.Message) error {
+	const maxErrors = 20
 	var errs []error
 	for _, m := range msgs {
 		e := &Error{Module: b.entry.Name, Kind: Syntax, Message: m.Text}
@@ -78,7 +79,7 @@ func (b *bundler) convertErrors(msgs []api.Message) error {
 		}
 
 		errs = append(errs, e)
-		if len(errs) == 20 {
+		if len(errs) == maxErrors {
 			break
 		}
 	}

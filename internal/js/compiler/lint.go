@@ -124,7 +124,7 @@ func exportsOf(code string) (names []string) {
 		}
 
 		s.next()
-		if s.tok != tokOpen {
+		if s.tok != tokOpen { // a declaration, as opposed to export { … }
 			for slices.Contains([]string{"async", "function", "const", "let", "var"}, s.text) {
 				s.next()
 			}
@@ -135,10 +135,12 @@ func exportsOf(code string) (names []string) {
 		}
 
 		// In export { a, b as c }, each exported name is the token before a comma or the closing brace.
-		for last := ""; s.tok != tokClose && s.next() != tokEOF; last = s.text {
-			if last != "" && (s.tok == tokComma || s.tok == tokClose) {
-				names = append(names, last)
+		previous := ""
+		for s.tok != tokClose && s.next() != tokEOF {
+			if previous != "" && (s.tok == tokComma || s.tok == tokClose) {
+				names = append(names, previous)
 			}
+			previous = s.text
 		}
 	}
 	return names

@@ -82,7 +82,10 @@ func Modules(deps Deps) []js.Module {
 		{Name: "dgate/exp"},
 		{Name: "dgate/x"},
 	}
-	modules = append(modules, node.Modules(crypto.Module().Exports, webcrypto.Globals()[0])...)
+	webCryptoGlobal := webcrypto.Globals()[0] // "crypto"
+	modules = append(modules, node.Modules(crypto.Module().Exports, webCryptoGlobal)...)
+
+	// The module "dgate" re-exports all modules named "dgate/…", and adds the function service.
 	return append(modules, dgate.Module(modules, deps.Fetch.Service()))
 }
 

@@ -22,8 +22,13 @@ func (r *Request) buildHTTPRequest(x *exchange, b *body, destination *service) *
 	target.RawFragment = ""
 	// The method and the URL are valid, so http.NewRequest would only parse the URL again.
 	req := &http.Request{
-		Method: r.method, URL: &target, Host: target.Host, Header: r.outgoingHeader(),
-		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
+		Method:     r.method,
+		URL:        &target,
+		Host:       target.Host,
+		Header:     r.outgoingHeader(),
+		Proto:      "HTTP/1.1",
+		ProtoMajor: 1,
+		ProtoMinor: 1,
 	}
 
 	// A Host header is ignored if it names the incoming request's host, as after copying that request's headers.
@@ -64,10 +69,12 @@ func (c *classes) pipeRequestBody(x *exchange, b *body) io.ReadCloser {
 	// readerGone is set once net/http has stopped reading r.
 	readerGone := false
 	x.sendingRequestStream = true
-	sent := stream.ForEachChunk(vm, b.stream, func(data []byte) goja.Value {
+	writeChunk := func(data []byte) goja.Value {
 		chunk := slices.Clone(data)
+		// The write blocks, so it runs on another goroutine. Its error is passed on as a result, so that the second
+		// function sees it on the VM's goroutine.
 		return js.Async(vm, func(context.Context) (writeErr, err error) {
-			_, writeErr = pipeWriter.Write(chunk) // cannot block forever: r is closed when x.ctx is done
+			_, writeErr = pipeWriter.Write(chunk) // cannot block forever: the pipe is closed when x.ctx is done
 			return writeErr, nil
 		}, func(vm *js.VM, writeErr error) goja.Value {
 			readerGone = writeErr != nil
@@ -76,11 +83,13 @@ func (c *classes) pipeRequestBody(x *exchange, b *body) io.ReadCloser {
 			}
 			return goja.Undefined()
 		})
-	}, func() goja.Value {
+	}
+	finish := func() goja.Value {
 		x.sendingRequestStream = false
 		_ = pipeWriter.Close() // closing a pipe cannot fail
 		return goja.Undefined()
-	})
+	}
+	sent := stream.ForEachChunk(vm, b.stream, writeChunk, finish)
 
 	native.Catch(vm, sent, func(reason goja.Value) {
 		x.sendingRequestStream = false
