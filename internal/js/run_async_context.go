@@ -20,6 +20,8 @@ type asyncContext struct {
 	enqueue func()     // registers a reaction that does nothing
 }
 
+// newAsyncContext returns an asyncContext that queues its markers by calling then on a promise that is already
+// resolved.
 func newAsyncContext(vm *VM) *asyncContext {
 	resolved, resolve, _ := vm.NewPromise()
 	resolve(goja.Undefined())

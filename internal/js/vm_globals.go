@@ -83,6 +83,7 @@ func (g *lazyGlobals) Get(key string) goja.Value {
 	}
 
 	g.created = append(g.created, key)
+	// Like the standard globals, it is writable and configurable, but not enumerable.
 	_ = g.vm.rt.GlobalObject().DefineDataProperty(key, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 	return v
 }

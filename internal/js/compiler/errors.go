@@ -51,7 +51,7 @@ func (b *bundler) displayName(source string) string {
 	return source
 }
 
-// convertErrors converts up to 20 of esbuild's messages to [*Error] values.
+// convertErrors converts the first of esbuild's messages to [*Error] values, and joins them.
 func (b *bundler) convertErrors(msgs []api.Message) error {
 	const maxErrors = 20
 	var errs []error
@@ -65,12 +65,12 @@ func (b *bundler) convertErrors(msgs []api.Message) error {
 		}
 
 		if location := m.Location; location != nil {
-			// An import() or require() that was not resolved.
+			// For an import() or require() that could not be resolved, use the message that the resolver has saved.
 			if message, ok := b.unresolved[importSite{location.File, m.Text}]; ok {
 				e.Kind = Import
 				e.Message = message
 			}
-			if name, ok := strings.CutPrefix(location.File, nsUser+":"); ok {
+			if name, ok := strings.CutPrefix(location.File, nsUser+":"); ok { // a file of the user, not of a host module
 				e.Module = name
 				e.File = b.byName[name].File()
 				e.Line, e.Column = b.clampPosition(name, location)
@@ -103,8 +103,9 @@ var (
 	regexMessage     = regexp.MustCompile("^Invalid regular expression .*error parsing regexp: (.*?) in `")
 )
 
-// syntaxError converts a goja error about the bundled code to an [*Error]. Only errors from goja's compiler have a
-// source position. Errors from its parser have none, because they occur before the source map is read.
+// syntaxError converts a goja error about the bundled code to an [*Error]. files maps file names to module names. Only
+// errors from goja's compiler have a source position. Errors from its parser have none, because they occur before the
+// source map is read.
 func syntaxError(entry Source, files map[string]string, err error) *Error {
 	e := &Error{Module: entry.Name, Kind: Syntax, Message: strings.SplitN(err.Error(), "\n", 2)[0]}
 	// The groups are the message, file, line and column.

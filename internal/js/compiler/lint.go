@@ -25,8 +25,9 @@ type Findings struct {
 	ContentHooks []string
 }
 
-// Lint returns the findings for all of src. It also checks the exports that tree shaking removed from s, because other
-// modules may import them. If there are such exports, Lint bundles src again. s must have been compiled from src alone.
+// Lint returns the findings for all of src, including the exports that tree shaking has removed from s, because other
+// modules may import those. If there are such exports, Lint bundles src again. It caches the result. s must have been
+// compiled from src alone.
 func (s *Script) Lint(src Source, o Options) Findings {
 	s.lintOnce.Do(func() {
 		s.fullFindings = s.Findings

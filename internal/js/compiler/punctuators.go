@@ -6,12 +6,12 @@ import (
 )
 
 // scanSlash reads a token that starts with "/": a division operator or a regular expression. If it could be either and
-// the choice affects later tokens, it sets s.fork to a scanner that made the other choice.
+// the choice affects later tokens, it sets s.alternative to a scanner that made the other choice.
 func (s *scanner) scanSlash() {
 	regexLen, risky := regexEnd(s.src[s.pos:])
 	isDivision := s.operand
 	mayStartStatement := s.operand && s.newline
-	// As in f<T> or i++.
+	// The previous token may have ended an operand without looking like one, as in f<T> or i++.
 	mayFollowOperand := s.firstByte == '>' || s.firstByte == '+' || s.firstByte == '-' || s.tok == tokPostfix
 	couldBeEither := s.ambiguous || mayStartStatement || mayFollowOperand
 
@@ -74,7 +74,7 @@ func regexEnd(s string) (end int, risky bool) {
 		case '(', ')', '{', '}', '"', '\'', '`', ';', ',':
 			risky = true
 		case '*':
-			risky = risky || s[i-1] == '/'
+			risky = risky || s[i-1] == '/' // as a division, "/*" would open a comment
 		case '/':
 			if !inClass {
 				opensComment := i+1 < len(s) && (s[i+1] == '/' || s[i+1] == '*')
@@ -108,6 +108,7 @@ func (s *scanner) scanPunctuator(c byte) {
 	case c == '?':
 		s.take(tokQuestion, 1)
 	case strings.HasPrefix(rest, "++"), strings.HasPrefix(rest, "--"):
+		// A postfix operator leaves an operand complete, and a prefix operator still awaits one.
 		operand := s.operand
 		s.take(tokPostfix, 2)
 		s.operand = operand

@@ -64,7 +64,7 @@ func kindOf(v goja.Value) string {
 		return "ArrayBuffer"
 	case reflect.TypeFor[goja.Proxy]():
 		return ""
-	case reflect.TypeFor[[][2]any]():
+	case reflect.TypeFor[[][2]any](): // the pairs of a Map
 		return "Map"
 	case reflect.TypeFor[[]any]():
 		if class != "Array" {

@@ -14,8 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/stream"
 )
 
-// buildHTTPRequest converts r to an http.Request with the context of x and the body b. The caller must own b
-// exclusively; see [body.take]. to is the service that receives the request, or nil.
+// buildHTTPRequest converts r to an http.Request with the context of x and the body b, which may be nil. The caller
+// must own b exclusively; see [body.take]. destination is the service that receives the request, or nil.
 func (r *Request) buildHTTPRequest(x *exchange, b *body, destination *service) *http.Request {
 	target := *r.url
 	target.Fragment = ""
@@ -40,13 +40,13 @@ func (r *Request) buildHTTPRequest(x *exchange, b *body, destination *service) *
 	case b == nil:
 	case b.size() == 0:
 		req.Body = http.NoBody
-	case b.stream != nil:
+	case b.stream != nil: // a ReadableStream of the script
 		req.Body = r.classes.pipeRequestBody(x, b)
 		req.ContentLength = b.size()
-	case b.src != nil:
+	case b.src != nil: // a Go reader, which can be read only once
 		req.Body = b.reader()
 		req.ContentLength = b.size()
-	default:
+	default: // in memory
 		req.GetBody = func() (io.ReadCloser, error) { return b.reader(), nil } // lets a redirect resend the body
 		req.Body = b.reader()
 		req.ContentLength = b.size()
@@ -66,7 +66,7 @@ func (c *classes) pipeRequestBody(x *exchange, b *body) io.ReadCloser {
 	pipeReader, pipeWriter := io.Pipe()
 	context.AfterFunc(x.ctx, func() { _ = pipeReader.CloseWithError(context.Cause(x.ctx)) }) // unblocks reads by net/http
 
-	// readerGone is set once net/http has stopped reading r.
+	// readerGone is set once net/http has stopped reading the pipe.
 	readerGone := false
 	x.sendingRequestStream = true
 	writeChunk := func(data []byte) goja.Value {
