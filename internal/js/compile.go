@@ -102,17 +102,17 @@ func (e *Engine) CheckWithSecrets(
 	}
 
 	// A failure after using a stub might not happen with the real module.
-	failed, ok := errors.AsType[*Error](err)
-	usedStub := ok && p.Stubbed && failed.usedStub
-	if usedStub && failed.Kind != Cancelled {
+	scriptErr, ok := errors.AsType[*Error](err)
+	usedStub := ok && p.Stubbed && scriptErr.usedStub
+	if usedStub && scriptErr.Kind != Cancelled {
 		err = nil
 	}
 
-	for _, u := range p.unsetVariables {
-		if !isSecret(u.name) {
+	for _, variable := range p.unsetVariables {
+		if !isSecret(variable.name) {
 			continue
 		}
-		secretErr := u.secretReadError()
+		secretErr := variable.secretReadError()
 		secretErr.Kind = KindOf(err)
 		if secretErr.Kind == Throw || secretErr.Kind == Reject {
 			err = errors.Join(err, secretErr)

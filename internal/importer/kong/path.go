@@ -95,7 +95,7 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 	}
 	anchoredExpr = widenClassesForDelimiters(anchoredExpr)
 
-	source, ok := withoutRegexpBraces(anchoredExpr)
+	braceFreeExpr, ok := withoutRegexpBraces(anchoredExpr)
 	if !ok || percentEscape.MatchString(expr) { // a condition sees the decoded path
 		prefix := leadingLiteral.FindString(expr)
 		if strings.Contains(expr, "|") || strings.IndexAny(expr[len(prefix):], "?*{") == 0 {
@@ -110,8 +110,8 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 	if len(parts) > 0 && isLiteral(parts[0]) && parts[0].Rune[0] == '/' {
 		rule = prefixRule(string(parts[0].Rune))
 	}
-	rule.regexp = source
-	rule.condition = "{path}.matches(" + quote(source) + ")"
+	rule.regexp = braceFreeExpr
+	rule.condition = "{path}.matches(" + quote(braceFreeExpr) + ")"
 	rule.needsCondition = !rule.trySetPattern(parts)
 
 	for _, r := range "/!*'();:@&=+$,[]" {
@@ -218,7 +218,7 @@ func (p *pathRule) trySetPattern(parts []*syntax.Regexp) bool {
 	}
 
 	for i, part := range parts {
-		last := i == len(parts)-1
+		isLast := i == len(parts)-1
 		inner := part
 		name := "p" + strconv.Itoa(i)
 		if part.Op == syntax.OpCapture {
@@ -230,13 +230,13 @@ func (p *pathRule) trySetPattern(parts []*syntax.Regexp) bool {
 		case isLiteral(part):
 			pattern += patternEscape.Replace(string(part.Rune))
 			continue
-		case last && inner.Op == syntax.OpStar && inner.Sub[0].Op == syntax.OpAnyChar:
+		case isLast && inner.Op == syntax.OpStar && inner.Sub[0].Op == syntax.OpAnyChar:
 			name = "*"
 			anchoredAtEnd = false
 			coversRest = true
 			// Any other variable part must be a whole segment: after a slash, and before a slash or the anchored end.
 		case !strings.HasSuffix(pattern, "/") || !isSegment(inner),
-			last && !anchoredAtEnd, !last && (!isLiteral(parts[i+1]) || parts[i+1].Rune[0] != '/'):
+			isLast && !anchoredAtEnd, !isLast && (!isLiteral(parts[i+1]) || parts[i+1].Rune[0] != '/'):
 			return false
 		case inner.String() == `[^/]+`:
 			pattern += "{" + name + "}"

@@ -39,7 +39,7 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 	number, isNumber := value.(json.Number)
 	flag, isFlag := value.(bool)
 	rawContent := from["contentMediaType"] != nil && from["contentEncoding"] == nil
-	binary := from["format"] == "binary" || from["type"] == "file" || rawContent
+	isBinary := from["format"] == "binary" || from["type"] == "file" || rawContent
 
 	switch keyword {
 	case "type":
@@ -68,7 +68,7 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 			return "it is an unknown format"
 		}
 	case "contentMediaType", "contentEncoding", "contentSchema":
-		if binary && from["format"] == nil {
+		if isBinary && from["format"] == nil {
 			to["format"] = "binary"
 		}
 		return problemUnless(keyword != "contentSchema", "the content of strings is not read")
@@ -141,7 +141,7 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 	if (from["type"] == "string" || from["type"] == "array") && slices.Contains(numeric, keyword) {
 		return "it applies only to numbers"
 	}
-	if binary && slices.Contains([]string{"minLength", "maxLength", "pattern"}, keyword) {
+	if isBinary && slices.Contains([]string{"minLength", "maxLength", "pattern"}, keyword) {
 		problem = "the content of files is not read"
 	}
 

@@ -19,7 +19,7 @@ var bareHost = regexp.MustCompile(
 )
 
 // firstServer returns the origin and the path of the first server in a list. A relative URL has no origin.
-func (r *reader) firstServer(list node) (origin, base string) {
+func (r *reader) firstServer(list node) (origin, basePath string) {
 	servers := list.items()
 	if len(servers) == 0 {
 		return "", ""
@@ -28,39 +28,39 @@ func (r *reader) firstServer(list node) (origin, base string) {
 		r.warn(lint.OpenAPIServer, servers[1].place, "is not used, only the first server is")
 	}
 
-	text := servers[0].member("url").text()
+	address := servers[0].member("url").text()
 	variables := servers[0].member("variables")
 	for name := range variables.object() {
-		text = strings.ReplaceAll(text, "{"+name+"}", fmt.Sprint(variables.member(name).member("default").value))
+		address = strings.ReplaceAll(address, "{"+name+"}", fmt.Sprint(variables.member(name).member("default").value))
 	}
 
-	if host := bareHost.FindString(text); host != "" {
+	if host := bareHost.FindString(address); host != "" {
 		r.warn(
 			lint.OpenAPIServer, servers[0].member("url").place,
 			"has no scheme, so only its path is used; begin it with http:// or https://",
 		)
-		text = text[len(host):]
+		address = address[len(host):]
 	}
 
-	if u, err := url.Parse(text); err == nil {
-		base = u.Path
+	if u, err := url.Parse(address); err == nil {
+		basePath = u.Path
 		if u.Host != "" {
 			origin = cmp.Or(u.Scheme, "https") + "://" + u.Host
 		}
 	} else {
 		// The path may still be usable: it is what follows the host.
 		r.warn(lint.OpenAPIServer, servers[0].member("url").place, "is not a valid URL")
-		_, text, _ = strings.Cut(text, "//")
-		_, base, _ = strings.Cut(text, "/")
+		_, address, _ = strings.Cut(address, "//")
+		_, basePath, _ = strings.Cut(address, "/")
 	}
 
-	if strings.Contains(base, "{") {
+	if strings.Contains(basePath, "{") {
 		r.warn(
 			lint.OpenAPIServer, servers[0].member("url").place,
 			"has an undefined variable, which becomes a parameter of every path; give it a default in variables",
 		)
 	}
-	return origin, strings.TrimSuffix(path.Clean("/"+base), "/")
+	return origin, strings.TrimSuffix(path.Clean("/"+basePath), "/")
 }
 
 // addMainService creates the service of the description's own server.
@@ -83,22 +83,22 @@ func (r *reader) addMainService(root node) {
 
 // serverOf returns the service and the base path of an operation, from the first of some lists that has a server.
 func (r *reader) serverOf(lists ...node) (service, base string) {
-	main := r.found.Service.Name
+	mainName := r.found.Service.Name
 	i := slices.IndexFunc(lists, func(list node) bool { return len(list.items()) > 0 })
 	if i < 0 { // no list has a server
-		return main, r.base
+		return mainName, r.base
 	}
 
 	origin, base := r.firstServer(lists[i])
 	switch {
 	case origin == "" || origin == r.origin:
-		return main, base
+		return mainName, base
 	case r.options.Service != "":
-		r.warn(lint.OpenAPIServer, lists[i].place, "has another host, but its routes lead to the service "+main)
-		return main, base
+		r.warn(lint.OpenAPIServer, lists[i].place, "has another host, but its routes lead to the service "+mainName)
+		return mainName, base
 	case r.services[origin] == "": // the first operation of another host creates its service
 		_, host, _ := strings.Cut(origin, "://")
-		r.services[origin] = r.serviceNames.unique(nameFrom(main[:min(len(main), 64)]+"-"+host, main))
+		r.services[origin] = r.serviceNames.unique(nameFrom(mainName[:min(len(mainName), 64)]+"-"+host, mainName))
 		r.found.Others = append(r.found.Others, &resource.Service{
 			Name: r.services[origin], Namespace: r.options.Namespace, URLs: []string{origin}, Retries: 3,
 		})

@@ -27,7 +27,7 @@ func splitEntriesAsRoutes(route *resource.Route) (shares []*resource.Route) {
 
 // keepLostSteps applies keepServiceSteps to a route, or to each entry of its split. It returns the services whose steps
 // it has added.
-func (p *planner) keepLostSteps(route *resource.Route) (services []string) {
+func (p *planner) keepLostSteps(route *resource.Route) (losingServices []string) {
 	if p.keepServiceSteps(route) {
 		return []string{route.Service}
 	}
@@ -41,11 +41,11 @@ func (p *planner) keepLostSteps(route *resource.Route) (services []string) {
 		// The share's steps begin with those of the route, which do not belong in the entry.
 		entries[i]["use"] = joinSteps(splitSteps(share.Use)[len(splitSteps(route.Use)):], nil)
 		route.Split, _ = resource.MarshalUnescaped(entries) // it comes from JSON
-		if !slices.Contains(services, share.Service) {
-			services = append(services, share.Service)
+		if !slices.Contains(losingServices, share.Service) {
+			losingServices = append(losingServices, share.Service)
 		}
 	}
-	return services
+	return losingServices
 }
 
 // usesImportedService reports whether a route sends requests to an imported service.
