@@ -87,7 +87,8 @@ func (e *Engine) CheckWithSecrets(
 	ctx context.Context, src Source, lim Limits, isSecret func(name string) bool,
 ) (warnings lint.Findings, err error) {
 	lim = lim.withDefaults()
-	p, err := e.build([]Source{src}, true) // imports of other modules become stubs
+	const stubImports = true
+	p, err := e.build([]Source{src}, stubImports)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +142,8 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 			return p, nil
 		}
 
-		p, err := e.build(sources, false) // no stubs: a missing import is an error
+		const stubImports = false // a missing import is an error
+		p, err := e.build(sources, stubImports)
 		if err != nil {
 			return nil, err
 		}

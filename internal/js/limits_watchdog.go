@@ -141,7 +141,8 @@ func (w *watchdog) inspectScripts(now clocks, heap heapSize) bool {
 	// last tick. Other running goroutines are not counted, because they may belong to the garbage collector.
 	suspects := max(running, now.runnable-now.processors+1)
 	for _, s := range w.slots {
-		if stretch := s.stretch.Load(); stretch > 0 { // a script is running
+		// A stretch is a period in which a script runs without waiting. Its number is positive while it lasts.
+		if stretch := s.stretch.Load(); stretch > 0 {
 			s.inspect(stretch, cpuUsed, heap, suspects)
 		}
 	}

@@ -141,14 +141,15 @@ func (p pathRule) encodedCondition() (condition string, ok bool) {
 			*re = *parse(`[^?]`)
 		case syntax.OpEndText:
 			*re = *parse(`\?|$`)
-		case syntax.OpCharClass:
+		case syntax.OpCharClass: // re.Rune has the first and last character of each range
 			var ranges []rune
-			for r := range slices.Chunk(re.Rune, 2) {
-				if r[0] < '?' {
-					ranges = append(ranges, r[0], min(r[1], '?'-1))
+			for bounds := range slices.Chunk(re.Rune, 2) {
+				lo, hi := bounds[0], bounds[1]
+				if lo < '?' {
+					ranges = append(ranges, lo, min(hi, '?'-1))
 				}
-				if r[1] > '?' {
-					ranges = append(ranges, max(r[0], '?'+1), r[1])
+				if hi > '?' {
+					ranges = append(ranges, max(lo, '?'+1), hi)
 				}
 			}
 			re.Rune = ranges
@@ -226,17 +227,22 @@ func (p *pathRule) trySetPattern(parts []*syntax.Regexp) bool {
 			name = cmp.Or(part.Name, name)
 		}
 
+		// A variable part is a whole segment if it comes after a slash, and before a slash or the anchored end.
+		followsSlash := strings.HasSuffix(pattern, "/")
+		endsSegment := anchoredAtEnd
+		if !isLast {
+			endsSegment = isLiteral(parts[i+1]) && parts[i+1].Rune[0] == '/'
+		}
+
 		switch {
 		case isLiteral(part):
 			pattern += patternEscape.Replace(string(part.Rune))
 			continue
-		case isLast && inner.Op == syntax.OpStar && inner.Sub[0].Op == syntax.OpAnyChar:
+		case isLast && inner.Op == syntax.OpStar && inner.Sub[0].Op == syntax.OpAnyChar: // a final .*
 			name = "*"
 			anchoredAtEnd = false
 			coversRest = true
-			// Any other variable part must be a whole segment: after a slash, and before a slash or the anchored end.
-		case !strings.HasSuffix(pattern, "/") || !isSegment(inner),
-			isLast && !anchoredAtEnd, !isLast && (!isLiteral(parts[i+1]) || parts[i+1].Rune[0] != '/'):
+		case !followsSlash || !isSegment(inner) || !endsSegment:
 			return false
 		case inner.String() == `[^/]+`:
 			pattern += "{" + name + "}"

@@ -30,11 +30,13 @@ func (c *converter) convertWorkspace(file *object) {
 	}
 	const problem = "_workspace is %[1]s, but the namespace is %[2]s, whose keys would open its routes; " +
 		"import it into the namespace %[1]s, or remove _workspace"
-	if line := file.line("_workspace"); c.Project {
+	line := file.line("_workspace")
+	if c.Project {
 		c.addError(line, problem, c.Workspace, c.Namespace)
-	} else {
-		c.report(Differs, line, problem, c.Workspace, c.Namespace).rule = lint.KongWorkspace
+		return
 	}
+	finding := c.report(Differs, line, problem, c.Workspace, c.Namespace)
+	finding.rule = lint.KongWorkspace
 }
 
 // CheckWorkspace returns an error if a resource that is stored in the namespace comes from another workspace.

@@ -98,7 +98,9 @@ func (r *reader) serverOf(lists ...node) (service, base string) {
 		return mainName, base
 	case r.services[origin] == "": // the first operation of another host creates its service
 		_, host, _ := strings.Cut(origin, "://")
-		r.services[origin] = r.serviceNames.unique(nameFrom(mainName[:min(len(mainName), 64)]+"-"+host, mainName))
+		const maxPrefix = 64 // bytes of mainName in the new name
+		name := nameFrom(mainName[:min(len(mainName), maxPrefix)]+"-"+host, mainName)
+		r.services[origin] = r.serviceNames.unique(name)
 		r.found.Others = append(r.found.Others, &resource.Service{
 			Name: r.services[origin], Namespace: r.options.Namespace, URLs: []string{origin}, Retries: 3,
 		})

@@ -39,7 +39,8 @@ func (p *planner) keepLostSteps(route *resource.Route) (losingServices []string)
 			continue
 		}
 		// The share's steps begin with those of the route, which do not belong in the entry.
-		entries[i]["use"] = joinSteps(splitSteps(share.Use)[len(splitSteps(route.Use)):], nil)
+		entrySteps := splitSteps(share.Use)[len(splitSteps(route.Use)):]
+		entries[i]["use"] = joinSteps(entrySteps, nil)
 		route.Split, _ = resource.MarshalUnescaped(entries) // it comes from JSON
 		if !slices.Contains(losingServices, share.Service) {
 			losingServices = append(losingServices, share.Service)
