@@ -97,6 +97,7 @@ func (vm *VM) defineLazyProperties(v, key goja.Value) {
 		return
 	}
 
+	// Reading a hidden method defines it.
 	for _, lazy := range vm.lazyBuiltins {
 		if lazy.owner != obj {
 			continue

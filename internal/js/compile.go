@@ -109,6 +109,8 @@ func (e *Engine) CheckWithSecrets(
 		err = nil
 	}
 
+	// Top-level code cannot read secrets. An attempt is added to the error if that code has thrown, and is a warning
+	// otherwise.
 	for _, variable := range p.unsetVariables {
 		if !isSecret(variable.name) {
 			continue
@@ -167,7 +169,7 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 // runTrial runs the top-level code of p on a temporary VM, and records in p the hooks and the data that the module
 // exports. If a hook is not a function, the error gives the position of its name in entry.
 func (e *Engine) runTrial(ctx context.Context, p *Program, lim Limits, entry Source) (*VM, error) {
-	vm, err := e.newVM(ctx, p, lim, nil)
+	vm, err := e.newVM(ctx, p, lim, nil) // nil: no logger
 	if failed, ok := errors.AsType[*Error](err); ok && failed.Kind == NotFunction {
 		// The message starts with the hook's name.
 		failed.Line, failed.Column = compiler.FindName(entry, strings.Fields(failed.Message)[0])
@@ -176,7 +178,7 @@ func (e *Engine) runTrial(ctx context.Context, p *Program, lim Limits, entry Sou
 		return nil, err
 	}
 
-	e.watchdog.remove(&vm.slot)
+	e.watchdog.remove(&vm.slot) // the VM runs no more scripts
 	p.inTrialRun = false
 	p.data = vm.data
 	p.memberMask = vm.memberMask

@@ -104,8 +104,8 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 		return prefixRule(cmp.Or(prefix, "/")), false
 	}
 
-	re, _ := syntax.Parse(anchoredExpr, syntax.Perl)
-	parts := re.Sub[min(1, len(re.Sub)):] // after the anchor
+	re, _ := syntax.Parse(anchoredExpr, syntax.Perl) // it has been parsed above
+	parts := re.Sub[min(1, len(re.Sub)):]            // after the anchor
 	rule = prefixRule("/")
 	if len(parts) > 0 && isLiteral(parts[0]) && parts[0].Rune[0] == '/' {
 		rule = prefixRule(string(parts[0].Rune))
@@ -114,6 +114,7 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 	rule.condition = "{path}.matches(" + quote(braceFreeExpr) + ")"
 	rule.needsCondition = !rule.trySetPattern(parts)
 
+	// Note which of the characters that are reserved in URLs the expression matches only when they are encoded.
 	for _, r := range "/!*'();:@&=+$,[]" {
 		if matchesOnlyEncoded(re, r) != nil {
 			rule.encodedOnlyChars += string(r)
@@ -123,7 +124,8 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 }
 
 // encodedCondition returns a condition that the regular expression matches the percent-encoded path. Only {uri} has
-// that, so the expression must stop at the query.
+// that path, followed by the query, so the expression must stop at the query. ok is false if the result is too long or
+// needs braces.
 func (p pathRule) encodedCondition() (condition string, ok bool) {
 	parse := func(expr string) *syntax.Regexp {
 		re, _ := syntax.Parse(expr, syntax.Perl) // regexpRule has checked it
@@ -207,8 +209,8 @@ func isLiteral(re *syntax.Regexp) bool {
 	return re.Op == syntax.OpLiteral && re.Flags&syntax.FoldCase == 0
 }
 
-// trySetPattern sets the pattern from the parts of a regular expression, and reports whether that was possible. It is
-// if each variable part is a whole segment, or the rest of the path.
+// setPatternIfPossible sets the pattern from the parts of a regular expression, and reports whether it could. That
+// requires each variable part to be a whole segment, or the rest of the path.
 func (p *pathRule) trySetPattern(parts []*syntax.Regexp) bool {
 	pattern := ""
 	params := map[string]string{}
@@ -262,6 +264,7 @@ func (p *pathRule) trySetPattern(parts []*syntax.Regexp) bool {
 		pattern += "*"
 	}
 
+	// Validating a route with the pattern shows whether DGate accepts it.
 	probe := resource.Route{Name: "probe", Namespace: resource.DefaultNamespace, Paths: []string{pattern}}
 	if probe.Validate() != nil {
 		return false

@@ -32,7 +32,10 @@ var (
 const timeOfDay = `^([01]\d|2[0-3]):[0-5]\d(:([0-5]\d|60)(\.\d+)?)?([Zz]|[+-]([01]\d|2[0-3]):[0-5]\d)?$`
 
 // convertAssertion copies a keyword that has no subschemas from one schema to another. If the keyword cannot be
-// checked, it returns the reason, and marks the result as lossy where that loses a check.
+// checked, it returns the reason.
+//
+// A case that returns early leaves the keyword out without losing a check. A case that sets problem instead also marks
+// the converted schema with lossyKeyword.
 func (r *reader) convertAssertion(keyword string, from, to object) (problem string) {
 	value := from[keyword]
 	text, isText := value.(string)
@@ -107,7 +110,7 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 		problem = problemUnless(isNumber, "it must be a number")
 	case "minimum", "maximum":
 		// Before version 3.1, exclusiveMinimum and exclusiveMaximum are flags that modify these limits.
-		if exclusive := "exclusiveM" + keyword[1:]; from[exclusive] == true {
+		if exclusive := "exclusiveM" + keyword[1:]; from[exclusive] == true { // for example, exclusiveMinimum
 			keyword = exclusive
 		}
 		problem = problemUnless(isNumber, "it must be a number")
@@ -145,7 +148,7 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 		problem = "the content of files is not read"
 	}
 
-	// The keyword is replaced by the mark that the schema accepts more than the description does.
+	// Instead of the keyword, store the mark that the converted schema accepts more than the description does.
 	if problem != "" {
 		keyword = lossyKeyword
 		value = true

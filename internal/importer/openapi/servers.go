@@ -81,7 +81,8 @@ func (r *reader) addMainService(root node) {
 	}
 }
 
-// serverOf returns the service and the base path of an operation, from the first of some lists that has a server.
+// serverOf returns the name of the service and the base path of an operation. lists are the lists of servers that may
+// apply to it, and the first that is not empty counts. Without one, the description's own server applies.
 func (r *reader) serverOf(lists ...node) (service, base string) {
 	mainName := r.found.Service.Name
 	i := slices.IndexFunc(lists, func(list node) bool { return len(list.items()) > 0 })

@@ -25,8 +25,8 @@ func splitEntriesAsRoutes(route *resource.Route) (shares []*resource.Route) {
 	return shares
 }
 
-// keepLostSteps applies keepServiceSteps to a route, or to each entry of its split. It returns the services whose steps
-// it has added.
+// keepLostSteps gives a route the steps that its service loses through this import, with keepServiceSteps. For a route
+// with a split, it does so for each entry. It returns the services whose steps it has added.
 func (p *planner) keepLostSteps(route *resource.Route) (losingServices []string) {
 	if p.keepServiceSteps(route) {
 		return []string{route.Service}
