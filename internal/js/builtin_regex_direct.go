@@ -39,30 +39,30 @@ var directFlags = map[rune]regexp2.RegexOptions{
 }
 
 // get returns the compiled pattern, or nil if it cannot be matched directly or does not fit into the cache.
-func (d *directRegexes) get(w regex.Written) *regexp2.Regexp {
-	if rx, ok := d.compiled.Load(w); ok {
+func (d *directRegexes) get(pattern regex.Written) *regexp2.Regexp {
+	if rx, ok := d.compiled.Load(pattern); ok {
 		return rx.(*regexp2.Regexp)
 	}
 
-	if len(w.Source) > maxDirectPattern || d.count.Load() >= maxDirectRegexes {
+	if len(pattern.Source) > maxDirectPattern || d.count.Load() >= maxDirectRegexes {
 		return nil
 	}
 
 	d.count.Add(1)
-	w.Source = strings.Clone(w.Source) // it may be a slice of a long string
-	rx := compileDirect(w)
-	d.compiled.Store(w, rx)
+	pattern.Source = strings.Clone(pattern.Source) // it may be a slice of a long string
+	rx := compileDirect(pattern)
+	d.compiled.Store(pattern, rx)
 	return rx
 }
 
 // compileDirect compiles a pattern for regexp2. It returns nil if the pattern must be left to goja.
-func compileDirect(w regex.Written) *regexp2.Regexp {
-	if unsupportedSyntax.MatchString(w.Source) {
+func compileDirect(pattern regex.Written) *regexp2.Regexp {
+	if unsupportedSyntax.MatchString(pattern.Source) {
 		return nil
 	}
 
 	options := regexp2.ECMAScript
-	for _, flag := range w.Flags {
+	for _, flag := range pattern.Flags {
 		option, ok := directFlags[flag]
 		if !ok {
 			return nil
@@ -70,7 +70,7 @@ func compileDirect(w regex.Written) *regexp2.Regexp {
 		options |= option
 	}
 
-	rx, _ := regexp2.Compile(w.Source, options) // nil if invalid
+	rx, _ := regexp2.Compile(pattern.Source, options) // nil if invalid
 	return rx
 }
 
@@ -94,27 +94,27 @@ type directMatches struct {
 
 // findDirectly returns the first match of re in s, or every match if all is true or re is global. It returns nil if the
 // search must be left to goja.
-func (vm *VM) findDirectly(re *goja.Object, s goja.String, all bool) *directMatches {
+func (vm *VM) findDirectly(re *goja.Object, s goja.String, findAll bool) *directMatches {
 	if vm.matcherOf(re) != nil { // a translated pattern needs the wrapped exec
 		return nil
 	}
 
-	w, _ := vm.originalPattern(re)
-	rx := vm.prog.regexes.direct.get(w)
+	pattern, _ := vm.originalPattern(re)
+	rx := vm.prog.regexes.direct.get(pattern)
 	if rx == nil {
 		return nil
 	}
 
 	textUnits := codeUnits(s)
 	// regexp2 would see a surrogate pair as two characters.
-	if w.Has('u') && slices.ContainsFunc(textUnits, utf16.IsSurrogate) {
+	if pattern.Has('u') && slices.ContainsFunc(textUnits, utf16.IsSurrogate) {
 		return nil
 	}
 
-	found := &directMatches{perMatch: 1, global: w.Has('g')}
+	found := &directMatches{perMatch: 1, global: pattern.Has('g')}
 	err := rx.FindRunesMatches(textUnits, 0, func(m regexp2.MatchView) bool {
 		found.add(m)
-		return (all || found.global) && !vm.interrupted.Load()
+		return (findAll || found.global) && !vm.interrupted.Load()
 	})
 	vm.stopIfInterrupted()
 	if err != nil {

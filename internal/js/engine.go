@@ -126,24 +126,24 @@ type hookName struct {
 }
 
 // NewEngine returns an engine. It panics if there are more than 32 hooks.
-func NewEngine(o Options) *Engine {
-	if len(o.Hooks) > 32 {
+func NewEngine(options Options) *Engine {
+	if len(options.Hooks) > 32 {
 		panic("js: more than 32 hooks")
 	}
 
 	e := &Engine{
-		data:         o.Data,
-		checkData:    o.CheckData,
-		modules:      make(map[string]*Module, len(o.Modules)),
-		globals:      make(map[string]*Export, len(o.Globals)+len(builtinGlobals)),
-		env:          o.Env,
-		countFailure: o.Failed,
-		replays:      o.Replays,
+		data:         options.Data,
+		checkData:    options.CheckData,
+		modules:      make(map[string]*Module, len(options.Modules)),
+		globals:      make(map[string]*Export, len(options.Globals)+len(builtinGlobals)),
+		env:          options.Env,
+		countFailure: options.Failed,
+		replays:      options.Replays,
 		bodyPermits:  semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
 		compilations: otter.Must(&otter.Options[[32]byte, *Program]{}),
 	}
 
-	e.compilerOptions = compiler.Options{Data: o.Data, Host: map[string]compiler.HostModule{}}
+	e.compilerOptions = compiler.Options{Data: options.Data, Host: map[string]compiler.HostModule{}}
 	e.compilerOptions.HasGlobal = func(name string) bool {
 		return e.globals[name] != nil || slices.Contains(gojaGlobalNames(), name)
 	}
@@ -154,12 +154,12 @@ func NewEngine(o Options) *Engine {
 		e.countFailure = func(string, Kind) {}
 	}
 
-	for _, name := range o.Hooks {
-		h := hookName{name: name, member: o.Members[name], lenient: slices.Contains(o.Lenient, name)}
-		if alias, ok := o.Aliases[name]; ok {
+	for _, name := range options.Hooks {
+		h := hookName{name: name, member: options.Members[name], lenient: slices.Contains(options.Lenient, name)}
+		if alias, ok := options.Aliases[name]; ok {
 			h.aliases = []string{alias}
 		}
-		h.explicit = slices.Contains(o.Explicit, name)
+		h.explicit = slices.Contains(options.Explicit, name)
 		e.hooks = append(e.hooks, h)
 
 		if h.explicit {
@@ -171,12 +171,12 @@ func NewEngine(o Options) *Engine {
 		e.compilerOptions.Hooks = append(e.compilerOptions.Hooks, h.aliases...)
 	}
 
-	for i, m := range o.Modules {
+	for i, m := range options.Modules {
 		host := compiler.HostModule{Unavailable: m.Refused}
-		for _, x := range m.Exports {
-			host.Exports = append(host.Exports, x.Name)
+		for _, export := range m.Exports {
+			host.Exports = append(host.Exports, export.Name)
 		}
-		e.modules[m.Name] = &o.Modules[i]
+		e.modules[m.Name] = &options.Modules[i]
 		e.compilerOptions.Host[m.Name] = host
 		if m.HasSecret != nil {
 			e.hasSecret = m.HasSecret
@@ -186,8 +186,8 @@ func NewEngine(o Options) *Engine {
 	for i := range builtinGlobals {
 		e.globals[builtinGlobals[i].Name] = &builtinGlobals[i]
 	}
-	for i := range o.Globals {
-		e.globals[o.Globals[i].Name] = &o.Globals[i]
+	for i := range options.Globals {
+		e.globals[options.Globals[i].Name] = &options.Globals[i]
 	}
 
 	e.watchdog = newWatchdog()

@@ -55,14 +55,14 @@ func (e *Engine) makeRoomForVM(p *Pool) {
 		p.listed = true
 		e.pools = append(e.pools, p)
 	}
-	var pools []*Pool
+	var poolsToShrink []*Pool
 	if e.vms.Add(1) > e.vmMax.Load() {
-		pools = slices.Clone(e.pools)
+		poolsToShrink = slices.Clone(e.pools)
 	}
 	e.poolsMu.Unlock()
 	p.mu.Unlock()
 
-	for _, other := range pools {
+	for _, other := range poolsToShrink {
 		excess := e.vms.Load() - e.vmMax.Load()
 		if excess <= 0 {
 			return

@@ -63,38 +63,38 @@ func (s *Script) findHooks(t *tree, hooks []string) {
 
 // describeUnexported returns information about the unexported variable that has the given hook name. ok is false if the
 // bundle passes no such variable to the runtime.
-func (f *hookFinder) describeUnexported(name string) (u Unexported, ok bool) {
+func (f *hookFinder) describeUnexported(name string) (result Unexported, ok bool) {
 	var value ast.Expression
 	if test, ok := f.declared[name].(*ast.ConditionalExpression); ok { // typeof x === "undefined" ? undefined : x
 		value = test.Alternate
 	}
 	if id, ok := f.exported[name].(*ast.Identifier); ok && slices.Contains(f.original.unexported, name) {
 		value = id
-		u.Bundled = true
+		result.Bundled = true
 	}
 
 	id, ok := value.(*ast.Identifier)
 	if !ok { // an import from a CommonJS module, or a constant
 		if dot, ok := value.(*ast.DotExpression); ok {
-			u.Foreign = true
-			u.Used = len(f.imports[string(dot.Identifier.Name)]) > 0 || !f.isHookName(dot.Identifier.Name)
+			result.Foreign = true
+			result.Used = len(f.imports[string(dot.Identifier.Name)]) > 0 || !f.isHookName(dot.Identifier.Name)
 		}
-		return u, value != nil
+		return result, value != nil
 	}
 
 	// Look for a definition in the entry file. Without one, the variable comes from an import, or is a global.
 	definitions := f.definitions[string(id.Name)]
-	i := slices.IndexFunc(definitions, func(s span) bool { return u.Bundled || f.isInEntryFile(s.from) })
-	if i < 0 {
-		u.Foreign = len(definitions) > 0
-		u.Used = len(f.uses[string(id.Name)]) > 0
-		return u, true
+	definitionIndex := slices.IndexFunc(definitions, func(s span) bool { return result.Bundled || f.isInEntryFile(s.from) })
+	if definitionIndex < 0 {
+		result.Foreign = len(definitions) > 0
+		result.Used = len(f.uses[string(id.Name)]) > 0
+		return result, true
 	}
 
-	u.Position = f.editablePosition(definitions[i].from)
+	result.Position = f.editablePosition(definitions[definitionIndex].from)
 	// The variable is used if it is exported under another name, or read outside of its own definition.
 	for other, e := range f.exported {
-		u.Used = u.Used || (other != name && isNamed(e, id.Name))
+		result.Used = result.Used || (other != name && isNamed(e, id.Name))
 	}
 
 	for _, at := range f.uses[string(id.Name)] {
@@ -102,9 +102,9 @@ func (f *hookFinder) describeUnexported(name string) (u Unexported, ok bool) {
 		j, _ := slices.BinarySearchFunc(definitions, at, func(s span, at file.Idx) int { return int(s.from - at - 1) })
 		// A use inside the variable's own definition does not count. Examples are recursion and hook = wrap(hook).
 		inside := j > 0 && definitions[j-1].contains(at)
-		u.Used = u.Used || (!inside && (u.Bundled || f.isInEntryFile(at)))
+		result.Used = result.Used || (!inside && (result.Bundled || f.isInEntryFile(at)))
 	}
-	return u, true
+	return result, true
 }
 
 // isInEntryFile reports whether a position is in the entry module's source file, as opposed to a file that it imports.

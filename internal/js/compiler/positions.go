@@ -18,41 +18,41 @@ func FindName(src Source, name string) (line, column int) {
 		exported
 	)
 
-	pos := -1
-	best := -1
+	bestOffset := -1
+	bestContext := -1
 	context := mentioned
-	braces := 0
+	openBraces := 0
 
 	s := scanner{src: string(src.Code)}
 	for s.next() != tokEOF {
 		switch {
 		case s.text == "export", s.text == "exports":
 			context = exported
-			braces = 0
+			openBraces = 0
 		case s.text == "const", s.text == "let", s.text == "var", s.text == "function", s.text == "class":
 			context = max(context, declared)
 		case s.tok == tokOperand && s.text == name:
-			if context > best {
-				pos = s.start
-				best = context
+			if context > bestContext {
+				bestOffset = s.start
+				bestContext = context
 			}
 			context = mentioned
 		case s.tok == tokKeyword: // a keyword such as "default", "async" or "as"
 		// As in "exports.name" or "function* name".
 		case s.tok == tokOperator && (s.firstByte == '.' || s.firstByte == '*'):
 		case s.tok == tokOpen && s.firstByte == '{':
-			braces++
-		case context == exported && braces == 1 && (s.tok == tokOperand || s.tok == tokComma): // export { other, name }
+			openBraces++
+		case context == exported && openBraces == 1 && (s.tok == tokOperand || s.tok == tokComma): // export { other, name }
 		default:
 			context = mentioned
-			braces = 0
+			openBraces = 0
 		}
 	}
 
-	if pos < 0 {
+	if bestOffset < 0 {
 		return 0, 0
 	}
-	at := src.errorAt(0, pos, "") // only for its position
+	at := src.errorAt(0, bestOffset, "") // only for its position
 	return at.Line, at.Column
 }
 

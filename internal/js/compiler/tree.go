@@ -71,29 +71,29 @@ type section struct {
 var sectionComment = regexp.MustCompile(`^// \S+\.[cm]?[jt]sx?\n`)
 
 // originalOf describes the input files of the entry module, from its source map or else from esbuild's comments.
-func originalOf(entry *loadedSource) (o originalFiles) {
-	o.mapped = entry.inline != nil
+func originalOf(entry *loadedSource) (files originalFiles) {
+	files.mapped = entry.inline != nil
 	// With a source map, the original code is known only if the map embeds it.
-	if o.mapped {
+	if files.mapped {
 		if text, ok := entry.inline.Embedded(); ok {
 			for i, content := range entry.inline.SourcesContent {
 				if content != nil && i < len(entry.inline.Sources) {
-					o.file = entry.inline.Sources[i]
-					o.unexported = unexportedHooks(entry.inline.Sources[i], text)
+					files.file = entry.inline.Sources[i]
+					files.unexported = unexportedHooks(entry.inline.Sources[i], text)
 				}
 			}
 		}
-		return o
+		return files
 	}
 
-	n := 0
+	lineNumber := 0
 	for line := range bytes.Lines(entry.script) {
-		n++
+		lineNumber++
 		if sectionComment.Match(line) {
-			o.sections = append(o.sections, section{line: n, inPackage: bytes.Contains(line, []byte(packagesDir))})
+			files.sections = append(files.sections, section{line: lineNumber, inPackage: bytes.Contains(line, []byte(packagesDir))})
 		}
 	}
-	return o
+	return files
 }
 
 // inPackage reports whether a line of a bundle without a source map comes from a third-party package.
