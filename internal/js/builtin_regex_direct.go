@@ -112,9 +112,10 @@ func (vm *VM) findDirectly(re *goja.Object, s goja.String, findAll bool) *direct
 	}
 
 	found := &directMatches{perMatch: 1, global: pattern.Has('g')}
-	err := rx.FindRunesMatches(textUnits, 0, func(m regexp2.MatchView) bool {
+	const startAt = 0
+	err := rx.FindRunesMatches(textUnits, startAt, func(m regexp2.MatchView) bool {
 		found.add(m)
-		return (findAll || found.global) && !vm.interrupted.Load()
+		return (findAll || found.global) && !vm.interrupted.Load() // whether to continue
 	})
 	vm.stopIfInterrupted()
 	if err != nil {
@@ -166,7 +167,8 @@ func (vm *VM) splitDirectly(re *goja.Object, call goja.FunctionCall) goja.Value 
 		return nil
 	}
 
-	found := vm.findDirectly(re, s, true) // all matches, even without the g flag
+	const findAll = true // even without the g flag
+	found := vm.findDirectly(re, s, findAll)
 	if found == nil {
 		return nil
 	}
@@ -198,7 +200,8 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 		return nil
 	}
 
-	found := vm.findDirectly(re, s, false) // only the first match, unless re is global
+	const findAll = false // unless re is global
+	found := vm.findDirectly(re, s, findAll)
 	if found == nil {
 		return nil
 	}

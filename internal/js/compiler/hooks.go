@@ -39,10 +39,17 @@ type Helper struct {
 // functions with the same names.
 func (s *Script) findHooks(t *tree, hooks []string) {
 	f := &hookFinder{
-		tree: t, hooks: hooks, ignored: map[ast.Expression]bool{}, definitions: map[string][]span{},
-		uses: map[string][]file.Idx{}, imports: map[string][]file.Idx{}, owners: map[string][]span{},
-		selfReads: map[string][]file.Idx{},
-		literals:  map[span]bool{}, assigned: map[unistring.String]span{}, objects: map[unistring.String]span{},
+		tree:        t,
+		hooks:       hooks,
+		ignored:     map[ast.Expression]bool{},
+		definitions: map[string][]span{},
+		uses:        map[string][]file.Idx{},
+		imports:     map[string][]file.Idx{},
+		owners:      map[string][]span{},
+		selfReads:   map[string][]file.Idx{},
+		literals:    map[span]bool{},
+		assigned:    map[unistring.String]span{},
+		objects:     map[unistring.String]span{},
 	}
 
 	walk(t.Program, f.visit)
@@ -68,6 +75,7 @@ func (f *hookFinder) describeUnexported(name string) (result Unexported, ok bool
 	if test, ok := f.declared[name].(*ast.ConditionalExpression); ok { // typeof x === "undefined" ? undefined : x
 		value = test.Alternate
 	}
+	// If the entry module was bundled earlier, that bundler has added an export for the variable.
 	if id, ok := f.exported[name].(*ast.Identifier); ok && slices.Contains(f.original.unexported, name) {
 		value = id
 		result.Bundled = true
@@ -98,10 +106,11 @@ func (f *hookFinder) describeUnexported(name string) (result Unexported, ok bool
 	}
 
 	for _, at := range f.uses[string(id.Name)] {
-		// Find the first definition that begins after this use.
-		j, _ := slices.BinarySearchFunc(definitions, at, func(s span, at file.Idx) int { return int(s.from - at - 1) })
 		// A use inside the variable's own definition does not count. Examples are recursion and hook = wrap(hook).
-		inside := j > 0 && definitions[j-1].contains(at)
+		next, _ := slices.BinarySearchFunc(definitions, at, func(s span, at file.Idx) int {
+			return int(s.from - at - 1) // finds the first definition that begins after the use
+		})
+		inside := next > 0 && definitions[next-1].contains(at)
 		result.Used = result.Used || (!inside && (result.Bundled || f.isInEntryFile(at)))
 	}
 	return result, true

@@ -52,7 +52,7 @@ func FindName(src Source, name string) (line, column int) {
 	if bestOffset < 0 {
 		return 0, 0
 	}
-	at := src.errorAt(0, bestOffset, "") // only for its position
+	at := src.errorAt(0, bestOffset, "") // only its position is used, so it needs no kind or message
 	return at.Line, at.Column
 }
 
