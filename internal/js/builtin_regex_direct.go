@@ -77,7 +77,7 @@ func compileDirect(pattern regex.Written) *regexp2.Regexp {
 // capture is the position of a group in a text. Both offsets are -1 if the group did not match.
 type capture struct{ start, end int }
 
-// in returns the text of the group in s, or undefined if the group did not match.
+// textIn returns the text of the group in s, or undefined if the group did not match.
 func (c capture) in(s goja.String) goja.Value {
 	if c.start < 0 {
 		return goja.Undefined()
@@ -92,8 +92,8 @@ type directMatches struct {
 	global   bool      // whether the expression has the g flag
 }
 
-// findDirectly returns the first match of re in s, or every match if all is true or re is global. It returns nil if the
-// search must be left to goja.
+// findDirectly returns the first match of re in s, or every match if findAll is true or re is global. It returns nil if
+// the search must be left to goja.
 func (vm *VM) findDirectly(re *goja.Object, s goja.String, findAll bool) *directMatches {
 	if vm.matcherOf(re) != nil { // a translated pattern needs the wrapped exec
 		return nil
@@ -163,7 +163,7 @@ func (d *directMatches) add(m regexp2.MatchView) {
 // splitDirectly implements RegExp.prototype[Symbol.split] without a limit. It returns nil to leave the call to exec.
 func (vm *VM) splitDirectly(re *goja.Object, call goja.FunctionCall) goja.Value {
 	s, ok := call.Argument(0).(goja.String)
-	if !ok || s.Length() == 0 || !goja.IsUndefined(call.Argument(1)) {
+	if !ok || s.Length() == 0 || !goja.IsUndefined(call.Argument(1)) { // the second argument is the limit
 		return nil
 	}
 
@@ -205,6 +205,7 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 	if found == nil {
 		return nil
 	}
+	// A global replace resets lastIndex. If that fails, as for a frozen object, the general path throws the error.
 	if found.global && re.Set("lastIndex", 0) != nil {
 		return nil
 	}
@@ -225,6 +226,7 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 			continue
 		}
 
+		// A replacer function gets the match, its groups, its offset and the whole string.
 		args := make([]goja.Value, 0, len(match)+2)
 		for _, group := range match {
 			args = append(args, group.in(s))
@@ -237,7 +239,7 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 	return b.String()
 }
 
-// substitute writes template, with references such as $1 replaced by parts of s.
+// writeReplacement writes template to b, with references such as $1 replaced by the parts of s that match describes.
 func (vm *VM) substitute(b *goja.StringBuilder, template, s goja.String, match []capture) {
 	copied := 0
 	n := template.Length()
@@ -247,13 +249,13 @@ func (vm *VM) substitute(b *goja.StringBuilder, template, s goja.String, match [
 		}
 		vm.stopIfInterrupted()
 
-		// The reference, which ends before template[end], stands for this part of source.
+		// The reference template[i:end] stands for the range part of the string source.
 		source := s
 		part := match[0]
 		end := i + 2
 		switch template.CharAt(i + 1) {
 		case '&': // the whole match, which part already is
-		case '$':
+		case '$': // $$ stands for one dollar sign
 			source = template
 			part = capture{i, i + 1}
 		case '`': // the text before the match

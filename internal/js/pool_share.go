@@ -46,8 +46,8 @@ func (p *Pool) endLoan(s *routeLoans) {
 	}
 }
 
-// makeRoomForVM counts a VM that p is about to create. If that exceeds the engine's limit, it discards idle VMs from
-// any pool.
+// makeRoomForVM counts a VM that p is about to create, and adds p to the engine's list of pools. If the count then
+// exceeds the engine's limit, it discards idle VMs from any pool.
 func (e *Engine) makeRoomForVM(p *Pool) {
 	p.mu.Lock()
 	e.poolsMu.Lock()

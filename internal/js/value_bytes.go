@@ -24,7 +24,7 @@ func (vm *VM) Bytes(v goja.Value) ([]byte, bool) {
 	if isBuffer(obj) {
 		return bufferBytes(obj)
 	}
-	if obj.ClassName() == "String" {
+	if obj.ClassName() == "String" { // a String object, as from new String("a")
 		return []byte(obj.String()), true
 	}
 
@@ -71,7 +71,7 @@ func utf8Bytes(s goja.String) []byte {
 	return data
 }
 
-// isBuffer reports whether obj is an ArrayBuffer. ClassName cannot tell, because goja returns "Object".
+// isArrayBuffer reports whether obj is an ArrayBuffer. ClassName cannot tell, because goja returns "Object".
 func isBuffer(obj *goja.Object) bool { return obj.ExportType() == jsval.ArrayBufferType }
 
 func bufferBytes(obj *goja.Object) ([]byte, bool) {

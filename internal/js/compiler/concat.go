@@ -33,6 +33,8 @@ const shortLiteral = 64
 // untagged template literals with calls of templateParam. It reports whether it changed any expression.
 func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guarded bool) {
 	needsNoCheck := map[ast.Expression]bool{}
+	// exemptSums is for operands whose sum is not stored, or is checked as part of a larger sum. The walk visits a
+	// parent before its operands.
 	exemptSums := func(operands ...ast.Expression) {
 		for _, e := range operands {
 			if sum, ok := e.(*ast.BinaryExpression); ok && sum.Operator == jstoken.PLUS {
@@ -59,7 +61,7 @@ func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guard
 				*node = templateCall(t)
 				guarded = true
 			} else if isSum(e) && !needsNoCheck[e] && countLongOperands(e) > 1 {
-				needsNoCheck[e] = true
+				needsNoCheck[e] = true // the walk meets e again, inside the call
 				guarded = true
 				*node = callParam(concatParam, e.Idx0(), e)
 			}
@@ -95,7 +97,8 @@ func templateCall(t *ast.TemplateLiteral) ast.Expression {
 	return callParam(templateParam, t.Expressions[last].Idx0(), parts...)
 }
 
-// callParam returns a call of a parameter of the bundle's outermost function. Its errors have the given position.
+// callOfBundleParam returns a call of a parameter of the bundle's outermost function. Its errors have the given
+// position.
 func callParam(name unistring.String, at file.Idx, args ...ast.Expression) ast.Expression {
 	return &ast.CallExpression{
 		Callee: &ast.Identifier{Name: name, Idx: at}, LeftParenthesis: at, ArgumentList: args, RightParenthesis: at,

@@ -71,6 +71,7 @@ func (s *Script) findHooks(t *tree, hooks []string) {
 // describeUnexported returns information about the unexported variable that has the given hook name. ok is false if the
 // bundle passes no such variable to the runtime.
 func (f *hookFinder) describeUnexported(name string) (result Unexported, ok bool) {
+	// The bundle passes the variable to the runtime in one of two ways. Find the expression that stands for it.
 	var value ast.Expression
 	if test, ok := f.declared[name].(*ast.ConditionalExpression); ok { // typeof x === "undefined" ? undefined : x
 		value = test.Alternate
@@ -85,6 +86,7 @@ func (f *hookFinder) describeUnexported(name string) (result Unexported, ok bool
 	if !ok { // an import from a CommonJS module, or a constant
 		if dot, ok := value.(*ast.DotExpression); ok {
 			result.Foreign = true
+			// A variable that was imported under a name other than a hook's has no recorded uses, and counts as used.
 			result.Used = len(f.imports[string(dot.Identifier.Name)]) > 0 || !f.isHookName(dot.Identifier.Name)
 		}
 		return result, value != nil

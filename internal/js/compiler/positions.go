@@ -25,6 +25,7 @@ func FindName(src Source, name string) (line, column int) {
 
 	s := scanner{src: string(src.Code)}
 	for s.next() != tokEOF {
+		// The cases without a body are tokens that keep the current context.
 		switch {
 		case s.text == "export", s.text == "exports":
 			context = exported

@@ -77,7 +77,7 @@ func originalOf(entry *loadedSource) (files originalFiles) {
 	if files.mapped {
 		if text, ok := entry.inline.Embedded(); ok {
 			for i, content := range entry.inline.SourcesContent {
-				if content != nil && i < len(entry.inline.Sources) {
+				if content != nil && i < len(entry.inline.Sources) { // the one embedded source
 					files.file = entry.inline.Sources[i]
 					files.unexported = unexportedHooks(entry.inline.Sources[i], text)
 				}
