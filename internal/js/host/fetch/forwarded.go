@@ -91,7 +91,7 @@ func (c *Client) setForwarded(vm *js.VM, r *Request) {
 	}
 
 	peer := scope.Peer()
-	trusted := peer.sent != nil && c.TrustsProxy != nil && c.TrustsProxy(vm.Context(), peer.remoteAddr)
+	peerIsTrustedProxy := peer.sent != nil && c.TrustsProxy != nil && c.TrustsProxy(vm.Context(), peer.remoteAddr)
 	address, _, _ := net.SplitHostPort(peer.remoteAddr) // a Unix socket has none
 	address, _, _ = strings.Cut(address, "%")           // drop the IPv6 zone
 
@@ -103,9 +103,9 @@ func (c *Client) setForwarded(vm *js.VM, r *Request) {
 		claimed := strings.Join(h[name], ", ")
 		switch {
 		case !copied && (!passesOnIncoming || claimed != ""): // the script's own choice stays
-		case trusted && claimed != "" && name == forwardedFor && actual != "":
+		case peerIsTrustedProxy && claimed != "" && name == forwardedFor && actual != "":
 			h[name] = []string{claimed + ", " + actual}
-		case trusted && claimed != "" && name != forwardedPrefix: // it stays as the proxy sent it
+		case peerIsTrustedProxy && claimed != "" && name != forwardedPrefix: // it stays as the proxy sent it
 		case actual == "":
 			delete(h, name)
 		default:

@@ -35,22 +35,22 @@ type VMClass struct {
 }
 
 // Make instantiates the class on a VM. Its methods are created on first use.
-func (class *Class[C]) Make(vm *js.VM, c C) *VMClass {
+func (class *Class[C]) Make(vm *js.VM, state C) *VMClass {
 	rt := vm.Runtime()
 	var ctor *goja.Object
 	ctor = rt.ToValue(func(call goja.ConstructorCall) *goja.Object {
-		return Instance(vm, ctor, call, class.New(c, call), class.Properties)
+		return Instance(vm, ctor, call, class.New(state, call), class.Properties)
 	}).(*goja.Object)
 
 	proto, _ := ctor.Get("prototype").(*goja.Object)
 	DefineMember(vm, ctor, "name", rt.ToValue(class.Name))
 	DefineMember(vm, ctor, "length", rt.ToValue(class.Arity))
 	for name, m := range class.Static {
-		fn := vm.Func(name, m.Arity, func(call goja.FunctionCall) goja.Value { return m.Call(c, call) })
+		fn := vm.Func(name, m.Arity, func(call goja.FunctionCall) goja.Value { return m.Call(state, call) })
 		DefineMember(vm, ctor, name, fn)
 	}
 
-	methods := Methods(vm, c, class.Methods)
+	methods := Methods(vm, state, class.Methods)
 	vm.Must(proto.SetPrototype(methods))
 	defineSymbol(vm, proto, goja.SymToStringTag, rt.ToValue(class.Name))
 	if class.Iterator != "" {
