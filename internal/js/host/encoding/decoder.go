@@ -204,22 +204,22 @@ func (d *decoder) decode(call goja.FunctionCall) goja.Value {
 		}
 	}
 
-	stream := false
+	moreChunksFollow := false
 	if options, ok := call.Argument(1).(*goja.Object); ok {
-		stream = native.Truthy(options.Get("stream"))
+		moreChunksFollow = native.Truthy(options.Get("stream"))
 	}
 
 	if len(d.incompleteTail) > 0 {
 		data = slices.Concat(d.incompleteTail, data)
 	}
 	var (
-		text string
-		rest []byte
-		ok   bool
+		text  string
+		rest  []byte
+		valid bool
 	)
-	d.vm.RunOutsideCPULimit(len(data), func() { text, rest, ok = d.charset.decode(data, !stream) })
+	d.vm.RunOutsideCPULimit(len(data), func() { text, rest, valid = d.charset.decode(data, !moreChunksFollow) })
 
-	if d.fatal && !ok {
+	if d.fatal && !valid {
 		d.incompleteTail = nil
 		d.started = false
 		d.vm.ThrowType("decode: the bytes are not valid %s", strings.ToUpper(d.charset.name))
@@ -229,7 +229,8 @@ func (d *decoder) decode(call goja.FunctionCall) goja.Value {
 		text = strings.TrimPrefix(text, "\ufeff")
 	}
 	d.incompleteTail = slices.Clone(rest)
-	d.started = stream && (d.started || len(data) > len(rest)) // false again after the final chunk
+	decodedAny := len(data) > len(rest)
+	d.started = moreChunksFollow && (d.started || decodedAny)
 	return d.vm.Runtime().ToValue(text)
 }
 

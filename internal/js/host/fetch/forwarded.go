@@ -78,7 +78,8 @@ func (c *Client) setForwarded(vm *js.VM, r *Request) {
 	passesOnIncoming := r.view.Incoming
 	names := [...]string{forwardedFor, forwardedProto, forwardedHost, forwardedPrefix}
 	scope, ok := vm.Scope().(PeerScope)
-	if !ok || (!passesOnIncoming && !slices.ContainsFunc(names[:], func(name string) bool { return h[name] != nil })) {
+	hasForwarded := slices.ContainsFunc(names[:], func(name string) bool { return h[name] != nil })
+	if !ok || (!passesOnIncoming && !hasForwarded) {
 		return
 	}
 
@@ -101,11 +102,13 @@ func (c *Client) setForwarded(vm *js.VM, r *Request) {
 		mayBeFromPeer := passesOnIncoming || scope.MayHaveCopied(name)
 		copied := mayBeFromPeer && peer.hasSentValue(h, name)
 		claimed := strings.Join(h[name], ", ")
+		isScriptsChoice := !copied && (!passesOnIncoming || claimed != "")
+		claimIsTrusted := peerIsTrustedProxy && claimed != ""
 		switch {
-		case !copied && (!passesOnIncoming || claimed != ""): // the script's own choice stays
-		case peerIsTrustedProxy && claimed != "" && name == forwardedFor && actual != "":
+		case isScriptsChoice: // it stays
+		case claimIsTrusted && name == forwardedFor && actual != "":
 			h[name] = []string{claimed + ", " + actual}
-		case peerIsTrustedProxy && claimed != "" && name != forwardedPrefix: // it stays as the proxy sent it
+		case claimIsTrusted && name != forwardedPrefix: // it stays as the proxy sent it
 		case actual == "":
 			delete(h, name)
 		default:
