@@ -42,7 +42,7 @@ func newCharset(label string) *charset {
 
 	name, _ := htmlindex.Name(enc) // cannot fail for an encoding returned by Get
 	switch name {
-	case "replacement":
+	case "replacement": // the standard's stand-in for encodings that must not be decoded
 		return nil
 	case "utf-8":
 		return &charset{name: name, decode: decodeUTF8, bom: true}

@@ -25,7 +25,7 @@ type Peer struct {
 	sent                     http.Header // the X-Forwarded-* headers that a route would replace
 }
 
-// NewPeer returns the sender of r. ownPrefix says whether the route replaces X-Forwarded-Prefix.
+// NewPeer returns the sender of r. routeReplacesPrefix says whether the route replaces X-Forwarded-Prefix.
 func NewPeer(r *http.Request, routeReplacesPrefix bool) *Peer {
 	p := &Peer{remoteAddr: r.RemoteAddr, scheme: "http", host: r.Host}
 	if r.TLS != nil {

@@ -155,7 +155,7 @@ func From(vm *js.VM, what string, v goja.Value) http.Header {
 	c := cacheOf(vm)
 	if view, ok := native.GoData[*View](v); ok {
 		view.checkAccess()
-		// Count every header as read, because the copy may not be marked as Incoming.
+		// Count every header as read, because the copy may lose the mark that says that these are the client's headers.
 		for name := range view.header {
 			view.noteRead(name)
 		}

@@ -52,7 +52,7 @@ func (a *arguments) object(i int, expected string) properties {
 	return properties{a, obj}
 }
 
-// options returns argument i, an optional object. name is the only option that it is expected to have.
+// options returns argument i, an optional object. knownOption is the only option that it is expected to have.
 func (a *arguments) options(i int, knownOption string) properties {
 	if native.IsNullish(a.call.Argument(i)) {
 		return properties{a, nil}

@@ -19,10 +19,10 @@ type matches struct {
 	ofType             map[string]int // the same by tag name; nil unless a selector needs it
 }
 
-// match tests u, a new child of parent, against all rules and returns u's matching state. Each selector step is
-// evaluated at most once. The rules that select u are recorded in u.Rules.
+// match tests u, a start tag that is a new child of parent, against all rules and returns u's matching state. Each
+// selector step is evaluated at most once. The rules that select u are recorded in u.Rules.
 func (r *Rewriter) match(u *Unit, parent *matches) matches {
-	subject := &r.subject
+	subject := &r.subject // the element in the form that selectors test; it is reused
 	parent.children++
 	subject.child = parent.children
 	subject.node.Type = html.ElementNode
