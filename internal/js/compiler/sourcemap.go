@@ -55,7 +55,7 @@ func dropRepeats(mappings string) string {
 func shiftColumns(mappings string) (string, error) {
 	var b strings.Builder
 	b.Grow(len(mappings) + len(mappings)/8)
-	shifted := false // whether the original columns have been shifted
+	originalShifted := false // whether the original columns have been shifted
 
 	for i, line := range strings.Split(mappings, ";") {
 		if i > 0 {
@@ -63,18 +63,18 @@ func shiftColumns(mappings string) (string, error) {
 		}
 
 		// Decode only the segments that must change, and copy the rest of the line.
-		for first := true; line != "" && (first || !shifted); first = false {
+		for isFirstInLine := true; line != "" && (isFirstInLine || !originalShifted); isFirstInLine = false {
 			segment, rest, more := strings.Cut(line, ",")
 			fields, err := sourcemap.Decode(segment)
 			if err != nil {
 				return "", err
 			}
-			if first {
+			if isFirstInLine {
 				fields[0]++ // the generated column
 			}
-			if len(fields) >= 4 && !shifted {
+			if len(fields) >= 4 && !originalShifted {
 				fields[3]++ // the original column
-				shifted = true
+				originalShifted = true
 			}
 			for _, f := range fields {
 				sourcemap.Encode(&b, f)

@@ -60,8 +60,8 @@ func classOf(vm *js.VM) *class {
 func newClass(vm *js.VM) *class {
 	rt := vm.Runtime()
 	c := &class{vm: vm}
-	parent := rt.Get("Uint8Array").(*goja.Object)
-	c.uint8Array, _ = goja.AssertConstructor(parent)
+	uint8Array := rt.Get("Uint8Array").(*goja.Object)
+	c.uint8Array, _ = goja.AssertConstructor(uint8Array)
 	c.ctor = rt.ToValue(c.construct).(*goja.Object)
 
 	statics := native.Methods(vm, c, statics)
@@ -77,8 +77,8 @@ func newClass(vm *js.VM) *class {
 		return alloc("Buffer.allocUnsafeSlow")(c, goja.FunctionCall{Arguments: call.Arguments}).ToObject(rt)
 	}))
 
-	c.vm.Must(shared.SetPrototype(parent.Get("prototype").(*goja.Object)))
-	c.vm.Must(statics.SetPrototype(parent))
+	c.vm.Must(shared.SetPrototype(uint8Array.Get("prototype").(*goja.Object)))
+	c.vm.Must(statics.SetPrototype(uint8Array))
 	c.vm.Must(c.ctor.SetPrototype(statics))
 	return c
 }

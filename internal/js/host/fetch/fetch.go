@@ -192,10 +192,10 @@ func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.V
 
 	content, err := req.body.take(vm)
 	// out says whether the request goes to the service of the hook's route.
-	out := OriginOf(vm).routeRequest(vm.Context(), req.url, req.origin, req.trace)
-	toService := destination != nil || out.toService
+	routing := OriginOf(vm).routeRequest(vm.Context(), req.url, req.origin, req.trace)
+	toService := destination != nil || routing.toService
 	if destination == nil {
-		out.warnOfMissedOrigin(vm, req.url)
+		routing.warnOfMissedOrigin(vm, req.url)
 	}
 	if err == nil && !toService && c.rules.Load().Policy == Off {
 		err = errOff // fail early to avoid a DNS lookup
@@ -208,16 +208,16 @@ func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.V
 	if req.signal != nil {
 		abort.Listen(x.ctx, vm, req.signal, x.abort)
 	}
-	httpReq := out.attach(req.buildHTTPRequest(x, content, destination))
+	httpReq := routing.attach(req.buildHTTPRequest(x, content, destination))
 	client := c.clientFor(req.redirect)
 	// permit is nil unless the hook needs permission for outgoing calls.
-	permit := PermitOf(vm)
+	awaitPermission := PermitOf(vm)
 
 	var response goja.Value
 	response, x.rejectFetch = js.Cancelable(vm,
 		func(context.Context) (*exchange, error) {
-			if permit != nil {
-				if err := permit(x.ctx); err != nil {
+			if awaitPermission != nil {
+				if err := awaitPermission(x.ctx); err != nil {
 					x.end()
 					return x, err
 				}

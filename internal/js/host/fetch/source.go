@@ -163,10 +163,10 @@ func (s *source) readAsync(vm *js.VM, limit int64, convert func(*js.VM, []byte) 
 		err  error
 	}
 
-	bodies := vm.BodiesFor(s.size)
+	budget := vm.BodiesFor(s.size)
 	body, ok := s.r.(httpmsg.ArrivalReporter)
 	// bodies is nil for a small body. A large one may have to wait for memory.
-	mayReadInline := ok && bodies == nil && s.exchange != nil
+	mayReadInline := ok && budget == nil && s.exchange != nil
 	if mayReadInline && s.exchange.ctx.Err() == nil && body.Arrived() {
 		return native.ResultAsPromise(vm, func() goja.Value { // the body has already arrived, so no goroutine is needed
 			data, err := s.readAll(limit, nil)
@@ -178,7 +178,7 @@ func (s *source) readAsync(vm *js.VM, limit int64, convert func(*js.VM, []byte) 
 	}
 
 	return js.Async(vm, func(context.Context) (result, error) {
-		data, err := s.readAll(limit, bodies)
+		data, err := s.readAll(limit, budget)
 		if errors.Is(err, errAborted) { // pass err as a result, so that s.throw can throw the script's abort reason
 			return result{err: err}, nil
 		}
