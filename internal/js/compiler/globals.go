@@ -159,37 +159,25 @@ func (g *globals) locateIfUndefined(m mention) (Reference, bool) {
 // the result may be stored in a variable. It also guards every other global in a branch whose condition contains the
 // test.
 func (g *globals) unguardedUses(limit int) (found []Reference) {
-	tested := map[Reference]bool{}
-	var tests []file.Idx
-	for _, m := range g.tests {
-		if r, ok := g.locateIfUndefined(m); ok {
-			tested[Reference{Name: r.Name, File: r.File}] = true
-			tests = append(tests, m.at)
+	testedInFile := map[Reference]bool{} // only Name and File are set
+	var testPositions []file.Idx
+	for _, test := range g.tests {
+		if ref, ok := g.locateIfUndefined(test); ok {
+			testedInFile[Reference{Name: ref.Name, File: ref.File}] = true
+			testPositions = append(testPositions, test.at)
 		}
 	}
-	slices.Sort(tests)
-
-	// For each branch whose condition contains a test, note how far the guarded code extends.
-	guardedUntil := make([]file.Idx, len(tests)) // element i is the end of the code guarded by tests[:i+1]
-	for _, cond := range g.conditions {
-		if len(tests) == 0 {
-			break
-		}
-		if i, _ := slices.BinarySearch(tests, cond.test.Idx0()); i < len(tests) && tests[i] < cond.test.Idx1() {
-			guardedUntil[i] = max(guardedUntil[i], cond.end)
-		}
-	}
-	for i := 1; i < len(tests); i++ {
-		guardedUntil[i] = max(guardedUntil[i], guardedUntil[i-1])
-	}
+	slices.Sort(testPositions)
+	guardedUntil := g.guardedExtents(testPositions)
 
 	for _, m := range g.uses {
 		r, ok := g.locateIfUndefined(m)
-		if !ok || tested[Reference{Name: r.Name, File: r.File}] {
+		if !ok || testedInFile[Reference{Name: r.Name, File: r.File}] {
 			continue
 		}
-		// Skip a use inside a branch that an earlier test guards.
-		if i, _ := slices.BinarySearch(tests, m.at); i > 0 && m.at < guardedUntil[i-1] {
+		// Skip a use inside a branch that one of the earlier tests guards.
+		earlierTests, _ := slices.BinarySearch(testPositions, m.at)
+		if earlierTests > 0 && m.at < guardedUntil[earlierTests-1] {
 			continue
 		}
 		g.defined[m.name] = true // skip later uses, so that each global is reported once
@@ -199,4 +187,24 @@ func (g *globals) unguardedUses(limit int) (found []Reference) {
 		}
 	}
 	return found
+}
+
+// guardedExtents takes the sorted positions of feature tests. Element i of its result is the furthest position to which
+// any of tests[:i+1] guards the code, by being in the condition of a branch.
+func (g *globals) guardedExtents(tests []file.Idx) []file.Idx {
+	if len(tests) == 0 {
+		return nil
+	}
+
+	guardedUntil := make([]file.Idx, len(tests))
+	for _, cond := range g.conditions {
+		// Find the first test that lies within the condition.
+		if i, _ := slices.BinarySearch(tests, cond.test.Idx0()); i < len(tests) && tests[i] < cond.test.Idx1() {
+			guardedUntil[i] = max(guardedUntil[i], cond.end)
+		}
+	}
+	for i := 1; i < len(tests); i++ {
+		guardedUntil[i] = max(guardedUntil[i], guardedUntil[i-1])
+	}
+	return guardedUntil
 }

@@ -64,9 +64,9 @@ func newClass(vm *js.VM) *class {
 	c.uint8Array, _ = goja.AssertConstructor(uint8Array)
 	c.ctor = rt.ToValue(c.construct).(*goja.Object)
 
-	statics := native.Methods(vm, c, statics)
-	shared := native.Methods(vm, c, methods)
-	proto := rt.CreateObject(shared)
+	staticMethods := native.Methods(vm, c, statics)
+	instanceMethods := native.Methods(vm, c, methods)
+	proto := rt.CreateObject(instanceMethods)
 
 	native.DefineMember(vm, proto, "constructor", c.ctor)
 	native.DefineMember(vm, c.ctor, "name", rt.ToValue("Buffer"))
@@ -77,9 +77,9 @@ func newClass(vm *js.VM) *class {
 		return alloc("Buffer.allocUnsafeSlow")(c, goja.FunctionCall{Arguments: call.Arguments}).ToObject(rt)
 	}))
 
-	c.vm.Must(shared.SetPrototype(uint8Array.Get("prototype").(*goja.Object)))
-	c.vm.Must(statics.SetPrototype(uint8Array))
-	c.vm.Must(c.ctor.SetPrototype(statics))
+	c.vm.Must(instanceMethods.SetPrototype(uint8Array.Get("prototype").(*goja.Object)))
+	c.vm.Must(staticMethods.SetPrototype(uint8Array))
+	c.vm.Must(c.ctor.SetPrototype(staticMethods))
 	return c
 }
 

@@ -80,18 +80,14 @@ func (r *retrier) continueAsync(first goja.Value) goja.Value {
 	promise, resolve, reject := r.vm.NewPromise()
 	var onFulfilled, onRejected *goja.Object
 
-	// follow acts on a result of r.run.
+	// handleResult acts on a result of r.run, which is nil if the last attempt has thrown.
 	handleResult := func(v goja.Value) {
 		switch {
 		case v == nil:
 			reject(r.lastException)
 		case native.IsPromise(v):
-			native.Invoke(
-				native.RequireFunction(r.vm, "retry", v.(*goja.Object).Get("then")),
-				v,
-				onFulfilled,
-				onRejected,
-			)
+			then := native.RequireFunction(r.vm, "retry", v.(*goja.Object).Get("then"))
+			native.Invoke(then, v, onFulfilled, onRejected)
 		default:
 			resolve(v)
 		}

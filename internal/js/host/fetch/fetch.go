@@ -96,8 +96,9 @@ type Client struct {
 	// replayed request from sending anything. It must not change while scripts run.
 	Instead http.RoundTripper
 
+	rules atomic.Pointer[rules]
+
 	// The three clients differ in how they treat a redirect, as the option redirect of fetch selects.
-	rules  atomic.Pointer[rules]
 	follow http.Client
 	manual http.Client
 	reject http.Client
@@ -190,8 +191,8 @@ func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.V
 		}
 	}
 
-	content, err := req.body.take(vm)
-	// out says whether the request goes to the service of the hook's route.
+	content, err := req.body.take(vm) // this marks the body as used
+	// A request that the script has made from the incoming one may go to the service of the hook's route.
 	routing := OriginOf(vm).routeRequest(vm.Context(), req.url, req.origin, req.trace)
 	toService := destination != nil || routing.toService
 	if destination == nil {
@@ -264,7 +265,8 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 		delete(resp.Header, sentLocation)
 	}
 
-	x.resp, x.duration = resp, time.Since(start)
+	x.resp = resp
+	x.duration = time.Since(start)
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		context.AfterFunc(x.ctx, func() { _ = resp.Body.Close() }) // net/http ignores the context after an upgrade
 	}

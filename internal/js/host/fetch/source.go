@@ -164,9 +164,9 @@ func (s *source) readAsync(vm *js.VM, limit int64, convert func(*js.VM, []byte) 
 	}
 
 	budget := vm.BodiesFor(s.size)
-	body, ok := s.r.(httpmsg.ArrivalReporter)
-	// bodies is nil for a small body. A large one may have to wait for memory.
-	mayReadInline := ok && budget == nil && s.exchange != nil
+	body, reportsArrival := s.r.(httpmsg.ArrivalReporter)
+	// budget is nil for a small body. A large one may have to wait for memory, so it must not be read inline.
+	mayReadInline := reportsArrival && budget == nil && s.exchange != nil
 	if mayReadInline && s.exchange.ctx.Err() == nil && body.Arrived() {
 		return native.ResultAsPromise(vm, func() goja.Value { // the body has already arrived, so no goroutine is needed
 			data, err := s.readAll(limit, nil)
