@@ -39,7 +39,8 @@ type condition struct {
 	end  file.Idx
 }
 
-// collect records the declarations, variable uses and feature tests in node.
+// collect records the declarations, variable uses and feature tests in node. It looks only at node itself, not at its
+// children.
 func (g *globals) collect(node any) {
 	switch n := node.(type) {
 	case *ast.Expression:
@@ -61,6 +62,7 @@ func (g *globals) collect(node any) {
 	case *ast.ClassLiteral:
 		g.declare(n.Name)
 	case *ast.AssignExpression:
+		// An assignment such as globalThis.x = … or x = … defines x.
 		if dot, ok := n.Left.(*ast.DotExpression); ok && isGlobalObject(dot.Left) {
 			g.declare(&dot.Identifier)
 		} else if n.Operator == jstoken.ASSIGN {
@@ -77,7 +79,7 @@ func (g *globals) collect(node any) {
 }
 
 // collectFeatureTest records node if it is a feature test, such as typeof x, or a branch that may depend on such a
-// test.
+// test. In goja's syntax tree, Idx0 and Idx1 are the positions at which a node begins and ends.
 func (g *globals) collectFeatureTest(node any) {
 	switch n := node.(type) {
 	case *ast.UnaryExpression:

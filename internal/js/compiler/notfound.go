@@ -28,6 +28,7 @@ func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 	isURL := strings.Contains(strings.TrimPrefix(args.Path, "node:"), ":") || strings.HasPrefix(args.Path, "//")
 	safeForResolver := !isURL && args.ResolveDir == ""
 
+	// The path of an absent module carries the error code that loadAbsent gives it.
 	switch {
 	case !isCall || !safeForResolver || isReserved(args.Path):
 		return api.OnResolveResult{Errors: []api.Message{{Text: message}}}
@@ -37,6 +38,7 @@ func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 		return api.OnResolveResult{Path: "ERR_MODULE_NOT_FOUND:" + args.Path, Namespace: nsAbsent}
 	}
 
+	// Remember the better message, to replace esbuild's own if it rejects the call.
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	site := importSite{file: nsUser + ":" + args.Importer, text: fmt.Sprintf("Could not resolve %q", args.Path)}

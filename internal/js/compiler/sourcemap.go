@@ -49,13 +49,14 @@ func dropRepeats(mappings string) string {
 	return strings.Join(lines, ";")
 }
 
-// shiftColumns adds one to all generated and original columns. Each column is stored relative to the previous one, so
-// only the first in a sequence must change. Generated columns start a new sequence on each line, whereas original
-// columns form one sequence for the whole map.
+// shiftColumns adds one to all generated and original columns in the mappings of a source map, whose lines are
+// separated by semicolons and whose segments by commas. Each column is stored relative to the previous one, so only the
+// first in a sequence must change. Generated columns start a new sequence on each line, whereas original columns form
+// one sequence for the whole map.
 func shiftColumns(mappings string) (string, error) {
 	var b strings.Builder
 	b.Grow(len(mappings) + len(mappings)/8)
-	originalShifted := false // whether the original columns have been shifted
+	originalShifted := false
 
 	for i, line := range strings.Split(mappings, ";") {
 		if i > 0 {
@@ -72,7 +73,7 @@ func shiftColumns(mappings string) (string, error) {
 			if isFirstInLine {
 				fields[0]++ // the generated column
 			}
-			if len(fields) >= 4 && !originalShifted {
+			if len(fields) >= 4 && !originalShifted { // a shorter segment has no original position
 				fields[3]++ // the original column
 				originalShifted = true
 			}

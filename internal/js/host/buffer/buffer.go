@@ -70,9 +70,10 @@ func newClass(vm *js.VM) *class {
 
 	native.DefineMember(vm, proto, "constructor", c.ctor)
 	native.DefineMember(vm, c.ctor, "name", rt.ToValue("Buffer"))
+	// The property is not writable, configurable or enumerable.
 	c.vm.Must(c.ctor.DefineDataProperty("prototype", proto, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE))
 
-	// Packages such as cbor-x call this function with "new".
+	// This one is defined as a constructor, because packages such as cbor-x call it with "new".
 	native.DefineMember(vm, c.ctor, "allocUnsafeSlow", rt.ToValue(func(call goja.ConstructorCall) *goja.Object {
 		return alloc("Buffer.allocUnsafeSlow")(c, goja.FunctionCall{Arguments: call.Arguments}).ToObject(rt)
 	}))

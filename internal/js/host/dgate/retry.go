@@ -93,6 +93,7 @@ func (r *retrier) continueAsync(first goja.Value) goja.Value {
 		}
 	}
 
+	// Both callbacks are anonymous and take one argument. Unless the attempt has succeeded, they make the next ones.
 	onFulfilled = r.vm.Func("", 1, func(call goja.FunctionCall) goja.Value {
 		if v := call.Argument(0); v.ToBoolean() {
 			resolve(v)

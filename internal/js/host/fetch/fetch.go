@@ -166,9 +166,9 @@ func (c *Client) fetch(vm *js.VM, call goja.FunctionCall) goja.Value {
 	})
 }
 
-// send sends the request that readRequest builds, and returns a promise of the response. If readRequest also
-// returns a service, that service's transport is used. If it throws because of invalid arguments, the promise
-// is rejected.
+// send sends the request that readRequest builds, and returns a promise of the response. If readRequest also returns a
+// service, that service's transport is used. If readRequest throws because of invalid arguments, the promise is
+// rejected.
 func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.Value {
 	var req *Request
 	var destination *service
@@ -211,9 +211,10 @@ func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.V
 	}
 	httpReq := routing.attach(req.buildHTTPRequest(x, content, destination))
 	client := c.clientFor(req.redirect)
-	// permit is nil unless the hook needs permission for outgoing calls.
+	// awaitPermission is nil unless the hook needs permission for outgoing calls.
 	awaitPermission := PermitOf(vm)
 
+	// The first function runs on its own goroutine. The second converts its result on the VM's event loop.
 	var response goja.Value
 	response, x.rejectFetch = js.Cancelable(vm,
 		func(context.Context) (*exchange, error) {
@@ -259,7 +260,8 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 		return err
 	}
 
-	// Restore the Location that lenientLocation has escaped.
+	// Restore the Location that locationEscaper has escaped for net/http. It has saved the original under a private
+	// key.
 	if sent, ok := resp.Header[sentLocation]; ok {
 		resp.Header["Location"] = sent
 		delete(resp.Header, sentLocation)
