@@ -25,9 +25,9 @@ func (t Template) MaskVariableValues(differences []Difference) []Difference {
 	diffs := slices.Clone(differences)
 	maskedPaths := map[string]bool{}
 	for i, d := range diffs {
-		shown := d.New != nil || d.Lines != ""
+		showsNewValue := d.New != nil || d.Lines != ""
 		removed := string(d.New) == "null" || strings.Contains(d.Lines, " +0,0 @@") // the new text has no lines
-		if !shown || !withinField(d.Field, t.Field) {
+		if !showsNewValue || !withinField(d.Field, t.Field) {
 			continue
 		}
 
@@ -71,28 +71,28 @@ func (t Template) writtenValueAt(field string) (shownPath string, memberNames []
 	// Descend one level in each round, into the member or item that contains the field.
 	for shownPath != field && value.Type == gjson.JSON {
 		var next gjson.Result
-		var nextAt, name string
+		var nextPath, nextName string
 		for key, item := range value.ForEach {
-			label := shownPath + memberSelector(maskText(key.Str))
+			itemPath := shownPath + memberSelector(maskText(key.Str))
 			structuralText := key.Str // a member's name, or a list item that is a string
 			if value.IsArray() {
-				label = indexPath(shownPath, int(key.Int()))
+				itemPath = indexPath(shownPath, int(key.Int()))
 				structuralText = item.Str
 			}
 
 			if strings.Contains(structuralText, variablePrefix) {
 				return shownPath, memberNames, value.Raw
 			}
-			if withinField(field, label) {
+			if withinField(field, itemPath) {
 				next = item
-				nextAt = label
-				name = key.Str
+				nextPath = itemPath
+				nextName = key.Str
 			}
 		}
 
 		value = next
-		shownPath = nextAt
-		memberNames = append(memberNames, name)
+		shownPath = nextPath
+		memberNames = append(memberNames, nextName)
 	}
 	return shownPath, memberNames, value.Raw
 }

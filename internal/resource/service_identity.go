@@ -65,14 +65,14 @@ func (s *Service) checkIdentityHeaders() []error {
 
 	errs = identityHeadersShape().check(at, members)
 
-	setBy := map[string]string{} // for each header, the field that sets it
+	fieldByHeader := map[string]string{} // for each header, the field that sets it
 	if c := CredentialOf(s); c.Secret != "" {
-		setBy[c.HeaderName()] = "credential"
+		fieldByHeader[c.HeaderName()] = "credential"
 	}
 	for _, name := range sortedKeys(members) {
 		header := textproto.CanonicalMIMEHeaderKey(name)
 		field := at + memberSelector(name)
-		if other := setBy[header]; other != "" {
+		if other := fieldByHeader[header]; other != "" {
 			errs = append(errs, errorAt(field, "is also set by %s: remove one", other)...)
 		}
 
@@ -80,7 +80,7 @@ func (s *Service) checkIdentityHeaders() []error {
 		if hasXPrefix(claim) && !hasXPrefix(name) {
 			errs = append(errs, errorAt(field, "has the header and the claim swapped: write %s: %s", claim, name)...)
 		}
-		setBy[header] = field
+		fieldByHeader[header] = field
 	}
 	return errs
 }
@@ -90,16 +90,16 @@ func hasXPrefix(name string) bool { return strings.HasPrefix(strings.ToLower(nam
 // identityHeadersShape returns the shape of `identityHeaders`, whose entries are a claim's name or {claim, join}.
 func identityHeadersShape() shape {
 	claim := stringShape(claimNameProblem)
-	joined := objectShape(map[string]shape{"claim": claim, "join": stringShape(separatorProblem)})
-	joined.schema["type"] = []string{"string", "object"}
-	joined.schema["required"] = []string{"claim", "join"}
+	claimWithJoin := objectShape(map[string]shape{"claim": claim, "join": stringShape(separatorProblem)})
+	claimWithJoin.schema["type"] = []string{"string", "object"}
+	claimWithJoin.schema["required"] = []string{"claim", "join"}
 
-	return mapShape(identityHeaderProblem, shape{schema: joined.schema, check: func(at string, v any) []error {
+	return mapShape(identityHeaderProblem, shape{schema: claimWithJoin.schema, check: func(at string, v any) []error {
 		members, isObject := v.(map[string]any)
 		if !isObject {
 			return claim.check(at, v)
 		}
-		errs := joined.check(at, v)
+		errs := claimWithJoin.check(at, v)
 		if errs == nil && len(members) < 2 {
 			return errorAt(at, `needs both claim and join, as in {"claim": "groups", "join": ","}`)
 		}

@@ -24,8 +24,8 @@ func addressTestOf(e ast.Expr) *policyinfo.AddressTest {
 
 	// Args()[0] is the request, and Args()[1] the list of the matcher's arguments.
 	for _, arg := range e.AsCall().Args()[1].AsList().Elements() {
-		text, constant := stringLiteralOf(arg)
-		if !constant {
+		text, isLiteral := stringLiteralOf(arg)
+		if !isLiteral {
 			return nil
 		}
 		test.Ranges = append(test.Ranges, text)

@@ -47,14 +47,14 @@ func (j *Judge) countRoutes(wanted func(*judgedRoute) bool) (n float64) {
 
 // chanceOf returns the probability that a harmless change gives a route at least as many bad requests as it has.
 func (j *Judge) chanceOf(r *judgedRoute, signal int) float64 {
-	p := j.unfilteredSamples(r, signal)
+	samples := j.unfilteredSamples(r, signal)
 
 	// The redirects of one route say nothing about those of another.
-	rate := p[baseline].rate()
+	rate := samples[baseline].rate()
 	if signal != sigRedirects {
 		rate = max(rate, j.limits[signal].usualRate)
 	}
-	return binomialTail(p[canary], rate)
+	return binomialTail(samples[canary], rate)
 }
 
 // binomialTail returns the probability of at least s.failed failures in s.n requests, if each fails at a rate.

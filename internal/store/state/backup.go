@@ -24,26 +24,26 @@ const levelUsage = 15
 // BackupWith is like [DB.Backup], but appends the records that usage adds, for [ScanUsage]. They are omitted until all
 // members are upgraded, because older releases could not restore the backup. usage may be nil.
 func (db *DB) BackupWith(
-	w io.Writer, at time.Time, usage func(add func(record []byte) error) error,
+	w io.Writer, takenAt time.Time, writeUsage func(add func(record []byte) error) error,
 ) (SnapshotHeader, error) {
-	withUsage := usage != nil && db.UsedFeatureLevel() >= levelUsage
+	withUsage := writeUsage != nil && db.UsedFeatureLevel() >= levelUsage
 	s, err := db.beginSnapshot()
 	if err != nil {
 		return SnapshotHeader{}, err
 	}
 	defer s.Release()
 
-	m := s.meta
+	backupMeta := s.meta
 
 	// Clear what belongs to this cluster's log.
-	m.idCount = 0
-	m.lastEvicted = 0
-	m.chunkBytes = 0
-	m.versionOffset = 0
-	m.taken = at.UnixNano()
-	m.writer = FeatureLevel
+	backupMeta.idCount = 0
+	backupMeta.lastEvicted = 0
+	backupMeta.chunkBytes = 0
+	backupMeta.versionOffset = 0
+	backupMeta.taken = takenAt.UnixNano()
+	backupMeta.writer = FeatureLevel
 
-	err = writeFramed(w, backupMagic, &m, func(out *recordWriter) error {
+	err = writeFramed(w, backupMagic, &backupMeta, func(out *recordWriter) error {
 		isUserData := func(kind string) bool { return !slices.Contains(clusterKinds, kind) }
 		if err := s.writeResources(out, isUserData); err != nil {
 			return err
@@ -51,13 +51,13 @@ func (db *DB) BackupWith(
 		if err := s.writeHistory(out); err != nil || !withUsage {
 			return err
 		}
-		return usage(func(record []byte) error { return out.writeRecord(sectionUsage, indexKey(out.count), record) })
+		return writeUsage(func(record []byte) error { return out.writeRecord(sectionUsage, indexKey(out.count), record) })
 	})
 	if err != nil {
 		return SnapshotHeader{}, fmt.Errorf("write backup: %w", err)
 	}
 
-	return m.header(), nil
+	return backupMeta.header(), nil
 }
 
 // IsBackup reports whether start, the first bytes of a file, has the magic prefix of a backup.
@@ -139,17 +139,17 @@ func ScanUsage(r io.Reader, visit func(record []byte) error) error {
 // readBackup calls add for each resource of a backup, then other for each history and usage record. It checks the
 // backup's structure but does not interpret resources.
 func readBackup(
-	r io.Reader, add func(key resource.Key, value []byte) error, other func(s section, key, value []byte) error,
+	r io.Reader, visitResource func(key resource.Key, value []byte) error, visitOther func(s section, key, value []byte) error,
 ) (meta, error) {
 	return readSnapshot(r, backupMagic, func(s section, recordKey, value []byte) error {
 		if s == sectionHistory || s == sectionContent {
 			if err := checkHistoryRecord(s, recordKey, value); err != nil {
 				return err
 			}
-			return other(s, recordKey, value)
+			return visitOther(s, recordKey, value)
 		}
 		if s == sectionUsage {
-			return other(s, recordKey, value)
+			return visitOther(s, recordKey, value)
 		}
 
 		kind, _, _ := strings.Cut(string(recordKey), "\x00")
@@ -160,6 +160,6 @@ func readBackup(
 		if err != nil {
 			return err
 		}
-		return add(key, value)
+		return visitResource(key, value)
 	})
 }
