@@ -39,7 +39,7 @@ func (t Template) MaskVariableValues(differences []Difference) []Difference {
 		}
 
 		// Show the file's text as the new value, with no old one.
-		diffs[i] = maskedDifference(shownPath, memberNames, orNull(nil), json.RawMessage(written))
+		diffs[i] = maskedDifference(shownPath, memberNames, json.RawMessage("null"), json.RawMessage(written))
 		diffs[i].Old = nil
 		maskedPaths[shownPath] = true
 	}

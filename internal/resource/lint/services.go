@@ -87,13 +87,14 @@ func (fs *Findings) checkProxy(s *resource.Service) {
 
 	// Walk the selection policy and its chain of fallbacks.
 	field := "proxy.load_balancing.selection_policy"
-	for policy := &proxy.Balancing.Policy; policy != nil; policy, field = policy.Fallback, field+".fallback" {
+	first := &proxy.Balancing.Policy
+	for policy := first; policy != nil; policy = policy.Fallback {
 		if policy.Policy == "header" {
-			*fs = append(
-				*fs,
-				droppedHeaderFindings(droppedHeader, "field", policy.Field).UnderField(field, field+" ")...)
+			// Caddy drops headers with an underscore or a dot in their names, so the policy would never see them.
+			dropped := droppedHeaderFindings(droppedHeader, "field", policy.Field)
+			*fs = append(*fs, dropped.UnderField(field, field+" ")...)
 		}
-		if policy != &proxy.Balancing.Policy && policy.Weights != nil { // validation checks those of the first policy
+		if policy != first && policy.Weights != nil { // validation checks those of the first policy
 			fs.addIf(
 				len(policy.Weights) != len(s.URLs) || s.Discovery != "" || s.Instances != "",
 				fallbackWeights,
@@ -101,12 +102,13 @@ func (fs *Findings) checkProxy(s *resource.Service) {
 				"the weights of the fallback policy do not match the upstreams; list one for each URL, and do not use discovery",
 			)
 		}
+		field += ".fallback"
 	}
 
+	// Placeholders in the options cannot read such headers either.
 	placeholders := policyinfo.ReadsOf(string(s.Proxy))
-	*fs = append(
-		*fs,
-		droppedHeaderFindings(droppedHeader, "", placeholders.Headers...).UnderField("proxy", "proxy ")...)
+	dropped := droppedHeaderFindings(droppedHeader, "", placeholders.Headers...)
+	*fs = append(*fs, dropped.UnderField("proxy", "proxy ")...)
 
 	passive := proxy.Checks.Passive
 	hasLimits := passive.Latency > 0 || len(passive.Statuses) > 0 || passive.MaxFails > 0

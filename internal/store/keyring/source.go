@@ -77,5 +77,6 @@ func writeKey(path string, key []byte) error {
 	if err := atomicfile.Remove(path + ".new"); err != nil { // a leftover may have other permissions
 		return err
 	}
-	return atomicfile.Write(path, []byte(hex.EncodeToString(key)+"\n"), true)
+	const sync = true
+	return atomicfile.Write(path, []byte(hex.EncodeToString(key)+"\n"), sync)
 }

@@ -51,7 +51,10 @@ func (db *DB) BackupWith(
 		if err := s.writeHistory(out); err != nil || !withUsage {
 			return err
 		}
-		return writeUsage(func(record []byte) error { return out.writeRecord(sectionUsage, indexKey(out.count), record) })
+		return writeUsage(func(record []byte) error {
+			key := indexKey(out.count) // the record's sequence number
+			return out.writeRecord(sectionUsage, key, record)
+		})
 	})
 	if err != nil {
 		return SnapshotHeader{}, fmt.Errorf("write backup: %w", err)
@@ -69,7 +72,7 @@ func IsBackup(start []byte) bool { return strings.HasPrefix(string(start), backu
 func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 	counts := map[string]int{}
 	level := 1
-	m, err := readBackup(r, func(key resource.Key, value []byte) error {
+	visitResource := func(key resource.Key, value []byte) error {
 		counts[key.Kind]++
 		if key.Kind == Instances {
 			level = max(level, LevelInstances)
@@ -78,19 +81,23 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 			return nil
 		}
 
-		s, err := decodeStored(value, withoutLinks)
-		if err == nil {
-			level = max(level, levelOfData(key, s.data), levelOfExpiry(s.expires))
-			_, err = s.record(key).Object()
+		stored, err := decodeStored(value, withoutLinks)
+		if err != nil {
+			return err
 		}
+		level = max(level, levelOfData(key, stored.data), levelOfExpiry(stored.expires))
+		_, err = stored.record(key).Object() // fails if this release cannot decode the resource
 		return err
-	}, func(s section, _, _ []byte) error {
+	}
+	visitHistoryOrUsage := func(s section, _, _ []byte) error {
 		level = max(level, LevelTrials) // history was added to backups at this level
 		if s == sectionUsage {
 			level = max(level, levelUsage)
 		}
 		return nil
-	})
+	}
+
+	m, err := readBackup(r, visitResource, visitHistoryOrUsage)
 	if err != nil {
 		return SnapshotHeader{}, nil, fmt.Errorf("read backup: %w", err)
 	}
