@@ -26,7 +26,7 @@ func (t Template) MaskVariableValues(differences []Difference) []Difference {
 	maskedPaths := map[string]bool{}
 	for i, d := range diffs {
 		showsNewValue := d.New != nil || d.Lines != ""
-		removed := string(d.New) == "null" || strings.Contains(d.Lines, " +0,0 @@") // the new text has no lines
+		removed := string(d.New) == "null" || strings.Contains(d.Lines, " +0,0 @@") // or the unified diff has no new lines
 		if !showsNewValue || !withinField(d.Field, t.Field) {
 			continue
 		}
@@ -44,7 +44,8 @@ func (t Template) MaskVariableValues(differences []Difference) []Difference {
 		maskedPaths[shownPath] = true
 	}
 
-	// If a step has moved, its old value appears under another index.
+	// If a step has moved, its old value appears under another index. So also drop the old values of the fields that
+	// overlap a masked one when list indexes are ignored.
 	for shownPath := range maskedPaths {
 		for i, d := range diffs {
 			maskedPath := listIndex.ReplaceAllString(shownPath, "")
@@ -60,9 +61,9 @@ func (t Template) MaskVariableValues(differences []Difference) []Difference {
 	return slices.CompactFunc(diffs, func(a, b Difference) bool { return a.Field == b.Field && maskedPaths[a.Field] })
 }
 
-// writtenValueAt returns the JSON that the file has at a field such as use[0].when, or "". It stops early at a value
-// whose structure depends on a variable. shownPath is the path where it has stopped, and memberNames are the names in
-// it.
+// writtenValueAt returns the JSON that the file has at a field such as use[0].when, or "" if it has nothing there. It
+// stops early at an object or list whose structure depends on a variable, and returns all of that. shownPath is the
+// path where it has stopped, and memberNames are the names in that path.
 func (t Template) writtenValueAt(field string) (shownPath string, memberNames []string, written string) {
 	shownPath = t.Field
 	memberNames = []string{t.Field}

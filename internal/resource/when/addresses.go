@@ -9,7 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// addressTestOf describes an expression such as !client_ip('10.0.0.0/8'). It returns nil for any other.
+// addressTestOf describes an expression that only tests the client's address against constant ranges, such as
+// !client_ip('10.0.0.0/8'). It returns nil for any other.
 func addressTestOf(e ast.Expr) *policyinfo.AddressTest {
 	var test policyinfo.AddressTest
 	for e.AsCall().FunctionName() == operators.LogicalNot {

@@ -61,7 +61,7 @@ func (j *Judge) chanceOf(r *judgedRoute, signal int) float64 {
 func binomialTail(s sample, rate float64) float64 {
 	switch {
 	case s.rate() <= rate:
-		return 1 // near enough: such a sample is never remarkable
+		return 1 // an approximation; such a sample is never significant
 	case rate == 0:
 		return 0
 	}
@@ -70,10 +70,12 @@ func binomialTail(s sample, rate float64) float64 {
 		log, _ := math.Lgamma(n + 1)
 		return log
 	}
+	// term is the probability of exactly s.failed failures. Logarithms keep the factorials from overflowing.
 	logWays := logFactorial(s.n) - logFactorial(s.failed) - logFactorial(s.n-s.failed)
 	term := math.Exp(logWays + s.failed*math.Log(rate) + (s.n-s.failed)*math.Log1p(-rate))
 
-	// Above the mean, each term is smaller than the one before.
+	// Add the terms for more failures. Above the mean, each is smaller than the one before, so stop once they are
+	// negligible.
 	const precision = 1e-6
 	sum := 0.0
 	for failed := s.failed; failed <= s.n && term > sum*precision; failed++ {

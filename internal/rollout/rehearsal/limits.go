@@ -46,9 +46,9 @@ func Take(ctx context.Context, l *ratelimit.Limiter, key ratelimit.Key, rule rat
 // use l.
 func Decide(ctx context.Context, l *ratelimit.Limiter, claim *ratelimit.Claim) ratelimit.Decision {
 	switch owner := ctx.Value(runKey{}).(type) {
-	case *Run:
+	case *Run: // a replay
 		return owner.decide(claim)
-	case *Start:
+	case *Start: // a live request that may be replayed
 		d := l.Decide(claim)
 		owner.limits.mu.Lock()
 		defer owner.limits.mu.Unlock()
@@ -61,11 +61,12 @@ func Decide(ctx context.Context, l *ratelimit.Limiter, claim *ratelimit.Claim) r
 	return l.Decide(claim)
 }
 
-// decide decides a claim of a replay. It repeats the recorded decision if there is one, and otherwise makes and records
-// one.
+// decide decides a claim of a replay. It repeats the decision that the live request or another replay has recorded for
+// the same claim, if there is one. Otherwise it makes and records one.
 func (r *Run) decide(claim *ratelimit.Claim) ratelimit.Decision {
 	if claim.Mode == ratelimit.Count || claim.Mode == ratelimit.Below {
-		// The decisions alone would not show that a change resets a quota, or shares one that is used up.
+		// Record which counter the replay uses. The decisions alone would not show that a change resets a quota, or
+		// shares one that is used up.
 		r.RecordEffect(Effect{Kind: "the counter of a rate limit", Value: claim.Key})
 	}
 
@@ -80,7 +81,7 @@ func (r *Run) decide(claim *ratelimit.Claim) ratelimit.Decision {
 	}
 
 	d, rejected := shared.rejected[claim.Key]
-	// A live rejection stands if the live count exhausts the changed limit too.
+	// If the live request was rejected, and its count exhausts the claim's limit too, that rejection stands.
 	if !rejected || d.Used < int64(claim.Rule.Limit()) {
 		d = r.limiter.Decide(claim)
 	}

@@ -21,8 +21,9 @@ func (db *DB) Backup(w io.Writer, at time.Time) (SnapshotHeader, error) {
 // levelUsage is the [FeatureLevel] that adds usage records to backups.
 const levelUsage = 15
 
-// BackupWith is like [DB.Backup], but appends the records that usage adds, for [ScanUsage]. They are omitted until all
-// members are upgraded, because older releases could not restore the backup. usage may be nil.
+// BackupWith is like [DB.Backup], but also appends the usage records that writeUsage passes to add. [ScanUsage] reads
+// them. They are omitted until all members are upgraded, because older releases could not restore the backup.
+// writeUsage may be nil.
 func (db *DB) BackupWith(
 	w io.Writer, takenAt time.Time, writeUsage func(add func(record []byte) error) error,
 ) (SnapshotHeader, error) {
@@ -143,8 +144,8 @@ func ScanUsage(r io.Reader, visit func(record []byte) error) error {
 	return err
 }
 
-// readBackup calls add for each resource of a backup, then other for each history and usage record. It checks the
-// backup's structure but does not interpret resources.
+// readBackup calls visitResource for each resource of a backup, then visitOther for each history and usage record. It
+// checks the backup's structure but does not interpret resources.
 func readBackup(
 	r io.Reader, visitResource func(key resource.Key, value []byte) error, visitOther func(s section, key, value []byte) error,
 ) (meta, error) {
@@ -159,7 +160,7 @@ func readBackup(
 			return visitOther(s, recordKey, value)
 		}
 
-		kind, _, _ := strings.Cut(string(recordKey), "\x00")
+		kind, _, _ := strings.Cut(string(recordKey), "\x00") // a NUL byte ends the kind in a stored key
 		if s != sectionResource || slices.Contains(clusterKinds, kind) {
 			return errMalformed
 		}
