@@ -81,7 +81,7 @@ func definitionOf(node any) (name unistring.String, definition ast.Node) {
 
 // findConstantTests reports the tests whose result is constant, if node defines a hook. standard is true for a module
 // with standard objects.
-func findConstantTests(node any, standard bool, report func(lint.Rule, ast.Node, string)) {
+func findConstantTests(node any, hasStandardObjects bool, report func(lint.Rule, ast.Node, string)) {
 	name, definition := definitionOf(node)
 	paramKinds := []valueKind{kindCtx}
 	switch name {
@@ -93,7 +93,7 @@ func findConstantTests(node any, standard bool, report func(lint.Rule, ast.Node,
 	}
 
 	finder := constantTestFinder{members: memberKinds, variables: map[unistring.String]valueKind{}, report: report}
-	if standard {
+	if hasStandardObjects {
 		finder.members = standardMembers
 	}
 	finder.bindParameters(definition, paramKinds...)

@@ -46,16 +46,16 @@ func (f *hookFinder) isHookName(name unistring.String) bool {
 }
 
 // recordSpan adds the span of n to in, if name may be a hook's and n is not generated code.
-func (f *hookFinder) recordSpan(in map[string][]span, name unistring.String, n ast.Node) {
+func (f *hookFinder) recordSpan(byName map[string][]span, name unistring.String, n ast.Node) {
 	if f.isHookName(name) && !f.generated.contains(n.Idx0()) {
-		in[string(name)] = append(in[string(name)], spanOf(n))
+		byName[string(name)] = append(byName[string(name)], spanOf(n))
 	}
 }
 
 // recordUse adds the position of id to in, if it may name a hook, unless the expression e is ignored or generated.
-func (f *hookFinder) recordUse(in map[string][]file.Idx, id *ast.Identifier, e ast.Expression) {
+func (f *hookFinder) recordUse(byName map[string][]file.Idx, id *ast.Identifier, e ast.Expression) {
 	if f.isHookName(id.Name) && !f.ignored[e] && !f.generated.contains(id.Idx) {
-		in[string(id.Name)] = append(in[string(id.Name)], id.Idx)
+		byName[string(id.Name)] = append(byName[string(id.Name)], id.Idx)
 	}
 }
 
@@ -143,15 +143,15 @@ func (f *hookFinder) visitMemberAccess(n *ast.DotExpression) {
 		f.ignoreAsUse(n.Left)
 	}
 
-	_, self := n.Left.(*ast.ThisExpression)
+	_, isSelf := n.Left.(*ast.ThisExpression)
 	if id, ok := n.Left.(*ast.Identifier); ok { // an object can also refer to itself by name
-		self = f.objects[id.Name].contains(id.Idx)
+		isSelf = f.objects[id.Name].contains(id.Idx)
 	}
 
 	switch {
 	case isGlobalObject(n.Left):
 		f.recordUse(f.uses, &n.Identifier, n)
-	case !self:
+	case !isSelf:
 		f.recordUse(f.imports, &n.Identifier, n)
 	case !f.assigned[name].contains(n.Identifier.Idx):
 		// The object reads its own member. The condition above skips a read that only serves to reassign the member, as

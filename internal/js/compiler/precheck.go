@@ -205,16 +205,16 @@ func (b *tokenization) countToken(prev previousToken) {
 // openBracket pushes a frame for an opening bracket or a template's "${". The text between two substitutions, "}...${",
 // is a single token, so in that case it first pops the frame of the previous substitution.
 func (b *tokenization) openBracket(prev previousToken) {
-	c := b.src[b.pos-1]
+	bracket := b.src[b.pos-1]
 	if b.firstByte == '}' {
 		b.closeBracket()
-	} else if prev.operand && (c != '{' || b.firstByte == '`') {
+	} else if prev.operand && (bracket != '{' || b.firstByte == '`') {
 		b.countOperator(b.top()) // a call, an index or a tagged template counts as an operator
 	}
 
-	isGrouping := c == '(' && !prev.operand // and not a call
-	isIndex := c == '[' && prev.operand     // and not an array literal
-	sequence := c == '{' || isGrouping || isIndex
+	isGrouping := bracket == '(' && !prev.operand // and not a call
+	isIndex := bracket == '[' && prev.operand     // and not an array literal
+	sequence := bracket == '{' || isGrouping || isIndex
 	b.frames = append(b.frames, frame{sequence: sequence})
 }
 
@@ -292,17 +292,17 @@ func (b *tokenization) exceededLimit() string {
 // TooDeepGroupOffset returns the offset of the first group of a regular expression that is nested too deeply, or -1.
 func TooDeepGroupOffset(text string) int {
 	depth := 0
-	inClass := false
+	inCharClass := false
 	for i := 0; i < len(text); i++ {
 		switch text[i] {
 		case '\\':
 			i++
 		case '[':
-			inClass = true
+			inCharClass = true
 		case ']':
-			inClass = false
+			inCharClass = false
 		case '(':
-			if inClass {
+			if inCharClass {
 				break
 			}
 			depth++
@@ -310,7 +310,7 @@ func TooDeepGroupOffset(text string) int {
 				return i
 			}
 		case ')':
-			if !inClass {
+			if !inCharClass {
 				depth--
 			}
 		}

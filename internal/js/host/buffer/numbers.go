@@ -59,7 +59,7 @@ func readDouble(bits uint64, _ int) any { return math.Float64frombits(bits) }
 // numberMethods returns the Buffer methods that read and write numbers, such as readUInt8 and writeDoubleBE. As in
 // Node.js, "UInt" in a method name may also be spelled "Uint".
 func numberMethods() map[string]native.Method[*class] {
-	all := map[string]native.Method[*class]{}
+	methods := map[string]native.Method[*class]{}
 	for i := range numberFormats {
 		format := &numberFormats[i]
 		for _, endianness := range []string{"LE", "BE"} {
@@ -69,24 +69,24 @@ func numberMethods() map[string]native.Method[*class] {
 				name = format.name
 			}
 			for _, name := range []string{name, strings.Replace(name, "UInt", "Uint", 1)} {
-				all["read"+name] = native.Method[*class]{Arity: 1, Call: readMethod("read"+name, format, bigEndian)}
-				all["write"+name] = native.Method[*class]{Arity: 2, Call: writeMethod("write"+name, format, bigEndian)}
+				methods["read"+name] = native.Method[*class]{Arity: 1, Call: readMethod("read"+name, format, bigEndian)}
+				methods["write"+name] = native.Method[*class]{Arity: 2, Call: writeMethod("write"+name, format, bigEndian)}
 			}
 		}
 	}
-	return all
+	return methods
 }
 
 // readMethod returns the implementation of a method such as readInt16BE(offset).
 func readMethod(name string, format *numberFormat, bigEndian bool) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
 		b, _ := c.numberBytes(name, c.thisBytes(call), format.size, call.Argument(0), call.Argument(1))
-		var littleEndian [8]byte
-		copy(littleEndian[:], b)
+		var encoded [8]byte
+		copy(encoded[:], b)
 		if bigEndian {
-			slices.Reverse(littleEndian[:len(b)])
+			slices.Reverse(encoded[:len(b)])
 		}
-		return c.vm.Runtime().ToValue(format.read(binary.LittleEndian.Uint64(littleEndian[:]), len(b)))
+		return c.vm.Runtime().ToValue(format.read(binary.LittleEndian.Uint64(encoded[:]), len(b)))
 	}
 }
 
@@ -94,27 +94,27 @@ func readMethod(name string, format *numberFormat, bigEndian bool) func(*class, 
 // the next byte.
 func writeMethod(name string, format *numberFormat, bigEndian bool) func(*class, goja.FunctionCall) goja.Value {
 	return func(c *class, call goja.FunctionCall) goja.Value {
-		b, end := c.numberBytes(name, c.thisBytes(call), format.size, call.Argument(1), call.Argument(2))
-		f := call.Argument(0).ToFloat()
+		target, end := c.numberBytes(name, c.thisBytes(call), format.size, call.Argument(1), call.Argument(2))
+		value := call.Argument(0).ToFloat()
 
 		if format.bounds != nil {
-			f = math.Trunc(f)
-			if f != f { // NaN
-				f = 0
+			value = math.Trunc(value)
+			if value != value { // NaN
+				value = 0
 			}
-			if low, high := format.bounds(len(b)); f < low || f > high {
+			if low, high := format.bounds(len(target)); value < low || value > high {
 				c.throwRange(
 					"%s: the value %v is out of range, expected %.0f to %.0f", name, call.Argument(0), low, high,
 				)
 			}
 		}
 
-		var littleEndian [8]byte
-		binary.LittleEndian.PutUint64(littleEndian[:], format.write(f))
+		var encoded [8]byte
+		binary.LittleEndian.PutUint64(encoded[:], format.write(value))
 		if bigEndian {
-			slices.Reverse(littleEndian[:len(b)])
+			slices.Reverse(encoded[:len(target)])
 		}
-		copy(b, littleEndian[:])
+		copy(target, encoded[:])
 		return c.vm.Runtime().ToValue(end)
 	}
 }

@@ -44,42 +44,42 @@ var ErrNetwork = errors.New("the response is a Response.error()")
 //
 // If v replaces another response, replaced holds the Content-Encoding values of that response. If v has the same
 // values, the script probably copied the headers, so Content-Encoding may not describe v's body.
-func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, error) {
-	r, ok := native.GoData[*Response](v)
+func AnswerOf(ctx context.Context, v goja.Value, replacedEncoding ...string) (*Answer, error) {
+	response, ok := native.GoData[*Response](v)
 	if !ok {
 		return nil, nil //nolint:nilnil // nil means not a Response
 	}
-	if r.kind == "error" {
+	if response.kind == "error" {
 		return nil, ErrNetwork
 	}
 
-	b, err := r.body.take(r.classes.vm)
+	content, err := response.body.take(response.classes.vm)
 	if err != nil {
 		return nil, err
 	}
 
-	a := &Answer{Status: r.status, Header: r.header.Clone()}
+	a := &Answer{Status: response.status, Header: response.header.Clone()}
 	for _, name := range hopByHop {
 		delete(a.Header, name)
 	}
-	a.encodingHeaderCopied = len(replaced) > 0 && slices.Equal(replaced, a.Header["Content-Encoding"])
+	a.encodingHeaderCopied = len(replacedEncoding) > 0 && slices.Equal(replacedEncoding, a.Header["Content-Encoding"])
 
 	switch {
-	case r.status == http.StatusSwitchingProtocols:
+	case response.status == http.StatusSwitchingProtocols:
 		// The exchange is the fetch that produced r. Its connection now belongs to the caller, and has no timeout.
-		a.Socket, ok = r.exchange.resp.Body.(io.ReadWriteCloser)
-		if !ok || r.exchange.ctx.Err() != nil {
+		a.Socket, ok = response.exchange.resp.Body.(io.ReadWriteCloser)
+		if !ok || response.exchange.ctx.Err() != nil {
 			return nil, typeError("the response has the status 101, but no open WebSocket")
 		}
-		r.exchange.outliveCall(ctx)
-		if r.exchange.timer != nil {
-			r.exchange.timer.Stop()
+		response.exchange.outliveCall(ctx)
+		if response.exchange.timer != nil {
+			response.exchange.timer.Stop()
 		}
-	case r.status == http.StatusResetContent && r.exchange == nil:
+	case response.status == http.StatusResetContent && response.exchange == nil:
 		// A 205 has no body, but net/http enforces that only for 204 and 304.
 		delete(a.Header, "Content-Encoding")
-	case b != nil:
-		a.setContent(ctx, r.classes.vm, b)
+	case content != nil:
+		a.setContent(ctx, response.classes.vm, content)
 	case a.encodingHeaderCopied:
 		delete(a.Header, "Content-Encoding")
 	}
@@ -153,8 +153,8 @@ func (a *Answer) IsStreamedByScript() bool { return a.stream != nil }
 //		_, err = run.Await(sent)
 //	}
 func (a *Answer) Pump(vm *js.VM, write func([]byte) error) goja.Value {
-	send := func(data []byte, last bool) error {
-		if last {
+	send := func(data []byte, isEnd bool) error {
+		if isEnd {
 			return nil
 		}
 		return write(data)
