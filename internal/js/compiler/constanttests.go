@@ -140,7 +140,8 @@ func (f constantTestFinder) kindOf(e ast.Expression) valueKind {
 		return f.variables[e.Name]
 	case *ast.DotExpression:
 		return f.members[f.kindOf(e.Left)][e.Identifier.Name]
-	case *ast.ArrayLiteral: // [...list], the copy that a loop makes in order to delete from the list
+	// A loop that deletes from a list runs over a copy, [...list], which has the kind of the list.
+	case *ast.ArrayLiteral:
 		if len(e.Value) == 1 {
 			if spread, ok := e.Value[0].(*ast.SpreadElement); ok {
 				return f.kindOf(spread.Expression)

@@ -115,7 +115,8 @@ func (a *Answer) setContent(ctx context.Context, vm *js.VM, b *body) {
 			b.data = data
 			return nil
 		}}
-		vm.Must(e.write(b.data, true))
+		const isLastChunk = true
+		vm.Must(e.write(b.data, isLastChunk))
 	}
 
 	a.Body = b.reader()
