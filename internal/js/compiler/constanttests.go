@@ -79,15 +79,15 @@ func definitionOf(node any) (name unistring.String, definition ast.Node) {
 	return name, definition
 }
 
-// findConstantTests reports the tests whose result is constant, if node defines a hook. standard is true for a module
-// with standard objects.
+// findConstantTests reports the tests whose result is constant, if node defines a hook. hasStandardObjects is true for
+// a module whose hooks receive objects that follow the Fetch API.
 func findConstantTests(node any, hasStandardObjects bool, report func(lint.Rule, ast.Node, string)) {
 	name, definition := definitionOf(node)
 	paramKinds := []valueKind{kindCtx}
 	switch name {
 	case "responseModifier":
 		paramKinds = append(paramKinds, kindUpstream)
-	case "fetchUpstream", "requestModifier", "requestHandler", "errorHandler", "authenticate":
+	case "fetchUpstream", "requestModifier", "requestHandler", "errorHandler", "authenticate": // these get only ctx
 	default:
 		return
 	}
@@ -133,7 +133,8 @@ func (f constantTestFinder) bind(target ast.Node, kind valueKind) {
 	}
 }
 
-// kindOf infers the kind of an expression.
+// kindOf infers the kind of an expression. A call without arguments has the kind of its callee, so that ctx.request()
+// is like ctx.request. Only the method status is told apart from its result.
 func (f constantTestFinder) kindOf(e ast.Expression) valueKind {
 	switch e := e.(type) {
 	case *ast.Identifier:
@@ -153,7 +154,7 @@ func (f constantTestFinder) kindOf(e ast.Expression) valueKind {
 			return kindGetResult
 		case kind == kindGetCookie:
 			return kindCookie
-		case len(e.ArgumentList) == 0 && kind != kindStatus: // as in ctx.request()
+		case len(e.ArgumentList) == 0 && kind != kindStatus:
 			return kind
 		}
 	}

@@ -45,14 +45,15 @@ func (f *hookFinder) isHookName(name unistring.String) bool {
 	return slices.ContainsFunc(f.hooks, func(hook string) bool { return strings.HasPrefix(string(name), hook) })
 }
 
-// recordSpan adds the span of n to in, if name may be a hook's and n is not generated code.
+// recordSpan adds the span of n to byName, if name may be a hook's and n is not generated code.
 func (f *hookFinder) recordSpan(byName map[string][]span, name unistring.String, n ast.Node) {
 	if f.isHookName(name) && !f.generated.contains(n.Idx0()) {
 		byName[string(name)] = append(byName[string(name)], spanOf(n))
 	}
 }
 
-// recordUse adds the position of id to in, if it may name a hook, unless the expression e is ignored or generated.
+// recordUse adds the position of id to byName, if it may name a hook, unless the expression e is no use or is
+// generated.
 func (f *hookFinder) recordUse(byName map[string][]file.Idx, id *ast.Identifier, e ast.Expression) {
 	if f.isHookName(id.Name) && !f.ignored[e] && !f.generated.contains(id.Idx) {
 		byName[string(id.Name)] = append(byName[string(id.Name)], id.Idx)
@@ -85,10 +86,11 @@ func (f *hookFinder) define(target, whole ast.Node) {
 	})
 }
 
-// visit records the definitions and uses of hook names in one node.
+// visit records the definitions and uses of hook names in one node. A use is a reference that may call the hook or pass
+// it on. One that only tests or compares it is not a use.
 func (f *hookFinder) visit(node any) {
 	switch n := node.(type) {
-	case *ast.Expression:
+	case *ast.Expression: // an expression's field in its parent; see walk
 		if id, ok := (*n).(*ast.Identifier); ok {
 			f.recordUse(f.uses, id, id)
 		}
@@ -111,6 +113,7 @@ func (f *hookFinder) visit(node any) {
 	case *ast.ConditionalExpression:
 		f.ignoreAsUse(n.Test)
 	case *ast.BinaryExpression:
+		// In a && b, only b can be passed on. In a || b and a ?? b, both can. Other operators pass on neither.
 		if n.Operator == jstoken.LOGICAL_AND {
 			f.ignoreAsUse(n.Left)
 		} else if n.Operator != jstoken.LOGICAL_OR && n.Operator != jstoken.COALESCE {
@@ -154,8 +157,8 @@ func (f *hookFinder) visitMemberAccess(n *ast.DotExpression) {
 	case !isSelf:
 		f.recordUse(f.imports, &n.Identifier, n)
 	case !f.assigned[name].contains(n.Identifier.Idx):
-		// The object reads its own member. The condition above skips a read that only serves to reassign the member, as
-		// in this.hook = this.hook.bind(this).
+		// The object reads its own member. A read that only serves to reassign the member, as in this.hook =
+		// this.hook.bind(this), does not get here.
 		f.recordUse(f.selfReads, &n.Identifier, n)
 	}
 }
@@ -165,8 +168,8 @@ func (f *hookFinder) leaveClasses(at file.Idx) {
 	f.classes = slices.DeleteFunc(f.classes, func(class span) bool { return !class.contains(at) })
 }
 
-// visitAssignment records what an assignment defines: a variable, a global, a member, or the bundle's generated lists
-// of hooks.
+// visitAssignment records what an assignment defines: a variable, a global, a member, or one of the bundle's generated
+// lists of hooks, __dgate__.exported and __dgate__.declared.
 func (f *hookFinder) visitAssignment(n *ast.AssignExpression) {
 	var object ast.Expression
 	var name unistring.String
@@ -196,7 +199,8 @@ func (f *hookFinder) visitAssignment(n *ast.AssignExpression) {
 		f.setGlobal(name, n.Right, n)
 		f.ignored[n.Left] = true
 	default:
-		// The member belongs to the outermost enclosing class. Outside of a class, the assignment stands for its owner.
+		// The member belongs to the outermost enclosing class. Outside of a class, the span of the assignment is
+		// recorded as its owner.
 		f.leaveClasses(n.Idx0())
 		owner := spanOf(n)
 		if len(f.classes) > 0 {
@@ -219,11 +223,12 @@ func (f *hookFinder) visitCall(n *ast.CallExpression) {
 	}
 
 	switch id, _ := n.Callee.(*ast.Identifier); {
-	case id != nil && strings.HasPrefix(string(id.Name), "__name"):
+	case id != nil && strings.HasPrefix(string(id.Name), "__name"): // esbuild's __name(fn, "name")
 		f.ignoreAsUse(n.ArgumentList[0])
-	case id != nil && strings.HasPrefix(string(id.Name), "__export"):
+	case id != nil && strings.HasPrefix(string(id.Name), "__export"): // esbuild's list of a module's exports
 		f.generated = spanOf(n)
-	// as in Object.defineProperty(globalThis, ...) or Object.assign(globalThis, ...)
+		// The call defines globals, as in Object.defineProperty(globalThis, "name", …) or Object.assign(globalThis,
+		// {…}).
 	case isGlobalObject(n.ArgumentList[0]):
 		f.recordSpan(f.definitions, keyName(n.ArgumentList[1]), n)
 		for name, value := range objectMembers(n.ArgumentList[1]) {

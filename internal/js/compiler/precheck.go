@@ -51,8 +51,8 @@ type frame struct {
 	labelled bool // whether the current element has a key or label followed by a colon
 	ternary  int  // number of ? operators whose colon has not been seen yet
 	ops      int  // operators in the current expression
-	arrows   int
-	elses    int // else branches in the current statement
+	arrows   int  // arrows, and "extends" clauses, in the current expression
+	elses    int  // else branches in the current statement
 	commas   int
 	cases    int // case clauses of a switch
 }
@@ -69,8 +69,9 @@ type tokenization struct {
 
 func (b *tokenization) top() *frame { return &b.frames[len(b.frames)-1] }
 
-// scan reads the source to its end. If a slash could be either a division or a regular expression, scan follows one
-// interpretation and passes the other to fork.
+// scan reads the source to its end, and returns an error if it exceeds a limit. If a slash could be either a division
+// or a regular expression, scan follows one interpretation and passes the other to fork, which returns false if there
+// are too many.
 func (b *tokenization) scan(src *Source, fork func(*tokenization) bool) error {
 	for {
 		prev := previousToken{
@@ -80,7 +81,7 @@ func (b *tokenization) scan(src *Source, fork func(*tokenization) bool) error {
 		}
 		b.next()
 
-		// The scanner has met such a slash. Continue the other interpretation with its own copy of the counters.
+		// The scanner has met an ambiguous slash. Continue the other interpretation with its own copy of the counters.
 		if b.fork != nil {
 			other := *b
 			other.scanner = b.fork
@@ -117,14 +118,14 @@ type previousToken struct {
 // countAndCheck counts one token and checks the limits.
 func (b *tokenization) countAndCheck(src *Source, prev previousToken) error {
 	f := b.top()
-	// A chain of else branches ends with the first statement that no else follows.
+	// A chain of else branches ends with the first statement that is not followed by else.
 	if prev.ended && b.text != "else" && !prev.control {
 		b.depth -= f.elses
 		f.elses = 0
 	}
 
 	// An operand directly after another operand starts a new statement, by automatic semicolon insertion.
-	beginsOperand := b.tok == tokOperand && !b.isTemplate() // a template would be a tagged one
+	beginsOperand := b.tok == tokOperand && !b.isTemplate() // a template there is a tagged one
 	beginsStatement := b.tok == tokKeyword && b.startsStatement()
 	if prev.operand && (beginsOperand || beginsStatement) {
 		b.endStatement(f)
@@ -295,7 +296,7 @@ func TooDeepGroupOffset(text string) int {
 	inCharClass := false
 	for i := 0; i < len(text); i++ {
 		switch text[i] {
-		case '\\':
+		case '\\': // skips the escaped character
 			i++
 		case '[':
 			inCharClass = true

@@ -42,8 +42,8 @@ var ErrNetwork = errors.New("the response is a Response.error()")
 // ctx should be the context of the client's request. If the body comes from fetch, the outgoing request outlives the
 // hook call and is canceled when ctx is done.
 //
-// If v replaces another response, replaced holds the Content-Encoding values of that response. If v has the same
-// values, the script probably copied the headers, so Content-Encoding may not describe v's body.
+// If v replaces another response, replacedEncoding holds the Content-Encoding values of that response. If v has the
+// same values, the script probably copied the headers, so Content-Encoding may not describe v's body.
 func AnswerOf(ctx context.Context, v goja.Value, replacedEncoding ...string) (*Answer, error) {
 	response, ok := native.GoData[*Response](v)
 	if !ok {
@@ -66,7 +66,8 @@ func AnswerOf(ctx context.Context, v goja.Value, replacedEncoding ...string) (*A
 
 	switch {
 	case response.status == http.StatusSwitchingProtocols:
-		// The exchange is the fetch that produced r. Its connection now belongs to the caller, and has no timeout.
+		// response.exchange is the fetch that produced the response. Its connection now belongs to the caller, and has
+		// no timeout.
 		a.Socket, ok = response.exchange.resp.Body.(io.ReadWriteCloser)
 		if !ok || response.exchange.ctx.Err() != nil {
 			return nil, typeError("the response has the status 101, but no open WebSocket")
@@ -76,11 +77,11 @@ func AnswerOf(ctx context.Context, v goja.Value, replacedEncoding ...string) (*A
 			response.exchange.timer.Stop()
 		}
 	case response.status == http.StatusResetContent && response.exchange == nil:
-		// A 205 has no body, but net/http enforces that only for 204 and 304.
+		// A 205 that the script has made has no body, but net/http enforces that only for 204 and 304.
 		delete(a.Header, "Content-Encoding")
 	case content != nil:
 		a.setContent(ctx, response.classes.vm, content)
-	case a.encodingHeaderCopied:
+	case a.encodingHeaderCopied: // there is no content that it could describe
 		delete(a.Header, "Content-Encoding")
 	}
 	return a, nil
@@ -93,8 +94,8 @@ func AnswerOf(ctx context.Context, v goja.Value, replacedEncoding ...string) (*A
 //   - b is a reader that may need compression.
 //   - b comes from a fetch whose request body the script is still producing.
 func (a *Answer) setContent(ctx context.Context, vm *js.VM, b *body) {
-	// The content must be compressed if its headers say that it is, unless it was fetched and never decoded. If that
-	// header was merely copied and the content is read from a Go reader, the header is dropped instead.
+	// The content must be compressed if Content-Encoding says that it is, unless it was fetched and never decoded. If
+	// that header was merely copied and the content comes from a Go reader, the header is dropped instead.
 	needsEncoding := declaresContentEncoding(a.Status, a.Header) && (b.src == nil || !b.src.stillEncoded)
 	if needsEncoding && a.encodingHeaderCopied && b.src != nil {
 		needsEncoding = false
@@ -154,6 +155,7 @@ func (a *Answer) IsStreamedByScript() bool { return a.stream != nil }
 //		_, err = run.Await(sent)
 //	}
 func (a *Answer) Pump(vm *js.VM, write func([]byte) error) goja.Value {
+	// send gets each chunk, and is called once more with isEnd, so that an encoder can finish its output.
 	send := func(data []byte, isEnd bool) error {
 		if isEnd {
 			return nil
