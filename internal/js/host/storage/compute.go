@@ -30,31 +30,31 @@ func (c *Cache) getOrSetCache() js.Export {
 //     has the property failure if the computation has failed, and otherwise the caller must try again.
 func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	ttl, shared := readOptions(vm, getOrSet, call.Argument(2))
-	a := c.accessOf(vm, shared)
-	k := a.keyOf(vm, getOrSet, call.Argument(0))
-	noteLookup(vm, k)
+	access := c.accessOf(vm, shared)
+	key := access.keyOf(vm, getOrSet, call.Argument(0))
+	noteLookup(vm, key)
 	native.RequireFunction(vm, getOrSet, call.Argument(1)) // throws unless the argument is a function
 
 	if _, isFunc := goja.AssertFunction(ttl); !isFunc {
 		parseTTL(vm, getOrSet, ttl) // an invalid option also fails when the value is cached
 	}
 
-	s := a.storeFor(vm, k)
-	caller := a.caller
-	value, f, isLeader := s.flights().join(s, k)
+	store := access.storeFor(vm, key)
+	caller := access.caller
+	value, flight, isLeader := store.flights().join(store, key)
 
 	result := vm.Runtime().CreateObject(nil)
 	switch {
 	case isLeader:
-		l := &leader{vm: vm, callCtx: vm.Context(), caller: caller, store: s, flight: f, ttl: ttl}
+		l := &leader{vm: vm, callCtx: vm.Context(), caller: caller, store: store, flight: flight, ttl: ttl}
 		// A flight is one computation, which other callers wait for. Abandon it if this call ends without a result.
-		l.unwatch = context.AfterFunc(l.callCtx, func() { s.flights().end(f, outcome{}, nil) })
+		l.unwatch = context.AfterFunc(l.callCtx, func() { store.flights().end(flight, outcome{}, nil) })
 		native.Set(vm, result, "finish", vm.Runtime().ToValue(l.finish))
 		native.Set(vm, result, "fail", vm.Runtime().ToValue(l.fail))
-	case f != nil:
+	case flight != nil:
 		wait := func(ctx context.Context) (outcome, error) {
-			defer caller.noteSharedUse(k.namespace)
-			return f.wait(ctx)
+			defer caller.noteSharedUse(key.namespace)
+			return flight.wait(ctx)
 		}
 		native.Set(vm, result, "value", js.Async(vm, wait, func(vm *js.VM, o outcome) goja.Value {
 			native.Set(vm, result, "failure", parseOutcome(vm, o.failure))

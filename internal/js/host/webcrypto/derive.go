@@ -56,27 +56,27 @@ func deriveKey(vm *js.VM, args []goja.Value) job {
 	p := paramsOf(vm, "deriveKey", args[0])
 	target := paramsOf(vm, "deriveKey", args[2])
 	base := usableKeyArg(p, args[1])
-	k := newKey(target, args[3], args[4])
-	if k.scheme.jwkType != "oct" { // "oct" is a symmetric key
+	derivedKey := newKey(target, args[3], args[4])
+	if derivedKey.scheme.jwkType != "oct" { // "oct" is a symmetric key
 		domexception.Throw(
-			vm, "NotSupportedError", "deriveKey: %s keys cannot be derived, only HMAC and AES keys", k.scheme.name,
+			vm, "NotSupportedError", "deriveKey: %s keys cannot be derived, only HMAC and AES keys", derivedKey.scheme.name,
 		)
 	}
 
-	j := derivation(p, base, k.requestedBits(target)/8)
-	deriveSecret := j.do
-	j.do = func() (any, error) {
+	deriveJob := derivation(p, base, derivedKey.requestedBits(target)/8)
+	deriveSecret := deriveJob.do
+	deriveJob.do = func() (any, error) {
 		secret, err := deriveSecret()
 		if err != nil {
 			return nil, err
 		}
-		k.material = secret
-		if err := k.checkMaterial(); err != nil {
+		derivedKey.material = secret
+		if err := derivedKey.checkMaterial(); err != nil {
 			return nil, err
 		}
-		return k, k.checkUsages("deriveKey")
+		return derivedKey, derivedKey.checkUsages("deriveKey")
 	}
-	return j
+	return deriveJob
 }
 
 // derivation returns a job that derives size bytes from k.
@@ -114,11 +114,11 @@ func derivation(p params, k *key, size int) job {
 
 // ecdhAgreement returns a job that derives size bytes of the ECDH shared secret, or all of it if size is 0.
 func ecdhAgreement(p params, k *key, size int) job {
-	public := keyOf(p.vm, p.what+": public", p.get("public"))
-	peerKey, ok := public.material.(*ecdsa.PublicKey)
+	peer := keyOf(p.vm, p.what+": public", p.get("public"))
+	peerKey, isPublic := peer.material.(*ecdsa.PublicKey)
 	ownKey, isPrivate := k.material.(*ecdsa.PrivateKey)
-	compatible := public.scheme == k.scheme && public.curve == k.curve
-	if !ok || !isPrivate || !compatible {
+	compatible := peer.scheme == k.scheme && peer.curve == k.curve
+	if !isPublic || !isPrivate || !compatible {
 		domexception.Throw(
 			p.vm, "InvalidAccessError", "%s: public must be an ECDH public key on the curve %s", p.what, k.curve,
 		)
@@ -129,12 +129,12 @@ func ecdhAgreement(p params, k *key, size int) job {
 		if err != nil {
 			return derivationResult(nil, err)
 		}
-		peer, err := peerKey.ECDH()
+		peerPublic, err := peerKey.ECDH()
 		if err != nil {
 			return derivationResult(nil, err)
 		}
 
-		secret, err := private.ECDH(peer)
+		secret, err := private.ECDH(peerPublic)
 		if err == nil && size > len(secret) {
 			err = fmt.Errorf("%s: the curve %s gives %d bits, not %d", p.what, k.curve, 8*len(secret), 8*size)
 		}

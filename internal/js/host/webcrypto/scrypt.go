@@ -97,7 +97,7 @@ func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 	}
 
 	// option returns an integer option that may have several names.
-	option := func(fallback, limit int64, names ...string) int64 {
+	option := func(defaultValue, limit int64, names ...string) int64 {
 		n := int64(0)
 		seen := false
 		for _, name := range names {
@@ -111,7 +111,7 @@ func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 			seen = true
 		}
 		if n == 0 { // as in Node.js, 0 selects the default
-			return fallback
+			return defaultValue
 		}
 		return n
 	}

@@ -59,16 +59,16 @@ func splitAttributes(s string) (list []Attribute, tail string) {
 
 		a := Attribute{separator: s[:len(s)-len(body)], writtenName: body[:1+indexOrEnd(body[1:], space+"/>=")]}
 		s = body[len(a.writtenName):]
-		if v, ok := strings.CutPrefix(strings.TrimLeft(s, space), "="); ok {
-			v = strings.TrimLeft(v, space)
-			if v != "" && (v[0] == '"' || v[0] == '\'') {
-				a.Value, v, _ = strings.Cut(v[1:], v[:1])
+		if rest, ok := strings.CutPrefix(strings.TrimLeft(s, space), "="); ok {
+			rest = strings.TrimLeft(rest, space)
+			if rest != "" && (rest[0] == '"' || rest[0] == '\'') {
+				a.Value, rest, _ = strings.Cut(rest[1:], rest[:1])
 			} else {
-				a.Value = v[:indexOrEnd(v, space+">")]
-				v = v[len(a.Value):]
+				a.Value = rest[:indexOrEnd(rest, space+">")]
+				rest = rest[len(a.Value):]
 			}
-			a.assignment = s[:len(s)-len(v)]
-			s = v
+			a.assignment = s[:len(s)-len(rest)]
+			s = rest
 		}
 
 		a.Name = lowerASCII(a.writtenName)
@@ -152,9 +152,9 @@ func (u *Unit) Rename(name string) error {
 // serializeStartTag serializes a modified start tag. It adds spaces or empty quotes where adjacent parts of the tag
 // would otherwise be parsed as one attribute.
 func (u *Unit) serializeStartTag() []byte {
-	b := append([]byte("<"), u.newName...)
+	tag := append([]byte("<"), u.newName...)
 	if u.newName == "" {
-		b = append(b, tagName(u.raw)...)
+		tag = append(tag, tagName(u.raw)...)
 	}
 
 	previous := Attribute{assignment: `""`} // behaves like a quoted value, after which anything may follow
@@ -162,24 +162,24 @@ func (u *Unit) serializeStartTag() []byte {
 		switch {
 		case previous.assignment == "" && a.writtenName[0] == '=' && a.changed:
 			// A name that starts with = would become the value of the previous attribute.
-			b = append(b, `=""`...)
+			tag = append(tag, `=""`...)
 		case previous.assignment != "" && previous.Value == "" && !isQuoted(previous): // as in <a b=>
-			b = append(b, `""`...)
+			tag = append(tag, `""`...)
 		}
 
 		if a.changed && (a.separator == "" || a.separator[0] == '/') {
-			b = append(b, ' ')
+			tag = append(tag, ' ')
 		}
-		b = append(b, a.separator...)
-		b = append(b, a.writtenName...)
-		b = append(b, a.assignment...)
+		tag = append(tag, a.separator...)
+		tag = append(tag, a.writtenName...)
+		tag = append(tag, a.assignment...)
 		previous = a
 	}
 
 	if u.tail[0] == '/' && previous.assignment != "" && !isQuoted(previous) { // the slash would join an unquoted value
-		b = append(b, ' ')
+		tag = append(tag, ' ')
 	}
-	return append(b, u.tail...)
+	return append(tag, u.tail...)
 }
 
 // isQuoted reports whether the attribute has a value in quotes.
