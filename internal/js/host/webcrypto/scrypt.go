@@ -125,7 +125,8 @@ func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 		p:        int(option(1, maxScryptBlocks, "p", "parallelization")),
 	}
 
-	maxmem := option(defaultMaxmem, 1<<53, "maxmem")
+	const maxExactInteger = 1 << 53 // in a JavaScript number
+	maxmem := option(defaultMaxmem, maxExactInteger, "maxmem")
 	cost := int64(s.n) * int64(s.r*s.p)
 	switch {
 	case s.n < 2 || s.n&(s.n-1) != 0:

@@ -57,7 +57,8 @@ func splitAttributes(s string) (list []Attribute, tail string) {
 			return list, s
 		}
 
-		a := Attribute{separator: s[:len(s)-len(body)], writtenName: body[:1+indexOrEnd(body[1:], space+"/>=")]}
+		nameLen := 1 + indexOrEnd(body[1:], space+"/>=") // even "=" can be the first character of a name
+		a := Attribute{separator: s[:len(s)-len(body)], writtenName: body[:nameLen]}
 		s = body[len(a.writtenName):]
 		if rest, ok := strings.CutPrefix(strings.TrimLeft(s, space), "="); ok {
 			rest = strings.TrimLeft(rest, space)
