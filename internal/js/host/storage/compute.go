@@ -22,9 +22,11 @@ func (c *Cache) getOrSetCache() js.Export {
 	return native.NewScript("dgate/storage", computeSource, needs).Exports(getOrSet)[0]
 }
 
-// join is called by compute.js with the arguments of getOrSetCache. Its result is one of these objects:
+// join is called by compute.js with the arguments of getOrSetCache: a key, a function that computes the value, and
+// options. Concurrent calls for one key share a computation, which is called a flight. The result is one of these
+// objects:
 //
-//   - {finish, fail} if the caller must compute the value.
+//   - {finish, fail} if the caller leads the flight, and so must compute the value.
 //   - {value} with the cached value.
 //   - {value} with a promise, if another caller is computing the value. If that promise yields undefined, the object
 //     has the property failure if the computation has failed, and otherwise the caller must try again.
@@ -47,7 +49,7 @@ func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	switch {
 	case isLeader:
 		l := &leader{vm: vm, callCtx: vm.Context(), caller: caller, store: store, flight: flight, ttl: ttl}
-		// A flight is one computation, which other callers wait for. Abandon it if this call ends without a result.
+		// Abandon the flight if this call ends without a result.
 		l.unwatch = context.AfterFunc(l.callCtx, func() { store.flights().end(flight, outcome{}, nil) })
 		native.Set(vm, result, "finish", vm.Runtime().ToValue(l.finish))
 		native.Set(vm, result, "fail", vm.Runtime().ToValue(l.fail))

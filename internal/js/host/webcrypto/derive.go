@@ -63,6 +63,7 @@ func deriveKey(vm *js.VM, args []goja.Value) job {
 		)
 	}
 
+	// Wrap the job that derives the bytes, so that it returns them as a key.
 	deriveJob := derivation(p, base, derivedKey.requestedBits(target)/8)
 	deriveSecret := deriveJob.do
 	deriveJob.do = func() (any, error) {
@@ -91,7 +92,7 @@ func derivation(p params, k *key, size int) job {
 	switch k.scheme.name {
 	case "PBKDF2":
 		iterations := p.integer("iterations", 1, maxIterations)
-		blocks := (size + h.Size() - 1) / h.Size()
+		blocks := (size + h.Size() - 1) / h.Size() // each block of output repeats all iterations
 		if iterations*blocks > maxIterations {
 			domexception.Throw(
 				p.vm, "OperationError", "%s: %d bytes with %d iterations take too long, expected at most %d iterations",

@@ -40,9 +40,9 @@ func tagName(raw []byte) []byte {
 	return raw[:bytes.IndexAny(raw, space+"/>")]
 }
 
-// splitAttributes parses s, the part of a start tag after the name. tail is what follows the last attribute, such as
-// "/>". The tokenizer does not report the source positions of attributes, which are needed to copy unmodified
-// attributes byte for byte.
+// splitAttributes parses s, the part of a start tag after the name, into its attributes. tail is what follows the last
+// attribute, such as "/>". The tokenizer cannot be used for this: it does not report the source text of attributes,
+// which is needed to copy unmodified ones byte for byte.
 func splitAttributes(s string) (list []Attribute, tail string) {
 	indexOrEnd := func(s, stop string) int {
 		if i := strings.IndexAny(s, stop); i >= 0 {
@@ -63,7 +63,7 @@ func splitAttributes(s string) (list []Attribute, tail string) {
 		if rest, ok := strings.CutPrefix(strings.TrimLeft(s, space), "="); ok {
 			rest = strings.TrimLeft(rest, space)
 			if rest != "" && (rest[0] == '"' || rest[0] == '\'') {
-				a.Value, rest, _ = strings.Cut(rest[1:], rest[:1])
+				a.Value, rest, _ = strings.Cut(rest[1:], rest[:1]) // up to the matching quote
 			} else {
 				a.Value = rest[:indexOrEnd(rest, space+">")]
 				rest = rest[len(a.Value):]
