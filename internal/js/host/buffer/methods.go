@@ -145,13 +145,13 @@ func (c *class) fill(call goja.FunctionCall) goja.Value {
 
 // fillWith fills b with a repeated string, buffer or number.
 func (c *class) fillWith(b []byte, v, encodingName goja.Value) {
-	valueToBytes := c.pattern(v, encodingName)
-	if len(valueToBytes) == 0 {
+	pattern := c.pattern(v, encodingName)
+	if len(pattern) == 0 {
 		clear(b)
 		return
 	}
 	// Each round doubles the filled part.
-	for n := copy(b, valueToBytes); n > 0 && n < len(b); n *= 2 {
+	for n := copy(b, pattern); n > 0 && n < len(b); n *= 2 {
 		copy(b[n:], b[:n])
 	}
 }
@@ -186,27 +186,27 @@ func indexMethod(fromEnd bool) func(*class, goja.FunctionCall) goja.Value {
 		}
 
 		want := c.pattern(call.Argument(0), encodingName)
-		at := 0
+		searchStart := 0
 		if fromEnd {
-			at = len(b)
+			searchStart = len(b)
 		}
 
-		if f := from.ToFloat(); !native.IsNullish(from) && f == f { // f == f excludes NaN
-			if f < 0 { // a negative position counts from the end
-				f += float64(len(b))
+		if position := from.ToFloat(); !native.IsNullish(from) && position == position { // f == f excludes NaN
+			if position < 0 { // a negative position counts from the end
+				position += float64(len(b))
 			}
-			if f < 0 && fromEnd {
+			if position < 0 && fromEnd {
 				return c.vm.Runtime().ToValue(-1)
 			}
-			at = int(max(0, min(f, float64(len(b)))))
+			searchStart = int(max(0, min(position, float64(len(b)))))
 		}
 
 		if fromEnd {
-			return c.vm.Runtime().ToValue(bytes.LastIndex(b[:min(at+len(want), len(b))], want))
+			return c.vm.Runtime().ToValue(bytes.LastIndex(b[:min(searchStart+len(want), len(b))], want))
 		}
-		found := bytes.Index(b[at:], want)
+		found := bytes.Index(b[searchStart:], want)
 		if found >= 0 {
-			found += at
+			found += searchStart
 		}
 		return c.vm.Runtime().ToValue(found)
 	}

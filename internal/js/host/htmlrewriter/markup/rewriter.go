@@ -217,7 +217,7 @@ func (r *Rewriter) startTag(t token) (*Unit, error) {
 	}
 
 	r.in.noteStartTag(name, isHTML && elementTraits.rawText)
-	m := r.match(u, &top.matches)
+	matchState := r.match(u, &top.matches)
 	if u.Void {
 		return u, nil
 	}
@@ -226,7 +226,7 @@ func (r *Rewriter) startTag(t token) (*Unit, error) {
 		return nil, fmt.Errorf("more than %d elements are open at once", maxDepth)
 	}
 	r.stack = append(r.stack, frame{
-		matches: m, name: name, namespace: u.Namespace, childNamespace: contentNamespace(u),
+		matches: matchState, name: name, namespace: u.Namespace, childNamespace: contentNamespace(u),
 	})
 	r.openByName[name]++
 	return u, nil
