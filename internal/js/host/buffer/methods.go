@@ -96,15 +96,17 @@ func (c *class) write(call goja.FunctionCall) goja.Value {
 		args = args[:last]
 	}
 	args = append(args, goja.Undefined(), goja.Undefined()) // so that offset and length can be indexed
+	text, offset, length := args[0].(goja.String), args[1], args[2]
 
-	if offset := args[1]; !native.IsNullish(offset) && !(offset.ToFloat() >= 0 && offset.ToFloat() <= float64(len(b))) {
+	// The negated form also rejects NaN.
+	if !native.IsNullish(offset) && !(offset.ToFloat() >= 0 && offset.ToFloat() <= float64(len(b))) {
 		c.throwRange("write: the offset %v is out of range, expected 0 to %d", offset, len(b))
 	}
-	b = b[clampIndex(args[1], 0, len(b)):]
-	b = b[:clampIndex(args[2], len(b), len(b))]
+	b = b[clampIndex(offset, 0, len(b)):]      // by default from the start
+	b = b[:clampIndex(length, len(b), len(b))] // by default to the end
 
 	e := c.encodingOf(encodingName)
-	data := e.toBytes(args[0].(goja.String))
+	data := e.toBytes(text)
 	if len(data) > len(b) {
 		data = data[:len(b)]
 		if e.charSize > 0 {

@@ -196,7 +196,7 @@ func (v *View) Get(key string) goja.Value {
 	}
 
 	if v.isMethod(key) {
-		if v.checker != nil {
+		if v.wrapsServerHeader() {
 			v.cache.lastUsedView = v // a fast path for the call that follows
 		}
 		return nil // let goja find the method on the prototype
@@ -262,8 +262,7 @@ func (v *View) Keys() []string {
 		switch {
 		case !v.isStandard:
 			names = append(names, name)
-		case v.wrapsServerHeader() && !isRealHeader(name, values):
-		// Hide an entry that is only meant for net/http.
+		case v.wrapsServerHeader() && !isRealHeader(name, values): // hide an entry that is only meant for net/http
 		default:
 			names = append(names, v.cache.lower(name))
 		}

@@ -58,7 +58,8 @@ func defineAccessors(vm *js.VM, proto *goja.Object, properties []string) {
 			}
 			return goja.Undefined()
 		})
-		vm.Must(proto.DefineAccessorProperty(name, get, set, goja.FLAG_TRUE, goja.FLAG_TRUE))
+		const configurable, enumerable = goja.FLAG_TRUE, goja.FLAG_TRUE
+		vm.Must(proto.DefineAccessorProperty(name, get, set, configurable, enumerable))
 	}
 }
 

@@ -155,7 +155,8 @@ func (r *Rewriter) nextUnit() (u *Unit, err error) {
 	t := r.retryToken
 	r.retryToken = token{}
 	if t.raw == nil {
-		if t, err = r.in.next(top.namespace != htmlNS); err != nil { // CDATA is allowed only in SVG and MathML
+		allowCDATA := top.namespace != htmlNS // only in SVG and MathML
+		if t, err = r.in.next(allowCDATA); err != nil {
 			return nil, err
 		}
 	}
@@ -267,8 +268,15 @@ func (r *Rewriter) closeElement(raw []byte) *Unit {
 		r.droppingDepth--
 	}
 	return &Unit{
-		Kind: EndTag, Name: start.Name, Removed: start.Removed, OnEndTag: start.OnEndTag,
-		raw: raw, newName: start.newName, changed: start.newName != "", before: start.appended, after: start.after,
+		Kind:     EndTag,
+		Name:     start.Name,
+		Removed:  start.Removed,
+		OnEndTag: start.OnEndTag,
+		raw:      raw,
+		newName:  start.newName,
+		changed:  start.newName != "",
+		before:   start.appended, // what was appended to the element's content precedes its end tag
+		after:    start.after,
 	}
 }
 
