@@ -109,7 +109,7 @@ func (c *class) write(call goja.FunctionCall) goja.Value {
 	data := e.toBytes(text)
 	if len(data) > len(b) {
 		data = data[:len(b)]
-		if e.charSize > 0 {
+		if e.charSize > 0 { // all characters have this size
 			data = data[:len(data)/e.charSize*e.charSize]
 		} else {
 			data = data[:len(strings.ToValidUTF8(string(data), ""))] // drop the last character if it was cut in half
@@ -158,7 +158,7 @@ func (c *class) fillWith(b []byte, v, encodingName goja.Value) {
 	}
 }
 
-// pattern converts v, the value argument of fill or indexOf, to bytes. encodingName applies if v is a string.
+// valueAsBytes converts v, the value argument of fill or indexOf, to bytes. encodingName applies if v is a string.
 func (c *class) pattern(v, encodingName goja.Value) []byte {
 	switch _, isObject := v.(*goja.Object); {
 	case goja.IsString(v):
@@ -183,7 +183,7 @@ func indexMethod(fromEnd bool) func(*class, goja.FunctionCall) goja.Value {
 		b := c.thisBytes(call)
 		from := call.Argument(1)
 		encodingName := call.Argument(2)
-		if goja.IsString(from) {
+		if goja.IsString(from) { // the encoding may take the place of from
 			from, encodingName = goja.Undefined(), from
 		}
 
@@ -193,7 +193,7 @@ func indexMethod(fromEnd bool) func(*class, goja.FunctionCall) goja.Value {
 			searchStart = len(b)
 		}
 
-		if position := from.ToFloat(); !native.IsNullish(from) && position == position { // f == f excludes NaN
+		if position := from.ToFloat(); !native.IsNullish(from) && position == position { // NaN differs from itself
 			if position < 0 { // a negative position counts from the end
 				position += float64(len(b))
 			}

@@ -61,6 +61,7 @@ func btoa(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 // atob decodes base64, with or without padding, to a string with a character per byte.
 func atob(vm *js.VM, call goja.FunctionCall) goja.Value {
+	// Remove whitespace, as the standard requires.
 	text := strings.Map(func(r rune) rune {
 		if strings.ContainsRune(" \t\n\f\r", r) {
 			return -1
@@ -94,7 +95,7 @@ func requiredArg(vm *js.VM, what string, call goja.FunctionCall) goja.Value {
 // newTextEncoder creates the TextEncoder class. Its instances are stateless.
 func newTextEncoder(vm *js.VM) any {
 	rt := vm.Runtime()
-	class := rt.ToValue(func(goja.ConstructorCall) *goja.Object { return nil }).(*goja.Object)
+	class := rt.ToValue(func(goja.ConstructorCall) *goja.Object { return nil }).(*goja.Object) // nil makes goja use the new this
 	proto := class.Get("prototype").(*goja.Object)
 	native.DefineMember(vm, class, "name", rt.ToValue("TextEncoder"))
 	native.DefineMember(vm, proto, "encoding", rt.ToValue("utf-8"))

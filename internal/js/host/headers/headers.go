@@ -185,7 +185,7 @@ func (v *View) noteChange(name string) string {
 }
 
 // Get implements goja.DynamicObject. It returns the method named key, or else the values of the header key, joined with
-// commas. A standard Headers object leaves its methods to the prototype.
+// commas. A standard Headers object leaves its methods to the prototype. nil means that there is no such property.
 func (v *View) Get(key string) goja.Value {
 	v.checkAccess()
 	if !v.isStandard {
@@ -197,7 +197,7 @@ func (v *View) Get(key string) goja.Value {
 
 	if v.isMethod(key) {
 		if v.wrapsServerHeader() {
-			v.cache.lastUsedView = v // a fast path for the call that follows
+			v.cache.lastUsedView = v // lets viewOf find v quickly in the call that follows
 		}
 		return nil // let goja find the method on the prototype
 	}

@@ -41,7 +41,7 @@ func defineAccessors(vm *js.VM, proto *goja.Object, properties []string) {
 	if proto.GetSymbol(dataSymbol) != nil {
 		return
 	}
-	setHiddenData(vm, proto, goja.Null())
+	setHiddenData(vm, proto, goja.Null()) // marks proto as done
 
 	for _, name := range properties {
 		get := vm.Func("get "+name, 0, func(call goja.FunctionCall) goja.Value {

@@ -161,6 +161,7 @@ func (r *Rewriter) nextUnit() (u *Unit, err error) {
 		}
 	}
 
+	// t.raw is nil if the scanner has no complete token.
 	switch {
 	case t.raw == nil && !r.in.eof:
 		r.needsInput = true
@@ -186,8 +187,8 @@ func (r *Rewriter) nextUnit() (u *Unit, err error) {
 	return u, nil
 }
 
-// startTag opens an element and returns its unit. If the tag implicitly closes the innermost element, startTag closes
-// that one instead, and leaves the tag for the next call of nextUnit.
+// handleStartTag opens an element and returns its unit. If the tag implicitly closes the innermost element, it closes
+// that element instead, and leaves the tag for the next call of nextUnit.
 func (r *Rewriter) startTag(t token) (*Unit, error) {
 	name := lowerASCII(atom.String(tagName(t.raw)))
 	top := r.top()
@@ -219,7 +220,7 @@ func (r *Rewriter) startTag(t token) (*Unit, error) {
 
 	r.in.noteStartTag(name, isHTML && elementTraits.rawText)
 	matchState := r.match(u, &top.matches)
-	if u.Void {
+	if u.Void { // it has no content and no end tag, so it is never open
 		return u, nil
 	}
 
@@ -233,7 +234,7 @@ func (r *Rewriter) startTag(t token) (*Unit, error) {
 	return u, nil
 }
 
-// endTag closes the innermost element. If the tag belongs to an outer element, it is left for the next call of
+// handleEndTag closes the innermost element. If the tag belongs to an outer element, it is left for the next call of
 // nextUnit. An end tag without an open element is copied to the output.
 func (r *Rewriter) endTag(t token) *Unit {
 	switch name := lowerASCII(atom.String(tagName(t.raw))); {
@@ -291,7 +292,8 @@ func (r *Rewriter) writeUnit(u *Unit) {
 		r.emitContent(u.appended...)
 	}
 
-	// Without an end tag, the content inserted after u follows at once. It is stored in reverse order, as is u.prepend.
+	// If no end tag is to come, the content inserted after u follows at once. u.after and u.prepended are stored in
+	// reverse order.
 	if u.Kind != Element || u.Void {
 		slices.Reverse(u.after)
 		r.emitContent(u.after...)
@@ -300,7 +302,7 @@ func (r *Rewriter) writeUnit(u *Unit) {
 
 	slices.Reverse(u.prepend)
 	r.emitContent(u.prepend...)
-	// Keep the start tag for its end tag, but release what has been written.
+	// If a rule has selected the element, keep its start tag for closeElement, but release what has been written.
 	if len(u.Rules) > 0 {
 		u.raw = nil
 		u.attributes = nil
