@@ -25,9 +25,9 @@ func (p *parser) number() goja.Value {
 	}
 
 	codec := p.codec
-	recent := codec.recentSlotFor(literal)
-	if recent.literal == literal {
-		return recent.value
+	cached := codec.recentSlotFor(literal)
+	if cached.literal == literal {
+		return cached.value
 	}
 
 	// The text needs to be kept only if JavaScript would format the number differently.
@@ -41,7 +41,7 @@ func (p *parser) number() goja.Value {
 	literal = strings.Clone(literal)
 	v = codec.digits.remember(v, literal)
 	if len(literal) <= maxInternedLen {
-		*recent = recentValue{literal, v}
+		*cached = recentValue{literal, v}
 	}
 	return v
 }
@@ -54,13 +54,13 @@ func (p *parser) numberLiteral() (literal string, isPlain bool) {
 		p.pos++
 	}
 
-	first := p.pos
+	firstDigit := p.pos
 	if p.peek() == '0' {
 		p.pos++
-		isPlain = first == start // JavaScript formats -0 as 0
+		isPlain = firstDigit == start // JavaScript formats -0 as 0
 	} else {
 		p.skipDigits("in numeric literal")
-		isPlain = p.pos-first <= exactDigits
+		isPlain = p.pos-firstDigit <= exactDigits
 	}
 
 	if p.peek() == '.' {
@@ -68,8 +68,8 @@ func (p *parser) numberLiteral() (literal string, isPlain bool) {
 		p.skipDigits("after decimal point in numeric literal")
 
 		// JavaScript drops trailing zeros, and writes a number below 1e-6 with an exponent.
-		isPlain = p.pos-first <= exactDigits+1 && p.text[p.pos-1] != '0' &&
-			!strings.HasPrefix(p.text[first:], "0.000000")
+		isPlain = p.pos-firstDigit <= exactDigits+1 && p.text[p.pos-1] != '0' &&
+			!strings.HasPrefix(p.text[firstDigit:], "0.000000")
 	}
 
 	if c := p.peek(); c == 'e' || c == 'E' {

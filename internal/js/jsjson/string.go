@@ -70,12 +70,12 @@ func (p *parser) stringValue() goja.Value {
 	}
 
 	literal := p.text[start:p.pos]
-	recent := p.codec.recentSlotFor(literal)
-	if recent.literal != literal {
+	cached := p.codec.recentSlotFor(literal)
+	if cached.literal != literal {
 		literal = strings.Clone(literal)
-		*recent = recentValue{literal, p.codec.rt.ToValue(literal[1 : len(literal)-1])}
+		*cached = recentValue{literal, p.codec.rt.ToValue(literal[1 : len(literal)-1])}
 	}
-	return recent.value
+	return cached.value
 }
 
 // parseString parses a string and returns it as WTF-8, which is UTF-8 that may have lone surrogates. aliasesInput

@@ -33,10 +33,10 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 
 	limit := integerArg(vm, "limit", call.Argument(1), 1, ratelimit.MaxLimit)
 	opts := readOptions(vm, call.Argument(3), limit)
-	rule, window := newRule(vm, limit, call.Argument(2), opts)
+	rule, windowName := newRule(vm, limit, call.Argument(2), opts)
 
 	claim := ratelimit.Claim{
-		Key:  ratelimit.NewKey("dgate/limit", native.RequireNamespace(vm, "take"), window, key.String()),
+		Key:  ratelimit.NewKey("dgate/limit", native.RequireNamespace(vm, "take"), windowName, key.String()),
 		Rule: rule,
 		Cost: opts.cost,
 	}
@@ -51,7 +51,7 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	// counters start at zero, so the replayed requests may reach neither limit.
 	if run := rehearsal.Of(vm.Context()); run != nil {
 		run.RecordEffect(rehearsal.Effect{
-			Kind: "dgate/limit calls", Value: []any{key.String(), limit, window, opts.burst, opts.cost, opts.timezone},
+			Kind: "dgate/limit calls", Value: []any{key.String(), limit, windowName, opts.burst, opts.cost, opts.timezone},
 		})
 	}
 

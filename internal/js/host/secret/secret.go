@@ -64,19 +64,19 @@ func getSecret(vm *js.VM, src Source, observe Observer, name goja.Value) goja.Va
 	}
 
 	var value string
-	var ok bool
+	var exists bool
 	var err error
-	record := readRecordOf(vm, src)
+	reads := readRecordOf(vm, src)
 	id := secretID{namespace, name.String()}
-	vm.RunBlocking(func() { value, ok, err = record.readAndRecord(ctx, id) })
+	vm.RunBlocking(func() { value, exists, err = reads.readAndRecord(ctx, id) })
 	if observe != nil {
-		observe(vm, namespace, id.name, ok)
+		observe(vm, namespace, id.name, exists)
 	}
 
 	switch {
 	case err != nil:
 		vm.Throw(native.WithErrorCode(err))
-	case !ok:
+	case !exists:
 		return goja.Null()
 	}
 	return vm.Runtime().ToValue(value)

@@ -151,7 +151,7 @@ func (w *jwk) rsaKey() (any, error) {
 		return &pub, nil
 	}
 
-	r := rsaNumbers{
+	numbers := rsaNumbers{
 		N:    pub.N,
 		E:    pub.E,
 		D:    w.D.number(),
@@ -161,7 +161,7 @@ func (w *jwk) rsaKey() (any, error) {
 		Dq:   w.DQ.number(),
 		Qinv: w.QI.number(),
 	}
-	privateKey, err := r.key()
+	privateKey, err := numbers.key()
 	if err != nil {
 		return nil, dataError("%v", err)
 	}
