@@ -41,7 +41,7 @@ func (p *parser) number() goja.Value {
 	literal = strings.Clone(literal)
 	v = codec.digits.remember(v, literal)
 	if len(literal) <= maxInternedLen {
-		*cached = recentValue{literal, v}
+		*cached = recentValue{literal: literal, value: v}
 	}
 	return v
 }

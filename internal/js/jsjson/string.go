@@ -73,7 +73,8 @@ func (p *parser) stringValue() goja.Value {
 	cached := p.codec.recentSlotFor(literal)
 	if cached.literal != literal {
 		literal = strings.Clone(literal)
-		*cached = recentValue{literal, p.codec.rt.ToValue(literal[1 : len(literal)-1])}
+		withoutQuotes := literal[1 : len(literal)-1]
+		*cached = recentValue{literal: literal, value: p.codec.rt.ToValue(withoutQuotes)}
 	}
 	return cached.value
 }
@@ -139,13 +140,15 @@ func stringEnd(text string, i int) int {
 
 // parseEscape parses what follows a backslash. The result may be a lone surrogate.
 func (p *parser) parseEscape() rune {
-	i := strings.IndexByte(`"\/bfnrtu`, p.peek())
+	// Each escape letter but the last, u, has its character at the same index.
+	const escapeLetters, characters = `"\/bfnrtu`, "\"\\/\b\f\n\r\t"
+	i := strings.IndexByte(escapeLetters, p.peek())
 	if i < 0 {
 		p.fail("in string escape code")
 	}
 	p.pos++
-	if unescaped := "\"\\/\b\f\n\r\t"; i < len(unescaped) {
-		return rune(unescaped[i])
+	if i < len(characters) {
+		return rune(characters[i])
 	}
 
 	r := p.hex4()

@@ -86,7 +86,7 @@ func newCodec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	}
 
 	return vm.NewLazyObject([]js.Export{
-		{Name: "readable", New: func(vm *js.VM) goja.Value { return New(vm, out, nil) }},
+		{Name: "readable", New: func(vm *js.VM) goja.Value { return New(vm, out, nil) }}, // a ReadableStream over out
 		{Name: "write", New: func(*js.VM) goja.Value {
 			return asyncMethod("write", func(data []byte) error {
 				_, err := in.Write(data)

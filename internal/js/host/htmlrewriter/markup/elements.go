@@ -79,10 +79,8 @@ func contentNamespace(u *Unit) string {
 		case "mi", "mo", "mn", "ms", "mtext":
 			return htmlNS
 		case "annotation-xml":
-			if v, _ := u.Attribute(
-				"encoding",
-			); lowerASCII(v) == "text/html" ||
-				lowerASCII(v) == "application/xhtml+xml" {
+			encoding, _ := u.Attribute("encoding")
+			if mediaType := lowerASCII(encoding); mediaType == "text/html" || mediaType == "application/xhtml+xml" {
 				return htmlNS
 			}
 		}
