@@ -67,7 +67,8 @@ func (p *parser) numberLiteral() (literal string, isPlain bool) {
 		p.pos++
 		p.skipDigits("after decimal point in numeric literal")
 
-		// JavaScript drops trailing zeros, and writes a number below 1e-6 with an exponent.
+		// The decimal point adds 1 to the length. JavaScript drops trailing zeros, and writes a number below 1e-6 with
+		// an exponent.
 		isPlain = p.pos-firstDigit <= exactDigits+1 && p.text[p.pos-1] != '0' &&
 			!strings.HasPrefix(p.text[firstDigit:], "0.000000")
 	}

@@ -79,8 +79,8 @@ func (p *parser) stringValue() goja.Value {
 	return cached.value
 }
 
-// parseString parses a string and returns it as WTF-8, which is UTF-8 that may have lone surrogates. aliasesInput
-// reports whether s is a slice of the input, as it is if the string has no escapes.
+// parseString parses the string whose opening quote is at p.pos, and returns it as WTF-8, which is UTF-8 that may have
+// lone surrogates. aliasesInput reports whether s is a slice of the input, as it is if the string has no escapes.
 func (p *parser) parseString() (s string, aliasesInput bool) {
 	start := p.pos + 1
 	p.pos = plainEnd(p.text, start)
@@ -159,7 +159,7 @@ func (p *parser) parseEscape() rune {
 		if combined := utf16.DecodeRune(r, p.hex4()); combined != utf8.RuneError {
 			return combined
 		}
-		p.pos = afterFirst
+		p.pos = afterFirst // not a pair, so the second escape is parsed on its own
 	}
 	return r
 }

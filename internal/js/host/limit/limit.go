@@ -24,7 +24,8 @@ func Module(limiter *ratelimit.Limiter) js.Module {
 	}}
 }
 
-// take implements take(key, limit, window, burst | options), which returns {allowed, remaining, retryAfter}.
+// take implements take(key, limit, window, burst | options), which counts a request under key and returns
+// {allowed, remaining, retryAfter}. retryAfter is in seconds.
 func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Value {
 	key := call.Argument(0)
 	if !goja.IsString(key) || key.String() == "" {
@@ -56,7 +57,7 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	}
 
 	decision := rehearsal.Decide(vm.Context(), limiter, &claim)
-	// decision.More is the time until the limit allows more.
+	// decision.Left is how many more requests may pass now, and decision.More is the time until the limit allows more.
 	retryAfter := 0.0
 	if decision.More == ratelimit.Never {
 		retryAfter = math.Inf(1)
@@ -104,7 +105,8 @@ func readOptions(vm *js.VM, v goja.Value, limit int) options {
 	return o
 }
 
-// newRule returns the rate limit rule for the window argument, and the window's name for use in the counter key.
+// newRule returns the rate limit rule for the window argument, and the window's name for use in the counter key. It
+// throws if the window is invalid or does not suit the options.
 func newRule(vm *js.VM, limit int, window goja.Value, o options) (ratelimit.Rule, string) {
 	if goja.IsString(window) && ratelimit.IsPeriod(window.String()) {
 		calendar, err := ratelimit.LoadCalendar(window.String(), o.timezone)

@@ -51,7 +51,8 @@ func exists(vm *js.VM, src Source, name string) (found bool) {
 	return found
 }
 
-// getSecret implements getSecret(name), which returns the secret or null.
+// getSecret implements getSecret(name), which returns the secret or null. It records the read, so that the VM is
+// discarded when the secret changes. src and observe may be nil.
 func getSecret(vm *js.VM, src Source, observe Observer, name goja.Value) goja.Value {
 	if !goja.IsString(name) {
 		vm.ThrowType("getSecret: expected the name of a secret, a string, got %s", native.TypeName(name))

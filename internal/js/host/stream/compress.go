@@ -72,14 +72,15 @@ func newCodec(vm *js.VM, call goja.FunctionCall) goja.Value {
 		out = &inflater{format: f, pipe: r}
 	}
 
-	// asyncMethod returns a JavaScript function that calls do on another goroutine, because the pipe may block.
+	// asyncMethod returns a JavaScript function that calls do on another goroutine, because the pipe may block, and
+	// returns a promise of undefined. Only "write" needs its argument.
 	asyncMethod := func(name string, do func([]byte) error) goja.Value {
 		return vm.Func(name, 1, func(call goja.FunctionCall) goja.Value {
 			data, ok := vm.Bytes(call.Argument(0))
 			if name == "write" && (!ok || goja.IsString(call.Argument(0))) {
 				vm.ThrowType("%s: expected bytes, got %s", class, native.TypeName(call.Argument(0)))
 			}
-			data = bytes.Clone(data)
+			data = bytes.Clone(data) // the script may change its buffer while do runs
 			return js.Async(vm, func(context.Context) (any, error) { return nil, do(data) },
 				func(*js.VM, any) goja.Value { return goja.Undefined() })
 		})
@@ -124,6 +125,7 @@ func (i *inflater) Read(p []byte) (n int, err error) {
 
 	n, err = i.decompressed.Read(p)
 	if errors.Is(err, io.EOF) {
+		// The compressed stream has ended, so the pipe must have no further byte.
 		if _, readErr := i.compressed.ReadByte(); readErr == nil {
 			return n, i.fail(errors.New("unexpected trailing data"))
 		}

@@ -100,8 +100,9 @@ func algOf(k *key) string {
 	return ""
 }
 
-// toKeyMaterial converts w to key material for k. It fails if w conflicts with k's algorithm, usages or extractability.
-// The caller must still validate the result with [key.checkMaterial].
+// toKeyMaterial converts w to key material for k, the key that is being imported: a []byte for a symmetric key, or else
+// a public or private key of package rsa, ecdsa or ed25519. It fails if w conflicts with k's algorithm, usages or
+// extractability. The caller must still validate the result with [key.checkMaterial].
 func (w *jwk) toKeyMaterial(k *key) (any, error) {
 	if k.scheme.jwkType == "" {
 		return nil, dataError("%s keys cannot be imported as a JSON Web Key", k.scheme.name)

@@ -38,14 +38,14 @@ func Globals(client *fetch.Client) []js.Global {
 	)
 }
 
-// connect implements connect(url, protocols, headers). It returns the object through which websocket.js controls the
-// connection.
+// connect implements connect(url, protocols, headers), where headers is a list of [name, value] pairs. It returns the
+// object through which websocket.js controls the connection. That object's promise "opened" yields the subprotocol.
 func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value {
 	switch {
 	case vm.Scope() != nil: // a hook is running
 	case vm.CallNumber() != 0: // a call without a scope is the top-level code
 		vm.ThrowType("WebSocket is not available while a module is being loaded: connect in a hook")
-	default:
+	default: // this callback belongs to a hook call that has already ended
 		vm.ThrowType("request is finished")
 	}
 
@@ -64,8 +64,9 @@ func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value
 
 	c := newConn(vm, client)
 	handle := rt.NewObject()
-	// If a dial or receive is still pending when the hook call ends, the VM is discarded. To keep the VM reusable,
-	// these operations are marked as canceled once the script closes the socket.
+	// If a dial or receive is still pending when the hook call ends, the VM is discarded. To keep the VM reusable, the
+	// latest of these operations is marked as canceled once the script closes the socket. With nil, markCanceled does
+	// not reject the operation's promise.
 	closed := false
 	opened, markCanceled := js.Cancelable(vm,
 		func(context.Context) (string, error) { return c.dial(target, options) },

@@ -43,6 +43,7 @@ var traitsByName = sync.OnceValue(func() map[string]traits {
 		func(t *traits) { t.breaksOut = true },
 	)
 
+	// Each key lists elements, and its value lists the start tags that close them.
 	const sections = "tbody tfoot thead"
 	for names, closingStartTags := range map[string]string{
 		"p": "address article aside blockquote center dd details dialog dir div dl dt fieldset figcaption figure footer form h1 h2 h3 h4 h5 h6 " +
@@ -67,7 +68,8 @@ var traitsByName = sync.OnceValue(func() map[string]traits {
 	return all
 })
 
-// contentNamespace returns the namespace of u's children. Children named svg or math may start their own namespace.
+// contentNamespace returns the namespace of the children of the element u. That is its own, except for the SVG and
+// MathML elements that the HTML standard lets contain HTML. Children named svg or math may start their own namespace.
 func contentNamespace(u *Unit) string {
 	switch u.Namespace {
 	case svgNS:
