@@ -14,8 +14,8 @@ import (
 // Write serializes v like JSON.stringify(v), but returns an exception as an error, and nil for undefined. If literals
 // is true, every number from [Codec.Parse] is written as it was read; otherwise, only if formatting it as a float64
 // would change its value. A Promise, Map or Set causes a warning.
-func (c *Codec) Write(v goja.Value, literals bool) (data []byte, err error) {
-	w := writer{codec: c, keepNumberText: literals, warn: true}
+func (c *Codec) Write(v goja.Value, keepNumberText bool) (data []byte, err error) {
+	w := writer{codec: c, keepNumberText: keepNumberText, warn: true}
 	if ex := c.rt.Try(func() { data = w.marshal(v) }); ex != nil {
 		return nil, ex
 	}
@@ -71,9 +71,9 @@ func (w *writer) marshal(v goja.Value) []byte {
 
 	// Host has no getter for the exemption from the CPU limit, so read it by changing it back and forth. Restore it at
 	// the end, because checkpoint may change it.
-	exempt := w.codec.host.SetExempt(false)
-	w.codec.host.SetExempt(exempt)
-	defer w.codec.host.SetExempt(exempt)
+	wasExempt := w.codec.host.SetExempt(false)
+	w.codec.host.SetExempt(wasExempt)
+	defer w.codec.host.SetExempt(wasExempt)
 
 	w.codec.digits.sweep()
 	w.buf = make([]byte, 0, 64) // fits many values, and skips the first reallocations
@@ -230,16 +230,16 @@ func (w *writer) writeObject(obj *goja.Object, lazy *lazyValue) bool {
 	}
 
 	// An array has the same export type as a Set.
-	t := obj.ExportType()
-	isSet := t == jsval.SetType && class != "Array"
-	losesContent := t == jsval.PromiseType || t == jsval.MapType || isSet
+	exportType := obj.ExportType()
+	isSet := exportType == jsval.SetType && class != "Array"
+	losesContent := exportType == jsval.PromiseType || exportType == jsval.MapType || isSet
 	if w.warn && losesContent {
 		w.codec.host.Warn("a Promise, Map or Set becomes {} in JSON: await it, or convert it to an array")
 	}
 
 	// A Go value that a script holds may serialize itself.
-	mayBeGoValue := class != "Date" && t != objectType && t != jsval.SetType
-	if mayBeGoValue && t != nil && t.Implements(marshaler) {
+	mayBeGoValue := class != "Date" && exportType != objectType && exportType != jsval.SetType
+	if mayBeGoValue && exportType != nil && exportType.Implements(marshaler) {
 		data, err := obj.Export().(json.Marshaler).MarshalJSON()
 		if err != nil {
 			w.codec.host.Throw(err)

@@ -76,20 +76,20 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 	}
 
 	target := filepath.Join(dir, args.Path)
-	path, err := filepath.Rel(b.dir, target)
+	importPath, err := filepath.Rel(b.dir, target)
 	if err != nil {
 		return api.OnResolveResult{}
 	}
-	path = filepath.ToSlash(path)
-	if !isRelative(path) {
-		path = "./" + path
+	importPath = filepath.ToSlash(importPath)
+	if !isRelative(importPath) {
+		importPath = "./" + importPath
 	}
 
-	if b.Module(path) {
-		return b.markExternal(path, args)
+	if b.Module(importPath) {
+		return b.markExternal(importPath, args)
 	}
 	// Whether the file exists matters only if it is to be watched, or could be a stored module.
-	if (b.Watch == nil && !inSameDir(path)) || isResolvable(build, args) {
+	if (b.Watch == nil && !inSameDir(importPath)) || isResolvable(build, args) {
 		return api.OnResolveResult{}
 	}
 
@@ -97,8 +97,8 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 		b.Watch(filepath.Dir(target))
 		b.Watch(target)
 	}
-	if inSameDir(path) {
-		return b.markExternal(path, args)
+	if inSameDir(importPath) {
+		return b.markExternal(importPath, args)
 	}
 	return api.OnResolveResult{}
 }
