@@ -61,13 +61,8 @@ var (
 		}
 	})
 	compression = native.NewScript("CompressionStream", compressSource, func(vm *js.VM) []goja.Value {
-		return []goja.Value{
-			readable.Object(
-				vm,
-			),
-			writable.Object(vm),
-			vm.NewLazyObject([]js.Export{native.Function("codec", 2, newCodec)}),
-		}
+		codecs := []js.Export{native.Function("codec", 2, newCodec)}
+		return []goja.Value{readable.Object(vm), writable.Object(vm), vm.NewLazyObject(codecs)}
 	})
 )
 
@@ -109,7 +104,7 @@ func (s *source) pull(vm *js.VM) (chunk goja.Value) {
 		return s.finishOrThrow(vm)
 	}
 
-	chunk, s.markCanceled = js.Cancelable(vm, func(context.Context) ([]byte, error) {
+	readChunk := func(context.Context) ([]byte, error) { // returns nil once s.err is set and no bytes are left
 		buf, _ := buffers.Get().(*[chunkSize]byte)
 		defer buffers.Put(buf)
 		for s.err == nil {
@@ -120,13 +115,16 @@ func (s *source) pull(vm *js.VM) (chunk goja.Value) {
 			}
 		}
 		return nil, nil
-	}, func(vm *js.VM, data []byte) goja.Value {
+	}
+	toJS := func(vm *js.VM, data []byte) goja.Value {
 		if data == nil {
 			return s.finishOrThrow(vm)
 		}
 		js.ChunkReceived(vm, len(data))
 		return native.Uint8Array(vm, data)
-	})
+	}
+
+	chunk, s.markCanceled = js.Cancelable(vm, readChunk, toJS)
 	return chunk
 }
 

@@ -64,7 +64,7 @@ func CheckSize(text string) error {
 	scheme = strings.ToLower(scheme)
 	switch {
 	case !ok || !isScheme(scheme):
-		if len(text)-len(strings.TrimLeft(text, `/\`)) < 2 { // fewer than two leading slashes
+		if leadingSlashes := len(text) - len(strings.TrimLeft(text, `/\`)); leadingSlashes < 2 {
 			return checkSegments(text) // a relative URL without an authority
 		}
 		rest = text
@@ -73,7 +73,7 @@ func CheckSize(text string) error {
 	}
 
 	rest = strings.TrimLeft(rest, `/\`)
-	if n := strings.IndexAny(rest+"/", `/\`); n > maxAuthority {
+	if authorityLength := strings.IndexAny(rest+"/", `/\`); authorityLength > maxAuthority {
 		return fmt.Errorf("its authority is longer than %d bytes", maxAuthority)
 	}
 	return checkSegments(text)
