@@ -35,8 +35,8 @@ func (c *Codec) Parse(data []byte, borrowed bool) (v goja.Value, err error) {
 
 	c.runExemptIf(p.exempt, func() {
 		defer catchSyntax(&err)
-		// Lazy values store offsets in 32 bits, and need the built-in Reflect. Without spans, everything is parsed at
-		// once.
+		// A span is the extent of a large array or object, which becomes a lazy value. Lazy values store offsets in 32
+		// bits, and need the built-in Reflect. Without spans, everything is parsed at once.
 		if len(data) >= c.LazyFrom && uint64(len(data)) <= math.MaxUint32 && c.reflector() != nil {
 			p.spans = scanJSON(c, p.text, c.LazyFrom)
 		}
@@ -119,7 +119,8 @@ func (p *parser) peek() byte {
 	return byteAt(p.text, p.pos)
 }
 
-// value parses the next value, as a record or a lazy value where that applies. The package comment explains both.
+// value parses the next value. Where that applies, the result is a record, which is a compact form of an object, or a
+// lazy value, which is parsed on demand. The package comment explains both.
 func (p *parser) value() goja.Value {
 	if p.records.levels > 0 && p.peek() == '{' {
 		if v := p.tryRecord(); v != nil {
@@ -276,7 +277,7 @@ func (p *parser) object() goja.Value {
 		key, _ := p.parseString()
 		key = p.codec.intern(key)
 		p.expectColon()
-		if v := p.memberValue(key); arrayIndex(key) < 0 {
+		if v := p.memberValue(key); arrayIndex(key) < 0 { // the key is no array index
 			p.codec.putWithoutPrototype(obj, key, v)
 		} else {
 			indexed = append(indexed, property{key, v})

@@ -11,9 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
-// Write serializes v like JSON.stringify(v), but returns an exception as an error, and nil for undefined. If literals
-// is true, every number from [Codec.Parse] is written as it was read; otherwise, only if formatting it as a float64
-// would change its value. A Promise, Map or Set causes a warning.
+// Write serializes v like JSON.stringify(v), but returns an exception as an error, and nil for undefined. If
+// keepNumberText is true, every number from [Codec.Parse] is written as it was read; otherwise, only if formatting it
+// as a float64 would change its value. A Promise, Map or Set causes a warning.
 func (c *Codec) Write(v goja.Value, keepNumberText bool) (data []byte, err error) {
 	w := writer{codec: c, keepNumberText: keepNumberText, warn: true}
 	if ex := c.rt.Try(func() { data = w.marshal(v) }); ex != nil {
@@ -111,9 +111,10 @@ func (w *writer) callScript(fn goja.Callable, this goja.Value, args ...goja.Valu
 // writeValue writes v. For undefined, symbols and functions, it writes nothing and returns false. holder is the object
 // that contains v, and may be nil if there is no replacer.
 func (w *writer) writeValue(holder *goja.Object, key jsonKey, v goja.Value) bool {
-	w.checkpoint(0)
+	w.checkpoint(0) // no known number of bytes follows
 
-	// Records and lazy values (see the package comment) keep their source text, which can often be copied.
+	// Records and lazy values are compact forms of parsed JSON; see the package comment. They keep their source text,
+	// which can often be copied.
 	obj, _ := v.(*goja.Object)
 	var lazy *lazyValue
 	if r := recordOf(v); r != nil {
@@ -143,7 +144,7 @@ func (w *writer) writeValue(holder *goja.Object, key jsonKey, v goja.Value) bool
 	if !ok {
 		return w.writePrimitive(v)
 	}
-	if result != obj {
+	if result != obj { // toJSON or the replacer has returned another object
 		lazy = w.codec.lazyOf(result)
 	}
 	written := w.writeObject(result, lazy)
@@ -229,7 +230,7 @@ func (w *writer) writeObject(obj *goja.Object, lazy *lazyValue) bool {
 		return false
 	}
 
-	// An array has the same export type as a Set.
+	// isSet needs the class too, because an array has the same export type as a Set.
 	exportType := obj.ExportType()
 	isSet := exportType == jsval.SetType && class != "Array"
 	losesContent := exportType == jsval.PromiseType || exportType == jsval.MapType || isSet

@@ -30,7 +30,7 @@ func (b *bundler) resolve(build api.PluginBuild, args api.OnResolveArgs) api.OnR
 
 	b.resolvedAnImport.Store(true)
 	switch {
-	case args.Namespace != "file": // an import in generated code
+	case args.Namespace != "file": // an import in code that this package has generated
 		return api.OnResolveResult{Path: args.Path, External: true}
 	case isBuiltIn(args.Path):
 		if args.Kind == api.ResolveJSRequireCall {
@@ -75,6 +75,7 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 		dir = b.dir
 	}
 
+	// Find the import's path as seen from the module's own directory, such as "./auth" or "../lib/util".
 	target := filepath.Join(dir, args.Path)
 	importPath, err := filepath.Rel(b.dir, target)
 	if err != nil {

@@ -138,8 +138,8 @@ func (s *source) finishOrThrow(vm *js.VM) goja.Value {
 }
 
 // New returns a ReadableStream that reads from r. Reads happen on demand, on other goroutines, one at a time. r is
-// closed at EOF and when the stream is canceled, but not if a script merely drops the stream. fail is called to throw a
-// read error. If fail is nil, [js.VM.Throw] is used.
+// closed at EOF and when the stream is canceled, but not if a script merely drops the stream. throwReadError is called
+// to throw a read error. If it is nil, [js.VM.Throw] is used.
 func New(vm *js.VM, r io.ReadCloser, throwReadError func(*js.VM, error)) *goja.Object {
 	if throwReadError == nil {
 		throwReadError = (*js.VM).Throw

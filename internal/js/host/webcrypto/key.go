@@ -172,7 +172,7 @@ func (k *key) algorithm(vm *js.VM) goja.Value {
 	switch m := k.material.(type) {
 	case []byte:
 		if k.scheme.hasLength {
-			native.Set(vm, obj, "length", rt.ToValue(8*len(m)))
+			native.Set(vm, obj, "length", rt.ToValue(8*len(m))) // in bits
 		}
 	case *rsa.PublicKey:
 		setRSAParams(vm, obj, m)
