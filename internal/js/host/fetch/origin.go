@@ -162,34 +162,34 @@ func (c *Client) chooseTransport(out outgoing, r *http.Request) (_ http.RoundTri
 		return out.Service, true, nil
 	}
 
-	hasClientName, hasClientPort := out.matchesClientHost(u)
-	if !hasClientName || rules.Network != nil { // a module test reaches only its fakes
+	namesClientHost, namesClientPort := out.matchesClientHost(u)
+	if !namesClientHost || rules.Network != nil { // a module test reaches only its fakes
 		return rules.transport, false, nil
 	}
 
 	// The URL names the host that the client has sent. The comment of Origin explains the rules.
 	host := hostname(u)
 	localIP, listenPort := listenerAddr(ctx)
-	declared := out.routeListsHost(host) || (c.Declared != nil && c.Declared(ctx, host))
-	ownPort := port(u) == listenPort || (declared && hasStandardPort(u))
-	isLocal := host == localIP.String() || (host == "localhost" && localIP.IsLoopback())
+	isDeclared := out.routeListsHost(host) || (c.Declared != nil && c.Declared(ctx, host))
+	isOwnPort := port(u) == listenPort || (isDeclared && hasStandardPort(u))
+	isListenerAddress := host == localIP.String() || (host == "localhost" && localIP.IsLoopback())
 
 	switch {
 	case isLoopback(host) && c.OwnsPort != nil && c.OwnsPort(ctx, port(u)):
 		return rules.transport, true, nil // in a container, requests for localhost arrive at another address
-	case out.fromRequestURL && hasClientPort && localIP.IsValid() && !(ownPort && (declared || isLocal)):
+	case out.fromRequestURL && namesClientPort && localIP.IsValid() && !(isOwnPort && (isDeclared || isListenerAddress)):
 		// The URL was made from the request's own, so it means this gateway even if its host would not lead here.
 		return c.listenerTransport(net.JoinHostPort(localIP.String(), listenPort)), true, nil
-	case hasClientPort && !ownPort && hasStandardPort(u):
+	case namesClientPort && !isOwnPort && hasStandardPort(u):
 		return nil, false, clientChosenError(u)
-	case hasClientPort && !ownPort:
+	case namesClientPort && !isOwnPort:
 		return nil, false, refused(
 			"%s is in the client's Host header, but the request arrived at another port: "+
 				"fetch new URL(path, request.url), use the port that Caddy listens on, or service(name).fetch", u.Host,
 		)
 		// The host is known to be this gateway.
-	case declared || isLocal:
-		return rules.transport, ownPort || hasStandardPort(u), nil
+	case isDeclared || isListenerAddress:
+		return rules.transport, isOwnPort || hasStandardPort(u), nil
 	}
 	// Nothing is known about the host, so connect only if it resolves to the address at which the request arrived.
 	return c.localOnlyTransport(localIP, clientChosenError(u)), true, nil

@@ -65,13 +65,13 @@ func (m module) getDocument(a *arguments) goja.Value {
 
 // getDocuments implements getDocuments({collection, limit, offset, namespace}), which resolves to an array.
 func (m module) getDocuments(a *arguments) goja.Value {
-	q := a.object(0, "{ collection, limit, offset }").
+	query := a.object(0, "{ collection, limit, offset }").
 		warnOfUnknownProperties("collection", "namespace", "limit", "offset")
 	page := Page{
-		Collection: q.required("collection"),
-		Namespace:  q.text("namespace", a.namespace),
-		Limit:      q.integer("limit", defaultLimit, maxLimit),
-		Offset:     q.integer("offset", 0, maxInteger),
+		Collection: query.required("collection"),
+		Namespace:  query.text("namespace", a.namespace),
+		Limit:      query.integer("limit", defaultLimit, maxLimit),
+		Offset:     query.integer("offset", 0, maxInteger),
 		MaxBytes:   a.vm.Limits().Body,
 	}
 

@@ -133,26 +133,26 @@ func match(vm *js.VM, call goja.FunctionCall) (*pattern, *spec.URLPatternResult)
 // exec implements exec(pattern, input, base). It returns an object with the input and the captured groups of each URL
 // component, or null if the URL does not match.
 func exec(vm *js.VM, call goja.FunctionCall) goja.Value {
-	p, r := match(vm, call)
-	if r == nil {
+	p, matched := match(vm, call)
+	if matched == nil {
 		return goja.Null()
 	}
 
 	rt := vm.Runtime()
 	result := rt.NewObject()
-	for i, c := range [...]spec.URLPatternComponentResult{
-		r.Protocol, r.Username, r.Password, r.Hostname, r.Port, r.Pathname, r.Search, r.Hash,
+	for i, componentMatch := range [...]spec.URLPatternComponentResult{
+		matched.Protocol, matched.Username, matched.Password, matched.Hostname, matched.Port, matched.Pathname, matched.Search, matched.Hash,
 	} {
 		component := rt.NewObject()
 		groups := rt.NewObject()
 		for _, g := range p.groups[i] {
 			v := goja.Undefined()
-			if s := c.Groups[g.name]; s != "" || !g.optional {
+			if s := componentMatch.Groups[g.name]; s != "" || !g.optional {
 				v = rt.ToValue(s)
 			}
 			vm.Must(groups.DefineDataProperty(g.name, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_TRUE))
 		}
-		native.Set(vm, component, "input", rt.ToValue(c.Input))
+		native.Set(vm, component, "input", rt.ToValue(componentMatch.Input))
 		native.Set(vm, component, "groups", groups)
 		native.Set(vm, result, components[i], component)
 	}
@@ -161,15 +161,15 @@ func exec(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 // readInit converts an object with URL components, each of at most limit bytes.
 func readInit(vm *js.VM, obj *goja.Object, limit int) *spec.URLPatternInit {
-	field := func(name string, limit int) *string {
+	readComponent := func(name string, limit int) *string {
 		if v := obj.Get(name); !native.IsNullish(v) {
 			return new(boundedText(vm, name, v, limit))
 		}
 		return nil
 	}
 
-	init := &spec.URLPatternInit{BaseURL: field("baseURL", maxInput)}
-	for i, to := range [...]**string{
+	init := &spec.URLPatternInit{BaseURL: readComponent("baseURL", maxInput)}
+	for i, target := range [...]**string{
 		&init.Protocol,
 		&init.Username,
 		&init.Password,
@@ -179,7 +179,7 @@ func readInit(vm *js.VM, obj *goja.Object, limit int) *spec.URLPatternInit {
 		&init.Search,
 		&init.Hash,
 	} {
-		*to = field(components[i], limit)
+		*target = readComponent(components[i], limit)
 	}
 	return init
 }

@@ -82,12 +82,12 @@ func (s *scanner) next(allowCDATA bool) (token, error) {
 		s.restart(rest)
 	}
 	s.tokenizer.AllowCDATA(allowCDATA)
-	t := token{kind: s.tokenizer.Next(), raw: rest}
-	if t.kind != html.ErrorToken {
-		t.raw = rest[:len(s.tokenizer.Raw())]
+	next := token{kind: s.tokenizer.Next(), raw: rest}
+	if next.kind != html.ErrorToken {
+		next.raw = rest[:len(s.tokenizer.Raw())]
 	}
 
-	if int64(len(t.raw)) > s.limit {
+	if int64(len(next.raw)) > s.limit {
 		return token{}, fmt.Errorf(
 			"a single tag, comment or text is larger than the %d bytes that a script may buffer (limit body)", s.limit,
 		)
@@ -100,9 +100,9 @@ func (s *scanner) next(allowCDATA bool) (token, error) {
 		return token{}, nil
 	}
 
-	s.pos += len(t.raw)
+	s.pos += len(next.raw)
 	s.rawTag = ""
-	return t, nil
+	return next, nil
 }
 
 // restart starts a new tokenizer on rest.
