@@ -173,11 +173,14 @@ func (c *Client) chooseTransport(out outgoing, r *http.Request) (_ http.RoundTri
 	isDeclared := out.routeListsHost(host) || (c.Declared != nil && c.Declared(ctx, host))
 	isOwnPort := port(u) == listenPort || (isDeclared && hasStandardPort(u))
 	isListenerAddress := host == localIP.String() || (host == "localhost" && localIP.IsLoopback())
+	leadsHere := isOwnPort && (isDeclared || isListenerAddress)
 
 	switch {
 	case isLoopback(host) && c.OwnsPort != nil && c.OwnsPort(ctx, port(u)):
-		return rules.transport, true, nil // in a container, requests for localhost arrive at another address
-	case out.fromRequestURL && namesClientPort && localIP.IsValid() && !(isOwnPort && (isDeclared || isListenerAddress)):
+		// The gateway listens on that port at all addresses. In a container, requests for localhost arrive at another
+		// address.
+		return rules.transport, true, nil
+	case out.fromRequestURL && namesClientPort && localIP.IsValid() && !leadsHere:
 		// The URL was made from the request's own, so it means this gateway even if its host would not lead here.
 		return c.listenerTransport(net.JoinHostPort(localIP.String(), listenPort)), true, nil
 	case namesClientPort && !isOwnPort && hasStandardPort(u):
@@ -187,8 +190,7 @@ func (c *Client) chooseTransport(out outgoing, r *http.Request) (_ http.RoundTri
 			"%s is in the client's Host header, but the request arrived at another port: "+
 				"fetch new URL(path, request.url), use the port that Caddy listens on, or service(name).fetch", u.Host,
 		)
-		// The host is known to be this gateway.
-	case isDeclared || isListenerAddress:
+	case isDeclared || isListenerAddress: // the host is known to be this gateway
 		return rules.transport, isOwnPort || hasStandardPort(u), nil
 	}
 	// Nothing is known about the host, so connect only if it resolves to the address at which the request arrived.
