@@ -151,7 +151,8 @@ func (out outgoing) warnOfMissedOrigin(vm *js.VM, u *url.URL) {
 	}
 }
 
-// chooseTransport selects the transport for r, and reports whether r may come back to the same route.
+// chooseTransport selects the transport for r, or returns why r is refused. mayLoop is true if r may come back to the
+// same route.
 func (c *Client) chooseTransport(out outgoing, r *http.Request) (_ http.RoundTripper, mayLoop bool, _ error) {
 	ctx := r.Context()
 	u := r.URL
@@ -167,7 +168,8 @@ func (c *Client) chooseTransport(out outgoing, r *http.Request) (_ http.RoundTri
 		return rules.transport, false, nil
 	}
 
-	// The URL names the host that the client has sent. The comment of Origin explains the rules.
+	// The URL names the host that the client has sent. The comment of Origin explains the rules. A host is declared if
+	// the route or the configuration names it as one of the gateway's own.
 	host := hostname(u)
 	localIP, listenPort := listenerAddr(ctx)
 	isDeclared := out.routeListsHost(host) || (c.Declared != nil && c.Declared(ctx, host))

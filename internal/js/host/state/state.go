@@ -70,7 +70,7 @@ func (m module) getDocuments(a *arguments) goja.Value {
 	page := Page{
 		Collection: query.required("collection"),
 		Namespace:  query.text("namespace", a.namespace),
-		Limit:      query.integer("limit", defaultLimit, maxLimit),
+		Limit:      query.integer("limit", defaultLimit, maxLimit), // the default, and the maximum
 		Offset:     query.integer("offset", 0, maxInteger),
 		MaxBytes:   a.vm.Limits().Body,
 	}

@@ -104,7 +104,7 @@ func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 	}
 
 	for i, name := range components {
-		p.groups[i] = groupsOf(p.texts[i], name == "pathname")
+		p.groups[i] = groupsOf(p.texts[i], name == "pathname") // a slash is special in the pathname
 		for _, g := range p.groups[i] {
 			if setOperation().MatchString(g.source) {
 				vm.ThrowType(
@@ -146,10 +146,12 @@ func exec(vm *js.VM, call goja.FunctionCall) goja.Value {
 		component := rt.NewObject()
 		groups := rt.NewObject()
 		for _, g := range p.groups[i] {
+			// An optional group that has matched nothing is undefined.
 			v := goja.Undefined()
 			if s := componentMatch.Groups[g.name]; s != "" || !g.optional {
 				v = rt.ToValue(s)
 			}
+			// The flags make the property writable, configurable and enumerable.
 			vm.Must(groups.DefineDataProperty(g.name, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_TRUE))
 		}
 		native.Set(vm, component, "input", rt.ToValue(componentMatch.Input))
@@ -169,6 +171,7 @@ func readInit(vm *js.VM, obj *goja.Object, limit int) *spec.URLPatternInit {
 	}
 
 	init := &spec.URLPatternInit{BaseURL: readComponent("baseURL", maxInput)}
+	// The fields are in the order of components.
 	for i, target := range [...]**string{
 		&init.Protocol,
 		&init.Username,
