@@ -50,13 +50,13 @@ func (d *data) cancelInterruptedRecovery(servers []raft.Server) {
 
 // appendSoleVoterConfig appends, in a new term, a configuration with only this server. Raft must be stopped.
 func (d *data) appendSoleVoterConfig(address string) error {
-	last, err := d.retryingLog.LastIndex()
+	lastIndex, err := d.retryingLog.LastIndex()
 	if err != nil {
 		return fmt.Errorf("read log: %w", err)
 	}
 	var lastEntry raft.Log
-	if last > 0 {
-		if err := d.retryingLog.GetLog(last, &lastEntry); err != nil {
+	if lastIndex > 0 {
+		if err := d.retryingLog.GetLog(lastIndex, &lastEntry); err != nil {
 			return fmt.Errorf("read log: %w", err)
 		}
 	}
@@ -68,7 +68,7 @@ func (d *data) appendSoleVoterConfig(address string) error {
 	}
 	term := lastEntry.Term
 	if len(snaps) > 0 {
-		last = max(last, snaps[0].Index)
+		lastIndex = max(lastIndex, snaps[0].Index)
 		term = max(term, snaps[0].Term)
 	}
 
@@ -89,7 +89,7 @@ func (d *data) appendSoleVoterConfig(address string) error {
 		return fmt.Errorf("write log: %w", err)
 	}
 	entry := &raft.Log{
-		Index:      last + 1,
+		Index:      lastIndex + 1,
 		Term:       term,
 		Type:       raft.LogConfiguration,
 		Data:       raft.EncodeConfiguration(alone),

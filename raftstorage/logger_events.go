@@ -15,7 +15,7 @@ import (
 
 // logLeaderChanges logs leader changes, and warns when there has been no leader for so long that writes are rejected.
 func (rn *raftNode) logLeaderChanges(ctx context.Context) {
-	var last leader
+	var lastLogged leader
 	warned := false // whether the "no leader" warning has been logged for this outage
 	for {
 		current, changed := rn.s.leadership.get()
@@ -23,9 +23,9 @@ func (rn *raftNode) logLeaderChanges(ctx context.Context) {
 		switch {
 		case !current.known() && !warned:
 			noLeaderTimeout = time.After(rn.s.cfg.timing.leaderWait)
-		case current.known() && (warned || current.id != last.id):
+		case current.known() && (warned || current.id != lastLogged.id):
 			rn.logLeader(current)
-			last = current
+			lastLogged = current
 			warned = false
 		}
 

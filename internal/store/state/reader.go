@@ -200,18 +200,18 @@ func (r *Reader) list(
 		}
 
 		cursor := bucket.Cursor()
-		skip := offset
+		remainingToSkip := offset
 		for k, v := cursor.Seek(startKey); k != nil && bytes.HasPrefix(k, prefix); k, v = cursor.Next() {
 			if mayMatch != nil && !mayMatch(v) {
 				continue
 			}
-			if skip > 0 {
-				if (skip-1)%keysPerContextCheck == 0 && ctx.Err() != nil {
+			if remainingToSkip > 0 {
+				if (remainingToSkip-1)%keysPerContextCheck == 0 && ctx.Err() != nil {
 					yield(Record{}, context.Cause(ctx))
 					return
 				}
 				if len(someExpired) == 0 { // nothing has expired, so skip without decoding
-					skip--
+					remainingToSkip--
 					continue
 				}
 			}
@@ -221,20 +221,20 @@ func (r *Reader) list(
 				yield(Record{}, damagedError(resource.Key{Kind: kind}, errMalformed))
 				return
 			}
-			s, err := decodeStored(v, withoutLinks)
+			stored, err := decodeStored(v, withoutLinks)
 			if err != nil {
 				yield(Record{}, damagedError(key, err))
 				return
 			}
 
-			if s.expired(r.now) {
+			if stored.expired(r.now) {
 				continue
 			}
-			if skip > 0 {
-				skip--
+			if remainingToSkip > 0 {
+				remainingToSkip--
 				continue
 			}
-			if !yield(s.record(key), nil) {
+			if !yield(stored.record(key), nil) {
 				return
 			}
 		}

@@ -34,15 +34,15 @@ func Respell(u *url.URL, path string) string {
 
 	// Find the segments whose original spelling differs from the default one.
 	var spans []span
-	tries := 0
+	searches := 0
 	for segment := range strings.SplitSeq(original, "/") {
 		value := toValidUTF8(decode(segment))
 		if segment == escape(value) {
 			continue
 		}
 
-		tries++
-		if tries > maxRespelled {
+		searches++
+		if searches > maxRespelled {
 			break
 		}
 		if s, ok := locateSegment(path, value, spans); ok {
@@ -57,13 +57,13 @@ func Respell(u *url.URL, path string) string {
 	// Those segments keep their spelling, and the text between them is escaped in the default way.
 	slices.SortFunc(spans, func(a, b span) int { return a.start - b.start })
 	var b strings.Builder
-	done := 0
+	written := 0
 	for _, s := range spans {
-		b.WriteString(escape(path[done:s.start]))
+		b.WriteString(escape(path[written:s.start]))
 		b.WriteString(s.escaped)
-		done = s.end
+		written = s.end
 	}
-	b.WriteString(escape(path[done:]))
+	b.WriteString(escape(path[written:]))
 	return b.String()
 }
 

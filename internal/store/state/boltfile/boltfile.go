@@ -121,18 +121,18 @@ func (c *checker) readMeta() (root uint64, err error) {
 			continue
 		}
 
-		size := int64(byteOrder.Uint32(meta[8:]))
+		pageSize := int64(byteOrder.Uint32(meta[8:]))
 		txid := byteOrder.Uint64(meta[48:])
-		plausibleSize := size >= 512 && size <= 1<<20
-		wellPlaced := offset == 0 || offset == size
-		losesToFirst := found && (size != c.pageSize || txid < newestTxID)
+		plausibleSize := pageSize >= 512 && pageSize <= 1<<20
+		wellPlaced := offset == 0 || offset == pageSize
+		losesToFirst := found && (pageSize != c.pageSize || txid < newestTxID)
 		if !plausibleSize || !wellPlaced || losesToFirst {
 			continue
 		}
 
 		found = true
 		newestTxID = txid
-		c.pageSize = size
+		c.pageSize = pageSize
 		root = byteOrder.Uint64(meta[16:])
 		c.highWater = byteOrder.Uint64(meta[40:])
 	}
@@ -253,11 +253,11 @@ func (c *checker) checkBranch(p *page, low, high []byte, depth int) error {
 
 	p.data = nil // release the page's memory before recursing
 	for i := range keys {
-		next := high
+		childHigh := high
 		if i+1 < len(keys) {
-			next = keys[i+1]
+			childHigh = keys[i+1]
 		}
-		if err := c.checkTree(children[i], keys[i], next, depth+1); err != nil {
+		if err := c.checkTree(children[i], keys[i], childHigh, depth+1); err != nil {
 			return err
 		}
 	}
