@@ -69,11 +69,13 @@ func (a *autopilot) logReachability(servers []raft.Server, errs map[string]error
 			continue
 		}
 
-		fields := a.serverFields(server.ID, a.addressOf(server)) // the first is the name
-		// The logged event's state also ends when the member is removed, or when this node stops leading.
-		fields = append(fields, event.StateWhile(event.Subject{Task: "member", Name: fields[0].String}, func() bool {
-			return a.contacts.of(string(server.ID)).loggedUnreachable
-		}))
+		fields := a.serverFields(server.ID, a.addressOf(server))
+		name := fields[0].String
+
+		// This field makes the log entry set the member's state in the node's events. A failing state also ends once
+		// stillUnreachable returns false, as when the member is removed or this node stops leading.
+		stillUnreachable := func() bool { return a.contacts.of(string(server.ID)).loggedUnreachable }
+		fields = append(fields, event.StateWhile(event.Subject{Task: "member", Name: name}, stillUnreachable))
 
 		if wentDown {
 			a.log().Warn(

@@ -193,7 +193,8 @@ func (r *Reader) list(
 
 		// If any resource has expired, even skipped values must be decoded, because expired ones do not count toward
 		// offset.
-		someExpired, err := expiredBy(r.tx, r.now, 1)
+		const limit = 1
+		someExpired, err := expiredBy(r.tx, r.now, limit)
 		if err != nil {
 			yield(Record{}, err)
 			return

@@ -106,23 +106,32 @@ func (c *checker) readMeta() (root uint64, err error) {
 	// The second meta page starts at an offset equal to the page size, which only the meta pages record. The first one
 	// may be damaged, so try every possible page size.
 	for _, offset := range c.metaOffsets() {
-		buf := make([]byte, headerSize+64)
+		const metaSize = 64
+		buf := make([]byte, headerSize+metaSize)
 		if _, err := c.r.ReadAt(buf, offset); err != nil {
 			continue
 		}
 
-		// Offsets in a meta page: magic 0, version 4, page size 8, root page 16, high-water mark 40, transaction ID 48,
-		// and at 56 the checksum of the bytes before it.
+		// The offsets of the fields in a meta page, after its header. The checksum covers the bytes before it.
+		const (
+			magicAt     = 0
+			versionAt   = 4
+			pageSizeAt  = 8
+			rootAt      = 16
+			highWaterAt = 40
+			txIDAt      = 48
+			checksumAt  = 56
+		)
 		meta := buf[headerSize:]
 		sum := fnv.New64a()
-		sum.Write(meta[:56])
-		knownFormat := byteOrder.Uint32(meta) == magic && byteOrder.Uint32(meta[4:]) == version
-		if !knownFormat || byteOrder.Uint64(meta[56:]) != sum.Sum64() {
+		sum.Write(meta[:checksumAt])
+		knownFormat := byteOrder.Uint32(meta[magicAt:]) == magic && byteOrder.Uint32(meta[versionAt:]) == version
+		if !knownFormat || byteOrder.Uint64(meta[checksumAt:]) != sum.Sum64() {
 			continue
 		}
 
-		pageSize := int64(byteOrder.Uint32(meta[8:]))
-		txid := byteOrder.Uint64(meta[48:])
+		pageSize := int64(byteOrder.Uint32(meta[pageSizeAt:]))
+		txid := byteOrder.Uint64(meta[txIDAt:])
 		plausibleSize := pageSize >= 512 && pageSize <= 1<<20
 		wellPlaced := offset == 0 || offset == pageSize
 		losesToFirst := found && (pageSize != c.pageSize || txid < newestTxID)
@@ -133,8 +142,8 @@ func (c *checker) readMeta() (root uint64, err error) {
 		found = true
 		newestTxID = txid
 		c.pageSize = pageSize
-		root = byteOrder.Uint64(meta[16:])
-		c.highWater = byteOrder.Uint64(meta[40:])
+		root = byteOrder.Uint64(meta[rootAt:])
+		c.highWater = byteOrder.Uint64(meta[highWaterAt:])
 	}
 
 	if !found {
@@ -284,10 +293,10 @@ func (c *checker) checkLeaf(p *page, id uint64, low, high []byte, depth int) err
 			return fmt.Errorf("page %d: a value is outside of its page", id)
 		}
 
-		switch {
-		case i > 0 && bytes.Compare(previous, key) >= 0,
-			low != nil && bytes.Compare(key, low) < 0,
-			high != nil && bytes.Compare(key, high) >= 0:
+		notAscending := i > 0 && bytes.Compare(previous, key) >= 0
+		tooLow := low != nil && bytes.Compare(key, low) < 0
+		tooHigh := high != nil && bytes.Compare(key, high) >= 0
+		if notAscending || tooLow || tooHigh {
 			return fmt.Errorf("page %d: keys are out of order", id)
 		}
 		previous = key
@@ -307,7 +316,8 @@ func (c *checker) checkLeaf(p *page, id uint64, low, high []byte, depth int) err
 
 // checkBucket verifies a nested bucket, which is either a separate tree or a single page stored inline in value.
 func (c *checker) checkBucket(id uint64, value []byte, depth int) error {
-	if len(value) < 16 {
+	const bucketHeaderSize = 16
+	if len(value) < bucketHeaderSize {
 		return fmt.Errorf("page %d: a bucket is truncated", id)
 	}
 
@@ -317,7 +327,7 @@ func (c *checker) checkBucket(id uint64, value []byte, depth int) error {
 		return c.checkTree(root, nil, nil, depth+1)
 	}
 
-	inline := value[16:]
+	inline := value[bucketHeaderSize:]
 	if len(inline) < headerSize {
 		return fmt.Errorf("page %d: a bucket is truncated", id)
 	}
