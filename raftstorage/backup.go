@@ -30,8 +30,9 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (state.SnapshotHeader, e
 	return header, nil
 }
 
-// backup writes a backup to a temporary file, and then to w. If the file cannot be created, or the disk fills up, it
-// writes to w directly: this process may have the only copy of the data, so the backup must not depend on the disk.
+// backup writes a backup to a temporary file, and then copies that to w. If the file cannot be created, or the disk
+// fills up, it writes to w directly: this process may have the only copy of the data, so the backup must not depend on
+// the disk.
 func (s *store) backup(ctx context.Context, now time.Time, w io.Writer) (header state.SnapshotHeader, err error) {
 	f, err := newSpool(s.cfg.Dir)
 	if err != nil {

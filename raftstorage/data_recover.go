@@ -48,7 +48,8 @@ func (d *data) cancelInterruptedRecovery(servers []raft.Server) {
 	}
 }
 
-// appendSoleVoterConfig appends, in a new term, a configuration with only this server. Raft must be stopped.
+// appendSoleVoterConfig appends to the Raft log, in a new term, a configuration with only this server. An empty address
+// means a standalone node. Raft must be stopped.
 func (d *data) appendSoleVoterConfig(address string) error {
 	lastIndex, err := d.retryingLog.LastIndex()
 	if err != nil {
@@ -67,7 +68,7 @@ func (d *data) appendSoleVoterConfig(address string) error {
 		return fmt.Errorf("list snapshots: %w", err)
 	}
 	term := lastEntry.Term
-	if len(snaps) > 0 {
+	if len(snaps) > 0 { // they are listed newest first
 		lastIndex = max(lastIndex, snaps[0].Index)
 		term = max(term, snaps[0].Term)
 	}

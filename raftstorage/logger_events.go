@@ -54,8 +54,8 @@ func (rn *raftNode) logLeader(current leader) {
 	log.Info("another node is the cluster leader", rn.s.membership.serverFields(current.id, current.address)...)
 }
 
-// logReachability logs members that have become unreachable or reachable again, once per change. errs holds the query
-// errors by ID.
+// logReachability logs members that have become unreachable or reachable again, once per change. errs holds the errors
+// of the last queries to the members, by ID.
 func (a *autopilot) logReachability(servers []raft.Server, errs map[string]error) {
 	for _, server := range servers {
 		var wentDown, cameBack bool

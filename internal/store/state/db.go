@@ -74,13 +74,14 @@ func Open(dir string, opts Options) (*DB, error) {
 		historyLimits: cmp.Or(opts.historyLimits, historyLimits{count: maxHistory, bytes: maxHistoryBytes}),
 	}
 
+	// Remove what an interrupted attempt to replace the database has left behind.
 	if err := os.Remove(db.newPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("unfinished state: %w", err)
 	}
 	// The dirty file exists while the state is open. If it is still there, unsynced writes may have been lost.
 	switch _, err := os.Stat(filepath.Join(dir, dirtyFile)); {
 	case errors.Is(err, os.ErrNotExist):
-		db.needsDirtyFile = true
+		db.needsDirtyFile = true // the last process closed the state cleanly
 	case err != nil:
 		return nil, fmt.Errorf("state directory: %w", err)
 	default:

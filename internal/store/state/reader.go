@@ -192,7 +192,7 @@ func (r *Reader) list(
 		}
 
 		// If any resource has expired, even skipped values must be decoded, because expired ones do not count toward
-		// offset.
+		// offset. Finding one such resource is enough.
 		const limit = 1
 		someExpired, err := expiredBy(r.tx, r.now, limit)
 		if err != nil {

@@ -61,6 +61,7 @@ func hasSimpleHeader(req *http.Request, target string, trace *httptrace.ClientTr
 }
 
 // appendHeader appends the bytes that [http.Request.Write] writes for the header of a GET, or of a request with a body.
+// target is the path and query for the request line. [hasSimpleHeader] must be true for the request.
 func (c *conn) appendHeader(b []byte, req *http.Request, target string) []byte {
 	// As in net/http, a missing User-Agent gets the default, and an empty one is left out.
 	agent := "Go-http-client/1.1"
@@ -72,7 +73,7 @@ func (c *conn) appendHeader(b []byte, req *http.Request, target string) []byte {
 	}
 
 	b = append(b, req.Method...)
-	b = appendLine(b, " ", target, " HTTP/1.1")
+	b = appendLine(b, " ", target, " HTTP/1.1") // completes the request line
 	b = appendLine(b, "Host", ": ", cmp.Or(req.Host, req.URL.Host))
 	if agent != "" {
 		b = appendLine(b, "User-Agent", ": ", textproto.TrimString(agent))
@@ -95,7 +96,7 @@ func (c *conn) appendHeader(b []byte, req *http.Request, target string) []byte {
 	}
 
 	if len(b) > maxRememberedHeader {
-		c.fields = nil
+		c.fields = nil // forget the names too
 	}
 	return append(b, "\r\n"...)
 }

@@ -23,9 +23,9 @@ func EscapedSuffix(escaped string, n int) string {
 // maxRespelled bounds how many segments [Respell] looks for, because each costs a search.
 const maxRespelled = 64
 
-// Respell escapes a decoded path that was derived from the path of u. Segments of u that are still present keep their
-// original escapes, wherever they now are and in whatever letter case. So a name with an escaped slash stays one
-// segment.
+// Respell escapes a decoded path that was derived from the path of u, for example by a rewrite. Segments of u that are
+// still present keep their original escapes, wherever they now are and in whatever letter case. So if u has
+// /files/a%2Fb, the path /v2/a/b becomes /v2/a%2Fb, and the name stays one segment.
 func Respell(u *url.URL, path string) string {
 	original := u.EscapedPath()
 	if path == u.Path || path == toValidUTF8(u.Path) {
@@ -57,7 +57,7 @@ func Respell(u *url.URL, path string) string {
 	// Those segments keep their spelling, and the text between them is escaped in the default way.
 	slices.SortFunc(spans, func(a, b span) int { return a.start - b.start })
 	var b strings.Builder
-	written := 0
+	written := 0 // how much of path has been written
 	for _, s := range spans {
 		b.WriteString(escape(path[written:s.start]))
 		b.WriteString(s.escaped)

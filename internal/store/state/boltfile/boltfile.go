@@ -163,7 +163,7 @@ func (c *checker) metaOffsets() []int64 {
 
 var byteOrder = binary.NativeEndian
 
-// readPage reads a page with its overflow and marks it as seen.
+// readPage reads a page with its overflow, the following pages that continue it, and marks them all as seen.
 func (c *checker) readPage(id uint64) (*page, error) {
 	if id < 2 || id >= c.highWater { // pages 0 and 1 are the meta pages
 		return nil, fmt.Errorf("page %d is outside of the file", id)
@@ -314,14 +314,15 @@ func (c *checker) checkLeaf(p *page, id uint64, low, high []byte, depth int) err
 	return nil
 }
 
-// checkBucket verifies a nested bucket, which is either a separate tree or a single page stored inline in value.
+// checkBucket verifies a nested bucket, which is either a separate tree or a single page stored inline in value. id is
+// the page that holds value.
 func (c *checker) checkBucket(id uint64, value []byte, depth int) error {
 	const bucketHeaderSize = 16
 	if len(value) < bucketHeaderSize {
 		return fmt.Errorf("page %d: a bucket is truncated", id)
 	}
 
-	// A bucket's header has 16 bytes, and begins with its root page. That is 0 for an inline bucket.
+	// A bucket's header begins with the ID of its root page. That is 0 for an inline bucket.
 	root := byteOrder.Uint64(value)
 	if root != 0 {
 		return c.checkTree(root, nil, nil, depth+1)
