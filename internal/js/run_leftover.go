@@ -153,7 +153,7 @@ func (vm *VM) reportUnawaitedWork(cause *Error) {
 // the VM to be discarded.
 func (r *Run) handleUnfinishedWork() {
 	vm := r.vm
-	l := &vm.loop
+	loop := &vm.loop
 	timers := &vm.loop.timers
 	switch {
 	case vm.loans == nil:
@@ -161,7 +161,7 @@ func (r *Run) handleUnfinishedWork() {
 		// leave the same unfinished work on a replacement.
 	case vm.unusable, !r.done, vm.callCtx != nil && vm.callCtx.Err() != nil: // the call was cut short
 		vm.mustNotReuse = true
-	case l.hasUnfinishedWork():
+	case loop.hasUnfinishedWork():
 		vm.mustNotReuse = true
 		if r.err == nil {
 			vm.warning = warnCanceled
@@ -180,7 +180,7 @@ func (r *Run) handleUnfinishedWork() {
 	if len(timers.ofCall) == 0 {
 		return
 	}
-	if _, keep := vm.scope.(SharedScope); !keep || vm.mustNotReuse {
+	if _, mayKeepTimers := vm.scope.(SharedScope); !mayKeepTimers || vm.mustNotReuse {
 		return
 	}
 
@@ -190,13 +190,13 @@ func (r *Run) handleUnfinishedWork() {
 	if vm.bodies != nil {
 		bodyBytes = vm.bodies.size.Load()
 	}
-	for _, e := range slices.Backward(timers.ofCall) {
-		if !e.endsWithCall {
-			e.context = nil
-			e.fromEarlierCall = true
-			e.heldBytes += bodyBytes
+	for _, timer := range slices.Backward(timers.ofCall) {
+		if !timer.endsWithCall {
+			timer.context = nil
+			timer.fromEarlierCall = true
+			timer.heldBytes += bodyBytes
 			bodyBytes = 0
-			timers.kept.insert(e)
+			timers.kept.insert(timer)
 			vm.warning = warnTimer
 		}
 	}

@@ -48,8 +48,8 @@ func (vm *VM) load(ctx context.Context) error {
 	defer r.End()
 	defer vm.stopRecordingEnvReads()
 
-	b := &bundleObject{vm: vm}
-	r.start(func(goja.Value, ...goja.Value) (goja.Value, error) { return b.run() }, nil)
+	bundle := &bundleObject{vm: vm}
+	r.start(func(goja.Value, ...goja.Value) (goja.Value, error) { return bundle.run() }, nil)
 	if !r.done || (r.err != nil && r.err.Kind == NeverSettles) {
 		r.fail(&Error{
 			Kind:    NeverSettles,
@@ -58,7 +58,7 @@ func (vm *VM) load(ctx context.Context) error {
 	}
 
 	if r.err == nil {
-		vm.hooks, r.err = b.extractHooks()
+		vm.hooks, r.err = bundle.extractHooks()
 		if r.err != nil {
 			r.fail(r.err)
 		}
@@ -68,7 +68,7 @@ func (vm *VM) load(ctx context.Context) error {
 		vm.data = map[string][]byte{}
 		for _, name := range vm.engine.data {
 			if r.err == nil {
-				vm.data[name] = b.serializeData(r, name)
+				vm.data[name] = bundle.serializeData(r, name)
 			}
 		}
 	}
@@ -80,7 +80,7 @@ func (vm *VM) load(ctx context.Context) error {
 		}
 		return nil
 	}
-	r.err.usedStub = b.usedStub()
+	r.err.usedStub = bundle.usedStub()
 	return r.err
 }
 

@@ -24,14 +24,14 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 	awaitHelpers := map[unistring.String]unistring.String{} // the name of __await for each copy of __asyncGenerator
 	var lastAwaitHelper unistring.String
 	var helper *ast.Binding
-	var method ast.Expression // k in the latest "it[k] = …"
+	var iteratorMethod ast.Expression // k in the latest "it[k] = …"
 
 	walk(program, func(node any) {
 		switch n := node.(type) {
 		case *ast.Binding:
 			if id, ok := n.Target.(*ast.Identifier); ok && n.Initializer != nil && isGeneratorHelper(id.Name.String()) {
 				helper = n
-				method = nil
+				iteratorMethod = nil
 			}
 		case *ast.BinaryExpression:
 			// In "value instanceof __await", the right side names the helper.
@@ -40,14 +40,14 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 			}
 		case *ast.AssignExpression:
 			if target, ok := n.Left.(*ast.BracketExpression); ok {
-				method = target.Member
+				iteratorMethod = target.Member
 			}
 		case *ast.NewExpression: // In new __await(promise, 1), replace 1 with k === "return" ? 1 : 2.
 			isFlagged := len(n.ArgumentList) == 2 && isNumber(n.ArgumentList[1])
-			sawHelperMethod := helper != nil && method != nil
+			sawHelperMethod := helper != nil && iteratorMethod != nil
 			if isFlagged && sawHelperMethod && n.New < helper.Initializer.Idx1() {
 				n.ArgumentList[1] = &ast.ConditionalExpression{
-					Test:       equal(method, &ast.StringLiteral{Idx: n.New, Value: "return"}),
+					Test:       equal(iteratorMethod, &ast.StringLiteral{Idx: n.New, Value: "return"}),
 					Consequent: n.ArgumentList[1], Alternate: &ast.NumberLiteral{Idx: n.New, Value: int64(2)},
 				}
 			}
@@ -73,46 +73,46 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 // correctGeneratorBodies corrects the functions that esbuild passes to __asyncGenerator. A return statement must await
 // its value before catch and finally blocks run, and the body of a method must be able to use super.
 func correctGeneratorBodies(program *ast.Program, awaitHelpers map[unistring.String]unistring.String) {
-	methods := map[ast.Node]bool{}
-	bodies := map[ast.Node]unistring.String{}
-	var functions []ast.Node
+	isMethod := map[ast.Node]bool{}
+	awaitHelperByBody := map[ast.Node]unistring.String{}
+	var openFunctions []ast.Node
 
 	// enclosing returns the innermost function around n, and forgets those that the walk has left.
 	enclosing := func(n ast.Node) ast.Node {
-		for len(functions) > 1 && !spanOf(functions[len(functions)-1]).contains(n.Idx0()) {
-			functions = functions[:len(functions)-1]
+		for len(openFunctions) > 1 && !spanOf(openFunctions[len(openFunctions)-1]).contains(n.Idx0()) {
+			openFunctions = openFunctions[:len(openFunctions)-1]
 		}
-		return functions[len(functions)-1]
+		return openFunctions[len(openFunctions)-1]
 	}
 
 	var withSuper []*ast.Expression
 	walk(program, func(node any) {
 		switch n := node.(type) {
 		case *ast.MethodDefinition:
-			methods[n.Body] = true
+			isMethod[n.Body] = true
 		case *ast.PropertyKeyed:
 			if n.Kind == ast.PropertyKindMethod {
-				methods[n.Value] = true
+				isMethod[n.Value] = true
 			}
 		case *ast.FunctionLiteral:
-			functions = append(functions, n)
+			openFunctions = append(openFunctions, n)
 		case *ast.ArrowFunctionLiteral:
 			if block, ok := n.Body.(*ast.BlockStatement); ok {
-				functions = append(functions, block)
+				openFunctions = append(openFunctions, block)
 			}
 		case *ast.CallExpression:
 			// Match __asyncGenerator(this, arguments, function* () {…}).
 			if id, ok := n.Callee.(*ast.Identifier); ok && awaitHelpers[id.Name] != "" && len(n.ArgumentList) == 3 {
 				if body, ok := n.ArgumentList[2].(*ast.FunctionLiteral); ok && body.Generator {
-					bodies[body] = awaitHelpers[id.Name]
-					if methods[enclosing(n)] && strings.Contains(body.Source, "super") {
+					awaitHelperByBody[body] = awaitHelpers[id.Name]
+					if isMethod[enclosing(n)] && strings.Contains(body.Source, "super") {
 						withSuper = append(withSuper, &n.ArgumentList[2])
 					}
 				}
 			}
 			// Turn "return x" into "return yield new __await(x)", which is how esbuild writes an await.
 		case *ast.ReturnStatement:
-			if await := bodies[enclosing(n)]; await != "" && n.Argument != nil {
+			if await := awaitHelperByBody[enclosing(n)]; await != "" && n.Argument != nil {
 				n.Argument = &ast.YieldExpression{Yield: n.Return, Argument: &ast.NewExpression{
 					New: n.Return, Callee: &ast.Identifier{Idx: n.Return, Name: await},
 					ArgumentList: []ast.Expression{n.Argument},

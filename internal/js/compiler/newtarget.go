@@ -16,13 +16,13 @@ func correctNewTarget(program *ast.Program, code string) {
 	}
 
 	var functions []*ast.FunctionLiteral // in pre-order: enclosing functions first
-	constructors := map[*ast.FunctionLiteral]bool{}
+	isConstructor := map[*ast.FunctionLiteral]bool{}
 	seen := map[*ast.MetaProperty]bool{}
 
 	walk(program, func(node any) {
 		switch node := node.(type) {
 		case *ast.MethodDefinition:
-			constructors[node.Body] = !node.Static && keyName(node.Key) == "constructor"
+			isConstructor[node.Body] = !node.Static && keyName(node.Key) == "constructor"
 		case *ast.FunctionLiteral:
 			functions = append(functions, node)
 		case *ast.Expression:
@@ -37,7 +37,7 @@ func correctNewTarget(program *ast.Program, code string) {
 				if f.Idx0() <= at && at < f.Idx1() {
 					// Skip class constructors. They are always called with "new", and "this" may not be initialized
 					// yet.
-					if !constructors[f] {
+					if !isConstructor[f] {
 						*node = guardedNewTarget(target)
 					}
 					return

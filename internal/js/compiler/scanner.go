@@ -317,13 +317,13 @@ func (s *scanner) scanOpen(c byte, control bool) {
 // scanClose reads a closing bracket. If it ends a substitution, the rest of the template is read too.
 func (s *scanner) scanClose(c byte) {
 	s.pos++
-	control := false
-	if n := len(s.controlOpens) - 1; n >= 0 {
-		tmpl := s.templateOpens[n]
-		control = s.controlOpens[n]
-		s.controlOpens = s.controlOpens[:n]
-		s.templateOpens = s.templateOpens[:n]
-		if tmpl && c == '}' {
+	wasControl := false
+	if innermost := len(s.controlOpens) - 1; innermost >= 0 {
+		endsSubstitution := s.templateOpens[innermost]
+		wasControl = s.controlOpens[innermost]
+		s.controlOpens = s.controlOpens[:innermost]
+		s.templateOpens = s.templateOpens[:innermost]
+		if endsSubstitution && c == '}' {
 			s.scanTemplate()
 			if s.tok == tokOperand { // the template has ended, without another substitution
 				s.tok = tokClose
@@ -333,6 +333,6 @@ func (s *scanner) scanClose(c byte) {
 	}
 
 	// The ")" of a control statement ends no operand. A "}" may end either a block or an object literal.
-	endsControl := c == ')' && control
+	endsControl := c == ')' && wasControl
 	s.setToken(tokClose, !endsControl, c == '}')
 }

@@ -59,7 +59,7 @@ var bareBoundary = regexp.MustCompile(`(?i)(;\s*boundary=)([^";\s]+)`)
 // for any other type and for a malformed multipart body.
 func Form(vm *js.VM, data []byte, contentType string) goja.Value {
 	form := native.Rethrow(vm.Runtime().New(script.Object(vm).Get("FormData")))
-	add := native.RequireFunction(vm, "append", form.Get("append"))
+	appendMethod := native.RequireFunction(vm, "append", form.Get("append"))
 	toValue := vm.Runtime().ToValue
 
 	media, params, err := mime.ParseMediaType(bareBoundary.ReplaceAllString(contentType, `$1"$2"`))
@@ -67,7 +67,7 @@ func Form(vm *js.VM, data []byte, contentType string) goja.Value {
 	case media == "application/x-www-form-urlencoded":
 		for pair := range strings.SplitSeq(string(data), "&") {
 			if name, value, _ := strings.Cut(pair, "="); pair != "" {
-				native.Invoke(add, form, toValue(native.FormDecode(name)), toValue(native.FormDecode(value)))
+				native.Invoke(appendMethod, form, toValue(native.FormDecode(name)), toValue(native.FormDecode(value)))
 			}
 		}
 		return form
@@ -103,12 +103,12 @@ func Form(vm *js.VM, data []byte, contentType string) goja.Value {
 		}
 
 		value := toValue(native.DecodeUTF8(content))
-		if file, ok := disposition["filename"]; ok {
+		if fileName, ok := disposition["filename"]; ok {
 			value = script.Call(
-				vm, "file", native.Uint8Array(vm, content), toValue(unescape.Replace(file)),
+				vm, "file", native.Uint8Array(vm, content), toValue(unescape.Replace(fileName)),
 				toValue(part.Header.Get("Content-Type")),
 			)
 		}
-		native.Invoke(add, form, toValue(unescape.Replace(name)), value)
+		native.Invoke(appendMethod, form, toValue(unescape.Replace(name)), value)
 	}
 }
