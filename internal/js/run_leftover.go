@@ -211,13 +211,14 @@ func (r *Run) handleUnfinishedWork() {
 // than maxHeld bytes of bodies in memory.
 func (q timerQueue) exceedsLimits(maxHeld int64) bool {
 	intervals := 0
+	var held int64
 	for i := range q {
-		maxHeld -= q[i].heldBytes
+		held += q[i].heldBytes
 		if q[i].interval > 0 {
 			intervals++
 		}
 	}
-	return len(q) > maxKeptTimers || intervals > maxKeptIntervals || maxHeld < 0
+	return len(q) > maxKeptTimers || intervals > maxKeptIntervals || held > maxHeld
 }
 
 // runOverdueTimers runs the overdue timers of an idle VM, and reports whether the VM is still usable. The timers run in
@@ -228,10 +229,12 @@ func runOverdueTimers(ctx context.Context, vm *VM) bool {
 		return true
 	}
 
-	r := vm.beginCall(context.WithoutCancel(ctx), "", betweenCalls{vm})
-	// The body of the call is this Go function instead of a hook.
+	const noHook = ""
+	r := vm.beginCall(context.WithoutCancel(ctx), noHook, betweenCalls{vm})
+	// The body of the call is this Go function instead of a hook. It takes no arguments.
 	r.start(func(goja.Value, ...goja.Value) (goja.Value, error) {
-		for now := time.Now(); len(timers.kept) > 0 && !timers.kept[0].due.After(now) && vm.reusable(); {
+		now := time.Now()
+		for len(timers.kept) > 0 && !timers.kept[0].due.After(now) && vm.reusable() {
 			timers.fire(vm, &timers.kept)
 		}
 		return goja.Undefined(), nil

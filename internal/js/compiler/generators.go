@@ -44,16 +44,17 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 			}
 		case *ast.NewExpression: // In new __await(promise, 1), replace 1 with k === "return" ? 1 : 2.
 			isFlagged := len(n.ArgumentList) == 2 && isNumber(n.ArgumentList[1])
-			sawHelperMethod := helper != nil && iteratorMethod != nil
-			if isFlagged && sawHelperMethod && n.New < helper.Initializer.Idx1() {
+			isInHelper := helper != nil && n.New < helper.Initializer.Idx1()
+			if isFlagged && isInHelper && iteratorMethod != nil {
 				n.ArgumentList[1] = &ast.ConditionalExpression{
 					Test:       equal(iteratorMethod, &ast.StringLiteral{Idx: n.New, Value: "return"}),
 					Consequent: n.ArgumentList[1], Alternate: &ast.NumberLiteral{Idx: n.New, Value: int64(2)},
 				}
 			}
-		// In resume(k === "return" ? k : "next", v[1] ? … : …, yes, no), also require v[1] === 1.
 		case *ast.CallExpression:
-			if helper == nil || len(n.ArgumentList) != 4 || n.LeftParenthesis >= helper.Initializer.Idx1() {
+			// In resume(k === "return" ? k : "next", v[1] ? … : …, yes, no), also require v[1] === 1. v[1] is the flag.
+			isInHelper := helper != nil && n.LeftParenthesis < helper.Initializer.Idx1()
+			if !isInHelper || len(n.ArgumentList) != 4 {
 				return
 			}
 			resumeMethod, _ := n.ArgumentList[0].(*ast.ConditionalExpression)
@@ -110,8 +111,8 @@ func correctGeneratorBodies(program *ast.Program, awaitHelpers map[unistring.Str
 					}
 				}
 			}
-			// Turn "return x" into "return yield new __await(x)", which is how esbuild writes an await.
 		case *ast.ReturnStatement:
+			// Turn "return x" into "return yield new __await(x)", which is how esbuild writes an await.
 			if await := awaitHelperByBody[enclosing(n)]; await != "" && n.Argument != nil {
 				n.Argument = &ast.YieldExpression{Yield: n.Return, Argument: &ast.NewExpression{
 					New: n.Return, Callee: &ast.Identifier{Idx: n.Return, Name: await},

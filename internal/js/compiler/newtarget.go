@@ -33,15 +33,16 @@ func correctNewTarget(program *ast.Program, code string) {
 
 			seen[target] = true
 			at := target.Meta.Idx // goja does not set target.Idx
+			// Find the innermost function around it.
 			for _, f := range slices.Backward(functions) {
-				if f.Idx0() <= at && at < f.Idx1() {
-					// Skip class constructors. They are always called with "new", and "this" may not be initialized
-					// yet.
-					if !isConstructor[f] {
-						*node = guardedNewTarget(target)
-					}
-					return
+				if at < f.Idx0() || at >= f.Idx1() {
+					continue
 				}
+				// Skip class constructors. They are always called with "new", and "this" may not be initialized yet.
+				if !isConstructor[f] {
+					*node = guardedNewTarget(target)
+				}
+				return
 			}
 		}
 	})

@@ -151,7 +151,7 @@ func (s *scanner) skipSpace() {
 			if strings.ContainsAny(s.src[s.pos:s.pos+2+end], "\n\r\u2028\u2029") {
 				s.newline = true
 			}
-			s.pos += end + 4
+			s.pos += len("/*") + end + len("*/")
 		case c >= utf8.RuneSelf && s.atUnicodeSpace():
 			r, size := utf8.DecodeRuneInString(s.src[s.pos:])
 			s.newline = s.newline || r == '\u2028' || r == '\u2029'
@@ -286,7 +286,8 @@ func (s *scanner) scanTemplate() {
 		case '$':
 			if s.pos+1 < len(s.src) && s.src[s.pos+1] == '{' {
 				s.pos++
-				s.scanOpen('$', false)
+				const isControl = false
+				s.scanOpen('$', isControl)
 				return
 			}
 		}
@@ -334,5 +335,6 @@ func (s *scanner) scanClose(c byte) {
 
 	// The ")" of a control statement ends no operand. A "}" may end either a block or an object literal.
 	endsControl := c == ')' && wasControl
-	s.setToken(tokClose, !endsControl, c == '}')
+	isAmbiguous := c == '}'
+	s.setToken(tokClose, !endsControl, isAmbiguous)
 }

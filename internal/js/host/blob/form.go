@@ -28,20 +28,21 @@ func encodeMultipart(vm *js.VM, form goja.Value) (data []byte, contentType strin
 	var buf bytes.Buffer
 	w := multipart.NewWriter(&buf)
 	vm.Runtime().ForOf(script.Call(vm, "parts", form), func(item goja.Value) bool {
-		// An entry is the array [name, bytes, file name, media type]. Only files have the last two.
+		// An entry is an array with these indexes. Only files have the last two.
+		const nameIndex, bytesIndex, fileNameIndex, mediaTypeIndex = "0", "1", "2", "3"
 		entry, _ := item.(*goja.Object)
 
 		header := textproto.MIMEHeader{}
-		disposition := fmt.Sprintf(`form-data; name="%s"`, escape.Replace(entry.Get("0").String()))
-		if name := entry.Get("2"); !native.IsNullish(name) {
-			disposition += fmt.Sprintf(`; filename="%s"`, escape.Replace(name.String()))
-			header.Set("Content-Type", entry.Get("3").String())
+		disposition := fmt.Sprintf(`form-data; name="%s"`, escape.Replace(entry.Get(nameIndex).String()))
+		if fileName := entry.Get(fileNameIndex); !native.IsNullish(fileName) {
+			disposition += fmt.Sprintf(`; filename="%s"`, escape.Replace(fileName.String()))
+			header.Set("Content-Type", entry.Get(mediaTypeIndex).String())
 		}
 		header.Set("Content-Disposition", disposition)
 
 		part, err := w.CreatePart(header)
 		vm.Must(err)
-		value := bytesOrNil(vm, entry.Get("1"))
+		value := bytesOrNil(vm, entry.Get(bytesIndex))
 		vm.RunOutsideCPULimit(len(value), func() { _, err = part.Write(value) })
 		vm.Must(err)
 		return true
