@@ -184,8 +184,8 @@ func (r *Run) handleUnfinishedWork() {
 		return
 	}
 
-	// The callbacks may keep the call's bodies in memory. Those bytes are counted once, for the first timer that is
-	// kept.
+	// Keep the call's timers for later calls. Their callbacks may hold the call's bodies in memory. Those bytes are
+	// counted once, for the first timer that is kept.
 	var bodyBytes int64
 	if vm.bodies != nil {
 		bodyBytes = vm.bodies.size.Load()

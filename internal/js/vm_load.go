@@ -44,7 +44,7 @@ const warnAbandonedWork = "top-level code sets a timer or starts asynchronous wo
 // load prepares the runtime, runs the program's top level, and finds its hooks. A trial run also serializes the exports
 // that hold data.
 func (vm *VM) load(ctx context.Context) error {
-	r := vm.beginCall(ctx, "", nil)
+	r := vm.beginCall(ctx, "", nil) // no hook, and no scope
 	defer r.End()
 	defer vm.stopRecordingEnvReads()
 

@@ -12,6 +12,9 @@ import (
 // correctAsyncGenerators works around a bug in the helpers with which esbuild implements async generators. After a call
 // of return(), they resume every await with another return(), which skips the rest of a finally block. That is right
 // only if a yield* is awaiting the return() of its own iterator. code is the text of the program.
+//
+// The helper __yieldStar flags each of its awaits with 1, as in new __await(promise, 1). The fix keeps that flag only
+// for an await of return(), and makes __asyncGenerator resume with return() only if the flag is 1.
 func correctAsyncGenerators(program *ast.Program, code string) {
 	if !strings.Contains(code, "__asyncGenerator") {
 		return
@@ -23,7 +26,7 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 
 	awaitHelpers := map[unistring.String]unistring.String{} // the name of __await for each copy of __asyncGenerator
 	var lastAwaitHelper unistring.String
-	var helper *ast.Binding
+	var helper *ast.Binding           // the latest declaration of one of the helpers
 	var iteratorMethod ast.Expression // k in the latest "it[k] = …"
 
 	walk(program, func(node any) {
@@ -76,7 +79,7 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 func correctGeneratorBodies(program *ast.Program, awaitHelpers map[unistring.String]unistring.String) {
 	isMethod := map[ast.Node]bool{}
 	awaitHelperByBody := map[ast.Node]unistring.String{}
-	var openFunctions []ast.Node
+	var openFunctions []ast.Node // a stack, the innermost last
 
 	// enclosing returns the innermost function around n, and forgets those that the walk has left.
 	enclosing := func(n ast.Node) ast.Node {
@@ -86,7 +89,7 @@ func correctGeneratorBodies(program *ast.Program, awaitHelpers map[unistring.Str
 		return openFunctions[len(openFunctions)-1]
 	}
 
-	var withSuper []*ast.Expression
+	var withSuper []*ast.Expression // the generator bodies of methods that use super
 	walk(program, func(node any) {
 		switch n := node.(type) {
 		case *ast.MethodDefinition:
