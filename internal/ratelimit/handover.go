@@ -18,11 +18,11 @@ func (l *Limiter) HandOver(ctx context.Context, cluster Cluster) error {
 	var wg sync.WaitGroup
 	for i, name := range names {
 		wg.Go(func() {
-			b := l.newBundler(cluster, func(message []byte) error { return cluster.Tell(ctx, name, message) })
-			failures[i] = b.finish(l.totals.encode(b.add, partsOf(l.processID)))
+			bundler := l.newBundler(cluster, func(message []byte) error { return cluster.Tell(ctx, name, message) })
+			failures[i] = bundler.finish(l.totals.encode(bundler.add, partsOf(l.processID)))
 			if failures[i] == nil {
 				// This ends with a farewell message. Without it, the receiver's reports name this node as missing.
-				_ = l.handOverRest(b)
+				_ = l.handOverRest(bundler)
 			}
 		})
 	}

@@ -132,10 +132,10 @@ func maskDirectives(text string) string {
 			continue
 		}
 
-		for _, offsets := range directiveWord.FindAllStringIndex(line, -1) {
-			wordStart, wordEnd := offsets[0], offsets[1]
-			name := nameWord.FindStringSubmatch(line[wordStart:wordEnd])
-			if name == nil || !isCredentialName(name[1]) {
+		for _, bounds := range directiveWord.FindAllStringIndex(line, -1) {
+			wordStart, wordEnd := bounds[0], bounds[1]
+			nameMatch := nameWord.FindStringSubmatch(line[wordStart:wordEnd])
+			if nameMatch == nil || !isCredentialName(nameMatch[1]) {
 				continue
 			}
 

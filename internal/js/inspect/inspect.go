@@ -233,17 +233,17 @@ func (in *inspector) callToString(o *goja.Object, method string) string {
 }
 
 // writeList writes n items between the brackets open and end, within the limits on depth and length.
-func (in *inspector) writeList(open, end string, depth int, n int64, writeItem func(int64)) {
+func (in *inspector) writeList(opening, closing string, depth int, n int64, writeItem func(int64)) {
 	if n <= 0 {
-		in.WriteString(open + end)
+		in.WriteString(opening + closing)
 		return
 	}
 	if depth >= in.depthLimit {
-		in.WriteString(open + "…" + end)
+		in.WriteString(opening + "…" + closing)
 		return
 	}
 
-	in.WriteString(open + " ")
+	in.WriteString(opening + " ")
 	for i := range n {
 		if i > 0 {
 			in.WriteString(", ")
@@ -254,7 +254,7 @@ func (in *inspector) writeList(open, end string, depth int, n int64, writeItem f
 		}
 		writeItem(i)
 	}
-	in.WriteString(" " + end)
+	in.WriteString(" " + closing)
 }
 
 // className returns the name of o's constructor, or "" if it has none or it is Object.

@@ -69,8 +69,8 @@ func (c *Cache) bundle(f File) ([]byte, bool, error) {
 	entry := c.find(name)
 	if entry == nil || !entry.Inputs.unchanged(f, &c.checker) {
 		entry = &cached{Inputs: recordInputs(&f, &c.checker)}
-		code, ok, err := f.bundle()
-		if ok {
+		code, bundled, err := f.bundle()
+		if bundled {
 			sum := sha256.Sum256(code)
 			entry.Digest = sum[:]
 		}
@@ -81,7 +81,7 @@ func (c *Cache) bundle(f File) ([]byte, bool, error) {
 			if c.Digests {
 				code = entry.Digest
 			}
-			return code, ok, err
+			return code, bundled, err
 		}
 		entry.code = code
 		entry.Checksum = crc32.ChecksumIEEE(code)
