@@ -43,7 +43,7 @@ func Digest(patterns []string, bundles *npm.Cache) string {
 		file, _ := splitPlace(obj.Place)
 		// Replace the literal parts of secrets with the modification time.
 		for _, f := range resource.SecretFields(obj.Object) {
-			if placeholderPattern.ReplaceAllString(*f.Value, "") != "" {
+			if hasLiteralText := placeholderPattern.ReplaceAllString(*f.Value, "") != ""; hasLiteralText {
 				*f.Value = strings.Join(placeholderPattern.FindAllString(*f.Value, -1), "") + modTime(file)
 			}
 		}

@@ -26,8 +26,8 @@ func (l *loader) recordTemplate(f *resource.Field, written, expanded json.RawMes
 		return
 	case f.Name == "urls":
 		// A URL needs hiding only if a variable has supplied some of its path or query.
-		hasVariable := func(tail [][]byte) bool { return !bytes.Contains(written, tail[1]) }
-		if !slices.ContainsFunc(urlTail.FindAllSubmatch(expanded, -1), hasVariable) {
+		cameFromVariable := func(match [][]byte) bool { return !bytes.Contains(written, match[1]) }
+		if !slices.ContainsFunc(urlTail.FindAllSubmatch(expanded, -1), cameFromVariable) {
 			return
 		}
 	case f.Type != "json":

@@ -19,7 +19,8 @@ func (l *Limiter) HandOver(ctx context.Context, cluster Cluster) error {
 	for i, name := range names {
 		wg.Go(func() {
 			bundler := l.newBundler(cluster, func(message []byte) error { return cluster.Tell(ctx, name, message) })
-			failures[i] = bundler.finish(l.totals.encode(bundler.add, partsOf(l.processID)))
+			encodeErr := l.totals.encode(bundler.add, partsOf(l.processID))
+			failures[i] = bundler.finish(encodeErr)
 			if failures[i] == nil {
 				// This ends with a farewell message. Without it, the receiver's reports name this node as missing.
 				_ = l.handOverRest(bundler)

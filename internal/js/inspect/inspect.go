@@ -168,7 +168,7 @@ func (in *inspector) writeObject(o *goja.Object, depth int) {
 	case "String", "Number", "Boolean", "Symbol":
 		in.WriteString("[" + class + ": " + o.String() + "]")
 	default:
-		if n := o.Get("byteLength"); n != nil && o.Get("BYTES_PER_ELEMENT") != nil {
+		if isTypedArray := o.Get("byteLength") != nil && o.Get("BYTES_PER_ELEMENT") != nil; isTypedArray {
 			in.writeTypedArray(o, depth)
 			return
 		}

@@ -151,7 +151,8 @@ func (c *Cache) Save() error {
 	for name, entry := range c.used {
 		if err == nil && !entry.saved {
 			header, _ := json.Marshal(entry) // these field types always marshal
-			err = atomicfile.Write(filepath.Join(c.Dir, name), slices.Concat(header, []byte("\n"), entry.code), false)
+			data := slices.Concat(header, []byte("\n"), entry.code)
+			err = atomicfile.Write(filepath.Join(c.Dir, name), data, false /* sync */)
 			entry.saved = err == nil
 		}
 	}

@@ -165,17 +165,17 @@ func (t *translator) translatePattern() error {
 			name := t.readName(len("(?<"))
 			t.out.WriteString("(?<" + uniqueGroupName(name, groupsSoFar[name]) + ">")
 			groupsSoFar[name]++
-			// A modifier group, such as (?i:…).
 		case t.lookingAt("(?") && !t.lookingAt("(?:") && !t.lookingAt("(?=") && !t.lookingAt("(?!") && !t.lookingAt("(?<"):
+			// A modifier group, such as (?i:…).
 			end := strings.IndexByte(t.src[t.pos:], ':')
-			if end < 0 || !validModifiers(t.src[t.pos+2:t.pos+end]) {
+			if end < 0 || !validModifiers(t.src[t.pos+len("(?"):t.pos+end]) {
 				return fmt.Errorf("invalid group at %q: modifiers are written (?i:…)", shorten(t.src[t.pos:]))
 			}
 			t.copyBytes(end + 1)
 		case t.lookingAt("{") && quantifierLength(t.src[t.pos:]) > 0:
 			t.copyBytes(quantifierLength(t.src[t.pos:]))
-		// Stray brackets are escaped, which the flag u requires.
 		case t.unicode && (t.lookingAt("{") || t.lookingAt("}") || t.lookingAt("]")):
+			// The flag u requires stray brackets to be escaped.
 			t.out.WriteByte('\\')
 			t.copyBytes(1)
 		default:

@@ -13,6 +13,13 @@ const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdef" + Continued
 // Continued lists the VLQ digits that have the continuation bit set.
 const Continued = "ghijklmnopqrstuvwxyz0123456789+/"
 
+// The bits of a VLQ digit.
+const (
+	dataBits        = 5
+	dataMask        = 1<<dataBits - 1
+	continuationBit = 1 << dataBits // another digit follows
+)
+
 // Decode decodes the base64 VLQ fields of a segment.
 func Decode(s string) ([]int, error) {
 	fields := make([]int, 0, 5)
@@ -25,10 +32,9 @@ func Decode(s string) ([]int, error) {
 			return nil, fmt.Errorf("bad source map segment %q", s)
 		}
 
-		// The low 5 bits of a digit are data, and the sixth says that another digit follows.
-		n |= d & 31 << shift
-		shift += 5
-		if d&32 != 0 {
+		n |= (d & dataMask) << shift
+		shift += dataBits
+		if d&continuationBit != 0 {
 			continue
 		}
 
@@ -57,10 +63,10 @@ func Encode(b *strings.Builder, n int) {
 	}
 
 	for {
-		d := u & 31
-		u >>= 5
+		d := u & dataMask
+		u >>= dataBits
 		if u > 0 {
-			d |= 32 // the continuation bit
+			d |= continuationBit
 		}
 		b.WriteByte(digits[d])
 		if u == 0 {
