@@ -15,10 +15,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Digest returns a hash of what [Load] reads, including the content of payload files. It is empty if there is nothing
-// to load, or if there is an error, which Load will report. It neither depends on the environment nor reveals it, so a
-// configuration can be adapted on another machine. Secrets are represented by the modification times of their files:
-// those in {file.PATH}, and the resource files that contain one.
+// Digest returns a hash of what [Load] would read from the files that match patterns, including the content of payload
+// files. It is empty if there is nothing to load, or if there is an error, which Load will report. bundles may be nil.
+//
+// The hash neither depends on the environment nor reveals it, so a configuration can be adapted on another machine. It
+// does not cover the values of secrets, but the modification times of the files that hold them: those that {file.PATH}
+// names, and the resource files that contain a literal secret.
 func Digest(patterns []string, bundles *npm.Cache) string {
 	if bundles != nil {
 		bundles.Digests = true

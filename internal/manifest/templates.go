@@ -10,7 +10,8 @@ import (
 )
 
 var (
-	// variableUse matches a variable in JSON, with or without quotes. One of its groups is the name.
+	// variableUse matches a variable in JSON. YAML reads an unquoted {env.NAME} as a mapping, which becomes
+	// {"env.NAME":null}. One of the groups is the name.
 	variableUse = regexp.MustCompile(`\{"env\.([^"\\{}]*)":null\}|\{env\.([^{}]*)\}`)
 	// plainValue matches booleans, numbers and durations. More digits could be a credential.
 	plainValue = regexp.MustCompile(`^(true|false|-?[\d.]{1,15}|([\d.]+([num]?s|[mhd]))+)$`)
@@ -19,7 +20,7 @@ var (
 )
 
 // recordTemplate records a field as it is written in the file, if its variables may have put a credential into it.
-// Plans then show that instead of the expanded value.
+// Plans then show that instead of the expanded value. Only URLs and fields of the type json are recorded.
 func (l *loader) recordTemplate(f *resource.Field, written, expanded json.RawMessage) {
 	switch {
 	case bytes.Equal(written, expanded):
@@ -41,7 +42,7 @@ func (l *loader) recordTemplate(f *resource.Field, written, expanded json.RawMes
 		if !l.allowsVariable(name) || !plainValue.MatchString(text) {
 			text = "{env." + name + "}"
 		}
-		if unquoted := use[1] == '"'; unquoted {
+		if unquoted := use[1] == '"'; unquoted { // the form {"env.NAME":null}
 			return typedScalar(text)
 		}
 		return []byte(text)

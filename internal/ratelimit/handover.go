@@ -9,9 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
-// HandOver sends the last counts of a node that stops, after [Limiter.Share] has returned. It waits for all other
-// nodes, because the first to respond may be stopping too. It fails if none has taken this node's totals: the usage
-// that is billed.
+// HandOver sends the last counts of this node to all other nodes when it stops. Call it after [Limiter.Share] has
+// returned. It waits for all of them, because the first to respond may be stopping too. It fails if none has received
+// this node's totals, which are the usage that is billed.
 func (l *Limiter) HandOver(ctx context.Context, cluster Cluster) error {
 	names := cluster.Others()
 	failures := make([]error, len(names))
@@ -22,14 +22,15 @@ func (l *Limiter) HandOver(ctx context.Context, cluster Cluster) error {
 			encodeErr := l.totals.encode(bundler.add, partsOf(l.processID))
 			failures[i] = bundler.finish(encodeErr)
 			if failures[i] == nil {
-				// This ends with a farewell message. Without it, the receiver's reports name this node as missing.
+				// The rest ends with a farewell message, without which the receiver's reports would list this node as
+				// missing.
 				_ = l.handOverRest(bundler)
 			}
 		})
 	}
 	wg.Wait()
 
-	if slices.Contains(failures, nil) { // one node has taken them
+	if slices.Contains(failures, nil) { // at least one node has the totals
 		return nil
 	}
 	return errors.Join(failures...)

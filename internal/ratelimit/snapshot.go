@@ -30,8 +30,9 @@ func (c *counter) isSettled(now int64) bool {
 	return ended && !slices.ContainsFunc(c.others, func(o otherTally) bool { return !keepsTotals(o.node) })
 }
 
-// encodeSnapshot encodes the counts of the process source, or of [allNodes], in the selected counters. It also drops
-// idle counters. Unless the kind is legacy, it begins with the positions and the names of models.
+// encodeSnapshot passes to emit messages of the kind k with the counts that one process has in the selected counters.
+// source is the ID of that process, or [allNodes]. It also drops idle counters. Unless k is kindLegacy, it first emits
+// the positions of limits (see upgrade.go) and the names of models.
 func (l *Limiter) encodeSnapshot(
 	k kind,
 	source uint64,
@@ -60,8 +61,9 @@ func (l *Limiter) encodeSnapshot(
 			if !selected(c) {
 				return
 			}
-			counted := c.own.sum > 0 || c.refunded
+			counted := c.own.sum > 0 || c.refunded                  // other nodes may still have a refunded count
 			if (counted && wanted(l.processID)) || c.resetAt != 0 { // any process may have made the reset
+				// Note whether this snapshot includes counts that are also queued to be sent on their own.
 				c.unsentInSnapshot = c.queued
 				add(l.processID, c, c.own)
 			}

@@ -106,8 +106,9 @@ func quote(s string) string {
 	return "'" + s + "'"
 }
 
-// writeObject writes an object in the form that suits its type: as the host class says, by its Go type, or by its
-// JavaScript class. It may throw.
+// writeObject writes an object in the form that suits its type. A host object chooses its own form; see [Inspected].
+// Other objects are recognized by the Go type that goja would export them as, or else by their JavaScript class. It may
+// throw.
 func (in *inspector) writeObject(o *goja.Object, depth int) {
 	for _, ancestor := range in.stack {
 		if ancestor.SameAs(o) {
@@ -232,7 +233,7 @@ func (in *inspector) callToString(o *goja.Object, method string) string {
 	return v.String()
 }
 
-// writeList writes n items between the brackets open and end, within the limits on depth and length.
+// writeList writes n items between two brackets, within the limits on depth and length.
 func (in *inspector) writeList(opening, closing string, depth int, n int64, writeItem func(int64)) {
 	if n <= 0 {
 		in.WriteString(opening + closing)
@@ -322,7 +323,7 @@ func (in *inspector) writeCollection(o *goja.Object, class string, depth int) {
 		if i >= int64(len(items)) {
 			return
 		}
-		pair, ok := items[i].(*goja.Object)
+		pair, ok := items[i].(*goja.Object) // a Map yields [key, value] pairs
 		if class == "Set" || !ok {
 			in.writeValue(items[i], depth+1)
 			return

@@ -16,7 +16,8 @@ func (c *Codec) Revive(v goja.Value, reviver goja.Callable) goja.Value {
 	return c.reviveProperty(reviver, holder, "")
 }
 
-// reviveProperty applies a reviver to a property. Nested values are processed first.
+// reviveProperty applies a reviver to the property key of holder, and returns the result. Nested values are processed
+// first. Keys are in WTF-8, which extends UTF-8 so that it can hold the lone surrogates of JavaScript strings.
 func (c *Codec) reviveProperty(reviver goja.Callable, holder *goja.Object, key string) goja.Value {
 	c.host.Checkpoint()
 	v := jsval.OrUndefined(c.getWTF8(holder, key))

@@ -59,8 +59,9 @@ var executableID = sync.OnceValue(func() string {
 	return id
 })
 
-// bundle is [File.Bundle] for a file with an absolute path. It reuses a cached bundle whose inputs are unchanged, and
-// otherwise builds and caches one.
+// bundle implements [File.Bundle] for a file with an absolute path. It reuses a cached bundle whose inputs are
+// unchanged, and otherwise builds and caches one. It returns the code, or its digest if c.Digests is set, and whether
+// there was anything to bundle.
 func (c *Cache) bundle(f File) ([]byte, bool, error) {
 	dir, _ := filepath.EvalSymlinks(filepath.Dir(f.Path)) // if this fails, resolving imports fails too
 	key := fmt.Appendf(nil, "%s %q %q %d %s", executableID(), f.Path, dir, f.Limit, f.Code)
@@ -75,8 +76,8 @@ func (c *Cache) bundle(f File) ([]byte, bool, error) {
 			entry.Digest = sum[:]
 		}
 
-		// Do not cache a bundle whose inputs are not all known. __glob marks a dynamic import such as import("./" +
-		// name), which esbuild expands without reporting the inputs.
+		// Do not cache a bundle whose inputs are not all known. __glob marks a dynamic import with a computed path,
+		// which esbuild expands without reporting the inputs.
 		if err != nil || entry.Inputs.incomplete || bytes.Contains(code, []byte("__glob")) {
 			if c.Digests {
 				code = entry.Digest

@@ -80,7 +80,7 @@ func Translate(w Written) (source, flags string, err error) {
 	}
 
 	flags = strings.ReplaceAll(strings.ReplaceAll(w.Flags, "d", ""), "v", "u")
-	// A pattern that has a linear-time equivalent gets the marker even if it is unchanged.
+	// If the pattern has an equivalent that runs in linear time, it needs the marker even if it is unchanged.
 	if t.out.String() == w.Source && flags == w.Flags && linearSource(w) == "" {
 		return w.Source, w.Flags, nil
 	}
@@ -129,7 +129,7 @@ type translator struct {
 	names             map[string]int // number of groups with each name
 	hasDuplicateNames bool
 
-	// tags numbers the surrogate classes for translator.tagFor. It is nil if surrogates need no rewriting.
+	// surrogateTags numbers the surrogate classes for translator.tagFor. It is nil if surrogates need no rewriting.
 	tags map[string]int
 }
 
@@ -148,9 +148,9 @@ func (t *translator) translatePattern() error {
 	groupsSoFar := map[string]int{} // by name
 	for t.pos < len(t.src) {
 		switch {
-		case t.atNonstandardGroup():
+		case t.atNonstandardGroup(): // a comment, an atomic group or a conditional
 			t.copyBytes(len("(?"))
-		case t.translateSurrogates(): // it has written them
+		case t.translateSurrogates(): // nothing more to do
 		case t.lookingAt(`\k<`) && t.hasDuplicateNames:
 			t.translateNamedReference()
 		case t.lookingAt(`\`):
@@ -204,7 +204,7 @@ func (t *translator) countGroups() (groups int) {
 	for i := 0; i < len(t.src); i++ {
 		switch rest := t.src[i:]; {
 		case rest[0] == '\\':
-			i++
+			i++ // skip the escaped character
 		case rest[0] == '[':
 			inClass = true
 		case rest[0] == ']':

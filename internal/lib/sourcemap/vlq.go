@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// digits is the base64 alphabet. Each digit of a VLQ holds 5 bits of the number.
+// digits is the base64 alphabet. A source map writes numbers as variable-length quantities (VLQs) of these digits, each
+// of which holds 5 bits of the number.
 const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdef" + Continued
 
 // Continued lists the VLQ digits that have the continuation bit set.
