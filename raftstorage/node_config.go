@@ -194,20 +194,20 @@ func (c *Cluster) Check() error {
 		return nil
 	}
 
-	d := c.withDefaults()
-	if err := peer.CheckName(d.Name); err != nil {
+	withDefaults := c.withDefaults()
+	if err := peer.CheckName(withDefaults.Name); err != nil {
 		return fmt.Errorf("cluster: name: %w", err)
 	}
-	if err := d.check(); err != nil {
+	if err := withDefaults.check(); err != nil {
 		return err
 	}
 
-	for _, entry := range d.Join {
+	for _, entry := range withDefaults.Join {
 		if err := CheckJoin(entry); err != nil {
 			return fmt.Errorf("cluster: %w", err)
 		}
 	}
-	return d.checkAdvertise()
+	return withDefaults.checkAdvertise()
 }
 
 // checkAdvertise rejects an advertised address that peers could not connect to, such as 0.0.0.0, or a loopback address
@@ -230,7 +230,7 @@ func (c *Cluster) checkAdvertise() error {
 		)
 	}
 
-	listen, _, err := net.SplitHostPort(c.Listen)
+	listenHost, _, err := net.SplitHostPort(c.Listen)
 	ip := net.ParseIP(host)
 	switch {
 	case ip != nil && ip.IsUnspecified():
@@ -238,7 +238,7 @@ func (c *Cluster) checkAdvertise() error {
 			"cluster: advertise %s is not an address that other nodes can connect to: use one of this machine's",
 			c.Advertise,
 		)
-	case isLoopback(host) && (err != nil || !isLoopback(listen)):
+	case isLoopback(host) && (err != nil || !isLoopback(listenHost)):
 		return fmt.Errorf(
 			"cluster: advertise %s is reachable from this machine only, but listen %s is not a loopback address: advertise an address that the other nodes can reach, or listen on loopback",
 			c.Advertise,

@@ -140,8 +140,8 @@ func (rn *raftNode) fillMembership(st *Status) {
 		st.Removed = len(servers) > 0 && (!isMember || rn.s.membership.isRemoved())
 	}
 
-	if done := rn.s.repairs.lastSummary.Load(); done != nil {
-		st.Rebuilt = *done
+	if repairSummary := rn.s.repairs.lastSummary.Load(); repairSummary != nil {
+		st.Rebuilt = *repairSummary
 	}
 	if c := rn.s.cluster.Load(); c != nil {
 		st.Name = c.NodeName

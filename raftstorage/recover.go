@@ -35,25 +35,25 @@ func (n *Node) Recover(ctx context.Context, lastIndexSeen uint64) error {
 func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 	rn := s.raftNode.Load()
 	r := rn.raft
-	l := rn.currentLeader()
+	currentLeader := rn.currentLeader()
 	servers := rn.servers()
-	self, member := findServer(servers, string(s.id()))
-	switch last := r.LastIndex(); {
+	self, isMember := findServer(servers, string(s.id()))
+	switch lastIndex := r.LastIndex(); {
 	case len(servers) == 0:
 		return resource.Errorf(resource.Conflict, "this node has nothing to recover: it has not been in a cluster yet")
-	case !member && s.pledge.Promises().Recovering == "": // unless an earlier recovery is unfinished
+	case !isMember && s.pledge.Promises().Recovering == "": // unless an earlier recovery is unfinished
 		return resource.Errorf(resource.Conflict, "this node was removed from its cluster")
 	case s.membership.gaveUpServerID():
 		return resource.Errorf(resource.Conflict, "another process is server %s now", s.id())
-	case l.self || (self.Suffrage == raft.Voter && len(votersOf(servers)) == 1):
+	case currentLeader.self || (self.Suffrage == raft.Voter && len(votersOf(servers)) == 1):
 		return resource.Errorf(resource.Conflict, "this node is the leader, so there is nothing to recover")
-	case l.known():
+	case currentLeader.known():
 		return resource.Errorf(
-			resource.Conflict, "the cluster has a leader, %s: remove the members that are lost instead", l.id,
+			resource.Conflict, "the cluster has a leader, %s: remove the members that are lost instead", currentLeader.id,
 		)
-	case lastIndexSeen != 0 && lastIndexSeen != last:
+	case lastIndexSeen != 0 && lastIndexSeen != lastIndex:
 		return resource.Errorf(
-			resource.Conflict, "the log ends at %d now and not at %d: check the status again", last, lastIndexSeen,
+			resource.Conflict, "the log ends at %d now and not at %d: check the status again", lastIndex, lastIndexSeen,
 		)
 	}
 
@@ -61,10 +61,10 @@ func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 		return err
 	}
 
-	id := form.NewID()
+	newClusterID := form.NewID()
 	s.log().Warn("this node becomes the only voter of a new cluster; its entire log is treated as committed",
-		zap.String("before", s.db.ClusterID()), zap.String("now", id), zap.Uint64("index", r.LastIndex()))
-	if err := s.restartRaft(func() error { return s.appendRecovery(id, s.endpoint.address) }); err != nil {
+		zap.String("before", s.db.ClusterID()), zap.String("now", newClusterID), zap.Uint64("index", r.LastIndex()))
+	if err := s.restartRaft(func() error { return s.appendRecovery(newClusterID, s.endpoint.address) }); err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
 
@@ -76,7 +76,7 @@ func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 	// Once this node leads, finishRecovery commits the new cluster ID.
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
-	if err := pollUntil(ctx, func() bool { return s.db.ClusterID() == id }); err != nil {
+	if err := pollUntil(ctx, func() bool { return s.db.ClusterID() == newClusterID }); err != nil {
 		return &resource.Error{
 			Code:    resource.NoLeader,
 			Message: "this node is the only voter now, but not yet the leader: " + err.Error(),
@@ -94,10 +94,10 @@ func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error 
 	// Count the voters that respond, and those that are running but disagree with this node about credentials.
 	alive := 0
 	rejecting := 0
-	mismatch := ""
+	lastRefusal := ""
 	for i, info := range infos {
 		active := errs[i] == nil && info.Replaced == "" && !info.Removed
-		switch why := peer.Refusal(errs[i]); {
+		switch refusal := peer.Refusal(errs[i]); {
 		case active && info.hasLiveLeader():
 			return resource.Errorf(
 				resource.Conflict,
@@ -107,9 +107,9 @@ func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error 
 		case servers[i].Suffrage != raft.Voter: // non-voters do not count toward the quorum
 		case active:
 			alive++
-		case why != "":
+		case refusal != "":
 			rejecting++
-			mismatch = fmt.Sprintf("server %s: %s", servers[i].ID, why)
+			lastRefusal = fmt.Sprintf("server %s: %s", servers[i].ID, refusal)
 		}
 	}
 
@@ -122,7 +122,7 @@ func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error 
 	if alive+rejecting >= quorum(len(voters)) {
 		return resource.Errorf(
 			resource.Conflict, "a quorum of voters is running, but cannot connect to this node; %s: "+
-				"fix the configuration, or remove this node's cluster block to recover anyway", mismatch,
+				"fix the configuration, or remove this node's cluster block to recover anyway", lastRefusal,
 		)
 	}
 	return nil
