@@ -230,7 +230,7 @@ func (c *Cluster) checkAdvertise() error {
 		)
 	}
 
-	listenHost, _, err := net.SplitHostPort(c.Listen)
+	listenHost, _, listenErr := net.SplitHostPort(c.Listen)
 	ip := net.ParseIP(host)
 	switch {
 	case ip != nil && ip.IsUnspecified():
@@ -238,7 +238,7 @@ func (c *Cluster) checkAdvertise() error {
 			"cluster: advertise %s is not an address that other nodes can connect to: use one of this machine's",
 			c.Advertise,
 		)
-	case isLoopback(host) && (err != nil || !isLoopback(listenHost)):
+	case isLoopback(host) && (listenErr != nil || !isLoopback(listenHost)):
 		return fmt.Errorf(
 			"cluster: advertise %s is reachable from this machine only, but listen %s is not a loopback address: advertise an address that the other nodes can reach, or listen on loopback",
 			c.Advertise,

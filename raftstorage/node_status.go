@@ -135,8 +135,10 @@ func (rn *raftNode) fillMembership(st *Status) {
 	st.Superseded = rn.s.membership.gaveUpServerID()
 	st.Diverged = rn.s.divergenceReason()
 
-	// A repair removes this server, and then replays raft configurations from before it rejoined.
-	if repairing := st.Diverged != "" || st.LastIndex <= rn.s.repairs.fetchedIndex.Load(); !repairing {
+	// A node whose state has diverged repairs itself by leaving the cluster and rejoining. It then replays raft
+	// configurations from before it rejoined, which do not list it. Neither counts as being removed.
+	repairing := st.Diverged != "" || st.LastIndex <= rn.s.repairs.fetchedIndex.Load()
+	if !repairing {
 		st.Removed = len(servers) > 0 && (!isMember || rn.s.membership.isRemoved())
 	}
 
