@@ -64,7 +64,7 @@ func (ms *membership) requireFeatureLevel(level int) error {
 	return nil
 }
 
-// upgradeHint lists the members that must be started or upgraded to reach level.
+// upgradeHint tells the operator which members must be started or upgraded for the cluster to reach a feature level.
 func (ms *membership) upgradeHint(level int) string {
 	records, _, _ := ms.readMemberRecords() // on error, every server is listed as not started
 	var steps []string

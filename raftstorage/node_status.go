@@ -116,7 +116,8 @@ func (n *Node) Status() Status {
 	return st
 }
 
-// fillMembership fills in the membership fields of st.
+// fillMembership fills in the fields of st that describe the cluster's members, and this node's place among them.
+// st.LastIndex must be set.
 func (rn *raftNode) fillMembership(st *Status) {
 	voters := 0
 	isMember := false

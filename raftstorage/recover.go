@@ -96,6 +96,7 @@ func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error 
 	rejecting := 0
 	lastRefusal := ""
 	for i, info := range infos {
+		// Replaced is set if the server has given up its ID to another process.
 		active := errs[i] == nil && info.Replaced == "" && !info.Removed
 		switch refusal := peer.Refusal(errs[i]); {
 		case active && info.hasLiveLeader():
@@ -107,7 +108,7 @@ func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error 
 		case servers[i].Suffrage != raft.Voter: // non-voters do not count toward the quorum
 		case active:
 			alive++
-		case refusal != "":
+		case refusal != "": // it has failed to authenticate with this node
 			rejecting++
 			lastRefusal = fmt.Sprintf("server %s: %s", servers[i].ID, refusal)
 		}

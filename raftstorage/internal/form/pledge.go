@@ -128,7 +128,7 @@ func (p *Pledge) Change(fn func(*Promises) error) error {
 	if p.path != "" {
 		data, err := json.Marshal(next)
 		if err == nil {
-			err = atomicfile.Write(p.path, append(data, '\n'), true)
+			err = atomicfile.Write(p.path, append(data, '\n'), true) // true: sync to disk
 		}
 		if err != nil {
 			return fmt.Errorf("write %s: %w", p.path, err)
