@@ -26,12 +26,12 @@ func explainYAMLError(text []byte, err error) error {
 	}
 	lastLine := bytes.Count(bytes.TrimSpace(text), []byte("\n")) + 1
 
-	line := min(failure.Line, lastLine)
+	reportedLine := min(failure.Line, lastLine)
 	message, pointsAtStart := describeYAMLError(loadErr, failure, constructStart)
 	if pointsAtStart {
-		line = constructStart.Line
+		reportedLine = constructStart.Line
 	}
-	return &Error{Line: line, Err: errors.New(message)}
+	return &Error{Line: reportedLine, Err: errors.New(message)}
 }
 
 // textPosition is a line and column in a text.

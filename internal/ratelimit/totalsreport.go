@@ -68,7 +68,7 @@ func (s Span) needsTotal(key *totalKey, now time.Time) bool {
 func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Total, gaps []string) {
 	periods := map[*Calendar]Period{}
 	hasUsers := false
-	sealedEarly := false
+	wasSealedEarly := false
 	l.totals.eachShard(func(s *totalShard) {
 		for key, t := range s.all {
 			if key.namespace != namespace || !span.needsTotal(&key, now) {
@@ -77,24 +77,24 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 			hasUsers = hasUsers || (key.User != "" && key.Window == "month")
 
 			// The newest part has the plan, limit and time zone to report.
-			last := slices.MaxFunc(t.reportedParts(), byTime)
-			if _, known := periods[last.calendar]; !known {
-				periods[last.calendar] = span.periodIn(last.calendar, now)
+			newestPart := slices.MaxFunc(t.reportedParts(), byTime)
+			if _, known := periods[newestPart.calendar]; !known {
+				periods[newestPart.calendar] = span.periodIn(newestPart.calendar, now)
 			}
-			if p := periods[last.calendar]; p.date == key.date {
+			if p := periods[newestPart.calendar]; p.date == key.date {
 				entry := Entry{
 					Namespace: namespace, Account: key.Account, Item: key.Item,
-					Plan: last.plan, Limit: last.limit, Calendar: last.calendar,
+					Plan: newestPart.plan, Limit: newestPart.limit, Calendar: newestPart.calendar,
 				}
 				sum, plans := t.sum()
 				all = append(all, Total{Entry: entry, Period: p, Amounts: sum, Plans: plans})
-				sealedEarly = sealedEarly || t.sealedEarly(&key, now)
+				wasSealedEarly = wasSealedEarly || t.sealedEarly(&key, now)
 			}
 		}
 	})
 
 	gaps = span.gaps(periods, hasUsers, now)
-	if sealedEarly {
+	if wasSealedEarly {
 		gaps = append(gaps, "a node whose clock was far ahead has sealed this month, so its totals may be too low")
 	}
 	if l.totalsUnread.Load() {
@@ -123,14 +123,14 @@ func (t *total) sum() (all Amounts, plans []PlanUsage) {
 // gaps returns the reasons why the periods that s selects in the calendars of a namespace are unfit for an invoice.
 func (s Span) gaps(periods map[*Calendar]Period, hasUsers bool, now time.Time) (gaps []string) {
 	months := map[string]bool{}
-	end := time.Time{}
+	latestEnd := time.Time{}
 	for c, p := range periods {
 		if c.unit != "month" {
 			continue
 		}
 		months[p.Start.Format(monthLayout)] = true
-		if p.End.After(end) {
-			end = p.End
+		if p.End.After(latestEnd) {
+			latestEnd = p.End
 		}
 	}
 
@@ -145,9 +145,9 @@ func (s Span) gaps(periods map[*Calendar]Period, hasUsers bool, now time.Time) (
 	if len(months) == 0 && len(periods) > 0 {
 		gaps = append(gaps, "a month has no rows for daily and weekly quotas: use the period current or previous")
 	}
-	end = cmp.Or(end, time.Unix(s.date(), 0))
-	if end.After(now) {
-		gaps = append(gaps, "the month is still open: repeat the report after "+end.UTC().Format(time.RFC3339))
+	latestEnd = cmp.Or(latestEnd, time.Unix(s.date(), 0))
+	if latestEnd.After(now) {
+		gaps = append(gaps, "the month is still open: repeat the report after "+latestEnd.UTC().Format(time.RFC3339))
 	}
 	if month := (totalKey{Item: Item{Window: "month"}, date: s.date()}); hasUsers && month.isPastNextPeriod(now) {
 		gaps = append(gaps, "only consumers are listed: the totals of users are dropped after the following month")

@@ -29,7 +29,7 @@ func Has(text string) bool { return boundaryPattern.MatchString(text) }
 func Decode(text string) ([]*pem.Block, error) {
 	var blocks []*pem.Block
 	contentStart := -1 // where the content of the open block begins, or -1 outside a block
-	kind := ""         // the type of the open block
+	openType := ""     // the type of the open block
 	for _, match := range boundaryPattern.FindAllStringSubmatchIndex(text, -1) {
 		if endsInComment(text[:match[0]]) {
 			continue
@@ -37,19 +37,19 @@ func Decode(text string) ([]*pem.Block, error) {
 
 		// match has the bounds of the whole line, of BEGIN or END, and of the block's type.
 		begins := text[match[2]:match[3]] == "BEGIN"
-		name := text[match[4]:match[5]]
-		switch number := len(blocks) + 1; {
+		blockType := text[match[4]:match[5]]
+		switch blockNumber := len(blocks) + 1; {
 		case begins && contentStart >= 0:
-			return nil, fmt.Errorf("is damaged: block %d, %s, has no line -----END %[2]s-----", number, kind)
+			return nil, fmt.Errorf("is damaged: block %d, %s, has no line -----END %[2]s-----", blockNumber, openType)
 		case begins:
 			contentStart = match[1]
-			kind = name
-		case contentStart < 0 || name != kind:
-			return nil, fmt.Errorf("is damaged: block %d has a line -----END %s----- but no BEGIN line", number, name)
+			openType = blockType
+		case contentStart < 0 || blockType != openType:
+			return nil, fmt.Errorf("is damaged: block %d has a line -----END %s----- but no BEGIN line", blockNumber, blockType)
 		default:
-			block, err := decode(kind, text[contentStart:match[0]])
+			block, err := decode(openType, text[contentStart:match[0]])
 			if err != nil {
-				return nil, fmt.Errorf("is damaged: block %d, %s, %w", number, kind, err)
+				return nil, fmt.Errorf("is damaged: block %d, %s, %w", blockNumber, openType, err)
 			}
 			blocks = append(blocks, block)
 			contentStart = -1
@@ -57,7 +57,7 @@ func Decode(text string) ([]*pem.Block, error) {
 	}
 
 	if contentStart >= 0 {
-		return nil, fmt.Errorf("is damaged: block %d, %s, has no line -----END %[2]s-----", len(blocks)+1, kind)
+		return nil, fmt.Errorf("is damaged: block %d, %s, has no line -----END %[2]s-----", len(blocks)+1, openType)
 	}
 	return blocks, nil
 }
