@@ -140,7 +140,8 @@ func (l *loader) expandString(f *resource.Field, text string) (string, error) {
 	var firstErr error
 	expanded := pattern.ReplaceAllStringFunc(text, func(placeholder string) string {
 		parts := pattern.FindStringSubmatch(placeholder)
-		value, err := l.resolvePlaceholder(f, parts[1], parts[2])
+		source, name := parts[1], parts[2]
+		value, err := l.resolvePlaceholder(f, source, name)
 
 		neededCertificate := f.Name == "cert" && l.reader.NeedsCertificates
 		optional := f.Quiet && l.reader.WithoutSecrets && !neededCertificate

@@ -108,9 +108,10 @@ func (l *lruList) unlink(c *counter) {
 // findOrCreateCounter returns the counter of a key, and makes it the newest of a pool. expires is 0 for a sliding
 // window. Short windows and the records of owners have their own pools, whatever pool says.
 func (s *shard) findOrCreateCounter(key Key, partLength, expires int64, pool Pool, now int64) *counter {
-	if partLength*windowParts < int64(MinQuota) {
+	switch window := partLength * windowParts; {
+	case window < int64(MinQuota):
 		pool = Short
-	} else if partLength*windowParts == int64(ownerWindow) {
+	case window == int64(ownerWindow):
 		pool = ownerPool
 	}
 
@@ -156,7 +157,9 @@ func (s *shard) makeRoom(pool Pool, now int64) {
 	}
 
 	// Idle counters can also be behind one with a longer window, so sweep the whole list now and then.
-	if l.size > 2*l.sizeAfterSweep || (l.size >= pool.capacity() && now-l.sweptAt > int64(10*time.Second)) {
+	hasDoubled := l.size > 2*l.sizeAfterSweep
+	isFullAndDue := l.size >= pool.capacity() && now-l.sweptAt > int64(10*time.Second)
+	if hasDoubled || isFullAndDue {
 		for c := l.oldest; c != nil; c = c.newer {
 			if c.isIdle(now) {
 				s.remove(c)

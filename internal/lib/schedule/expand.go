@@ -25,10 +25,8 @@ var (
 
 // Portable returns a schedule in a form that older releases parse: "@every 1 week" becomes "@every 168h0m0s".
 func Portable(text string) string {
-	if expanded, err := rewriteForCron(
-		text,
-	); err == nil && strings.Contains(text, "@every") &&
-		!olderDaysPattern.MatchString(text) {
+	expanded, err := rewriteForCron(text)
+	if err == nil && strings.Contains(text, "@every") && !olderDaysPattern.MatchString(text) {
 		return expanded
 	}
 	return text
