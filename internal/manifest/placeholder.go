@@ -31,7 +31,7 @@ func (l *loader) expandPlaceholders(kind *resource.Kind, node *yaml.Node, fields
 		fields = withoutMember(fields, literalKey)
 	}
 
-	if l.reader.Env == nil {
+	if l.reader.Env == nil { // placeholders are not to be expanded
 		return fields, true
 	}
 	if kind.Credential && !literal {
@@ -99,7 +99,7 @@ func (l *loader) expandField(f *resource.Field, value json.RawMessage) (json.Raw
 	case !acceptsSecretPlaceholders(f) && !variableStart.Match(value):
 		return value, nil
 	case f.Type == "json":
-		// The copy is not Quiet, because anyone who reads resources sees steps and data.
+		// Use a copy that is not marked as large or secret, because anyone who reads resources sees steps and data.
 		f = &resource.Field{Name: f.Name, Type: f.Type}
 		if f.Name == useField || f.Name == "split" {
 			return l.expandList(f, value)
@@ -111,8 +111,8 @@ func (l *loader) expandField(f *resource.Field, value json.RawMessage) (json.Raw
 	return l.expandScalar(f, value)
 }
 
-// placeholderPattern matches what is replaced in quiet fields, whose values are never shown, and variablePattern what
-// is replaced in all others. Their groups are the source and the name.
+// placeholderPattern matches what is replaced in large or secret fields, whose values are never shown, and
+// variablePattern what is replaced in all others. Their groups are the source and the name.
 var (
 	placeholderPattern = regexp.MustCompile(`\{(env|file)\.([^{}]*)\}`)
 	variablePattern    = regexp.MustCompile(`\{(env)\.([^{}]*)\}`)
@@ -125,7 +125,8 @@ var variableStart = regexp.MustCompile(`\{"?env\.`)
 var foreignPlaceholder = regexp.MustCompile(`\$\{\w+\}|\{\$\w+(:[^{}]*)?\}|^\{[a-z_]+\.[^{}\s]+\}$|^\{\{.*\}\}$`)
 
 // expandString replaces the placeholders in one string of the field f. It returns the first error. With
-// [Reader.WithoutSecrets], a secret's placeholder without a value gets a made-up one, and is noted in l.missing.
+// [Reader.WithoutSecrets], a secret's placeholder without a value gets a made-up one, and is noted in
+// l.placeholdersWithoutValue.
 func (l *loader) expandString(f *resource.Field, text string) (string, error) {
 	pattern := variablePattern
 	if f.Quiet {
@@ -189,10 +190,11 @@ func standInValue(missing error) string {
 // empty. The error has only the name, never the value.
 func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (string, error) {
 	var value string
-	// In free text, a variable that is not allowed stays as it is written, instead of being an error.
+	// In free text, a variable that the operator has not allowed stays as it is written, instead of being an error. An
+	// upload is a file that was sent to the admin API, and can read no variables or files.
 	isData := f.Type == "json" && f.Name != useField
 	isFreeText := isData || (!l.reader.uploaded && (f.Name == "tags" || f.Name == useField))
-	bareName, isList := strings.CutSuffix(name, listSuffix)
+	bareName, isList := strings.CutSuffix(name, listSuffix) // as in {env.ORIGINS...}
 
 	switch {
 	case isFreeText && !isList && !l.allowsVariable(name):

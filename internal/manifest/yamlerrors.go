@@ -91,7 +91,7 @@ func describeYAMLError(loadErr *yaml.LoadError, failure, start textPosition) (de
 	mentions := func(part string) bool { return strings.Contains(message, part) }
 	before, _ := failure.splitLine()
 	// An indicator may be at the failure, or at the start of the construct.
-	firstChar := failure.char()
+	firstChar := failure.char() // rune 0 at the end of a line
 	if !strings.ContainsRune(indicators, firstChar) {
 		firstChar = start.char()
 	}

@@ -105,8 +105,9 @@ func (l *lruList) unlink(c *counter) {
 	l.size--
 }
 
-// findOrCreateCounter returns the counter of a key, and makes it the newest of a pool. expires is 0 for a sliding
-// window. Short windows and the records of owners have their own pools, whatever pool says.
+// findOrCreateCounter returns the counter of a key, and makes it the newest of a pool. The counter's window consists of
+// windowParts parts of partLength nanoseconds. expires is 0 for a sliding window. Short windows and the records of
+// owners have their own pools, whatever pool says.
 func (s *shard) findOrCreateCounter(key Key, partLength, expires int64, pool Pool, now int64) *counter {
 	switch window := partLength * windowParts; {
 	case window < int64(MinQuota):

@@ -63,11 +63,11 @@ func (s Span) needsTotal(key *totalKey, now time.Time) bool {
 	return !key.isPastNextPeriod(now) || (key.date == s.date() && !key.isExpired(now))
 }
 
-// Totals lists the totals of a namespace in the periods that span selects, in no order. gaps are the reasons why they
-// are unfit for an invoice.
+// Totals lists the usage totals of a namespace in the periods that span selects, in no order. gaps are the reasons why
+// they are unfit for an invoice.
 func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Total, gaps []string) {
 	periods := map[*Calendar]Period{}
-	hasUsers := false
+	hasUsers := false // whether a monthly total belongs to a user who is not a consumer
 	wasSealedEarly := false
 	l.totals.eachShard(func(s *totalShard) {
 		for key, t := range s.all {
@@ -76,7 +76,7 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 			}
 			hasUsers = hasUsers || (key.User != "" && key.Window == "month")
 
-			// The newest part has the plan, limit and time zone to report.
+			// A total is counted in several parts. The newest has the plan, limit and time zone to report.
 			newestPart := slices.MaxFunc(t.reportedParts(), byTime)
 			if _, known := periods[newestPart.calendar]; !known {
 				periods[newestPart.calendar] = span.periodIn(newestPart.calendar, now)
@@ -121,6 +121,7 @@ func (t *total) sum() (all Amounts, plans []PlanUsage) {
 }
 
 // gaps returns the reasons why the periods that s selects in the calendars of a namespace are unfit for an invoice.
+// hasUsers says whether the namespace has monthly totals of users, as opposed to consumers.
 func (s Span) gaps(periods map[*Calendar]Period, hasUsers bool, now time.Time) (gaps []string) {
 	months := map[string]bool{}
 	latestEnd := time.Time{}

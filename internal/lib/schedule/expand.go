@@ -64,7 +64,8 @@ func rewriteForCron(text string) (string, error) {
 		return text, nil
 	}
 
-	// A step of exactly one cycle means what it says. A longer one, such as */90, would not, and stays an error.
+	// A step of exactly one cycle, such as */60 for minutes, selects only the field's first value. A longer one, such
+	// as */90, would not mean "every 90 minutes", and stays an error.
 	for i, word := range words {
 		switch fields[i].name + " " + word {
 		case "minutes */60", "minutes 0/60", "minutes 0-59/60", "hours */24", "hours 0/24", "hours 0-23/24":

@@ -29,7 +29,7 @@ func Has(text string) bool { return boundaryPattern.MatchString(text) }
 func Decode(text string) ([]*pem.Block, error) {
 	var blocks []*pem.Block
 	contentStart := -1 // where the content of the open block begins, or -1 outside a block
-	openType := ""     // the type of the open block
+	openType := ""
 	for _, match := range boundaryPattern.FindAllStringSubmatchIndex(text, -1) {
 		if endsInComment(text[:match[0]]) {
 			continue
