@@ -25,9 +25,9 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 	for _, bounds := range stepToken.FindAllIndex(value, -1) {
 		out = append(out, value[consumed:bounds[0]]...)
 		token := value[bounds[0]:bounds[1]]
-		// value is compact JSON, so the text before a token shows its key, and the open brackets show its place.
 		consumed = bounds[1]
 
+		// name is "" unless the whole token is a variable. A list variable is written as {env.NAME...}.
 		name, isList := strings.CutSuffix(variableName(token), listSuffix)
 		isKey := bytes.HasPrefix(value[consumed:], []byte(":"))
 		// "[{" means inside an item of a list: an entry of split, or a step of use.
@@ -43,9 +43,11 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 			brackets = brackets[:len(brackets)-1]
 			out = bytes.TrimSuffix(out, []byte(",")) // the last item may have expanded to nothing
 		case isList && !isKey && l.allowsVariable(name):
-			// Within a list, the variable's items are spliced in. Elsewhere, they form a list of their own.
-			// If the variable has no quotes, its items get the types that they look like.
-			token, err = l.listVariableItems(f, name, token[0] == '{' || f.Type == "ints")
+			// Within a list, the variable's items are spliced in. Elsewhere, they form a list of their own. If the
+			// variable has no quotes, so that its token begins with a brace, its items get the types that they look
+			// like.
+			inferTypes := token[0] == '{' || f.Type == "ints"
+			token, err = l.listVariableItems(f, name, inferTypes)
 			if !bytes.HasSuffix(brackets, []byte("[")) {
 				token = fmt.Appendf(nil, "[%s]", token)
 			} else if len(token) == 0 && value[consumed] == ',' {
@@ -71,12 +73,15 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 // the value of a step's when.
 func (l *loader) expandToken(f *resource.Field, token json.RawMessage, isCondition bool) (json.RawMessage, error) {
 	// YAML has read a variable without quotes as a mapping, so its token starts with a brace.
-	if name := variableName(token); token[0] == '{' || (name != "" && f.Type == "ints") {
+	name := variableName(token)
+	isUnquoted := token[0] == '{'
+	if isUnquoted || (name != "" && f.Type == "ints") {
 		text, err := l.resolvePlaceholder(f, "env", name)
 		switch {
 		case isCondition:
 			return jsonOf(text), err
-		case f.Name == useField, f.Name == "split": // Modules get JSON in a variable as text, and may parse it.
+		case f.Name == useField, f.Name == "split":
+			// In a step, a value that is a JSON object or array stays a string, which a module may parse.
 			return typedScalar(text), err
 		case !l.allowsVariable(name):
 			return token, err

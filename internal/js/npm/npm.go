@@ -74,7 +74,7 @@ func (f File) Bundle() (code []byte, ok bool, err error) {
 // bundle is [File.Bundle] without the cache. It builds a second time if the file has unexported hooks, to export them.
 func (f File) bundle() (code []byte, ok bool, err error) {
 	b := newBundler(f)
-	out, err := b.build("")
+	out, err := b.build("") // with no code appended
 	if b.failedToParse && !hasJSX(f.Path) && !f.importsAny(f.isPackage) {
 		return nil, false, nil // the compiler reports the error, or accepts the file as TypeScript with JSX
 	}

@@ -119,39 +119,44 @@ func (p *parser) parseAssignment() error {
 		return fmt.Errorf("%s: there is whitespace after =; remove it, or quote the value", place)
 	}
 
+	p.values[name] = p.readValue(name, value, line, place)
+	return nil
+}
+
+// readValue returns the value of the variable name. value is what follows "=" on line, and place names that line in
+// warnings. A quoted value may continue on the following lines.
+func (p *parser) readValue(name, value, line, place string) string {
 	warn := func(problem string) { p.warnings = append(p.warnings, place+": "+problem) }
-	before, _, commented := strings.Cut(value, "#")
-	if commented {
-		value = strings.TrimRight(before, " \t")
+	beforeHash, _, hasComment := strings.Cut(value, "#")
+	if hasComment {
+		value = strings.TrimRight(beforeHash, " \t")
 	}
 	quoted := strings.HasPrefix(value, `"`) || strings.HasPrefix(value, "'")
 	closedOnLine := quoted && len(value) > 1 && endsWithQuote(value, value[:1])
-	hashInQuotes := quoted && !closedOnLine  // as in KEY="a # b"
-	hashInWord := !quoted && value == before // as in KEY=a#b
-	if commented && (hashInQuotes || hashInWord) {
+	hashInQuotes := quoted && !closedOnLine      // as in KEY="a # b"
+	hashInWord := !quoted && value == beforeHash // as in KEY=a#b
+	if hasComment && (hashInQuotes || hashInWord) {
 		warn(
 			"the value of " + name +
 				" is cut off at #, which starts a comment even in quotes; set it in the environment instead",
 		)
 	}
-
-	if quoted {
-		first := p.lineNumber
-		var ended bool
-		value, ended = p.readQuotedValue(value, line)
-		switch {
-		case closedOnLine && (p.lineNumber > first || !ended):
-			warn(
-				"a comment after the closing quote makes the value of " + name +
-					" continue on the next lines; move the comment to its own line",
-			)
-		case !ended:
-			warn("the quote in the value of " + name + " is not closed, so the value runs to the end of the file")
-		}
+	if !quoted {
+		return value
 	}
 
-	p.values[name] = value
-	return nil
+	firstLine := p.lineNumber
+	value, ended := p.readQuotedValue(value, line)
+	switch {
+	case closedOnLine && (p.lineNumber > firstLine || !ended):
+		warn(
+			"a comment after the closing quote makes the value of " + name +
+				" continue on the next lines; move the comment to its own line",
+		)
+	case !ended:
+		warn("the quote in the value of " + name + " is not closed, so the value runs to the end of the file")
+	}
+	return value
 }
 
 // readQuotedValue completes a quoted value that begins on line. As in Caddy, it ends with the first line that ends in
