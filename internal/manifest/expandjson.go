@@ -17,7 +17,8 @@ const useField = "use"
 // which YAML reads as a mapping; a string; or a bracket.
 var stepToken = regexp.MustCompile(`\{"env\.([^"\\{}]*)":null\}|"(?:[^"\\]|\\.)*"|[\[\]{}]`)
 
-// expandJSON expands the allowed variables in steps, data or a list. Everything else keeps its order and spelling.
+// expandJSON expands the allowed variables, such as {env.NAME}, in value. That is the compact JSON of the field f,
+// which holds steps, data or a list. Everything else keeps its order and spelling.
 func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
 	var out []byte
 	var brackets []byte // the opening brackets around the current token
@@ -30,7 +31,8 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 		// name is "" unless the whole token is a variable. A list variable is written as {env.NAME...}.
 		name, isList := strings.CutSuffix(variableName(token), listSuffix)
 		isKey := bytes.HasPrefix(value[consumed:], []byte(":"))
-		// "[{" means inside an item of a list: an entry of split, or a step of use.
+		// The JSON is compact, so the text before a token shows its key, and the open brackets show its place. "[{"
+		// means inside an item of a list: an entry of the field split, or a step of the field use.
 		isWeight := f.Name == "split" && string(brackets) == "[{" && bytes.HasSuffix(out, []byte(`"weight":`))
 
 		var err error
@@ -69,8 +71,8 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 	return append(out, value[consumed:]...), nil
 }
 
-// expandToken expands a string, or a variable without quotes, whose value then decides its type. isCondition is set for
-// the value of a step's when.
+// expandToken expands the variables in one token of the field f. The token is a string, or a variable without quotes,
+// whose value then decides its type. isCondition is set for the value of a step's "when".
 func (l *loader) expandToken(f *resource.Field, token json.RawMessage, isCondition bool) (json.RawMessage, error) {
 	// YAML has read a variable without quotes as a mapping, so its token starts with a brace.
 	name := variableName(token)
@@ -96,7 +98,8 @@ func (l *loader) expandToken(f *resource.Field, token json.RawMessage, isConditi
 		return token, nil
 	}
 
-	// A condition that is only one variable gets it as code. In any other, variables become values.
+	// If a condition is nothing but one variable, the variable's value is its code. In any other condition, variables
+	// become literals.
 	expand := l.expandString
 	if isCondition && variablePattern.FindString(text) != text {
 		expand = l.expandCondition

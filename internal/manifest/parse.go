@@ -12,7 +12,8 @@ import (
 )
 
 // parse returns the root nodes of the documents in a text. It parses the text as JSON if it is that, and otherwise as
-// YAML. JSON is nearly YAML, but the YAML parser rejects some of its escapes. Errors have no file.
+// YAML. JSON is nearly YAML, but the YAML parser rejects some of its escapes. The caller adds the file's name to
+// errors.
 func parse(text []byte) ([]*yaml.Node, error) {
 	text = bytes.ReplaceAll(text, []byte("\n\ufeff"), []byte("\n")) // byte order marks of concatenated files
 
@@ -21,6 +22,7 @@ func parse(text []byte) ([]*yaml.Node, error) {
 	if looksLikeJSON {
 		var trees []*yaml.Node
 		trees, jsonErr = parseJSON(text)
+		// With these two errors, YAML must not be tried, because it would silently read the mistake as a string.
 		if jsonErr == nil || errors.Is(jsonErr, errNoNumber) || errors.Is(jsonErr, errComment) {
 			return trees, jsonErr
 		}
@@ -59,7 +61,7 @@ func parseJSON(text []byte) ([]*yaml.Node, error) {
 	lines := &lineCounter{text: text, line: 1}
 	for dec := json.NewDecoder(bytes.NewReader(text)); ; {
 		var value json.RawMessage
-		err := dec.Decode(&value) // also limits the depth
+		err := dec.Decode(&value) // this also rejects nesting that is too deep
 		if errors.Is(err, io.EOF) {
 			return trees, nil
 		}
@@ -111,6 +113,7 @@ var versionDirective = regexp.MustCompile(`(?m)((?:\A|^\.\.\..*\n)(?:[%#].*\n|\s
 func parseYAML(text []byte) ([]*yaml.Node, error) {
 	source := text
 	if bytes.Contains(text, []byte("%YAML")) { // fast path: the expression is slow on large files
+		// Relabel the text as YAML 1.1, the version whose directive the parser accepts.
 		source = versionDirective.ReplaceAll(text, []byte("${1}1"))
 	}
 

@@ -74,10 +74,11 @@ func (b *nodeBuilder) nextNode() (*yaml.Node, error) {
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null", Value: "null", Line: line}, nil
 	}
 
-	// The decoder replaces an unpaired surrogate with U+FFFD, so such a string keeps its JSON spelling.
+	// The token is a string. The decoder replaces an unpaired surrogate with U+FFFD, so a string with one keeps its
+	// JSON spelling.
 	text, _ := token.(string)
 	literal := b.lines.text[start:b.dec.InputOffset()]
-	literal = literal[bytes.IndexByte(literal, '"'):]
+	literal = literal[bytes.IndexByte(literal, '"'):] // skip any separator and white space before the string
 	if strings.ContainsRune(text, utf8.RuneError) && bytes.Contains(bytes.ToLower(literal), []byte(`\ud`)) {
 		return &yaml.Node{
 			Kind:  yaml.ScalarNode,

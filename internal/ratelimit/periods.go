@@ -88,7 +88,7 @@ type PlanUsage struct {
 	Estimated  int64 `json:"estimated,omitempty"`
 }
 
-// ByPlan returns a row for each of the plans, or u itself if nothing was used.
+// ByPlan returns a row for each of the plans in u.Plans, or u itself if there are none, because nothing was used.
 func (u PeriodUsage) ByPlan() (rows []PeriodUsage) {
 	if len(u.Plans) == 0 {
 		return []PeriodUsage{u}

@@ -10,10 +10,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
-// A message of the kind kindTotalParts has the parts with the ID in its header. Each entry has the texts of the key,
-// the plan and the time zone, each after its length. The date, the time of the terms, the limit and the amounts follow.
+// A total is what an account has used in one period. It consists of parts, each of which one process has counted under
+// one plan. Once a total is sealed, only its sums by plan are left.
 //
-// A message of the kind kindTotalSums has one sealed total, with such an entry for each plan.
+// A message of the kind kindTotalParts holds parts that have the ID in its header. Each entry has the strings of the
+// key, the plan and the time zone, each after its length. The period's date, the time at which the plan and the limit
+// were set, the limit and the amounts follow.
+//
+// A message of the kind kindTotalSums holds one sealed total, with such an entry for each plan.
 
 // stringFields lists the strings of an entry in the order in which they are encoded.
 func (k *totalKey) stringFields(plan, zone *string) [11]*string {
@@ -91,10 +95,10 @@ func (l *Limiter) readSums(m *reader) {
 	}
 }
 
-// readPart decodes one entry. If it is invalid, m.failed is set.
+// readPart decodes one entry, as written by appendPart. If it is invalid, m.failed is set.
 func readPart(m *reader) (key totalKey, part totalPart) {
 	var zone string
-	part.allowance = new(allowance)
+	part.allowance = new(allowance) // holds the plan, the limit and the calendar
 	for _, text := range key.stringFields(&part.plan, &zone) {
 		*text = string(m.bytes(int(m.numberAtMost(maxMessage))))
 	}
@@ -163,6 +167,7 @@ func (t *totals) encode(emit func(message []byte) error, pick picker) error {
 		pick(s, e)
 		s.mu.Unlock()
 
+		// Send the unfinished messages too, after the last shard or when they take too much memory.
 		if i == totalShards-1 || e.size >= maxBuffered {
 			e.full = slices.AppendSeq(e.full, maps.Values(e.pending))
 			e.size = 0

@@ -71,7 +71,8 @@ func (f File) Bundle() (code []byte, ok bool, err error) {
 	return f.bundle()
 }
 
-// bundle is [File.Bundle] without the cache. It builds a second time if the file has unexported hooks, to export them.
+// bundle is [File.Bundle] without the cache. If the file declares hooks that it does not export, it builds a second
+// time with an export statement appended.
 func (f File) bundle() (code []byte, ok bool, err error) {
 	b := newBundler(f)
 	out, err := b.build("") // with no code appended
@@ -89,7 +90,7 @@ func (f File) bundle() (code []byte, ok bool, err error) {
 		if out, err = b.build("\nexport { " + strings.Join(hooks, ", ") + " };"); err != nil {
 			return nil, false, err
 		}
-		// Ignore f.Limit here, because the compiler needs the source to find unexported hooks.
+		// This File has no Limit, so the source is always embedded. The compiler needs it to find the unexported hooks.
 		out.code = File{Path: f.Path, Code: f.Code}.withSource(out.code)
 	}
 

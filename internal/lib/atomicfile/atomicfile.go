@@ -20,7 +20,7 @@ type Options struct {
 }
 
 // Stream replaces a file atomically with what write produces, with mode 0600. It leaves no temporary file after an
-// error, because the disk may be full. The new name is durable only after [SyncDir].
+// error, because the disk may be full. The new name is durable only after [SyncDir] has been called for its directory.
 func Stream(path string, o Options, write func(*os.File) error) error {
 	temp := o.Temp
 	flag := os.O_EXCL
@@ -34,7 +34,7 @@ func Stream(path string, o Options, write func(*os.File) error) error {
 		return err
 	}
 	defer func() {
-		// A symbolic link was not created by this function, so it stays.
+		// After a rename, temp is gone. If it is a symbolic link, this function has not created it, so it stays.
 		if info, _ := os.Lstat(temp); info != nil && info.Mode().IsRegular() {
 			_ = os.Remove(temp) // the error of the write matters more
 		}

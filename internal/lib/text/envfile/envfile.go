@@ -159,8 +159,9 @@ func (p *parser) readValue(name, value, line, place string) string {
 	return value
 }
 
-// readQuotedValue completes a quoted value that begins on line. As in Caddy, it ends with the first line that ends in
-// the quote, and a backslash before a quote is removed only from values of several lines.
+// readQuotedValue completes a quoted value that begins on line, and returns it without the quotes. As in Caddy, it ends
+// with the first line that ends in the quote, and a backslash before a quote is removed only from values of several
+// lines. ended is false if the file ends first.
 func (p *parser) readQuotedValue(value, line string) (_ string, ended bool) {
 	quote := value[:1]
 	escaped := `\` + quote
