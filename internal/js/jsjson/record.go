@@ -57,11 +57,11 @@ func (p *parser) tryRecord() goja.Value {
 	codec := p.codec
 	text := p.text
 	start := p.pos
-	limit := maxRecordSize
+	maxSize := maxRecordSize
 	// Keys may be repeated or be integers somewhere in the text. Writing such an object (copyObject) scans its nested
 	// values again and again unless the scanner's spans say where they end. A record has no spans, so it must be small.
 	if p.records.quirks&quirkKeys != 0 {
-		limit = lazySize
+		maxSize = lazySize
 	}
 
 	skipSpace := func(i int) int {
@@ -93,7 +93,7 @@ func (p *parser) tryRecord() goja.Value {
 		if text[i] == ',' {
 			i = skipSpace(i + 1)
 		}
-		if i-start >= limit {
+		if i-start >= maxSize {
 			return nil
 		}
 	}
@@ -121,33 +121,33 @@ func (p *parser) tryRecord() goja.Value {
 func (r *record) value(i int) goja.Value {
 	r.codec.host.FieldRead()
 	slot := r.shape.slots[i]
-	t := r.src
+	source := r.src
 	if slot < 0 {
 		return r.assigned[^slot] // a negative slot is the complement of an index in assigned
 	}
-	if t.parsed != nil && t.parsed[slot] != nil {
-		return t.parsed[slot]
+	if source.parsed != nil && source.parsed[slot] != nil {
+		return source.parsed[slot]
 	}
 
 	p := parser{codec: r.codec, keepDigits: true}
-	p.text = t.literal(slot)
-	p.exempt = t.exempt
+	p.text = source.literal(slot)
+	p.exempt = source.exempt
 	isLarge := len(p.text) >= r.codec.RecordFrom
 	if isLarge {
-		p.records = t.nested
+		p.records = source.nested
 	}
 	var v goja.Value
-	r.codec.runExemptIf(t.exempt && isLarge, func() { v = p.value() })
+	r.codec.runExemptIf(source.exempt && isLarge, func() { v = p.value() })
 
 	// An object must keep its identity. Short primitives are only worth keeping if the script reads many.
 	const fewReads = 4
-	t.hasObjects = t.hasObjects || jsval.IsObject(v)
-	t.parseCount++
-	if t.hasObjects || isLarge || t.parseCount > fewReads {
-		if t.parsed == nil {
-			t.parsed = make([]goja.Value, len(t.offsets)/4)
+	source.hasObjects = source.hasObjects || jsval.IsObject(v)
+	source.parseCount++
+	if source.hasObjects || isLarge || source.parseCount > fewReads {
+		if source.parsed == nil {
+			source.parsed = make([]goja.Value, len(source.offsets)/4)
 		}
-		t.parsed[slot] = v
+		source.parsed[slot] = v
 	}
 	return v
 }

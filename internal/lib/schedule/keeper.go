@@ -67,9 +67,9 @@ func (k *Keeper) Follow(ctx context.Context) {
 				delete(gone, job)
 				continue
 			}
-			scheduled, cancel := context.WithCancel(ctx)
+			whileScheduled, cancel := context.WithCancel(ctx)
 			cancels[job] = cancel
-			running.Go(func() { k.runOnSchedule(ctx, scheduled, job) })
+			running.Go(func() { k.runOnSchedule(ctx, whileScheduled, job) })
 		}
 
 		for _, cancel := range gone {
@@ -89,21 +89,21 @@ func (k *Keeper) Follow(ctx context.Context) {
 
 // runOnSchedule runs a job at its times until the context scheduled ends, as it does when the job is removed. A run
 // that is in progress then continues until ctx ends.
-func (k *Keeper) runOnSchedule(ctx, scheduled context.Context, job Job) {
-	times, err := Parse(job.Schedule)
+func (k *Keeper) runOnSchedule(ctx, whileScheduled context.Context, job Job) {
+	schedule, err := Parse(job.Schedule)
 	if err != nil {
 		k.Failed(job, err)
 		return
 	}
 
-	lastDue := job.Since
+	lastHandled := job.Since
 	for {
 		// Make up for the latest missed run, if there is one.
-		due := times.Last(time.Now())
-		if !due.After(lastDue) {
-			due = times.Next(time.Now())
+		due := schedule.Last(time.Now())
+		if !due.After(lastHandled) {
+			due = schedule.Next(time.Now())
 		}
-		if due.IsZero() || !sleepUntil(scheduled, due) {
+		if due.IsZero() || !sleepUntil(whileScheduled, due) {
 			return
 		}
 		if time.Now().Before(due) { // the clock was set back, so an earlier run may be next
@@ -114,20 +114,20 @@ func (k *Keeper) runOnSchedule(ctx, scheduled context.Context, job Job) {
 		var pause time.Duration
 		switch {
 		case err != nil:
-			if scheduled.Err() == nil {
+			if whileScheduled.Err() == nil {
 				k.Failed(job, err)
 			}
 			pause = retryPause
 		case busy:
 			pause = busyPause
 		default:
-			lastDue = due
-			if times.Last(time.Now()).After(due) {
+			lastHandled = due
+			if schedule.Last(time.Now()).After(due) {
 				pause = busyPause // a job that is always late must not starve a manual run
 			}
 		}
 
-		if !sleepUntil(scheduled, time.Now().Add(pause)) {
+		if !sleepUntil(whileScheduled, time.Now().Add(pause)) {
 			return
 		}
 	}
@@ -141,16 +141,16 @@ func (k *Keeper) runIfUnclaimed(ctx context.Context, job Job, due time.Time) (bu
 	}
 
 	var claimed bool
-	var claimErr, result error
+	var claimErr, runErr error
 	busy, err = k.TryLock(ctx, job.Name, func(locked context.Context) {
 		claimed, claimErr = k.Once(locked, job.Name, Slot(due)) // Once claims the run for this node
 		if claimed {
-			result = k.Run(locked, job, due)
+			runErr = k.Run(locked, job, due)
 		}
 	})
 
 	if claimed {
-		k.Ended(ctx, job, due, result)
+		k.Ended(ctx, job, due, runErr)
 	}
 	return busy, errors.Join(err, claimErr)
 }

@@ -18,7 +18,7 @@ type group struct {
 // pathname, where a slash directly before a group is optional or repeated together with that group, as in "/:id*".
 func groupsOf(pattern string, isPath bool) []group {
 	var groups []group
-	unnamed := 0
+	unnamedCount := 0
 	inBraces := false
 	for i := 0; i < len(pattern); {
 		start := i
@@ -50,8 +50,8 @@ func groupsOf(pattern string, isPath bool) []group {
 
 		// A group has just been read. Those without a name are numbered.
 		if name == "" {
-			name = strconv.Itoa(unnamed)
-			unnamed++
+			name = strconv.Itoa(unnamedCount)
+			unnamedCount++
 		}
 
 		source := pattern[start:i]

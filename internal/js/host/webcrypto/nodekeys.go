@@ -174,10 +174,10 @@ func writeKey(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 	if format == "jwk" {
 		// Use a bare scheme, so that the result has no "alg".
-		w, err := toJWK(&key{scheme: &scheme{jwkType: k.scheme.jwkType}, curve: k.curve, material: k.material})
+		webKey, err := toJWK(&key{scheme: &scheme{jwkType: k.scheme.jwkType}, curve: k.curve, material: k.material})
 		vm.Must(err)
-		w.Ext = nil
-		return w.object(vm)
+		webKey.Ext = nil
+		return webKey.object(vm)
 	}
 
 	if format != "pem" && format != "der" {
