@@ -13,6 +13,8 @@ const (
 	maxRecordSize = 16 << 10 // size in bytes of the largest object that becomes a record
 	// recordLevels limits how deeply records nest, because each level scans and copies its text again.
 	recordLevels = 3
+	// boundsSize is how many bytes of recordText.offsets hold the start and end of one value.
+	boundsSize = 4
 )
 
 // record is an item of a lazy JSON array, or a copy of one. Instead of a property map, it has the item's text and a
@@ -47,7 +49,7 @@ type recordOptions struct {
 
 // literal returns the JSON text of the value in a slot, which is the value's index in the text.
 func (t *recordText) literal(slot int) string {
-	bounds := t.offsets[4*slot:][:4]
+	bounds := t.offsets[boundsSize*slot:][:boundsSize]
 	return t.text[int(bounds[0])|int(bounds[1])<<8 : int(bounds[2])|int(bounds[3])<<8]
 }
 
@@ -78,9 +80,8 @@ func (p *parser) tryRecord() goja.Value {
 	i := skipSpace(start + 1)
 	for text[i] != '}' {
 		keyEnd := asciiEnd(text, i+1)
-		// Give up on a key that is not plain ASCII or is too long, and on too many keys. Each value has 4 bytes of
-		// offsets.
-		if text[keyEnd] != '"' || keyEnd-i > maxShapeKey || len(offsets) >= 4*maxCheckedKeys {
+		// Give up on a key that is not plain ASCII or is too long, and on too many keys.
+		if text[keyEnd] != '"' || keyEnd-i > maxShapeKey || len(offsets) >= boundsSize*maxCheckedKeys {
 			return nil
 		}
 
@@ -145,7 +146,7 @@ func (r *record) value(i int) goja.Value {
 	source.parseCount++
 	if source.hasObjects || isLarge || source.parseCount > fewReads {
 		if source.parsed == nil {
-			source.parsed = make([]goja.Value, len(source.offsets)/4)
+			source.parsed = make([]goja.Value, len(source.offsets)/boundsSize)
 		}
 		source.parsed[slot] = v
 	}

@@ -92,13 +92,14 @@ func (a *arguments) parseChange(item goja.Value) (c Change) {
 // parseWrite parses a change that writes a document instead of deleting it.
 func (p properties) parseWrite() Change {
 	c := Change{Key: p.key(p.namespace), Data: p.json("data"), ExpiresAt: p.time("expiresAt"), Increment: p.increment()}
-	switch {
-	case c.Data != nil:
-	case c.Increment == nil:
-		p.vm.ThrowType("%s: data is required: any value that JSON can hold", p.what)
-	default:
-		c.Data = []byte(`{}`)
+	if c.Data != nil {
+		return c
 	}
+
+	if c.Increment == nil {
+		p.vm.ThrowType("%s: data is required: any value that JSON can hold", p.what)
+	}
+	c.Data = []byte(`{}`) // an increment needs no data
 	return c
 }
 
@@ -116,10 +117,10 @@ func (p properties) increment() map[string]int64 {
 		return nil
 	}
 
-	var parsed map[string]*int64
+	var parsed map[string]*int64 // with pointers, so that null can be rejected
 	invalid := json.Unmarshal(p.json("increment"), &parsed) != nil || len(parsed) == 0
 	increments := make(map[string]int64, len(parsed))
-	for name, n := range parsed { // null is no integer
+	for name, n := range parsed {
 		invalid = invalid || n == nil
 		if !invalid {
 			increments[name] = *n

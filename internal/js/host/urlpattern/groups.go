@@ -55,7 +55,8 @@ func groupsOf(pattern string, isPath bool) []group {
 		}
 
 		source := pattern[start:i]
-		hasAffix := isPath && start > 0 && pattern[start-1] == '/' // whether fixed text belongs to the group
+		// An affix is fixed text that is optional or repeated together with the group.
+		hasAffix := isPath && start > 0 && pattern[start-1] == '/'
 		// The group is in braces, as in "{-:id.txt}?". Skip to their end, where its modifier is.
 		if inBraces {
 			hasAffix = pattern[start-1] != '{' || !strings.HasPrefix(pattern[i:], "}")
