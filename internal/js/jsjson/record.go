@@ -60,8 +60,9 @@ func (p *parser) tryRecord() goja.Value {
 	text := p.text
 	start := p.pos
 	maxSize := maxRecordSize
-	// Keys may be repeated or be integers somewhere in the text. Writing such an object (copyObject) scans its nested
-	// values again and again unless the scanner's spans say where they end. A record has no spans, so it must be small.
+	// Somewhere in the text, keys are repeated or out of JavaScript's order. To write such an object, copyObject needs
+	// to know where its nested values end. The scanner records that for large values, but a record does not keep it, so
+	// copyObject would scan them again and again. That is cheap only if the record is small.
 	if p.records.quirks&quirkKeys != 0 {
 		maxSize = lazySize
 	}
@@ -73,8 +74,8 @@ func (p *parser) tryRecord() goja.Value {
 		return i
 	}
 
-	// Collect the keys as the shape's signature, and the bounds of each value. The text has been validated, so no index
-	// can run past its end.
+	// Collect the keys, each with its opening quote, as the signature that identifies the shape. Also collect the
+	// bounds of each value. The text has been validated, so no index can run past its end.
 	signature := codec.signature[:0]
 	offsets := codec.offsets[:0]
 	i := skipSpace(start + 1)
@@ -99,6 +100,7 @@ func (p *parser) tryRecord() goja.Value {
 		}
 	}
 
+	// Keep the buffers for the next record.
 	codec.signature = signature
 	codec.offsets = offsets
 	if len(offsets) == 0 || i-start < codec.RecordFrom { // empty, or too small to be worth it
@@ -118,7 +120,8 @@ func (p *parser) tryRecord() goja.Value {
 	return (&record{codec: p.codec, shape: shape, src: src}).newProxy()
 }
 
-// value returns the value of the key with index i, and parses it unless it was assigned or has been kept.
+// value returns the value of the key with index i. It parses the value's text, unless the script has assigned the value
+// or it is cached in r.src.parsed.
 func (r *record) value(i int) goja.Value {
 	r.codec.host.FieldRead()
 	slot := r.shape.slots[i]
@@ -140,7 +143,8 @@ func (r *record) value(i int) goja.Value {
 	var v goja.Value
 	r.codec.runExemptIf(source.exempt && isLarge, func() { v = p.value() })
 
-	// An object must keep its identity. Short primitives are only worth keeping if the script reads many.
+	// An object must be cached, so that each read returns the same one. Short primitives are only worth caching if the
+	// script reads many.
 	const fewReads = 4
 	source.hasObjects = source.hasObjects || jsval.IsObject(v)
 	source.parseCount++

@@ -22,6 +22,7 @@ func reduceSourceMap(data []byte) (*sourcemap.Map, error) {
 		return nil, err
 	}
 
+	// Shorten the paths of the sources. That of a package's file begins at its last node_modules.
 	isPackage := make([]bool, len(m.Sources))
 	for i, source := range m.Sources {
 		m.Sources[i] = path.Clean("/" + source)[1:] // without any leading "../"
@@ -31,6 +32,7 @@ func reduceSourceMap(data []byte) (*sourcemap.Map, error) {
 		}
 	}
 
+	// For a package, keep only the first segment of each run of segments from the same source.
 	for i, segments := range lines {
 		kept := segments[:0]
 		for j, s := range segments {

@@ -87,8 +87,8 @@ func (k *Keeper) Follow(ctx context.Context) {
 	}
 }
 
-// runOnSchedule runs a job at its times until the context scheduled ends, as it does when the job is removed. A run
-// that is in progress then continues until ctx ends.
+// runOnSchedule runs a job at its times until the context whileScheduled ends, as it does when the job is removed. A
+// run that is in progress then continues until ctx ends.
 func (k *Keeper) runOnSchedule(ctx, whileScheduled context.Context, job Job) {
 	schedule, err := Parse(job.Schedule)
 	if err != nil {
@@ -103,7 +103,7 @@ func (k *Keeper) runOnSchedule(ctx, whileScheduled context.Context, job Job) {
 		if !due.After(lastHandled) {
 			due = schedule.Next(time.Now())
 		}
-		if due.IsZero() || !sleepUntil(whileScheduled, due) {
+		if due.IsZero() || !sleepUntil(whileScheduled, due) { // a zero time means that the schedule has no further run
 			return
 		}
 		if time.Now().Before(due) { // the clock was set back, so an earlier run may be next
@@ -120,7 +120,7 @@ func (k *Keeper) runOnSchedule(ctx, whileScheduled context.Context, job Job) {
 			pause = retryPause
 		case busy:
 			pause = busyPause
-		default:
+		default: // this node or another has taken the run
 			lastHandled = due
 			if schedule.Last(time.Now()).After(due) {
 				pause = busyPause // a job that is always late must not starve a manual run
@@ -143,7 +143,7 @@ func (k *Keeper) runIfUnclaimed(ctx context.Context, job Job, due time.Time) (bu
 	var claimed bool
 	var claimErr, runErr error
 	busy, err = k.TryLock(ctx, job.Name, func(locked context.Context) {
-		claimed, claimErr = k.Once(locked, job.Name, Slot(due)) // Once claims the run for this node
+		claimed, claimErr = k.Once(locked, job.Name, Slot(due))
 		if claimed {
 			runErr = k.Run(locked, job, due)
 		}
@@ -155,8 +155,8 @@ func (k *Keeper) runIfUnclaimed(ctx context.Context, job Job, due time.Time) (bu
 	return busy, errors.Join(err, claimErr)
 }
 
-// sleepUntil returns at a time of the node's clock, even if that is set forward, or false when ctx ends. It returns
-// early if the clock is set back.
+// sleepUntil sleeps until the node's wall clock shows the given time, even if the clock is set forward. It returns
+// early if the clock is set back. It returns false if ctx has ended.
 func sleepUntil(ctx context.Context, at time.Time) bool {
 	at = at.Round(0) // strips the monotonic reading, so that the wall clock counts
 	lastLeft := time.Until(at)

@@ -35,13 +35,13 @@ func groupsOf(pattern string, isPath bool) []group {
 			inBraces = false
 			_, i = modifier(pattern, i+1)
 			continue
-		case ':':
+		case ':': // a named group, as in :id or :id(\d+)
 			rest := pattern[i+1:]
 			name = rest[:len(rest)-len(strings.TrimLeftFunc(rest, isNameRune))]
 			i = skipRegexp(pattern, i+1+len(name))
-		case '(':
+		case '(': // a regular expression
 			i = skipRegexp(pattern, i)
-		case '*':
+		case '*': // a wildcard
 			i++
 		default:
 			i++
@@ -71,6 +71,7 @@ func groupsOf(pattern string, isPath bool) []group {
 
 		var groupModifier byte
 		groupModifier, i = modifier(pattern, i)
+		// Without an affix, a group with * matches the empty string rather than nothing.
 		optional := groupModifier == '?' || (groupModifier == '*' && hasAffix)
 		groups = append(groups, group{name: name, optional: optional, source: source})
 	}
@@ -85,7 +86,8 @@ func isNameRune(r rune) bool {
 	)
 }
 
-// modifier returns the modifier (?, * or +) at pattern[i] and the index after it. If there is none, it returns 0 and i.
+// modifierAt returns the modifier (?, * or +) at pattern[i] and the index after it. If there is none, it returns 0 and
+// i.
 func modifier(pattern string, i int) (byte, int) {
 	if i < len(pattern) && strings.IndexByte("?*+", pattern[i]) >= 0 {
 		return pattern[i], i + 1

@@ -176,7 +176,7 @@ func writeKey(vm *js.VM, call goja.FunctionCall) goja.Value {
 		// Use a bare scheme, so that the result has no "alg".
 		webKey, err := toJWK(&key{scheme: &scheme{jwkType: k.scheme.jwkType}, curve: k.curve, material: k.material})
 		vm.Must(err)
-		webKey.Ext = nil
+		webKey.Ext = nil // Node.js omits "ext", which is Web Crypto's flag for extractable keys
 		return webKey.object(vm)
 	}
 
