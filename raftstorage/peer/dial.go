@@ -11,8 +11,8 @@ import (
 
 // dial connects to another node's cluster port. l is the raft stream layer that owns the connection, or nil for RPC.
 // Errors have the type *Error.
-func (p *Port) dial(ctx context.Context, address, protocol string, l *streamLayer) (*conn, error) {
-	c, err := p.connect(ctx, address, protocol, l)
+func (p *Port) dial(ctx context.Context, address, protocol string, raftLayer *streamLayer) (*conn, error) {
+	c, err := p.connect(ctx, address, protocol, raftLayer)
 	if err != nil {
 		return nil, &Error{Address: address, Err: err}
 	}
@@ -20,11 +20,11 @@ func (p *Port) dial(ctx context.Context, address, protocol string, l *streamLaye
 }
 
 // connect does the work of [Port.dial]: it opens a TCP connection, and authenticates the peer in a TLS handshake.
-func (p *Port) connect(ctx context.Context, address, protocol string, l *streamLayer) (*conn, error) {
+func (p *Port) connect(ctx context.Context, address, protocol string, raftLayer *streamLayer) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.options.HandshakeTimeout)
 	defer cancel()
 
-	c := &conn{port: p, protocol: protocol, raftLayer: l}
+	c := &conn{port: p, protocol: protocol, raftLayer: raftLayer}
 	config, err := p.cred.tlsConfig(asServer, []string{protocol}, &c.peer)
 	if err != nil {
 		return nil, err
@@ -68,8 +68,8 @@ func (c *conn) clientHandshake(ctx context.Context, tlsConn *tls.Conn) error {
 		return err
 	}
 
-	stop := context.AfterFunc(ctx, func() { c.raw.SetDeadline(time.Now()) }) //nolint:errcheck // fails only if closed
-	defer stop()
+	stopAfterFunc := context.AfterFunc(ctx, func() { c.raw.SetDeadline(time.Now()) }) //nolint:errcheck // fails only if closed
+	defer stopAfterFunc()
 	var status [1]byte
 	if _, err := c.Read(status[:]); err != nil {
 		if cause := context.Cause(ctx); cause != nil {
@@ -93,7 +93,7 @@ func (c *conn) clientHandshake(ctx context.Context, tlsConn *tls.Conn) error {
 		}
 	}
 
-	if !stop() { // ctx has ended, and has set a deadline that makes c unusable
+	if !stopAfterFunc() { // ctx has ended, and has set a deadline that makes c unusable
 		return context.Cause(ctx)
 	}
 	return nil
