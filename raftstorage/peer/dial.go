@@ -25,6 +25,7 @@ func (p *Port) connect(ctx context.Context, address, protocol string, raftLayer 
 	defer cancel()
 
 	c := &conn{port: p, protocol: protocol, raftLayer: raftLayer}
+	// The peer's certificate must be valid for a server. The handshake stores the peer's identity in c.peer.
 	config, err := p.cred.tlsConfig(asServer, []string{protocol}, &c.peer)
 	if err != nil {
 		return nil, err

@@ -66,7 +66,7 @@ func newServer(p *Port) *server {
 		MaxHeaderBytes:    maxHeader,
 		Protocols:         onlyHTTP2(),
 		HTTP2:             http2Config(p.options.StallTimeout),
-		ErrorLog:          log.New((*serverLog)(p), "", 0),
+		ErrorLog:          log.New((*serverLog)(p), "", 0), // serverLog writes to the port's logger
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return context.WithValue(ctx, identityKey{}, c.(*conn).peer.Identity)
 		},
@@ -83,7 +83,7 @@ func newServer(p *Port) *server {
 	p.wg.Go(func() {
 		err := s.http.Serve(s.listener)
 		if p.ctx.Err() == nil && !errors.Is(err, http.ErrServerClosed) {
-			p.logRejection(nil, err)
+			p.logRejection(nil, err) // nil: it concerns no single connection
 		}
 		s.serving.Wait()
 	})

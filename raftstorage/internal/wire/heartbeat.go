@@ -28,7 +28,8 @@ func (w *heartbeatWaiters) notify(id raft.ServerID) {
 	}
 }
 
-// await waits for a successful heartbeat. It returns false on timeout or when done is closed.
+// await waits for a successful heartbeat to the server id. It returns false after heartbeatWait, or when done is
+// closed.
 func (w *heartbeatWaiters) await(id raft.ServerID, done <-chan struct{}) bool {
 	w.mu.Lock()
 	responded := w.waiting[id]
