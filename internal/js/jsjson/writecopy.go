@@ -61,18 +61,18 @@ func (w *writer) writeLazyMembers(lv *lazyValue) {
 	w.reserve(lv.span.size - lv.droppedBytes)
 
 	w.buf = append(w.buf, '{')
-	first := len(w.buf)
+	firstMemberStart := len(w.buf)
 	members := lv.members
 	for _, i := range lv.propertyOrder() {
-		before := len(w.buf)
+		memberStart := len(w.buf)
 		key := members[i].key
-		if before > first {
+		if memberStart > firstMemberStart {
 			w.buf = append(w.buf, ',')
 		}
 		w.writeQuoted(key)
 		w.buf = append(w.buf, ':')
 		if !w.copyEntry(lv, int(i)) && !w.writeValue(lv.proxy, namedKey(key), lv.proxy.Get(key)) {
-			w.buf = w.buf[:before] // the value has no JSON, so take the key back
+			w.buf = w.buf[:memberStart] // the value has no JSON, so take the key back
 		}
 	}
 	w.buf = append(w.buf, '}')
@@ -106,11 +106,11 @@ func (w *writer) tryWriteRecord(obj *goja.Object, r *record) bool {
 
 	w.enter(obj)
 	w.buf = append(w.buf, '{')
-	first := len(w.buf)
+	firstMemberStart := len(w.buf)
 	for i, key := range shape.keys {
-		before := len(w.buf)
+		memberStart := len(w.buf)
 		slot := shape.slots[i] // negative if the script has assigned the value
-		if before > first {
+		if memberStart > firstMemberStart {
 			w.buf = append(w.buf, ',')
 		}
 		w.buf = append(append(append(w.buf, '"'), key...), '"', ':')
@@ -120,7 +120,7 @@ func (w *writer) tryWriteRecord(obj *goja.Object, r *record) bool {
 		if isInSourceText && !(src.hasObjects && jsval.IsObject(src.parsed[slot])) {
 			w.copyText(src.literal(slot), src.nested.quirks)
 		} else if !w.writeValue(obj, namedKey(key), obj.Get(key)) {
-			w.buf = w.buf[:before] // the value has no JSON, so take the key back
+			w.buf = w.buf[:memberStart] // the value has no JSON, so take the key back
 		}
 	}
 
@@ -161,15 +161,15 @@ func (w *writer) copyValueAt(lv *lazyValue, pos int) {
 func (w *writer) copyValue(p *parser, quirks jsonQuirks) {
 	w.codec.host.Checkpoint()
 	c := p.peek()
-	container := c == '{' || c == '['
-	if container {
+	isContainer := c == '{' || c == '['
+	if isContainer {
 		if span := p.spanAt(p.pos); span != nil {
 			quirks = span.quirks // the span's own quirks may be fewer than its container's
 		}
 	}
 
 	switch {
-	case !container || quirks&quirkKeys == 0: // the order of the tokens can stay
+	case !isContainer || quirks&quirkKeys == 0: // the order of the tokens can stay
 		w.copyTokens(p, p.valueEnd(p.pos), quirks)
 	case c == '[':
 		w.buf = append(w.buf, '[')
@@ -188,12 +188,12 @@ func (w *writer) copyValue(p *parser, quirks jsonQuirks) {
 
 // copyObject writes an object in which keys may be duplicate or out of order.
 func (w *writer) copyObject(p *parser, quirks jsonQuirks) {
-	first := len(w.members)
+	firstMember := len(w.members)
 	w.members = p.members(w.members)
 	end := p.pos
 
 	w.buf = append(w.buf, '{')
-	for i, m := range asProperties(w.members[first:]) {
+	for i, m := range asProperties(w.members[firstMember:]) {
 		if i > 0 {
 			w.buf = append(w.buf, ',')
 		}
@@ -205,7 +205,7 @@ func (w *writer) copyObject(p *parser, quirks jsonQuirks) {
 
 	w.buf = append(w.buf, '}')
 	p.pos = end
-	w.members = w.members[:first]
+	w.members = w.members[:firstMember]
 }
 
 // copyTokens writes the input up to end, normalized as JSON.stringify would write it. It copies runs of text unchanged,
@@ -238,7 +238,7 @@ func (w *writer) copyTokens(p *parser, end int, quirks jsonQuirks) {
 			from = p.pos
 		case rewriteNumbers && (c == '-' || isDigit(c)):
 			p.pos = i
-			if literal, isPlain := p.numberLiteral(); !isPlain {
+			if literal, isCanonical := p.numberLiteral(); !isCanonical {
 				w.buf = appendShortest(append(w.buf, text[from:i]...), literal)
 				from = p.pos
 			}

@@ -36,15 +36,15 @@ func (s *charSet) String() string {
 
 	sequences := slices.Clone(s.sequences) // sorted below, so that the longest string is tried first
 	slices.SortStableFunc(sequences, func(a, b string) int { return len(b) - len(a) })
-	all := slices.Concat(sequences, s.others)
+	alternatives := slices.Concat(sequences, s.others)
 	if members != "" {
-		all = append(all, "["+members+"]")
+		alternatives = append(alternatives, "["+members+"]")
 	}
-	if i := slices.Index(all, ""); i >= 0 { // the empty string must be tried last
-		all = append(slices.DeleteFunc(all, func(w string) bool { return w == "" }), "")
+	if i := slices.Index(alternatives, ""); i >= 0 { // the empty string must be tried last
+		alternatives = append(slices.DeleteFunc(alternatives, func(w string) bool { return w == "" }), "")
 	}
 
-	union := "(?:" + strings.Join(all, "|") + ")"
+	union := "(?:" + strings.Join(alternatives, "|") + ")"
 	if s.negated {
 		return "(?:(?!" + union + ")" + anyCharacter + ")"
 	}
@@ -136,8 +136,8 @@ func (t *translator) parseSetClass() (*charSet, error) {
 // parseOperands parses the contents of a character class, including the closing bracket.
 func (t *translator) parseOperands() (*charSet, error) {
 	s := &charSet{}
-	seenOperator := ""  // the set operator seen so far: "--", "&&" or ""
-	for n := 0; ; n++ { // n counts the operands so far
+	seenOperator := ""                        // the set operator seen so far: "--", "&&" or ""
+	for operandCount := 0; ; operandCount++ { // n counts the operands so far
 		switch {
 		case t.pos >= len(t.src):
 			return nil, errUnterminated
@@ -146,9 +146,9 @@ func (t *translator) parseOperands() (*charSet, error) {
 			return s, nil
 		case t.lookingAt("--"), t.lookingAt("&&"):
 			operator := t.src[t.pos : t.pos+2]
-			followsUnion := seenOperator == "" && n > 1                      // as in [ab--c]
+			followsUnion := seenOperator == "" && operandCount > 1           // as in [ab--c]
 			mixesOperators := seenOperator != "" && seenOperator != operator // as in [a--b&&c]
-			if n == 0 || followsUnion || mixesOperators {
+			if operandCount == 0 || followsUnion || mixesOperators {
 				return nil, errOperands(operator)
 			}
 
@@ -183,7 +183,7 @@ func (t *translator) parseOperands() (*charSet, error) {
 			if operand.isRange {
 				// A range is not a valid left operand of -- or &&. Count it twice, so that the n > 1 check above
 				// rejects an operator after it.
-				n++
+				operandCount++
 			}
 		}
 	}
@@ -205,12 +205,12 @@ func (t *translator) parseOperand() (*charSet, error) {
 		return t.parseStrings()
 	}
 
-	c, err := t.parseMember()
+	first, err := t.parseMember()
 	if err != nil {
-		return &charSet{members: []string{c}}, err
+		return &charSet{members: []string{first}}, err
 	}
-	if startsRange := t.lookingAt("-") && !t.lookingAt("--") && !isClassEscape(c); !startsRange {
-		return &charSet{members: []string{c}}, nil
+	if startsRange := t.lookingAt("-") && !t.lookingAt("--") && !isClassEscape(first); !startsRange {
+		return &charSet{members: []string{first}}, nil
 	}
 
 	t.pos++
@@ -218,7 +218,7 @@ func (t *translator) parseOperand() (*charSet, error) {
 		return nil, errors.New(`with the flag v, - is written \- in a character class`)
 	}
 	last, err := t.parseMember()
-	return &charSet{members: []string{c + "-" + last}, isRange: true}, err
+	return &charSet{members: []string{first + "-" + last}, isRange: true}, err
 }
 
 // parseMember parses one character or escape in a character class under the v flag. It returns a form that is valid at

@@ -71,14 +71,14 @@ func explainParseError(parser cron.Parser, text string, err error) error {
 	_, words := cutZone(text)
 	if len(words) == len(fields) {
 		for i, field := range fields {
-			alone := []string{"*", "*", "*", "*", "*"}
-			alone[i] = words[i]
-			if _, fieldErr := parser.Parse(strings.Join(alone, " ")); fieldErr == nil {
+			onlyThisField := []string{"*", "*", "*", "*", "*"}
+			onlyThisField[i] = words[i]
+			if _, fieldErr := parser.Parse(strings.Join(onlyThisField, " ")); fieldErr == nil {
 				continue
 			}
 
 			lenient := cron.MustNewParser(syntax | cron.LenientSteps)
-			if _, lenientErr := lenient.Parse(strings.Join(alone, " ")); lenientErr == nil {
+			if _, lenientErr := lenient.Parse(strings.Join(onlyThisField, " ")); lenientErr == nil {
 				return fmt.Errorf(
 					"the step of %s exceeds its range of %s; for an interval, use a form like @every 90m or @every 2d",
 					words[i],

@@ -54,27 +54,27 @@ func nodeVerify(vm *js.VM, call goja.FunctionCall) goja.Value {
 // readNodeSigning reads the algorithm, the key and the options of signData or verifyData. The options may select
 // another scheme than the key's default: DER-encoded ECDSA signatures, or RSA-PSS.
 func readNodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
-	k, err := asymmetricKey(keyOf(vm, what, call.Argument(2)).material)
+	signingKey, err := asymmetricKey(keyOf(vm, what, call.Argument(2)).material)
 	vm.Must(err)
 
 	algorithm := call.Argument(0)
 	options := params{vm: vm, what: what, obj: call.Argument(3).ToObject(vm.Runtime())}
-	s := signing{key: k, hash: nodeHash(options, algorithm)}
+	s := signing{key: signingKey, hash: nodeHash(options, algorithm)}
 
-	switch k.scheme.jwkType {
+	switch signingKey.scheme.jwkType {
 	case "OKP": // Ed25519
 		if !native.IsNullish(algorithm) {
 			vm.ThrowType("%s: an Ed25519 key takes no hash: call crypto.%[1]s with the algorithm null", what)
 		}
 	case "EC":
 		if encoding := options.get("dsaEncoding"); native.IsNullish(encoding) || encoding.String() == "der" {
-			k.scheme = &scheme{sign: signASN1, verify: verifyASN1}
+			signingKey.scheme = &scheme{sign: signASN1, verify: verifyASN1}
 		} else if encoding.String() != "ieee-p1363" {
 			options.throwUnsupported("dsaEncoding", encoding.String(), []string{"der", "ieee-p1363"})
 		}
 	case "RSA":
 		if padding := options.get("padding"); padding.ToInteger() == paddingPSS {
-			k.scheme = schemeNamed("RSA-PSS")
+			signingKey.scheme = schemeNamed("RSA-PSS")
 			s.saltLength = nodeSalt(options)
 		} else if !native.IsNullish(padding) && padding.ToInteger() != paddingPKCS1 {
 			options.throwUnsupported(

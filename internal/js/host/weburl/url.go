@@ -51,14 +51,14 @@ func (c *classes) newClass(
 	native.DefineMember(c.vm, class, "name", c.vm.Runtime().ToValue(name))
 	c.vm.Must(proto.SetSymbol(goja.SymToStringTag, name))
 
-	for method, m := range methods {
-		native.DefineMember(c.vm, proto, method, c.vm.Func(method, m.Arity, func(call goja.FunctionCall) goja.Value {
-			if len(call.Arguments) < m.Arity {
+	for methodName, method := range methods {
+		native.DefineMember(c.vm, proto, methodName, c.vm.Func(methodName, method.Arity, func(call goja.FunctionCall) goja.Value {
+			if len(call.Arguments) < method.Arity {
 				c.vm.ThrowType(
-					"%s.%s: not enough arguments, expected %d, got %d", name, method, m.Arity, len(call.Arguments),
+					"%s.%s: not enough arguments, expected %d, got %d", name, methodName, method.Arity, len(call.Arguments),
 				)
 			}
-			return m.Call(c, call)
+			return method.Call(c, call)
 		}))
 	}
 	return class, proto
@@ -159,11 +159,11 @@ var parts = map[string]struct {
 // Get implements goja.DynamicObject.
 func (w *webURL) Get(key string) goja.Value {
 	rt := w.classes.vm.Runtime()
-	p := w.params
-	queryIsStale := p != nil && p.urlQueryIsStale
+	searchParams := w.params
+	queryIsStale := searchParams != nil && searchParams.urlQueryIsStale
 	if queryIsStale && (key == "href" || key == "search") {
-		w.url.SetSearch(p.String())
-		p.urlQueryIsStale = false
+		w.url.SetSearch(searchParams.String())
+		searchParams.urlQueryIsStale = false
 	}
 
 	switch key {
