@@ -77,8 +77,8 @@ func taggedScalarJSON(node *yaml.Node, tag string) (json.RawMessage, error) {
 		}
 		return json.RawMessage(node.Value), nil
 	}
-	return nil, checkTag(node)
-} // no tag is known, so this is an error
+	return nil, checkTag(node) // given no known tags, it returns the error for an unsupported one
+}
 
 func withoutSpace(text string) string { return strings.Join(strings.Fields(text), "") }
 
@@ -119,15 +119,17 @@ func jsonNumber(text string) json.RawMessage {
 		text = strings.ReplaceAll(text, "_", "")
 	}
 	parts := decimal.FindStringSubmatch(text)
-	if parts == nil || parts[2]+parts[4] == "" { // there are no digits
+	if parts == nil {
+		return nil
+	}
+	sign, whole, dot, fraction, exponent := parts[1], parts[2], parts[3], parts[4], parts[5]
+	if whole == "" && fraction == "" {
 		return nil
 	}
 
-	sign := strings.TrimPrefix(parts[1], "+")
-	whole := cmp.Or(parts[2], "0")
-	dot := parts[3]
-	fraction := parts[4]
-	exponent := parts[5]
+	// JSON has no plus sign, and needs digits on both sides of a dot.
+	sign = strings.TrimPrefix(sign, "+")
+	whole = cmp.Or(whole, "0")
 	if fraction == "" {
 		dot = ""
 	}

@@ -117,7 +117,8 @@ func (w *writer) tryWriteRecord(obj *goja.Object, r *record) bool {
 
 		// The toJSON method of an earlier value may have changed the record or the prototypes.
 		isInSourceText := slot >= 0 && w.canCopy() && r.shape == shape
-		if isInSourceText && !(src.hasObjects && jsval.IsObject(src.parsed[slot])) {
+		mayHaveChanged := isInSourceText && src.hasObjects && jsval.IsObject(src.parsed[slot])
+		if isInSourceText && !mayHaveChanged {
 			w.copyText(src.literal(slot), src.nested.quirks)
 		} else if !w.writeValue(obj, namedKey(key), obj.Get(key)) {
 			w.buf = w.buf[:memberStart] // the value has no JSON, so take the key back
