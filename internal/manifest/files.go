@@ -98,9 +98,9 @@ func filesInDirectory(dir string) ([]inputFile, error) {
 // kindKeyPattern finds what may be a list of resources in a text that cannot be parsed.
 var kindKeyPattern = regexp.MustCompile(`(?m)(^|[{,\s])["']?(` + strings.Join(kindPlurals(), "|") + `)["']?\s*:`)
 
-// isForeignFile reports whether a file belongs to another program, as tsconfig.json does. Such a file has keys, but
-// none of them is a resource kind. A key that seems to be a misspelled kind counts as one if it holds a list of
-// mappings.
+// isForeignFile reports whether a file belongs to another program, as tsconfig.json does. trees are its YAML documents.
+// A foreign file has content, but none of its keys is a resource kind. A key that seems to be a misspelled kind counts
+// as a kind if it holds a list of mappings.
 func isForeignFile(trees []*yaml.Node) bool {
 	hasContent := false
 	for _, tree := range trees {

@@ -93,8 +93,8 @@ var (
 )
 
 // jsonNumber converts a YAML number to JSON, and keeps its digits. It returns nil if text is not a number. Digits with
-// a leading zero do not count as one, because they are a postcode, a phone number or a file mode rather than octal. Nor
-// does a phone number with its country code.
+// a leading zero do not count as a number, because they are more likely a postcode, a phone number or a file mode than
+// octal. A phone number with a country code, such as +4930123456, does not count either.
 func jsonNumber(text string) json.RawMessage {
 	if phoneNumber.MatchString(text) {
 		return nil

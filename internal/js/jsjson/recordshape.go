@@ -11,7 +11,9 @@ const (
 	maxAssigned  = 24   // values that a script can assign to a record before it becomes an ordinary object
 )
 
-// shape is the immutable list of keys that similar records share.
+// shape is the immutable list of keys that similar records share. A record is a parsed JSON object that keeps its
+// source text. The slot of a key says where its value is: in that text, or among the values that the script has
+// assigned.
 type shape struct {
 	keys       []string
 	slots      []int          // for each key, its index in the text, or the complement of its index in assigned
@@ -98,7 +100,7 @@ func (c *shapeCache) forSignature(signature []byte) *shape {
 	return s
 }
 
-// derive returns the shape that results from a change.
+// derive returns the shape that results from assigning, prepending or deleting a key. The result is cached.
 func (c *shapeCache) derive(change shapeChange) *shape {
 	if s := c.derived[change]; s != nil {
 		return s

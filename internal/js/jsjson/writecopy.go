@@ -88,8 +88,9 @@ func (w *writer) copyEntry(lv *lazyValue, i int) bool {
 	return true
 }
 
-// tryWriteRecord writes r, which is behind the proxy obj. It copies the text of all values that the script cannot have
-// changed. It does nothing and returns false if text cannot be copied.
+// tryWriteRecord writes r, a parsed object that keeps its source text, and that scripts see through the proxy obj. It
+// copies the text of all values that the script cannot have changed. It does nothing and returns false if text cannot
+// be copied.
 func (w *writer) tryWriteRecord(obj *goja.Object, r *record) bool {
 	w.canCopyCached = false             // make canCopy check again
 	if !w.canCopy() || r.shape == nil { // no shape: it has become an ordinary object
@@ -99,6 +100,8 @@ func (w *writer) tryWriteRecord(obj *goja.Object, r *record) bool {
 	shape := r.shape
 	src := r.src
 	w.reserve(len(src.text))
+	// The whole text can be copied if no key was assigned or deleted, and the script has read no nested object, which
+	// it could have changed. Quirks are the ways in which the text differs from the output of JSON.stringify.
 	if shape.unchanged && !src.hasObjects {
 		w.copyText(src.text, src.nested.quirks)
 		return true
@@ -164,6 +167,7 @@ func (w *writer) copyValue(p *parser, quirks jsonQuirks) {
 	c := p.peek()
 	isContainer := c == '{' || c == '['
 	if isContainer {
+		// A span is what the scanner has recorded about a nested array or object.
 		if span := p.spanAt(p.pos); span != nil {
 			quirks = span.quirks // the span's own quirks may be fewer than its container's
 		}
@@ -190,6 +194,7 @@ func (w *writer) copyValue(p *parser, quirks jsonQuirks) {
 // copyObject writes an object in which keys may be duplicate or out of order.
 func (w *writer) copyObject(p *parser, quirks jsonQuirks) {
 	firstMember := len(w.members)
+	// w.members is a stack, which also holds the members of the enclosing objects.
 	w.members = p.members(w.members)
 	end := p.pos
 
@@ -210,15 +215,15 @@ func (w *writer) copyObject(p *parser, quirks jsonQuirks) {
 }
 
 // copyTokens writes the input up to end, normalized as JSON.stringify would write it. It copies runs of text unchanged,
-// and interrupts them only to drop white space, or to rewrite a string or a number. Without such quirks, the loop does
-// not run.
+// and interrupts them only to drop white space or to rewrite a string (quirkSpelling), or to rewrite a number
+// (quirkNumbers). Without these quirks, the loop does not run.
 func (w *writer) copyTokens(p *parser, end int, quirks jsonQuirks) {
 	rewriteNumbers := quirks&quirkNumbers != 0 && !w.keepNumberText
 	text := p.text
 	from := p.pos // text[from:] has not been written yet
 	for i := from; i < end && (rewriteNumbers || quirks&quirkSpelling != 0); {
 		switch c := text[i]; {
-		case c <= ' ':
+		case c <= ' ': // white space
 			w.buf = append(w.buf, text[from:i]...)
 			i++
 			for text[i] <= ' ' {
@@ -226,7 +231,7 @@ func (w *writer) copyTokens(p *parser, end int, quirks jsonQuirks) {
 			}
 			from = i
 		case c == '"':
-			if j := plainEnd(text, i+1); text[j] == '"' { // a plain string stays as it is
+			if j := plainEnd(text, i+1); text[j] == '"' { // it needs no rewriting
 				i = j + 1
 				continue
 			}

@@ -76,7 +76,8 @@ func (t *translator) translateClass() error {
 	return err
 }
 
-// translatePlainClass translates a character class in a pattern that does not have the v flag.
+// translatePlainClass translates a character class in a pattern that does not have the v flag. With the u flag, it
+// escapes a hyphen next to a class escape, so that the hyphen does not form a range.
 func (t *translator) translatePlainClass() error {
 	if !t.unicode { // no u flag either
 		start := t.pos
@@ -133,11 +134,12 @@ func (t *translator) parseSetClass() (*charSet, error) {
 	return s, nil
 }
 
-// parseOperands parses the contents of a character class, including the closing bracket.
+// parseOperands parses the contents of a character class, including the closing bracket. They are either a union of
+// operands, or a chain of operands that are joined by the same set operator.
 func (t *translator) parseOperands() (*charSet, error) {
 	s := &charSet{}
-	seenOperator := ""                        // the set operator seen so far: "--", "&&" or ""
-	for operandCount := 0; ; operandCount++ { // n counts the operands so far
+	seenOperator := "" // the set operator seen so far: "--", "&&" or ""
+	for operandCount := 0; ; operandCount++ {
 		switch {
 		case t.pos >= len(t.src):
 			return nil, errUnterminated
@@ -181,8 +183,8 @@ func (t *translator) parseOperands() (*charSet, error) {
 			}
 			s.add(operand)
 			if operand.isRange {
-				// A range is not a valid left operand of -- or &&. Count it twice, so that the n > 1 check above
-				// rejects an operator after it.
+				// A range is not a valid left operand of -- or &&. Count it twice, so that an operator after it is
+				// rejected like one after a union.
 				operandCount++
 			}
 		}
@@ -231,7 +233,8 @@ func (t *translator) parseMember() (string, error) {
 	return c, err
 }
 
-// parseStrings reads a \q{…} escape, which lists strings separated by |.
+// parseStrings reads a \q{…} escape, which lists strings separated by |. Those of one character become ordinary
+// members.
 func (t *translator) parseStrings() (*charSet, error) {
 	t.pos += len(`\q{`)
 	s := &charSet{}

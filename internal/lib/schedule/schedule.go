@@ -45,7 +45,8 @@ func Parse(text string) (Schedule, error) {
 
 	switch times := parsed.(type) {
 	case *cron.SpecSchedule:
-		// An hourly job also runs in the hour that is repeated. The parser's time.Local stands for no zone.
+		// A job that runs in every hour also runs in the hour that is repeated when the clocks go back, so it needs no
+		// zone. The parser's time.Local means that the text names no zone.
 		if times.Hour&everyHour == everyHour || times.Location == time.Local {
 			return Schedule{times: times}, nil
 		}
@@ -77,6 +78,7 @@ func explainParseError(parser cron.Parser, text string, err error) error {
 				continue
 			}
 
+			// If the field is valid with lenient steps, its only fault is a step that is too large, as in */90.
 			lenient := cron.MustNewParser(syntax | cron.LenientSteps)
 			if _, lenientErr := lenient.Parse(strings.Join(onlyThisField, " ")); lenientErr == nil {
 				return fmt.Errorf(

@@ -51,8 +51,8 @@ func nodeVerify(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return vm.Runtime().ToValue(valid)
 }
 
-// readNodeSigning reads the algorithm, the key and the options of signData or verifyData. The options may select
-// another scheme than the key's default: DER-encoded ECDSA signatures, or RSA-PSS.
+// readNodeSigning reads the algorithm, the key and the options of signData or verifyData. what names the function in
+// errors. The options may select another scheme than the key's default: DER-encoded ECDSA signatures, or RSA-PSS.
 func readNodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
 	signingKey, err := asymmetricKey(keyOf(vm, what, call.Argument(2)).material)
 	vm.Must(err)
@@ -61,6 +61,7 @@ func readNodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
 	options := params{vm: vm, what: what, obj: call.Argument(3).ToObject(vm.Runtime())}
 	s := signing{key: signingKey, hash: nodeHash(options, algorithm)}
 
+	// signingKey is a new copy, so changing its scheme below affects s, but not the script's key.
 	switch signingKey.scheme.jwkType {
 	case "OKP": // Ed25519
 		if !native.IsNullish(algorithm) {

@@ -36,7 +36,8 @@ func classesOf(vm *js.VM) *classes {
 	return vm.Value(classesKey{}, func(vm *js.VM) any { return &classes{vm: vm} }).(*classes)
 }
 
-// newClass creates a class whose instances are backed by the result of construct.
+// newClass creates a class whose instances are backed by the result of construct, and have the named properties. Each
+// method throws if it gets fewer arguments than its Arity.
 func (c *classes) newClass(
 	name string,
 	properties []string,
@@ -159,6 +160,7 @@ var parts = map[string]struct {
 // Get implements goja.DynamicObject.
 func (w *webURL) Get(key string) goja.Value {
 	rt := w.classes.vm.Runtime()
+	// Changes to searchParams reach the URL's query only when that is read.
 	searchParams := w.params
 	queryIsStale := searchParams != nil && searchParams.urlQueryIsStale
 	if queryIsStale && (key == "href" || key == "search") {
@@ -168,7 +170,7 @@ func (w *webURL) Get(key string) goja.Value {
 
 	switch key {
 	case "href":
-		return rt.ToValue(w.trace.Add(w.url.Href(false)))
+		return rt.ToValue(w.trace.Add(w.url.Href(false))) // false: with the fragment
 	case "origin":
 		return rt.ToValue(origin(w.url))
 	case "searchParams":
@@ -193,7 +195,8 @@ func (w *webURL) Set(key string, v goja.Value) bool {
 		return false
 	}
 
-	// A URL whose origin the script has changed no longer belongs to the trace; see Trace.
+	// The trace records URLs that were made from the request's own. A URL whose origin the script has changed is no
+	// longer one.
 	text := v.String()
 	switch key {
 	case "href", "protocol", "host", "hostname", "port":
@@ -202,7 +205,7 @@ func (w *webURL) Set(key string, v goja.Value) bool {
 
 	switch {
 	case key == "href":
-		u, err := parseURL(text, "", false)
+		u, err := parseURL(text, "", false) // without a base
 		if err != nil {
 			w.classes.throwInvalid(v, err)
 		}
