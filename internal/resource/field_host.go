@@ -54,11 +54,11 @@ func ParseHostPattern(pattern string) (HostPattern, error) {
 		return parseHostRegexp(pattern[1 : len(pattern)-1])
 	}
 
-	rest := strings.TrimLeft(pattern, "*")
-	text := strings.TrimRight(rest, "*")
+	withoutLeadingStars := strings.TrimLeft(pattern, "*")
+	text := strings.TrimRight(withoutLeadingStars, "*")
 	p := HostPattern{Form: HostExact, Text: text}
-	leadingStar := len(rest) < len(pattern)
-	trailingStar := len(text) < len(rest)
+	leadingStar := len(withoutLeadingStars) < len(pattern)
+	trailingStar := len(text) < len(withoutLeadingStars)
 	switch {
 	case pattern == "":
 		return p, errors.New("must not be empty")
@@ -117,9 +117,9 @@ func (p *HostPattern) convertToPunycode() error {
 	}
 
 	labels := strings.Split(p.Text, ".")
-	leading := p.Form == HostSuffix || p.Form == HostInfix
-	trailing := p.Form == HostPrefix || p.Form == HostInfix
-	if (leading && !isASCII(labels[0])) || (trailing && !isASCII(labels[len(labels)-1])) {
+	leadingStar := p.Form == HostSuffix || p.Form == HostInfix
+	trailingStar := p.Form == HostPrefix || p.Form == HostInfix
+	if (leadingStar && !isASCII(labels[0])) || (trailingStar && !isASCII(labels[len(labels)-1])) {
 		return errors.New("must have a dot or ASCII next to the *, since hosts are sent in punycode")
 	}
 

@@ -46,10 +46,10 @@ func (k *Kind) LevelOf(data []byte) int {
 
 	// Fast path: fields with a level are omitted when unset, so most resources need no decoding.
 	// A scheme for health checks and a Unix socket are new values of a service's old fields, so look for them too.
-	mayHaveScheme := k.Name == "service" &&
+	mayHaveNewValue := k.Name == "service" &&
 		(bytes.Contains(data, []byte(`"scheme"`)) || bytes.Contains(data, []byte(`"unix:`)))
 	mayHaveNewField := func(f Field) bool { return f.Level > 0 && bytes.Contains(data, []byte(`"`+f.Name+`"`)) }
-	if !mayHaveScheme && !slices.ContainsFunc(k.Fields, mayHaveNewField) {
+	if !mayHaveNewValue && !slices.ContainsFunc(k.Fields, mayHaveNewField) {
 		return level
 	}
 

@@ -128,14 +128,14 @@ func (p *schemaPool) putBack(raw json.RawMessage, s *schema) {
 func compileSchema(raw json.RawMessage, forRequests, ecmaPatterns bool) (s *schema, err error) {
 	defer func() {
 		// The library gets untrusted input, and may be called on the goroutine of a script. A spent budget panics too.
-		r := recover()
-		if r == nil {
+		panicValue := recover()
+		if panicValue == nil {
 			return
 		}
 
 		s = nil
-		err = Invalid("schema", "", "cannot be compiled: %v", r)
-		if exceeded, ok := r.(*budgetError); ok {
+		err = Invalid("schema", "", "cannot be compiled: %v", panicValue)
+		if exceeded, ok := panicValue.(*budgetError); ok {
 			err = Invalid("schema", "", "takes too many steps to be compiled%s", exceeded)
 		}
 	}()
@@ -222,12 +222,12 @@ func (s *schema) check(data json.RawMessage) (err error) {
 
 	// The budget stops a check that takes too long by panicking.
 	defer func() {
-		r := recover()
-		if r == nil {
+		panicValue := recover()
+		if panicValue == nil {
 			return
 		}
-		err = fmt.Errorf("check data against a schema: %v", r)
-		if exceeded, ok := r.(*budgetError); ok {
+		err = fmt.Errorf("check data against a schema: %v", panicValue)
+		if exceeded, ok := panicValue.(*budgetError); ok {
 			err = Invalid("data", "", "takes too many steps to be checked against the schema%s", exceeded)
 		}
 	}()

@@ -68,14 +68,14 @@ var uppercaseLetter = regexp.MustCompile(`(^|[^\\])[A-Z]`)
 
 // Findings returns the warnings about the options.
 func (v Validate) Findings() (f Findings) {
-	known := slices.Concat(otherKeywords, numberKeywords, v.Nesting)
+	knownKeywords := slices.Concat(otherKeywords, numberKeywords, v.Nesting)
 	hasTypeByPath := map[string]bool{}
 	for _, s := range v.Schemas {
 		hasOwnType := slices.ContainsFunc(typeKeywords, func(k string) bool { return s.Keywords[k] != nil })
 		// An alternative under allOf, anyOf or oneOf also has the type of its parent.
 		hasTypeByPath[s.Path] = hasOwnType || hasTypeByPath[alternativeSuffix.ReplaceAllString(s.Path, "")]
 		for keyword := range s.Keywords {
-			reason := v.whyIgnored(s, keyword, known, hasTypeByPath[s.Path])
+			reason := v.whyIgnored(s, keyword, knownKeywords, hasTypeByPath[s.Path])
 			f.addIf(reason != "", ignoredKeyword, s.Path+"."+keyword, "ignores %s.%s: %s", s.Path, keyword, reason)
 		}
 
@@ -104,7 +104,7 @@ func (v Validate) Findings() (f Findings) {
 }
 
 // whyIgnored says why a keyword has no effect, or returns "". typed is true if the schema gives its value a type.
-func (v Validate) whyIgnored(s Schema, keyword string, known []string, typed bool) string {
+func (v Validate) whyIgnored(s Schema, keyword string, knownKeywords []string, hasType bool) string {
 	format, _ := s.Keywords["format"].(string)
 	forNumbers := slices.Contains(numberKeywords, keyword)
 	switch {
@@ -116,14 +116,14 @@ func (v Validate) whyIgnored(s Schema, keyword string, known []string, typed boo
 		return `add "null" to type instead, or set openapi: true`
 	case keyword == "discriminator":
 		return "it needs openapi: true"
-	case !slices.Contains(known, keyword):
-		if nearest := resource.Nearest(keyword, known); nearest != "" {
+	case !slices.Contains(knownKeywords, keyword):
+		if nearest := resource.Nearest(keyword, knownKeywords); nearest != "" {
 			return "unknown keyword; did you mean " + nearest + "?"
 		}
 		return "unknown keyword; fields belong under properties"
 	case keyword == "format" && !slices.Contains(formats, format):
 		return "unknown format" + resource.Hint(format, "the formats are", formats)
-	case forNumbers && s.Part != "body" && !typed:
+	case forNumbers && s.Part != "body" && !hasType:
 		return "the value is a string unless its type is integer or number"
 	case forNumbers && (s.Keywords["type"] == "string" || s.Keywords["type"] == "array"):
 		return "it applies only to numbers"

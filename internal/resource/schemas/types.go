@@ -102,21 +102,21 @@ func (s *Set) schemaOfType(t reflect.Type) Schema {
 func (s *Set) schemaOfStruct(t reflect.Type) Schema {
 	properties := Schema{}
 	required := []string{}
-	flattened := [][]int{{}} // the indexes of t and of the embedded structs whose fields are promoted in JSON
+	promotedStructs := [][]int{{}} // the indexes of t and of the embedded structs whose fields are promoted in JSON
 
 	for _, f := range reflect.VisibleFields(t) {
 		name, flags, _ := strings.Cut(f.Tag.Get("json"), ",")
-		parent := f.Index[:len(f.Index)-1]
-		isParent := func(index []int) bool { return slices.Equal(index, parent) }
+		parentIndex := f.Index[:len(f.Index)-1]
+		isParent := func(index []int) bool { return slices.Equal(index, parentIndex) }
 		switch {
-		case name == "-", !slices.ContainsFunc(flattened, isParent):
+		case name == "-", !slices.ContainsFunc(promotedStructs, isParent):
 			// The field is not encoded, or is inside a struct that stays nested.
 		case f.Anonymous && name == "":
-			flattened = append(flattened, f.Index)
+			promotedStructs = append(promotedStructs, f.Index)
 		case f.IsExported():
 			name = cmp.Or(name, f.Name)
 			schema := s.schemaOfType(f.Type)
-			if !strings.Contains(flags, "omit") && t.FieldByIndex(parent).Type.Kind() != reflect.Pointer {
+			if !strings.Contains(flags, "omit") && t.FieldByIndex(parentIndex).Type.Kind() != reflect.Pointer {
 				required = append(required, name)
 			}
 
