@@ -278,7 +278,8 @@ func (p HostPattern) NoMatchReason() string {
 
 	colon := strings.IndexByte(p.Text, ':')
 	switch {
-	case p.HasPort(), colon >= 0 && strings.Trim(p.Text[:colon], "0123456789abcdef[") != "": // a colon outside IPv6
+	case p.HasPort(), colon >= 0 && strings.Trim(p.Text[:colon], "0123456789abcdef[") != "":
+		// In the second case, the text before the colon cannot be part of an IPv6 address.
 		return "matches nothing, because hosts are compared without their port"
 	case strings.HasPrefix(p.Text, ".") && p.Form == HostExact:
 		return "matches nothing, because no host begins with a dot; did you mean *" + p.Text + "?"

@@ -82,26 +82,32 @@ func (k *Kind) LevelOf(data []byte) int {
 		level = max(level, levelDeny)
 	}
 
-	// Each feature of a step has its level. A member such as guard needs it even if it is set to false.
 	if holder, ok := obj.(PolicyHolder); ok {
 		for _, step := range ListedSteps(holder) {
-			if step.NeverGuards {
-				level = max(level, levelNeverGuards)
-			}
-			if step.hasServesField {
-				level = max(level, levelServesRefused)
-			}
-			if step.hasOriginField || step.hasPublicField {
-				level = max(level, levelOrigin)
-			}
-			level = max(level, policyinfo.TraitsOf(step.Policy, step.Options).Level)
-			if (step.Module != "" && k.Name != "route") || PathParams(step.When) != nil {
-				level = max(level, levelRoutes)
-			}
-			if step.hasGuardField || RepeatCount.MatchString(step.When) {
-				level = max(level, levelDeny)
-			}
+			level = max(level, k.levelOfStep(step))
 		}
+	}
+	return level
+}
+
+// levelOfStep returns the feature level that a step needs in a resource of this kind. A member such as guard needs its
+// level even if it is set to false.
+func (k *Kind) levelOfStep(step Step) int {
+	level := policyinfo.TraitsOf(step.Policy, step.Options).Level
+	if step.NeverGuards {
+		level = max(level, levelNeverGuards)
+	}
+	if step.hasServesField {
+		level = max(level, levelServesRefused)
+	}
+	if step.hasOriginField || step.hasPublicField {
+		level = max(level, levelOrigin)
+	}
+	if step.hasGuardField || RepeatCount.MatchString(step.When) {
+		level = max(level, levelDeny)
+	}
+	if (step.Module != "" && k.Name != "route") || PathParams(step.When) != nil {
+		level = max(level, levelRoutes)
 	}
 	return level
 }

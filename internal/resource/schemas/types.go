@@ -116,7 +116,8 @@ func (s *Set) schemaOfStruct(t reflect.Type) Schema {
 		case f.IsExported():
 			name = cmp.Or(name, f.Name)
 			schema := s.schemaOfType(f.Type)
-			if !strings.Contains(flags, "omit") && t.FieldByIndex(parentIndex).Type.Kind() != reflect.Pointer {
+			omittable := strings.Contains(flags, "omit") // omitempty or omitzero
+			if !omittable && t.FieldByIndex(parentIndex).Type.Kind() != reflect.Pointer {
 				required = append(required, name)
 			}
 
