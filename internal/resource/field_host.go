@@ -72,7 +72,7 @@ func ParseHostPattern(pattern string) (HostPattern, error) {
 		p.Form = HostPrefix
 	}
 
-	if len(text) <= maxUnicodeHost {
+	if len(text) <= maxUnicodeHost { // longer text is rejected below
 		if err := p.convertToPunycode(); err != nil {
 			return p, err
 		}
@@ -203,13 +203,13 @@ func CanonicalHost(header string) string {
 	return canonicalHostWithoutPort(host)
 }
 
-// NormalizeHostHeader returns a Host header with its host in canonical form, and its port unchanged. ok is false unless
-// the host is empty, an IPv6 address in brackets, or labels of letters, digits, hyphens and underscores, and the port
-// is a number. Upstreams disagree on how to read other hosts.
+// NormalizeHostHeader returns a Host header with its host in canonical form, and its port unchanged. ok is false if the
+// port is not a number, or if the host is malformed, because upstreams disagree on how to read such hosts. A valid host
+// is empty, an IPv6 address in brackets, or labels of letters, digits, hyphens and underscores.
 func NormalizeHostHeader(header string) (normal string, ok bool) {
 	host := header
 	port := ""
-	// A colon after any closing bracket starts the port, which keeps that colon.
+	// The last colon starts the port, unless it is inside brackets. port includes the colon.
 	if colon := strings.LastIndexByte(header, ':'); colon > strings.LastIndexByte(header, ']') {
 		host = header[:colon]
 		port = header[colon:]

@@ -32,9 +32,9 @@ const levelNeverGuards = 18
 // RepeatCount matches a count in a regular expression, such as {2} or {1,3}.
 var RepeatCount = regexp.MustCompile(`\{\d+(,\d*)?\}`)
 
-// LevelOf returns the feature level that every node needs before an encoded resource of this kind can be
-// stored: the highest of the kind, of the fields that are set, and of the policies in `use`. Feature levels
-// number the features of DGate's releases. An older node would ignore the fields that it does not know.
+// LevelOf returns the feature level that every node needs before an encoded resource of this kind can be stored.
+// Feature levels number the features of DGate's releases, and an older node would ignore a feature that it does not
+// know. The result is the highest level among the kind, the fields that are set, and the steps in `use`.
 func (k *Kind) LevelOf(data []byte) int {
 	level := max(k.Level, 1)
 	if ProjectOf(data) != "" {
@@ -44,8 +44,8 @@ func (k *Kind) LevelOf(data []byte) int {
 		level = max(level, levelKeysRole)
 	}
 
-	// Fast path: fields with a level are omitted when unset, so most resources need no decoding.
-	// A scheme for health checks and a Unix socket are new values of a service's old fields, so look for them too.
+	// Fast path: a field with a level is omitted from the JSON when it is unset, so most resources need no decoding. A
+	// scheme for health checks and a Unix socket are new values of a service's old fields, so search for those too.
 	mayHaveNewValue := k.Name == "service" &&
 		(bytes.Contains(data, []byte(`"scheme"`)) || bytes.Contains(data, []byte(`"unix:`)))
 	mayHaveNewField := func(f Field) bool { return f.Level > 0 && bytes.Contains(data, []byte(`"`+f.Name+`"`)) }

@@ -83,7 +83,7 @@ type schemaPool struct {
 //nolint:gochecknoglobals // what it holds follows from its keys alone
 var documentSchemas schemaPool
 
-// takeOrCompile returns an idle compiled schema, or compiles a new one. The caller gives it back with put.
+// takeOrCompile returns an idle compiled schema, or compiles a new one. The caller gives it back with putBack.
 func (p *schemaPool) takeOrCompile(raw json.RawMessage) (*schema, error) {
 	if s := p.takeIdle(raw); s != nil {
 		return s, nil
@@ -127,7 +127,8 @@ func (p *schemaPool) putBack(raw json.RawMessage, s *schema) {
 // *FieldError values that say where the schema is invalid.
 func compileSchema(raw json.RawMessage, forRequests, ecmaPatterns bool) (s *schema, err error) {
 	defer func() {
-		// The library gets untrusted input, and may be called on the goroutine of a script. A spent budget panics too.
+		// A panic must not escape: the library gets untrusted input, and may run on the goroutine of a script. The
+		// budget also panics when it is used up.
 		panicValue := recover()
 		if panicValue == nil {
 			return
@@ -179,9 +180,9 @@ func compileSchema(raw json.RawMessage, forRequests, ecmaPatterns bool) (s *sche
 	return s, nil
 }
 
-// tightenFormat rejects values that the library's formats accept by mistake: an email address without a local part,
-// signs in an IPv4 address, and characters that a URI must encode. Stored documents may already have such URIs, so
-// those are rejected only in requests.
+// tightenFormat replaces the format of s with one that also rejects what the library accepts by mistake: an email
+// address without a local part, a sign in an IPv4 address, and characters that a URI must encode. Stored documents may
+// already have such URIs, so those are rejected only in requests.
 func tightenFormat(s *jsonschema.Schema, forRequests bool) {
 	format := s.Format
 	if format == nil {

@@ -26,7 +26,7 @@ func (s *Service) checkDiscovery() (errs []error) {
 	for i, raw := range s.URLs {
 		u, err := url.Parse(raw)
 		if err != nil {
-			return nil // reported with urls
+			return nil // the validation of urls reports it
 		}
 		if _, err := netip.ParseAddr(u.Hostname()); err == nil {
 			continue // an IP address is not resolved

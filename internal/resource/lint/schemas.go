@@ -103,13 +103,14 @@ func (v Validate) Findings() (f Findings) {
 	return f
 }
 
-// whyIgnored says why a keyword has no effect, or returns "". typed is true if the schema gives its value a type.
+// whyIgnored says why a keyword of s has no effect, or returns "". hasType is true if s gives its value a type.
 func (v Validate) whyIgnored(s Schema, keyword string, knownKeywords []string, hasType bool) string {
 	format, _ := s.Keywords["format"].(string)
 	forNumbers := slices.Contains(numberKeywords, keyword)
 	switch {
 	case keyword == "id" && s.Keywords["$schema"] != nil, strings.HasPrefix(keyword, "x-") && s.Path != "headers":
-		// These are draft 4's id, and extensions.
+		// Draft 4's id and extensions are meant to have no effect. Under headers, an x- name is probably a misplaced
+		// header.
 	case v.OpenAPI && (keyword == "nullable" || keyword == "discriminator"):
 		// With openapi, both have an effect.
 	case keyword == "nullable":

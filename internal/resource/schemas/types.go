@@ -92,7 +92,8 @@ func (s *Set) schemaOfType(t reflect.Type) Schema {
 		return s.schemaOfStruct(t)
 	}
 
-	// The schema's name begins with that of the type's package, in which those of the admin API are shortened.
+	// The schema's name is that of the type with its package, such as TrafficQuery. The packages of the admin API get a
+	// shorter prefix or none.
 	pkg := strings.NewReplacer("adminext", "admin", "adminapi", "").Replace(path.Base(t.PkgPath()))
 	return s.Define(PascalCase(pkg+"-"+t.Name()), func() Schema { return s.schemaOfStruct(t) })
 }
@@ -102,7 +103,7 @@ func (s *Set) schemaOfType(t reflect.Type) Schema {
 func (s *Set) schemaOfStruct(t reflect.Type) Schema {
 	properties := Schema{}
 	required := []string{}
-	promotedStructs := [][]int{{}} // the indexes of t and of the embedded structs whose fields are promoted in JSON
+	promotedStructs := [][]int{{}} // by index: t and the structs that JSON flattens into it
 
 	for _, f := range reflect.VisibleFields(t) {
 		name, flags, _ := strings.Cut(f.Tag.Get("json"), ",")
