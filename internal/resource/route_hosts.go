@@ -32,26 +32,26 @@ func (r *Route) normalizeHosts() (errs []error) {
 
 // parseRouteHost parses an exact name or a wildcard. In the result, the Text of a wildcard begins with a dot, and that
 // of a name never does.
-func parseRouteHost(host string) (p HostPattern, problem string) {
+func parseRouteHost(host string) (pattern HostPattern, problem string) {
 	const badForm = "must be a name such as example.com or a wildcard such as *.example.com"
 	name := strings.TrimPrefix(host, "*.")
 	switch {
 	case host == "*":
-		return p, badForm + "; omit hosts to match all"
+		return pattern, badForm + "; omit hosts to match all"
 	case name == "", name[0] == '.', strings.ContainsAny(name, "*/,"), strings.Contains(name, ".."):
-		return p, badForm
+		return pattern, badForm
 	}
 
-	p, err := ParseHostPattern(host)
+	pattern, err := ParseHostPattern(host)
 	switch {
 	case err != nil:
-		return p, badForm
-	case p.HasPort(), p.Form == HostSuffix && strings.Contains(name, ":"):
-		return p, "must not have a port, because hosts are compared without it"
-	case p.NoMatchReason() != "", p.Form == HostExact && p.Text[0] == '.':
-		return p, badForm
+		return pattern, badForm
+	case pattern.HasPort(), pattern.Form == HostSuffix && strings.Contains(name, ":"):
+		return pattern, "must not have a port, because hosts are compared without it"
+	case pattern.NoMatchReason() != "", pattern.Form == HostExact && pattern.Text[0] == '.':
+		return pattern, badForm
 	}
-	return p, ""
+	return pattern, ""
 }
 
 // HostPatterns returns the parsed hosts of a valid route. Each is a [HostExact] or a [HostSuffix].

@@ -84,10 +84,10 @@ func (f *errorFormatter) memberErrors(e *jsonschema.ValidationError, names []str
 // alternativesError returns one error that summarizes how a value fails each alternative of anyOf or oneOf.
 func (f *errorFormatter) alternativesError(e *jsonschema.ValidationError, text string) []*FieldError {
 	path := f.pathOf(e)
-	var reasons, types []string
+	var reasons, wantedTypes []string
 	for _, cause := range e.Causes {
 		if k, ok := cause.ErrorKind.(*kind.Type); ok {
-			types = append(types, k.Want...)
+			wantedTypes = append(wantedTypes, k.Want...)
 		}
 
 		var parts []string
@@ -99,7 +99,7 @@ func (f *errorFormatter) alternativesError(e *jsonschema.ValidationError, text s
 
 	// If only the type is wrong, "must be a string or null" says it all.
 	if len(reasons) > 0 && f.failsOnlyByType(e) {
-		return f.singleError(e, "must be "+describeTypes(types))
+		return f.singleError(e, "must be "+describeTypes(wantedTypes))
 	}
 	if len(reasons) > 0 {
 		text += ": " + strings.Join(reasons, "; ")

@@ -71,14 +71,14 @@ func (l RateLimit) Findings() (f Findings) {
 			constantMessage+`write "{client_ip}" to count by address, remove by to count by user, or write all`)
 	}
 
-	readByKey := policyinfo.ReadsOf(l.By)
+	keyInputs := policyinfo.ReadsOf(l.By)
 	const unsetMessage = "ignores %s in by, because no request sets it: check its spelling"
 	missingMessage := "ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes, " +
 		"with a name to share the counters"
 	if l.Nameless {
 		missingMessage = "ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes"
 	}
-	for _, name := range readByKey.Params {
+	for _, name := range keyInputs.Params {
 		f.addIf(l.Place.Site, unknownPlaceholder, "by", unsetMessage, "{path."+name+"}")
 
 		// routes.go checks the steps of a route.
@@ -96,9 +96,9 @@ func (l RateLimit) Findings() (f Findings) {
 		f.addIf(name == "ip" || name == "user", unknownPlaceholder, "by",
 			"ignores {%s} in by unless the site defines it: write {client_ip} or {http.auth.user.id}", name)
 	}
-	f = append(f, droppedHeaderFindings(droppedHeader, "by", readByKey.Headers...)...)
+	f = append(f, droppedHeaderFindings(droppedHeader, "by", keyInputs.Headers...)...)
 
-	keyReads := func(name string) bool { return slices.Contains(readByKey.Placeholders, name) }
+	keyReads := func(name string) bool { return slices.Contains(keyInputs.Placeholders, name) }
 	if i := slices.IndexFunc(ephemeralPlaceholders, keyReads); i >= 0 {
 		f.Add(unstableLimitKey, "by",
 			"does not limit clients, because {%s} changes with each connection: write {client_ip}",
