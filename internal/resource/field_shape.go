@@ -85,24 +85,19 @@ func taggedUnionShape(tag string, variants map[string]shape) shape {
 			return errorAt(at, "must be an object")
 		}
 
-		variantName, ok := m[tag].(string)
-		if variants[variantName].check == nil { // the tag is missing or unknown
-			if !ok {
+		variantName, hasTag := m[tag].(string)
+		variant := variants[variantName]
+		if variant.check == nil { // the tag is missing or unknown
+			if !hasTag {
 				return errorAt(at+"."+tag, "is required; available: %s", strings.Join(sortedKeys(variants), ", "))
 			}
-			return []error{
-				Invalid(
-					at+"."+tag,
-					variantName,
-					"is not supported here%s",
-					Hint(variantName, "available:", sortedKeys(variants)),
-				),
-			}
+			hint := Hint(variantName, "available:", sortedKeys(variants))
+			return []error{Invalid(at+"."+tag, variantName, "is not supported here%s", hint)}
 		}
 
 		rest := maps.Clone(m)
 		delete(rest, tag)
-		return variants[variantName].check(at, rest)
+		return variant.check(at, rest)
 	}}
 }
 

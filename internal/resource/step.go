@@ -132,14 +132,13 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 		}
 		if !isAlternative {
 			for i, alternative := range stepsOf(options.Any) {
-				visit(indexPath(field+".any", i), alternative, true)
+				visit(indexPath(field+".any", i), alternative, true /* isAlternative */)
 			}
 		}
 	}
 
 	for at, step := range ListedSteps(holder) {
-		const isAlternative = false
-		visit(at, step, isAlternative)
+		visit(at, step, false /* isAlternative */)
 	}
 	if s, ok := holder.(*Service); ok {
 		uses = append(uses, s.secretUses()...)
@@ -151,7 +150,7 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 // option `models`.
 func ServiceUses(holder PolicyHolder) (refs []Reference) {
 	for at, step := range ListedSteps(holder) {
-		if step.Policy == "" || !bytes.Contains(step.Options, []byte(`"service"`)) {
+		if step.Policy == "" || !bytes.Contains(step.Options, []byte(`"service"`)) { // a quick test before decoding
 			continue
 		}
 
@@ -163,11 +162,9 @@ func ServiceUses(holder PolicyHolder) (refs []Reference) {
 
 		add := func(field, name string) {
 			if name != "" {
-				target := Key{
-					Kind:      "service",
-					Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name),
-					Name:      name,
-				} // a namespace has only a name
+				// If the holder is a namespace, its key has only a name.
+				namespace := cmp.Or(holder.Key().Namespace, holder.Key().Name)
+				target := Key{Kind: "service", Namespace: namespace, Name: name}
 				refs = append(refs, Reference{Field: at + "." + step.Policy + "." + field, Target: target})
 			}
 		}
@@ -287,8 +284,10 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		delete(members, "when")
 	}
 
-	if guard, ok := members["guard"]; ok && len(members) > 1 { // alone, it is the name of a policy
-		if errs := step.readGuard(at+".guard", guard, members["module"] != nil); errs != nil {
+	// If guard or public is the only member left, it is instead the name of a plugin's policy.
+	if guard, ok := members["guard"]; ok && len(members) > 1 {
+		isModule := members["module"] != nil
+		if errs := step.readGuard(at+".guard", guard, isModule); errs != nil {
 			return step, errs
 		}
 		step.hasGuardField = true

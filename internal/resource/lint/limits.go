@@ -79,20 +79,18 @@ func (l RateLimit) Findings() (f Findings) {
 		missingMessage = "ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes"
 	}
 	for _, name := range keyInputs.Params {
+		// A site has no routes, and so no path parameters.
 		f.addIf(l.Place.Site, unknownPlaceholder, "by", unsetMessage, "{path."+name+"}")
 
-		// routes.go checks the steps of a route.
-		f.addIf(!l.Place.Site && l.Place.Routed == nil, missingParameter, "by", missingMessage, name)
+		// A step of a namespace or service may run on routes without the parameter. That of a route is checked in
+		// routes.go.
+		isInherited := !l.Place.Site && l.Place.Routed == nil
+		f.addIf(isInherited, missingParameter, "by", missingMessage, name)
 	}
 
-	for _, name := range l.Unset { // a site can define placeholders outside "http."
-		f.addIf(
-			strings.HasPrefix(name, "http."),
-			unknownPlaceholder,
-			"by",
-			unsetMessage,
-			policyinfo.FormatPlaceholder(name),
-		)
+	for _, name := range l.Unset {
+		isBuiltIn := strings.HasPrefix(name, "http.") // a site can define any other placeholder
+		f.addIf(isBuiltIn, unknownPlaceholder, "by", unsetMessage, policyinfo.FormatPlaceholder(name))
 		f.addIf(name == "ip" || name == "user", unknownPlaceholder, "by",
 			"ignores {%s} in by unless the site defines it: write {client_ip} or {http.auth.user.id}", name)
 	}
