@@ -194,7 +194,8 @@ func intRangeShape(low, high int64) shape {
 	}}
 }
 
-// span returns the shape of a duration of at least low. It also accepts 0, which stands for the default.
+// durationShape returns the shape of a duration of at least low: a string such as "5s", or a number of nanoseconds. It
+// also accepts 0, which stands for the default.
 func span(low time.Duration) shape {
 	schema := jsonSchema{"type": []string{"string", "integer"}}
 	return shape{schema: schema, check: func(at string, v any) []error {

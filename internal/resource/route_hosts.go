@@ -30,8 +30,8 @@ func (r *Route) normalizeHosts() (errs []error) {
 	return errs
 }
 
-// parseRouteHost parses an exact name or a wildcard. In the result, the Text of a wildcard begins with a dot, and that
-// of a name never does.
+// parseRouteHost parses one of a route's hosts: an exact name, or a wildcard such as *.example.com. In the result, the
+// Text of a wildcard begins with a dot, and that of a name never does. problem is "" if the host is valid.
 func parseRouteHost(host string) (pattern HostPattern, problem string) {
 	const badForm = "must be a name such as example.com or a wildcard such as *.example.com"
 	name := strings.TrimPrefix(host, "*.")
@@ -48,7 +48,7 @@ func parseRouteHost(host string) (pattern HostPattern, problem string) {
 		return pattern, badForm
 	case pattern.HasPort(), pattern.Form == HostSuffix && strings.Contains(name, ":"):
 		return pattern, "must not have a port, because hosts are compared without it"
-	case pattern.NoMatchReason() != "", pattern.Form == HostExact && pattern.Text[0] == '.':
+	case pattern.NoMatchReason() != "", pattern.Form == HostExact && pattern.Text[0] == '.': // no request could match it, or it would pass for a wildcard
 		return pattern, badForm
 	}
 	return pattern, ""

@@ -21,8 +21,8 @@ type errorFormatter struct {
 	base []string // the tokens in doc that the locations of errors are relative to
 }
 
-// format returns the field errors in e. Each names the invalid value itself, however many schemas that refer to each
-// other lie in between.
+// format returns the field errors in e and its causes. Each names the invalid value itself, however many nested or
+// referenced schemas lie between the root and the keyword that the value violates.
 func (f *errorFormatter) format(e *jsonschema.ValidationError) []*FieldError {
 	switch k := e.ErrorKind.(type) {
 	case *kind.Required:
@@ -81,7 +81,8 @@ func (f *errorFormatter) memberErrors(e *jsonschema.ValidationError, names []str
 	return errs
 }
 
-// alternativesError returns one error that summarizes how a value fails each alternative of anyOf or oneOf.
+// alternativesError returns one error that summarizes how a value fails each alternative of anyOf or oneOf. text is the
+// start of its message.
 func (f *errorFormatter) alternativesError(e *jsonschema.ValidationError, text string) []*FieldError {
 	path := f.pathOf(e)
 	var reasons, wantedTypes []string
@@ -115,7 +116,7 @@ func (f *errorFormatter) failsOnlyByType(e *jsonschema.ValidationError) bool {
 	})
 }
 
-// describeProblem says what a keyword expects. It returns "" for an error whose details are in its causes.
+// describeProblem says what a keyword of a schema expects. It returns "" for an error whose details are in its causes.
 func describeProblem(k jsonschema.ErrorKind) string {
 	switch k := k.(type) {
 	case *kind.Type:
@@ -127,7 +128,7 @@ func describeProblem(k jsonschema.ErrorKind) string {
 	case *kind.Const:
 		return "must be " + describeValues([]any{k.Want})
 	case *kind.Format:
-		if k.Want == "regex" { // such values are parts of schemas, and not confidential
+		if k.Want == "regex" { // the value is then part of a schema and not confidential, so the error may quote it
 			return truncateMessage(fmt.Sprintf("must be a regular expression: %s", k.Err))
 		}
 		return truncateMessage("must have the format " + k.Want)

@@ -105,9 +105,10 @@ type SecretUse struct {
 	Problem func(value string) string
 }
 
-// SecretUses lists the secrets that a resource and its policies need, including the alternatives in an option `any`.
+// SecretUses lists the secrets that a resource and its policies need. That includes the policies that are listed as
+// alternatives in an option `any`, as the policy auth has.
 func SecretUses(holder PolicyHolder) []SecretUse {
-	// The key of a namespace has only a name.
+	// If the holder is a namespace, its key has only a name.
 	namespace := cmp.Or(holder.Key().Namespace, holder.Key().Name)
 	var uses []SecretUse
 
@@ -269,8 +270,8 @@ func parseSteps(at string, use json.RawMessage) (steps []Step, errs []error) {
 	return steps, errs
 }
 
-// parseStep parses one step. It first removes the members that any step may have. What is left must be a module with
-// its own members, or exactly one policy.
+// parseStep parses one step, whose path in errors is at. It first removes the members that any step may have: when,
+// guard and public. What is left must be a module with its own members, or exactly one policy.
 func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(data, &members) != nil || members == nil {
@@ -294,7 +295,6 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		delete(members, "guard")
 	}
 
-	// Alone, public is the name of a plugin's policy, like guard above.
 	if public, ok := members["public"]; ok && len(members) > 1 {
 		if json.Unmarshal(public, &step.Public) != nil {
 			return step, errorAt(at+".public", "must be true or false")

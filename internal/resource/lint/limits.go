@@ -41,7 +41,7 @@ var ephemeralPlaceholders = []string{"http.request.remote", "http.request.remote
 // RateLimit has the options of the policy rate-limit or concurrency.
 type RateLimit struct {
 	By       string
-	Unset    []string // as in [Condition]
+	Unset    []string // the placeholders in By that no request sets
 	Plans    []string
 	Calendar bool // the window is a calendar period
 	Named    bool // the option name is set
@@ -57,8 +57,8 @@ type Place struct {
 	Routed func(path string) bool
 }
 
-// Findings returns the warnings about the options. Most are about by, the key by which the policy counts requests. Each
-// call of addIf has a condition, a rule, the option and the message.
+// Findings returns the warnings about the options. Most are about the option "by", the key by which the policy counts
+// requests. The arguments of addIf are a condition, a rule, the option and the message.
 func (l RateLimit) Findings() (f Findings) {
 	const constantMessage = "counts all clients together, because by is a constant: "
 	switch {
@@ -138,7 +138,7 @@ func isMisspelling(a, b string) bool {
 		longer, shorter = shorter, longer
 	}
 
-	// Find the first difference, and check whether the rest is equal without that letter.
+	// Find the first difference. The rest must be equal once the letter at that place is left out of the longer name.
 	i := 0
 	for i < len(shorter) && longer[i] == shorter[i] {
 		i++
