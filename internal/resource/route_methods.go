@@ -84,20 +84,20 @@ type storedRoute struct {
 
 // toStored implements [storageConverter].
 func (r *Route) toStored() any {
-	usual := []string{}
+	usualMethods := []string{}
 	for _, m := range r.Methods {
 		if m == "*" || slices.Contains(Methods, m) {
-			usual = append(usual, m)
+			usualMethods = append(usualMethods, m)
 		}
 	}
 
 	// Only an explicit preserveHost: false needs [HostMarker], to differ from no value. So true keeps the bytes that
 	// earlier releases stored.
 	marked := markedRoute{Route: r, Set: r.PreserveHost == Off}
-	if len(usual) == len(r.Methods) {
+	if len(usualMethods) == len(r.Methods) {
 		return marked
 	}
-	return storedRoute{markedRoute: marked, Methods: usual, AllMethods: r.Methods}
+	return storedRoute{markedRoute: marked, Methods: usualMethods, AllMethods: r.Methods}
 }
 
 // fromStored implements [storageConverter].

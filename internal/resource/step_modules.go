@@ -86,12 +86,12 @@ func ListedSteps(holder PolicyHolder) iter.Seq2[string, Step] {
 
 // ModuleUses lists the modules that the steps of a resource run.
 func ModuleUses(holder PolicyHolder) (refs []Reference) {
-	for at, step := range ListedSteps(holder) {
+	for stepField, step := range ListedSteps(holder) {
 		for _, m := range step.Modules() {
 			target := Key{
 				Kind: "module", Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name), Name: m.Name,
 			}
-			refs = append(refs, Reference{Field: at + m.Path + ".module", Target: target})
+			refs = append(refs, Reference{Field: stepField + m.Path + ".module", Target: target})
 		}
 	}
 	return refs

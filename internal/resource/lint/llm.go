@@ -46,7 +46,7 @@ func LLMModels(names []string) (f Findings) {
 
 // LLMRoute returns the findings about a route whose own or inherited steps may include llm. service returns a service
 // of its namespace, or nil.
-func LLMRoute(route *resource.Route, steps []resource.Step, service func(name string) *resource.Service) Findings {
+func LLMRoute(route *resource.Route, steps []resource.Step, findService func(name string) *resource.Service) Findings {
 	var f Findings
 	isLLM := func(step resource.Step) bool { return step.Policy == "llm" }
 	proxiesWithLLM := false
@@ -54,7 +54,7 @@ func LLMRoute(route *resource.Route, steps []resource.Step, service func(name st
 		// An inherited step with a condition may be meant for other routes.
 		if isLLM(step) && (step.When == "" || slices.ContainsFunc(route.Steps(), isLLM)) {
 			proxiesWithLLM = route.Service != ""
-			f.checkFailover(route, step, service)
+			f.checkFailover(route, step, findService)
 		}
 	}
 
@@ -101,7 +101,7 @@ func isKnownEndpoint(pattern string) bool {
 }
 
 // checkFailover warns about services without retryOn that are followed by another entry of the same model.
-func (fs *Findings) checkFailover(route *resource.Route, step resource.Step, service func(string) *resource.Service) {
+func (fs *Findings) checkFailover(route *resource.Route, step resource.Step, findService func(string) *resource.Service) {
 	var options struct {
 		Models map[string][]struct{ Service string }
 	}
@@ -111,7 +111,7 @@ func (fs *Findings) checkFailover(route *resource.Route, step resource.Step, ser
 	for _, entries := range options.Models {
 		// The last entry has nothing to fail over to.
 		for _, entry := range entries[:max(len(entries)-1, 0)] {
-			if s := service(cmp.Or(entry.Service, route.Service)); s != nil && len(s.RetryOn) == 0 {
+			if s := findService(cmp.Or(entry.Service, route.Service)); s != nil && len(s.RetryOn) == 0 {
 				withoutRetryOn[s.Name] = true
 			}
 		}

@@ -55,8 +55,8 @@ type burstFilter struct {
 
 // add updates the hypotheses with the requests of one second, and selects the most likely one. p has the requests and
 // failures of both groups, the baseline and the canary.
-func (f *burstFilter) add(p pair, second int) {
-	both := p.sum()
+func (f *burstFilter) add(requestsByGroup pair, second int) {
+	both := requestsByGroup.sum()
 	if both.n == 0 {
 		return
 	}
@@ -73,17 +73,17 @@ func (f *burstFilter) add(p pair, second int) {
 	lowestCost := math.Inf(1)
 	f.lastSecond = second
 
-	for level := range errorLevels {
-		burstCosts := costs[min(firstBurstLevel(level), len(errorLevels)):]
-		if f.hypotheses[level] == nil {
-			f.hypotheses[level] = make([]hypothesis, 1+len(burstCosts))
+	for usualLevel := range errorLevels {
+		burstLevelCosts := costs[min(firstBurstLevel(usualLevel), len(errorLevels)):]
+		if f.hypotheses[usualLevel] == nil {
+			f.hypotheses[usualLevel] = make([]hypothesis, 1+len(burstLevelCosts))
 		}
-		states := f.hypotheses[level]
+		states := f.hypotheses[usualLevel]
 
 		// Each state either continues, or is entered from the cheapest one.
 		cheapestSoFar := cheapest(states)
-		states[0] = hypothesis{cost: cheapestSoFar.cost + costs[level], usual: cheapestSoFar.usual.plus(p)}
-		for i, cost := range burstCosts {
+		states[0] = hypothesis{cost: cheapestSoFar.cost + costs[usualLevel], usual: cheapestSoFar.usual.plus(requestsByGroup)}
+		for i, cost := range burstLevelCosts {
 			state := &states[1+i]
 			state.cost += burstSecondCost * float64(elapsed)
 			if state.seconds == 0 || state.cost > cheapestSoFar.cost+burstCost {
@@ -94,7 +94,7 @@ func (f *burstFilter) add(p pair, second int) {
 				state.seconds += elapsed
 			}
 			state.cost += cost
-			state.burst = state.burst.plus(p)
+			state.burst = state.burst.plus(requestsByGroup)
 		}
 
 		for i := range states {
