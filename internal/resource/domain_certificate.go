@@ -109,24 +109,27 @@ func (d *Domain) normalizeCert() (*x509.Certificate, error) {
 		return nil, Invalid("cert", "", "%s", problem)
 	}
 
-	// Each certificate must have issued the one before it, which is chain[i]. The messages count from 1.
-	for i, cert := range chain[1:] {
-		if !bytes.Equal(chain[i].RawIssuer, cert.RawSubject) {
+	// Each certificate must have issued the one before it.
+	for i, issuer := range chain[1:] {
+		issued := chain[i]
+		issuedNumber, issuerNumber := i+1, i+2 // the messages count from 1
+		if !bytes.Equal(issued.RawIssuer, issuer.RawSubject) {
 			return nil, Invalid(
 				"cert",
 				"",
 				"must start with the leaf certificate, followed by its issuers in order: number %d is %s, but number %d was signed by %s",
-				i+2,
-				truncateMessage(cert.Subject.String()),
-				i+1,
-				truncateMessage(chain[i].Issuer.String()),
+				issuerNumber,
+				truncateMessage(issuer.Subject.String()),
+				issuedNumber,
+				truncateMessage(issued.Issuer.String()),
 			)
 		}
-		if err := chain[i].CheckSignatureFrom(cert); err != nil && !isObsoleteAlgorithm(err) {
+		if err := issued.CheckSignatureFrom(issuer); err != nil && !isObsoleteAlgorithm(err) {
 			return nil, Invalid(
 				"cert", "",
 				"must have each certificate signed by the next one: number %d, of %s, has not signed number %d: %s",
-				i+2, truncateMessage(cert.Subject.String()), i+1, strings.TrimPrefix(err.Error(), "x509: "),
+				issuerNumber, truncateMessage(issuer.Subject.String()), issuedNumber,
+				strings.TrimPrefix(err.Error(), "x509: "),
 			)
 		}
 	}

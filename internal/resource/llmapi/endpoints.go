@@ -61,8 +61,8 @@ func KindOf(method, path string) Kind {
 		return Stored
 	case isRead && slices.Contains(segments, "models"):
 		return Models
-		// This deletes a fine-tuned model, or one of Ollama's.
 	case method == http.MethodDelete && (slices.Contains(segments, "models") || last == "delete"):
+		// This deletes a fine-tuned model, or one of Ollama's.
 		return Stored
 	}
 	return Other

@@ -65,8 +65,8 @@ func (f *burstFilter) add(requestsByGroup pair, second int) {
 	var costs [len(errorLevels)]float64
 	weighted := both.times(min(1, maxWeight/both.n))
 	for i, c := range levelCosts() {
-		// c has the costs of a success and of a failure.
-		costs[i] = (weighted.n-weighted.failed)*c[0] + weighted.failed*c[1]
+		successCost, failureCost := c[0], c[1]
+		costs[i] = (weighted.n-weighted.failed)*successCost + weighted.failed*failureCost
 	}
 
 	elapsed := second - f.lastSecond
