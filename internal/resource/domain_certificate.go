@@ -26,9 +26,10 @@ const (
 	maxPrivateKey  = 32 << 10
 )
 
-// checkCertificate validates the certificate and the key, and reduces each to its PEM blocks. A redacted key cannot be
-// checked here; see [Domain.Keeps].
+// checkCertificate validates the certificate and the key, reduces each to its PEM blocks, and checks that the
+// certificate covers patterns, which are d.Patterns parsed. A redacted key cannot be checked here; see [Domain.Keeps].
 func (d *Domain) checkCertificate(patterns []HostPattern) []error {
+	// The arguments of Invalid are the field, the value to show (none here), and the problem.
 	switch {
 	case d.Cert == "" && d.PrivateKey == "":
 		return nil

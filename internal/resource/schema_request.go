@@ -80,7 +80,7 @@ func (b *costBudget) compileECMAScript(pattern string) (jsonschema.Regexp, error
 	if len(pattern) > maxECMAScriptPattern {
 		return nil, fmt.Errorf("it is longer than %d bytes", maxECMAScriptPattern)
 	}
-	b.spend(estimateParseSteps(pattern), pattern)
+	b.spend(estimateParseSteps(pattern), pattern) // panics if the budget is used up
 
 	options := regexp2.ECMAScript
 	if strings.Contains(pattern, `\p{`) || strings.Contains(pattern, `\P{`) || strings.Contains(pattern, `\u{`) {

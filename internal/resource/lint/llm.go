@@ -44,8 +44,8 @@ func LLMModels(names []string) (f Findings) {
 	return f
 }
 
-// LLMRoute returns the findings about a route whose own or inherited steps may include llm. service returns a service
-// of its namespace, or nil.
+// LLMRoute returns the findings about a route whose own or inherited steps may include llm. steps has both kinds.
+// findService returns a service of the route's namespace, or nil.
 func LLMRoute(route *resource.Route, steps []resource.Step, findService func(name string) *resource.Service) Findings {
 	var f Findings
 	isLLM := func(step resource.Step) bool { return step.Policy == "llm" }

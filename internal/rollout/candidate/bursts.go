@@ -53,8 +53,8 @@ type burstFilter struct {
 	best       hypothesis // the most likely hypothesis
 }
 
-// add updates the hypotheses with the requests of one second, and selects the most likely one. p has the requests and
-// failures of both groups, the baseline and the canary.
+// add updates the hypotheses with the requests of one second, and selects the most likely one. requestsByGroup has the
+// requests and failures of the baseline and of the canary. second is the number of that second.
 func (f *burstFilter) add(requestsByGroup pair, second int) {
 	both := requestsByGroup.sum()
 	if both.n == 0 {
@@ -80,13 +80,14 @@ func (f *burstFilter) add(requestsByGroup pair, second int) {
 		}
 		states := f.hypotheses[usualLevel]
 
-		// Each state either continues, or is entered from the cheapest one.
+		// states[0] ends outside a burst, and states[1+i] in a burst of the i-th possible level. Each state either
+		// continues, or is entered from the cheapest one.
 		cheapestSoFar := cheapest(states)
 		states[0] = hypothesis{cost: cheapestSoFar.cost + costs[usualLevel], usual: cheapestSoFar.usual.plus(requestsByGroup)}
 		for i, cost := range burstLevelCosts {
 			state := &states[1+i]
 			state.cost += burstSecondCost * float64(elapsed)
-			if state.seconds == 0 || state.cost > cheapestSoFar.cost+burstCost {
+			if state.seconds == 0 || state.cost > cheapestSoFar.cost+burstCost { // entering is cheaper
 				*state = cheapestSoFar // a burst that only changes its level continues
 				state.cost += burstCost
 				state.seconds++
