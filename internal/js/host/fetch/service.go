@@ -58,34 +58,34 @@ func (c *Client) Service() js.Export {
 // readServiceRequest parses the arguments of service(name).fetch, and throws if they are invalid. It returns the
 // request, with its URL moved below the service's base URL, and the service.
 func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCall) (*Request, *service) {
-	what := "service(" + strconv.Quote(name) + ").fetch"
+	funcName := "service(" + strconv.Quote(name) + ").fetch"
 	input := call.Argument(0)
-	namespace := native.RequireNamespace(vm, what)
+	namespace := native.RequireNamespace(vm, funcName)
 
 	if c.Services == nil {
-		vm.ThrowType("%s: services are not available here", what)
+		vm.ThrowType("%s: services are not available here", funcName)
 	}
 	base, transport, err := c.Services(vm.Context(), namespace, name)
 	if err != nil {
-		vm.ThrowType("%s: %s", what, err)
+		vm.ThrowType("%s: %s", funcName, err)
 	}
 
 	vmClasses := classesOf(vm)
 	if _, isRequest := native.GoData[*Request](input); !isRequest && !isIncoming(vm, input) {
 		if !goja.IsString(input) || !strings.HasPrefix(input.String(), "/") {
-			vm.ThrowType("%s: expected a path such as \"/orders/7\", or a Request", what)
+			vm.ThrowType("%s: expected a path such as \"/orders/7\", or a Request", funcName)
 		}
 		input = vm.Runtime().ToValue(base.Scheme + "://" + base.Host + input.String())
 	}
-	req := vmClasses.readRequest(what, input, call.Argument(1))
+	req := vmClasses.readRequest(funcName, input, call.Argument(1))
 
 	target := *req.url
 	target.Scheme = base.Scheme
 	target.Host = base.Host
 	path := target.EscapedPath()
 	// ctx.request() is sent as the route itself would send it.
-	if hook, ok := vm.Scope().(RoutedScope); ok && isIncoming(vm, input) {
-		path, transport = hook.AsRouted(path, transport)
+	if scope, ok := vm.Scope().(RoutedScope); ok && isIncoming(vm, input) {
+		path, transport = scope.AsRouted(path, transport)
 	}
 	urlpath.Set(&target, base.EscapedPath()+path)
 	req.url = &target
@@ -93,7 +93,7 @@ func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCa
 	req.trace = nil
 
 	c.setForwarded(vm, req)
-	req.addLoopHopOrThrow(vm, what)
+	req.addLoopHopOrThrow(vm, funcName)
 	return req, &service{base: base, transport: transport}
 }
 

@@ -130,14 +130,14 @@ func insertMethod(insert func(*markup.Unit, *markup.Content)) func(*view, goja.F
 	return func(v *view, call goja.FunctionCall) goja.Value {
 		s := v.session
 		content := new(markup.Content)
-		options, ok := call.Argument(1).(*goja.Object)
-		if !ok && !native.IsNullish(call.Argument(1)) {
+		options, hasOptions := call.Argument(1).(*goja.Object)
+		if !hasOptions && !native.IsNullish(call.Argument(1)) {
 			s.vm.ThrowType(
 				"HTMLRewriter: expected options such as { html: true }, got %s", native.TypeName(call.Argument(1)),
 			)
 		}
 
-		isHTML := ok && native.Truthy(options.Get("html"))
+		isHTML := hasOptions && native.Truthy(options.Get("html"))
 		fill := func(text goja.Value) {
 			content.HTML = text.String()
 			if !isHTML {

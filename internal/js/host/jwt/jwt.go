@@ -123,24 +123,24 @@ func (c *keyCache) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 }
 
 // keySource returns the key source that the options specify, and throws if there is none.
-func (c *keyCache) keySource(o options) (keys jwt.Keys) {
+func (c *keyCache) keySource(opts options) (keys jwt.Keys) {
 	var err error
-	switch o.oneOf("secret", "pem", "jwks") {
+	switch opts.oneOf("secret", "pem", "jwks") {
 	case "secret":
-		if keys, err = jwt.NewSecretKeys(o.bytes("secret")); err != nil {
-			o.throw("secret: %s", err)
+		if keys, err = jwt.NewSecretKeys(opts.bytes("secret")); err != nil {
+			opts.throw("secret: %s", err)
 		}
 	case "pem":
-		if keys, err = jwt.ParsePublicKey(o.pem()); err != nil {
-			o.throw("pem %s", err)
+		if keys, err = jwt.ParsePublicKey(opts.pem()); err != nil {
+			opts.throw("pem %s", err)
 		}
 	case "jwks":
-		return c.remote(o.text("jwks"), "")
+		return c.remote(opts.text("jwks"), "")
 	default:
-		if o.text("issuer") == "" {
-			o.throw("one of secret, pem, jwks and issuer is required")
+		if opts.text("issuer") == "" {
+			opts.throw("one of secret, pem, jwks and issuer is required")
 		}
-		return c.remote("", o.text("issuer"))
+		return c.remote("", opts.text("issuer"))
 	}
 	return keys
 }
@@ -148,31 +148,31 @@ func (c *keyCache) keySource(o options) (keys jwt.Keys) {
 // sign implements sign(claims, options), which returns a token. The algorithm defaults to the first that the key
 // supports.
 func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
-	o := readOptions(vm, "sign", call.Argument(1), "secret", "pem", "algorithm", "expiresIn")
-	payload := o.claimsJSON(call.Argument(0))
+	opts := readOptions(vm, "sign", call.Argument(1), "secret", "pem", "algorithm", "expiresIn")
+	payload := opts.claimsJSON(call.Argument(0))
 
 	var key any
 	var algorithms []jose.SignatureAlgorithm
 	var err error
-	switch o.oneOf("secret", "pem") {
+	switch opts.oneOf("secret", "pem") {
 	case "secret":
-		keys, secretErr := jwt.NewSecretKeys(o.bytes("secret"))
+		keys, secretErr := jwt.NewSecretKeys(opts.bytes("secret"))
 		if secretErr != nil {
-			o.throw("secret: %s", secretErr)
+			opts.throw("secret: %s", secretErr)
 		}
-		key = slices.Clone(o.bytes("secret"))
+		key = slices.Clone(opts.bytes("secret"))
 		algorithms = keys.Algorithms()
 	case "pem":
-		if key, algorithms, err = jwt.ParsePrivateKey(o.pem()); err != nil {
-			o.throw("pem %s", err)
+		if key, algorithms, err = jwt.ParsePrivateKey(opts.pem()); err != nil {
+			opts.throw("pem %s", err)
 		}
 	default:
-		o.throw("secret or pem is required")
+		opts.throw("secret or pem is required")
 	}
 
 	algorithm := algorithms[0]
-	if name := o.text("algorithm"); name != "" {
-		algorithm = o.algorithm("algorithm", name, algorithms)
+	if name := opts.text("algorithm"); name != "" {
+		algorithm = opts.algorithm("algorithm", name, algorithms)
 	}
 
 	var token string
