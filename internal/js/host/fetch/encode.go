@@ -48,8 +48,9 @@ func (e *encoder) write(p []byte, last bool) error {
 	if e.compressor != nil {
 		e.compressed.Reset()
 		e.vm.RunOutsideCPULimit(len(p), func() {
+			// Errors are ignored, because writing to a bytes.Buffer cannot fail.
 			_, _ = e.compressor.Write(p)
-			if last { // writing to a bytes.Buffer cannot fail
+			if last {
 				_ = e.compressor.Close()
 			} else {
 				_ = e.compressor.Flush()
@@ -74,8 +75,9 @@ func (e *encoder) chooseEncoding(head []byte) {
 
 	switch {
 	case isGzip && bytes.HasPrefix(head, []byte(gzipMagic)): // the script has compressed the body
-		// The header is wrong, and is either not the script's own or not one that this package can make true.
 	case a.encodingHeaderCopied, !isGzip && isText(head), coding == "zstd" && cannotBeZstd(head):
+		// The body is not compressed, and should not be: the header was only copied from the replaced response, or it
+		// names a coding that this package cannot produce.
 		delete(a.Header, "Content-Encoding")
 	case isGzip:
 		e.compressor = gzip.NewWriter(&e.compressed)

@@ -59,7 +59,7 @@ func (c *classes) wrapUnit(s *session) goja.Value {
 		c.prototypes[kind] = proto
 	}
 
-	obj := vm.Runtime().NewDynamicObject(&view{s, s.unit})
+	obj := vm.Runtime().NewDynamicObject(&view{session: s, Unit: s.unit})
 	vm.Must(obj.SetPrototype(proto))
 	return obj
 }
@@ -187,12 +187,17 @@ func (v *view) must(what string, err error) {
 
 func (v *view) encode(text goja.Value) string { return v.session.charset.encode(text.String()) }
 
-// stringOrNull decodes text from the document's charset, or returns null if ok is false.
+// decodedString decodes text from the document's charset, and returns it as a JavaScript string.
+func (v *view) decodedString(text string) goja.Value {
+	return v.session.vm.Runtime().ToValue(v.session.charset.decode(text))
+}
+
+// stringOrNull is like decodedString, but returns null if ok is false.
 func (v *view) stringOrNull(text string, ok bool) goja.Value {
 	if !ok {
 		return goja.Null()
 	}
-	return v.session.vm.Runtime().ToValue(v.session.charset.decode(text))
+	return v.decodedString(text)
 }
 
 // Get implements [goja.DynamicObject].
@@ -208,11 +213,11 @@ func (v *view) Get(key string) goja.Value {
 		if v.Kind == markup.Doctype {
 			return v.stringOrNull(v.DoctypeField("name"))
 		}
-		return v.stringOrNull(v.Name, true)
+		return v.decodedString(v.Name)
 	case "publicId", "systemId":
 		return v.stringOrNull(v.DoctypeField(strings.TrimSuffix(key, "Id")))
 	case "text":
-		return v.stringOrNull(v.Text(), true)
+		return v.decodedString(v.Text())
 	case "namespaceURI":
 		return rt.ToValue(v.Namespace)
 	case "removed":
@@ -228,7 +233,7 @@ func (v *view) Get(key string) goja.Value {
 	// The remaining property is "attributes".
 	pairs := make([]any, len(v.Attributes()))
 	for i, a := range v.Attributes() {
-		pairs[i] = rt.NewArray(v.stringOrNull(a.Name, true), v.stringOrNull(a.Value, true))
+		pairs[i] = rt.NewArray(v.decodedString(a.Name), v.decodedString(a.Value))
 	}
 	return native.Iterate(v.session.vm, rt.NewArray(pairs...))
 }

@@ -61,7 +61,7 @@ func (r *readRecord) readAndRecord(ctx context.Context, id secretID) (value stri
 	} else {
 		r.nameBytes += len(id.name)
 		if r.nameBytes <= maxNameBytes {
-			r.seen[secretID{id.namespace, strings.Clone(id.name)}] = result
+			r.seen[secretID{namespace: id.namespace, name: strings.Clone(id.name)}] = result
 		}
 	}
 	return value, found, err

@@ -44,11 +44,10 @@ func (a *access) keyOf(vm *js.VM, what string, id goja.Value) key {
 		vm.ThrowType("cache id cannot be empty")
 	}
 
-	if len(name) > maxID {
-		vm.RunOutsideCPULimit(
-			len(name),
-			func() { name = fmt.Sprintf("%s%x", name[:maxID], sha256.Sum256([]byte(name))) },
-		)
+	if len(name) > maxID { // shorten it, with a hash that keeps it unique
+		vm.RunOutsideCPULimit(len(name), func() {
+			name = fmt.Sprintf("%s%x", name[:maxID], sha256.Sum256([]byte(name)))
+		})
 	}
 
 	namespace := native.RequireNamespace(vm, what)
@@ -163,7 +162,7 @@ func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 // deleteCache implements deleteCache(id), which reports whether the entry existed.
 func (c *Cache) deleteCache(vm *js.VM, call goja.FunctionCall) goja.Value {
-	a := c.accessOf(vm, false)
+	a := c.accessOf(vm, false) // deleteCache has no option shared
 	k := a.keyOf(vm, "deleteCache", call.Argument(0))
 	s := a.storeFor(vm, k)
 	s.flights().forget(k)

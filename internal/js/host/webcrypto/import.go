@@ -28,18 +28,19 @@ func formatOf(vm *js.VM, what string, v goja.Value) string {
 
 // importKey implements importKey(format, data, algorithm, extractable, usages).
 func importKey(vm *js.VM, args []goja.Value) job {
-	format := formatOf(vm, "importKey", args[0])
-	k := newKey(paramsOf(vm, "importKey", args[2]), args[3], args[4])
+	formatArg, data, algorithm, extractable, usages := args[0], args[1], args[2], args[3], args[4]
+	format := formatOf(vm, "importKey", formatArg)
+	k := newKey(paramsOf(vm, "importKey", algorithm), extractable, usages)
 
 	var material any
 	var err error
 	if format == "jwk" {
 		var webKey *jwk
-		if webKey, err = jwkOf(vm, args[1]); err == nil {
+		if webKey, err = jwkOf(vm, data); err == nil {
 			material, err = webKey.toKeyMaterial(k)
 		}
 	} else {
-		material, err = k.parse(format, bytesOf(vm, "importKey", args[1]))
+		material, err = k.parse(format, bytesOf(vm, "importKey", data))
 	}
 	if err != nil {
 		return completedJob(nil, err)
