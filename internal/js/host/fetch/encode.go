@@ -81,7 +81,7 @@ func (e *encoder) chooseEncoding(head []byte) {
 		delete(a.Header, "Content-Encoding")
 	case isGzip:
 		e.compressor = gzip.NewWriter(&e.compressed)
-		a.Size = -1
+		a.Size = -1 // the compressed size is unknown
 	}
 }
 

@@ -83,12 +83,13 @@ func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCa
 	target.Scheme = base.Scheme
 	target.Host = base.Host
 	path := target.EscapedPath()
-	// ctx.request() is sent as the route itself would send it.
+	// ctx.request() is sent as the route itself would send it, which may change its path and transport.
 	if scope, ok := vm.Scope().(RoutedScope); ok && isIncoming(vm, input) {
 		path, transport = scope.AsRouted(path, transport)
 	}
 	urlpath.Set(&target, base.EscapedPath()+path)
 	req.url = &target
+	// The URL now leads to the service, so forget that it was derived from the incoming request's.
 	req.origin = nil
 	req.trace = nil
 

@@ -135,12 +135,12 @@ func (c *keyCache) keySource(opts options) (keys jwt.Keys) {
 			opts.throw("pem %s", err)
 		}
 	case "jwks":
-		return c.remote(opts.text("jwks"), "")
+		return c.remote(opts.text("jwks"), "") // no issuer
 	default:
 		if opts.text("issuer") == "" {
 			opts.throw("one of secret, pem, jwks and issuer is required")
 		}
-		return c.remote("", opts.text("issuer"))
+		return c.remote("", opts.text("issuer")) // no JWKS URL: it is discovered
 	}
 	return keys
 }

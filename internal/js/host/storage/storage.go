@@ -65,7 +65,7 @@ func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	data := encodeValue(vm, "setCache", call.Argument(1))
 
 	s := a.storeFor(vm, k)
-	s.flights().forget(k)
+	s.flights().forget(k) // a getOrSetCache in progress must not overwrite it
 	save(vm, s, k, data, duration)
 
 	// A ttl of zero removes the value, and so its copies in other generations too.

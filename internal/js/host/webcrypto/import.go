@@ -65,8 +65,8 @@ func newKey(p params, extractable, usages goja.Value) *key {
 	return k
 }
 
-// parse decodes key material in one of the binary formats: raw, spki or pkcs8. The kinds of key for which the algorithm
-// has usages decide which formats apply.
+// parse decodes key material in one of the binary formats: raw, spki or pkcs8. A format applies only if the algorithm
+// has keys of the matching type (public, private or secret), which k.scheme.usages shows.
 func (k *key) parse(format string, data []byte) (material any, err error) {
 	switch {
 	case format == "spki" && k.scheme.usages["public"] != nil:
