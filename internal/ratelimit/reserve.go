@@ -34,17 +34,17 @@ func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
 
 	amounts := map[Key]int64{}
 	for i := range claims {
-		d := l.Decide(&claims[i])
+		decision := l.Decide(&claims[i])
 		key := claims[i].Key
-		switch r := rs.keys[key]; {
-		case !d.Pass:
-			return nil, &Refusal{Claim: i, Decision: d}
+		switch reserved := rs.keys[key]; {
+		case !decision.Pass:
+			return nil, &Refusal{Claim: i, Decision: decision}
 		case claims[i].Cost == 0: // nothing to reserve
-		case r != nil && r.amount >= int64(d.Left): // other requests have reserved all that is left
-			if r.released == nil {
-				r.released = make(chan struct{})
+		case reserved != nil && reserved.amount >= int64(decision.Left): // other requests have reserved all that is left
+			if reserved.released == nil {
+				reserved.released = make(chan struct{})
 			}
-			refusal = &Refusal{Claim: i, Decision: d, Released: r.released}
+			refusal = &Refusal{Claim: i, Decision: decision, Released: reserved.released}
 		default:
 			amounts[key] = int64(claims[i].Cost)
 		}

@@ -72,31 +72,31 @@ type Owners func() (map[string]string, error)
 // Meet returns the namespace to store so that the requirement is met, or nil if the stored one already meets it. The
 // result must be stored with exactly its project. stored is nil if there is none. Meet fails if the missing settings
 // would change the routes of another owner.
-func (n Namespace) Meet(stored *resource.Namespace, routes Owners) (*resource.Namespace, error) {
+func (n Namespace) Meet(stored *resource.Namespace, routeOwners Owners) (*resource.Namespace, error) {
 	if stored == nil {
 		return resource.SafeNamespace(n.Name), nil
 	}
 
-	next, missing := WithSafeDefaults(*stored)
+	updated, missing := WithSafeDefaults(*stored)
 	// Pruning keeps any other namespace while it has resources, but resets the namespace default. So that one leaves
 	// the project: as a member, it would lose its settings when the line "edition" is removed.
 	if n.Name == resource.DefaultNamespace && n.RequiredBy(stored.Project) {
-		next.Project = ""
+		updated.Project = ""
 	}
 
 	if len(missing) > 0 {
-		return next, n.checkNoForeignRoutes(stored, missing, routes)
+		return updated, n.checkNoForeignRoutes(stored, missing, routeOwners)
 	}
-	if next.Project == stored.Project {
+	if updated.Project == stored.Project {
 		return nil, nil // nothing to change
 	}
-	return next, nil
+	return updated, nil
 }
 
 // checkNoForeignRoutes fails if the namespace has routes that the requiring projects neither list nor own, because
 // turning on the missing settings would affect them.
-func (n Namespace) checkNoForeignRoutes(stored *resource.Namespace, missing []string, routes Owners) error {
-	owners, err := routes()
+func (n Namespace) checkNoForeignRoutes(stored *resource.Namespace, missing []string, routeOwners Owners) error {
+	owners, err := routeOwners()
 	if err != nil {
 		return err
 	}
