@@ -101,7 +101,7 @@ func (c *canonicalizer) copyObject() {
 		c.copyValue()
 		m.to = len(c.out)
 
-		if members.add(c.out, m) {
+		if replaced := members.add(c.out, m); replaced {
 			hasDuplicate = true
 		}
 	}

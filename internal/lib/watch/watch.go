@@ -72,13 +72,14 @@ func Changed(before, now []Stamp) (names []string) {
 
 // Start calls poll after each pause. It calls changed when the stamps differ from previous, and have then stayed the
 // same for a pause, because editors write a file in several steps.
-func Start(pause time.Duration, previous []Stamp, poll func() []Stamp, changed func(context.Context)) *Watch {
+func Start(pause time.Duration, initial []Stamp, poll func() []Stamp, changed func(context.Context)) *Watch {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &Watch{cancel: cancel}
 	w.done.Go(func() {
 		tick := time.NewTicker(pause)
 		defer tick.Stop()
-		reported := previous
+		reported := initial
+		previous := initial
 
 		for {
 			select {
@@ -87,12 +88,12 @@ func Start(pause time.Duration, previous []Stamp, poll func() []Stamp, changed f
 				return
 			}
 
-			now := poll()
-			if !slices.Equal(now, reported) && slices.Equal(now, previous) {
-				reported = now
+			current := poll()
+			if !slices.Equal(current, reported) && slices.Equal(current, previous) {
+				reported = current
 				changed(ctx)
 			}
-			previous = now
+			previous = current
 		}
 	})
 	return w
