@@ -18,11 +18,12 @@ func lineOfKey(node *yaml.Node, field string) int {
 }
 
 // lineOfPath returns the line of the value at a path in a resource, such as urls[0] or data.items["a b"]. If the file
-// has only the beginning of the path, it returns the line of that.
+// has only the beginning of the path, it returns the line of the deepest part that it has.
 func lineOfPath(kind *resource.Kind, node *yaml.Node, path string) int {
 	name, rest := cutPath(path)
 	line := node.Line
-	// Find the field first, whose key may have another spelling, and then follow the rest of the path.
+	// Find the field first, and then follow the rest of the path. The field's key may have another spelling, as in
+	// payloadFile for payload. A mapping's Content has keys and values in turn.
 	for i := 0; i+1 < len(node.Content); i += 2 {
 		key := node.Content[i].Value
 		f, ok := kind.FieldByName(fieldOfKey(key))

@@ -81,11 +81,13 @@ func (l *loader) notePlainCredentials(kind *resource.Kind, node *yaml.Node, fiel
 	}
 }
 
-// assignProjects makes each resource a member of the project of its file, and returns [Files.Projects].
+// assignProjects makes each resource a member of the project of its file, and returns the files of each project, for
+// [Files.Projects]. It returns nil if no file declares a project.
 func (l *loader) assignProjects() map[string][]string {
 	if l.project.declared == nil {
 		return nil
 	}
+	// Credentials in plain text are errors now that there is a project.
 	l.errs = append(l.errs, l.project.plainCredentials...)
 
 	projectOf := map[string]string{}
@@ -114,7 +116,8 @@ func (l *loader) assignProjects() map[string][]string {
 // inheritedProjectOf returns the project of a file that declares none, or "" if that is ambiguous.
 func (ds declarations) inheritedProjectOf(file string) string {
 	near := ds.nearest(file)
-	// The package's file invites users to add such files, and they must keep working when a team adds its project.
+	// The resource file of the Linux packages invites users to add files without a project beside it. Those must keep
+	// working when a team adds the files of its own project.
 	if slices.ContainsFunc(near, func(d declaration) bool { return d.id == resource.PackagedProject }) {
 		return resource.PackagedProject
 	}
@@ -145,10 +148,11 @@ func soleProject(all []declaration) string {
 	return all[0].id
 }
 
-// shareNamespaces keeps only the first entry of a namespace that several projects list with the same settings. The
-// entry of the package's project yields to any other, because a node may skip it.
+// dedupeSharedNamespaces keeps only the first entry of a namespace that several projects list with the same settings,
+// and records an error for other repetitions. An entry of the Linux package's project gives way to any other, because a
+// node may skip that project.
 func (l *loader) shareNamespaces() {
-	if l.reader.Env == nil { // only validated resources can be compared
+	if l.reader.Env == nil { // without it, resources are not validated, and so cannot be compared
 		return
 	}
 

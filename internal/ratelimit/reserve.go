@@ -26,7 +26,8 @@ type Refusal struct {
 }
 
 // Reserve sets the Cost of each claim aside in its counter, if the count and the reservations of each are below its
-// limit. The claims have the mode [Below]. The caller charges the actual cost, and then calls release once.
+// limit. The claims have the mode [Below]. The caller charges the actual cost, and then calls release once. If any
+// claim is refused, nothing is reserved.
 func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
 	rs := &l.reservations
 	rs.mu.Lock()
@@ -44,6 +45,7 @@ func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
 			if reserved.released == nil {
 				reserved.released = make(chan struct{})
 			}
+			// Keep looking, because a later claim may be over its limit, and then waiting would be useless.
 			refusal = &Refusal{Claim: i, Decision: decision, Released: reserved.released}
 		default:
 			amounts[key] = int64(claims[i].Cost)

@@ -31,7 +31,7 @@ func (t *totals) sealIfDue() {
 	}
 
 	t.eachShard(func(s *totalShard) {
-		if t.sealAt.Load() != due { // parts have begun to arrive
+		if t.sealAt.Load() != due { // parts of an old month have begun to arrive, which postpones sealing
 			return
 		}
 

@@ -110,7 +110,7 @@ func (c *canonicalizer) copyObject() {
 	// members has each key once, with the span of its last value, so write the object again from those spans.
 	if hasDuplicate {
 		written := slices.Clone(c.out)
-		c.out = c.out[:start+1]
+		c.out = c.out[:start+1] // keep only the opening brace
 		for i, m := range members.list {
 			if i > 0 {
 				c.out = append(c.out, ',')
@@ -199,8 +199,8 @@ type memberSet struct {
 
 const maxLinearSearch = 16
 
-// add appends a member, whose offsets refer to text. If its key is already there, it replaces that member and returns
-// true.
+// addOrReplace appends a member, whose offsets refer to text. If its key is already there, it replaces that member and
+// returns true.
 func (ms *memberSet) add(text []byte, m memberSpan) (replaced bool) {
 	name := text[m.from:m.nameEnd]
 	i, found := ms.indexByName[string(name)]

@@ -70,8 +70,9 @@ func Changed(before, now []Stamp) (names []string) {
 	return names
 }
 
-// Start calls poll after each pause. It calls changed when the stamps differ from previous, and have then stayed the
-// same for a pause, because editors write a file in several steps.
+// Start calls poll after each pause, to get the current stamps. It calls changed when they differ from the initial
+// ones, or from those at its last call, and have stayed the same for one pause, because editors write a file in several
+// steps.
 func Start(pause time.Duration, initial []Stamp, poll func() []Stamp, changed func(context.Context)) *Watch {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &Watch{cancel: cancel}

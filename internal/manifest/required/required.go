@@ -21,7 +21,7 @@ type Namespace struct {
 	Place string
 	// Projects are those that require it. Files without a project count as the project "".
 	Projects []string
-	// Routes are the names of the routes that these projects list in it.
+	// ListedRoutes are the names of the routes that these projects list in it.
 	Routes map[string]bool
 }
 
@@ -66,7 +66,7 @@ func WithSafeDefaults(n resource.Namespace) (_ *resource.Namespace, missing []st
 	return &n, missing
 }
 
-// Owners returns the project of each stored route that will stay in a namespace, by the route's name.
+// RouteOwnersFunc returns the project of each stored route that will stay in a namespace, by the route's name.
 type Owners func() (map[string]string, error)
 
 // Meet returns the namespace to store so that the requirement is met, or nil if the stored one already meets it. The
@@ -78,8 +78,8 @@ func (n Namespace) Meet(stored *resource.Namespace, routeOwners Owners) (*resour
 	}
 
 	updated, missing := WithSafeDefaults(*stored)
-	// Pruning keeps any other namespace while it has resources, but resets the namespace default. So that one leaves
-	// the project: as a member, it would lose its settings when the line "edition" is removed.
+	// Pruning resets the namespace named default, whereas it keeps other namespaces while they have resources. So
+	// default is taken out of the project: as a member, it would lose its settings when the line "edition" is removed.
 	if n.Name == resource.DefaultNamespace && n.RequiredBy(stored.Project) {
 		updated.Project = ""
 	}
