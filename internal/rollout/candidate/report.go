@@ -153,11 +153,11 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 		return
 	}
 
-	untested := r.findUntested(rec.AcceptUntested)
+	untestedReason := r.findUntested(rec.AcceptUntested)
 	r.Exercised = nil
 	r.InUse = nil
 	r.Unanswered = ByGroup{}
-	reasons := r.inconclusiveReasons(rec, untested)
+	reasons := r.inconclusiveReasons(rec, untestedReason)
 	r.Doubts = append([]string{}, reasons...) // not nil even if empty: see Doubts
 
 	if r.Counts.Changed > r.ChangedUpstream { // some difference reaches clients, not just the upstream
@@ -179,7 +179,7 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 }
 
 // inconclusiveReasons lists why a rehearsal without findings does not show that nothing would change.
-func (r *Report) inconclusiveReasons(rec *Record, untested string) (all []string) {
+func (r *Report) inconclusiveReasons(rec *Record, untestedReason string) (all []string) {
 	undecided := r.Skipped + r.Unverified
 	for _, n := range r.Undecided {
 		undecided += n
@@ -194,8 +194,8 @@ func (r *Report) inconclusiveReasons(rec *Record, untested string) (all []string
 	if float64(undecided) > rec.MaxUndecided*float64(r.Touched) {
 		all = append(all, fmt.Sprintf("%d of %d affected requests were not decided", undecided, r.Touched))
 	}
-	if untested != "" {
-		all = append(all, untested)
+	if untestedReason != "" {
+		all = append(all, untestedReason)
 	}
 	if len(r.Missing) > 0 {
 		all = append(all, "the results of some nodes are missing")

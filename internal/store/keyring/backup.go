@@ -21,7 +21,7 @@ const maxNamed = 100
 func (k *Keyring) Unreadable(backup io.Reader) (warnings lint.Findings, err error) {
 	// Collect the backup's data keys, and the records that use each of them.
 	dataKeys := map[string][]byte{}
-	users := map[string][]string{}
+	recordsByDataKey := map[string][]string{}
 	header, err := state.ScanBackup(backup, func(kind string) bool {
 		return kind == state.DataKey || mayBeSealed(kind)
 	}, func(rec state.Record) error {
@@ -31,7 +31,7 @@ func (k *Keyring) Unreadable(backup io.Reader) (warnings lint.Findings, err erro
 		}
 		names, err := dataKeysOf(rec)
 		for _, name := range names {
-			users[name] = append(users[name], rec.Key.String())
+			recordsByDataKey[name] = append(recordsByDataKey[name], rec.Key.String())
 		}
 		return err
 	})
@@ -40,12 +40,12 @@ func (k *Keyring) Unreadable(backup io.Reader) (warnings lint.Findings, err erro
 	}
 
 	keks, keysErr := k.source.keys(existingKeysOnly)
-	for _, name := range slices.Sorted(maps.Keys(users)) {
+	for _, name := range slices.Sorted(maps.Keys(recordsByDataKey)) {
 		k.mu.RLock()
 		known := k.decrypted[string(dataKeys[name])] != nil // as after a rotation without a restart
 		k.mu.RUnlock()
 		if _, err := decryptDataKey(dataKeys[name], keks, header.SealID, name); err != nil && !known {
-			named := users[name]
+			named := recordsByDataKey[name]
 			slices.Reverse(named) // secrets before the files of the certificate storage
 			if more := len(named) - maxNamed; more > 0 {
 				named = append(named[:maxNamed], fmt.Sprintf("and %d more", more))

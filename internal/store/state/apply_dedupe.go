@@ -108,12 +108,12 @@ func rememberedOutcome(tx *bolt.Tx, id [16]byte, intended []intendedWrite) (*Out
 	value = value[n:]
 
 	for _, write := range intended {
-		flags, n := binary.Uvarint(value)
-		version, m := binary.Uvarint(value[max(n, 0):])
-		if n <= 0 || m <= 0 {
+		flags, flagsSize := binary.Uvarint(value)
+		version, versionSize := binary.Uvarint(value[max(flagsSize, 0):])
+		if flagsSize <= 0 || versionSize <= 0 {
 			return idConflict(index), nil // the stored command had fewer operations
 		}
-		value = value[n+m:]
+		value = value[flagsSize+versionSize:]
 
 		result := OpResult{
 			Created: flags&flagCreated != 0,
@@ -125,18 +125,18 @@ func rememberedOutcome(tx *bolt.Tx, id [16]byte, intended []intendedWrite) (*Out
 		if err := checkKey(write.Key); err != nil {
 			return idConflict(index), nil
 		}
-		s, err := getStored(tx, write.Key)
+		current, err := getStored(tx, write.Key)
 		switch {
 		case err != nil:
 			return nil, err
-		case s != nil && s.version == version: // unchanged since the command
-			result.Record = s.record(write.Key)
+		case current != nil && current.version == version: // unchanged since the command
+			result.Record = current.record(write.Key)
 		case write.isIncrement:
 			return &Outcome{Index: index, Err: resource.Errorf(resource.OutcomeUnknown,
 				"%s was incremented, but has changed since: the resulting value is unknown", write.Key)}, nil
 		case write.Data != nil: // a put, which was overwritten or deleted since
-			if s != nil && !result.Created {
-				write.CreatedAt = s.record(write.Key).CreatedAt
+			if current != nil && !result.Created {
+				write.CreatedAt = current.record(write.Key).CreatedAt
 			}
 			result.Record = write.Record
 			result.Record.Version = version
@@ -189,18 +189,18 @@ func (b *batch) rememberOutcome(id [16]byte, outcome *Outcome) error {
 
 	b.meta.idCount++
 	for b.meta.idCount > uint64(b.dedupeWindow) {
-		key, old := order.Cursor().First()
-		if key == nil {
+		oldestIndexKey, oldestID := order.Cursor().First()
+		if oldestIndexKey == nil {
 			return fmt.Errorf("order of command ids: %w", errMalformed)
 		}
-		if err := ids.Delete(old); err != nil {
+		if err := ids.Delete(oldestID); err != nil {
 			return err
 		}
-		if err := order.Delete(key); err != nil {
+		if err := order.Delete(oldestIndexKey); err != nil {
 			return err
 		}
 		b.meta.idCount--
-		b.meta.lastEvicted = max(b.meta.lastEvicted, binary.BigEndian.Uint64(key))
+		b.meta.lastEvicted = max(b.meta.lastEvicted, binary.BigEndian.Uint64(oldestIndexKey))
 	}
 	return nil
 }

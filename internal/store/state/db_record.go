@@ -88,7 +88,7 @@ const (
 
 // decodeStored decodes a stored resource. References and claims are decoded only if links is true. The result's data
 // field shares memory with value, whereas its strings are copies.
-func decodeStored(value []byte, links bool) (*storedValue, error) {
+func decodeStored(value []byte, decodeLinks bool) (*storedValue, error) {
 	body, err := cutChecksum(value)
 	if err != nil {
 		return nil, err
@@ -109,11 +109,11 @@ func decodeStored(value []byte, links bool) (*storedValue, error) {
 		case recData:
 			s.data, err = f.bytes()
 		case recRef:
-			if links {
+			if decodeLinks {
 				return decodeRef(f, &s.refs)
 			}
 		case recClaim:
-			if links {
+			if decodeLinks {
 				return decodeClaim(f, &s.claims)
 			}
 		case recFingerprint:

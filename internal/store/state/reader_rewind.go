@@ -80,13 +80,13 @@ func (l *rewindLog) recordOldValues(index uint64, p *plan) {
 		return
 	}
 
-	for _, e := range p.order {
-		if (e.key.Kind != "document" && e.key.Kind != "collection") || !e.changed() {
+	for _, effect := range p.order {
+		if (effect.key.Kind != "document" && effect.key.Kind != "collection") || !effect.changed() {
 			continue
 		}
-		entry := rewindEntry{index: index, key: e.key}
-		if e.old != nil && !e.old.expired(p.now) {
-			entry.record = new(e.old.record(e.key))
+		entry := rewindEntry{index: index, key: effect.key}
+		if effect.old != nil && !effect.old.expired(p.now) {
+			entry.record = new(effect.old.record(effect.key))
 		}
 		l.entries = append(l.entries, entry)
 		l.size += entry.size()
