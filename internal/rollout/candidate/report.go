@@ -191,8 +191,9 @@ func (r *Report) inconclusiveReasons(rec *Record, untestedReason string) (all []
 	case Aborted, Broken:
 		all = append(all, "the rehearsal is out of date or was ended early")
 	}
-	if float64(undecided) > rec.MaxUndecided*float64(r.Touched) {
-		all = append(all, fmt.Sprintf("%d of %d affected requests were not decided", undecided, r.Touched))
+	affected := r.Touched
+	if float64(undecided) > rec.MaxUndecided*float64(affected) {
+		all = append(all, fmt.Sprintf("%d of %d affected requests were not decided", undecided, affected))
 	}
 	if untestedReason != "" {
 		all = append(all, untestedReason)

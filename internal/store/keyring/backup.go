@@ -22,9 +22,8 @@ func (k *Keyring) Unreadable(backup io.Reader) (warnings lint.Findings, err erro
 	// Collect the backup's data keys, and the records that use each of them.
 	dataKeys := map[string][]byte{}
 	recordsByDataKey := map[string][]string{}
-	header, err := state.ScanBackup(backup, func(kind string) bool {
-		return kind == state.DataKey || mayBeSealed(kind)
-	}, func(rec state.Record) error {
+	selectsKind := func(kind string) bool { return kind == state.DataKey || mayBeSealed(kind) }
+	header, err := state.ScanBackup(backup, selectsKind, func(rec state.Record) error {
 		if rec.Key.Kind == state.DataKey {
 			dataKeys[rec.Key.Name] = slices.Clone(rec.Data)
 			return nil
@@ -41,10 +40,12 @@ func (k *Keyring) Unreadable(backup io.Reader) (warnings lint.Findings, err erro
 
 	keks, keysErr := k.source.keys(existingKeysOnly)
 	for _, name := range slices.Sorted(maps.Keys(recordsByDataKey)) {
+		// This node may hold the decrypted key although it no longer has its KEK, as after a rotation without a
+		// restart.
 		k.mu.RLock()
-		known := k.decrypted[string(dataKeys[name])] != nil // as after a rotation without a restart
+		alreadyDecrypted := k.decrypted[string(dataKeys[name])] != nil
 		k.mu.RUnlock()
-		if _, err := decryptDataKey(dataKeys[name], keks, header.SealID, name); err != nil && !known {
+		if _, err := decryptDataKey(dataKeys[name], keks, header.SealID, name); err != nil && !alreadyDecrypted {
 			named := recordsByDataKey[name]
 			slices.Reverse(named) // secrets before the files of the certificate storage
 			if more := len(named) - maxNamed; more > 0 {
