@@ -119,7 +119,7 @@ func NewReport(rec *Record, now time.Time) *Report {
 		Changes:    rec.Changes,
 		Nodes:      []string{},
 		Missing:    []string{},
-		Counts:     Sum(),
+		Counts:     Sum(), // the sum of no counts has empty lists and maps
 		Unattended: rec.Unattended,
 		Rules:      rec.Rules,
 	}
@@ -142,7 +142,7 @@ func NewReport(rec *Record, now time.Time) *Report {
 // removes the counts that only nodes exchange.
 func (r *Report) Conclude(rec *Record, now time.Time) {
 	if r.Mode == Canary {
-		if r.Stopped != "" && r.State == Running {
+		if r.Stopped != "" && r.State == Running { // a node has stopped it, for this reason
 			r.State = Aborted
 			r.Reason = r.Stopped
 		}
@@ -154,6 +154,7 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 	}
 
 	untestedReason := r.findUntested(rec.AcceptUntested)
+	// Only nodes need these counts.
 	r.Exercised = nil
 	r.InUse = nil
 	r.Unanswered = ByGroup{}
@@ -178,7 +179,8 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 	}
 }
 
-// inconclusiveReasons lists why a rehearsal without findings does not show that nothing would change.
+// inconclusiveReasons lists why a rehearsal without findings does not show that nothing would change. untestedReason is
+// the reason that concerns changes which no request has exercised, or "".
 func (r *Report) inconclusiveReasons(rec *Record, untestedReason string) (all []string) {
 	undecided := r.Skipped + r.Unverified
 	for _, n := range r.Undecided {

@@ -87,7 +87,7 @@ func (c *Command) intendedWrites() (all []intendedWrite) {
 }
 
 // rememberedOutcome returns the outcome of the command with the given ID if it was already applied, or else nil. The
-// outcome holds the records as that command wrote them; those that have since changed are reconstructed from written.
+// outcome holds the records as that command wrote them; those that have since changed are reconstructed from intended.
 // Returning current versions instead would let the caller use them in a conditional write, and overwrite a change that
 // it has never seen.
 func rememberedOutcome(tx *bolt.Tx, id [16]byte, intended []intendedWrite) (*Outcome, error) {
@@ -123,7 +123,7 @@ func rememberedOutcome(tx *bolt.Tx, id [16]byte, intended []intendedWrite) (*Out
 		}
 
 		if err := checkKey(write.Key); err != nil {
-			return idConflict(index), nil
+			return idConflict(index), nil // the stored command cannot have had an invalid key
 		}
 		current, err := getStored(tx, write.Key)
 		switch {

@@ -80,14 +80,14 @@ func (s *storedValue) encode() []byte {
 	return appendChecksum(b)
 }
 
-// The values of the argument links of [decodeStored].
+// The values of the argument decodeLinks of [decodeStored].
 const (
 	withLinks    = true
 	withoutLinks = false
 )
 
-// decodeStored decodes a stored resource. References and claims are decoded only if links is true. The result's data
-// field shares memory with value, whereas its strings are copies.
+// decodeStored decodes a stored resource. Its links, which are its references and claims, are decoded only if
+// decodeLinks is true. The result's data field shares memory with value, whereas its strings are copies.
 func decodeStored(value []byte, decodeLinks bool) (*storedValue, error) {
 	body, err := cutChecksum(value)
 	if err != nil {
