@@ -61,11 +61,11 @@ func (s *shaper) expand(re *syntax.Regexp) []string {
 	case syntax.OpQuest:
 		return append(s.expand(re.Sub[0]), "")
 	case syntax.OpStar, syntax.OpPlus, syntax.OpRepeat:
-		once := s.expand(re.Sub[0])
-		if len(once) > 1 && !slices.ContainsFunc(once, func(shape string) bool { return len(shape) > 1 }) {
+		oneRepetition := s.expand(re.Sub[0])
+		if len(oneRepetition) > 1 && !slices.ContainsFunc(oneRepetition, func(shape string) bool { return len(shape) > 1 }) {
 			return []string{"*"} // as in [a-f]+, single letters are not worth listing
 		}
-		shapes := s.join(once, []string{"*"})
+		shapes := s.join(oneRepetition, []string{"*"})
 		if re.Op == syntax.OpStar || (re.Op == syntax.OpRepeat && re.Min == 0) {
 			shapes = append(shapes, "*")
 		}

@@ -75,17 +75,17 @@ func (db *DB) Apply(entries []Entry) []Outcome {
 		return failAll(outcomes, &StorageError{err})
 	}
 
-	for done := 0; done < len(entries); {
-		n := db.batchLen(entries[done:])
+	for processed := 0; processed < len(entries); {
+		n := db.batchLen(entries[processed:])
 		if n == 0 { // the next entry restores a backup, which replaces the database file
 			n = 1
-			if err := db.applyRestore(entries[done], &outcomes[done]); err != nil {
-				return db.failRest(outcomes, done, err)
+			if err := db.applyRestore(entries[processed], &outcomes[processed]); err != nil {
+				return db.failRest(outcomes, processed, err)
 			}
-		} else if err := db.applyIsolatingPanics(entries[done:done+n], outcomes[done:done+n]); err != nil {
-			return db.failRest(outcomes, done+n, err)
+		} else if err := db.applyIsolatingPanics(entries[processed:processed+n], outcomes[processed:processed+n]); err != nil {
+			return db.failRest(outcomes, processed+n, err)
 		}
-		done += n
+		processed += n
 	}
 	return outcomes
 }
@@ -218,38 +218,38 @@ func (b *batch) applyEntry(e Entry, outcome *Outcome) error {
 	if e.NoOp {
 		return nil
 	}
-	env, err := decodeEnvelope(e.Data)
+	envelope, err := decodeEnvelope(e.Data)
 	if err != nil {
 		return &HaltError{Index: e.Index, Reason: err.Error()}
 	}
 
 	// A large command arrives as several chunk entries, followed by an entry (env.large) that asks to join them.
-	if env.chunk != nil {
-		return b.putChunk(e.Index, env.chunk)
+	if envelope.chunk != nil {
+		return b.putChunk(e.Index, envelope.chunk)
 	}
 
 	if err := b.dropAbandonedChunks(e.Index); err != nil {
 		return err
 	}
 
-	if env.large != nil {
-		data, refused, err := b.assembleChunks(env.large)
+	if envelope.large != nil {
+		data, rejection, err := b.assembleChunks(envelope.large)
 		if err != nil {
 			return err
 		}
-		if refused != nil {
-			outcome.Err = refused
+		if rejection != nil {
+			outcome.Err = rejection
 			return nil
 		}
-		if env, err = decodeEnvelope(data); err != nil {
+		if envelope, err = decodeEnvelope(data); err != nil {
 			return &HaltError{Index: e.Index, Reason: err.Error()}
 		}
-		if env.chunk != nil || env.large != nil {
+		if envelope.chunk != nil || envelope.large != nil {
 			return &HaltError{Index: e.Index, Reason: "a chunked command contains nested chunks"}
 		}
 	}
 
-	return b.applyCommand(e.Index, &env.command, outcome)
+	return b.applyCommand(e.Index, &envelope.command, outcome)
 }
 
 // applyCommand applies a decoded command, unless it is a duplicate. A rejection is stored in outcome.Err, and only
@@ -319,21 +319,21 @@ func (b *batch) recordChanges(index uint64, id [16]byte, p *plan) {
 
 	var keys []resource.Key
 	var deleted []bool
-	for _, e := range p.order {
-		if !e.changed() {
+	for _, effect := range p.order {
+		if !effect.changed() {
 			continue
 		}
 
-		keys = append(keys, e.key)
-		deleted = append(deleted, e.new == nil)
-		writeBytes([]byte(e.key.Kind))
-		writeBytes(itemKey(e.key))
-		if e.new == nil {
+		keys = append(keys, effect.key)
+		deleted = append(deleted, effect.new == nil)
+		writeBytes([]byte(effect.key.Kind))
+		writeBytes(itemKey(effect.key))
+		if effect.new == nil {
 			writeNumber(0)
 			continue
 		}
-		writeNumber(e.new.version)
-		writeBytes(e.new.encode())
+		writeNumber(effect.new.version)
+		writeBytes(effect.new.encode())
 	}
 
 	if len(keys) == 0 && !b.changesClusterID {
