@@ -62,7 +62,8 @@ func (s *shaper) expand(re *syntax.Regexp) []string {
 		return append(s.expand(re.Sub[0]), "")
 	case syntax.OpStar, syntax.OpPlus, syntax.OpRepeat:
 		oneRepetition := s.expand(re.Sub[0])
-		if len(oneRepetition) > 1 && !slices.ContainsFunc(oneRepetition, func(shape string) bool { return len(shape) > 1 }) {
+		hasLongShape := slices.ContainsFunc(oneRepetition, func(shape string) bool { return len(shape) > 1 })
+		if len(oneRepetition) > 1 && !hasLongShape {
 			return []string{"*"} // as in [a-f]+, single letters are not worth listing
 		}
 		shapes := s.join(oneRepetition, []string{"*"})

@@ -271,13 +271,15 @@ func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error
 
 	// Plan on a copy of the metadata, because a rejected command must change nothing.
 	m := b.meta
-	m.jumpVersionsIfAsked(cmd, index, 0)
+	const noMinimumVersion = 0
+	m.jumpVersionsIfAsked(cmd, index, noMinimumVersion) // a command may ask for versions above all earlier ones
 	p, err := newPlan(b.tx, &m, cmd.changes, index, cmd.Time)
 	if err != nil {
 		return err
 	}
-	// Changes of the cluster ID have no result, and come first. They are not counted in the numbers of operations.
-	outcome.Err = p.joinFailures(len(cmd.changes)-len(p.results), len(p.results))
+	// Cluster-wide changes, such as that of the cluster ID, come before the operations and have no results.
+	clusterWideChanges := len(cmd.changes) - len(p.results)
+	outcome.Err = p.joinFailures(clusterWideChanges, len(p.results))
 	if outcome.Err != nil {
 		return nil
 	}
