@@ -38,7 +38,8 @@ type Options struct {
 	Ignore []string
 }
 
-// CheckIgnore checks an entry of [Options.Ignore]: RULE, RULE:KIND/NAME or RULE:KIND/NAMESPACE/NAME.
+// CheckIgnore returns an error unless entry is valid in [Options.Ignore]: RULE, RULE:KIND/NAME or
+// RULE:KIND/NAMESPACE/NAME.
 func CheckIgnore(entry string) error {
 	if strings.Contains(entry, ",") {
 		return fmt.Errorf("%q is a list; name one rule at a time", entry)
@@ -58,7 +59,7 @@ func CheckIgnore(entry string) error {
 
 	kindName, path, _ := strings.Cut(target, "/")
 	kind, ok := resource.KindByName(kindName)
-	namesResource := ok && kind.Name == kindName && path != ""
+	namesResource := ok && kind.Name == kindName && path != "" // not a plural or an alias
 	if hasTarget && !namesResource {
 		return fmt.Errorf(
 			"%q is not a resource; write it like %s:route/orders or %[2]s:route/shop/orders", target, name,

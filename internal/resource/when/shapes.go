@@ -34,7 +34,7 @@ type shaper struct {
 	finished []string
 }
 
-// expand returns the shapes of an expression.
+// expand returns the shapes of an expression. Shapes that have to be cut short go to s.finished instead.
 func (s *shaper) expand(re *syntax.Regexp) []string {
 	switch re.Op {
 	case syntax.OpLiteral:
@@ -58,7 +58,7 @@ func (s *shaper) expand(re *syntax.Regexp) []string {
 			shapes = append(shapes, s.expand(sub)...)
 		}
 		return shapes
-	case syntax.OpQuest:
+	case syntax.OpQuest: // optional: with it or without it
 		return append(s.expand(re.Sub[0]), "")
 	case syntax.OpStar, syntax.OpPlus, syntax.OpRepeat:
 		oneRepetition := s.expand(re.Sub[0])
@@ -67,7 +67,7 @@ func (s *shaper) expand(re *syntax.Regexp) []string {
 			return []string{"*"} // as in [a-f]+, single letters are not worth listing
 		}
 		shapes := s.join(oneRepetition, []string{"*"})
-		if re.Op == syntax.OpStar || (re.Op == syntax.OpRepeat && re.Min == 0) {
+		if re.Op == syntax.OpStar || (re.Op == syntax.OpRepeat && re.Min == 0) { // it may also occur zero times
 			shapes = append(shapes, "*")
 		}
 		return shapes
@@ -75,8 +75,8 @@ func (s *shaper) expand(re *syntax.Regexp) []string {
 	return []string{""} // an anchor, such as ^
 }
 
-// join returns each of the first shapes followed by each of the second. If that would be too many, it finishes the
-// first shapes with *, and continues with * in their place.
+// join returns each of the shapes in first followed by each in second. If that would give too many combinations, it
+// adds those in first, followed by *, to s.finished, and joins a single * to second instead. It sorts second in place.
 func (s *shaper) join(first, second []string) (joined []string) {
 	slices.Sort(second)
 	second = slices.Compact(second)

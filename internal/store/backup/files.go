@@ -68,7 +68,8 @@ func (s series) newest(now time.Time) (File, error) {
 	return File{}, err
 }
 
-// writeNew writes a backup. It gets its name only after it has been synced and read back.
+// writeNew stores what write produces as a new backup. The file gets its name only after it has been read back,
+// verified and synced.
 func (s series) writeNew(now time.Time, write func(io.Writer) error) (file File, err error) {
 	file.Time = now.UTC().Truncate(time.Second)
 	file.Path = filepath.Join(s.dir, s.prefix()+file.Time.Format(nameLayout))

@@ -83,6 +83,7 @@ func (db *DB) Apply(entries []Entry) []Outcome {
 				return db.failRest(outcomes, processed, err)
 			}
 		} else if err := db.applyIsolatingPanics(entries[processed:processed+n], outcomes[processed:processed+n]); err != nil {
+			// The outcomes of the batch are already set, so only the later entries are left to fail.
 			return db.failRest(outcomes, processed+n, err)
 		}
 		processed += n
@@ -165,8 +166,8 @@ type batch struct {
 	changesClusterID bool     // the current command sets or replaces the cluster ID
 }
 
-// applyBatch applies entries in one transaction. It returns an error only after a panic, in which case nothing was
-// applied.
+// applyBatch applies entries in one transaction, and fills in their outcomes, including any errors. It returns an error
+// only after a panic, in which case nothing was applied.
 func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -223,7 +224,7 @@ func (b *batch) applyEntry(e Entry, outcome *Outcome) error {
 		return &HaltError{Index: e.Index, Reason: err.Error()}
 	}
 
-	// A large command arrives as several chunk entries, followed by an entry (env.large) that asks to join them.
+	// A large command arrives as several entries with a chunk each, followed by an entry that asks to join them.
 	if envelope.chunk != nil {
 		return b.putChunk(e.Index, envelope.chunk)
 	}
@@ -255,6 +256,7 @@ func (b *batch) applyEntry(e Entry, outcome *Outcome) error {
 // applyCommand applies a decoded command, unless it is a duplicate. A rejection is stored in outcome.Err, and only
 // database errors are returned.
 func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error {
+	// A client may send a command again. It then gets the outcome of the first time.
 	previous, err := rememberedOutcome(b.tx, cmd.ID, cmd.intendedWrites())
 	if err != nil {
 		return err
@@ -331,7 +333,7 @@ func (b *batch) recordChanges(index uint64, id [16]byte, p *plan) {
 		writeBytes([]byte(effect.key.Kind))
 		writeBytes(itemKey(effect.key))
 		if effect.new == nil {
-			writeNumber(0)
+			writeNumber(0) // the version 0 marks a deletion
 			continue
 		}
 		writeNumber(effect.new.version)
@@ -342,7 +344,7 @@ func (b *batch) recordChanges(index uint64, id [16]byte, p *plan) {
 		return
 	}
 
-	h.Sum(b.meta.hash[:0])
+	h.Sum(b.meta.hash[:0]) // writes the sum into b.meta.hash
 	b.meta.changes += uint64(len(keys))
 	b.meta.latestCommandID = id
 	b.meta.latestIndex = index
