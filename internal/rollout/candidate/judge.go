@@ -100,18 +100,18 @@ func (j *Judge) setEarlier(routes map[Route]Earlier) {
 
 // Observe takes the [Sum] of what the nodes have counted since the canary began, and the number of those nodes, and
 // decides about the canary in the stages that [Judge] lists. Each call counts as one second.
-func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decision {
+func (j *Judge) Observe(rec *Record, sum Counts, nodes int, now time.Time) Decision {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 
 	j.setMargins(rec)
 	j.noteStepChange(rec.Schedule, rec.Share)
 	// After this node has restarted, the first counts of another node cover more than one second.
-	backlog := c.Restarted && nodes > max(j.nodes, 1)
+	isBacklog := sum.Restarted && nodes > max(j.nodes, 1)
 	j.nodes = nodes
 	j.second++
-	for _, counts := range c.Routes {
-		j.recordRoute(rec, counts, backlog, now)
+	for _, counts := range sum.Routes {
+		j.recordRoute(rec, counts, isBacklog, now)
 	}
 
 	if len(j.routes) == 0 {
@@ -133,7 +133,7 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 		j.due = rec.Schedule.Due
 		j.heldSince = now
 	}
-	j.waiting = j.holdReason(rec, rec.stillAwaited(c.Calls), now)
+	j.waiting = j.holdReason(rec, rec.stillAwaited(sum.Calls), now)
 	if j.waiting != "" {
 		return Decision{}
 	}
@@ -188,7 +188,7 @@ func (j *Judge) noteStepChange(schedule *Schedule, share float64) {
 // recordRoute adds what a route has counted since the last call to its comparisons. A backlog is what other nodes
 // counted before this one restarted. They have judged it, and its bursts cannot be recognized here, so only its
 // baseline is kept.
-func (j *Judge) recordRoute(rec *Record, counts RouteCounts, backlog bool, now time.Time) {
+func (j *Judge) recordRoute(rec *Record, counts RouteCounts, isBacklog bool, now time.Time) {
 	r := j.findOrAddRoute(counts.Route)
 	live, liveOK := counts.Live.since(r.Live)
 	canaryGroup, canaryOK := counts.Canary.since(r.Canary)
@@ -197,7 +197,7 @@ func (j *Judge) recordRoute(rec *Record, counts RouteCounts, backlog bool, now t
 		return
 	}
 
-	if backlog {
+	if isBacklog {
 		canaryGroup = Group{}
 	} else if counts.Route == (Route{}) { // the total
 		j.judgedRequests += canaryGroup.Requests
@@ -236,17 +236,17 @@ func (j *Judge) findOrAddRoute(route Route) *judgedRoute {
 	j.byRoute[route] = r
 	j.routes = append(j.routes, r)
 
-	bad := [numSignals]uint64{
+	badBySignal := [numSignals]uint64{
 		sigFailures: earlier.Failures, sigRejections: earlier.Rejected, sigRedirects: earlier.Redirected,
 	}
-	for signal, failed := range bad {
+	for signal, failed := range badBySignal {
 		n := float64(earlier.Requests)
 		if signal == sigRejections || signal == sigRedirects {
 			n -= float64(earlier.Failures)
 		}
-		s := sample{n: n, failed: min(float64(failed), n*maxUsualRate[signal])}
+		earlierSample := sample{n: n, failed: min(float64(failed), n*maxUsualRate[signal])}
 		total := &j.routes[0].bySignal[signal]
-		r.bySignal[signal].earlier, total.earlier = s, total.earlier.plus(s) // r may be the total itself
+		r.bySignal[signal].earlier, total.earlier = earlierSample, total.earlier.plus(earlierSample) // r may be the total itself
 	}
 	return r
 }
@@ -340,7 +340,7 @@ func (r *judgedRoute) routeSuffix() string {
 // holdReason returns why a step that is due must continue, or "". Only a lack of requests holds it without a time
 // limit. awaiting are the changes that have yet to be tried.
 func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string {
-	hasWiderShare := rec.hasWiderShare()
+	hasFurtherStep := rec.hasWiderShare()
 	total := j.routes[0].Canary
 	held := now.Sub(j.heldSince)
 	// Requests that recordRoute has skipped are no evidence for a promotion.
@@ -351,7 +351,7 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 	}
 
 	// Only the last step waits for MinRequests. An earlier, smaller share may have no clients at all.
-	if !hasWiderShare && j.hangingRoute(rec, true) == nil && total.Requests < rec.Schedule.MinRequests {
+	if !hasFurtherStep && j.hangingRoute(rec, true) == nil && total.Requests < rec.Schedule.MinRequests {
 		if total.Unanswered == 0 {
 			j.heldSince = now // the time limits for holding have not begun
 		}
@@ -361,25 +361,25 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 	}
 
 	// There is no need to wait if the calls so far have gone wrong.
-	if !hasWiderShare && len(awaiting) > 0 && j.hangingRoute(rec, true) == nil &&
+	if !hasFurtherStep && len(awaiting) > 0 && j.hangingRoute(rec, true) == nil &&
 		j.describeDoubt(isBeyondChance) == "" {
 		j.heldSince = now
 		return "waiting for a successful request that uses " + strings.Join(awaiting, ", ")
 	}
 
 	// Hold for a limited time while a rate looks elevated, and for longer while a burst of failures is in progress.
-	extend := held < extraSteps*rec.Schedule.Step || (!hasWiderShare && total.Requests+total.Overdue < Enough)
-	awaitRecovery := held < extraSteps*rec.Schedule.Step+maxWait
+	mayExtend := held < extraSteps*rec.Schedule.Step || (!hasFurtherStep && total.Requests+total.Overdue < Enough)
+	mayAwaitRecovery := held < extraSteps*rec.Schedule.Step+maxWait
 	for r, signal := range j.comparisons {
 		c := &r.bySignal[signal]
 		l := j.limits[signal]
 		elevated := c.isElevated(l) && !j.isOneOfMany(r, signal)
-		if (extend && elevated) || (awaitRecovery && c.isFailing(l)) {
+		if (mayExtend && elevated) || (mayAwaitRecovery && c.isFailing(l)) {
 			return "waiting for more requests, because " + r.describe(signal)
 		}
 	}
 
-	if rec.abortsInDoubt() && !hasWiderShare && held < extraSteps*rec.Schedule.Step {
+	if rec.abortsInDoubt() && !hasFurtherStep && held < extraSteps*rec.Schedule.Step {
 		if doubt := j.describeDoubt(isSuspicious); doubt != "" {
 			return "waiting for more requests, because " + doubt
 		}

@@ -36,11 +36,11 @@ func (p *plan) referrerKinds(e *effect, include func(*effect) bool) (map[string]
 	prefix := refPrefix(e.key)
 	cursor := p.tx.Bucket(bucketRefs).Cursor()
 	for k, _ := cursor.Seek(prefix); k != nil && bytes.HasPrefix(k, prefix); {
-		source, ok := splitKey(k[len(prefix):])
+		referrer, ok := splitKey(k[len(prefix):])
 		if !ok {
 			return nil, damagedError(e.key, errMalformed)
 		}
-		touched, err := p.coverOrExpire(source)
+		touched, err := p.coverOrExpire(referrer)
 		if err != nil {
 			return nil, err
 		}
@@ -49,9 +49,9 @@ func (p *plan) referrerKinds(e *effect, include func(*effect) bool) (map[string]
 			continue
 		}
 
-		kinds[source.Kind] = true
+		kinds[referrer.Kind] = true
 		// A zero byte follows the kind in each key, so \x01 sorts after all keys of this kind.
-		k, _ = cursor.Seek(append(append([]byte(nil), prefix...), source.Kind+"\x01"...))
+		k, _ = cursor.Seek(append(append([]byte(nil), prefix...), referrer.Kind+"\x01"...))
 	}
 
 	for _, other := range p.referrersInPlan(e.key) {
@@ -131,20 +131,20 @@ func (p *plan) checkClaims(e *effect) {
 		if !ok {
 			continue
 		}
-		cl := conflict{field: c.Field, owner: owner}
-		if texts[cl] == nil {
-			conflicts = append(conflicts, cl)
+		key := conflict{field: c.Field, owner: owner}
+		if texts[key] == nil {
+			conflicts = append(conflicts, key)
 		}
-		texts[cl] = append(texts[cl], c.Text)
+		texts[key] = append(texts[key], c.Text)
 	}
 
-	for _, cl := range conflicts {
+	for _, conflict := range conflicts {
 		verb := "is"
-		if len(texts[cl]) > 1 {
+		if len(texts[conflict]) > 1 {
 			verb = "are"
 		}
-		p.fail(e.op, e.key, resource.Invalid(cl.field, "", "%s %s already claimed by %s %s",
-			strings.Join(texts[cl], ", "), verb, e.key.Kind, cl.owner))
+		p.fail(e.op, e.key, resource.Invalid(conflict.field, "", "%s %s already claimed by %s %s",
+			strings.Join(texts[conflict], ", "), verb, e.key.Kind, conflict.owner))
 	}
 }
 
@@ -246,12 +246,12 @@ func (r *Reader) Referrers(target resource.Key) iter.Seq2[resource.Key, error] {
 		prefix := refPrefix(target)
 		cursor := r.tx.Bucket(bucketRefs).Cursor()
 		for k, _ := cursor.Seek(prefix); k != nil && bytes.HasPrefix(k, prefix); k, _ = cursor.Next() {
-			source, ok := splitKey(k[len(prefix):])
+			referrer, ok := splitKey(k[len(prefix):])
 			if !ok {
 				yield(resource.Key{}, damagedError(target, errMalformed))
 				return
 			}
-			if !yield(source, nil) {
+			if !yield(referrer, nil) {
 				return
 			}
 		}

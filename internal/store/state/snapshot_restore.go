@@ -22,7 +22,7 @@ func (db *DB) Restore(r io.Reader) error {
 		return ErrClosed
 	}
 
-	b, m, err := db.buildFromSnapshot(r)
+	restored, metadata, err := db.buildFromSnapshot(r)
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
@@ -30,7 +30,7 @@ func (db *DB) Restore(r io.Reader) error {
 	db.mu.Lock()
 	db.halted = nil
 	db.mu.Unlock()
-	db.swapDatabase(b, m)
+	db.swapDatabase(restored, metadata)
 	if err := atomicfile.SyncDir(db.dir); err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
