@@ -204,14 +204,21 @@ func (j *Judge) recordRoute(rec *Record, counts RouteCounts, isBacklog bool, now
 		j.timeline.add(Groups{Live: live, Canary: canaryGroup}, rec.Share, now)
 	}
 
+	total := j.routes[0]
 	for signal, l := range j.limits {
+		isLimited := l.margin < 1
 		mayBeLimitedLater := signal == sigFailures || (signal == sigRejections && r.Live.Rejected+r.Canary.Rejected > 0)
-		if total := j.routes[0]; l.margin < 1 || mayBeLimitedLater {
-			p := pair{sampleOf(live.Judged[signal]), sampleOf(canaryGroup.Judged[signal])}
-			r.bySignal[signal].add(p, j.second, l.margin, r != total && total.bySignal[signal].inOutage())
-			if !rec.hasWiderShare() {
-				r.bySignal[signal].addUnfiltered(pair{live.sample(signal), canaryGroup.sample(signal)}, p, l.margin)
-			}
+		if !isLimited && !mayBeLimitedLater {
+			continue
+		}
+
+		// The judged requests leave out those of the clients with the most failures.
+		judged := pair{sampleOf(live.Judged[signal]), sampleOf(canaryGroup.Judged[signal])}
+		allRoutesFail := r != total && total.bySignal[signal].inOutage()
+		r.bySignal[signal].add(judged, j.second, l.margin, allRoutesFail)
+		if !rec.hasWiderShare() {
+			all := pair{live.sample(signal), canaryGroup.sample(signal)}
+			r.bySignal[signal].addUnfiltered(all, judged, l.margin)
 		}
 	}
 }
@@ -241,7 +248,7 @@ func (j *Judge) findOrAddRoute(route Route) *judgedRoute {
 	}
 	for signal, failed := range badBySignal {
 		n := float64(earlier.Requests)
-		if signal == sigRejections || signal == sigRedirects {
+		if signal == sigRejections || signal == sigRedirects { // these rates leave out failed requests
 			n -= float64(earlier.Failures)
 		}
 		earlierSample := sample{n: n, failed: min(float64(failed), n*maxUsualRate[signal])}
@@ -346,12 +353,12 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 	// Requests that recordRoute has skipped are no evidence for a promotion.
 	total.Requests = min(total.Requests, j.judgedRequests)
 
-	if r := j.hangingRoute(rec, false); r != nil && held < maxWait { // overdue or not
+	if r := j.hangingRoute(rec, false /* overdue */); r != nil && held < maxWait {
 		return fmt.Sprintf("waiting for the responses to %d requests%s", r.Canary.Unanswered, r.routeSuffix())
 	}
 
 	// Only the last step waits for MinRequests. An earlier, smaller share may have no clients at all.
-	if !hasFurtherStep && j.hangingRoute(rec, true) == nil && total.Requests < rec.Schedule.MinRequests {
+	if !hasFurtherStep && j.hangingRoute(rec, true /* overdue */) == nil && total.Requests < rec.Schedule.MinRequests {
 		if total.Unanswered == 0 {
 			j.heldSince = now // the time limits for holding have not begun
 		}
@@ -360,8 +367,8 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 		)
 	}
 
-	// There is no need to wait if the calls so far have gone wrong.
-	if !hasFurtherStep && len(awaiting) > 0 && j.hangingRoute(rec, true) == nil &&
+	// The last step also waits for the awaited changes, unless there is already evidence against the canary.
+	if !hasFurtherStep && len(awaiting) > 0 && j.hangingRoute(rec, true /* overdue */) == nil &&
 		j.describeDoubt(isBeyondChance) == "" {
 		j.heldSince = now
 		return "waiting for a successful request that uses " + strings.Join(awaiting, ", ")
@@ -405,7 +412,7 @@ func (j *Judge) hangingRoute(rec *Record, overdue bool) *judgedRoute {
 
 // finalReason says why a canary is aborted at the end of a step, or returns "".
 func (j *Judge) finalReason(rec *Record) string {
-	if r := j.hangingRoute(rec, true); r != nil {
+	if r := j.hangingRoute(rec, true /* overdue */); r != nil {
 		return fmt.Sprintf(
 			"%d requests have no response with the changes, the oldest after %.0f minutes%s", r.Canary.Unanswered,
 			maxWait.Minutes(), r.routeSuffix(),

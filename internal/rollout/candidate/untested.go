@@ -58,10 +58,8 @@ func (r *Report) findUntested(accepted []string) string {
 	if more := len(inUseButUntested) - shown; more > 0 {
 		inUseButUntested = append(inUseButUntested[:shown], fmt.Sprintf("and %d more", more))
 	}
-	return "in use, but not exercised: " + strings.Join(
-		inUseButUntested,
-		", ",
-	) + " (send requests, or use --accept-untested)"
+	names := strings.Join(inUseButUntested, ", ")
+	return "in use, but not exercised: " + names + " (send requests, or use --accept-untested)"
 }
 
 func setOf(positions []int) map[int]bool {

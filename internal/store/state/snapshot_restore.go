@@ -162,9 +162,11 @@ func (l *loader) put(s section, key, value []byte) error {
 	case sectionResource:
 		return l.putResource(key, value)
 	case sectionID:
+		// The key is a command's ID, and the value is its outcome. They let the store recognize a repeated command.
+		const commandIDSize = 16
 		l.commandIDCount++
 		index, ok := rememberedIndex(value)
-		if !ok || len(key) != 16 {
+		if !ok || len(key) != commandIDSize {
 			return errMalformed
 		}
 		if err := l.tx.Bucket(bucketIDOrder).Put(indexKey(index), key); err != nil {
