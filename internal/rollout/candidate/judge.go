@@ -77,9 +77,9 @@ type Judge struct {
 	weighsRoutes       bool // whether that evidence must be stronger if there are many routes
 	needsSuccess       bool // whether latency is limited, and the canary is not meant to reject every request
 
-	share           float64 // of the current step
-	earlierRequests uint64  // the canary's requests in earlier steps
-	emptySteps      []float64
+	share           float64   // the share of the traffic in the current step
+	earlierRequests uint64    // the canary's requests in earlier steps
+	emptySteps      []float64 // the shares of the steps that have served no request
 
 	due       time.Time // identifies the step that heldSince and waiting belong to
 	heldSince time.Time
@@ -106,7 +106,7 @@ func (j *Judge) Observe(rec *Record, sum Counts, nodes int, now time.Time) Decis
 
 	j.setMargins(rec)
 	j.noteStepChange(rec.Schedule, rec.Share)
-	// After this node has restarted, the first counts of another node cover more than one second.
+	// After this node has restarted, the first counts that it gets from another node cover more than one second.
 	isBacklog := sum.Restarted && nodes > max(j.nodes, 1)
 	j.nodes = nodes
 	j.second++
@@ -142,7 +142,8 @@ func (j *Judge) Observe(rec *Record, sum Counts, nodes int, now time.Time) Decis
 	return Decision{Abort: reason, Advance: reason == ""}
 }
 
-// setMargins copies the limits of a canary from its record. A margin of 1 turns a signal off.
+// setMargins copies the limits of a canary from its record. The margin of a signal is how far the canary's rate may
+// exceed the baseline's, so a margin of 1 turns the signal off.
 func (j *Judge) setMargins(rec *Record) {
 	j.limits[sigFailures].margin = rec.MaxErrors
 	j.limits[sigRejections].margin = 1
@@ -158,6 +159,7 @@ func (j *Judge) setMargins(rec *Record) {
 	j.weighsRoutes = j.doubtNeedsEvidence && rec.Rules >= Rules2
 	j.needsSuccess = rec.MaxLatency > 0 && (rec.Max4xx == nil || *rec.Max4xx < 1)
 
+	// Latency is judged by the fraction of requests that are slower than the baseline's median and 95th percentile.
 	for signal := sigAboveMedian; signal <= sigAboveP95; signal++ {
 		l := &j.limits[signal]
 		l.margin = 1
@@ -185,9 +187,9 @@ func (j *Judge) noteStepChange(schedule *Schedule, share float64) {
 	j.share = share
 }
 
-// recordRoute adds what a route has counted since the last call to its comparisons. A backlog is what other nodes
-// counted before this one restarted. They have judged it, and its bursts cannot be recognized here, so only its
-// baseline is kept.
+// recordRoute adds what a route has counted since the last call to the route's comparisons. With isBacklog, the counts
+// include what other nodes counted before this one restarted. Those nodes have already judged these requests, and
+// bursts among them cannot be recognized here, so only the baseline's counts are used.
 func (j *Judge) recordRoute(rec *Record, counts RouteCounts, isBacklog bool, now time.Time) {
 	r := j.findOrAddRoute(counts.Route)
 	live, liveOK := counts.Live.since(r.Live)
@@ -228,8 +230,8 @@ var maxUsualRate = [...]float64{
 	sigFailures: 0.1, sigRejections: 0.5, sigAboveMedian: 0.5, sigAboveP95: 0.05, sigRedirects: 1,
 }
 
-// findOrAddRoute returns the state of a route. If it is new, its traffic from before the canary is added to it and to
-// the total.
+// findOrAddRoute returns the state of a route, and creates it if necessary. A new route starts with its traffic from
+// before the canary, which is also added to the total. The first route to be added must be the total.
 func (j *Judge) findOrAddRoute(route Route) *judgedRoute {
 	if r := j.byRoute[route]; r != nil {
 		return r
@@ -275,7 +277,7 @@ func (j *Judge) updateLimits() {
 		if c.all[canary].failed >= finalFailures {
 			tests++
 		}
-		return false
+		return false // visit all comparisons
 	})
 
 	for signal := range j.limits {
@@ -345,7 +347,7 @@ func (r *judgedRoute) routeSuffix() string {
 }
 
 // holdReason returns why a step that is due must continue, or "". Only a lack of requests holds it without a time
-// limit. awaiting are the changes that have yet to be tried.
+// limit. awaiting names the changes that a request must still use successfully. It may restart j.heldSince.
 func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string {
 	hasFurtherStep := rec.hasWiderShare()
 	total := j.routes[0].Canary
@@ -429,10 +431,13 @@ func (j *Judge) finalReason(rec *Record) string {
 	return reason
 }
 
-// Describe adds what the judge knows to a concluded report, and reduces its routes to those with the most failures.
+// Describe adds what the judge knows to a report whose state is already set. It also reduces the report's routes to
+// those where the canary has added the most failures.
 func (j *Judge) Describe(r *Report) {
 	// A route without a name is the total. Only a canary's report lists routes.
 	r.Routes = slices.DeleteFunc(r.Routes, func(c RouteCounts) bool { return c.Name == "" || r.Mode != Canary })
+	// Nodes count the requests that a change reaches only indirectly apart from the others. Merge the two for each
+	// route.
 	for i := range r.Routes {
 		r.Routes[i].Indirect = false
 	}

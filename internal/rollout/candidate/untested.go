@@ -25,9 +25,10 @@ func (c Change) Is(name string) bool {
 	return name == c.Name() || name == c.path("collection", "name", "id")
 }
 
-// findUntested sets r.Untested, and returns why those changes make a rehearsal inconclusive, or "". accepted names the
-// changes that need not be tested.
+// findUntested lists in r.Untested the changes that no request has exercised. It returns why they make a rehearsal
+// inconclusive, or "". accepted names the changes that need not be tested.
 func (r *Report) findUntested(accepted []string) string {
+	// Both sets hold indexes of r.Changes. inUse has the changes whose resources were in use before the rehearsal.
 	exercised := setOf(r.Exercised)
 	inUse := setOf(r.InUse)
 	var inUseButUntested []string

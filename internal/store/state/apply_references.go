@@ -25,9 +25,9 @@ func (p *plan) checkUnused(e *effect) error {
 	return err
 }
 
-// referrerKinds returns the kinds of the resources that will still refer to e after the command. A referrer that the
-// command itself touches is included only if include returns true for it. Expired referrers are skipped and added to
-// the plan for deletion.
+// referrerKinds returns the kinds of the resources that will still refer to the resource of e after the command. A
+// referrer that the command itself touches is included only if include returns true for it. Expired referrers are
+// skipped, and their deletion is added to the plan.
 func (p *plan) referrerKinds(e *effect, include func(*effect) bool) (map[string]bool, error) {
 	kinds := map[string]bool{}
 
@@ -62,8 +62,8 @@ func (p *plan) referrerKinds(e *effect, include func(*effect) bool) (map[string]
 	return kinds, nil
 }
 
-// coverOrExpire reports whether the plan covers the resource at key. If the resource has expired, it adds its deletion
-// to the plan and returns true.
+// touchesOrExpires reports whether the plan touches the resource at key. If the resource has expired, it adds the
+// resource's deletion to the plan and returns true.
 func (p *plan) coverOrExpire(key resource.Key) (bool, error) {
 	if p.touched[key] != nil {
 		return true, nil
@@ -152,7 +152,7 @@ func (p *plan) checkClaims(e *effect) {
 // ([resource.Claim.Token]) after the command. If the command stores several resources that claim token, the first of
 // them gets it.
 func (p *plan) claimOwner(e *effect, token string) (string, bool) {
-	// A stored claim counts only if the command leaves its owner unchanged.
+	// A stored claim counts only if its owner is another resource, and the command leaves that resource unchanged.
 	if name := p.tx.Bucket(bucketClaims).Get(claimKey(e.key, token)); name != nil {
 		key := resource.Key{Kind: e.key.Kind, Namespace: e.key.Namespace, Name: string(name)}
 		if p.touched[key] == nil || (!p.touched[key].changed() && key != e.key) {
