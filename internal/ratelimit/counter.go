@@ -147,7 +147,7 @@ func (c *counter) isIdle(now int64) bool {
 // periodLeft is the rest of a calendar period.
 //
 //nolint:gosec // amounts are at most MaxLimit, and sums far below 1<<63
-func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, now int64) (d Decision) {
+func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, now int64) (decision Decision) {
 	rule := &claim.Rule
 	cost := uint64(claim.Cost)
 	// Only sliding windows have a token bucket.
@@ -174,12 +174,12 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 
 	used := c.used() + also.sum
 	withinBurst := !usesBucket || (cost <= rule.burst && c.fullAt-now <= int64(rule.burst-cost)*rule.pace)
-	d.Pass = used+cost <= rule.limit && withinBurst
-	if d.Pass && claim.Mode == Count {
+	decision.Pass = used+cost <= rule.limit && withinBurst
+	if decision.Pass && claim.Mode == Count {
 		c.own.total += cost
 		c.own.add(c.currentPart, cost)
 		used += cost
-		d.Receipt = Receipt{key: c.key, part: c.currentPart, resetAt: c.resetAt, cost: uint32(cost)}
+		decision.Receipt = Receipt{key: c.key, part: c.currentPart, resetAt: c.resetAt, cost: uint32(cost)}
 		if usesBucket {
 			c.setRefillInterval(rule.pace, now)
 			c.takeFromBucket(int64(cost), maxDebtWindows, now)
@@ -190,26 +190,26 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 	if usesBucket && c.fullAt > now {
 		left = min(left, rule.burst-min(uint64((c.fullAt-now+rule.pace-1)/rule.pace), rule.burst))
 	}
-	d.Used = int64(used)
-	d.Left = int(left)
+	decision.Used = int64(used)
+	decision.Left = int(left)
 
 	// Find out when the claim could pass or, if it has passed, when Left will grow.
-	want := left + 1
-	if !d.Pass {
-		want = cost
+	wantedRoom := left + 1
+	if !decision.Pass {
+		wantedRoom = cost
 	}
 	switch {
-	case !d.Pass && cost > rule.burst: // more than the bucket can ever hold
-		d.More = Never
+	case !decision.Pass && cost > rule.burst: // more than the bucket can ever hold
+		decision.More = Never
 	case c.expires != 0: // a calendar period
-		d.More = periodLeft
-	case want <= rule.limit:
-		d.More = time.Duration(c.timeUntilAtMost(rule.limit-want, also, now))
+		decision.More = periodLeft
+	case wantedRoom <= rule.limit:
+		decision.More = time.Duration(c.timeUntilAtMost(rule.limit-wantedRoom, also, now))
 	}
-	if usesBucket && want <= rule.burst {
-		d.More = max(d.More, time.Duration(c.fullAt-now-int64(rule.burst-want)*rule.pace))
+	if usesBucket && wantedRoom <= rule.burst {
+		decision.More = max(decision.More, time.Duration(c.fullAt-now-int64(rule.burst-wantedRoom)*rule.pace))
 	}
-	return d
+	return decision
 }
 
 // charge counts a cost without a decision. A calendar period continues in its unused parts when one is full.
@@ -251,7 +251,7 @@ func (c *counter) refund(r Receipt, now int64) bool {
 
 // mergeRemote merges an entry of another node's message, which was written at the time at. That node's parts may begin
 // up to skew parts before ours, so its counts are made that much younger, and none is forgotten too early.
-func (c *counter) mergeRemote(from *header, entry *counterEntry, at, skew, now int64) {
+func (c *counter) mergeRemote(from *header, entry *counterEntry, writtenAt, skew, now int64) {
 	c.advance(now)
 	if !c.mergeReset(entry.resetAt, now) {
 		return // the entry is from before the last reset
@@ -268,28 +268,28 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, at, skew, now i
 		}
 	}
 
-	known := &c.others[i]
-	if entry.total <= known.total {
+	remote := &c.others[i]
+	if entry.total <= remote.total {
 		return // the message is late or repeated
 	}
 
-	growth := entry.total - known.total
-	isFirst := known.total == 0
+	growth := entry.total - remote.total
+	isFirstMessage := remote.total == 0
 	var received tally
 	if c.expires != 0 {
 		skew = 0 // the parts of a calendar period do not stand for times
 	}
 	// Convert the ages of the counts to our own parts, and drop those that have left the window.
 	for age, n := range entry.countByAge {
-		if partsAgo := c.currentPart - c.partAt(at) + max(int64(age)-skew, 0); partsAgo <= windowParts {
+		if partsAgo := c.currentPart - c.partAt(writtenAt) + max(int64(age)-skew, 0); partsAgo <= windowParts {
 			received.add(c.currentPart-partsAgo, uint64(n))
 		}
 	}
 
-	known.total = entry.total
-	known.sum = received.sum
-	if known.inPart != nil {
-		*known.inPart = received.inPart
+	remote.total = entry.total
+	remote.sum = received.sum
+	if remote.inPart != nil {
+		*remote.inPart = received.inPart
 	}
 
 	if entry.pace < c.refillInterval || c.unsent <= 0 {
@@ -302,8 +302,8 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, at, skew, now i
 	case c.expires != 0: // a calendar period has no bucket
 	case from.kind == kindUpdate:
 		c.takeFromBucket(entry.unsent, maxDebtWindows, now)
-	case from.kind == kindLegacy && !isFirst && at == now: // an older node sends only its total
-		c.takeFromBucket(int64(min(growth, known.sum)), 1, now) //nolint:gosec // at most keptParts<<32
+	case from.kind == kindLegacy && !isFirstMessage && writtenAt == now: // an older node sends only its total
+		c.takeFromBucket(int64(min(growth, remote.sum)), 1, now) //nolint:gosec // at most keptParts<<32
 	}
 }
 

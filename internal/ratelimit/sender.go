@@ -65,11 +65,11 @@ type sender struct {
 
 // send sends one message, unless the node's release cannot read it. After a failure, the node needs a full snapshot.
 func (s sender) send(message []byte) error {
-	k := kind(message[0])
-	id := s.processID.Load()
-	receiverLacksTotals := id != 0 && !keepsTotals(id)
+	messageKind := kind(message[0])
+	receiverID := s.processID.Load()
+	receiverLacksTotals := receiverID != 0 && !keepsTotals(receiverID)
 	// Older releases reject these, and get them after the upgrade. From levelSums on, sums are inside bundles.
-	if k == kindTotalSums || (k == kindTotalParts && receiverLacksTotals) {
+	if messageKind == kindTotalSums || (messageKind == kindTotalParts && receiverLacksTotals) {
 		return nil
 	}
 
@@ -103,18 +103,18 @@ func (s sender) sendUpdates() {
 			waiting = coalesce(waiting, <-s.updates)
 		}
 
-		var round errgroup.Group // older releases need several messages, which must not cost a round trip each
-		b := s.limiter.newBundler(s.cluster, func(message []byte) error {
-			round.Go(func() error { return s.send(message) })
+		var sends errgroup.Group // older releases need several messages, which must not cost a round trip each
+		bundler := s.limiter.newBundler(s.cluster, func(message []byte) error {
+			sends.Go(func() error { return s.send(message) })
 			return nil
 		})
 
 		for _, message := range waiting {
-			_ = b.add(message) // only the callback can fail
+			_ = bundler.add(message) // only the callback can fail
 		}
-		_ = b.finish(nil)
+		_ = bundler.finish(nil)
 
-		if round.Wait() != nil {
+		if sends.Wait() != nil {
 			for len(s.updates) > 0 { // by now they are too old for the token buckets
 				<-s.updates
 			}
@@ -173,8 +173,8 @@ func (s sender) sendSnapshot(node uint64) error {
 		// Size the next bundle so that it takes bundleTime at the speed of this one.
 		began := time.Now()
 		err := s.send(message)
-		sizeInTime := float64(len(message)) * bundleTime.Seconds() / time.Since(began).Seconds()
-		b.size = int(min(max(sizeInTime, maxPiece), maxMessage))
+		bytesInBundleTime := float64(len(message)) * bundleTime.Seconds() / time.Since(began).Seconds()
+		b.size = int(min(max(bytesInBundleTime, maxPiece), maxMessage))
 		return err
 	}
 	return b.finish(s.limiter.encodeCountsOf(node, b.add))

@@ -151,10 +151,10 @@ func memberDifferences(path string, before, after json.RawMessage, depth int) (d
 	}
 
 	var oldMembers, newMembers map[string]json.RawMessage
-	isObject := func(value json.RawMessage, members *map[string]json.RawMessage) bool {
+	decodeObject := func(value json.RawMessage, members *map[string]json.RawMessage) bool {
 		return json.Unmarshal(value, members) == nil && *members != nil
 	}
-	if depth == 0 || !isObject(before, &oldMembers) || !isObject(after, &newMembers) {
+	if depth == 0 || !decodeObject(before, &oldMembers) || !decodeObject(after, &newMembers) {
 		return []Difference{{Field: path, Old: orNull(before), New: orNull(after)}}
 	}
 

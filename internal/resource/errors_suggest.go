@@ -44,13 +44,13 @@ func editDistance(a, b string) int {
 		row[0] = i + 1
 		// diagonal is the distance of the two prefixes without a[i] and b[j].
 		for j := range len(b) {
-			cost := diagonal
+			substitutionCost := diagonal
 			if a[i] != b[j] {
-				cost++
+				substitutionCost++
 			}
 			diagonal = row[j+1]
 			// Take the cheapest of a substitution, a deletion and an insertion.
-			row[j+1] = min(cost, diagonal+1, row[j]+1)
+			row[j+1] = min(substitutionCost, diagonal+1, row[j]+1)
 		}
 	}
 	return row[len(b)]

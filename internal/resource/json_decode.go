@@ -41,12 +41,12 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 	hasUnknown := false
 
 	// Input with a version is a response that a program sends back, so its numbers need no units.
-	handWritten := !slices.ContainsFunc(members, func(m member) bool { return m.name == "version" })
+	isHandWritten := !slices.ContainsFunc(members, func(m member) bool { return m.name == "version" })
 	spellingByField := map[string]string{} // the name or alias by which the input has given each field
 	for _, m := range members {
 		field := kind.findField(m.name, mode)
 		switch {
-		case m.name == "project" && mode == InFile && handWritten:
+		case m.name == "project" && mode == InFile && isHandWritten:
 			errs = append(errs, Invalid(m.name, "", "belongs at the top level of the file, beside the lists"))
 			continue
 		case field == nil && mode != Lenient && !isMetadataField(m.name):
@@ -62,7 +62,7 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 		}
 
 		spellingByField[field.Name] = m.name
-		if err := setField(target.FieldByIndex(field.index), field, m, handWritten); err != nil {
+		if err := setField(target.FieldByIndex(field.index), field, m, isHandWritten); err != nil {
 			errs = append(errs, err)
 		}
 	}
@@ -73,7 +73,7 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 	}
 
 	// Responses show some fields of a route differently from how they are stored, so convert those back.
-	if route, ok := obj.(*Route); ok && !handWritten {
+	if route, ok := obj.(*Route); ok && !isHandWritten {
 		route.fromResponse(members)
 	}
 	return obj, nil
@@ -90,19 +90,19 @@ func remainingErrors(kind *Kind, obj Object, spellingByField map[string]string, 
 		}
 	}
 
-	var more []error
+	var remaining []error
 	for _, e := range FieldErrors(obj.Validate()) {
 		name := e.Field
 		if i := strings.IndexAny(name, ".["); i > 0 {
 			name = name[:i]
 		}
 
-		mayComeLater := spellingByField[name] == "" && (hasUnknown || slices.Contains(kind.KeyFields(), name))
-		if !reported[name] && !mayComeLater {
-			more = append(more, e)
+		isExcusablyMissing := spellingByField[name] == "" && (hasUnknown || slices.Contains(kind.KeyFields(), name))
+		if !reported[name] && !isExcusablyMissing {
+			remaining = append(remaining, e)
 		}
 	}
-	return more
+	return remaining
 }
 
 // DecodeStored reads what [Encode] wrote. It ignores unknown fields, which come from a newer release.
@@ -171,7 +171,7 @@ func Marshal(obj Object) ([]byte, error) {
 	}
 
 	meta := obj.Metadata()
-	tail, err := MarshalUnescaped(struct {
+	metadataJSON, err := MarshalUnescaped(struct {
 		Project   string    `json:"project,omitempty"`
 		CreatedAt time.Time `json:"createdAt"`
 		UpdatedAt time.Time `json:"updatedAt"`
@@ -183,7 +183,7 @@ func Marshal(obj Object) ([]byte, error) {
 
 	// Merge the two objects into one.
 	data = append(data[:len(data)-1], ',')
-	return append(data, tail[1:]...), nil
+	return append(data, metadataJSON[1:]...), nil
 }
 
 // MarshalUnescaped is json.Marshal without the escapes that only matter inside HTML.
@@ -305,7 +305,7 @@ func aliasNote(first, second string) string {
 
 // setField decodes the value of m into target, the struct field that belongs to field. In hand-written input, a
 // duration that is implausibly short needs a unit.
-func setField(target reflect.Value, field *Field, m member, handWritten bool) error {
+func setField(target reflect.Value, field *Field, m member, isHandWritten bool) error {
 	if bytes.Equal(m.value, []byte("null")) && field.Type != "json" {
 		return nil // absent: the default stays
 	}
@@ -331,7 +331,7 @@ func setField(target reflect.Value, field *Field, m member, handWritten bool) er
 		invalid.WrongType = true
 		return invalid
 	}
-	if handWritten && field.Type == "duration" {
+	if isHandWritten && field.Type == "duration" {
 		return CheckDurationUnit(m.name, m.value)
 	}
 	return nil

@@ -29,19 +29,19 @@ func ParseRewrite(template string) (rw Rewrite, err error) {
 	}
 
 	// Each round reads a literal and, if a brace follows, the parameter after it.
-	for rest, more := template, true; more; {
+	for rest, hasMore := template, true; hasMore; {
 		var literal, name string
-		literal, rest, more = strings.Cut(rest, "{")
+		literal, rest, hasMore = strings.Cut(rest, "{")
 		if literal, err = escapeLiteral(literal); err != nil {
 			return rw, err
 		}
 		rw.Literals = append(rw.Literals, literal)
-		if !more {
+		if !hasMore {
 			break
 		}
 
-		name, rest, more = strings.Cut(rest, "}")
-		if !more || name == "" || strings.ContainsAny(name, "{:") {
+		name, rest, hasMore = strings.Cut(rest, "}")
+		if !hasMore || name == "" || strings.ContainsAny(name, "{:") {
 			return rw, errors.New("must write a parameter as {name} and the wildcard as {*}")
 		}
 		rw.Params = append(rw.Params, name)
