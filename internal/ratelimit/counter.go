@@ -164,11 +164,14 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 		return c.charge(cost, rule.pace)
 	}
 
-	if claim.Mode == Counted {
+	switch {
+	case claim.Mode == Counted:
 		cost = 0 // an earlier step has counted the request
-	} else if claim.Mode == Below {
+	case claim.Mode == Below:
 		cost = 1 // it passes while anything is left
-	} else if rule.pace < c.refillInterval { // only an admission slows the pace, so that earlier requests keep theirs
+	case rule.pace < c.refillInterval:
+		// A faster refill applies at once. A slower one applies only when a request is admitted below, so that earlier
+		// requests keep theirs.
 		c.setRefillInterval(rule.pace, now)
 	}
 
@@ -188,7 +191,8 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 
 	left := rule.limit - min(used, rule.limit)
 	if usesBucket && c.fullAt > now {
-		left = min(left, rule.burst-min(uint64((c.fullAt-now+rule.pace-1)/rule.pace), rule.burst))
+		missingTokens := uint64((c.fullAt - now + rule.pace - 1) / rule.pace) // rounded up
+		left = min(left, rule.burst-min(missingTokens, rule.burst))
 	}
 	decision.Used = int64(used)
 	decision.Left = int(left)
@@ -300,9 +304,10 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, writtenAt, skew
 	// admitted under a higher limit.
 	switch {
 	case c.expires != 0: // a calendar period has no bucket
-	case from.kind == kindUpdate:
+	case from.kind == kindUpdate: // entry.unsent is what the sender has admitted since its last update
 		c.takeFromBucket(entry.unsent, maxDebtWindows, now)
-	case from.kind == kindLegacy && !isFirstMessage && writtenAt == now: // an older node sends only its total
+	case from.kind == kindLegacy && !isFirstMessage && writtenAt == now:
+		// An earlier release sends only its total. The debt that its growth can cause is limited to one window.
 		c.takeFromBucket(int64(min(growth, remote.sum)), 1, now) //nolint:gosec // at most keptParts<<32
 	}
 }

@@ -103,7 +103,9 @@ func (s sender) sendUpdates() {
 			waiting = coalesce(waiting, <-s.updates)
 		}
 
-		var sends errgroup.Group // older releases need several messages, which must not cost a round trip each
+		// The bundler packs messages into bundles. Older releases need several, which are sent concurrently to save
+		// round trips.
+		var sends errgroup.Group
 		bundler := s.limiter.newBundler(s.cluster, func(message []byte) error {
 			sends.Go(func() error { return s.send(message) })
 			return nil
@@ -133,7 +135,8 @@ func (s sender) sendSnapshots() {
 		case <-s.ctx.Done():
 			return
 		case <-s.needsSnapshot:
-			if err = s.send(newMessage(kindLegacy, s.limiter.processID)); err == nil { // a greeting
+			greeting := newMessage(kindLegacy, s.limiter.processID) // only a header, which every release can read
+			if err = s.send(greeting); err == nil {
 				err = s.sendSnapshot(allNodes)
 			}
 		case node := <-s.relays:
