@@ -143,8 +143,9 @@ func (c *counter) isIdle(now int64) bool {
 	return c.used() == 0 && c.fullAt <= now && !c.queued && !c.remembersReset(now)
 }
 
-// decide admits or rejects a claim, and counts it if its mode says so. also has the counts of [Claim.Also], and
-// periodLeft is the rest of a calendar period.
+// decide admits or rejects a claim, and counts its cost if the claim's mode says so. A claim must fit both into the
+// limit of the window and into the token bucket, which limits bursts. also has the counts of the other keys in
+// [Claim.Also], and periodLeft is the time until a calendar period ends.
 //
 //nolint:gosec // amounts are at most MaxLimit, and sums far below 1<<63
 func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, now int64) (decision Decision) {
@@ -155,7 +156,8 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 	c.advance(now)
 
 	if claim.Mode == Charge {
-		// A cost is rounded up, so deduct one whenever the rounding adds up to a whole unit.
+		// The cost has been rounded up by Excess millionths, so deduct one whenever the rounding adds up to a whole
+		// unit.
 		c.roundingExcess += claim.Excess
 		if c.roundingExcess >= Million {
 			c.roundingExcess -= Million
@@ -176,6 +178,7 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 	}
 
 	used := c.used() + also.sum
+	// The bucket has enough tokens if it would be full within the time that it takes to refill burst - cost of them.
 	withinBurst := !usesBucket || (cost <= rule.burst && c.fullAt-now <= int64(rule.burst-cost)*rule.pace)
 	decision.Pass = used+cost <= rule.limit && withinBurst
 	if decision.Pass && claim.Mode == Count {
@@ -197,7 +200,7 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 	decision.Used = int64(used)
 	decision.Left = int(left)
 
-	// Find out when the claim could pass or, if it has passed, when Left will grow.
+	// More is how long it takes until a rejected claim could pass or, if the claim has passed, until Left grows.
 	wantedRoom := left + 1
 	if !decision.Pass {
 		wantedRoom = cost
@@ -230,7 +233,8 @@ func (c *counter) charge(cost uint64, pace int64) Decision {
 	return Decision{Pass: true, Receipt: Receipt{key: c.key, part: part, resetAt: c.resetAt, cost: uint32(cost)}}
 }
 
-// refund takes back the count of a receipt, and reports whether it was still in the window.
+// refund takes back the count of a receipt, and reports whether it was still in the window. It does nothing if the
+// counter has been reset since.
 func (c *counter) refund(r Receipt, now int64) bool {
 	c.advance(now)
 	inWindow := r.part >= c.currentPart-windowParts && r.part <= c.currentPart
@@ -242,10 +246,10 @@ func (c *counter) refund(r Receipt, now int64) bool {
 	c.own.sum -= uint64(r.cost)
 	c.takeFromBucket(-int64(r.cost), maxDebtWindows, now)
 
-	// Other nodes accept only a higher total, so it may shrink only if none has seen the count. Otherwise it grows, so
-	// that they accept the lower counts of the parts.
+	// Other nodes ignore a message unless its total is higher than the last. So the total may shrink only if no other
+	// node has seen the count. Otherwise it must grow, so that they accept the lower counts of the parts.
 	if c.unsent >= int64(r.cost) && !c.unsentInSnapshot {
-		c.own.total -= uint64(r.cost) // older nodes take any growth of the total for new requests
+		c.own.total -= uint64(r.cost) // earlier releases take any growth for new requests
 	} else {
 		c.own.total++
 		c.refunded = true
@@ -253,8 +257,8 @@ func (c *counter) refund(r Receipt, now int64) bool {
 	return true
 }
 
-// mergeRemote merges an entry of another node's message, which was written at the time at. That node's parts may begin
-// up to skew parts before ours, so its counts are made that much younger, and none is forgotten too early.
+// mergeRemote merges an entry of another node's message, which has the header from. That node's parts of the window may
+// begin up to skew parts before ours, so its counts are made that much younger, and none is forgotten too early.
 func (c *counter) mergeRemote(from *header, entry *counterEntry, writtenAt, skew, now int64) {
 	c.advance(now)
 	if !c.mergeReset(entry.resetAt, now) {
@@ -296,6 +300,8 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, writtenAt, skew
 		*remote.inPart = received.inPart
 	}
 
+	// Adopt the other node's refill interval if it is faster, or if this node has admitted nothing since its last
+	// update.
 	if entry.pace < c.refillInterval || c.unsent <= 0 {
 		c.setRefillInterval(entry.pace, now)
 	}

@@ -68,7 +68,8 @@ func (s sender) send(message []byte) error {
 	messageKind := kind(message[0])
 	receiverID := s.processID.Load()
 	receiverLacksTotals := receiverID != 0 && !keepsTotals(receiverID)
-	// Older releases reject these, and get them after the upgrade. From levelSums on, sums are inside bundles.
+	// Older releases reject these two kinds of usage totals, and get them after their upgrade. Once the cluster has the
+	// feature level levelSums, sums are sent inside bundles instead.
 	if messageKind == kindTotalSums || (messageKind == kindTotalParts && receiverLacksTotals) {
 		return nil
 	}
@@ -89,7 +90,8 @@ func (s sender) send(message []byte) error {
 	return err
 }
 
-// sendUpdates sends all waiting updates in each round trip, until the node is gone.
+// sendUpdates sends the node's updates until it has left the cluster. Each round trip takes all updates that are
+// waiting.
 func (s sender) sendUpdates() {
 	for {
 		var waiting [][]byte
@@ -159,7 +161,8 @@ const bundleTime = 400 * time.Millisecond
 // errNewProcess ends a snapshot early, because [Limiter.Hear] has asked for another.
 var errNewProcess = errors.New("the receiver has started since the snapshot began")
 
-// sendSnapshot sends the counts of one process, or of [allNodes].
+// sendSnapshot sends the counts of the process with the ID node, or those of all processes for [allNodes]. It fails
+// with errNewProcess if the receiver restarts meanwhile.
 func (s sender) sendSnapshot(node uint64) error {
 	receiver := s.processID.Load()
 	if len(s.needsSnapshot) > 0 {

@@ -25,7 +25,7 @@ type Difference struct {
 }
 
 // Differences compares the fields of two resources of one kind, in their order, and then their projects. It omits the
-// values of quiet fields, which are large or secret, but shows changed code as a diff.
+// values of fields that are large or secret, but shows changed code as a diff.
 func Differences(before, after Object) ([]Difference, error) {
 	var diffs []Difference
 	for _, f := range MustKind(before.Key().Kind).Fields {
@@ -53,7 +53,7 @@ func Differences(before, after Object) ([]Difference, error) {
 		_, isModule := after.(*Module)
 		oldText, isFileContent := oldValue.([]byte)
 		switch {
-		case !f.Quiet, isModule && f.Name == "limits": // limits are only numbers
+		case !f.Quiet, isModule && f.Name == "limits": // a module's limits are only numbers
 			d.Old = oldJSON
 			d.New = newJSON
 		case isFileContent && !f.Secret && len(oldText) > 0 && len(newValue.([]byte)) > 0:
@@ -120,6 +120,7 @@ func stepDifferences(before, after json.RawMessage) []Difference {
 // eachChangedItem calls visit for each pair of items with the same index in two lists of objects. It skips the equal
 // items at both ends, which may have moved. A missing item is passed as an empty object.
 func eachChangedItem(before, after []json.RawMessage, visit func(i int, a, b json.RawMessage)) {
+	// Skip the equal items at the start, and then those at the end.
 	firstChanged := 0
 	for len(before) > firstChanged && len(after) > firstChanged && bytes.Equal(before[firstChanged], after[firstChanged]) {
 		firstChanged++
@@ -162,7 +163,7 @@ func memberDifferences(path string, before, after json.RawMessage, depth int) (d
 	maps.Copy(names, newMembers)
 	for _, name := range sortedKeys(names) {
 		memberPath := path + memberSelector(name)
-		// The policy headers can set a credential, so its values are compared in the way that masks those.
+		// The policy "headers" can set a credential, so its options are compared in a way that masks credentials.
 		if name == "headers" && depth == stepDepth {
 			diffs = append(diffs, valueDetails(memberPath, []string{name}, oldMembers[name], newMembers[name])...)
 			continue

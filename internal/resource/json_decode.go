@@ -40,7 +40,8 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 	var errs []error
 	hasUnknown := false
 
-	// Input with a version is a response that a program sends back, so its numbers need no units.
+	// Input with a version is a response that a program sends back. Any other input counts as written by hand, and its
+	// durations need units.
 	isHandWritten := !slices.ContainsFunc(members, func(m member) bool { return m.name == "version" })
 	spellingByField := map[string]string{} // the name or alias by which the input has given each field
 	for _, m := range members {
@@ -92,6 +93,7 @@ func remainingErrors(kind *Kind, obj Object, spellingByField map[string]string, 
 
 	var remaining []error
 	for _, e := range FieldErrors(obj.Validate()) {
+		// Reduce a path such as paths[0] to its top-level field.
 		name := e.Field
 		if i := strings.IndexAny(name, ".["); i > 0 {
 			name = name[:i]

@@ -16,7 +16,7 @@ const (
 
 var dnsAltName = regexp.MustCompile(`^(\*\.)?[\w-]+(\.[\w-]+)*$`)
 
-// checkAltNames validates `subjectAltNames`.
+// checkAltNames validates `subjectAltNames`, and removes duplicates from it.
 func (s *Service) checkAltNames() (errs []error) {
 	const field = "subjectAltNames"
 	s.SubjectAltNames = withoutDuplicates(s.SubjectAltNames)
