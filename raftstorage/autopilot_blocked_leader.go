@@ -64,7 +64,7 @@ func (a *autopilot) followsWithoutPulse(server raft.Server) bool {
 // qualify, and this leader wins a tie.
 func (a *autopilot) bestConnected(ctx context.Context, servers []raft.Server) raft.Server {
 	reaches := a.probeLinks(ctx, servers)
-	count := func(voter raft.ServerID) (c connectivity) {
+	connectivityOf := func(voter raft.ServerID) (c connectivity) {
 		for _, other := range servers {
 			if other.ID == voter || (reaches[link{voter, other.ID}] && reaches[link{other.ID, voter}]) {
 				c.members++
@@ -79,8 +79,8 @@ func (a *autopilot) bestConnected(ctx context.Context, servers []raft.Server) ra
 	best := raft.Server{ID: a.id()}
 	voters := votersOf(servers)
 	for _, voter := range voters {
-		c := count(voter.ID)
-		if c.voters >= quorum(len(voters)) && c.exceeds(count(best.ID)) &&
+		c := connectivityOf(voter.ID)
+		if c.voters >= quorum(len(voters)) && c.exceeds(connectivityOf(best.ID)) &&
 			a.contacts.of(string(voter.ID)).report.Storage == "" { // it reports no storage error
 			best = voter
 		}

@@ -63,9 +63,9 @@ func (d *data) configuration() (raft.Configuration, error) {
 		return none, fmt.Errorf("list snapshots: %w", err)
 	}
 
-	var known raft.Configuration
+	var latest raft.Configuration
 	if len(snaps) > 0 {
-		known = snaps[0].Configuration // the newest
+		latest = snaps[0].Configuration // the newest
 		first = max(first, snaps[0].Index+1)
 	}
 
@@ -77,11 +77,11 @@ func (d *data) configuration() (raft.Configuration, error) {
 		}
 		if entry.Type == raft.LogConfiguration {
 			// Raft panics on a configuration that it cannot decode, so turn that into an error.
-			err := disk.CatchPanic(func() error { known = raft.DecodeConfiguration(entry.Data); return nil })
-			return known, err
+			err := disk.CatchPanic(func() error { latest = raft.DecodeConfiguration(entry.Data); return nil })
+			return latest, err
 		}
 	}
-	return known, nil
+	return latest, nil
 }
 
 // isSoleVoter reports whether this server is the only voter in conf.

@@ -74,7 +74,7 @@ func (s *store) startRepair(why string, from nodeInfo) {
 }
 
 // rejoin leaves the cluster, fetches the leader's state, and restarts raft as a new server with that state.
-func (s *store) rejoin(ctx context.Context, from nodeInfo) error {
+func (s *store) rejoin(ctx context.Context, report nodeInfo) error {
 	if err := s.checkSetAsideLimit(); err != nil {
 		return s.abandonRepair(err)
 	}
@@ -83,8 +83,8 @@ func (s *store) rejoin(ctx context.Context, from nodeInfo) error {
 	defer cancel()
 
 	// Leave first. The leader refuses if its quorum needs this server, which can never vote again without its files.
-	if from.Cluster == s.db.ClusterID() {
-		err := s.call(ctx, from.LeaderAddress, "remove", serverRequest{ID: string(s.id())}, nil)
+	if report.Cluster == s.db.ClusterID() {
+		err := s.call(ctx, report.LeaderAddress, "remove", serverRequest{ID: string(s.id())}, nil)
 		if err != nil && resource.CodeOf(err) != resource.NotFound {
 			return fmt.Errorf("leave the cluster: %w", err)
 		}
@@ -93,22 +93,22 @@ func (s *store) rejoin(ctx context.Context, from nodeInfo) error {
 		}
 	}
 
-	f, err := os.CreateTemp(s.cfg.Dir, "resync-*")
+	stateFile, err := os.CreateTemp(s.cfg.Dir, "resync-*")
 	if err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
-	defer func() { _ = errors.Join(f.Close(), os.Remove(f.Name())) }() // only a temporary file
+	defer func() { _ = errors.Join(stateFile.Close(), os.Remove(stateFile.Name())) }() // only a temporary file
 
-	header, err := s.fetchState(ctx, from, f)
+	header, err := s.fetchState(ctx, report, stateFile)
 	if err != nil {
 		return fmt.Errorf("fetch the leader's state: %w", err)
 	}
 
-	peers := s.membership.memberAddresses([]string{from.LeaderAddress})
+	peers := s.membership.memberAddresses([]string{report.LeaderAddress})
 	return s.restartRaft(func() error {
 		s.closeOldEndpoint(s.endpoint, endpoint{}) // the port's certificate names the old server
 		s.endpoint = endpoint{}                    // the restart opens a new one
-		if err := s.resetAsNewServer(header, f); err != nil {
+		if err := s.resetAsNewServer(header, stateFile); err != nil {
 			return s.abandonRepair(err)
 		}
 		s.membership.rejoinThrough(peers)
@@ -125,8 +125,8 @@ func (s *store) abandonRepair(err error) error {
 }
 
 // fetchState downloads the state of the leader at from.LeaderAddress to f, verifies it, and rewinds f.
-func (s *store) fetchState(ctx context.Context, from nodeInfo, f *os.File) (header state.SnapshotHeader, err error) {
-	if err := s.call(ctx, from.LeaderAddress, "snapshot", nil, f); err != nil {
+func (s *store) fetchState(ctx context.Context, report nodeInfo, f *os.File) (header state.SnapshotHeader, err error) {
+	if err := s.call(ctx, report.LeaderAddress, "snapshot", nil, f); err != nil {
 		return header, err
 	}
 
@@ -137,8 +137,8 @@ func (s *store) fetchState(ctx context.Context, from nodeInfo, f *os.File) (head
 		return header, err
 	}
 
-	if header.ClusterID != from.Cluster {
-		return header, fmt.Errorf("it is of cluster %s instead of %s", header.ClusterID, from.Cluster)
+	if header.ClusterID != report.Cluster {
+		return header, fmt.Errorf("it is of cluster %s instead of %s", header.ClusterID, report.Cluster)
 	}
 
 	_, err = f.Seek(0, io.SeekStart)

@@ -117,9 +117,9 @@ func (ms *membership) leave(ctx context.Context) error {
 		return nil
 	}
 	servers := ms.servers()
-	self, member := findServer(servers, string(ms.id()))
+	self, isMember := findServer(servers, string(ms.id()))
 	switch {
-	case len(servers) <= 1 && (ms.clusterConfig() == nil || !member):
+	case len(servers) <= 1 && (ms.clusterConfig() == nil || !isMember):
 		return standaloneError()
 	case self.Suffrage == raft.Voter && len(votersOf(servers)) == 1:
 		return resource.Errorf(resource.Conflict, "this node is the only voter: add another before it leaves")

@@ -103,7 +103,7 @@ func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response,
 	}
 
 	ctx, cancel := context.WithCancelCause(req.Context()) // the context of the request releases it
-	d := &fallbackTracker{
+	tracker := &fallbackTracker{
 		body:          a.Body,
 		cancel:        cancel,
 		resendsIfLost: isSafe(req.Method) || hasIdempotencyKey(req),
@@ -113,25 +113,25 @@ func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response,
 	}
 
 	out := req.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GetConn:              d.getConn,
-		GotConn:              d.gotConn,
-		WroteHeaders:         d.wroteHeaders,
-		GotFirstResponseByte: d.gotFirstResponseByte,
+		GetConn:              tracker.getConn,
+		GotConn:              tracker.gotConn,
+		WroteHeaders:         tracker.wroteHeaders,
+		GotFirstResponseByte: tracker.gotFirstResponseByte,
 		Got1xxResponse:       a.Interim,
-		WroteRequest:         func(info httptrace.WroteRequestInfo) { d.wroteRequest(ctx, info.Err) },
+		WroteRequest:         func(info httptrace.WroteRequestInfo) { tracker.wroteRequest(ctx, info.Err) },
 	}))
 	out.Header = req.Header.Clone() // a goroutine of net/http may still read it after RoundTrip has returned
 	if a.Body != nil {
-		out.GetBody = d.rewind
+		out.GetBody = tracker.rewind
 	}
 
 	res, err := t.fallback.RoundTrip(out)
-	d.lease.expireAfter(res)
+	tracker.lease.expireAfter(res)
 
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	a.Stage = d.stage
-	a.Conn = d.conn
+	tracker.mu.Lock()
+	defer tracker.mu.Unlock()
+	a.Stage = tracker.stage
+	a.Conn = tracker.conn
 
 	netErr, _ := errors.AsType[net.Error](err)
 	switch {
@@ -143,16 +143,16 @@ func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response,
 			res.Body = http.NoBody
 			res.ContentLength = 0
 		}
-	case d.stopReason == errRefused: //nolint:errorlint // it is not wrapped
+	case tracker.stopReason == errRefused: //nolint:errorlint // it is not wrapped
 		a.Stage = Connecting
 		a.Refused = true
 		err = errRefused
-	case d.stopReason != nil:
+	case tracker.stopReason != nil:
 		a.Stale = true
 		err = errStale
-	case d.stage == Connected && d.http2 && isInvalidRequest(err):
+	case tracker.stage == Connected && tracker.http2 && isInvalidRequest(err):
 		a.Stage = Rejected // HTTP/2 checks a request only when it has a connection
-	case d.reusesHTTP1() && !d.responding && ctx.Err() == nil: // a timeout does not show that the connection was stale
+	case tracker.reusesHTTP1() && !tracker.responding && ctx.Err() == nil: // a timeout does not show that the connection was stale
 		a.Stale = netErr == nil || !netErr.Timeout()
 	}
 	return res, err
