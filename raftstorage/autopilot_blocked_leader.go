@@ -66,7 +66,8 @@ func (a *autopilot) bestConnected(ctx context.Context, servers []raft.Server) ra
 	reaches := a.probeLinks(ctx, servers)
 	connectivityOf := func(voter raft.ServerID) (c connectivity) {
 		for _, other := range servers {
-			if other.ID == voter || (reaches[link{voter, other.ID}] && reaches[link{other.ID, voter}]) {
+			isMutual := reaches[link{from: voter, to: other.ID}] && reaches[link{from: other.ID, to: voter}]
+			if other.ID == voter || isMutual {
 				c.members++
 				if other.Suffrage == raft.Voter {
 					c.voters++
@@ -106,10 +107,10 @@ func (a *autopilot) probeLinks(ctx context.Context, servers []raft.Server) map[l
 				continue
 			}
 			wg.Go(func() {
-				err := a.checkReachFrom(ctx, from, reachRequest{string(to.ID), a.addressOf(to)})
+				err := a.checkReachFrom(ctx, from, reachRequest{ID: string(to.ID), Address: a.addressOf(to)})
 				mu.Lock()
 				defer mu.Unlock()
-				reaches[link{from.ID, to.ID}] = err == nil
+				reaches[link{from: from.ID, to: to.ID}] = err == nil
 			})
 		}
 	}

@@ -88,7 +88,9 @@ func (s *store) rejoin(ctx context.Context, report nodeInfo) error {
 		if err != nil && resource.CodeOf(err) != resource.NotFound {
 			return fmt.Errorf("leave the cluster: %w", err)
 		}
-		if err := atomicfile.Write(s.cfg.path(repairingFile), nil, !s.cfg.Memory); err != nil {
+		// The empty marker file lets resumeRepair continue after a restart.
+		syncToDisk := !s.cfg.Memory
+		if err := atomicfile.Write(s.cfg.path(repairingFile), nil, syncToDisk); err != nil {
 			return fmt.Errorf("data directory: %w", err)
 		}
 	}

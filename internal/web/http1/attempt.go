@@ -79,8 +79,8 @@ func (t *Transport) Send(req *http.Request, a *Attempt) (*http.Response, error) 
 		switch {
 		case !isLost:
 			return res, err
-			// Nothing has reached the upstream, so another attempt on a new connection is safe.
 		case lost.unsent && c.reused && !hasBody(req):
+			// Nothing has reached the upstream, so another attempt on a new connection is safe.
 			continue
 		case lost.unsent:
 			a.Stage = Connected
