@@ -73,7 +73,8 @@ func (s *store) startRepair(why string, from nodeInfo) {
 	})
 }
 
-// rejoin leaves the cluster, fetches the leader's state, and restarts raft as a new server with that state.
+// rejoin leaves the cluster, fetches the leader's state, and restarts raft as a new server with that state. report is a
+// member's status report, which names the cluster and its leader.
 func (s *store) rejoin(ctx context.Context, report nodeInfo) error {
 	if err := s.checkSetAsideLimit(); err != nil {
 		return s.abandonRepair(err)
@@ -126,7 +127,7 @@ func (s *store) abandonRepair(err error) error {
 	return err
 }
 
-// fetchState downloads the state of the leader at from.LeaderAddress to f, verifies it, and rewinds f.
+// fetchState downloads the state of the leader at report.LeaderAddress to f, verifies it, and rewinds f.
 func (s *store) fetchState(ctx context.Context, report nodeInfo, f *os.File) (header state.SnapshotHeader, err error) {
 	if err := s.call(ctx, report.LeaderAddress, "snapshot", nil, f); err != nil {
 		return header, err
@@ -191,6 +192,7 @@ func (d *data) replaceFiles(header state.SnapshotHeader) (dir string, err error)
 		return "", err
 	}
 
+	// Forget all earlier promises about forming or joining a cluster, and promise to join this one.
 	err = d.pledge.Change(func(v *form.Promises) error {
 		*v = form.Promises{Joining: header.ClusterID}
 		return nil

@@ -29,8 +29,8 @@ func (ms *membership) remove(ctx context.Context, id string, force bool) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*ms.timing.change, errors.New("timed out"))
 	defer cancel()
 
-	// On the leader, the call ignores ctx while raft waits to commit the change, which full disks can delay
-	// indefinitely.
+	// Make the call in a goroutine. On the leader, it ignores ctx while raft waits to commit the change, which full
+	// disks can delay indefinitely.
 	done := make(chan error, 1)
 	go func() { done <- ms.callLeader(ctx, "remove", serverRequest{ID: id, Force: force}, nil) }()
 	select {

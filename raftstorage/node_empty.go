@@ -8,6 +8,7 @@ import (
 )
 
 // Untouched reports whether the store has no user resources, and no certificate data from before the given time.
+// Certificate data is stored as records of the kind [state.File].
 func (n *Node) Untouched(before time.Time) bool {
 	s, err := n.currentStore()
 	if err != nil {

@@ -53,7 +53,8 @@ type Rewinder interface {
 }
 
 // Send is RoundTrip for a caller that decides on retries itself. It never repeats a request that an upstream may have
-// processed, and ignores the traces of the request's context. The caller may modify the header once Send has returned.
+// processed, and ignores the traces of the request's context. It reports in a how far the request has got. The caller
+// may modify the header once Send has returned.
 func (t *Transport) Send(req *http.Request, a *Attempt) (*http.Response, error) {
 	if !t.enabled || !t.isOrdinary(req) {
 		return t.sendFallback(req, a)
@@ -95,21 +96,21 @@ var (
 	errRefused = errors.New("the upstream has refused the stream")
 )
 
-// sendFallback is Send through the fallback RoundTripper. It follows the request with trace callbacks, to stop net/http
-// from resending it and to fill in a.
+// sendFallback is Send through the fallback RoundTripper, which is net/http's. It follows the request with trace
+// callbacks, to stop net/http from resending it and to fill in a.
 func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response, error) {
 	if a.Fresh {
 		t.settings.CloseIdleConnections()
 	}
 
-	ctx, cancel := context.WithCancelCause(req.Context()) // the context of the request releases it
+	ctx, cancel := context.WithCancelCause(req.Context()) // the end of req.Context() releases ctx
 	tracker := &fallbackTracker{
 		body:          a.Body,
 		cancel:        cancel,
 		resendsIfLost: isSafe(req.Method) || hasIdempotencyKey(req),
 		transport:     t,
 		timeout:       t.ReadTimeout,
-		lease:         t.newLease(req),
+		lease:         t.newLease(req), // the request's hold on an HTTP/1 connection
 	}
 
 	out := req.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
