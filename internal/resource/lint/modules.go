@@ -73,19 +73,19 @@ type Hooks struct {
 }
 
 // RouteHooks reports the hooks of a route that are missing or will not run.
-func RouteHooks(route *resource.Route, hooks Hooks) (f Findings) {
+func RouteHooks(route *resource.Route, hooks Hooks) (findings Findings) {
 	// Each format continues "route <name>", so it starts with a space or a colon.
 	add := func(rule Rule, field, format string, args ...any) {
-		f = append(f, rule.At(route.Key(), field, "route %s"+format, append([]any{route.Name}, args...)...))
+		findings = append(findings, rule.At(route.Key(), field, "route %s"+format, append([]any{route.Name}, args...)...))
 	}
 
 	changed := hooks.RouteChanged || hooks.EntryChanged
 	replacesService := hooks.RequestHandler && !hooks.InFront // InFront: a Worker that forwards to the service
-	onlyModules := !route.HasUpstream() && len(route.Use) == 0
+	hasOnlyModules := !route.HasUpstream() && len(route.Use) == 0
 	switch {
 	case changed && !hooks.Any:
 		add(noHooks, "modules", ": module %s has none of the hooks %s", hooks.Entry, strings.Join(hooks.All, ", "))
-	case changed && onlyModules && !hooks.RequestHandler:
+	case changed && hasOnlyModules && !hooks.RequestHandler:
 		add(
 			noTarget, "modules", " has no service, and module %s has no requestHandler, so its requests get 501",
 			hooks.Entry,
@@ -119,7 +119,7 @@ func RouteHooks(route *resource.Route, hooks Hooks) (f Findings) {
 			name,
 		)
 	}
-	return f
+	return findings
 }
 
 // WorkerStep reports on a Worker in the step at a field of a route that has a service. cached is true if the route

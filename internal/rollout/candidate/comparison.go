@@ -86,23 +86,23 @@ func (c *comparison) hasLittleHistory() bool {
 // of these that is large enough: the baseline including bursts, or the baseline plus the route's requests from before
 // the canary. The last resort is an assumed rate, based on that of all routes.
 func (c *comparison) totals(l limits) pair {
-	// certain is the sample size that gives an assumed rate next to no sampling error.
-	const certain = 1e6
+	// certainSize is the sample size that gives an assumed rate next to no sampling error.
+	const certainSize = 1e6
 	p := c.filter.best.usual
 	if l.hasLittleHistory {
 		p = c.all
 	}
 
-	switch own := p[baseline]; {
-	case own.n >= Enough: // the baseline is large enough as it is
+	switch measured := p[baseline]; {
+	case measured.n >= Enough: // the baseline is large enough as it is
 	case c.all[baseline].n >= Enough: // it was failing throughout, as when the change is a repair
 		p[baseline] = c.all[baseline]
 	case c.earlier.n >= Enough:
-		p[baseline] = own.plus(c.earlier)
-	case own.n > 0: // too few requests, so give the canary the benefit of seriousRise
-		p[baseline] = sample{n: 1, failed: min(1, max(own.rate(), l.usualRate)+seriousRise)}.times(certain)
+		p[baseline] = measured.plus(c.earlier)
+	case measured.n > 0: // too few requests, so give the canary the benefit of seriousRise
+		p[baseline] = sample{n: 1, failed: min(1, max(measured.rate(), l.usualRate)+seriousRise)}.times(certainSize)
 	default:
-		p[baseline] = sample{n: 1, failed: l.usualRate}.times(certain)
+		p[baseline] = sample{n: 1, failed: l.usualRate}.times(certainSize)
 	}
 
 	p[baseline].failed = max(p[baseline].failed, l.harmlessRate*p[baseline].n)

@@ -166,7 +166,7 @@ const maxRecent = 8
 func (t *Tally) CountResponse(request *Open, status int, failed bool) {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(request.Client))
-	client := int(hash.Sum32() % clientBuckets)
+	clientBucket := int(hash.Sum32() % clientBuckets)
 
 	took := time.Duration(request.latency.Load())
 	group := baseline
@@ -183,19 +183,19 @@ func (t *Tally) CountResponse(request *Open, status int, failed bool) {
 		outcomes[sigRedirects] = oneRequest(request.Redirected && !request.Expected)
 	}
 
-	rt := &t.routes
-	rt.mu.Lock()
-	defer rt.mu.Unlock()
+	tallies := &t.routes
+	tallies.mu.Lock()
+	defer tallies.mu.Unlock()
 	if !request.CacheHit { // cache hits would favor the baseline, whose cache is warm
-		rt.latency[group].observe(took)
+		tallies.latency[group].observe(took)
 	}
 
-	route := rt.findOrAddTally(request.Route)
+	route := tallies.findOrAddTally(request.Route)
 	if succeeded && !request.CacheHit { // errors are often quick, and their repair is no slowdown
-		usual := &cmp.Or(route, &rt.total).baselineLatency
-		outcomes[sigAboveMedian] = rt.latencySample(request, usual, sigAboveMedian)
-		outcomes[sigAboveP95] = rt.latencySample(request, usual, sigAboveP95)
-		rt.countSlow(request, took, route)
+		usual := &cmp.Or(route, &tallies.total).baselineLatency
+		outcomes[sigAboveMedian] = tallies.latencySample(request, usual, sigAboveMedian)
+		outcomes[sigAboveP95] = tallies.latencySample(request, usual, sigAboveP95)
+		tallies.countSlow(request, took, route)
 		if group == baseline {
 			usual.observe(took)
 		}
@@ -203,13 +203,13 @@ func (t *Tally) CountResponse(request *Open, status int, failed bool) {
 
 	// For a cache hit of the baseline, use the latency that it would have had as a miss.
 	if succeeded && group == baseline && request.Saved > 0 {
-		cmp.Or(route, &rt.total).uncached.observe(took + request.Saved)
-		rt.countSlow(request, took+request.Saved, route)
+		cmp.Or(route, &tallies.total).uncached.observe(took + request.Saved)
+		tallies.countSlow(request, took+request.Saved, route)
 	}
 
-	rt.total.count(group, client, outcomes, &rt.total)
+	tallies.total.count(group, clientBucket, outcomes, &tallies.total)
 	if route != nil {
-		route.count(group, client, outcomes, &rt.total)
+		route.count(group, clientBucket, outcomes, &tallies.total)
 	}
 }
 
@@ -249,18 +249,18 @@ func (rt *routeTallies) countSlow(request *Open, took time.Duration, route *rout
 		return
 	}
 
-	own := cmp.Or(route, &rt.total)
-	usual := &own.baselineLatency
-	uncached := &own.uncached
+	tally := cmp.Or(route, &rt.total)
+	usual := &tally.baselineLatency
+	uncached := &tally.uncached
 	for signal := sigAboveMedian; signal <= sigAboveP95; signal++ {
 		limit := usual.lowerBound(signal, rt.earlier[request.Route.withoutIndirect()])
 		if p := percentiles[signal]; usual.n < p.minRequests { // a warm cache may leave the baseline without any miss
 			limit = max(limit, uncached.nthFastest(uncached.n*(1-p.fractionAbove)))
 		}
-		one := oneRequest(took > limit+request.maxLatency)
-		rt.total.groupFor(request.InCanary).Slow[signal].add(one)
+		outcome := oneRequest(took > limit+request.maxLatency)
+		rt.total.groupFor(request.InCanary).Slow[signal].add(outcome)
 		if route != nil {
-			route.groupFor(request.InCanary).Slow[signal].add(one)
+			route.groupFor(request.InCanary).Slow[signal].add(outcome)
 		}
 	}
 }
@@ -280,39 +280,39 @@ func (rt *routeTallies) findOrAddTally(route Route) *routeTally {
 }
 
 // count adds the outcomes of one request. client is the bucket of its client.
-func (r *routeTally) count(group, client int, outcomes [numSignals]Served, total *routeTally) {
+func (r *routeTally) count(group, clientBucket int, outcomes [numSignals]Served, total *routeTally) {
 	g := r.groupFor(group == canary)
 	g.Served.add(outcomes[sigFailures])
 	g.Rejected += outcomes[sigRejections].Failures
 	g.Redirected += outcomes[sigRedirects].Failures
-	r.requests[client]++
-	for signal, one := range outcomes {
+	r.requests[clientBucket]++
+	for signal, outcome := range outcomes {
 		failuresByClient := &r.recentFailures[group][signal]
-		ignored := r.ignoresClient(failuresByClient, client, total)
-		if one.Failures > 0 {
-			failuresByClient[client]++
-			if failuresByClient[client] == maxRecent {
+		ignored := r.ignoresClient(failuresByClient, clientBucket, total)
+		if outcome.Failures > 0 {
+			failuresByClient[clientBucket]++
+			if failuresByClient[clientBucket] == maxRecent {
 				for i := range failuresByClient {
 					failuresByClient[i] /= 2
 				}
 			}
 		}
 		if !ignored {
-			g.Judged[signal].add(one)
+			g.Judged[signal].add(outcome)
 		}
 	}
 }
 
 // ignoresClient reports whether a client is one of the two with the most recent failures, and the others send enough to
 // judge by. It does not depend on the outcome of the request, so it does not bias the rate if all clients are alike.
-func (r *routeTally) ignoresClient(recent *[clientBuckets]uint8, client int, total *routeTally) bool {
-	if recent[client] == 0 {
+func (r *routeTally) ignoresClient(recentFailures *[clientBuckets]uint8, clientBucket int, total *routeTally) bool {
+	if recentFailures[clientBucket] == 0 {
 		return false
 	}
 
 	var worstClients, onRoute, inTotal uint64
-	for i, n := range recent {
-		if n < recent[client] {
+	for i, n := range recentFailures {
+		if n < recentFailures[clientBucket] {
 			continue
 		}
 		worstClients++
