@@ -101,8 +101,8 @@ func (s *Service) Validate() error {
 		}
 	}
 
-	// nil says that the steps are not those of a route.
-	errs = append(errs, normalizeSteps(&s.Use, nil)...)
+	var noRoute *Route // the steps are not those of a route
+	errs = append(errs, normalizeSteps(&s.Use, noRoute)...)
 	errs = append(errs, s.checkAltNames()...)
 	errs = append(errs, s.checkIdentityHeaders()...)
 	errs = append(errs, s.checkInstances(), s.checkSockets())

@@ -123,9 +123,11 @@ func (c *comparison) burst(l limits) pair {
 // showsCanaryWorse reports whether a sequential test shows that the canary is above its limit. requests is how many the
 // canary has served.
 func (c *comparison) showsCanaryWorse(l limits, requests uint64) bool {
+	// The canary may have hardly any clients but the worst ones, whom the other tests leave out. It is at its last
+	// share, so no other clients will come.
+	mostlyLeftOut := c.served >= Enough && c.judged <= c.served/4
 	switch {
-	case c.served >= Enough && c.judged <= c.served/4 && c.unfiltered.showsCanaryWorse(l.margin, alphaConcurrent/l.tests):
-		// The canary has hardly any clients but those that fail, and no wider share will add others.
+	case mostlyLeftOut && c.unfiltered.showsCanaryWorse(l.margin, alphaConcurrent/l.tests):
 		return true
 	case c.all[canary].failed < enoughFailures:
 		return false
@@ -156,10 +158,12 @@ func (c *comparison) isElevated(l limits) bool {
 		p = p.plus(c.filter.best.burst)
 	}
 
-	z := p.excessZScore(l.margin)
-	harmful := sample{n: 1, failed: min(1, p[baseline].rate()+l.margin+seriousRise)}.times(p[baseline].n)
-	aboveLimit := z > 1 || (z > 0 && p[canary].n >= busyRequests)
-	return aboveLimit && excessZScore(harmful, p[canary], 0) < 4 // four standard errors below harmful rule it out
+	zScore := p.excessZScore(l.margin)
+	aboveLimit := zScore > 1 || (zScore > 0 && p[canary].n >= busyRequests)
+
+	// A serious rise is ruled out if the canary is four standard errors below it.
+	seriouslyRisen := sample{n: 1, failed: min(1, p[baseline].rate()+l.margin+seriousRise)}.times(p[baseline].n)
+	return aboveLimit && excessZScore(seriouslyRisen, p[canary], 0) < 4
 }
 
 // isFailing reports whether the canary is in what may be a burst or the beginning of lasting harm.

@@ -176,9 +176,9 @@ func (t *Tally) CountResponse(request *Open, status int, failed bool) {
 
 	succeeded := !failed && status < http.StatusBadRequest
 	rejected := !failed && !succeeded && !request.Expected
-	failed = failed && !request.Expected
-	outcomes := [numSignals]Served{sigFailures: oneRequest(failed)}
-	if !failed { // a failure hides whether the request would have got a 4xx
+	countsAsFailure := failed && !request.Expected
+	outcomes := [numSignals]Served{sigFailures: oneRequest(countsAsFailure)}
+	if !countsAsFailure { // a failure hides whether the request would have got a 4xx
 		outcomes[sigRejections] = oneRequest(rejected)
 		outcomes[sigRedirects] = oneRequest(request.Redirected && !request.Expected)
 	}
@@ -190,8 +190,11 @@ func (t *Tally) CountResponse(request *Open, status int, failed bool) {
 		tallies.latency[group].observe(took)
 	}
 
-	route := tallies.findOrAddTally(request.Route)
-	if succeeded && !request.CacheHit { // errors are often quick, and their repair is no slowdown
+	route := tallies.findOrAddTally(request.Route) // nil if the route counts only in the total
+
+	// Only successes count for latency: errors are often quick, so a change that repairs them would look like a
+	// slowdown.
+	if succeeded && !request.CacheHit {
 		usual := &cmp.Or(route, &tallies.total).baselineLatency
 		outcomes[sigAboveMedian] = tallies.latencySample(request, usual, sigAboveMedian)
 		outcomes[sigAboveP95] = tallies.latencySample(request, usual, sigAboveP95)
@@ -365,13 +368,13 @@ func sumRoutes(all []Counts) []RouteCounts {
 					Served:     c.Live,
 					Rejected:   c.Rejected.Live,
 					Unanswered: c.Unanswered.Live,
-					Judged:     [numSignals]Served{c.Live}, // for sigFailures
+					Judged:     [numSignals]Served{sigFailures: c.Live},
 				},
 				Canary: Group{
 					Served:     c.Canary,
 					Rejected:   c.Rejected.Canary,
 					Unanswered: c.Unanswered.Canary,
-					Judged:     [numSignals]Served{c.Canary}, // for sigFailures
+					Judged:     [numSignals]Served{sigFailures: c.Canary},
 				},
 			}})
 		}
@@ -381,13 +384,10 @@ func sumRoutes(all []Counts) []RouteCounts {
 
 // mergeRoutes sorts list in place, and adds up the entries of each route.
 func mergeRoutes(list []RouteCounts) []RouteCounts {
-	boolOrder := map[bool]int{true: 1}
+	boolOrder := map[bool]int{false: 0, true: 1}
 	slices.SortFunc(list, func(a, b RouteCounts) int {
 		return cmp.Or(
-			cmp.Compare(
-				a.Namespace,
-				b.Namespace,
-			),
+			cmp.Compare(a.Namespace, b.Namespace),
 			cmp.Compare(a.Name, b.Name),
 			boolOrder[a.Indirect]-boolOrder[b.Indirect],
 		)
