@@ -66,7 +66,8 @@ func (s *Service) Key() Key { return Key{Kind: "service", Namespace: s.Namespace
 // SetKey implements [Object].
 func (s *Service) SetKey(k Key) { s.Namespace, s.Name = k.Namespace, k.Name }
 
-// Validate implements [Object].
+// Validate implements [Object]. It also normalizes the service: it removes duplicates from its lists, and brings its
+// steps and proxy settings into canonical form.
 func (s *Service) Validate() error {
 	s.URLs = withoutDuplicates(s.URLs)
 	s.Tags = withoutDuplicates(s.Tags)
@@ -151,7 +152,7 @@ func urlProblem(raw string) string {
 		return "must begin with a scheme: http, https, h2c, ws or wss"
 	default:
 		port, _, _ := strings.Cut(u.Opaque, "/")
-		if _, err := strconv.ParseUint(port, 10, 16); err == nil { // host:port was parsed as a scheme and its rest
+		if _, err := strconv.ParseUint(port, 10, 16); err == nil { // url.Parse reads host:port as a scheme and an opaque part
 			return "must begin with a scheme, as in http://" + u.Scheme + ":" + port
 		}
 		return "must have the scheme http, https, h2c, ws or wss"

@@ -65,7 +65,7 @@ func (t *Token) Validate() error {
 	return errors.Join(errs...)
 }
 
-// CheckRights validates the role and the namespaces of the token.
+// CheckRights validates the role and the namespaces of the token. It also removes duplicates from the namespaces.
 func (t *Token) CheckRights() (errs []error) {
 	roles := append(slices.Clone(Roles), RoleKeys)
 	switch {

@@ -64,7 +64,7 @@ type Hooks struct {
 	Any, RequestHandler, RequestModifier bool
 	// InFront is true if the entry is a Worker that runs in front of the service.
 	InFront bool
-	// Unused names the other modules that have hooks, but that nothing runs or imports.
+	// UnusedModules names the other modules that have hooks, but that nothing runs or imports.
 	Unused []string
 	// Cached is true if the route has a cache.
 	Cached bool
@@ -80,7 +80,7 @@ func RouteHooks(route *resource.Route, hooks Hooks) (findings Findings) {
 	}
 
 	changed := hooks.RouteChanged || hooks.EntryChanged
-	replacesService := hooks.RequestHandler && !hooks.InFront // InFront: a Worker that forwards to the service
+	replacesService := hooks.RequestHandler && !hooks.InFront
 	hasOnlyModules := !route.HasUpstream() && len(route.Use) == 0
 	switch {
 	case changed && !hooks.Any:

@@ -82,11 +82,12 @@ func (c *comparison) hasLittleHistory() bool {
 	return c.seconds[baseline] < 8 && c.seconds[canary] <= 30
 }
 
-// totals returns the requests outside bursts. If that leaves the baseline with fewer than [Enough], it uses the first
-// of these that is large enough: the baseline including bursts, or the baseline plus the route's requests from before
-// the canary. The last resort is an assumed rate, based on that of all routes.
+// totals returns the samples by which to compare the groups: their requests outside bursts of failures. If that leaves
+// the baseline with fewer than [Enough] requests, it uses the first of these that is large enough: the baseline
+// including bursts, or the baseline plus the route's requests from before the canary. The last resort is an assumed
+// rate, based on that of all routes.
 func (c *comparison) totals(l limits) pair {
-	// certainSize is the sample size that gives an assumed rate next to no sampling error.
+	// certainSize is so large a sample size that an assumed rate has almost no sampling error.
 	const certainSize = 1e6
 	p := c.filter.best.usual
 	if l.hasLittleHistory {
@@ -95,7 +96,7 @@ func (c *comparison) totals(l limits) pair {
 
 	switch measured := p[baseline]; {
 	case measured.n >= Enough: // the baseline is large enough as it is
-	case c.all[baseline].n >= Enough: // it was failing throughout, as when the change is a repair
+	case c.all[baseline].n >= Enough: // the baseline was failing throughout, as when the change is a repair
 		p[baseline] = c.all[baseline]
 	case c.earlier.n >= Enough:
 		p[baseline] = measured.plus(c.earlier)
@@ -105,6 +106,7 @@ func (c *comparison) totals(l limits) pair {
 		p[baseline] = sample{n: 1, failed: l.usualRate}.times(certainSize)
 	}
 
+	// A baseline that is better than harmlessRate must not make a harmless rate look like a regression.
 	p[baseline].failed = max(p[baseline].failed, l.harmlessRate*p[baseline].n)
 	return p
 }
@@ -121,7 +123,7 @@ func (c *comparison) burst(l limits) pair {
 }
 
 // showsCanaryWorse reports whether a sequential test shows that the canary is above its limit. requests is how many the
-// canary has served.
+// canary has served. Each alpha is a test's probability of a false alarm, which is divided among all comparisons.
 func (c *comparison) showsCanaryWorse(l limits, requests uint64) bool {
 	// The canary may have hardly any clients but the worst ones, whom the other tests leave out. It is at its last
 	// share, so no other clients will come.
@@ -142,8 +144,9 @@ func (c *comparison) showsCanaryWorse(l limits, requests uint64) bool {
 		(c.filter.isLasting() && c.burst(l).showsCanaryWorse(l.margin, alpha))
 }
 
-// isElevated reports whether the canary is above its limit, possibly by as much as [seriousRise]. A quiet route must be
-// a standard error above the limit, or one of many would always be elevated.
+// isElevated reports whether the canary is above its limit, possibly by as much as [seriousRise]. A route with few
+// requests must be a standard error above the limit, because among many such routes one would always be above it by
+// chance.
 func (c *comparison) isElevated(l limits) bool {
 	const busyRequests = 200
 	p := c.totals(l)
@@ -154,6 +157,7 @@ func (c *comparison) isElevated(l limits) bool {
 		return true
 	}
 
+	// Include the burst in progress. With little history, the totals already have it.
 	if !l.hasLittleHistory {
 		p = p.plus(c.filter.best.burst)
 	}

@@ -162,7 +162,8 @@ type routeTally struct {
 const maxRecent = 8
 
 // CountResponse counts the response to an affected request of a canary or its baseline: its outcome for each signal,
-// and its latency, both for its route and in the total.
+// and its latency, both for its route and in the total. A response that the user has declared as expected counts as
+// neither a failure, a rejection nor a redirect.
 func (t *Tally) CountResponse(request *Open, status int, failed bool) {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(request.Client))
@@ -223,8 +224,9 @@ func oneRequest(failed bool) Served {
 	return Served{Requests: 1}
 }
 
-// latencySample returns what a request adds to a signal of latency. That is nothing if there is no limit, or no
-// baseline to compare with.
+// latencySample returns what a request adds to a signal of latency: one request, which counts as a failure if it was
+// slow. usual has the latencies of the baseline. It adds nothing if the canary has no limit on latency, or no baseline
+// to compare with.
 func (rt *routeTallies) latencySample(request *Open, usual *histogram, signal int) Served {
 	if request.maxLatency == 0 {
 		return Served{}
@@ -282,7 +284,8 @@ func (rt *routeTallies) findOrAddTally(route Route) *routeTally {
 	return r
 }
 
-// count adds the outcomes of one request. client is the bucket of its client.
+// count adds the outcomes of one request, by signal, to a group. They count as judged unless the client is one of the
+// worst. total is the tally of all routes.
 func (r *routeTally) count(group, clientBucket int, outcomes [numSignals]Served, total *routeTally) {
 	g := r.groupFor(group == canary)
 	g.Served.add(outcomes[sigFailures])
@@ -294,6 +297,7 @@ func (r *routeTally) count(group, clientBucket int, outcomes [numSignals]Served,
 		ignored := r.ignoresClient(failuresByClient, clientBucket, total)
 		if outcome.Failures > 0 {
 			failuresByClient[clientBucket]++
+			// Halving all counts makes old failures fade.
 			if failuresByClient[clientBucket] == maxRecent {
 				for i := range failuresByClient {
 					failuresByClient[i] /= 2
