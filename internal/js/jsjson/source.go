@@ -122,28 +122,28 @@ func asProperties(members []member) []member {
 		indexByKey = make(map[string]int32, len(members))
 	}
 
-	list := members[:0]
+	properties := members[:0]
 	hasIndexKeys := false
 	for _, m := range members {
-		if i := findMember(list, indexByKey, m.key); i >= 0 {
-			list[i] = m
+		if i := findMember(properties, indexByKey, m.key); i >= 0 {
+			properties[i] = m
 			continue
 		}
 		if indexByKey != nil {
-			indexByKey[m.key] = int32(len(list))
+			indexByKey[m.key] = int32(len(properties))
 		}
-		list = append(list, m)
+		properties = append(properties, m)
 		hasIndexKeys = hasIndexKeys || arrayIndex(m.key) >= 0
 	}
 
 	if !hasIndexKeys {
-		return list
+		return properties
 	}
 
-	nonIndexKeys := slices.DeleteFunc(slices.Clone(list), func(m member) bool { return arrayIndex(m.key) >= 0 })
-	list = slices.DeleteFunc(list, func(m member) bool { return arrayIndex(m.key) < 0 })
-	slices.SortFunc(list, func(a, b member) int { return compareIndexes(a.key, b.key) })
-	return append(list, nonIndexKeys...)
+	nonIndexKeys := slices.DeleteFunc(slices.Clone(properties), func(m member) bool { return arrayIndex(m.key) >= 0 })
+	properties = slices.DeleteFunc(properties, func(m member) bool { return arrayIndex(m.key) < 0 })
+	slices.SortFunc(properties, func(a, b member) int { return compareIndexes(a.key, b.key) })
+	return append(properties, nonIndexKeys...)
 }
 
 // findMember returns the index in list of the last member with key, or -1. If indexByKey is nil, list is searched

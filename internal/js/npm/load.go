@@ -85,14 +85,14 @@ func (b *bundler) applyTSConfig(path, code string, loader api.Loader) (result ap
 	}
 
 	plain, _ := b.transform(path, result, "") // a failure yields nil, which counts as different output
-	withConfig, m := sourcemap.Split(compiled)
+	withConfig, sourceMap := sourcemap.Split(compiled)
 	withoutConfig, _ := sourcemap.Split(plain)
 	if strings.TrimPrefix(string(withConfig), useStrict) == strings.TrimPrefix(string(withoutConfig), useStrict) {
 		return result, false
 	}
 
-	if m != nil {
-		b.sourceMaps.Store(path, m)
+	if sourceMap != nil {
+		b.sourceMaps.Store(path, sourceMap)
 	}
 	code = string(compiled)
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, true

@@ -46,22 +46,22 @@ func (s Style) Write(w io.Writer, text []byte, line, column int) {
 
 	// The caret goes after the width of the text before the column.
 	caretColumn, _ := printableLine(lines[line-1][:min(max(column-1, 0), len(lines[line-1]))])
-	last := min(line+contextLines, len(lines))
-	if last > line && last == len(lines) && lines[last-1] == "" { // the text ends with a line break
-		last--
+	lastShownLine := min(line+contextLines, len(lines))
+	if lastShownLine > line && lastShownLine == len(lines) && lines[lastShownLine-1] == "" { // the text ends with a line break
+		lastShownLine--
 	}
 
 	// If the marked column does not fit, scroll sideways so that it is in the middle.
-	digits := len(fmt.Sprint(last))
-	width := max(1, s.Width-digits-len("  >  | "))
+	digits := len(fmt.Sprint(lastShownLine))
+	codeWidth := max(1, s.Width-digits-len("  >  | "))
 	start := 0 // the first column that is shown
-	if s.Width > 0 && caretColumn >= width {
-		start = caretColumn - width/2
+	if s.Width > 0 && caretColumn >= codeWidth {
+		start = caretColumn - codeWidth/2
 	}
 
-	for n := max(line-contextLines, 1); n <= last; n++ {
+	for n := max(line-contextLines, 1); n <= lastShownLine; n++ {
 		_, code := printableLine(lines[n-1])
-		code = s.clip(code, start, width)
+		code = s.clip(code, start, codeWidth)
 		if n != line {
 			fmt.Fprintln(w, s.Paint(Gray, strings.TrimRight(fmt.Sprintf("    %*d | %s", digits, n, code), " ")))
 			continue
