@@ -93,9 +93,8 @@ func (lv *lazyValue) tryAssign(key string, v goja.Value) bool {
 		return true
 	}
 
-	// The property is new. Add it here only if lv is an object, or if key is the index just past the end of the array.
-	// Otherwise return false, so that lazyValue.set falls back to Reflect.set. Do the same for an inherited key, which
-	// may have a setter.
+	// The property is new. An array can only get the index just past its end here, and an inherited key may have a
+	// setter. For any other key, lazyValue.set falls back to Reflect.set.
 	if (lv.isArray && arrayIndex(key) != int64(lv.length())) || lv.codec.inherits(lv.target, key) {
 		return false
 	}

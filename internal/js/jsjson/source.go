@@ -59,7 +59,6 @@ func (s *source) subSource(pos, size int) source {
 // valueEnd returns where the value at a position ends. The text must be valid JSON.
 func (s *source) valueEnd(pos int) int {
 	text := s.text
-	depth := 0
 	switch text[pos] {
 	case '"':
 		return stringEnd(text, pos+1)
@@ -71,6 +70,7 @@ func (s *source) valueEnd(pos int) int {
 		return pos
 	}
 
+	depth := 0
 	for {
 		switch text[pos] {
 		case '"':

@@ -18,7 +18,7 @@ import (
 // load is esbuild's OnLoad callback for files. It reads text files outside node_modules itself, to convert them to
 // UTF-8 with text.Decode, and lets esbuild read the rest.
 func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
-	if args.Path == b.Path {
+	if args.Path == b.Path { // the module's own file
 		code := string(b.Code) + b.extra
 		result, changed := b.applyTSConfig(args.Path, code+jsx.RuntimePragma(code), loaderFor(args.Path))
 		b.changedByTSConfig = changed

@@ -37,6 +37,7 @@ func (t *translator) tagFor(class string) string {
 		n = len(t.tags)
 		t.tags[class] = n
 	}
+	// The range starts at U+4E00, and ends at a character that is unique to the class, at most U+9EFF.
 	return fmt.Sprintf(`\u4e00-\u%04x`, 0x4f00+n%0x5000)
 }
 
@@ -62,24 +63,27 @@ func (t *translator) translateSurrogates() bool {
 	}
 
 	rest := t.src[t.pos:]
-	at := surrogate.FindStringIndex(rest[:min(len(rest), len(`\ud800`))])
-	if at == nil {
+	match := surrogate.FindStringIndex(rest[:min(len(rest), len(`\ud800`))])
+	if match == nil {
 		return false
 	}
-	needlesslyEscaped := at[0] == 1 && rest[0] == '\\' && rest[1] != '\\' // a backslash before a literal character
-	if at[0] != 0 && !needlesslyEscaped {
+	start, end := match[0], match[1]
+	needlesslyEscaped := start == 1 && rest[0] == '\\' && rest[1] != '\\' // a backslash before a literal character
+	if start != 0 && !needlesslyEscaped {
 		return false
 	}
 
-	units := []string{rest[at[0]:at[1]]}
-	if units[0][0] != '\\' {
-		high, low := utf16.EncodeRune([]rune(units[0])[0])
+	// An escape is one code unit. A literal character becomes the escapes of its two surrogates.
+	text := rest[start:end]
+	units := []string{text}
+	if text[0] != '\\' {
+		high, low := utf16.EncodeRune([]rune(text)[0])
 		units = []string{fmt.Sprintf(`\u%x`, high), fmt.Sprintf(`\u%x`, low)}
 	}
 
 	for _, unit := range units {
 		t.out.WriteString("(?:(?!" + notSurrogate + ")[" + t.tagFor(unit) + unit + "])")
 	}
-	t.pos += at[1]
+	t.pos += end
 	return true
 }

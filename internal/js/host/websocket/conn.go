@@ -110,7 +110,7 @@ func (c *conn) dial(target string, options *websocket.DialOptions) (string, erro
 		if urlErr, ok := errors.AsType[*url.Error](err); ok {
 			err = urlErr.Err // omit the URL, which often contains an access token
 		}
-		return "", &networkError{err}
+		return "", &networkError{err: err}
 	}
 
 	c.ws = ws
@@ -205,7 +205,8 @@ func (c *conn) writeLoop() {
 
 // closeHandshake sends a close frame and waits for the peer's close frame.
 func (c *conn) closeHandshake(frame websocket.CloseError) {
-	defer time.AfterFunc(closeTimeout, c.closeSocket).Stop()
+	timeout := time.AfterFunc(closeTimeout, c.closeSocket)
+	defer timeout.Stop()
 	err := c.ws.Close(frame.Code, frame.Reason)
 	if reply, ok := errors.AsType[websocket.CloseError](err); ok {
 		c.closeReply = &reply
@@ -246,7 +247,7 @@ func (c *conn) receive(context.Context) (message, error) {
 		case <-c.callCtx.Done():
 		}
 	}
-	return m, &networkError{err}
+	return m, &networkError{err: err}
 }
 
 func (c *conn) read() (message, error) {

@@ -45,7 +45,9 @@ func (s Style) Write(w io.Writer, text []byte, line, column int) {
 	}
 
 	// The caret goes after the width of the text before the column.
-	caretColumn, _ := printableLine(lines[line-1][:min(max(column-1, 0), len(lines[line-1]))])
+	markedLine := lines[line-1]
+	beforeColumn := markedLine[:min(max(column-1, 0), len(markedLine))]
+	caretColumn, _ := printableLine(beforeColumn)
 	lastShownLine := min(line+contextLines, len(lines))
 	if lastShownLine > line && lastShownLine == len(lines) && lines[lastShownLine-1] == "" { // the text ends with a line break
 		lastShownLine--
