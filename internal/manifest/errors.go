@@ -30,7 +30,7 @@ var listIndex = regexp.MustCompile(`\[[0-9]+\]`)
 const maxOtherLines = 5
 
 // groupErrors merges the errors of a file that have the same problem into the first of them, which then names the lines
-// of the others.
+// of the others. problem returns the text by which errors are compared, apart from list indexes in it.
 func groupErrors(errs []*Error, problem func(*Error) string) []error {
 	type group struct {
 		*Error

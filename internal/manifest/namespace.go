@@ -53,8 +53,9 @@ func (l *loader) warnOfLeftBehind() (writtenFor *Resource) {
 
 	for _, r := range namespaces {
 		name := r.Key().Name
-		// Without -n, the routes would be in default. If the files list a single namespace and put nothing in it, they
-		// were written for another value of -n.
+		// The routes were meant for default, where they would be without -n. They were also meant for the only
+		// namespace that the files list, if the files put nothing in it: then they were written for another value of
+		// -n.
 		meantForRoutes := name == resource.DefaultNamespace || (len(namespaces) == 1 && !inUse[name])
 		if undescribedRoutes && meantForRoutes {
 			writtenFor = &r
@@ -70,8 +71,8 @@ func (l *loader) warnOfLeftBehind() (writtenFor *Resource) {
 	return writtenFor
 }
 
-// CheckGuards fails if [Reader.Namespace] moves routes into a namespace that lacks guards which the files have for
-// them. destination returns that namespace, and is called only if the files do not list it.
+// CheckGuards fails if [Reader.Namespace] moves routes out of a namespace whose guards their destination lacks.
+// destination returns the namespace that they move to, and is called only if the files do not list it.
 func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) error {
 	if f.routesWrittenFor == nil {
 		return nil
@@ -82,8 +83,9 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 	hasConditional := slices.ContainsFunc(lostGuards, func(guard string) bool {
 		return strings.HasSuffix(guard, conditionSuffix)
 	})
-	// The settings keep requests from avoiding a guard, so they protect nothing if there is none to avoid.
-	if f.guarded || hasConditional { // guarded: a moved resource restricts access
+	// Settings such as strictPaths keep requests from avoiding a guard, so losing them matters only if there is a guard
+	// to avoid: one on a moved resource, or a conditional one of the namespace.
+	if f.guarded || hasConditional {
 		lostGuards = append(guardSettingsOf(from), lostGuards...)
 	}
 	if len(lostGuards) == 0 {

@@ -58,7 +58,7 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	if hasJSX(args.Path) {
 		code += jsx.RuntimePragma(code)
 	}
-	// esbuild applies a tsconfig.json above the file itself. Without one, the module's own applies.
+	// If a directory above the file has a tsconfig.json, esbuild applies that itself. Otherwise the module's applies.
 	if configurableFile.MatchString(args.Path) && findUpwards(filepath.Dir(args.Path), "tsconfig.json") == "" {
 		if result, changed := b.applyTSConfig(args.Path, code, loaderFor(args.Path)); changed {
 			return result, nil
@@ -67,7 +67,8 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderDefault}, nil
 }
 
-// applyTSConfig compiles code with the module's tsconfig.json, if that changes the output.
+// applyTSConfig compiles code with the module's tsconfig.json. If that changes the output, it returns the compiled
+// JavaScript and true. Otherwise it returns code as it is, or the errors of the compilation.
 //
 // esbuild normally applies the nearest tsconfig.json itself, but misses two cases. The first is an imported file with
 // no tsconfig.json in any parent directory. The second is the module's own file: the plugin bypasses esbuild's resolver

@@ -193,7 +193,7 @@ func (c *conn) writeLoop() {
 				return
 			}
 			c.unsentBytes.Add(-int64(len(m.data)))
-			batch[i] = message{}
+			batch[i] = message{} // frees the data early
 		}
 
 		if closeFrame != nil {
