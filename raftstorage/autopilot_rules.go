@@ -75,7 +75,7 @@ func (c candidate) healthProblem(level int, steady time.Duration) string {
 
 // findVacancy reports whether the cluster needs a new voter, because it has fewer than target or because one has been
 // down for longer than maxDowntime. In the second case, replaced is the ID of that voter.
-func findVacancy(servers []candidate, target int, maxDowntime time.Duration) (open bool, replaced string) {
+func findVacancy(servers []candidate, target int, maxDowntime time.Duration) (hasVacancy bool, replaced string) {
 	if countVoters(servers) < target {
 		return true, ""
 	}
@@ -91,8 +91,8 @@ func findVacancy(servers []candidate, target int, maxDowntime time.Duration) (op
 // there is none. Servers are promoted one at a time. problems explains, by server ID, why the other spares are not
 // promoted.
 func pickPromotion(
-	servers []candidate, open bool, level int, steady time.Duration,
-) (next string, problems map[string]string) {
+	servers []candidate, hasVacancy bool, level int, steady time.Duration,
+) (promoted string, problems map[string]string) {
 	problems = map[string]string{}
 	voters := countVoters(servers)
 
@@ -102,20 +102,20 @@ func pickPromotion(
 		return cmp.Or(cmp.Compare(b.followingFor, a.followingFor), cmp.Compare(a.id, b.id))
 	})
 
-	for _, c := range spares {
-		problem := c.promotionProblem(level, steady)
+	for _, spare := range spares {
+		problem := spare.promotionProblem(level, steady)
 		switch {
-		case problem == "" && open && next == "":
-			next = c.id
-		case !open && (problem == "" || problem == reachNotChecked): // healthy, but not needed
-			problems[c.id] = adminapi.SpareProblem(voters)
+		case problem == "" && hasVacancy && promoted == "":
+			promoted = spare.id
+		case !hasVacancy && (problem == "" || problem == reachNotChecked): // healthy, but not needed
+			problems[spare.id] = adminapi.SpareProblem(voters)
 		case problem == "":
-			problems[c.id] = "" // eligible, but only one server is promoted per pass
+			problems[spare.id] = "" // eligible, but only one server is promoted per pass
 		default:
-			problems[c.id] = problem
+			problems[spare.id] = problem
 		}
 	}
-	return next, problems
+	return promoted, problems
 }
 
 // pickDemotion returns the ID of a voter that is configured as an edge, or "". It never picks the last voter.

@@ -156,11 +156,11 @@ func (d *data) newRetryingStore(stop <-chan struct{}) *disk.RetryingStore {
 // isFresh reports whether the data directory is new. It returns an error if the log is missing although a state or
 // snapshot exists. The state may then be the last copy of the data, and opening it might discard it.
 func (d *data) isFresh() (bool, error) {
-	last, err := d.retryingLog.LastIndex()
+	lastIndex, err := d.retryingLog.LastIndex()
 	if err != nil {
 		return false, fmt.Errorf("read log: %w", err)
 	}
-	if last > 0 {
+	if lastIndex > 0 {
 		return false, nil
 	}
 
@@ -222,13 +222,13 @@ func (d *data) initDirectory(c *Cluster, fresh bool) error {
 // restoreNewestSnapshot restores the newest valid snapshot, if the state is behind it. Unusable snapshots are hidden
 // from raft. If none is usable, the directory counts as damaged, unless the log is complete.
 func (d *data) restoreNewestSnapshot() error {
-	list, err := d.snaps.List()
+	newestFirst, err := d.snaps.List()
 	if err != nil {
 		return fmt.Errorf("list snapshots: %w", err)
 	}
 
 	var problems []error
-	for _, meta := range list {
+	for _, meta := range newestFirst {
 		err := d.restoreSnapshot(meta)
 		if err == nil {
 			d.snapshotStats.recordRestored(meta)
@@ -292,28 +292,28 @@ func (d *data) checkConsistency() error {
 		return err
 	}
 
-	snapshot := d.snapshotStats.snapshotIndex.Load()
+	snapshotIndex := d.snapshotStats.snapshotIndex.Load()
 	applied := d.db.Applied()
 	switch {
-	case last > 0 && first > snapshot+1:
+	case last > 0 && first > snapshotIndex+1:
 		return disk.Damaged(fmt.Errorf(
 			"the log begins at %d and the newest usable snapshot ends at %d: entries are missing; restore the data directory from a backup",
 			first,
-			snapshot,
+			snapshotIndex,
 		))
-	case applied > max(last, snapshot):
+	case applied > max(last, snapshotIndex):
 		return disk.Damaged(fmt.Errorf(
 			"the state is at index %d and the log ends at %d: they do not belong together",
 			applied,
-			max(last, snapshot),
+			max(last, snapshotIndex),
 		))
 	}
 
 	for i := first; i <= last && i > 0; i++ {
 		var entry raft.Log
 		err := d.retryingLog.GetLog(i, &entry)
-		if errors.Is(err, raft.ErrLogNotFound) && i <= snapshot {
-			i = snapshot // a snapshot installed by the leader covers the gap
+		if errors.Is(err, raft.ErrLogNotFound) && i <= snapshotIndex {
+			i = snapshotIndex // a snapshot installed by the leader covers the gap
 			continue
 		}
 		if err != nil {

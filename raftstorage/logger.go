@@ -81,12 +81,12 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	}
 
 	args = append(slices.Clip(l.args), args...)
-	repeated, ok := l.limiter.allow(msg + serverIn(args))
+	suppressed, ok := l.limiter.allow(msg + serverIn(args))
 	if !ok {
 		return
 	}
-	if repeated > 0 {
-		args = append(args, "left_out", repeated)
+	if suppressed > 0 {
+		args = append(args, "left_out", suppressed)
 	}
 
 	entry.LoggerName += nameSuffix(entry.LoggerName, l.name)
@@ -116,11 +116,11 @@ func serverIn(args []any) string {
 }
 
 // nameSuffix returns what to append to a logger's name to add the component add.
-func nameSuffix(name, add string) string {
+func nameSuffix(name, component string) string {
 	if name == "" {
-		return add
+		return component
 	}
-	return "." + add
+	return "." + component
 }
 
 // zapFields turns hclog's alternating names and values into fields.
@@ -173,7 +173,7 @@ const (
 )
 
 // allow reports whether to log a message now, and how often it was suppressed since it was last logged.
-func (l *logLimiter) allow(message string) (repeated int, ok bool) {
+func (l *logLimiter) allow(message string) (suppressed int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
@@ -188,8 +188,8 @@ func (l *logLimiter) allow(message string) (repeated int, ok bool) {
 		l.suppressed = map[string]int{}
 	}
 
-	repeated = l.suppressed[message]
+	suppressed = l.suppressed[message]
 	l.lastLogged[message] = now
 	l.suppressed[message] = 0
-	return repeated, true
+	return suppressed, true
 }

@@ -10,9 +10,9 @@ import (
 // no peers and no user data, it discards its own cluster and joins the other. If the other server has no peers or user
 // data either, only the one with the higher cluster ID does so.
 func (ms *membership) handleOtherCluster(other nodeInfo) {
-	c := ms.clusterConfig()
+	config := ms.clusterConfig()
 	servers := ms.servers()
-	seeksPeers := c != nil && len(c.Join) > 0 && len(servers) == 1
+	seeksPeers := config != nil && len(config.Join) > 0 && len(servers) == 1
 	bothHaveClusters := other.Member && other.Cluster != "" && ms.db.ClusterID() != ""
 	if !seeksPeers || !bothHaveClusters {
 		return

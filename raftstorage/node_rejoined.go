@@ -23,16 +23,16 @@ func (n *Node) Rejoined(ctx context.Context) error {
 		return err
 	}
 	ms := s.membership
-	c := s.clusterConfig()
+	config := s.clusterConfig()
 	readOnlyErr := s.checkWritable()
 	switch l, _ := s.leadership.get(); {
 	case s.isSoleVoter(raft.Configuration{Servers: ms.servers()}):
 		return nil
-	case c == nil:
+	case config == nil:
 		return errors.New(cmp.Or(ms.isolationReason(), "this node is not the leader yet"))
 		// This node cannot write. That holds up the rollout only if its peers may be able to.
 	case !l.known() || readOnlyErr != nil:
-		if err := ms.checkNoPeerHasLeader(ctx, c.Join); err != nil {
+		if err := ms.checkNoPeerHasLeader(ctx, config.Join); err != nil {
 			return cmp.Or(readOnlyErr, err)
 		}
 		return nil
@@ -41,7 +41,7 @@ func (n *Node) Rejoined(ctx context.Context) error {
 	if err := s.awaitLeaderCommits(ctx); err != nil {
 		return fmt.Errorf("this node has not caught up with the leader: %w", err)
 	}
-	if c.Edge {
+	if config.Edge {
 		return nil
 	}
 	return ms.checkPromoted(ctx)
@@ -99,11 +99,11 @@ func (ms *membership) checkNoPeerHasLeader(ctx context.Context, join []string) e
 	infos, errs := ms.queryAll(ctx, addresses)
 
 	var responded bool
-	var rejected error
+	var authErr error
 	for i, info := range infos {
-		switch why := peer.Refusal(errs[i]); {
-		case why != "":
-			rejected = fmt.Errorf("%s: %s", addresses[i], why)
+		switch authProblem := peer.Refusal(errs[i]); {
+		case authProblem != "":
+			authErr = fmt.Errorf("%s: %s", addresses[i], authProblem)
 		case errs[i] != nil || info.ID == string(ms.id()): // down, or this node itself
 		case info.Leader != "" && info.Storage == "":
 			return fmt.Errorf("%s has a leader, which this node does not follow yet", addresses[i])
@@ -115,8 +115,8 @@ func (ms *membership) checkNoPeerHasLeader(ctx context.Context, join []string) e
 	switch {
 	case responded:
 		return nil
-	case rejected == nil && time.Since(ms.started) < ms.timing.peerWait:
+	case authErr == nil && time.Since(ms.started) < ms.timing.peerWait:
 		return errors.New("no other node has responded yet")
 	}
-	return rejected // nil if all peers are simply down
+	return authErr // nil if all peers are simply down
 }
