@@ -148,8 +148,13 @@ func (d *data) newRetryingStore(stop <-chan struct{}) *disk.RetryingStore {
 	}
 
 	return disk.NewRetryingStore(disk.Options{
-		Logs: logs, Stable: stable, Logger: d.log, Pause: d.cfg.timing.retry, Stop: stop, Grown: d.onLogAppend,
-		Stall: d.cfg.timing.stall,
+		Logs:   logs,
+		Stable: stable,
+		Logger: d.log,
+		Pause:  d.cfg.timing.retry,
+		Stop:   stop,
+		Grown:  d.onLogAppend,
+		Stall:  d.cfg.timing.stall,
 	})
 }
 
@@ -172,8 +177,9 @@ func (d *data) isFresh() (bool, error) {
 	if err != nil && !disk.IsNilOrNotFound(err) {
 		return false, fmt.Errorf("read log: %w", err)
 	}
+	// An empty log is fine if a snapshot has replaced all of it. The log's file then still has the snapshot's term.
 	if len(snaps) > 0 && term >= snaps[0].Term {
-		return false, nil // a snapshot has replaced all of the log
+		return false, nil
 	}
 
 	_, err = os.Stat(d.cfg.path(joiningFile))
@@ -213,7 +219,7 @@ func (d *data) initDirectory(c *Cluster, fresh bool) error {
 		return errors.Join(err, atomicfile.Remove(path))
 	}
 
-	if err := atomicfile.Write(path, nil, true); err != nil {
+	if err := atomicfile.Write(path, nil, true /* sync */); err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
 	return nil
@@ -308,7 +314,12 @@ func (d *data) checkConsistency() error {
 			max(last, snapshotIndex),
 		))
 	}
+	return d.checkLogEntries(first, last, snapshotIndex, applied)
+}
 
+// checkLogEntries verifies the log entries from first to last, which are 0 if the log is empty. snapshotIndex is the
+// last index in the newest snapshot, and applied the last index in the state. It also sets d.behindAtStart.
+func (d *data) checkLogEntries(first, last, snapshotIndex, applied uint64) error {
 	for i := first; i <= last && i > 0; i++ {
 		var entry raft.Log
 		err := d.retryingLog.GetLog(i, &entry)

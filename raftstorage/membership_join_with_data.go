@@ -18,8 +18,8 @@ func (ms *membership) handleOtherCluster(other nodeInfo) {
 		return
 	}
 
-	// Untouched means that the other server has no user data.
-	eitherCouldDrop := other.Untouched && ms.isDiscardable() && other.Servers == 1
+	otherHasNoUserData := other.Untouched
+	eitherCouldDrop := otherHasNoUserData && ms.isDiscardable() && other.Servers == 1
 	if eitherCouldDrop && ms.db.ClusterID() < other.Cluster {
 		return // the other server will join our cluster
 	}

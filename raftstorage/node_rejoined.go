@@ -25,13 +25,13 @@ func (n *Node) Rejoined(ctx context.Context) error {
 	ms := s.membership
 	config := s.clusterConfig()
 	readOnlyErr := s.checkWritable()
-	switch l, _ := s.leadership.get(); {
+	switch leader, _ := s.leadership.get(); {
 	case s.isSoleVoter(raft.Configuration{Servers: ms.servers()}):
 		return nil
-	case config == nil:
+	case config == nil: // no cluster is configured
 		return errors.New(cmp.Or(ms.isolationReason(), "this node is not the leader yet"))
-		// This node cannot write. That holds up the rollout only if its peers may be able to.
-	case !l.known() || readOnlyErr != nil:
+	case !leader.known() || readOnlyErr != nil:
+		// This node cannot write. That holds up the rolling restart only if its peers may be able to.
 		if err := ms.checkNoPeerHasLeader(ctx, config.Join); err != nil {
 			return cmp.Or(readOnlyErr, err)
 		}
@@ -56,11 +56,11 @@ func (ms *membership) checkPromoted(ctx context.Context) error {
 
 	// The leader's report decides whether there are enough voters, not the local Cluster.Expect. During a scale-up, the
 	// local value can exceed the leader's, so relying on it would mean waiting for a promotion that never comes.
-	ms.mu.Lock()
 	// A spare is a healthy non-voter that the leader does not need as a voter at present.
-	spare := ms.reportedProblem == adminapi.SpareProblem(len(voters))
+	ms.mu.Lock()
+	isSpare := ms.reportedProblem == adminapi.SpareProblem(len(voters))
 	ms.mu.Unlock()
-	if !spare {
+	if !isSpare {
 		return errors.New("this node has not been promoted to voter yet")
 	}
 
