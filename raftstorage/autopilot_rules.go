@@ -87,9 +87,9 @@ func findVacancy(servers []candidate, target int, maxDowntime time.Duration) (ha
 	return false, ""
 }
 
-// pickPromotion picks the spare (a non-voter that is allowed to vote) to promote if a vacancy is open; next is "" if
-// there is none. Servers are promoted one at a time. problems explains, by server ID, why the other spares are not
-// promoted.
+// pickPromotion returns the ID of the spare to promote, or "". A spare is a non-voter that is allowed to vote. Servers
+// are promoted one at a time, and only if hasVacancy is true. problems explains, by server ID, why the other spares are
+// not promoted. See promotionProblem for level and steady.
 func pickPromotion(
 	servers []candidate, hasVacancy bool, level int, steady time.Duration,
 ) (promoted string, problems map[string]string) {

@@ -23,6 +23,7 @@ func (d *data) openFiles(c *Cluster) (err error) {
 	}
 	d.removeLeftovers()
 
+	// The pledge records which cluster this node has promised to join or form.
 	if d.pledge, err = form.Open(d.cfg.path(form.File)); err != nil {
 		return err
 	}
@@ -159,7 +160,7 @@ func (d *data) newRetryingStore(stop <-chan struct{}) *disk.RetryingStore {
 }
 
 // isFresh reports whether the data directory is new. It returns an error if the log is missing although a state or
-// snapshot exists. The state may then be the last copy of the data, and opening it might discard it.
+// snapshot exists, because the state may then be the last copy of the data, and opening it might discard it.
 func (d *data) isFresh() (bool, error) {
 	lastIndex, err := d.retryingLog.LastIndex()
 	if err != nil {
@@ -335,7 +336,7 @@ func (d *data) checkLogEntries(first, last, snapshotIndex, applied uint64) error
 		}
 
 		if entry.Type == raft.LogCommand || entry.Type == raft.LogConfiguration {
-			d.behindAtStart = i > applied // the last such entry decides
+			d.behindAtStart = i > applied // the last command or configuration decides
 		}
 		if entry.Type == raft.LogCommand {
 			if err := state.Verify(entry.Data); err != nil {

@@ -115,7 +115,7 @@ func serverIn(args []any) string {
 	return ""
 }
 
-// nameSuffix returns what to append to a logger's name to add the component add.
+// nameSuffix returns what to append to the name of a logger in order to add a component to it.
 func nameSuffix(name, component string) string {
 	if name == "" {
 		return component

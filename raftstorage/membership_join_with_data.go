@@ -7,8 +7,8 @@ import (
 )
 
 // handleOtherCluster is called when a server from the join list turns out to be in another cluster. If this server has
-// no peers and no user data, it discards its own cluster and joins the other. If the other server has no peers or user
-// data either, only the one with the higher cluster ID does so.
+// no peers and no user data, it discards its own cluster and joins the other. If both servers could do so, only the one
+// with the higher cluster ID does.
 func (ms *membership) handleOtherCluster(other nodeInfo) {
 	config := ms.clusterConfig()
 	servers := ms.servers()

@@ -64,8 +64,8 @@ func (d *data) markStateIncomplete() error {
 	return nil
 }
 
-// catchUpInBackground waits in the background for the state to catch up, and then removes the marker that
-// markStateIncomplete wrote.
+// catchUpInBackground starts to wait for the state to catch up with the cluster, and retries until that succeeds or the
+// store stops. On success, waitForCluster removes the marker that markStateIncomplete wrote.
 func (s *store) catchUpInBackground() {
 	if !s.stateIncomplete.Load() {
 		return

@@ -64,9 +64,9 @@ func (ms *membership) checkPromoted(ctx context.Context) error {
 		return errors.New("this node has not been promoted to voter yet")
 	}
 
-	// The leader takes several seconds to notice that a voter has stopped. That is long enough for a rollout to stop a
-	// second one, so ask the voters directly. A voter that is finishing its last requests still responds, but will soon
-	// be down too.
+	// The leader takes several seconds to notice that a voter has stopped. That is long enough for a rolling restart to
+	// stop a second one, so ask the voters directly. A voter that is finishing its last requests still responds, but
+	// will soon be down too.
 	infos, errs := ms.queryMembers(ctx, voters)
 	for i, err := range errs {
 		if err != nil {
@@ -105,7 +105,7 @@ func (ms *membership) checkNoPeerHasLeader(ctx context.Context, join []string) e
 		case authProblem != "":
 			authErr = fmt.Errorf("%s: %s", addresses[i], authProblem)
 		case errs[i] != nil || info.ID == string(ms.id()): // down, or this node itself
-		case info.Leader != "" && info.Storage == "":
+		case info.Leader != "" && info.Storage == "": // a leader, and no storage error
 			return fmt.Errorf("%s has a leader, which this node does not follow yet", addresses[i])
 		default:
 			responded = true // it has no leader, or cannot write either

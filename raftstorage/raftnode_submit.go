@@ -33,7 +33,7 @@ func (rn *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome,
 	futures := make([]raft.ApplyFuture, len(entries))
 	deadline, _ := ctx.Deadline() // store.propose always sets a deadline
 	for i, e := range entries {
-		futures[i] = rn.raft.Apply(e, max(time.Until(deadline), time.Millisecond))
+		futures[i] = rn.raft.Apply(e, max(time.Until(deadline), time.Millisecond)) // a timeout of 0 would wait forever
 	}
 
 	// The command's outcome is the response to its last entry.

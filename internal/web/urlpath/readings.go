@@ -36,9 +36,10 @@ var (
 	semicolons  = strings.NewReplacer("%3B", ";", "%3b", ";")
 )
 
-// Readings returns an escaped path, followed by every path that servers may take it for. A server, or a chain of
-// them, may do any of these in any order: decode %2F, treat a backslash as a slash, and merge slashes. With dropParams,
-// it may also ignore ;parameters. The list is incomplete if there are too many, or if the path has hidden dots.
+// Readings returns an escaped path, followed by every path that servers may take it for. A server, or a chain of them,
+// may do any of these in any order: decode %2F, treat a backslash as a slash, and merge slashes. With dropParams, it
+// may also ignore ;parameters. complete is false if there are too many readings, or if one of them would have a dot
+// segment, as with /a/..%2Fb.
 func Readings(escaped string, dropParams bool) (readings []string, complete bool) {
 	transforms := []func(string) string{slashes.Replace, backslashes.Replace, semicolons.Replace, mergeSlashes}
 	if dropParams {
