@@ -169,13 +169,13 @@ func (rn *raftNode) raftConfig(c *Cluster, servers raft.Configuration) *raft.Con
 	conf := raft.DefaultConfig()
 	conf.LocalID = rn.s.id()
 
-	usual := rn.s.cfg.timing.election
-	conf.HeartbeatTimeout = usual
-	conf.ElectionTimeout = usual
-	conf.LeaderLeaseTimeout = usual / 2
+	usualTimeout := rn.s.cfg.timing.election
+	conf.HeartbeatTimeout = usualTimeout
+	conf.ElectionTimeout = usualTimeout
+	conf.LeaderLeaseTimeout = usualTimeout / 2
 	if rn.s.isSoleVoter(servers) {
-		conf.HeartbeatTimeout = usual / 2
-		conf.ElectionTimeout = usual / 2
+		conf.HeartbeatTimeout = usualTimeout / 2
+		conf.ElectionTimeout = usualTimeout / 2
 		if c == nil {
 			conf.HeartbeatTimeout = soloTimeout
 			conf.ElectionTimeout = soloTimeout

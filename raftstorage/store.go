@@ -105,9 +105,9 @@ func (s *store) stepDown(ctx context.Context) error {
 // close shuts down the store, which may be only partly open. It gives up its locks and leadership, waits briefly for
 // pending writes, stops raft and closes the files. It is called once.
 func (s *store) close() error {
-	l, _ := s.leadership.get()
+	currentLeader, _ := s.leadership.get()
 	drainWait := s.cfg.timing.drain
-	if l.known() {
+	if currentLeader.known() {
 		if s.locks != nil {
 			s.locks.Close()
 		}

@@ -101,21 +101,21 @@ func (c *checkedConn) Read(b []byte) (int, error) {
 
 // checkPreamble reads the cluster ID and server ID that begin a connection, and checks that they are this server's.
 func (c *checkedConn) checkPreamble() error {
-	theirs, err := c.readID(maxClusterID)
+	theirClusterID, err := c.readID(maxClusterID)
 	if err != nil {
 		return err
 	}
-	serverID, err := c.readID(maxServerID)
+	targetServerID, err := c.readID(maxServerID)
 	if err != nil {
 		return err
 	}
 
-	if ours := c.layer.clusterID(); theirs != "" && ours != "" && theirs != ours {
-		err := fmt.Errorf("a server at %s is in cluster %s, and this one in cluster %s", c.RemoteAddr(), theirs, ours)
+	if ourClusterID := c.layer.clusterID(); theirClusterID != "" && ourClusterID != "" && theirClusterID != ourClusterID {
+		err := fmt.Errorf("a server at %s is in cluster %s, and this one in cluster %s", c.RemoteAddr(), theirClusterID, ourClusterID)
 		c.layer.onForeign(err)
 		return err
 	}
-	if serverID != string(c.layer.self()) {
+	if targetServerID != string(c.layer.self()) {
 		// The caller wants a server that is no longer at this address. Return io.EOF, which raft does not log.
 		return io.EOF
 	}
