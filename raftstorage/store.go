@@ -138,7 +138,7 @@ func (s *store) close() error {
 	}
 
 	s.wg.Wait()
-	errs = append(errs, s.endpoint.closeUnlessReused(endpoint{}))
+	errs = append(errs, s.endpoint.closeUnlessReused(endpoint{})) // no new endpoint reuses the port
 	if s.db != nil {
 		errs = append(errs, s.db.Close())
 	}
