@@ -59,7 +59,7 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 	if err == nil {
 		s.cancelInterruptedRecovery(conf.Servers)
 	}
-	// A new node that has nobody to join, and has promised no cluster to join it, forms a cluster of its own.
+	// A new node forms a cluster of its own, unless it has a cluster to join, or has promised to join one.
 	if err == nil && len(conf.Servers) == 0 && c.bootstrapsAlone() && s.membership.boundClusterID() == "" {
 		conf, err = s.bootstrapAlone(cmp.Or(ep.address, string(localAddress)))
 	}

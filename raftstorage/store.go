@@ -114,7 +114,7 @@ func (s *store) close() error {
 		s.membership.leaveOnExit()
 	} else { // without a leader, no command can be committed
 		if s.locks != nil {
-			s.locks.Abandon()
+			s.locks.Abandon() // like Close, but it writes nothing
 		}
 		drainWait = 0
 	}

@@ -33,7 +33,8 @@ func (s *Storage) Exists(_ context.Context, key string) bool {
 // hasChildren reports whether any value is stored below name, which makes name a directory.
 func (s *Storage) hasChildren(name string) (found bool) {
 	_ = s.view(func(r *state.Reader) error { // the next operation reports any error
-		for _, err := range r.Page(context.Background(), state.File, "", dirPrefix(name), 0) {
+		// The arguments mean no namespace and no offset. The first record is enough.
+		for _, err := range r.Page(context.Background(), state.File, "", dirPrefix(name), 0) { // no namespace and no offset
 			found = err == nil
 			break
 		}

@@ -42,7 +42,7 @@ func From(ctx context.Context) Identity {
 type trust struct {
 	cluster      string
 	rootPool     *x509.CertPool
-	roots        map[string]bool // the DER encodings of the CA certificates in members
+	roots        map[string]bool // the DER encodings of the CA certificates in rootPool
 	customPKI    bool            // true for a custom PKI, whose certificates need not contain the cluster name
 	requiredName string          // custom PKI only: the DNS name or URI that certificates must have
 }

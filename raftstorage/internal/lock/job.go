@@ -19,8 +19,8 @@ type lastRun struct {
 	Claim string `json:"claim"`
 }
 
-// Once claims a slot (one run, usually named by its scheduled time) of a job, and reports whether this call is the
-// first for that slot or a later one.
+// Once claims a slot (one run, usually named by its scheduled time) of a job. It reports whether the caller should run
+// the job, which is so unless that slot or a later one has been claimed already. Slots are compared as strings.
 func (m *Manager) Once(ctx context.Context, job, slot string) (bool, error) {
 	return m.OnceUpTo(ctx, job, slot, "")
 }
