@@ -139,9 +139,9 @@ func (j JWT) Findings() Findings {
 	f.addIf(j.MetadataPath != "" && j.isUnrouted(j.MetadataPath), unroutedPath, "resource",
 		"cannot serve the metadata of resource, because no route has the path %s: add it to this route", j.MetadataPath)
 
-	advertisesClaim := j.Resource != "" && j.Scopes == nil && j.Claims["scp"] != ""
+	advertisesScpClaim := j.Resource != "" && j.Scopes == nil && j.Claims["scp"] != ""
 	f.addIf(
-		advertisesClaim && entraHost.MatchString(j.Issuer),
+		advertisesScpClaim && entraHost.MatchString(j.Issuer),
 		ineffectiveScope,
 		"scopes",
 		"tells clients to request the scope %q, which Entra ID knows only by its full name: set scopes to <application ID URI>/<scope>",

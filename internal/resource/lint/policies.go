@@ -33,14 +33,14 @@ func (p IP) Findings() (f Findings) {
 	f.addIf(isEmptyList(p.Allow), EmptyOption, "allow",
 		"admits every address that is not denied, because allow is an empty list: add entries, or remove it")
 
-	denied := make(map[netip.Prefix]bool, len(p.Denied))
+	isDenied := make(map[netip.Prefix]bool, len(p.Denied))
 	for _, prefix := range p.Denied {
-		denied[prefix] = true
+		isDenied[prefix] = true
 	}
 	for i, prefix := range p.Allowed {
 		// Look up each range that contains the allowed one.
 		for bits := range prefix.Bits() + 1 {
-			if outer, _ := prefix.Addr().Prefix(bits); denied[outer] {
+			if outer, _ := prefix.Addr().Prefix(bits); isDenied[outer] {
 				f.Add(allowedButDenied, "allow",
 					"rejects %s, because deny has %s and takes precedence: allow alone rejects all other addresses",
 					p.Allow[i], outer)

@@ -94,11 +94,11 @@ func earlier(a, b time.Time) time.Time {
 func Chain(tb testing.TB, names ...string) (chain []string, key string) {
 	tb.Helper()
 
-	private := make([]*ecdsa.PrivateKey, 3)
+	privateKeys := make([]*ecdsa.PrivateKey, 3)
 	templates := make([]*x509.Certificate, 3)
 	for i, subject := range []string{"leaf", "intermediate", "root"} {
 		var err error
-		if private[i], err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
+		if privateKeys[i], err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
 			tb.Fatal(err)
 		}
 		templates[i] = &x509.Certificate{
@@ -112,7 +112,7 @@ func Chain(tb testing.TB, names ...string) (chain []string, key string) {
 	for i, template := range templates {
 		issuer := min(i+1, 2) // the root signs itself
 		der, err := x509.CreateCertificate(
-			rand.Reader, template, templates[issuer], private[i].Public(), private[issuer],
+			rand.Reader, template, templates[issuer], privateKeys[i].Public(), privateKeys[issuer],
 		)
 		if err != nil {
 			tb.Fatal(err)
@@ -120,7 +120,7 @@ func Chain(tb testing.TB, names ...string) (chain []string, key string) {
 		chain = append(chain, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})))
 	}
 
-	der, err := x509.MarshalPKCS8PrivateKey(private[0])
+	der, err := x509.MarshalPKCS8PrivateKey(privateKeys[0])
 	if err != nil {
 		tb.Fatal(err)
 	}

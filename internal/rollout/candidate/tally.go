@@ -194,10 +194,10 @@ func (t *Tally) CountDifference(d Difference, e Example) {
 	defer t.mu.Unlock()
 	t.decided++
 	t.changed++
-	limit := maxFindings
+	findingLimit := maxFindings
 	if d.Impact == ImpactUpstream {
 		t.changedUpstream++
-		limit /= 2 // leave room for the findings that affect responses
+		findingLimit /= 2 // leave room for the findings that affect responses
 	}
 	if d.Unknown != "" {
 		t.unverified++
@@ -205,7 +205,7 @@ func (t *Tally) CountDifference(d Difference, e Example) {
 
 	f := t.findings[d]
 	if f == nil {
-		if len(t.findings) >= limit {
+		if len(t.findings) >= findingLimit {
 			return
 		}
 		f = &Finding{Difference: d, Text: d.String()}
@@ -225,7 +225,7 @@ func truncate(text string) string {
 
 // Counts returns a copy of what has been counted so far.
 func (t *Tally) Counts() Counts {
-	c := Counts{
+	counts := Counts{
 		Requests:  t.requests.Load(),
 		Touched:   t.touched.Load(),
 		Skipped:   t.skipped.Load(),
@@ -233,42 +233,42 @@ func (t *Tally) Counts() Counts {
 		Latency:   t.routes.latencies(),
 	}
 
-	c.Routes = t.routes.counts(t.countUnanswered()) // the first is the total
-	liveTotal := c.Routes[0].Live
-	canaryTotal := c.Routes[0].Canary
-	c.Live = liveTotal.Served
-	c.Canary = canaryTotal.Served
-	c.Rejected = ByGroup{Live: liveTotal.Rejected, Canary: canaryTotal.Rejected}
-	c.Unanswered = ByGroup{Live: liveTotal.Unanswered, Canary: canaryTotal.Unanswered}
+	counts.Routes = t.routes.counts(t.countUnanswered()) // the first is the total
+	liveTotal := counts.Routes[0].Live
+	canaryTotal := counts.Routes[0].Canary
+	counts.Live = liveTotal.Served
+	counts.Canary = canaryTotal.Served
+	counts.Rejected = ByGroup{Live: liveTotal.Rejected, Canary: canaryTotal.Rejected}
+	counts.Unanswered = ByGroup{Live: liveTotal.Unanswered, Canary: canaryTotal.Unanswered}
 	if reason := t.stopped.Load(); reason != nil {
-		c.Stopped = *reason
+		counts.Stopped = *reason
 	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c.Exercised = slices.Collect(maps.Keys(t.exercised))
-	c.InUse = t.inUse
+	counts.Exercised = slices.Collect(maps.Keys(t.exercised))
+	counts.InUse = t.inUse
 	if t.coverage != nil {
-		c.Coverage = t.coverage.plus(&Coverage{
-			Reached:  union(c.Exercised, slices.Collect(maps.Keys(t.reached))),
+		counts.Coverage = t.coverage.plus(&Coverage{
+			Reached:  union(counts.Exercised, slices.Collect(maps.Keys(t.reached))),
 			Requests: t.changeRequests,
 			Routes:   t.routeRequests,
 		})
 	}
 
-	c.Calls = maps.Clone(t.calls)
-	c.Decided = t.decided + t.untouched.Load()
-	c.Changed = t.changed
-	c.Undecided = maps.Clone(t.undecided)
-	c.ChangedUpstream = t.changedUpstream
-	c.Unverified = t.unverified
+	counts.Calls = maps.Clone(t.calls)
+	counts.Decided = t.decided + t.untouched.Load()
+	counts.Changed = t.changed
+	counts.Undecided = maps.Clone(t.undecided)
+	counts.ChangedUpstream = t.changedUpstream
+	counts.Unverified = t.unverified
 
 	for _, f := range t.findings {
-		one := *f
-		one.Examples = slices.Clone(f.Examples)
-		c.Findings = append(c.Findings, one)
+		findingCopy := *f
+		findingCopy.Examples = slices.Clone(f.Examples)
+		counts.Findings = append(counts.Findings, findingCopy)
 	}
-	return c
+	return counts
 }
 
 // Sum adds up what several nodes have counted. Equal findings are merged, and the most frequent come first.
@@ -277,7 +277,7 @@ func Sum(all ...Counts) Counts {
 	sum.Latency = sumLatencies(all)
 	sum.Calls = map[string]Calls{}
 
-	indexOf := map[Difference]int{} // in sum.Findings
+	findingIndex := map[Difference]int{} // in sum.Findings
 	for _, c := range all {
 		sum.Requests += c.Requests
 		sum.Touched += c.Touched
@@ -305,16 +305,16 @@ func Sum(all ...Counts) Counts {
 
 		for _, f := range c.Findings {
 			f.Impact = cmp.Or(f.Impact, ImpactResponse)
-			i, known := indexOf[f.Difference]
+			i, known := findingIndex[f.Difference]
 			if !known {
-				indexOf[f.Difference] = len(sum.Findings)
+				findingIndex[f.Difference] = len(sum.Findings)
 				f.Examples = slices.Clone(f.Examples) // the caller may edit the sum
 				sum.Findings = append(sum.Findings, f)
 				continue
 			}
-			same := &sum.Findings[i]
-			same.Count += f.Count
-			same.addExamples(f.Examples...)
+			merged := &sum.Findings[i]
+			merged.Count += f.Count
+			merged.addExamples(f.Examples...)
 		}
 	}
 

@@ -65,12 +65,12 @@ func ParseKEK(key string) (*KEK, error) {
 		return nil, err
 	}
 
-	word := strings.TrimSuffix(text.CleanCredential(key), ",") // as between two keys in a Caddyfile
-	if plain, err := parseLiteralKEK(word); err == nil && word != key {
-		kek.variants = append(kek.variants, plain)
+	bareKey := strings.TrimSuffix(text.CleanCredential(key), ",") // as between two keys in a Caddyfile
+	if bareKEK, err := parseLiteralKEK(bareKey); err == nil && bareKey != key {
+		kek.variants = append(kek.variants, bareKEK)
 	}
 	for _, form := range [...]string{
-		`"` + word + `"`, "'" + word + "'", "\ufeff" + word, word + ",", fromPowerShell(word),
+		`"` + bareKey + `"`, "'" + bareKey + "'", "\ufeff" + bareKey, bareKey + ",", fromPowerShell(bareKey),
 	} {
 		if form != key {
 			kek.variants = append(kek.variants, &KEK{passphrase: []byte(form)})
@@ -159,11 +159,11 @@ func (k *KEK) wrapper(salt []byte) (*wrapper, error) {
 		return w, nil
 	}
 
-	root := k.key
-	if root == nil {
-		root = argon2.IDKey(k.passphrase, salt, argonTime, argonMemory, argonThreads, keySize)
+	keyMaterial := k.key
+	if keyMaterial == nil {
+		keyMaterial = argon2.IDKey(k.passphrase, salt, argonTime, argonMemory, argonThreads, keySize)
 	}
-	w, err := newWrapper(root)
+	w, err := newWrapper(keyMaterial)
 	if err != nil {
 		return nil, err
 	}
