@@ -65,7 +65,8 @@ func ParseKEK(key string) (*KEK, error) {
 		return nil, err
 	}
 
-	bareKey := strings.TrimSuffix(text.CleanCredential(key), ",") // as between two keys in a Caddyfile
+	// Remove quotes, a byte-order mark, and a comma such as that between two keys in a Caddyfile.
+	bareKey := strings.TrimSuffix(text.CleanCredential(key), ",")
 	if bareKEK, err := parseLiteralKEK(bareKey); err == nil && bareKey != key {
 		kek.variants = append(kek.variants, bareKEK)
 	}
