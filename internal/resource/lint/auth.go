@@ -117,13 +117,13 @@ type JWT struct {
 // entraHost matches the issuers of Entra ID.
 var entraHost = regexp.MustCompile(`\.microsoftonline\.|//sts\.windows\.net/|\.ciamlogin\.com/`)
 
-// Findings returns the warnings about the options. Each call of addIf has a condition, a rule, the option and the
-// message.
+// Findings returns the warnings about the options. The arguments of each addIf are a condition, the rule, the option
+// concerned and the message, which continues a sentence that begins with the policy's name.
 func (j JWT) Findings() Findings {
 	f := j.commonFindings()
 	requiresClaims := len(j.Claims)+len(j.ClaimValues) > 0
 
-	// With the option resource, the audience is not left open.
+	// The option resource sets an audience of its own, so with it, a missing audience accepts nothing extra.
 	if j.Resource == "" {
 		f.addIf(isEmptyList(j.Audience), anyAudience, "audience",
 			"accepts any audience, because audience is an empty list: add entries, or remove it")
@@ -139,6 +139,7 @@ func (j JWT) Findings() Findings {
 	f.addIf(j.MetadataPath != "" && j.isUnrouted(j.MetadataPath), unroutedPath, "resource",
 		"cannot serve the metadata of resource, because no route has the path %s: add it to this route", j.MetadataPath)
 
+	// Without the option scopes, the metadata of resource advertises the required claim scp in its place.
 	advertisesScpClaim := j.Resource != "" && j.Scopes == nil && j.Claims["scp"] != ""
 	f.addIf(
 		advertisesScpClaim && entraHost.MatchString(j.Issuer),
@@ -156,7 +157,7 @@ func (j JWT) Findings() Findings {
 
 	f.addIf(strings.HasSuffix(j.JWKS, "/.well-known/openid-configuration"), unusableIssuer, "jwks",
 		"finds no keys, because jwks is a discovery document: use its jwks_uri, or only issuer")
-	// Each key has this text twice, in its BEGIN and END lines.
+	// The text "PUBLIC KEY-" occurs twice for each key, in its BEGIN and END lines.
 	f.addIf(strings.Count(j.Key, "PUBLIC KEY-") > 2, unusedKey, "key",
 		"uses only the first public key in key: for several keys, use jwks or the policy auth")
 	f.addIf(j.Cookie == "true" || strings.ContainsAny(j.Cookie, "=;, {"), literalValue, "cookie",
@@ -176,8 +177,8 @@ type OIDC struct {
 	MalformedMaxAge bool
 }
 
-// Findings returns the warnings about the options. Each call of addIf has a condition, a rule, the option and the
-// message.
+// Findings returns the warnings about the options. The arguments of each addIf are a condition, the rule, the option
+// concerned and the message, which continues a sentence that begins with the policy's name.
 func (o OIDC) Findings() Findings {
 	f := o.commonFindings()
 	f.checkNoPlaceholders(o.Place, "client_id", o.ClientID)

@@ -38,7 +38,7 @@ func (p IP) Findings() (f Findings) {
 		isDenied[prefix] = true
 	}
 	for i, prefix := range p.Allowed {
-		// Look up each range that contains the allowed one.
+		// Try each prefix length up to that of the allowed range, which gives all ranges that contain it.
 		for bits := range prefix.Bits() + 1 {
 			if outer, _ := prefix.Addr().Prefix(bits); isDenied[outer] {
 				f.Add(allowedButDenied, "allow",

@@ -94,6 +94,7 @@ func earlier(a, b time.Time) time.Time {
 func Chain(tb testing.TB, names ...string) (chain []string, key string) {
 	tb.Helper()
 
+	// Both lists are in the order leaf, intermediate, root.
 	privateKeys := make([]*ecdsa.PrivateKey, 3)
 	templates := make([]*x509.Certificate, 3)
 	for i, subject := range []string{"leaf", "intermediate", "root"} {

@@ -186,7 +186,7 @@ func (t *Tally) CountUndecided(why string) {
 }
 
 // CountDifference counts a request that the candidate would handle differently, and keeps it as an example of the
-// difference.
+// difference. Once there are too many distinct differences, a new one is only counted in the totals.
 func (t *Tally) CountDifference(d Difference, e Example) {
 	e.URL = truncate(e.URL)
 	e.Detail = truncate(e.Detail)
@@ -233,7 +233,7 @@ func (t *Tally) Counts() Counts {
 		Latency:   t.routes.latencies(),
 	}
 
-	counts.Routes = t.routes.counts(t.countUnanswered()) // the first is the total
+	counts.Routes = t.routes.counts(t.countUnanswered()) // the first entry is the total
 	liveTotal := counts.Routes[0].Live
 	canaryTotal := counts.Routes[0].Canary
 	counts.Live = liveTotal.Served
@@ -304,7 +304,7 @@ func Sum(all ...Counts) Counts {
 		}
 
 		for _, f := range c.Findings {
-			f.Impact = cmp.Or(f.Impact, ImpactResponse)
+			f.Impact = cmp.Or(f.Impact, ImpactResponse) // see Difference.Impact
 			i, known := findingIndex[f.Difference]
 			if !known {
 				findingIndex[f.Difference] = len(sum.Findings)

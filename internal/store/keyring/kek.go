@@ -56,8 +56,9 @@ type wrapper struct {
 // or added is rejected, because it would work as a passphrase only until someone corrects it. The error does not repeat
 // the text.
 //
-// Quotes and similar characters around a key are part of the KEK, because nodes that are not upgraded yet treat them so
-// and must be able to read what it encrypts. For decryption, the forms with and without them are interchangeable.
+// Quotes, a comma or a byte-order mark around a key count as part of the KEK, because nodes that are not upgraded yet
+// treat them so, and must be able to read what it encrypts. For decryption, the forms with and without them are
+// interchangeable.
 func ParseKEK(key string) (*KEK, error) {
 	key = strings.TrimSpace(key)
 	kek, err := parseLiteralKEK(key)
