@@ -14,32 +14,32 @@ import (
 
 // serveJoin adds the calling server to this cluster. The server starts as a non-voter, so that it cannot affect quorum
 // if it turns out to be faulty.
-func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeInfo) (any, error) {
+func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, joiner nodeInfo) (any, error) {
 	cluster := a.db.ClusterID()
 	switch {
 	// During Node.Recover, boundClusterID returns the new cluster ID while a.db still has the old one. Reject joins
 	// until the new ID is committed.
 	case !a.leads() || cluster != a.boundClusterID():
 		return nil, notLeader()
-	case from.ServerID != in.ID:
+	case from.ServerID != joiner.ID:
 		return nil, resource.Errorf(
-			resource.Unauthorized, "server %s sent a request on behalf of server %s", from.ServerID, in.ID,
+			resource.Unauthorized, "server %s sent a request on behalf of server %s", from.ServerID, joiner.ID,
 		)
-	case cluster == "" || in.Cluster != cluster:
+	case cluster == "" || joiner.Cluster != cluster:
 		return nil, resource.Errorf(
-			resource.Conflict, "this is cluster %s, but server %s wants to join cluster %s", cluster, in.ID, in.Cluster,
+			resource.Conflict, "this is cluster %s, but server %s wants to join cluster %s", cluster, joiner.ID, joiner.Cluster,
 		)
 	case a.strayClusterReason() != "":
 		return nil, resource.Errorf(resource.Conflict, "server %s has started a second cluster: see its status", a.id())
 		// The feature level is the version of the log format. The server could not read what this cluster writes.
-	case in.Level < a.usedFeatureLevel():
+	case joiner.Level < a.usedFeatureLevel():
 		return nil, resource.Errorf(
-			resource.Conflict, "server %s supports feature level %d and cluster %s uses level %d: upgrade it", in.ID,
-			in.Level, cluster, a.usedFeatureLevel(),
+			resource.Conflict, "server %s supports feature level %d and cluster %s uses level %d: upgrade it", joiner.ID,
+			joiner.Level, cluster, a.usedFeatureLevel(),
 		)
 	}
 
-	if err := checkAdvertised(in.Address); err != nil {
+	if err := checkAdvertised(joiner.Address); err != nil {
 		return nil, err
 	}
 
@@ -47,16 +47,16 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeIn
 	if err != nil {
 		return nil, err
 	}
-	if why := a.duplicateIDReason(ctx, in, records[in.ID]); why != "" {
+	if why := a.duplicateIDReason(ctx, joiner, records[joiner.ID]); why != "" {
 		return nil, resource.Errorf(resource.Conflict, "%s", why)
 	}
 
-	if err := a.admit(ctx, in); err != nil {
+	if err := a.admit(ctx, joiner); err != nil {
 		return nil, err
 	}
 
 	// A stopReason means that the server must stop using its ID, for example because its data is a stale copy.
-	stopReason, err := a.upsertMember(ctx, in)
+	stopReason, err := a.upsertMember(ctx, joiner)
 	if err == nil && stopReason != "" {
 		err = resource.Errorf(resource.Conflict, "%s", stopReason)
 	}

@@ -68,14 +68,14 @@ func (rn *raftNode) lacksEntry(e entryID) bool {
 // findConflict says why this server cannot lead member in term, or returns "". Unless a disk has lost data, a server
 // that has a conflict could not win or keep that term anyway.
 func (rn *raftNode) findConflict(member nodeInfo, term uint64) string {
-	if e := member.AppliedEntry; rn.lacksEntry(e) {
-		return fmt.Sprintf("it has applied entry %d of term %d, which server %s lacks", e.Index, e.Term, rn.s.id())
+	if applied := member.AppliedEntry; rn.lacksEntry(applied) {
+		return fmt.Sprintf("it has applied entry %d of term %d, which server %s lacks", applied.Index, applied.Term, rn.s.id())
 	}
 
 	// Raft overwrites unapplied entries by itself, but only if their terms differ from the leader's.
-	e := member.LastEntry
-	if rn.entryAt(e.Index).differsInSameTerm(e) || (e.Term == term && rn.lacksEntry(e)) {
-		return fmt.Sprintf("its entry %d is from another leader of term %d", e.Index, e.Term)
+	last := member.LastEntry
+	if rn.entryAt(last.Index).differsInSameTerm(last) || (last.Term == term && rn.lacksEntry(last)) {
+		return fmt.Sprintf("its entry %d is from another leader of term %d", last.Index, last.Term)
 	}
 
 	// A conflict can also lie between those two entries; see diverge_terms.go.

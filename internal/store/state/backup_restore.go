@@ -26,41 +26,41 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 		}
 	}()
 
-	env, err := decodeEnvelope(e.Data)
+	envelope, err := decodeEnvelope(e.Data)
 	if err != nil {
 		return &HaltError{Index: e.Index, Reason: err.Error()}
 	}
 
-	r := &replacement{
+	next := &replacement{
 		dedupeWindow:  db.dedupeWindow,
 		historyLimits: db.historyLimits,
 		entry:         e,
-		cmd:           &env.command,
-		restore:       env.command.decodedRestore(),
+		cmd:           &envelope.command,
+		restore:       envelope.command.decodedRestore(),
 		meta:          db.currentMeta(),
 		oldDB:         db.handle.bolt,
 	}
-	err = r.createEmpty(db.newPath())
+	err = next.createEmpty(db.newPath())
 	if err == nil {
-		err = r.build()
+		err = next.build()
 	}
 	var newerFormat *newerFormatError
 	// On success, the new database replaces state.db. In all other cases it is dropped.
 	switch {
-	case err == nil && r.outcome.Err == nil && !r.isDuplicate:
-		if err = r.newDB.Sync(); err == nil {
+	case err == nil && next.outcome.Err == nil && !next.isDuplicate:
+		if err = next.newDB.Sync(); err == nil {
 			err = os.Rename(db.newPath(), db.path())
 		}
 		if err == nil {
-			db.swapDatabase(r.newDB, r.meta)
-			*outcome = r.outcome
+			db.swapDatabase(next.newDB, next.meta)
+			*outcome = next.outcome
 			return nil // the rename need not be synced, because the entry can be replayed from the log
 		}
 	case errors.As(err, &newerFormat):
 		err = &HaltError{Index: e.Index, Reason: err.Error()}
 	}
 
-	if dropErr := r.discard(db.newPath()); err == nil {
+	if dropErr := next.discard(db.newPath()); err == nil {
 		err = dropErr
 	}
 	if halted := (*HaltError)(nil); errors.As(err, &halted) {
@@ -75,7 +75,7 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 	if panicked := db.applyBatch([]Entry{{Index: e.Index, Term: e.Term, NoOp: true}}, noOpOutcome); panicked != nil {
 		return &StorageError{panicked}
 	}
-	*outcome = r.outcome
+	*outcome = next.outcome
 	return noOpOutcome[0].Err
 }
 
@@ -145,11 +145,11 @@ func (r *replacement) build() error {
 		}
 
 		err = r.fill(tx, backup)
-		if content, ok := errors.AsType[*contentError](err); ok {
+		if contentErr, ok := errors.AsType[*contentError](err); ok {
 			r.outcome.Err = &resource.Error{
 				Code:    resource.ValidationFailed,
-				Message: "the backup cannot be restored: " + content.Error(),
-				Err:     content,
+				Message: "the backup cannot be restored: " + contentErr.Error(),
+				Err:     contentErr,
 			}
 			return nil
 		}
@@ -166,9 +166,9 @@ func (e *contentError) Unwrap() error { return e.err }
 // verifyBackup verifies the whole backup. If the command must be rejected, rejection gives the reason. err reports a
 // database failure or a backup in a newer format.
 func (r *replacement) verifyBackup(tx *bolt.Tx) (backup meta, rejection, err error) {
-	in := newPartReader(tx, r.restore.ID)
+	parts := newPartReader(tx, r.restore.ID)
 	var highestVersion uint64
-	backup, err = readBackup(in, func(_ resource.Key, value []byte) error {
+	backup, err = readBackup(parts, func(_ resource.Key, value []byte) error {
 		s, err := decodeStored(value, withoutLinks)
 		if err == nil {
 			highestVersion = max(highestVersion, s.version)
@@ -183,11 +183,11 @@ func (r *replacement) verifyBackup(tx *bolt.Tx) (backup meta, rejection, err err
 
 	var newerFormat *newerFormatError
 	switch {
-	case in.err != nil:
-		return backup, nil, in.err
+	case parts.err != nil:
+		return backup, nil, parts.err
 	// Check the hash before err. An incomplete upload also fails to decode, but must be reported as a conflict rather
 	// than as an invalid backup.
-	case !in.drainAndMatchSum(r.restore.Sum):
+	case !parts.drainAndMatchSum(r.restore.Sum):
 		return backup, &resource.Error{
 			Code:    resource.Conflict,
 			Message: "parts of the backup are missing: another one was restored at the same time",
@@ -207,43 +207,43 @@ func (r *replacement) verifyBackup(tx *bolt.Tx) (backup meta, rejection, err err
 // fill writes the backup, the data kept from the old database, and the updated metadata to r.newDB. tx reads the old
 // database.
 func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
-	l := &loader{db: r.newDB}
-	defer l.rollback()
+	out := &loader{db: r.newDB}
+	defer out.rollback()
 
 	_, err := readBackup(newPartReader(tx, r.restore.ID), func(key resource.Key, value []byte) error {
-		return r.putResource(l, tx, key, value)
+		return r.putResource(out, tx, key, value)
 	}, func(s section, key, value []byte) error {
 		if s == sectionUsage { // it is not part of the state
 			return nil
 		}
-		return l.add(s, key, value)
+		return out.add(s, key, value)
 	})
 	if err != nil {
 		return err
 	}
 
-	if err := r.copySurviving(l, tx); err != nil {
+	if err := r.copySurviving(out, tx); err != nil {
 		return err
 	}
 
-	if err := l.ensureTx(); err != nil {
+	if err := out.ensureTx(); err != nil {
 		return err
 	}
-	if err := checkRefs(l.tx); err != nil {
+	if err := checkRefs(out.tx); err != nil {
 		return err
 	}
-	if err := r.recordRestore(l.tx, backup); err != nil {
+	if err := r.recordRestore(out.tx, backup); err != nil {
 		return err
 	}
 
 	r.updateMeta(backup)
-	if err := r.meta.countHistory(l.tx); err != nil {
+	if err := r.meta.countHistory(out.tx); err != nil {
 		return err
 	}
 
 	// Record the restore in the history, and remember its command ID, as for any other command.
 	b := &batch{
-		tx:            l.tx,
+		tx:            out.tx,
 		meta:          r.meta,
 		dedupeWindow:  r.dedupeWindow,
 		historyLimits: r.historyLimits,
@@ -261,26 +261,26 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	}
 
 	r.meta = b.meta
-	if err := r.meta.write(l.tx); err != nil {
+	if err := r.meta.write(out.tx); err != nil {
 		return err
 	}
-	return l.commit()
+	return out.commit()
 }
 
 // putResource writes a resource from the backup. The resource gets a new version unless the old state, tx, holds an
 // identical value.
 func (r *replacement) putResource(l *loader, tx *bolt.Tx, key resource.Key, value []byte) error {
-	var same bool
+	var isUnchanged bool
 	if kind := tx.Bucket(bucketResources).Bucket([]byte(key.Kind)); kind != nil {
 		current := kind.Get(itemKey(key))
 		// Instances are the lists of addresses that services use by name.
 		if current != nil && key.Kind == Instances && r.cmd.KeepInstances {
 			return nil // copySurviving copies the current list instead
 		}
-		same = bytes.Equal(current, value)
+		isUnchanged = bytes.Equal(current, value)
 	}
 
-	if !same {
+	if !isUnchanged {
 		s, err := decodeStored(value, withLinks)
 		if err != nil {
 			return damagedError(key, err)

@@ -24,12 +24,12 @@ func StoredNames(dir, kind string) (names []string, err error) {
 	opts := boltOptions()
 	opts.ReadOnly = true
 	opts.InitialMmapSize = 0
-	b, err := bolt.Open(path, 0o600, opts)
+	db, err := bolt.Open(path, 0o600, opts)
 	if err != nil {
 		return nil, fmt.Errorf("open state: %w", err)
 	}
 
-	err = b.View(func(tx *bolt.Tx) error {
+	err = db.View(func(tx *bolt.Tx) error {
 		resources := tx.Bucket(bucketResources)
 		if resources == nil {
 			return nil
@@ -48,7 +48,7 @@ func StoredNames(dir, kind string) (names []string, err error) {
 		})
 	})
 
-	if closeErr := b.Close(); err == nil {
+	if closeErr := db.Close(); err == nil {
 		err = closeErr
 	}
 	return names, err

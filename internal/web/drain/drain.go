@@ -16,10 +16,10 @@ const graceAfterCancel = time.Second
 // The handler must call release before it returns.
 func CancelOnShutdown(
 	closing context.Context, w http.ResponseWriter, r *http.Request, interval time.Duration, shouldCancel func() bool,
-) (limited *http.Request, release func()) {
+) (cancelable *http.Request, release func()) {
 	ctx, cancel := context.WithCancel(r.Context())
 	released := make(chan struct{})
-	ended := make(chan struct{})
+	watcherDone := make(chan struct{})
 
 	// wait sleeps for d, and returns false if the handler has called release in the meantime.
 	wait := func(d time.Duration) bool {
@@ -31,8 +31,8 @@ func CancelOnShutdown(
 		}
 	}
 
-	stop := context.AfterFunc(closing, func() {
-		defer close(ended)
+	preventWatcher := context.AfterFunc(closing, func() {
+		defer close(watcherDone)
 		for wait(interval) {
 			if !shouldCancel() {
 				continue
@@ -47,8 +47,8 @@ func CancelOnShutdown(
 	return r.WithContext(ctx), func() {
 		cancel()
 		close(released)
-		if !stop() {
-			<-ended // w must not be used after the handler has returned
+		if !preventWatcher() {
+			<-watcherDone // w must not be used after the handler has returned
 		}
 	}
 }
