@@ -30,9 +30,10 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, joiner no
 			resource.Conflict, "this is cluster %s, but server %s wants to join cluster %s", cluster, joiner.ID, joiner.Cluster,
 		)
 	case a.strayClusterReason() != "":
+		// This node has itself started a new cluster at the address of a member of an existing one.
 		return nil, resource.Errorf(resource.Conflict, "server %s has started a second cluster: see its status", a.id())
-		// The feature level is the version of the log format. The server could not read what this cluster writes.
 	case joiner.Level < a.usedFeatureLevel():
+		// The feature level is the version of the log format. The server could not read what this cluster writes.
 		return nil, resource.Errorf(
 			resource.Conflict, "server %s supports feature level %d and cluster %s uses level %d: upgrade it", joiner.ID,
 			joiner.Level, cluster, a.usedFeatureLevel(),
@@ -89,6 +90,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 	}
 
 	for _, other := range servers {
+		// other.Address is the address in the raft configuration, which may be older than the last known one.
 		if a.addressOf(other) != joiner.Address && string(other.Address) != joiner.Address {
 			continue
 		}
@@ -134,9 +136,9 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 	if rn == nil {
 		return notLeader()
 	}
-	if err := rn.awaitFuture(rn.raft.AddNonvoter(
-		raft.ServerID(joiner.ID), raft.ServerAddress(joiner.Address), 0, a.timing.change,
-	)); err != nil {
+	const anyPrevIndex = 0 // the change does not depend on the current configuration
+	added := rn.raft.AddNonvoter(raft.ServerID(joiner.ID), raft.ServerAddress(joiner.Address), anyPrevIndex, a.timing.change)
+	if err := rn.awaitFuture(added); err != nil {
 		return changeError("add server "+joiner.ID, err)
 	}
 

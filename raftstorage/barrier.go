@@ -134,14 +134,14 @@ func (rn *raftNode) barrier(ctx context.Context) error {
 		deadline = time.Now().Add(rn.s.cfg.timing.propose)
 	}
 
-	applied := make(chan error, 1)
-	// Raft's timeout covers only enqueuing the barrier. We must bound the wait for the result, which can hang on a
-	// failing disk.
+	// Raft's timeout covers only enqueuing the barrier. The wait for the result, which can hang on a failing disk, is
+	// bounded below.
 	var future raft.Future
 	if !rn.runUnlessStopping(func() { future = rn.raft.Barrier(max(time.Until(deadline), time.Millisecond)) }) {
 		return raft.ErrNotLeader
 	}
 
+	applied := make(chan error, 1)
 	go func() { applied <- rn.awaitFuture(future) }()
 	select {
 	case err := <-applied:

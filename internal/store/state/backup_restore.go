@@ -44,8 +44,9 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 	if err == nil {
 		err = next.build()
 	}
-	var newerFormat *newerFormatError
+
 	// On success, the new database replaces state.db. In all other cases it is dropped.
+	var newerFormat *newerFormatError
 	switch {
 	case err == nil && next.outcome.Err == nil && !next.isDuplicate:
 		if err = next.newDB.Sync(); err == nil {
@@ -185,9 +186,9 @@ func (r *replacement) verifyBackup(tx *bolt.Tx) (backup meta, rejection, err err
 	switch {
 	case parts.err != nil:
 		return backup, nil, parts.err
-	// Check the hash before err. An incomplete upload also fails to decode, but must be reported as a conflict rather
-	// than as an invalid backup.
 	case !parts.drainAndMatchSum(r.restore.Sum):
+		// The hash is checked before err. An incomplete upload also fails to decode, but must be reported as a conflict
+		// rather than as an invalid backup.
 		return backup, &resource.Error{
 			Code:    resource.Conflict,
 			Message: "parts of the backup are missing: another one was restored at the same time",
@@ -250,9 +251,8 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 		rewind:        new(rewindLog),
 	}
 	if r.cmd.Origin != nil {
-		if err := b.addTransaction(
-			&Transaction{Index: b.meta.version(r.entry.Index), Time: r.cmd.Time, Origin: *r.cmd.Origin}, nil,
-		); err != nil {
+		transaction := &Transaction{Index: b.meta.version(r.entry.Index), Time: r.cmd.Time, Origin: *r.cmd.Origin}
+		if err := b.addTransaction(transaction, nil); err != nil { // nil: the replaced values are not kept
 			return err
 		}
 	}
@@ -313,7 +313,8 @@ func (r *replacement) copySurviving(l *loader, tx *bolt.Tx) error {
 			if name == Setting && bytes.Equal(k, itemKey(restoredKey())) {
 				return nil // recordRestore writes a new one
 			}
-			return l.add(sectionResource, bytes.Join([][]byte{[]byte(name), k}, []byte{0}), v)
+			key := bytes.Join([][]byte{[]byte(name), k}, []byte{0}) // the kind, a zero byte, and the key within the kind
+			return l.add(sectionResource, key, v)
 		})
 		if err != nil {
 			return err
