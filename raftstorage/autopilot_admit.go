@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// serveJoin adds the calling server to this cluster. The server starts as a non-voter, so that it cannot affect quorum
-// if it turns out to be faulty.
+// serveJoin adds the calling server to this cluster. from is the caller's authenticated identity, and joiner is what it
+// says about itself. The server starts as a non-voter, so that it cannot affect quorum if it turns out to be faulty.
 func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, joiner nodeInfo) (any, error) {
 	cluster := a.db.ClusterID()
 	switch {
@@ -61,7 +61,7 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, joiner no
 	if err == nil && stopReason != "" {
 		err = resource.Errorf(resource.Conflict, "%s", stopReason)
 	}
-	wake(a.wake)
+	wake(a.wake) // make the autopilot's loop look at the new member
 	return struct{}{}, err
 }
 

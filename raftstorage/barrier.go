@@ -79,7 +79,7 @@ func (rn *raftNode) readIndex(ctx context.Context) (uint64, error) {
 	}
 
 	term := rn.raft.CurrentTerm()
-	if err := rn.applyEarlierTerms(ctx); err != nil { // commits the entries of earlier terms
+	if err := rn.applyEarlierTerms(ctx); err != nil {
 		return 0, err
 	}
 

@@ -65,8 +65,9 @@ func (rn *raftNode) lacksEntry(e entryID) bool {
 	return ours.Term != e.Term || ours.differsInSameTerm(e)
 }
 
-// findConflict says why this server cannot lead member in term, or returns "". Unless a disk has lost data, a server
-// that has a conflict could not win or keep that term anyway.
+// findConflict compares this server's log with what member has reported of its own. It says why this server cannot lead
+// member in term, or returns "". Unless a disk has lost data, a server that has a conflict could not win or keep that
+// term anyway.
 func (rn *raftNode) findConflict(member nodeInfo, term uint64) string {
 	if applied := member.AppliedEntry; rn.lacksEntry(applied) {
 		return fmt.Sprintf("it has applied entry %d of term %d, which server %s lacks", applied.Index, applied.Term, rn.s.id())
@@ -78,7 +79,8 @@ func (rn *raftNode) findConflict(member nodeInfo, term uint64) string {
 		return fmt.Sprintf("its entry %d is from another leader of term %d", last.Index, last.Term)
 	}
 
-	// A conflict can also lie between those two entries; see diverge_terms.go.
+	// A conflict can also lie between the applied entry and the last. TermStarts has the first entry of each term
+	// there.
 	for _, start := range member.TermStarts {
 		if rn.logView().reusesTerm(start) {
 			return fmt.Sprintf("its entry %d is from another leader of term %d", start.Index, start.Term)
@@ -88,12 +90,12 @@ func (rn *raftNode) findConflict(member nodeInfo, term uint64) string {
 }
 
 // mayLead implements [wire.Options.MayLead]. It returns an error if this node must not ask the server at address for
-// its vote, or replicate to it. Such a server is left without a leader, and so fails its probes.
+// its vote, or replicate to it. That server is then left without a leader, and so fails its health probes.
 func (rn *raftNode) mayLead(address raft.ServerAddress, term uint64) error {
 	if rn.s.raftNode.Load() != rn { // rn.raft may not be set yet
 		return errors.New("raft is still starting")
 	}
-	if !rn.s.membership.confirmOwnServerID(rn.ctx) {
+	if !rn.s.membership.confirmOwnServerID(rn.ctx) { // false if it runs on a copy of another process's data
 		return errors.New("this process has given up its server ID")
 	}
 	if why := rn.s.divergenceReason(); why != "" {

@@ -14,9 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// applyRestore applies an entry that restores a backup, by building a new database file and swapping it in. It returns
-// a *HaltError if this version does not understand the entry, or a *StorageError if writing failed and the entry can be
-// retried.
+// applyRestore applies an entry that restores a backup, by building a new database file and swapping it in. It sets
+// outcome to the command's result, which may be a rejection. It returns a *HaltError if this version does not
+// understand the entry, or a *StorageError if writing failed and the entry can be retried.
 func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -121,7 +121,7 @@ func (r *replacement) build() error {
 	return r.oldDB.View(func(tx *bolt.Tx) error {
 		r.outcome = Outcome{Index: r.entry.Index}
 
-		previous, err := rememberedOutcome(tx, r.cmd.ID, nil)
+		previous, err := rememberedOutcome(tx, r.cmd.ID, nil) // nil: a restore has no operations with results
 		if err != nil {
 			return err
 		}
@@ -164,8 +164,10 @@ type contentError struct{ err error }
 func (e *contentError) Error() string { return e.err.Error() }
 func (e *contentError) Unwrap() error { return e.err }
 
-// verifyBackup verifies the whole backup. If the command must be rejected, rejection gives the reason. err reports a
-// database failure or a backup in a newer format.
+// verifyBackup reads the whole backup from the parts that were uploaded to the old database, tx, and returns its
+// metadata. If the command must be rejected, rejection gives the reason. err reports a database failure or a backup in
+// a newer format. On success, it also makes the versions in r.meta jump past those of the backup, if the command asks
+// for that.
 func (r *replacement) verifyBackup(tx *bolt.Tx) (backup meta, rejection, err error) {
 	parts := newPartReader(tx, r.restore.ID)
 	var highestVersion uint64
@@ -176,7 +178,7 @@ func (r *replacement) verifyBackup(tx *bolt.Tx) (backup meta, rejection, err err
 		}
 		return err
 	}, func(s section, key, _ []byte) error {
-		if s == sectionHistory {
+		if s == sectionHistory { // the key of a history record is its version
 			highestVersion = max(highestVersion, binary.BigEndian.Uint64(key))
 		}
 		return nil
@@ -214,7 +216,7 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	_, err := readBackup(newPartReader(tx, r.restore.ID), func(key resource.Key, value []byte) error {
 		return r.putResource(out, tx, key, value)
 	}, func(s section, key, value []byte) error {
-		if s == sectionUsage { // it is not part of the state
+		if s == sectionUsage { // usage counts are in a backup, but are not part of the state
 			return nil
 		}
 		return out.add(s, key, value)
@@ -267,13 +269,13 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	return out.commit()
 }
 
-// putResource writes a resource from the backup. The resource gets a new version unless the old state, tx, holds an
-// identical value.
+// putResource writes a resource from the backup to l. The resource gets a new version unless the old database, tx,
+// holds an identical value.
 func (r *replacement) putResource(l *loader, tx *bolt.Tx, key resource.Key, value []byte) error {
 	var isUnchanged bool
 	if kind := tx.Bucket(bucketResources).Bucket([]byte(key.Kind)); kind != nil {
 		current := kind.Get(itemKey(key))
-		// Instances are the lists of addresses that services use by name.
+		// Instances is the kind of the address lists that services refer to by name.
 		if current != nil && key.Kind == Instances && r.cmd.KeepInstances {
 			return nil // copySurviving copies the current list instead
 		}
@@ -328,7 +330,8 @@ func (r *replacement) copySurviving(l *loader, tx *bolt.Tx) error {
 	return tx.Bucket(bucketChunks).ForEach(func(k, v []byte) error { return l.add(sectionChunk, k, v) })
 }
 
-// updateMeta updates the hash, indexes, change count and seal ID in r.meta to reflect the restore.
+// updateMeta updates r.meta to reflect the restore: its rolling hash, its indexes, its change count, and the cluster ID
+// that secrets are bound to.
 func (r *replacement) updateMeta(backup meta) {
 	m := &r.meta
 	h := sha256.New()

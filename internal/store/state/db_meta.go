@@ -26,11 +26,11 @@ type meta struct {
 	changes         uint64 // how many resources were changed, ever
 	hash            [sha256.Size]byte
 	latestCommandID [16]byte // id of the last command that changed something
-	latestIndex     uint64
+	latestIndex     uint64   // log index of that command
 
 	idCount       uint64 // number of command IDs stored for deduplication
 	lastEvicted   uint64 // log index of the newest command whose ID was evicted
-	chunkBytes    uint64
+	chunkBytes    uint64 // size of the stored chunks of large commands
 	versionOffset uint64 // added to a log index to get a resource version; see [Command.Anew]
 
 	// historyCount is the number of transactions in the change history, and historyBytes is their size, including old
@@ -38,8 +38,8 @@ type meta struct {
 	historyCount, historyBytes uint64
 }
 
-// Protobuf field numbers of meta.taken and meta.writer. They are above firstIgnorableField, so older releases skip
-// these fields instead of rejecting the backup.
+// Protobuf field numbers of meta.takenAt and meta.writerFeatureLevel. They are above firstIgnorableField, so older
+// releases skip these fields instead of rejecting the backup.
 const (
 	metaTaken  = firstIgnorableField + 1
 	metaWriter = firstIgnorableField + 2
@@ -67,7 +67,7 @@ func (m *meta) encode() []byte {
 	return appendChecksum(b)
 }
 
-// decodeMeta is the inverse of [meta.encode].
+// decodeMeta is the inverse of [meta.encode]. It verifies the checksum, and reads each protobuf field by its number.
 func decodeMeta(value []byte) (meta, error) {
 	var m meta
 	body, err := cutChecksum(value)

@@ -17,6 +17,7 @@ func StoredNames(dir, kind string) (names []string, err error) {
 	if err != nil {
 		return nil, &damageError{err}
 	}
+	// A missing or empty file has no resources.
 	if report.Size == 0 {
 		return nil, nil
 	}

@@ -94,6 +94,7 @@ func (b *responseBody) finish(err error) error {
 		return b.err
 	}
 
+	// Return the buffered reader and the connection to their pools.
 	b.reader.Reset(nil)
 	c.t.readers.Put(b.reader)
 	c.reused = true
