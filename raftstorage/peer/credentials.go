@@ -58,22 +58,22 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 		return errors.New("the cluster has no secret (option secret of the cluster block)")
 	}
 
-	t := &trust{cluster: c.cluster, rootPool: x509.NewCertPool(), roots: map[string]bool{}}
+	newTrust := &trust{cluster: c.cluster, rootPool: x509.NewCertPool(), roots: map[string]bool{}}
 	var signer *authority
 	for i, secret := range append([]*Secret{current}, previous...) {
 		ca, err := newAuthority(secret, c.cluster)
 		if err != nil {
 			return fmt.Errorf("cluster secret: %w", err)
 		}
-		t.rootPool.AddCert(ca.cert)
-		t.roots[string(ca.cert.Raw)] = true
+		newTrust.rootPool.AddCert(ca.cert)
+		newTrust.roots[string(ca.cert.Raw)] = true
 		if i == 0 {
 			signer = ca
 		}
 	}
 
-	now := c.now()
-	leaf, err := signer.issueLeaf(c.cluster, c.serverID, now)
+	issuedAt := c.now()
+	leaf, err := signer.issueLeaf(c.cluster, c.serverID, issuedAt)
 	if err != nil {
 		return fmt.Errorf("cluster secret: %w", err)
 	}
@@ -84,15 +84,15 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 	sameSigner := c.signer != nil && bytes.Equal(c.signer.cert.Raw, signer.cert.Raw)
 	if sameSigner {
 		leaf = c.leaf
-		now = c.issuedAt
+		issuedAt = c.issuedAt
 	}
-	if !sameSigner || !maps.Equal(c.trust.roots, t.roots) {
-		defer c.notifyPorts(t) // runs after the assignments below, while c.mu is still held
+	if !sameSigner || !maps.Equal(c.trust.roots, newTrust.roots) {
+		defer c.notifyPorts(newTrust) // runs after the assignments below, while c.mu is still held
 	}
 
-	c.trust = t
+	c.trust = newTrust
 	c.leaf = leaf
-	c.issuedAt = now
+	c.issuedAt = issuedAt
 	c.signer = signer
 	c.files = nil
 	c.reloadErr = nil
@@ -185,8 +185,8 @@ func (c *Credentials) tlsConfig(
 		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return leaf, nil },
 		GetClientCertificate:   func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return leaf, nil },
 		VerifyConnection: func(state tls.ConnectionState) error {
-			id, err := t.identify(state, peerUsage, c.now())
-			*peer = id
+			identity, err := t.identify(state, peerUsage, c.now())
+			*peer = identity
 			return err
 		},
 	}, nil

@@ -90,33 +90,33 @@ func (b *Bootstrapper) RunRound(ctx context.Context, survey Survey) (string, err
 // lowest ID may propose. If this server must wait, why gives the reason.
 func (b *Bootstrapper) chooseServers(survey Survey) (chosen []Server, why string) {
 	self, expect := b.host.Self()
-	all := append([]Server{self}, survey.Waiting...)
+	reachable := append([]Server{self}, survey.Waiting...)
 	// A server without an address is still starting.
-	all = slices.DeleteFunc(all, func(s Server) bool { return s.Address == "" })
-	slices.SortFunc(all, func(a, b Server) int { return cmp.Compare(a.ID, b.ID) })
-	all = slices.CompactFunc(all, func(a, b Server) bool { return a.ID == b.ID })
+	reachable = slices.DeleteFunc(reachable, func(s Server) bool { return s.Address == "" })
+	slices.SortFunc(reachable, func(a, b Server) int { return cmp.Compare(a.ID, b.ID) })
+	reachable = slices.CompactFunc(reachable, func(a, b Server) bool { return a.ID == b.ID })
 
-	if len(all) < expect {
+	if len(reachable) < expect {
 		return nil, fmt.Sprintf(
-			"%d of the %d servers needed to bootstrap the cluster are reachable (option expect)", len(all), expect,
+			"%d of the %d servers needed to bootstrap the cluster are reachable (option expect)", len(reachable), expect,
 		)
 	}
 	// Two disjoint groups of expect servers could each form a cluster.
-	if servers := max(survey.Listed, len(all)); expect > 1 && servers >= 2*expect {
+	if numServers := max(survey.Listed, len(reachable)); expect > 1 && numServers >= 2*expect {
 		return nil, fmt.Sprintf("the join list has %d servers, so any %d could bootstrap a separate cluster (option "+
-			"expect): list fewer than %d until the cluster has formed, or raise expect", servers, expect, 2*expect)
+			"expect): list fewer than %d until the cluster has formed, or raise expect", numServers, expect, 2*expect)
 	}
-	if all[0].ID != self.ID {
-		return nil, fmt.Sprintf("%s, which has the lowest id, forms the cluster", all[0].ID)
+	if reachable[0].ID != self.ID {
+		return nil, fmt.Sprintf("%s, which has the lowest id, forms the cluster", reachable[0].ID)
 	}
-	return all[:expect], ""
+	return reachable[:expect], ""
 }
 
 // collectPromises asks each server in p, which this server proposed, to promise to join that cluster and no other. If
 // all agree, it bootstraps the cluster. Otherwise it returns the reason, and withdraws p after a rejection or
 // maxFailedRounds attempts.
 func (b *Bootstrapper) collectPromises(ctx context.Context, p Proposal) (string, error) {
-	var missing []string
+	var failures []string
 	self, _ := b.host.Self()
 	for _, server := range p.Servers {
 		if server.ID == self.ID {
@@ -127,18 +127,18 @@ func (b *Bootstrapper) collectPromises(ctx context.Context, p Proposal) (string,
 		if err == nil {
 			continue
 		}
-		missing = append(missing, fmt.Sprintf("%s: %v", server.ID, err))
+		failures = append(failures, fmt.Sprintf("%s: %v", server.ID, err))
 		if resource.CodeOf(err) == resource.Conflict {
 			b.failedRounds = maxFailedRounds // a rejection is final, so withdraw in this round
 		}
 	}
 
-	if len(missing) == 0 {
+	if len(failures) == 0 {
 		b.failedRounds = 0
 		return "", b.host.Begin(p)
 	}
 
-	why := "the cluster is not formed yet: " + strings.Join(missing, "; ")
+	why := "the cluster is not formed yet: " + strings.Join(failures, "; ")
 	if ctx.Err() != nil {
 		return why, nil // this server is stopping or restarting, so the round does not count as failed
 	}
@@ -222,20 +222,20 @@ func (b *Bootstrapper) HandleRPC(method, senderID string, p Proposal) (any, erro
 // committed to another cluster, or if the proposal does not match this server's ID, address or expect option.
 func (b *Bootstrapper) acceptProposal(proposal Proposal) error {
 	self, expect := b.host.Self()
-	listed, isListed := proposal.findServer(self.ID)
-	id, member := b.host.Cluster()
-	bound := b.pledge.BoundClusterID(id)
+	listedSelf, isListed := proposal.findServer(self.ID)
+	clusterID, isMember := b.host.Cluster()
+	committedCluster := b.pledge.BoundClusterID(clusterID)
 
 	switch {
-	case member && bound == proposal.Cluster:
+	case isMember && committedCluster == proposal.Cluster:
 		return nil // a delayed request: this server has already joined the proposed cluster
-	case member:
-		return resource.Errorf(resource.Conflict, "this server is in cluster %s", bound)
+	case isMember:
+		return resource.Errorf(resource.Conflict, "this server is in cluster %s", committedCluster)
 	case !isListed:
 		return resource.Errorf(resource.Conflict, "%s is not the expected server", self.ID)
-	case listed.Address != self.Address:
+	case listedSelf.Address != self.Address:
 		return resource.Errorf(
-			resource.Conflict, "%s has the address %s, not %s", self.ID, self.Address, listed.Address,
+			resource.Conflict, "%s has the address %s, not %s", self.ID, self.Address, listedSelf.Address,
 		)
 	case len(proposal.Servers) != expect:
 		return resource.Errorf(resource.Conflict, "%s has expect %d and %s has expect %d: they must be equal",

@@ -193,18 +193,18 @@ func (m *Manager) createSession() (*session, error) {
 		return nil, err
 	}
 	key := resource.Key{Kind: state.Session, Name: server + "-" + hex.EncodeToString(nonce[:])}
-	put := state.Op{Key: key, Data: data, If: state.Condition{Mode: state.Absent}}
+	createOp := state.Op{Key: key, Data: data, If: state.Condition{Mode: state.Absent}}
 
 	for {
-		ops, err := m.endServerSessionOps(server)
+		cleanupOps, err := m.endServerSessionOps(server)
 		if err != nil {
 			return nil, err
 		}
 
-		sent := time.Now()
-		_, err = m.group.Change(m.ctx, append(ops, put)...)
+		proposedAt := time.Now()
+		_, err = m.group.Change(m.ctx, append(cleanupOps, createOp)...)
 		// The old sessions have changed since they were read, so catch up with the leader and list them again.
-		if len(ops) > 0 && isStaleStateError(err) {
+		if len(cleanupOps) > 0 && isStaleStateError(err) {
 			if err := m.group.CatchUp(m.ctx); err != nil {
 				return nil, err
 			}
@@ -213,7 +213,7 @@ func (m *Manager) createSession() (*session, error) {
 		if err != nil {
 			return nil, fmt.Errorf("open a session for locks: %w", err)
 		}
-		return m.newSession(key, sent), nil
+		return m.newSession(key, proposedAt), nil
 	}
 }
 
@@ -263,7 +263,7 @@ func (m *Manager) keepRenewing(s *session) {
 // renew renews s by rewriting its stored record, and returns the delay until the next renewal. Only this node writes
 // that record. The leader deletes a record that stops changing; see [Manager.expireUnrenewed].
 func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
-	sent := time.Now()
+	proposedAt := time.Now()
 	ctx, cancel := context.WithTimeout(s.ctx, interval)
 	defer cancel()
 
@@ -278,7 +278,7 @@ func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
 
 	switch {
 	case err == nil:
-		s.overdue.Reset(time.Until(sent.Add(m.timing.TTL - m.timing.Margin)))
+		s.overdue.Reset(time.Until(proposedAt.Add(m.timing.TTL - m.timing.Margin)))
 		m.releaseUnsettled(ctx, s)
 		return interval
 	// The record is gone.
