@@ -19,7 +19,11 @@ const (
 	secretSize = 32
 	// minPassphrase is how long a passphrase must be, in bytes.
 	minPassphrase = 16
-	redacted      = "**redacted**"
+	// Hexadecimal or base64 text of at least these lengths is taken for a key, even if it is too short to be one.
+	minKeyLikeHex    = 48
+	minKeyLikeBase64 = 36
+
+	redacted = "**redacted**"
 )
 
 // The Argon2id parameters that RFC 9106 recommends for memory-constrained environments. They are part of the key
@@ -66,7 +70,7 @@ func ParseSecret(text string) (*Secret, error) {
 		if err == nil && len(key) >= secretSize {
 			return &Secret{text: text, key: key}, nil
 		}
-		if len(unpadded) >= 48 { // too long to be an accident, so probably a damaged key
+		if len(unpadded) >= minKeyLikeHex {
 			return nil, fmt.Errorf(
 				"looks like hexadecimal, which must have at least %d digits, and an even number of them; it has %d",
 				2*secretSize,
@@ -80,7 +84,7 @@ func ParseSecret(text string) (*Secret, error) {
 		if err == nil && len(key) >= secretSize {
 			return &Secret{text: text, key: key}, nil
 		}
-		if len(unpadded) >= 36 { // likewise
+		if len(unpadded) >= minKeyLikeBase64 {
 			return nil, fmt.Errorf(
 				"looks like truncated base64: it must encode at least %d bytes (43 characters), but has %d characters. If it is a passphrase, include spaces",
 				secretSize,

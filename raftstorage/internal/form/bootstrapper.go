@@ -64,8 +64,8 @@ func (b *Bootstrapper) RunRound(ctx context.Context, survey Survey) (string, err
 	switch {
 	case promised == nil && survey.Exists != "":
 		return "", nil // the caller joins that cluster
-	// Our proposal is too late, because another cluster exists.
 	case promised != nil && promised.Proposer == self.ID && survey.Exists != "" && survey.Exists != promised.Cluster:
+		// This server's proposal is too late, because another cluster exists.
 		why := fmt.Sprintf("cluster %s already exists; not bootstrapping another", survey.Exists)
 		return why, b.withdraw(ctx, *promised)
 	case promised == nil: // propose a cluster, if it is this server's turn

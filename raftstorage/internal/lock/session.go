@@ -281,7 +281,6 @@ func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
 		s.overdue.Reset(time.Until(proposedAt.Add(m.timing.TTL - m.timing.Margin)))
 		m.releaseUnsettled(ctx, s)
 		return interval
-	// The record is gone.
 	case resource.CodeOf(err) == resource.PreconditionFailed, resource.CodeOf(err) == resource.NotFound:
 		s.end(errSessionGone)
 	}
