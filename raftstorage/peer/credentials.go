@@ -67,7 +67,7 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 		}
 		newTrust.rootPool.AddCert(ca.cert)
 		newTrust.roots[string(ca.cert.Raw)] = true
-		if i == 0 {
+		if i == 0 { // the current secret
 			signer = ca
 		}
 	}
@@ -120,8 +120,8 @@ func (c *Credentials) stillTrusts(v verifiedPeer) bool {
 	return c.trust.stillTrusts(v)
 }
 
-// notifyPorts notifies each port, in the background, that the credentials have changed, so that it disconnects the
-// peers that t does not trust. The caller holds c.mu.
+// dropUntrustedPeers makes each port disconnect, in the background, the peers that t does not trust. The caller holds
+// c.mu.
 func (c *Credentials) notifyPorts(t *trust) {
 	for p := range c.ports {
 		p.startGoroutine(func() { p.dropUntrustedConns(t) })

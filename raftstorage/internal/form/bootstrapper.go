@@ -59,7 +59,7 @@ const (
 // RunRound runs one step of the bootstrap protocol. It returns the reason why this server must keep waiting, or "" if
 // there is a cluster to join or the bootstrap has begun. It is not safe for concurrent use.
 func (b *Bootstrapper) RunRound(ctx context.Context, survey Survey) (string, error) {
-	promised := b.pledge.Promises().Promised
+	promised := b.pledge.Promises().Promised // the proposal that this server has promised to join, or nil
 	self, _ := b.host.Self()
 	switch {
 	case promised == nil && survey.Exists != "":
@@ -80,7 +80,7 @@ func (b *Bootstrapper) RunRound(ctx context.Context, survey Survey) (string, err
 		}
 		b.failedRounds = 0
 		return b.collectPromises(ctx, proposal)
-	case promised.Proposer == self.ID: // our proposal is pending
+	case promised.Proposer == self.ID: // this server's proposal is pending
 		return b.collectPromises(ctx, *promised)
 	}
 	return b.pollProposer(ctx, *promised, survey.Waiting) // another server's proposal is pending
@@ -112,9 +112,9 @@ func (b *Bootstrapper) chooseServers(survey Survey) (chosen []Server, why string
 	return reachable[:expect], ""
 }
 
-// collectPromises asks each server in p, which this server proposed, to promise to join that cluster and no other. If
-// all agree, it bootstraps the cluster. Otherwise it returns the reason, and withdraws p after a rejection or
-// maxFailedRounds attempts.
+// collectPromises asks each server in p, which this server has proposed, to promise to join that cluster and no other.
+// If all agree, it begins the bootstrap and returns "". Otherwise it returns the reason to keep waiting, and withdraws
+// p after a rejection or maxFailedRounds attempts.
 func (b *Bootstrapper) collectPromises(ctx context.Context, p Proposal) (string, error) {
 	var failures []string
 	self, _ := b.host.Self()
@@ -168,8 +168,8 @@ func (b *Bootstrapper) withdraw(ctx context.Context, p Proposal) error {
 	return nil
 }
 
-// pollProposer polls the proposer of the cluster that this server has promised to join. If the proposal was withdrawn,
-// the promise is dropped.
+// pollProposer asks the proposer of p, which this server has promised to join, what has become of it. If p was
+// withdrawn, it drops the promise. It returns the reason to keep waiting. waiting are the servers without a cluster.
 func (b *Bootstrapper) pollProposer(ctx context.Context, p Proposal, waiting []Server) (string, error) {
 	proposer, _ := p.findServer(p.Proposer)
 	for _, w := range waiting {

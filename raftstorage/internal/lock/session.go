@@ -260,8 +260,9 @@ func (m *Manager) keepRenewing(s *session) {
 	}
 }
 
-// renew renews s by rewriting its stored record, and returns the delay until the next renewal. Only this node writes
-// that record. The leader deletes a record that stops changing; see [Manager.expireUnrenewed].
+// renew renews s by rewriting its stored record, and returns the delay until the next attempt. Only this node writes
+// that record. The leader deletes a record that stops changing; see [Manager.expireUnrenewed]. If the record is gone,
+// renew ends s.
 func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
 	proposedAt := time.Now()
 	ctx, cancel := context.WithTimeout(s.ctx, interval)
