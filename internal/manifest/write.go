@@ -78,10 +78,10 @@ func (w Writer) Encoder(out io.Writer) *Encoder {
 // Encode writes a resource. Kinds must come in the order of [resource.All].
 func (e *Encoder) Encode(obj resource.Object) (err error) {
 	kind := resource.MustKind(obj.Key().Kind)
-	previous := e.kind
-	if kind != previous {
-		if slices.Index(resource.All, kind) < slices.Index(resource.All, previous) {
-			return fmt.Errorf("%s cannot follow the list of %s", obj.Key(), previous.Plural)
+	previousKind := e.kind
+	if kind != previousKind {
+		if slices.Index(resource.All, kind) < slices.Index(resource.All, previousKind) {
+			return fmt.Errorf("%s cannot follow the list of %s", obj.Key(), previousKind.Plural)
 		}
 		if e.defaults, err = fieldValues(kind.New()); err != nil {
 			return err
@@ -101,12 +101,12 @@ func (e *Encoder) Encode(obj resource.Object) (err error) {
 	if e.writer.JSON {
 		render = jsonItem
 	}
-	item, err := render(previous, kind, encodeObject(fields))
+	item, err := render(previousKind, kind, encodeObject(fields))
 	if err != nil {
 		return err
 	}
 
-	if previous == nil {
+	if previousKind == nil {
 		if item, err = e.withProject(item); err != nil {
 			return err
 		}
@@ -194,15 +194,15 @@ func (e *Encoder) fieldsToWrite(kind *resource.Kind, obj resource.Object) ([]mem
 		return nil, err
 	}
 
-	keys := kind.KeyFields()
+	keyFields := kind.KeyFields()
 	var fields []member
 	needsLiteral := false // a value looks like a variable, and must not be expanded when it is read
 	omitName := e.writer.Portable && obj.Key() == resource.Key{Kind: "namespace", Name: e.writer.Namespace}
 	for _, f := range kind.Fields {
 		m := member{name: f.Name, value: values[f.Name]}
 		// An explicit false of a toggle differs from no value, although both have the same JSON.
-		needed := f.Required || slices.Contains(keys, f.Name) || f.Value(obj) == resource.Off
-		if m.value == nil || (!needed && bytes.Equal(m.value, e.defaults[f.Name])) {
+		isAlwaysWritten := f.Required || slices.Contains(keyFields, f.Name) || f.Value(obj) == resource.Off
+		if m.value == nil || (!isAlwaysWritten && bytes.Equal(m.value, e.defaults[f.Name])) {
 			continue
 		}
 

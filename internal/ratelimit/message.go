@@ -60,12 +60,12 @@ func (c *counter) appendTally(message []byte, t *tally) []byte {
 	message = binary.AppendUvarint(message, t.total)
 
 	// The oldest parts are left out if they are empty.
-	ages := int64(keptParts)
-	for ages > 0 && *t.slot(c.currentPart - ages + 1) == 0 {
-		ages--
+	partCount := int64(keptParts)
+	for partCount > 0 && *t.slot(c.currentPart - partCount + 1) == 0 {
+		partCount--
 	}
-	message = append(message, byte(ages))
-	for age := range ages {
+	message = append(message, byte(partCount))
+	for age := range partCount {
 		message = binary.AppendUvarint(message, uint64(*t.slot(c.currentPart - age)))
 	}
 
@@ -95,28 +95,28 @@ func (l *Limiter) readMessage(message []byte, at, skew int64) (from header, err 
 		})
 	}
 
-	m := reader{rest: message[headerSize:]}
-	for len(m.rest) > 0 && !m.failed {
+	r := reader{rest: message[headerSize:]}
+	for len(r.rest) > 0 && !r.failed {
 		switch {
 		case from.kind < kindPositions: // the kinds that have counters
-			if entry := readCounterEntry(&m, from.kind); !m.failed {
+			if entry := readCounterEntry(&r, from.kind); !r.failed {
 				l.mergeRemote(&from, &entry, at, skew)
 			}
 		case from.kind == kindTotalParts:
-			l.readTotal(&m, from.node)
+			l.readTotal(&r, from.node)
 		case from.kind == kindTotalSums:
-			l.readSums(&m)
+			l.readSums(&r)
 		default: // kindPositions or kindModels
-			key, p := readPosition(&m)
-			if !m.failed && from.kind == kindModels {
+			key, p := readPosition(&r)
+			if !r.failed && from.kind == kindModels {
 				l.addModel(key, p)
-			} else if !m.failed {
+			} else if !r.failed {
 				l.addPosition(key, p)
 			}
 		}
 	}
 
-	if m.failed {
+	if r.failed {
 		return from, errMessage
 	}
 	return from, nil

@@ -56,11 +56,11 @@ func (l *Limiter) loadTotals(path string, logger func() *zap.Logger) error {
 		return err
 	}
 
-	aside := path + ".unreadable"
-	err = errors.Join(err, os.Rename(path, aside))
+	renamedPath := path + ".unreadable"
+	err = errors.Join(err, os.Rename(path, renamedPath))
 	logger().Error(
 		"failed to load the usage totals; reports lack them until another node or a backup supplies them",
-		zap.String("file", aside), zap.Error(err),
+		zap.String("file", renamedPath), zap.Error(err),
 	)
 	return nil
 }

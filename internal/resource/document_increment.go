@@ -48,14 +48,14 @@ func (inc Increment) AddTo(stored []byte) ([]byte, error) {
 
 // addToMember adds an amount to one member of a JSON object, or appends the member if it is missing.
 func addToMember(object []byte, name string, amount int64) ([]byte, error) {
-	from, to, found := findMember(object, name)
+	valueStart, valueEnd, found := findMember(object, name)
 	if !found {
 		quoted, err := MarshalUnescaped(name)
 		if err != nil {
 			return nil, err
 		}
 		separator := ","
-		if from == 0 { // findMember's range is zero only for an empty object
+		if valueStart == 0 { // findMember's range is zero only for an empty object
 			separator = ""
 		}
 		end := bytes.LastIndexByte(object, '}')
@@ -64,7 +64,7 @@ func addToMember(object []byte, name string, amount int64) ([]byte, error) {
 		), nil
 	}
 
-	before, err := strconv.ParseInt(string(object[from:to]), 10, 64)
+	before, err := strconv.ParseInt(string(object[valueStart:valueEnd]), 10, 64)
 	if err != nil || before > maxSafeInteger || before < -maxSafeInteger {
 		return nil, Invalid("data."+name, "", "must be an integer to be incremented")
 	}
@@ -73,7 +73,7 @@ func addToMember(object []byte, name string, amount int64) ([]byte, error) {
 	if after > maxSafeInteger || after < -maxSafeInteger {
 		return nil, Invalid("data."+name, "", "would exceed %d", maxSafeInteger)
 	}
-	return slices.Concat(object[:from], strconv.AppendInt(nil, after, 10), object[to:]), nil
+	return slices.Concat(object[:valueStart], strconv.AppendInt(nil, after, 10), object[valueEnd:]), nil
 }
 
 // findMember returns the byte range of a member's value in a valid JSON object. If the name occurs several times, the

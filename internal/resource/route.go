@@ -193,11 +193,11 @@ func (r *Route) Claims() []Claim {
 		for i, path := range r.Paths {
 			// The shape is the pattern without the names of its parameters.
 			shape := ParsePattern(path).shape
-			for _, m := range methods {
+			for _, method := range methods {
 				claims = append(claims, Claim{
 					Field: indexPath("paths", i),
-					Token: m + " " + shape + suffix.Token,
-					Text:  m + " " + path + suffix.Text,
+					Token: method + " " + shape + suffix.Token,
+					Text:  method + " " + path + suffix.Text,
 				})
 			}
 		}
