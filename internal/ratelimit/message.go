@@ -108,9 +108,12 @@ func (l *Limiter) readMessage(message []byte, at, skew int64) (from header, err 
 			l.readSums(&r)
 		default: // kindPositions or kindModels
 			key, p := readPosition(&r)
-			if !r.failed && from.kind == kindModels {
+			if r.failed {
+				break
+			}
+			if from.kind == kindModels {
 				l.addModel(key, p)
-			} else if !r.failed {
+			} else {
 				l.addPosition(key, p)
 			}
 		}

@@ -82,11 +82,14 @@ func scanTotals(path string, handle func(message []byte) error) error {
 		return err
 	}
 
-	for message := new(bytes.Buffer); ; message.Reset() {
+	message := new(bytes.Buffer)
+	for {
+		message.Reset()
 		size, err := binary.ReadUvarint(r)
 		if errors.Is(err, io.EOF) {
 			return nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 

@@ -63,7 +63,8 @@ func estimateParseSteps(pattern string) int {
 	steps := 1 + 2*len(pattern)
 	beyondASCII := strings.ContainsFunc(pattern, func(r rune) bool { return r >= 0x80 }) ||
 		strings.Contains(pattern, `\x{`)
-		// Any "(?" may turn on case folding, and any "-" may be a range.
+
+	// Any "(?" may turn on case folding, and any "-" may be a range.
 	if beyondASCII && strings.Contains(pattern, "(?") {
 		steps += foldedRangeSteps * strings.Count(pattern, "-")
 	}

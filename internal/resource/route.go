@@ -88,7 +88,8 @@ func (r *Route) Validate() error {
 	for i, m := range r.Modules {
 		errs = append(errs, checkName(indexPath("modules", i), m))
 	}
-	return errors.Join(append(errs, normalizeSteps(&r.Use, r)...)...)
+	errs = append(errs, normalizeSteps(&r.Use, r)...)
+	return errors.Join(errs...)
 }
 
 func (r *Route) checkForwardPrefix() []error {
