@@ -106,7 +106,7 @@ func (e *Encoder) Encode(obj resource.Object) (err error) {
 		return err
 	}
 
-	if previousKind == nil {
+	if previousKind == nil { // the first item of the file
 		if item, err = e.withProject(item); err != nil {
 			return err
 		}
@@ -224,6 +224,7 @@ func (e *Encoder) fieldsToWrite(kind *resource.Kind, obj resource.Object) ([]mem
 		fields = append(fields, m)
 	}
 
+	// The member "literal: true" turns off the placeholders of a resource.
 	if needsLiteral {
 		fields = append(fields, member{name: literalKey, value: jsonOf(true)})
 	}
@@ -248,7 +249,8 @@ func formatDuration(m *member) error {
 	return err
 }
 
-// moveToFile moves the content of a field into a file of its own, if it would be read back unchanged from there.
+// moveToFile writes the content of a base64 field to a file of its own, and makes m refer to that file. It leaves m
+// alone if reading the file would not yield the same content.
 func (e *Encoder) moveToFile(m *member, kind *resource.Kind, obj resource.Object) error {
 	var value string
 	if err := json.Unmarshal(m.value, &value); err != nil {
@@ -260,7 +262,7 @@ func (e *Encoder) moveToFile(m *member, kind *resource.Kind, obj resource.Object
 	}
 
 	if decoded, err := text.Decode(content); err != nil || !bytes.Equal(decoded, content) {
-		return nil // a file would be read as something else
+		return nil // text.Decode would change it when the file is read
 	}
 
 	name := path.Join(append([]string{kind.Plural}, kind.KeyValues(obj.Key())...)...) + fileExtension(obj)

@@ -59,7 +59,7 @@ func (c *counter) appendTally(message []byte, t *tally) []byte {
 	message = binary.AppendUvarint(message, uint64(c.refillInterval))
 	message = binary.AppendUvarint(message, t.total)
 
-	// The oldest parts are left out if they are empty.
+	// The counts of the window's parts follow, the newest first. The oldest are left out if they are empty.
 	partCount := int64(keptParts)
 	for partCount > 0 && *t.slot(c.currentPart - partCount + 1) == 0 {
 		partCount--
@@ -80,8 +80,8 @@ func (c *counter) appendTally(message []byte, t *tally) []byte {
 
 var errMessage = errors.New("cannot decode a rate limit message from another node; it may run a newer version")
 
-// readMessage merges a message that was written at the time at, and returns its header. skew is by how many parts of a
-// window the sender's parts may begin before ours.
+// readMessage merges a message that was written at the time at, and returns its header. Counters divide their window
+// into parts, and the sender's parts may begin up to skew parts before this node's.
 func (l *Limiter) readMessage(message []byte, at, skew int64) (from header, err error) {
 	if len(message) < headerSize || kind(message[0]) < kindLegacy || kind(message[0]) > kindTotalSums {
 		return from, errMessage
@@ -152,7 +152,7 @@ func readCounterEntry(m *reader, k kind) (entry counterEntry) {
 
 	m.failed = m.failed || entry.partLength < int64(MinWindow)/windowParts || entry.pace == 0
 	if k == kindLegacy {
-		entry.pool = Users // it may be a paid quota
+		entry.pool = Users // it has no pool, and may be a paid quota
 		return entry
 	}
 

@@ -34,8 +34,8 @@ func (l *Limiter) saveTotals(path string) error {
 	})
 }
 
-// loadTotals loads the file, if there is one. It fails only if the file cannot be read. A damaged one is
-// renamed, because the next save would replace it.
+// loadTotals merges the usage totals from their file, if there is one. It fails only if the file cannot be read. A
+// damaged file is renamed and logged, because the next save would replace it.
 func (l *Limiter) loadTotals(path string, logger func() *zap.Logger) error {
 	// The checksum is at the end, so a first pass verifies it. That avoids holding the whole file in memory.
 	err := scanTotals(path, func([]byte) error { return nil })

@@ -46,7 +46,7 @@ func compileRegexpWithCost(pattern string, spend func(int)) (*boundedRegexp, err
 		return nil, err
 	}
 
-	spend(len(program.Inst) / 2)
+	spend(len(program.Inst) / 2) // the estimated cost of compiling
 	if len(program.Inst) > maxRegexpProgram {
 		return nil, errors.New("its repeat counts are too large")
 	}

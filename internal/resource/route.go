@@ -59,7 +59,7 @@ func (r *Route) Key() Key { return Key{Kind: "route", Namespace: r.Namespace, Na
 // SetKey implements [Object].
 func (r *Route) SetKey(k Key) { r.Namespace, r.Name = k.Namespace, k.Name }
 
-// Validate implements [Object].
+// Validate implements [Object]. It also normalizes the route: it uppercases the methods and drops duplicates in lists.
 func (r *Route) Validate() error {
 	if r.Methods == nil {
 		r.Methods = []string{"*"} // every release can read this, unlike a missing list
@@ -74,6 +74,7 @@ func (r *Route) Validate() error {
 	r.Methods = withoutDuplicates(r.Methods)
 	r.Modules = withoutDuplicates(r.Modules)
 	r.Tags = withoutDuplicates(r.Tags)
+
 	errs := checkNameNamespaceAndTags(r.Name, r.Namespace, r.Tags)
 	errs = slices.Concat(errs, r.checkPaths(), r.normalizeSplit())
 	errs = slices.Concat(errs, r.checkMethods(), r.normalizeHosts(), r.checkWhen(), r.checkRewrite())
