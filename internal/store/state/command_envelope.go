@@ -369,21 +369,21 @@ func (f field) string() (string, error) {
 func appendLinks(
 	b []byte, refField, claimField protowire.Number, refs []resource.Reference, claims []resource.Claim,
 ) []byte {
-	var sub []byte
+	var nested []byte
 	for _, r := range refs {
-		sub = appendString(sub[:0], 1, r.Field)
-		sub = appendString(sub, 2, r.Target.Kind)
-		sub = appendString(sub, 3, r.Target.Namespace)
-		sub = appendString(sub, 4, r.Target.Name)
-		sub = appendString(sub, 5, r.Fingerprint)
-		b = appendString(b, refField, sub)
+		nested = appendString(nested[:0], 1, r.Field)
+		nested = appendString(nested, 2, r.Target.Kind)
+		nested = appendString(nested, 3, r.Target.Namespace)
+		nested = appendString(nested, 4, r.Target.Name)
+		nested = appendString(nested, 5, r.Fingerprint)
+		b = appendString(b, refField, nested)
 	}
 
 	for _, c := range claims {
-		sub = appendString(sub[:0], 1, c.Field)
-		sub = appendString(sub, 2, c.Token)
-		sub = appendString(sub, 3, c.Text)
-		b = appendString(b, claimField, sub)
+		nested = appendString(nested[:0], 1, c.Field)
+		nested = appendString(nested, 2, c.Token)
+		nested = appendString(nested, 3, c.Text)
+		b = appendString(b, claimField, nested)
 	}
 	return b
 }

@@ -68,46 +68,46 @@ func (c Content) Exists() bool { return c != Content{} }
 // recordHistory records a command's changes of user-facing resources in the history, with their old content. It records
 // nothing if there are no such changes and no canary event.
 func (b *batch) recordHistory(cmd *Command, p *plan) error {
-	t := Transaction{Index: p.version, Time: cmd.Time, Origin: *cmd.Origin}
+	transaction := Transaction{Index: p.version, Time: cmd.Time, Origin: *cmd.Origin}
 	var oldValues []*storedValue
-	var size int
+	var oldDataSize int
 	seen := map[resource.Key]bool{}
 	for _, c := range cmd.changes {
-		e := p.touched[c.key]
-		if e == nil || seen[c.key] || IsInternalKind(c.key.Kind) {
+		effect := p.touched[c.key]
+		if effect == nil || seen[c.key] || IsInternalKind(c.key.Kind) {
 			continue
 		}
 		seen[c.key] = true
 
-		old := e.old
+		old := effect.old
 		if old != nil && old.expired(p.now) {
 			old = nil // an expired resource counts as absent
 		}
-		if (old == nil && e.new == nil) || equalStored(old, e.new) {
+		if (old == nil && effect.new == nil) || equalStored(old, effect.new) {
 			continue
 		}
 
-		r := Revision{Key: c.key}
+		revision := Revision{Key: c.key}
 		if old != nil {
-			r.Before = ContentOf(old.data)
-			r.Version = old.version
+			revision.Before = ContentOf(old.data)
+			revision.Version = old.version
 			oldValues = append(oldValues, old)
-			size += len(old.data)
+			oldDataSize += len(old.data)
 		}
-		if e.new != nil {
-			r.After = ContentOf(e.new.data)
+		if effect.new != nil {
+			revision.After = ContentOf(effect.new.data)
 		}
-		t.Changes = append(t.Changes, r)
+		transaction.Changes = append(transaction.Changes, revision)
 	}
 
-	if len(t.Changes) == 0 && t.Canary.ID == "" {
+	if len(transaction.Changes) == 0 && transaction.Canary.ID == "" {
 		return nil
 	}
-	t.Large = uint64(size) > b.historyLimits.bytes/2
-	if t.Large {
+	transaction.Large = uint64(oldDataSize) > b.historyLimits.bytes/2
+	if transaction.Large {
 		oldValues = nil
 	}
-	return b.addTransaction(&t, oldValues)
+	return b.addTransaction(&transaction, oldValues)
 }
 
 // addTransaction stores a transaction with the values that it has replaced or deleted, and trims the history.

@@ -146,7 +146,7 @@ func (s *Snapshot) Write(w io.Writer) error {
 
 // writeFramed writes a snapshot or backup in the format above: the header, the records that sections writes, and the
 // trailer.
-func writeFramed(w io.Writer, magic string, m *meta, sections func(*recordWriter) error) error {
+func writeFramed(w io.Writer, magic string, m *meta, writeSections func(*recordWriter) error) error {
 	sum := sha256.New()
 	header := append([]byte(magic), snapshotVersion)
 	encodedMeta := m.encode()
@@ -157,17 +157,17 @@ func writeFramed(w io.Writer, magic string, m *meta, sections func(*recordWriter
 		return err
 	}
 
-	enc, err := zstd.NewWriter(
+	compressor, err := zstd.NewWriter(
 		w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20),
 	)
 	if err != nil {
 		return err
 	}
-	defer enc.Close() // closing twice is harmless, and the Close below reports errors
+	defer compressor.Close() // closing twice is harmless, and the Close below reports errors
 
-	body := bufio.NewWriterSize(enc, 64<<10)
+	body := bufio.NewWriterSize(compressor, 64<<10)
 	out := &recordWriter{w: body, sum: sum}
-	if err := sections(out); err != nil {
+	if err := writeSections(out); err != nil {
 		return err
 	}
 	if err := out.finish(); err != nil {
@@ -177,7 +177,7 @@ func writeFramed(w io.Writer, magic string, m *meta, sections func(*recordWriter
 	if err := body.Flush(); err != nil {
 		return err
 	}
-	return enc.Close()
+	return compressor.Close()
 }
 
 func (s *Snapshot) writeSections(out *recordWriter) error {

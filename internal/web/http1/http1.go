@@ -101,8 +101,8 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 
 	trace := httptrace.ContextClientTrace(req.Context())
-	for reuse := true; ; reuse = false {
-		c, err := t.getConn(req, trace, reuse)
+	for mayReuse := true; ; mayReuse = false {
+		c, err := t.getConn(req, trace, mayReuse)
 		if err == errHTTP2 { //nolint:errorlint // ours
 			t.http2Hosts.Store(req.URL.Host, true)
 			return t.roundTripFallback(req)
@@ -158,7 +158,7 @@ func closeBody(req *http.Request) {
 
 // getConn returns an idle connection if reuse allows it, or dials a new one. It returns errHTTP2 if the upstream
 // chooses HTTP/2. trace may be nil.
-func (t *Transport) getConn(req *http.Request, trace *httptrace.ClientTrace, reuse bool) (*conn, error) {
+func (t *Transport) getConn(req *http.Request, trace *httptrace.ClientTrace, mayReuse bool) (*conn, error) {
 	ctx := req.Context()
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -174,7 +174,7 @@ func (t *Transport) getConn(req *http.Request, trace *httptrace.ClientTrace, reu
 		pool = &t.idleHTTPS
 	}
 	var c *conn
-	if reuse {
+	if mayReuse {
 		c = pool.take(req.URL.Host)
 	}
 	// A request that could not be resent does not risk a connection that the upstream may be closing.
@@ -184,18 +184,18 @@ func (t *Transport) getConn(req *http.Request, trace *httptrace.ClientTrace, reu
 	}
 
 	if c == nil {
-		nc, err := t.settings.DialContext(ctx, "tcp", addr)
+		netConn, err := t.settings.DialContext(ctx, "tcp", addr)
 		if err != nil {
 			if ctx.Err() != nil {
 				err = context.Cause(ctx)
 			}
 			return nil, err
 		}
-		c = newConn(t, req.URL.Host, nc)
+		c = newConn(t, req.URL.Host, netConn)
 		c.pool = pool
 		if pool == &t.idleHTTPS {
 			if err := c.startTLS(ctx, addr, trace); err != nil {
-				nc.Close() //nolint:errcheck // nothing was sent
+				netConn.Close() //nolint:errcheck // nothing was sent
 				return nil, err
 			}
 		}
