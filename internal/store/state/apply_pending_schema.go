@@ -34,13 +34,14 @@ type Pending struct {
 // if it stores a document that violates one, or if it creates or deletes the collection, or changes its schema.
 func (p *plan) dropPendingSchemas() error {
 	for _, e := range p.order {
-		collection, ok := collectionOf(e)
-		drops := ok && e.pending.Violated
+		collection, storesDocument := collectionOf(e)
+		mustDrop := storesDocument && e.pending.Violated
 		if e.key.Kind == "collection" && e.changed() {
 			collection = e.key
-			drops = e.old == nil || e.new == nil || e.old.fingerprint != e.new.fingerprint
+			// A collection's fingerprint changes with its schema.
+			mustDrop = e.old == nil || e.new == nil || e.old.fingerprint != e.new.fingerprint
 		}
-		if !drops {
+		if !mustDrop {
 			continue
 		}
 

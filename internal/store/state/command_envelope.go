@@ -66,6 +66,12 @@ const (
 	changeViolated    protowire.Number = 17
 )
 
+// Protobuf field numbers of the message in changeIncrement.
+const (
+	incrementNameField   protowire.Number = 1
+	incrementAmountField protowire.Number = 2
+)
+
 // envelope is a decoded log entry. It holds a whole command, one chunk of a command that [Split] divided, or (in large)
 // the list of chunks that completes such a command.
 type envelope struct {
@@ -160,14 +166,15 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 
 	env := &envelope{}
 	cmd := &env.command
-	auxiliaryOps := 0 // how many changes count toward maxAuxiliaryOps instead of MaxOps
+	auxiliaryOps := 0   // how many changes count toward maxAuxiliaryOps instead of MaxOps
+	message := body[1:] // without the format byte
 
 	// Check the feature level first, because a newer level may change the meaning of other fields.
-	if err := checkLevel(body[1:]); err != nil {
+	if err := checkLevel(message); err != nil {
 		return nil, err
 	}
 
-	err = eachField(body[1:], func(f field) error {
+	err = eachField(message, func(f field) error {
 		switch f.number {
 		case envID:
 			id, err := f.bytes()
@@ -261,7 +268,8 @@ func (c change) encode() []byte {
 	b = appendVarint(b, changeExpires, uint64(c.expires))
 
 	for _, name := range slices.Sorted(maps.Keys(c.increment)) {
-		pair := appendVarint(appendString(nil, 1, name), 2, uint64(c.increment[name]))
+		pair := appendString(nil, incrementNameField, name)
+		pair = appendVarint(pair, incrementAmountField, uint64(c.increment[name]))
 		b = protowire.AppendBytes(protowire.AppendTag(b, changeIncrement, protowire.BytesType), pair)
 	}
 
@@ -343,9 +351,9 @@ func (c *change) decodeIncrement(f field) error {
 	var amount uint64
 	err = eachField(msg, func(f field) (err error) {
 		switch f.number {
-		case 1:
+		case incrementNameField:
 			name, err = f.string()
-		case 2:
+		case incrementAmountField:
 			amount, err = f.varint()
 		default:
 			return unknownFieldError("an increment", f)

@@ -201,10 +201,16 @@ func (b *batch) adjustContentRefs(contents *bolt.Bucket, content Content, data [
 		return contents.Delete(content[:])
 	}
 
-	encoded := appendVarint(nil, 1, refCount)
-	encoded = appendString(encoded, 2, data)
+	encoded := appendVarint(nil, contentRefCountField, refCount)
+	encoded = appendString(encoded, contentDataField, data)
 	return contents.Put(content[:], appendChecksum(encoded))
 }
+
+// Protobuf field numbers of a value of bucketContents.
+const (
+	contentRefCountField protowire.Number = 1
+	contentDataField     protowire.Number = 2
+)
 
 // decodeContent decodes a value of bucketContents.
 func decodeContent(value []byte) (refCount uint64, data []byte, err error) {
@@ -215,9 +221,9 @@ func decodeContent(value []byte) (refCount uint64, data []byte, err error) {
 
 	err = eachField(body, func(f field) (err error) {
 		switch f.number {
-		case 1:
+		case contentRefCountField:
 			refCount, err = f.varint()
-		case 2:
+		case contentDataField:
 			data, err = f.bytes()
 		default:
 			return unknownFieldError("a history value", f)
@@ -231,8 +237,18 @@ func decodeContent(value []byte) (refCount uint64, data []byte, err error) {
 const (
 	txTime     protowire.Number = 1
 	txOrigin   protowire.Number = 2
-	txRevision protowire.Number = 3 // nested fields: kind, namespace, name, before, after, version
+	txRevision protowire.Number = 3
 	txLarge    protowire.Number = 4
+)
+
+// Protobuf field numbers of a stored [Revision].
+const (
+	revisionKind      protowire.Number = 1
+	revisionNamespace protowire.Number = 2
+	revisionName      protowire.Number = 3
+	revisionBefore    protowire.Number = 4
+	revisionAfter     protowire.Number = 5
+	revisionVersion   protowire.Number = 6
 )
 
 // transactionTime reads the time of a transaction, which is its first field.
@@ -242,23 +258,24 @@ func transactionTime(value []byte) time.Time {
 	return time.Unix(0, int64(ns))
 }
 
+// encode returns the transaction as a value of bucketHistory: a protobuf message with a checksum.
 func (t *Transaction) encode() []byte {
 	b := appendVarint(nil, txTime, uint64(t.Time.UnixNano()))
 	b = appendString(b, txOrigin, t.Origin.encode())
 
-	var sub []byte
+	var nested []byte
 	for _, r := range t.Changes {
-		sub = appendString(sub[:0], 1, r.Key.Kind)
-		sub = appendString(sub, 2, r.Key.Namespace)
-		sub = appendString(sub, 3, r.Key.Name)
+		nested = appendString(nested[:0], revisionKind, r.Key.Kind)
+		nested = appendString(nested, revisionNamespace, r.Key.Namespace)
+		nested = appendString(nested, revisionName, r.Key.Name)
 		if r.Before.Exists() {
-			sub = appendString(sub, 4, r.Before[:])
+			nested = appendString(nested, revisionBefore, r.Before[:])
 		}
 		if r.After.Exists() {
-			sub = appendString(sub, 5, r.After[:])
+			nested = appendString(nested, revisionAfter, r.After[:])
 		}
-		sub = appendVarint(sub, 6, r.Version)
-		b = appendString(b, txRevision, sub)
+		nested = appendVarint(nested, revisionVersion, r.Version)
+		b = appendString(b, txRevision, nested)
 	}
 
 	if t.Large {
@@ -298,21 +315,21 @@ func decodeTransaction(key, value []byte) (*Transaction, error) {
 	return t, err
 }
 
-// decodeRevision decodes one element of [Transaction.Changes]. The field numbers are those of [Transaction.encode].
+// decodeRevision decodes one element of [Transaction.Changes].
 func decodeRevision(msg []byte) (r Revision, err error) {
 	err = eachField(msg, func(f field) (err error) {
 		switch f.number {
-		case 1:
+		case revisionKind:
 			r.Key.Kind, err = f.string()
-		case 2:
+		case revisionNamespace:
 			r.Key.Namespace, err = f.string()
-		case 3:
+		case revisionName:
 			r.Key.Name, err = f.string()
-		case 4:
+		case revisionBefore:
 			copy(r.Before[:], f.data)
-		case 5:
+		case revisionAfter:
 			copy(r.After[:], f.data)
-		case 6:
+		case revisionVersion:
 			r.Version, err = f.varint()
 		default:
 			return unknownFieldError("a history change", f)
