@@ -57,7 +57,7 @@ func (p *plan) dropPendingSchemas() error {
 		if err != nil {
 			return err
 		}
-		dropped.new = nil
+		dropped.new = nil // deletes it
 	}
 	return nil
 }

@@ -126,6 +126,7 @@ func Decode(entry []byte) (*Command, error) {
 		return nil, errors.New("the entry is only a part of a command")
 	}
 
+	// A few changes stand for fields of the command itself. All others are its operations.
 	for _, ch := range env.command.changes {
 		switch ch.typ {
 		case setClusterID, replaceClusterID:
@@ -254,7 +255,7 @@ func checkLevel(body []byte) error {
 
 // encode returns the change as a protobuf message.
 func (c change) encode() []byte {
-	b := make([]byte, 0, len(c.data)+128)
+	b := make([]byte, 0, len(c.data)+128) // with room for the other fields
 	b = appendVarint(b, changeTypeField, uint64(c.typ))
 	b = appendString(b, changeKind, c.key.Kind)
 	b = appendString(b, changeNamespace, c.key.Namespace)
@@ -373,7 +374,8 @@ func (f field) string() (string, error) {
 	return string(b), err
 }
 
-// appendLinks appends references and claims as nested messages with the given field numbers.
+// appendLinks appends references and claims as nested messages with the given field numbers. Their own fields are
+// numbered from 1, in the order in which [decodeRef] and [decodeClaim] list them.
 func appendLinks(
 	b []byte, refField, claimField protowire.Number, refs []resource.Reference, claims []resource.Claim,
 ) []byte {

@@ -90,7 +90,7 @@ func (db *DB) beginSnapshot() (*Snapshot, error) {
 		return nil, err
 	}
 
-	tx, err := h.bolt.Begin(false)
+	tx, err := h.bolt.Begin(false) // false: read-only
 	if err != nil {
 		db.releaseHandle(h)
 		return nil, fmt.Errorf("snapshot: %w", err)
@@ -144,8 +144,8 @@ func (s *Snapshot) Write(w io.Writer) error {
 	return nil
 }
 
-// writeFramed writes a snapshot or backup in the format above: the header, the records that sections writes, and the
-// trailer.
+// writeFramed writes a snapshot or backup in the format at the top of this file: the header, the records that
+// writeSections writes, and the trailer.
 func writeFramed(w io.Writer, magic string, m *meta, writeSections func(*recordWriter) error) error {
 	sum := sha256.New()
 	header := append([]byte(magic), snapshotVersion)

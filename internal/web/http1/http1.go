@@ -56,6 +56,7 @@ func New(settings *http.Transport, fallback http.RoundTripper) *Transport {
 
 	keepsConnections := !settings.DisableKeepAlives && settings.MaxIdleConnsPerHost >= 0
 	limitsBothPools := settings.MaxConnsPerHost != 0 || settings.MaxIdleConns != 0
+	// canWatch is true on systems that can tell whether the upstream has closed an idle connection.
 	canPool := canWatch && keepsConnections && !limitsBothPools
 	allowsHTTP1 := settings.Protocols == nil || settings.Protocols.HTTP1()
 	t.enabled = canPool && allowsHTTP1 && settings.DialContext != nil
@@ -116,6 +117,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		if err == nil {
 			return res, nil
 		}
+		// A lostError means that the connection was lost before the first byte of a response.
 		lost, ok := errors.AsType[lostError](err)
 		if !ok {
 			return nil, err
@@ -156,8 +158,8 @@ func closeBody(req *http.Request) {
 	}
 }
 
-// getConn returns an idle connection if reuse allows it, or dials a new one. It returns errHTTP2 if the upstream
-// chooses HTTP/2. trace may be nil.
+// getConn returns an idle connection if mayReuse is set and there is one, or dials a new one. It returns errHTTP2 if
+// the upstream chooses HTTP/2. trace may be nil.
 func (t *Transport) getConn(req *http.Request, trace *httptrace.ClientTrace, mayReuse bool) (*conn, error) {
 	ctx := req.Context()
 	if ctx.Err() != nil {
