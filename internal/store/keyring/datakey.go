@@ -41,7 +41,7 @@ type dataKey struct {
 
 // newDataKey returns the data key for the key material in key, together with its stored form, encrypted by kek.
 func newDataKey(key []byte, kek *KEK, cluster, name string) (*dataKey, error) {
-	w, err := kek.wrapper(kek.salt)
+	wrapCipher, err := kek.wrapper(kek.salt)
 	if err != nil {
 		return nil, err
 	}
@@ -50,13 +50,13 @@ func newDataKey(key []byte, kek *KEK, cluster, name string) (*dataKey, error) {
 		return nil, err
 	}
 
-	nonce := randomBytes(w.NonceSize())
+	nonce := randomBytes(wrapCipher.NonceSize())
 	stored := wrapped{
 		Version: wrappedVersion,
-		KEK:     w.fingerprint[:],
+		KEK:     wrapCipher.fingerprint[:],
 		Salt:    kek.salt,
 		Nonce:   nonce,
-		Key:     w.Seal(nil, nonce, key, joinWithLengths("dgate/datakey/v1", cluster, name)),
+		Key:     wrapCipher.Seal(nil, nonce, key, joinWithLengths("dgate/datakey/v1", cluster, name)),
 	}
 	return &dataKey{AEAD: aead, key: key, stored: stored}, nil
 }
@@ -87,15 +87,15 @@ func decryptDataKey(data []byte, keks []*KEK, cluster, name string) (*dataKey, e
 	}
 
 	for _, kek := range keks {
-		w, ok := stored.encryptedBy(kek)
+		wrapCipher, ok := stored.encryptedBy(kek)
 		if !ok {
 			continue
 		}
 
-		if len(stored.Nonce) != w.NonceSize() {
+		if len(stored.Nonce) != wrapCipher.NonceSize() {
 			return nil, errDamaged
 		}
-		key, err := w.Open(nil, stored.Nonce, stored.Key, joinWithLengths("dgate/datakey/v1", cluster, name))
+		key, err := wrapCipher.Open(nil, stored.Nonce, stored.Key, joinWithLengths("dgate/datakey/v1", cluster, name))
 		if err != nil || len(key) != keySize {
 			return nil, errDamaged
 		}

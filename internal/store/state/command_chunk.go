@@ -189,16 +189,16 @@ func (b *batch) dropChunk(orderKey, sum []byte) error {
 
 // assembleChunks joins a command's chunks and releases its references to them. If the command must be rejected,
 // rejection gives the reason. err reports a database failure.
-func (b *batch) assembleChunks(l *largeCommand) (command []byte, rejection, err error) {
+func (b *batch) assembleChunks(large *largeCommand) (command []byte, rejection, err error) {
 	chunks := b.tx.Bucket(bucketChunks)
-	if l.size > MaxCommandSize+1024 {
+	if large.size > MaxCommandSize+1024 {
 		return nil, resource.Errorf(
 			resource.TooLarge, "a command must not be larger than %d bytes", MaxCommandSize,
 		), nil
 	}
 
-	command = make([]byte, 0, l.size)
-	for _, sum := range l.sums {
+	command = make([]byte, 0, large.size)
+	for _, sum := range large.sums {
 		value := chunks.Get(sum[:])
 		if value == nil {
 			rejection = &resource.Error{
@@ -211,7 +211,7 @@ func (b *batch) assembleChunks(l *largeCommand) (command []byte, rejection, err 
 		if err != nil {
 			return nil, nil, err
 		}
-		if uint64(len(command)+len(data)) > l.size {
+		if uint64(len(command)+len(data)) > large.size {
 			return nil, resource.Errorf(resource.BadRequest, "a command does not match its declared size"), nil
 		}
 
@@ -227,7 +227,7 @@ func (b *batch) assembleChunks(l *largeCommand) (command []byte, rejection, err 
 		}
 	}
 
-	if rejection == nil && uint64(len(command)) != l.size {
+	if rejection == nil && uint64(len(command)) != large.size {
 		rejection = resource.Errorf(resource.BadRequest, "a command does not match its declared size")
 	}
 	return command, rejection, nil

@@ -69,7 +69,7 @@ const maxReported = 100
 // joinFailures joins a plan's failures into one error, or returns nil. The error has the code of the first failure, and
 // the messages and fields of up to maxReported failures. ops is the number of operations in the command, and firstOp
 // the number of cluster-wide changes before them, which [OpError.Op] does not count.
-func (p *plan) joinFailures(firstOp, ops int) error {
+func (p *plan) joinFailures(firstOp, opCount int) error {
 	if len(p.failures) == 0 {
 		return nil
 	}
@@ -85,7 +85,7 @@ func (p *plan) joinFailures(firstOp, ops int) error {
 
 		text := failed.err.Error()
 		fields := resource.FieldErrors(failed.err)
-		if ops > 1 { // say which resource is meant
+		if opCount > 1 { // say which resource is meant
 			text = resource.ProblemOf(failed.key, text)
 			for i, f := range fields {
 				fields[i] = f.WithResource(failed.key)
