@@ -70,8 +70,8 @@ func (d *data) verifyAndSaveClusterID() error {
 	case err == nil && savedID == id:
 		d.savedClusterID.Store(&id)
 		return nil
-		// The file names another cluster, and no recovery explains that.
 	case err == nil && savedID != "" && savedID != d.db.SealID() && d.pledge.Promises().Recovering != id:
+		// The file names another cluster, and no recovery explains that.
 		return fmt.Errorf(
 			"the state is of cluster %s and the data directory of cluster %s: they do not belong together", id, savedID,
 		)
@@ -121,9 +121,10 @@ func (d *data) writeClusterID() error {
 		return nil
 	}
 
-	if err := errors.Join(
-		atomicfile.Write(d.cfg.path(clusterIDFile), []byte(id+"\n"), true), atomicfile.Remove(d.cfg.path(joiningFile)),
-	); err != nil {
+	const syncToDisk = true
+	writeErr := atomicfile.Write(d.cfg.path(clusterIDFile), []byte(id+"\n"), syncToDisk)
+	removeErr := atomicfile.Remove(d.cfg.path(joiningFile))
+	if err := errors.Join(writeErr, removeErr); err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
 	return nil

@@ -40,7 +40,8 @@ func (p *plan) checkFingerprints(e *effect) error {
 	if e.old == nil || e.old.fingerprint == e.new.fingerprint || e.revalidated {
 		return nil
 	}
-	kinds, err := p.referrerKinds(e, func(other *effect) bool { return !other.validatedAgainst(e) })
+	isStale := func(referrer *effect) bool { return !referrer.validatedAgainst(e) }
+	kinds, err := p.referrerKinds(e, isStale)
 	if err == nil && len(kinds) > 0 {
 		p.fail(e.op, e.key, &resource.Error{
 			Code: resource.InUse, Err: ErrOutdated, // the proposer has not seen those resources, or the fingerprint

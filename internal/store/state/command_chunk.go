@@ -64,11 +64,17 @@ func Split(command []byte) [][]byte {
 	return append(entries, appendChecksum(appendString(last, envLarge, l.encode())))
 }
 
-// encode returns the wire form: field 1 is the size, and field 2 is repeated for each hash.
+// The field numbers in the wire form of a [largeCommand].
+const (
+	largeSizeField = 1
+	largeSumField  = 2 // repeated for each hash
+)
+
+// encode returns the wire form.
 func (l *largeCommand) encode() []byte {
-	b := appendVarint(nil, 1, l.size)
+	b := appendVarint(nil, largeSizeField, l.size)
 	for _, sum := range l.sums {
-		b = appendString(b, 2, sum[:])
+		b = appendString(b, largeSumField, sum[:])
 	}
 	return b
 }
@@ -78,9 +84,9 @@ func decodeLarge(msg []byte) (*largeCommand, error) {
 	l := &largeCommand{}
 	err := eachField(msg, func(f field) (err error) {
 		switch f.number {
-		case 1:
+		case largeSizeField:
 			l.size, err = f.varint()
-		case 2:
+		case largeSumField:
 			b, err := f.bytes()
 			if err != nil || len(b) != sha256.Size || len(l.sums) == maxChunks {
 				return errMalformed
@@ -191,7 +197,8 @@ func (b *batch) dropChunk(orderKey, sum []byte) error {
 // rejection gives the reason. err reports a database failure.
 func (b *batch) assembleChunks(large *largeCommand) (command []byte, rejection, err error) {
 	chunks := b.tx.Bucket(bucketChunks)
-	if large.size > MaxCommandSize+1024 {
+	const slack = 1024 // Encode checks the size before it appends the checksum
+	if large.size > MaxCommandSize+slack {
 		return nil, resource.Errorf(
 			resource.TooLarge, "a command must not be larger than %d bytes", MaxCommandSize,
 		), nil

@@ -87,8 +87,8 @@ func (p *plan) joinFailures(firstOp, opCount int) error {
 		fields := resource.FieldErrors(failed.err)
 		if opCount > 1 { // say which resource is meant
 			text = resource.ProblemOf(failed.key, text)
-			for i, f := range fields {
-				fields[i] = f.WithResource(failed.key)
+			for j, f := range fields {
+				fields[j] = f.WithResource(failed.key)
 			}
 		}
 

@@ -130,7 +130,7 @@ func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http
 		body.content = body.reader
 		res.Body = &upgradedBody{body}
 	} else if req.Method == http.MethodHead || res.ContentLength == 0 {
-		body.finish(io.EOF) //nolint:errcheck // the same
+		body.finish(io.EOF) //nolint:errcheck // it only returns io.EOF
 	} else {
 		body.content = res.Body
 		res.Body = body

@@ -162,7 +162,9 @@ func (g *gatherer) copyBody(body io.Reader, length int64) (err error) {
 	var total int64
 	// Each round first accounts for the n bytes and the error of the previous read, and then reads again.
 	for n := 0; g.advance(n); total += int64(n) {
-		if err == nil && total == length { // a body of HTTP/2 can still fail at its end
+		// Once the announced length has been read, read on to the end: the body may be longer, or over HTTP/2 may still
+		// fail.
+		if err == nil && total == length {
 			extra, endErr := io.Copy(io.Discard, body)
 			total += extra
 			err = cmp.Or(endErr, io.EOF)
