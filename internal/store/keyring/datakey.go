@@ -39,7 +39,8 @@ type dataKey struct {
 	stored wrapped
 }
 
-// newDataKey returns the data key for the key material in key, together with its stored form, encrypted by kek.
+// newDataKey returns the data key for the key material in key, together with its stored form, encrypted by kek. The ID
+// of the cluster and the key's name are authenticated with it, so that it cannot be decrypted under others.
 func newDataKey(key []byte, kek *KEK, cluster, name string) (*dataKey, error) {
 	wrapCipher, err := kek.wrapper(kek.salt)
 	if err != nil {
@@ -76,7 +77,8 @@ func (s wrapped) encryptedBy(kek *KEK) (*wrapper, bool) {
 	return nil, false
 }
 
-// decryptDataKey decrypts a stored key. The error is errLocked if no KEK fits.
+// decryptDataKey decrypts a stored key with the first KEK that fits. cluster and name must be those given to
+// [newDataKey]. The error is errLocked if no KEK fits.
 func decryptDataKey(data []byte, keks []*KEK, cluster, name string) (*dataKey, error) {
 	var stored wrapped
 	if err := json.Unmarshal(data, &stored); err != nil || stored.Version < 1 {

@@ -15,7 +15,8 @@ import (
 // its command are still current. Second, a fingerprint cannot change while a resource that was validated against it
 // exists, unless the proposer has validated that resource again; see apply_pending_schema.go.
 
-// checkFingerprints enforces the two fingerprint rules above for one resource.
+// checkFingerprints enforces the two fingerprint rules above for the effect of the command on one resource. It adds
+// violations to the plan's failures. The error is only for a failure of the database.
 func (p *plan) checkFingerprints(e *effect) error {
 	// First rule: what e was validated against must not have changed since.
 	for _, r := range e.validatedRefs {

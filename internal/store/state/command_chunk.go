@@ -54,6 +54,7 @@ func Split(command []byte) [][]byte {
 	l := largeCommand{size: uint64(len(command))}
 	for rest := command; len(rest) > 0; {
 		n := min(chunkSize, len(rest))
+		// An entry is an envelope of protobuf fields, whose numbers have the prefix env; see command_envelope.go.
 		entry := appendVarint([]byte{formatPlain}, envMinVersion, levelSplit)
 		entries = append(entries, appendChecksum(appendString(entry, envChunk, rest[:n])))
 		l.sums = append(l.sums, sha256.Sum256(rest[:n]))

@@ -67,8 +67,8 @@ func damagedError(key resource.Key, err error) error {
 const maxReported = 100
 
 // joinFailures joins a plan's failures into one error, or returns nil. The error has the code of the first failure, and
-// the messages and fields of up to maxReported failures. ops is the number of operations in the command, and firstOp
-// the number of cluster-wide changes before them, which [OpError.Op] does not count.
+// the messages and fields of up to maxReported failures. opCount is the number of operations in the command, and
+// firstOp the number of cluster-wide changes before them, which [OpError.Op] does not count.
 func (p *plan) joinFailures(firstOp, opCount int) error {
 	if len(p.failures) == 0 {
 		return nil

@@ -201,7 +201,7 @@ func (c *conn) readHeader(r *bufio.Reader, req *http.Request, trace *httptrace.C
 			if err := trace.Got1xxResponse(res.StatusCode, textproto.MIMEHeader(res.Header)); err != nil {
 				return nil, wrapBroken(err)
 			}
-			c.readLimit = c.headerLimit()
+			c.readLimit = c.headerLimit() // the limit applies to each header that the trace accepts
 		}
 	}
 }

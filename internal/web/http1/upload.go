@@ -54,8 +54,8 @@ func (c *conn) startUpload(req *http.Request) *upload {
 	return u
 }
 
-// end records how the upload has ended: with an error from reading the body, with one from writing to the upstream, or
-// with neither.
+// recordEnd records how the upload has ended: with an error from reading the body, with one from writing to the
+// upstream, or with neither.
 func (u *upload) end(bodyErr, writeErr error) {
 	switch {
 	case bodyErr != nil:
@@ -185,8 +185,8 @@ func (g *gatherer) copyBody(body io.Reader, length int64) (err error) {
 	return nil
 }
 
-// advance accounts for n bytes that were read into the buffer, and sends it if that is due. It reports whether all
-// writes have succeeded.
+// commitRead accounts for n bytes that were read into the buffer, and sends the buffer if it is full or gatherTime is
+// over. It reports whether all writes have succeeded.
 func (g *gatherer) advance(n int) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
