@@ -66,7 +66,7 @@ func parseJoin(entry string) (joinEntry, error) {
 // splitAddress splits an address into host and port, and validates both. A missing port means [DefaultPort].
 func splitAddress(address string) (host, port string, err error) {
 	host, port, err = net.SplitHostPort(address)
-	if missing, ok := errors.AsType[*net.AddrError](err); ok && missing.Err == "missing port in address" {
+	if addrErr, ok := errors.AsType[*net.AddrError](err); ok && addrErr.Err == "missing port in address" {
 		host = strings.Trim(address, "[]")
 		port = DefaultPort
 		err = nil

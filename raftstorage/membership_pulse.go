@@ -52,25 +52,25 @@ type pulseResponse struct {
 // sendPulses sends this server's status to the leader. If there is no leader, or this server is the only member, the
 // status goes to all known addresses, including those learned from the responses.
 func (ms *membership) sendPulses(ctx context.Context) {
-	l, _ := ms.leadership.get()
+	leader, _ := ms.leadership.get()
 	switch {
-	case l.self && len(ms.servers()) > 1:
+	case leader.self && len(ms.servers()) > 1:
 		return // the leader receives pulses and sends none
-	case l.known() && !l.self:
-		ms.sendPulseTo(ctx, []string{string(ms.addresses.Of(l.id, raft.ServerAddress(l.address)))})
+	case leader.known() && !leader.self:
+		ms.sendPulseTo(ctx, []string{string(ms.addresses.Of(leader.id, raft.ServerAddress(leader.address)))})
 		return
 	}
 
 	skip := []string{"", ms.advertisedAddress(), string(localAddress)}
-	var listed []string
+	var joinAddresses []string
 	if c := ms.clusterConfig(); c != nil {
-		listed, _ = resolveJoin(ctx, ms.resolver, c.Join) // partial results are enough
+		joinAddresses, _ = resolveJoin(ctx, ms.resolver, c.Join) // partial results are enough
 	}
 
 	// Each round's responses may reveal more addresses.
 	for range 3 {
 		addresses := slices.DeleteFunc(
-			ms.memberAddresses(listed), func(a string) bool { return slices.Contains(skip, a) },
+			ms.memberAddresses(joinAddresses), func(a string) bool { return slices.Contains(skip, a) },
 		)
 		if len(addresses) == 0 {
 			return
@@ -103,11 +103,11 @@ func (ms *membership) memberAddresses(listed []string) []string {
 
 // sendPulseTo sends this server's status to the addresses concurrently, and processes the responses.
 func (ms *membership) sendPulseTo(ctx context.Context, addresses []string) {
-	me := ms.nodeInfo()
+	status := ms.nodeInfo()
 	// A failed pulse to a leader is recorded with the current term. Otherwise the term stays 0; see
 	// [contact.failedTerm].
 	var term uint64
-	if me.Leader != "" {
+	if status.Leader != "" {
 		term = ms.currentRaft().CurrentTerm()
 	}
 
@@ -117,7 +117,7 @@ func (ms *membership) sendPulseTo(ctx context.Context, addresses []string) {
 			ctx, cancel := context.WithTimeout(ctx, ms.timing.query)
 			defer cancel()
 			var res pulseResponse
-			err := ms.call(ctx, address, methodPulse, me, &res)
+			err := ms.call(ctx, address, methodPulse, status, &res)
 			if err != nil {
 				res = pulseResponse{}
 			}
@@ -259,8 +259,8 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	res := pulseResponse{nodeInfo: ms.nodeInfo()}
 	if callerCluster := r.Header.Get(headerCluster); callerCluster == "" || callerCluster != ms.db.ClusterID() {
 		_, res.Recovered, _ = ms.db.Get(recoveredKey(callerCluster)) // on error, the next pulse tries again
-		last, found, _ := ms.db.LastRestore()
-		res.Restored = found && last.ClusterID == callerCluster
+		lastRestore, found, _ := ms.db.LastRestore()
+		res.Restored = found && lastRestore.ClusterID == callerCluster
 		// The sender detects the mismatch from the cluster ID in the response.
 		return res, nil
 	}
@@ -269,9 +269,9 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	// Leave out former members that have long been silent. Otherwise, each leader would pass on to the next all the
 	// servers that an autoscaler has ever started.
 	servers := ms.servers()
-	maps.DeleteFunc(res.Known, func(id string, w lastKnownAddress) bool {
+	maps.DeleteFunc(res.Known, func(id string, known lastKnownAddress) bool {
 		_, member := findServer(servers, id)
-		return !member && w.Age > ms.timing.deadEphemeral.Milliseconds()
+		return !member && known.Age > ms.timing.deadEphemeral.Milliseconds()
 	})
 
 	records, _, err := ms.readMemberRecords()

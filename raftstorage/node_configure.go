@@ -142,7 +142,7 @@ func (s *store) switchConfig(c *Cluster) error {
 	}
 
 	// Open the new port while raft still runs, so that a failure interrupts nothing.
-	next, err := s.openEndpoint(c, old, oldEndpoint)
+	newEndpoint, err := s.openEndpoint(c, old, oldEndpoint)
 	oldPortClosed := false
 	if err != nil && oldEndpoint.port != nil && c != nil &&
 		portOf(oldEndpoint.port.Addr().String()) == portOf(c.Listen) {
@@ -153,25 +153,25 @@ func (s *store) switchConfig(c *Cluster) error {
 		oldPortClosed = true
 		err = oldEndpoint.port.Close()
 		if err == nil {
-			next, err = s.openEndpoint(c, nil, endpoint{}) // nothing to reuse
+			newEndpoint, err = s.openEndpoint(c, nil, endpoint{}) // nothing to reuse
 		}
 	}
 
 	// Move raft to the new port.
 	if err == nil && !oldPortClosed {
 		if err = s.stopRaft(); err != nil {
-			return errors.Join(err, next.closeUnlessReused(oldEndpoint))
+			return errors.Join(err, newEndpoint.closeUnlessReused(oldEndpoint))
 		}
 	}
 
 	if err == nil {
-		if err = s.startRaft(c, next); err == nil {
+		if err = s.startRaft(c, newEndpoint); err == nil {
 			if !oldPortClosed {
-				s.closeOldEndpoint(oldEndpoint, next)
+				s.closeOldEndpoint(oldEndpoint, newEndpoint)
 			}
 			return nil
 		}
-		err = errors.Join(err, next.closeUnlessReused(oldEndpoint))
+		err = errors.Join(err, newEndpoint.closeUnlessReused(oldEndpoint))
 	}
 
 	// The switch has failed, so go back to the previous configuration.
@@ -226,7 +226,7 @@ func (s *store) startRaft(c *Cluster, ep endpoint) (err error) {
 		return err
 	}
 
-	given := ep
+	callersEndpoint := ep
 	if ep.port == nil {
 		if ep, err = s.openEndpoint(c, nil, endpoint{}); err != nil {
 			return err
@@ -235,7 +235,7 @@ func (s *store) startRaft(c *Cluster, ep endpoint) (err error) {
 
 	rn, err := s.startRaftNode(c, ep)
 	if err != nil {
-		return errors.Join(err, ep.closeUnlessReused(given))
+		return errors.Join(err, ep.closeUnlessReused(callersEndpoint))
 	}
 
 	s.cluster.Store(c)

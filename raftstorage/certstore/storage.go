@@ -176,14 +176,14 @@ func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
 		return nil, notExist("load", name)
 	}
 
-	challenge := isChallenge(name)
+	isACMEChallenge := isChallenge(name)
 	// For an ACME challenge, catch up with the leader before reading, because this node may hold an outdated token.
-	if challenge {
+	if isACMEChallenge {
 		s.freshness.catchUpIfNeeded(ctx, name)
 	}
 
 	rec, found, err := s.get(name)
-	mayBeBehind := err == nil && !found && !challenge
+	mayBeBehind := err == nil && !found && !isACMEChallenge
 	if mayBeBehind && s.freshness.catchUpIfNeeded(ctx, name) {
 		rec, found, err = s.get(name)
 	}
