@@ -68,7 +68,8 @@ func (ms *membership) sendPulses(ctx context.Context) {
 	}
 
 	// Each round's responses may reveal more addresses.
-	for range 3 {
+	const maxRounds = 3
+	for range maxRounds {
 		addresses := slices.DeleteFunc(
 			ms.memberAddresses(joinAddresses), func(a string) bool { return slices.Contains(skip, a) },
 		)
@@ -165,27 +166,33 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res pulseResponse
 
 	// Only a leader sends JobTime, the clock by which scheduled jobs run.
 	if !res.JobTime.IsZero() {
-		ms.contacts.edit(res.ID, func(c *contact) { c.jobTime = clockReading{res.JobTime, now} })
+		ms.contacts.edit(res.ID, func(c *contact) { c.jobTime = clockReading{reported: res.JobTime, arrived: now} })
 	}
 	ms.contacts.recordReport(res.nodeInfo)
 	ms.contacts.recordAddress(res.ID, res.Address, now)
 
-	// The rest applies only if the peer could decide on this server's membership. A repair takes precedence.
+	// The rest applies only if the peer could decide on this server's membership. A repair, which replaces this
+	// server's data with the leader's, takes precedence.
 	switch {
 	case !res.Decided:
-		return
 	case res.Diverged != "" && ms.db.Halted() == nil:
 		ms.startRepair(res.Diverged, res.nodeInfo)
-		return
-	case res.ReplacedBy == "" && ms.divergenceReason() != "": // an earlier attempt may have removed this server already
+	case res.ReplacedBy == "" && ms.divergenceReason() != "":
+		// Resume a repair. Its earlier attempt may have removed this server already.
 		ms.startRepair(ms.divergenceReason(), res.nodeInfo)
-		return
+	default:
+		ms.applyMembershipDecision(res, now)
 	}
+}
 
+// applyMembershipDecision acts on what a pulse response, received at now, says about this server: whether it is still a
+// member, and whether this process may go on using its server ID.
+func (ms *membership) applyMembershipDecision(res pulseResponse, now time.Time) {
 	c := ms.clusterConfig()
 	ms.mu.Lock()
-	// An edge that was cut off may have been removed as dead, and then rejoins as after a restart. Round(0) selects the
-	// wall clock, which also counts the time that a machine was suspended.
+	// An edge that was cut off for long may have been removed as dead, so its membership counts as unconfirmed, and it
+	// rejoins as after a restart. Round(0) selects the wall clock, which also counts the time that a machine was
+	// suspended.
 	if c != nil && c.Edge && !ms.removed && now.Round(0).Sub(ms.decidedAt) > ms.timing.deadEphemeral/2 {
 		ms.confirmed = false
 	}
@@ -200,8 +207,8 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res pulseResponse
 	ms.mu.Unlock()
 
 	switch {
-	// No leader has confirmed this process yet, so the server left at its last shutdown, or was removed as dead.
 	case res.Gone && !wasMember && c != nil && c.LeaveOnExit:
+		// No leader has confirmed this process yet, so the server left at its last shutdown, or was removed as dead.
 		ms.rejoinAfterLeave(res.nodeInfo)
 	case res.Gone && !wasRemoved:
 		ms.log().Warn(

@@ -250,7 +250,8 @@ func (s *Storage) nextDeleteBatch(ctx context.Context, name string) (ops []state
 			ops = append(ops, state.Delete(fileKey(name), present))
 			return err
 		}
-		for rec, err := range r.Page(ctx, state.File, "", name+"/", 0) {
+		const namespace, offset = "", 0
+		for rec, err := range r.Page(ctx, state.File, namespace, name+"/", offset) {
 			if err != nil {
 				return err
 			}
