@@ -49,8 +49,8 @@ type pulseResponse struct {
 	dialed string // the address that the pulse was sent to
 }
 
-// sendPulses sends this server's status to the leader. If there is no leader, or this server is the only member, the
-// status goes to all known addresses, including those learned from the responses.
+// sendPulses sends this server's status, a pulse, to the leader. If there is no leader, or this server is the only
+// member, the status goes to all known addresses, including those learned from the responses.
 func (ms *membership) sendPulses(ctx context.Context) {
 	leader, _ := ms.leadership.get()
 	switch {
@@ -61,7 +61,7 @@ func (ms *membership) sendPulses(ctx context.Context) {
 		return
 	}
 
-	skip := []string{"", ms.advertisedAddress(), string(localAddress)}
+	skip := []string{"", ms.advertisedAddress(), string(localAddress)} // those that are no peer's, or have been tried
 	var joinAddresses []string
 	if c := ms.clusterConfig(); c != nil {
 		joinAddresses, _ = resolveJoin(ctx, ms.resolver, c.Join) // partial results are enough
@@ -105,8 +105,8 @@ func (ms *membership) memberAddresses(listed []string) []string {
 // sendPulseTo sends this server's status to the addresses concurrently, and processes the responses.
 func (ms *membership) sendPulseTo(ctx context.Context, addresses []string) {
 	status := ms.nodeInfo()
-	// A failed pulse to a leader is recorded with the current term. Otherwise the term stays 0; see
-	// [contact.failedTerm].
+	// A pulse that fails is recorded with the term of the leader that did not get it. Without a leader, the term stays
+	// 0; see [contact.failedTerm].
 	var term uint64
 	if status.Leader != "" {
 		term = ms.currentRaft().CurrentTerm()
@@ -264,6 +264,7 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	}
 
 	res := pulseResponse{nodeInfo: ms.nodeInfo()}
+	// A caller from another cluster only learns whether this cluster was recovered or restored from its own.
 	if callerCluster := r.Header.Get(headerCluster); callerCluster == "" || callerCluster != ms.db.ClusterID() {
 		_, res.Recovered, _ = ms.db.Get(recoveredKey(callerCluster)) // on error, the next pulse tries again
 		lastRestore, found, _ := ms.db.LastRestore()
@@ -286,8 +287,8 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		return nil, err
 	}
 
-	// Before lists the nonces (random IDs) of this server's earlier processes. If one of them is still running, the
-	// data directory was copied.
+	// Each process has a nonce, a random ID. Before lists those of the earlier processes with the caller's server ID.
+	// If one of them is still running, the data directory was copied.
 	if slices.Contains(records[caller.ID].Before, caller.Nonce) {
 		res.Decided = true
 		res.ReplacedBy = copiedDirMessage(caller.ID)
@@ -309,7 +310,8 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		return res, nil
 	}
 
-	// This comes before the checks that order a repair, because the repair of a copy would remove the original.
+	// Look for another process with this ID before the checks that order a repair, because repairing a copy would
+	// remove the original from the cluster.
 	if why := ms.duplicateIDReason(ctx, caller, records[caller.ID]); why != "" {
 		res.Decided = true
 		res.ReplacedBy = why

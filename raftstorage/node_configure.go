@@ -43,7 +43,7 @@ func (n *Node) Configure(c *Cluster) error {
 		n.mu.Unlock()
 	}
 	if s == nil {
-		return nil
+		return nil // the store is not open, and Open will use c
 	}
 
 	if err := s.configure(c); err != nil {
@@ -208,11 +208,11 @@ func (s *store) stopRaft() error {
 	return rn.shutdown()
 }
 
-// startRaft starts raft with the configuration c on ep's port. If this node was interrupted while discarding its
-// previous cluster ([data.dropCluster]), it finishes that first. It also restores the newest snapshot if the state is
-// older, and opens the cluster port if ep has none.
+// startRaft starts raft with the configuration c on ep's port. If this node was interrupted while dropping its previous
+// cluster, which discards its data ([data.dropCluster]), it finishes that first. It also restores the newest snapshot
+// if the state is older, and opens the cluster port if ep has none.
 func (s *store) startRaft(c *Cluster, ep endpoint) (err error) {
-	if s.pledge.Promises().Dropping { // the stored promises say that a drop has begun
+	if s.pledge.Promises().Dropping { // stored when a drop begins, so that it survives a crash
 		err := s.clearState()
 		if err == nil {
 			err = s.finishDrop()

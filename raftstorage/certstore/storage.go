@@ -102,8 +102,8 @@ func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
 	return withContextErr(ctx, err)
 }
 
-// store makes one attempt to write a value. Like a file system, it refuses a name that is a directory or lies below a
-// value.
+// store makes one attempt to write a value. Like a file system, it refuses a name that is a directory, or whose parent
+// directories include a value.
 func (s *Storage) store(ctx context.Context, name string, value []byte) error {
 	data, err := s.encode(ctx, name, value)
 	if err != nil {
@@ -183,6 +183,7 @@ func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
 	}
 
 	rec, found, err := s.get(name)
+	// Soon after a local write, other nodes may be writing too. catchUpIfNeeded then catches up, and returns true.
 	mayBeBehind := err == nil && !found && !isACMEChallenge
 	if mayBeBehind && s.freshness.catchUpIfNeeded(ctx, name) {
 		rec, found, err = s.get(name)
@@ -242,7 +243,8 @@ func withContextErr(ctx context.Context, err error) error {
 	return fmt.Errorf("%w: %w", ctx.Err(), err)
 }
 
-// nextDeleteBatch returns the next batch of operations that delete name or the values below it.
+// nextDeleteBatch returns the next batch of operations that delete name or the values below it. Each operation fails if
+// its value is already gone.
 func (s *Storage) nextDeleteBatch(ctx context.Context, name string) (ops []state.Op, err error) {
 	present := state.Condition{Mode: state.Present}
 	err = s.view(func(r *state.Reader) error {
