@@ -34,15 +34,15 @@ func (s *Service) normalizeProxy() []error {
 
 	dec := json.NewDecoder(bytes.NewReader(s.Proxy))
 	dec.UseNumber()
-	var v any
-	if err := dec.Decode(&v); err != nil {
+	var decoded any
+	if err := dec.Decode(&decoded); err != nil {
 		return errorAt("proxy", "must be JSON: %s", err)
 	}
-	if errs := proxyShape.check("proxy", v); len(errs) > 0 {
+	if errs := proxyShape.check("proxy", decoded); len(errs) > 0 {
 		return errs
 	}
 
-	members, _ := v.(map[string]any)
+	members, _ := decoded.(map[string]any)
 	if len(members) == 0 {
 		s.Proxy = nil
 	}

@@ -35,33 +35,33 @@ var (
 // DomainFindings reports the patterns of a domain that will not work as intended. takenBy names another namespace that
 // gets the requests for a host, or returns "".
 func DomainFindings(d *resource.Domain, takenBy func(host string) string) Findings {
-	var f Findings
+	var findings Findings
 	storedCert := d.Leaf()
 	for i, text := range d.Patterns {
-		p, err := resource.ParseHostPattern(text)
+		pattern, err := resource.ParseHostPattern(text)
 		if err != nil {
 			continue // validation reports it
 		}
 
 		field := itemPath("patterns", i)
-		isExact := p.Form == resource.HostExact
+		isExact := pattern.Form == resource.HostExact
 		switch {
-		case p.NoMatchReason() != "":
-			f.Add(HostSyntax, field, "pattern %s %s", text, p.NoMatchReason())
-		case isExact && storedCert != nil && storedCert.VerifyHostname(p.Text) == nil:
-			otherNamespace := takenBy(p.Text)
-			f.addIf(otherNamespace != "", HostInOtherNamespace, field,
+		case pattern.NoMatchReason() != "":
+			findings.Add(HostSyntax, field, "pattern %s %s", text, pattern.NoMatchReason())
+		case isExact && storedCert != nil && storedCert.VerifyHostname(pattern.Text) == nil:
+			otherNamespace := takenBy(pattern.Text)
+			findings.addIf(otherNamespace != "", HostInOtherNamespace, field,
 				"its certificate is not served for %s, because requests for it are routed in the namespace %s", text,
 				otherNamespace)
-		case isExact && d.TLS != resource.TLSOff && strings.Contains(p.Text, "_"):
-			f.Add(NoCertificate, field, "no certificate is obtained for %s, because of the underscore", text)
-		case p.Form == resource.HostSuffix && d.TLS == resource.TLSEach && p.Text[0] != '.':
-			f.Add(NoCertificate, field,
+		case isExact && d.TLS != resource.TLSOff && strings.Contains(pattern.Text, "_"):
+			findings.Add(NoCertificate, field, "no certificate is obtained for %s, because of the underscore", text)
+		case pattern.Form == resource.HostSuffix && d.TLS == resource.TLSEach && pattern.Text[0] != '.':
+			findings.Add(NoCertificate, field,
 				"no certificates are obtained under %s, which also matches unrelated hosts; did you mean *.%s?",
-				text, p.Text)
+				text, pattern.Text)
 		}
 	}
-	return f.AttributedTo(d.Key())
+	return findings.AttributedTo(d.Key())
 }
 
 // CertificateFindings reports a certificate that is not valid now, or will soon expire. Each message continues a

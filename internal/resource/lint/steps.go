@@ -93,32 +93,32 @@ var orderRules = []struct {
 
 // StepFindings returns the findings about the steps that requests pass, in their order. onRoute is false for the steps
 // of a namespace or service, which do not know the routes that they will run on.
-func StepFindings(steps []*Step, onRoute bool) (f Findings) {
+func StepFindings(steps []*Step, onRoute bool) (findings Findings) {
 	mayBeAuthenticated := false
 	for i, step := range steps {
 		step.repeated = step.Traits.Exclusive &&
 			slices.ContainsFunc(steps[:i], func(s *Step) bool { return s.Policy == step.Policy })
-		f = append(f, step.attributeFindings(step.Policy, step.Advice)...)
-		f = append(f, step.attributeFindings("when", stepConditionFindings(step, onRoute, mayBeAuthenticated))...)
+		findings = append(findings, step.attributeFindings(step.Policy, step.Advice)...)
+		findings = append(findings, step.attributeFindings("when", stepConditionFindings(step, onRoute, mayBeAuthenticated))...)
 
 		// A step such as a module is an UnknownGuard, and may authenticate too.
 		mayIdentify := step.Traits.Identifies || step.Traits.Guard == policyinfo.UnknownGuard
 		mayBeAuthenticated = mayBeAuthenticated || mayIdentify
 	}
 
-	for _, order := range orderRules {
+	for _, orderRule := range orderRules {
 		for i, first := range steps {
 			rest := steps[i+1:]
-			laterIndex := slices.IndexFunc(rest, func(later *Step) bool { return order.isWrong(first, later) })
+			laterIndex := slices.IndexFunc(rest, func(later *Step) bool { return orderRule.isWrong(first, later) })
 			if laterIndex >= 0 {
-				f = append(
-					f,
-					order.rule.At(first.Holder, first.Field, order.message, first.Name, rest[laterIndex].Name),
+				findings = append(
+					findings,
+					orderRule.rule.At(first.Holder, first.Field, orderRule.message, first.Name, rest[laterIndex].Name),
 				)
 			}
 		}
 	}
-	return f
+	return findings
 }
 
 // attributeFindings turns findings about a member of the step into findings about the resource that lists it.

@@ -18,26 +18,26 @@ func isSuspicious(p pair, _ bool, _ limits) bool { return p.excessZScore(0) > 1 
 
 // isBeyondChance is the evidenceTest for aborting a canary. The total needs less, because it is not one comparison
 // among many.
-func isBeyondChance(p pair, total bool, l limits) bool {
+func isBeyondChance(p pair, isTotal bool, l limits) bool {
 	surplus := math.Round(p[canary].failed - p[canary].n*p[baseline].rate())
 	if surplus < surplusRequests {
 		return false
 	}
-	return (total && p.excessZScore(0) > 2) || p.showsCanaryWorseOnce(alphaNoise/l.tests)
+	return (isTotal && p.excessZScore(0) > 2) || p.showsCanaryWorseOnce(alphaNoise/l.tests)
 }
 
 // describeUnexplained is [Judge.describeDoubt] for an unattended canary, which the command deploy runs. On a quiet
 // route, a single failure is above any limit, so the excess also needs some evidence.
 func (j *Judge) describeUnexplained(isEvidence evidenceTest) string {
 	for r, signal := range j.comparisons {
-		l := j.limits[signal]
-		p := j.unfilteredSamples(r, signal)
-		if p[canary].rate() <= max(p[baseline].rate(), l.harmlessRate)+l.margin {
+		limit := j.limits[signal]
+		samples := j.unfilteredSamples(r, signal)
+		if samples[canary].rate() <= max(samples[baseline].rate(), limit.harmlessRate)+limit.margin {
 			continue
 		}
 
-		hasEvidence := isEvidence(p, r == j.routes[0], l) && !j.isOneOfMany(r, signal)
-		isBroken := neverSucceeds(p, signal) && !j.isOneOfManyQuiet(r, signal)
+		hasEvidence := isEvidence(samples, r == j.routes[0], limit) && !j.isOneOfMany(r, signal)
+		isBroken := neverSucceeds(samples, signal) && !j.isOneOfManyQuiet(r, signal)
 		if !hasEvidence && !isBroken {
 			continue
 		}
