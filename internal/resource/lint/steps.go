@@ -111,10 +111,8 @@ func StepFindings(steps []*Step, onRoute bool) (findings Findings) {
 			rest := steps[i+1:]
 			laterIndex := slices.IndexFunc(rest, func(later *Step) bool { return orderRule.isWrong(first, later) })
 			if laterIndex >= 0 {
-				findings = append(
-					findings,
-					orderRule.rule.At(first.Holder, first.Field, orderRule.message, first.Name, rest[laterIndex].Name),
-				)
+				finding := orderRule.rule.At(first.Holder, first.Field, orderRule.message, first.Name, rest[laterIndex].Name)
+				findings = append(findings, finding)
 			}
 		}
 	}

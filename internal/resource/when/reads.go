@@ -119,7 +119,9 @@ func (a *analysis) visitCall(e ast.Expr) {
 		a.recordComparison(args[1], stringLiteralsOf(args[0]), whole)
 	case operators.In:
 		a.recordComparison(args[0], stringLiteralsOf(args[1]), whole)
-		_, isList := PlaceholderOf(args[1]) // as in 'admin' in {http.auth.user.groups}
+		// A placeholder on the right is a list, as in 'admin' in {http.auth.user.groups}. The string is only a part of
+		// it.
+		_, isList := PlaceholderOf(args[1])
 		a.recordComparison(args[1], stringLiteralsOf(args[0]), !isList)
 	case "startsWith", "endsWith", "contains",
 		operators.Less, operators.LessEquals, operators.Greater, operators.GreaterEquals:

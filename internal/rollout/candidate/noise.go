@@ -36,7 +36,8 @@ func (j *Judge) describeUnexplained(isEvidence evidenceTest) string {
 			continue
 		}
 
-		hasEvidence := isEvidence(samples, r == j.routes[0], limit) && !j.isOneOfMany(r, signal)
+		isTotal := r == j.routes[0] // the first entry stands for all routes together
+		hasEvidence := isEvidence(samples, isTotal, limit) && !j.isOneOfMany(r, signal)
 		isBroken := neverSucceeds(samples, signal) && !j.isOneOfManyQuiet(r, signal)
 		if !hasEvidence && !isBroken {
 			continue
@@ -58,7 +59,8 @@ func (j *Judge) unfilteredSamples(r *judgedRoute, signal int) pair {
 	}
 	if isLatency(signal) {
 		usual := sampleOf(r.Live.Slow[signal])
-		if r == j.routes[0] { // a single route without a baseline may always have been slow
+		// Only the total is padded, because a single route without a baseline may always have been slow.
+		if r == j.routes[0] {
 			usual = fillToEnough(usual, usual.rate())
 		}
 		return pair{usual, sampleOf(r.Canary.Slow[signal])}
@@ -67,7 +69,8 @@ func (j *Judge) unfilteredSamples(r *judgedRoute, signal int) pair {
 	// The requests from before the canary count as baseline, unless their rate is clearly different.
 	usual := r.Live.sample(signal)
 	earlier := r.bySignal[signal].earlier
-	if differ := max(excessZScore(usual, earlier, 0), excessZScore(earlier, usual, 0)) > 2; !differ {
+	isClearlyDifferent := max(excessZScore(usual, earlier, 0), excessZScore(earlier, usual, 0)) > 2
+	if !isClearlyDifferent {
 		usual = usual.plus(earlier)
 	}
 

@@ -118,7 +118,8 @@ func (s *Scheduler) Run(ctx context.Context) {
 					s.logger().Warn("cannot delete surplus backups before the next one is written", zap.Error(err))
 				}
 			}
-			timer = time.After(min(s.backUpIfDue(ctx, currentSeries, options), maxPause))
+			wait := s.backUpIfDue(ctx, currentSeries, options)
+			timer = time.After(min(wait, maxPause))
 		} else if appliedOptions.Dir != "" {
 			appliedOptions = options
 			s.logger().Info("scheduled backups are turned off", event.StateOf(task))
