@@ -141,8 +141,8 @@ func usesTLS(raw string) bool {
 }
 
 // proxyShape is the subset of the JSON of Caddy's reverse_proxy that services may use. The options that are left out
-// read files of the node, connect to other places than urls, or run other handlers. span(d) stands for a duration of at
-// least d.
+// read files of the node, connect to other places than urls, or run other handlers. durationShape(d) stands for a
+// duration of at least d.
 //
 //nolint:gochecknoglobals // a table
 var proxyShape = objectShape(map[string]shape{

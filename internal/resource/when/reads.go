@@ -67,7 +67,7 @@ func analyze(source string) policyinfo.Reads {
 		if order != 0 || x.Whole == y.Whole {
 			return order
 		}
-		if x.Whole {
+		if x.Whole { // partial comparisons come first
 			return 1
 		}
 		return -1

@@ -3,21 +3,24 @@ package candidate
 import "math"
 
 const (
-	// alphaNoise is the probability that noise on some route aborts an unattended canary. It is divided among them.
+	// alphaNoise is the probability that noise on some route aborts an unattended canary. It is divided among the
+	// routes.
 	alphaNoise = 0.02
-	// surplusRequests is how many more bad requests than usual an abort for doubt takes, after rounding.
+	// surplusRequests is how many bad requests the canary must have beyond those that the baseline's rate predicts,
+	// after rounding, before it is aborted for doubt.
 	surplusRequests = 3
 )
 
-// evidenceTest reports whether a rate above its limit matters. p has the rates of a route, or of the total.
+// evidenceTest reports whether a rate above its limit matters. p has the samples of the baseline and the canary, for
+// one route or, if total is set, for all routes together.
 type evidenceTest func(p pair, total bool, l limits) bool
 
 // isSuspicious is the evidenceTest for extending the last step. Waiting is cheap, and more requests separate noise from
 // harm.
 func isSuspicious(p pair, _ bool, _ limits) bool { return p.excessZScore(0) > 1 }
 
-// isBeyondChance is the evidenceTest for aborting a canary. The total needs less, because it is not one comparison
-// among many.
+// isBeyondChance is the evidenceTest for aborting a canary. For all routes together, an excess of two standard
+// deviations is enough, because that is not one comparison among many.
 func isBeyondChance(p pair, isTotal bool, l limits) bool {
 	surplus := math.Round(p[canary].failed - p[canary].n*p[baseline].rate())
 	if surplus < surplusRequests {
@@ -26,8 +29,9 @@ func isBeyondChance(p pair, isTotal bool, l limits) bool {
 	return (isTotal && p.excessZScore(0) > 2) || p.showsCanaryWorseOnce(alphaNoise/l.tests)
 }
 
-// describeUnexplained is [Judge.describeDoubt] for an unattended canary, which the command deploy runs. On a quiet
-// route, a single failure is above any limit, so the excess also needs some evidence.
+// describeUnexplained is [Judge.describeDoubt] for an unattended canary, which the command deploy runs. It describes
+// the first route and signal (such as failures or latency) for which the canary exceeds its limit, or returns "". On a
+// quiet route, a single failure is above any limit, so the excess also needs some evidence.
 func (j *Judge) describeUnexplained(isEvidence evidenceTest) string {
 	for r, signal := range j.comparisons {
 		limit := j.limits[signal]
@@ -51,9 +55,11 @@ func (j *Judge) describeUnexplained(isEvidence evidenceTest) string {
 	return ""
 }
 
-// unfilteredSamples returns the requests of both groups, with all clients and bursts. The baseline hardly grows in the
-// last step, so it is filled up with what else is known.
+// unfilteredSamples returns the samples of the baseline and the canary for a route and a signal, without leaving out
+// any client or burst. The baseline hardly grows in the last stage, so it is padded to EnoughRequests with what else is
+// known.
 func (j *Judge) unfilteredSamples(r *judgedRoute, signal int) pair {
+	// fillToEnough adds imaginary requests that fail at rate.
 	fillToEnough := func(s sample, rate float64) sample {
 		return s.plus(sample{n: 1, failed: rate}.times(max(0, Enough-s.n)))
 	}

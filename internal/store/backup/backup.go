@@ -105,9 +105,9 @@ func (s *Scheduler) Run(ctx context.Context) {
 	var currentSeries series
 	var appliedOptions Options
 	for {
-		var timer <-chan time.Time
+		var timer <-chan time.Time // nil, and so never ready, while backups are off
 		if options := s.Status().Options; options.Dir != "" {
-			// A new directory or node ID.
+			// The files of one node in one directory are a series. It changes with the directory or the node's ID.
 			if files := (series{dir: options.Dir, node: s.source.ID()}); files != currentSeries {
 				currentSeries = files
 				s.loadLastBackup(files)
