@@ -55,18 +55,18 @@ func (c *Credentials) UseFiles(f Files) error {
 
 	now := c.now()
 	stamps := f.stamps()
-	t, leaf, err := f.load(c.cluster, now)
+	newTrust, leaf, err := f.load(c.cluster, now)
 	if err != nil {
 		return err
 	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.trust == nil || c.trust.requiredName != t.requiredName || !maps.Equal(c.trust.roots, t.roots) {
-		defer c.notifyPorts(t) // runs after the assignments below, while c.mu is still held
+	if c.trust == nil || c.trust.requiredName != newTrust.requiredName || !maps.Equal(c.trust.roots, newTrust.roots) {
+		defer c.notifyPorts(newTrust) // runs after the assignments below, while c.mu is still held
 	}
 
-	c.trust = t
+	c.trust = newTrust
 	c.leaf = leaf
 	c.issuedAt = now
 	c.signer = nil
@@ -89,12 +89,12 @@ func (c *Credentials) reloadFiles(now time.Time) {
 		return
 	}
 
-	t, leaf, err := c.files.paths.load(c.cluster, now)
+	newTrust, leaf, err := c.files.paths.load(c.cluster, now)
 	// Log each distinct error only once.
 	if err != nil && (c.reloadErr == nil || c.reloadErr.Error() != err.Error()) {
-		for p := range c.ports {
-			p.startGoroutine(func() {
-				p.logRejection(nil, &refusal{
+		for port := range c.ports {
+			port.startGoroutine(func() {
+				port.logRejection(nil, &refusal{
 					reason: reasonFiles,
 					text:   "failed to reload changed certificates; keeping the previous ones",
 					err:    err,
@@ -108,12 +108,12 @@ func (c *Credentials) reloadFiles(now time.Time) {
 		return
 	}
 
-	changed := !maps.Equal(c.trust.roots, t.roots)
-	c.trust = t
+	rootsChanged := !maps.Equal(c.trust.roots, newTrust.roots)
+	c.trust = newTrust
 	c.leaf = leaf
 	c.files.stamps = stamps
-	if changed {
-		c.notifyPorts(t)
+	if rootsChanged {
+		c.notifyPorts(newTrust)
 	}
 }
 

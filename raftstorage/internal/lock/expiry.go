@@ -33,13 +33,13 @@ func (m *Manager) ExpireSessions(stop <-chan struct{}) {
 // session that was renewed meanwhile survives. Failures are retried at the next tick.
 func (m *Manager) expireUnrenewed(now time.Time) {
 	usesKeepAlive := m.group.NeedsKeepAlive()
-	stored := map[string]sighting{}
+	sightings := map[string]sighting{}
 	ops, err := m.endSessionOps(func(rec state.Record, data sessionData) bool {
 		seen := m.seen[rec.Key.Name]
 		if seen.version != rec.Version {
 			seen = sighting{version: rec.Version, since: now}
 		}
-		stored[rec.Key.Name] = seen
+		sightings[rec.Key.Name] = seen
 
 		// A session without beats is renewed by RPC, so its record never changes.
 		renewsByRPC := data.Beat == 0 && usesKeepAlive
@@ -49,7 +49,7 @@ func (m *Manager) expireUnrenewed(now time.Time) {
 		return
 	}
 
-	m.seen = stored
+	m.seen = sightings
 	if len(ops) == 0 || !m.group.Leads() {
 		return
 	}

@@ -42,7 +42,7 @@ func (l *sizeLimits) forget(id raft.ServerID) {
 // adjust adjusts a server's size limit after a request. A timeout halves the limit. A successful request that used more
 // than half of the limit doubles it.
 func (l *sizeLimits) adjust(id raft.ServerID, sent int, err error) {
-	slow := sent > 0 && isTimeout(err)
+	timedOut := sent > 0 && isTimeout(err)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	limit, isReduced := l.bytes[id]
@@ -51,7 +51,7 @@ func (l *sizeLimits) adjust(id raft.ServerID, sent int, err error) {
 	}
 
 	switch {
-	case slow:
+	case timedOut:
 		if l.bytes == nil {
 			l.bytes = map[raft.ServerID]int{}
 		}
