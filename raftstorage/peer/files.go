@@ -62,6 +62,7 @@ func (c *Credentials) UseFiles(f Files) error {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// If other peers are trusted now, the connections of those that no longer are must be closed.
 	if c.trust == nil || c.trust.requiredName != newTrust.requiredName || !maps.Equal(c.trust.roots, newTrust.roots) {
 		defer c.notifyPorts(newTrust) // runs after the assignments below, while c.mu is still held
 	}
@@ -69,7 +70,7 @@ func (c *Credentials) UseFiles(f Files) error {
 	c.trust = newTrust
 	c.leaf = leaf
 	c.issuedAt = now
-	c.signer = nil
+	c.signer = nil // with files, this node signs no certificates
 	c.reloadErr = nil
 	c.files = &files{paths: f, stamps: stamps, checked: now}
 	return nil
@@ -127,8 +128,8 @@ func (f Files) stamps() (stamps [3]fileStamp) {
 	return stamps
 }
 
-// Read reads the certificates of the authorities, and the certificate and key of this node. The
-// error names the file.
+// Read reads the certificates of the authorities, and the certificate and key of this node. An error names the file at
+// fault.
 func (f Files) Read() (authorities []*x509.Certificate, own tls.Certificate, err error) {
 	ca, err := readPEM(f.CA)
 	if err != nil {
@@ -188,7 +189,8 @@ func readPEM(path string) ([]*pem.Block, error) {
 	return blocks, nil
 }
 
-// load reads the files and checks that peers with the same CA would accept this node's certificate.
+// load reads the files, and returns the rules for trusting peers and this node's own certificate. It checks that peers
+// with the same CA would accept that certificate.
 func (f Files) load(cluster string, now time.Time) (*trust, *tls.Certificate, error) {
 	authorities, pair, err := f.Read()
 	if err != nil {

@@ -34,6 +34,7 @@ func (m *Manager) ExpireSessions(stop <-chan struct{}) {
 func (m *Manager) expireUnrenewed(now time.Time) {
 	usesKeepAlive := m.group.NeedsKeepAlive()
 	sightings := map[string]sighting{}
+	// The callback runs for every stored session. It updates the sighting, and reports whether the session has expired.
 	ops, err := m.endSessionOps(func(rec state.Record, data sessionData) bool {
 		seen := m.seen[rec.Key.Name]
 		if seen.version != rec.Version {
@@ -41,7 +42,8 @@ func (m *Manager) expireUnrenewed(now time.Time) {
 		}
 		sightings[rec.Key.Name] = seen
 
-		// A session without beats is renewed by RPC, so its record never changes.
+		// A renewal normally increments Beat. If it is 0, the session may be renewed by the RPC KeepAlive instead,
+		// which leaves its record unchanged.
 		renewsByRPC := data.Beat == 0 && usesKeepAlive
 		return now.Sub(seen.since) > m.timing.TTL && !renewsByRPC
 	})

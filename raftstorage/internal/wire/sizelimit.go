@@ -39,8 +39,9 @@ func (l *sizeLimits) forget(id raft.ServerID) {
 	delete(l.bytes, id)
 }
 
-// adjust adjusts a server's size limit after a request. A timeout halves the limit. A successful request that used more
-// than half of the limit doubles it.
+// adjust adjusts a server's size limit after a request that carried entries of sent bytes and ended with err. A timeout
+// halves the limit, or the size of that request if it was smaller. A successful request that used more than half of the
+// limit doubles it.
 func (l *sizeLimits) adjust(id raft.ServerID, sent int, err error) {
 	timedOut := sent > 0 && isTimeout(err)
 	l.mu.Lock()
