@@ -72,7 +72,7 @@ func (ms *membership) serveHello(_ context.Context, _ peer.Identity, _ *http.Req
 // nodeInfo returns this server's current status report: its configuration, how far its log and state have come, and
 // which leader it follows.
 func (ms *membership) nodeInfo() nodeInfo {
-	c := ms.clusterConfig()
+	config := ms.clusterConfig()
 	info := nodeInfo{
 		ID: string(
 			ms.id(),
@@ -87,12 +87,12 @@ func (ms *membership) nodeInfo() nodeInfo {
 		Exiting:   ms.exiting(),
 	}
 	info.Applied, info.Hash = ms.db.AppliedHash()
-	if c != nil {
-		info.Name = c.NodeName
-		info.Expect = c.Expect
-		info.Edge = c.Edge
-		info.Version = c.Version
-		info.Ephemeral = c.Edge && c.LeaveOnExit
+	if config != nil {
+		info.Name = config.NodeName
+		info.Expect = config.Expect
+		info.Edge = config.Edge
+		info.Version = config.Version
+		info.Ephemeral = config.Edge && config.LeaveOnExit
 	}
 
 	if err := ms.storageFailure(); err != nil {

@@ -16,7 +16,7 @@ import (
 // loadOrCreateServerID reads or generates this server's ID. The ID is not configurable, because a server that lost its
 // directory must get a new one. Under the old ID, it could vote twice in a term or be counted as having entries that it
 // lost.
-func loadOrCreateServerID(cfg Config, fresh bool) (string, error) {
+func loadOrCreateServerID(cfg Config, hasNoLog bool) (string, error) {
 	path := cfg.path(serverIDFile)
 	data, err := os.ReadFile(path)
 
@@ -30,7 +30,7 @@ func loadOrCreateServerID(cfg Config, fresh bool) (string, error) {
 		return "", fmt.Errorf("data directory: %w", err)
 	}
 
-	if !fresh {
+	if !hasNoLog {
 		return "", disk.Damaged(fmt.Errorf(
 			"%s is missing, but there is a log: restore the data directory from a backup", path,
 		))

@@ -82,7 +82,7 @@ func (rn *raftNode) sendCommitNotices(ctx context.Context) {
 // sendCommitNotice tells a server that index is committed, if this node leads. Errors are ignored, because raft sends
 // the commit index itself shortly after.
 func (rn *raftNode) sendCommitNotice(id raft.ServerID, index uint64) {
-	t, ok := rn.transport.(*wire.Transport)
+	transport, ok := rn.transport.(*wire.Transport)
 	server, found := findServer(rn.servers(), string(id))
 	var entry raft.Log
 	if !ok || !found || id == rn.s.id() || rn.logs.GetLog(index, &entry) != nil {
@@ -98,11 +98,11 @@ func (rn *raftNode) sendCommitNotice(id raft.ServerID, index uint64) {
 	self := rn.s.id()
 	request := &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{
-			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self), Addr: t.EncodePeer(self, t.LocalAddr()),
+			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self), Addr: transport.EncodePeer(self, transport.LocalAddr()),
 		},
 		Term:         term,
 		PrevLogEntry: index, PrevLogTerm: entry.Term,
 		LeaderCommitIndex: index,
 	}
-	_ = t.AppendOnce(id, server.Address, request, new(raft.AppendEntriesResponse))
+	_ = transport.AppendOnce(id, server.Address, request, new(raft.AppendEntriesResponse))
 }

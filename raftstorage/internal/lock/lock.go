@@ -113,32 +113,32 @@ func (m *Manager) Acquire(ctx context.Context, name string, wait bool) (*Lock, e
 	}
 
 	// Callers on this node take turns, and only the first competes with other nodes.
-	t, first := m.enqueue(name)
-	if !first && !wait {
-		m.dequeue(name, t)
+	ticket, isFirst := m.enqueue(name)
+	if !isFirst && !wait {
+		m.dequeue(name, ticket)
 		return nil, nil
 	}
 
 	select {
-	case <-t.turn:
+	case <-ticket.turn:
 	case <-ctx.Done():
-		m.dequeue(name, t)
+		m.dequeue(name, ticket)
 		return nil, fmt.Errorf("lock %s: %w", name, context.Cause(ctx))
 	case <-m.ctx.Done():
-		m.dequeue(name, t)
+		m.dequeue(name, ticket)
 		return nil, m.errClosed
 	}
 
-	if !first {
+	if !isFirst {
 		m.pauseForOtherNodes(ctx)
 	}
 	lock, err := m.contend(ctx, name, wait)
 	if lock == nil {
-		m.dequeue(name, t)
+		m.dequeue(name, ticket)
 		return nil, err
 	}
 
-	lock.ticket = t
+	lock.ticket = ticket
 	context.AfterFunc(lock.ctx, lock.releaseSessionAndTurn) // a lost lock must also wake the next waiter
 	return lock, nil
 }

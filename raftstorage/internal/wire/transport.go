@@ -203,9 +203,9 @@ func (t *Transport) AppendOnce(
 	}
 
 	return t.sendAsLeader(id, target, args.Term, func(target raft.ServerAddress) error {
-		sent := truncateEntries(args, t.sizeLimits.of(id))
+		sentBytes := truncateEntries(args, t.sizeLimits.of(id))
 		err := t.NetworkTransport.AppendEntries(id, target, args, resp)
-		t.sizeLimits.adjust(id, sent, err)
+		t.sizeLimits.adjust(id, sentBytes, err)
 		return err
 	})
 }
