@@ -49,8 +49,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 
 		for _, outcome := range f.node.s.db.Apply(entries[len(outcomes):]) {
 			if storageErr := new(state.StorageError); errors.As(outcome.Err, &storageErr) {
-				f.node.retryingLog.SetStateBlocked(true) // the storage is failing, until a retry succeeds
-				return storageErr                        // the rest of the batch failed too; the retry resumes at this entry
+				// The rest of the batch has failed too. The storage counts as failing until a retry succeeds.
+				f.node.retryingLog.SetStateBlocked(true)
+				return storageErr
 			}
 			outcomes = append(outcomes, outcome)
 		}
@@ -109,17 +110,19 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		err = f.node.s.db.Restore(io.MultiReader(&headerBytes, r))
 	}
 
-	if err = errors.Join(err, r.Close()); err == nil {
-		f.node.s.snapshotStats.recordTaken(header.Index)
-		f.node.s.syncClusterIDFile()
-
-		// The snapshot is already durable. The commit index is advanced only so that a later loss of the snapshot is
-		// detected.
-		if err := f.node.s.commitIndex.Advance(f.node.s.db.Applied()); err != nil {
-			f.node.s.log().Warn("failed to record an installed snapshot", zap.Error(err))
-		}
+	if err = errors.Join(err, r.Close()); err != nil {
+		return err
 	}
-	return err
+
+	f.node.s.snapshotStats.recordTaken(header.Index)
+	f.node.s.syncClusterIDFile()
+
+	// The snapshot is already durable. The commit index is advanced only so that a later loss of the snapshot is
+	// detected.
+	if err := f.node.s.commitIndex.Advance(f.node.s.db.Applied()); err != nil {
+		f.node.s.log().Warn("failed to record an installed snapshot", zap.Error(err))
+	}
+	return nil
 }
 
 // fsmSnapshot is a snapshot that has yet to be persisted.

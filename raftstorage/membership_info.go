@@ -74,9 +74,7 @@ func (ms *membership) serveHello(_ context.Context, _ peer.Identity, _ *http.Req
 func (ms *membership) nodeInfo() nodeInfo {
 	config := ms.clusterConfig()
 	info := nodeInfo{
-		ID: string(
-			ms.id(),
-		),
+		ID:        string(ms.id()),
 		Address:   ms.advertisedAddress(),
 		Cluster:   ms.boundClusterID(),
 		Level:     ms.supportedLevel,

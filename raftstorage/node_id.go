@@ -37,7 +37,8 @@ func loadOrCreateServerID(cfg Config, hasNoLog bool) (string, error) {
 	}
 
 	id := newServerID()
-	if err := atomicfile.Write(path, []byte(id+"\n"), true); err != nil {
+	const syncToDisk = true
+	if err := atomicfile.Write(path, []byte(id+"\n"), syncToDisk); err != nil {
 		return "", fmt.Errorf("data directory: %w", err)
 	}
 	return id, nil

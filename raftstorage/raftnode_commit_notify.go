@@ -98,10 +98,13 @@ func (rn *raftNode) sendCommitNotice(id raft.ServerID, index uint64) {
 	self := rn.s.id()
 	request := &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{
-			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self), Addr: transport.EncodePeer(self, transport.LocalAddr()),
+			ProtocolVersion: raft.ProtocolVersionMax,
+			ID:              []byte(self),
+			Addr:            transport.EncodePeer(self, transport.LocalAddr()),
 		},
-		Term:         term,
-		PrevLogEntry: index, PrevLogTerm: entry.Term,
+		Term:              term,
+		PrevLogEntry:      index,
+		PrevLogTerm:       entry.Term,
 		LeaderCommitIndex: index,
 	}
 	_ = transport.AppendOnce(id, server.Address, request, new(raft.AppendEntriesResponse))

@@ -28,7 +28,8 @@ func compactLog(d Dir) (old *bolt.DB, err error) {
 	temp := path + ".compact"
 
 	err = CatchPanic(func() (err error) {
-		old, err = bolt.Open(path, 0o600, LogOptions(false)) // for writing, which takes the exclusive lock
+		const readOnly = false // opening for writing takes the exclusive lock
+		old, err = bolt.Open(path, 0o600, LogOptions(readOnly))
 		return err
 	})
 	if isLockTimeout(err) {
