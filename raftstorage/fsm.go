@@ -31,7 +31,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 
 	began := time.Now()
-	defer func() { f.node.s.cfg.Applied(time.Since(began)) }() // reports the duration
+	defer func() { f.node.s.cfg.Applied(time.Since(began)) }() // Applied is a callback
 	// The state halts, and stays read-only, at an entry that this version of the program does not understand.
 	haltedBefore := f.node.s.db.Halted() != nil
 
@@ -47,6 +47,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 			return err
 		}
 
+		// A retry resumes after the entries that already have an outcome.
 		for _, outcome := range f.node.s.db.Apply(entries[len(outcomes):]) {
 			if storageErr := new(state.StorageError); errors.As(outcome.Err, &storageErr) {
 				// The rest of the batch has failed too. The storage counts as failing until a retry succeeds.
@@ -102,10 +103,10 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore implements raft.FSM. Raft calls it when a leader sends a snapshot.
 func (f *fsm) Restore(r io.ReadCloser) error {
-	// Reading the header consumes the start of the stream, so keep a copy for Restore.
+	// Reading the header consumes the start of the stream, so keep a copy for db.Restore.
 	var headerBytes bytes.Buffer
 	header, err := state.ReadSnapshotHeader(io.TeeReader(r, &headerBytes))
-	// After a repair, the state is newer than the leader's snapshot, and must not move backwards.
+	// A node that has repaired its log may have a newer state than the leader's snapshot. It must not move backwards.
 	if err == nil && header.Index >= f.node.s.db.Applied() {
 		err = f.node.s.db.Restore(io.MultiReader(&headerBytes, r))
 	}

@@ -24,7 +24,7 @@ type nodeInfo struct {
 	Servers int  `json:"servers,omitempty"`
 	// Untouched is true if the server's store has no user data.
 	Untouched     bool   `json:"untouched,omitempty"`
-	Expect        int    `json:"expect,omitempty"`
+	Expect        int    `json:"expect,omitempty"` // its option expect
 	Edge          bool   `json:"edge,omitempty"`
 	Leader        string `json:"leader,omitempty"`
 	LeaderAddress string `json:"leader_address,omitempty"`
@@ -79,13 +79,13 @@ func (ms *membership) nodeInfo() nodeInfo {
 		Cluster:   ms.boundClusterID(),
 		Level:     ms.supportedLevel,
 		Nonce:     ms.nonce,
-		Contact:   -1,
+		Contact:   -1, // none yet
 		Untouched: ms.isDiscardable(),
 		Clock:     ms.now(),
 		Exiting:   ms.exiting(),
 	}
 	info.Applied, info.Hash = ms.db.AppliedHash()
-	if config != nil {
+	if config != nil { // nil on a standalone node
 		info.Name = config.NodeName
 		info.Expect = config.Expect
 		info.Edge = config.Edge

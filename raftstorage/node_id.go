@@ -13,9 +13,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/disk"
 )
 
-// loadOrCreateServerID reads or generates this server's ID. The ID is not configurable, because a server that lost its
-// directory must get a new one. Under the old ID, it could vote twice in a term or be counted as having entries that it
-// lost.
+// loadOrCreateServerID reads this server's ID, or generates one if the data directory has no log yet. The ID is not
+// configurable, because a server that lost its directory must get a new one. Under the old ID, it could vote twice in a
+// term or be counted as having entries that it lost.
 func loadOrCreateServerID(cfg Config, hasNoLog bool) (string, error) {
 	path := cfg.path(serverIDFile)
 	data, err := os.ReadFile(path)

@@ -33,7 +33,7 @@ func (s *store) stopRaftForGood() {
 		}
 	}
 
-	if err := s.endpoint.closeUnlessReused(endpoint{}); err != nil {
+	if err := s.endpoint.closeUnlessReused(endpoint{}); err != nil { // no endpoint follows, so the port is closed
 		s.log().Warn("the port cannot be closed: " + err.Error())
 	}
 	s.endpoint = endpoint{}

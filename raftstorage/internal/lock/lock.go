@@ -162,8 +162,8 @@ func (m *Manager) pauseForOtherNodes(ctx context.Context) {
 	}
 }
 
-// contend competes with other nodes for the named lock. The caller must be first among this node's waiters for that
-// lock; see [Manager.enqueue].
+// contend competes with other nodes for the named lock. If the lock is held and wait is false, it returns nil, nil. The
+// caller must be first among this node's waiters for that lock; see [Manager.enqueue].
 func (m *Manager) contend(ctx context.Context, name string, wait bool) (*Lock, error) {
 	for {
 		s, err := m.useSession(ctx)
@@ -239,8 +239,8 @@ func (m *Manager) tryAcquireOnce(ctx context.Context, s *session, name string) (
 	return nil, false, err
 }
 
-// proposeLockRecord proposes op, which creates a lock record. If ctx is done first, it returns while the proposal
-// continues in the background. A lock that is acquired after that is released again.
+// proposeLockRecord proposes op, which creates a lock record with the ID attempt. If ctx is done first, it returns
+// while the proposal continues in the background. A lock that is acquired after that is released again.
 func (m *Manager) proposeLockRecord(
 	ctx context.Context,
 	s *session,
