@@ -59,14 +59,14 @@ func (a *autopilot) upsertMember(ctx context.Context, info nodeInfo) (stopReason
 	}
 
 	a.contacts.recordPulse(info)
-	next := recordOf(info, record)
+	updated := recordOf(info, record)
 	moveErr := a.moveServer(info.ID, info.Address) // the record is saved below even if the move fails
-	if known && sameRecord(record, next) {
+	if known && sameRecord(record, updated) {
 		return "", moveErr
 	}
 
-	saveErr := a.saveRecord(ctx, info.ID, next, state.IfVersion(versions[info.ID]))
-	if saveErr == nil && next.Level != record.Level {
+	saveErr := a.saveRecord(ctx, info.ID, updated, state.IfVersion(versions[info.ID]))
+	if saveErr == nil && updated.Level != record.Level {
 		wake(a.wake) // the feature level (log format version) may be able to rise now
 	}
 	return "", errors.Join(moveErr, saveErr)

@@ -140,7 +140,7 @@ func hasOtherMembers(cfg Config) bool {
 // The steps are ordered so that a crash never leaves the old server ID with an empty log. Such a server would have
 // forgotten its votes and the entries that it acknowledged.
 func moveFilesAside(cfg Config, now time.Time) (dir string, err error) {
-	id, err := os.ReadFile(cfg.path(clusterIDFile))
+	clusterID, err := os.ReadFile(cfg.path(clusterIDFile))
 	if err != nil {
 		return "", fmt.Errorf("data directory: %w", err)
 	}
@@ -150,7 +150,7 @@ func moveFilesAside(cfg Config, now time.Time) (dir string, err error) {
 		return "", fmt.Errorf("set damaged files aside: %w", err)
 	}
 
-	move := func(names ...string) error {
+	moveAndSync := func(names ...string) error {
 		for _, name := range names {
 			err := os.Rename(cfg.path(name), filepath.Join(dir, name))
 			if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -160,7 +160,7 @@ func moveFilesAside(cfg Config, now time.Time) (dir string, err error) {
 		return atomicfile.SyncDir(cfg.Dir)
 	}
 
-	if err := move(serverIDFile); err != nil { // first, so that the old ID is gone before the log is
+	if err := moveAndSync(serverIDFile); err != nil { // first, so that the old ID is gone before the log is
 		return dir, err
 	}
 
@@ -171,16 +171,16 @@ func moveFilesAside(cfg Config, now time.Time) (dir string, err error) {
 		return dir, err
 	}
 	if err := pledge.Change(func(v *form.Promises) error {
-		*v = form.Promises{Joining: strings.TrimSpace(string(id))}
+		*v = form.Promises{Joining: strings.TrimSpace(string(clusterID))}
 		return nil
 	}); err != nil {
 		return dir, err
 	}
 
-	if err := move(append(
+	if err := moveAndSync(append(
 		[]string{disk.LogFile, disk.SnapshotDir, disk.CommitFile, rebuildingFile, repairingFile}, state.FileNames()...,
 	)...); err != nil {
 		return dir, err
 	}
-	return dir, move(clusterIDFile)
+	return dir, moveAndSync(clusterIDFile)
 }

@@ -16,14 +16,14 @@ const applyBatchSize = 64
 // applySkippedCommands applies any commands that raft skipped between the applied index and the given index. A gap
 // usually holds only raft's internal entries, but a skipped command would make this node diverge permanently. The
 // commands are known to be committed, because raft has delivered a later entry.
-func (f *fsm) applySkippedCommands(before uint64) error {
+func (f *fsm) applySkippedCommands(nextIndex uint64) error {
 	db := f.node.s.db
 	if db.Halted() != nil {
 		return nil // a halted state applies nothing
 	}
 
 	var missing []state.Entry
-	for i := db.Applied() + 1; i < before; i++ {
+	for i := db.Applied() + 1; i < nextIndex; i++ {
 		var entry raft.Log
 		switch err := f.node.logs.GetLog(i, &entry); {
 		case errors.Is(err, raft.ErrLogNotFound):

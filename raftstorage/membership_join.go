@@ -26,37 +26,37 @@ func (ms *membership) maintainMembership(ctx context.Context) {
 
 	backoff := ms.timing.minJoinBackoff
 	for {
-		_, changed := ms.leadership.get()
+		_, leaderChanged := ms.leadership.get()
 		select {
 		case <-ctx.Done():
 			return
 		case <-ms.joinNow:
 			backoff = ms.timing.minJoinBackoff
-		case <-changed: // report to a new leader at once, so that it knows that this server can reach it
+		case <-leaderChanged: // report to a new leader at once, so that it knows that this server can reach it
 		case <-timer.C:
 		}
 
-		var next time.Duration
+		var nextDelay time.Duration
 		leader, _ := ms.leadership.get()
 		switch {
 		case !ms.confirmOwnServerID(ctx):
 			return
 		case leader.known() && (len(ms.servers()) == 0 || ms.db.ClusterID() == ""):
 			// The leader is about to send the raft configuration and the cluster ID.
-			next = 10 * time.Millisecond
+			nextDelay = 10 * time.Millisecond
 		case len(ms.servers()) == 0:
 			why := ms.tryJoinOrBootstrap(ctx)
 			ms.joinProblem.Store(&why)
-			next = backoff + rand.N(backoff/2+1) //nolint:gosec // jitter
+			nextDelay = backoff + rand.N(backoff/2+1) //nolint:gosec // jitter
 			backoff = min(2*backoff, ms.timing.maxJoinBackoff)
 		default:
 			ms.markJoined()
 			ms.sendPulses(ctx)
 			backoff = ms.timing.minJoinBackoff
-			next = ms.timing.pulse
-			next += rand.N(next/10 + 1) //nolint:gosec // jitter
+			nextDelay = ms.timing.pulse
+			nextDelay += rand.N(nextDelay/10 + 1) //nolint:gosec // jitter
 		}
-		timer.Reset(next)
+		timer.Reset(nextDelay)
 	}
 }
 
@@ -82,13 +82,13 @@ func (ms *membership) markJoined() {
 // tryJoinOrBootstrap makes one attempt to join or bootstrap a cluster. It returns why this node is not a member yet, or
 // "".
 func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
-	c := ms.clusterConfig()
-	if c == nil {
+	config := ms.clusterConfig()
+	if config == nil {
 		return "its configuration has no cluster block"
 	}
 
 	ms.mu.Lock()
-	entries := append(slices.Clone(ms.joinAddresses), c.Join...)
+	entries := append(slices.Clone(ms.joinAddresses), config.Join...)
 	ms.mu.Unlock()
 	addresses, err := resolveJoin(ctx, ms.resolver, entries)
 	ownAddress := ms.advertisedAddress()
@@ -100,7 +100,7 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 	}
 
 	// Ask to join the first cluster that is found. Servers without a cluster are candidates for a bootstrap.
-	var waiting []form.Server
+	var serversWithoutCluster []form.Server
 	existingCluster := ms.db.ClusterID() // an existing cluster, which rules out bootstrapping another
 	for i, info := range infos {
 		if errs[i] == nil && info.Member && info.ID != string(ms.id()) {
@@ -127,8 +127,8 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 		case info.Member:
 			problems = append(problems, fmt.Sprintf("%s: its cluster is still bootstrapping", addresses[i]))
 		default:
-			waiting = append(waiting, form.Server{ID: info.ID, Address: info.Address})
-			if c.Expect == 0 {
+			serversWithoutCluster = append(serversWithoutCluster, form.Server{ID: info.ID, Address: info.Address})
+			if config.Expect == 0 {
 				problems = append(problems, fmt.Sprintf("%s: it has no cluster either", addresses[i]))
 			}
 		}
@@ -136,9 +136,9 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 
 	// No cluster has admitted this server. If the option expect says how many servers form a new cluster, it may
 	// bootstrap one together with the waiting servers.
-	if c.Expect > 0 && !c.Edge && ctx.Err() == nil {
+	if config.Expect > 0 && !config.Edge && ctx.Err() == nil {
 		why, err := ms.bootstrapper.RunRound(ctx, form.Survey{
-			Waiting: waiting, Exists: existingCluster, Listed: ms.countListed(c, addresses, infos, errs),
+			Waiting: serversWithoutCluster, Exists: existingCluster, Listed: ms.countListed(config, addresses, infos, errs),
 		})
 		if err != nil {
 			why = err.Error()
@@ -149,7 +149,7 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 		case existingCluster == "":
 			return "" // a bootstrap is under way
 		}
-	} else if len(waiting) > 0 && len(waiting) == len(infos) {
+	} else if len(serversWithoutCluster) > 0 && len(serversWithoutCluster) == len(infos) {
 		problems = append(
 			problems,
 			"start one of the nodes without join, or set expect to the number of nodes that bootstrap the cluster",
@@ -196,11 +196,11 @@ func withoutAddress(err error) error {
 // requestJoin sends a join request to the leader of member's cluster. Calling the leader directly proves that this
 // server can reach it.
 func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
-	c := ms.clusterConfig()
+	config := ms.clusterConfig()
 	if member.LeaderAddress == "" {
 		return errors.New("its cluster has no leader at the moment")
 	}
-	if member.Servers == 0 || c == nil {
+	if member.Servers == 0 || config == nil {
 		return errors.New("it is not in a cluster")
 	}
 	if err := ms.checkSameCluster(member); err != nil {
@@ -210,20 +210,20 @@ func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 	// The pledge stores this server's promises. A choice of another cluster binds it if it has promised to help form
 	// that one, or if it could form clusters at all (option expect).
 	promises := ms.pledge.Promises()
-	choseAnother := promises.Cluster() != "" && promises.Cluster() != member.Cluster
-	choiceBinds := promises.Promised != nil || c.Expect > 0
-	if choseAnother && choiceBinds {
+	promisedToAnother := promises.Cluster() != "" && promises.Cluster() != member.Cluster
+	promiseBinds := promises.Promised != nil || config.Expect > 0
+	if promisedToAnother && promiseBinds {
 		return fmt.Errorf(
 			"it is in cluster %s, and this server has committed to cluster %s", member.Cluster, promises.Cluster(),
 		)
 	}
 
-	if c.Expect == 0 && promises.Joining != "" && promises.Joining != member.Cluster {
+	if config.Expect == 0 && promises.Joining != "" && promises.Joining != member.Cluster {
 		if err := ms.pledge.CancelJoin(promises.Joining); err != nil { // the join list now points to another cluster
 			return err
 		}
 	}
-	if c.Expect > 0 {
+	if config.Expect > 0 {
 		// Persist the intent to join before sending the request, so that this server cannot help bootstrap another
 		// cluster, even after a restart.
 		if err := ms.pledge.PromiseToJoin(member.Cluster); err != nil {

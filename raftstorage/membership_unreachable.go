@@ -122,7 +122,7 @@ func (ms *membership) isolationReason() string {
 	}
 
 	servers := ms.servers()
-	c := ms.clusterConfig()
+	config := ms.clusterConfig()
 	if reason := ms.stoppedReason(); reason != "" {
 		return reason
 	}
@@ -132,7 +132,7 @@ func (ms *membership) isolationReason() string {
 		return "this node is not part of a cluster yet: " + *why
 	case len(servers) == 0:
 		return "this node is not part of a cluster yet"
-	case c == nil && len(servers) > 1:
+	case config == nil && len(servers) > 1:
 		return fmt.Sprintf(
 			"this node is one of the %d members of a cluster, but its configuration has no cluster block: put it back, or make this node standalone with dgate-cli cluster recover --yes",
 			len(servers),

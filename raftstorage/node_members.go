@@ -37,24 +37,24 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 	infos, errs := s.membership.queryMembers(queryCtx, servers)
 
 	// Find the leader's own report. It stays zero if no leader has responded.
-	var leader nodeInfo
+	var leaderInfo nodeInfo
 	for i, info := range infos {
 		if errs[i] == nil && info.ID != "" && info.ID == info.Leader {
-			leader = info
+			leaderInfo = info
 		}
 	}
 
 	members := make([]Member, len(servers))
 	for i, server := range servers {
-		members[i] = describeMember(server, records[string(server.ID)], infos[i], errs[i], leader)
+		members[i] = describeMember(server, records[string(server.ID)], infos[i], errs[i], leaderInfo)
 		members[i].Self = server.ID == s.id()
 
 		if skew := s.describeClockSkew(server.ID); skew != "" && errs[i] == nil {
 			members[i].Problem = strings.TrimSuffix(skew+"; "+members[i].Problem, "; ")
 		}
 
-		l, _ := s.leadership.get()
-		seesNoLeader := !l.known() && leader.ID == ""
+		localLeader, _ := s.leadership.get()
+		seesNoLeader := !localLeader.known() && leaderInfo.ID == ""
 		if seesNoLeader && errs[i] == nil && infos[i].hasLiveLeader() {
 			members[i].Problem = adminapi.OtherLeaderProblem(infos[i].Leader)
 		}

@@ -97,14 +97,14 @@ func (f Failure) Run(connect func(addr string), warm func() error, send func() s
 	// If its goroutines are starved, net/http closes connections instead of keeping them. The case is then set up
 
 	for range 20 {
-		l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", "127.0.0.1:0")
+		listener, err := new(net.ListenConfig).Listen(context.Background(), "tcp", "127.0.0.1:0")
 		if err != nil {
 			return Result{}, err
 		}
 
-		u := &failingUpstream{Failure: f, allWarm: make(chan struct{})}
-		stop := u.start(l)
-		connect(l.Addr().String())
+		upstream := &failingUpstream{Failure: f, allWarm: make(chan struct{})}
+		stop := upstream.start(listener)
+		connect(listener.Addr().String())
 
 		errs := make([]error, f.Idle)
 		var clients sync.WaitGroup
@@ -112,17 +112,17 @@ func (f Failure) Run(connect func(addr string), warm func() error, send func() s
 			clients.Go(func() {
 				errs[i] = warm()
 				if errs[i] != nil {
-					u.closeAllWarm.Do(func() { close(u.allWarm) })
+					upstream.closeAllWarm.Do(func() { close(upstream.allWarm) })
 				}
 			})
 		}
 		clients.Wait()
 
-		u.failing.Store(true)
+		upstream.failing.Store(true)
 		response := send()
 		stop()
-		if err := errors.Join(errs...); err != nil || f.Idle == 0 || u.reused.Load() {
-			return Result{Attempts: int(u.attempts.Load()), Response: response}, err
+		if err := errors.Join(errs...); err != nil || f.Idle == 0 || upstream.reused.Load() {
+			return Result{Attempts: int(upstream.attempts.Load()), Response: response}, err
 		}
 	}
 	return Result{}, errors.New("no connection is reused")
@@ -177,9 +177,9 @@ func (u *failingUpstream) serve(c *net.TCPConn) {
 		_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
 	}
 
-	first := make([]byte, 1)
+	firstByte := make([]byte, 1)
 	if reused || u.Point != BeforeReading { // on a reused connection, only the first byte shows that there is a request
-		if _, err := c.Read(first); err != nil {
+		if _, err := c.Read(firstByte); err != nil {
 			return
 		}
 	}
@@ -189,7 +189,7 @@ func (u *failingUpstream) serve(c *net.TCPConn) {
 		u.reused.Store(true)
 	}
 
-	u.fail(io.MultiReader(bytes.NewReader(first), c), c)
+	u.fail(io.MultiReader(bytes.NewReader(firstByte), c), c)
 	if u.Reset {
 		_ = c.SetLinger(0)
 		return
