@@ -177,9 +177,10 @@ func moveFilesAside(cfg Config, now time.Time) (dir string, err error) {
 		return dir, err
 	}
 
-	if err := moveAndSync(append(
+	dataFiles := append(
 		[]string{disk.LogFile, disk.SnapshotDir, disk.CommitFile, rebuildingFile, repairingFile}, state.FileNames()...,
-	)...); err != nil {
+	)
+	if err := moveAndSync(dataFiles...); err != nil {
 		return dir, err
 	}
 	return dir, moveAndSync(clusterIDFile)

@@ -51,7 +51,7 @@ func (f *fsm) applySkippedCommands(nextIndex uint64) error {
 // skipSnapshotted handles an entry that is missing from the log. If the newest snapshot includes the entry and has been
 // applied, it returns the snapshot's last index. Otherwise it returns an error.
 func (f *fsm) skipSnapshotted(index uint64) (uint64, error) {
-	snaps, err := f.node.s.snaps.List()
+	snaps, err := f.node.s.snaps.List() // the newest first
 	if err != nil {
 		return 0, fmt.Errorf("list snapshots: %w", err)
 	}

@@ -240,7 +240,7 @@ func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 	request := ms.nodeInfo()
 	request.Cluster = member.Cluster
 
-	err := ms.call(ctx, member.LeaderAddress, "join", request, nil)
+	err := ms.call(ctx, member.LeaderAddress, "join", request, nil) // nil: no result to decode
 	// If the request has certainly failed, this server is free to join another cluster.
 	if err != nil && (hadNoEffect(err) || isRefusal(err)) {
 		ms.mu.Lock()

@@ -95,8 +95,9 @@ type Result struct {
 // request.
 func (f Failure) Run(connect func(addr string), warm func() error, send func() string) (Result, error) {
 	// If its goroutines are starved, net/http closes connections instead of keeping them. The case is then set up
-
-	for range 20 {
+	// again.
+	const maxSetups = 20
+	for range maxSetups {
 		listener, err := new(net.ListenConfig).Listen(context.Background(), "tcp", "127.0.0.1:0")
 		if err != nil {
 			return Result{}, err
@@ -178,7 +179,8 @@ func (u *failingUpstream) serve(c *net.TCPConn) {
 	}
 
 	firstByte := make([]byte, 1)
-	if reused || u.Point != BeforeReading { // on a reused connection, only the first byte shows that there is a request
+	// On a reused connection, only the first byte shows that there is a request.
+	if reused || u.Point != BeforeReading {
 		if _, err := c.Read(firstByte); err != nil {
 			return
 		}
@@ -204,7 +206,8 @@ func (u *failingUpstream) fail(from io.Reader, to io.Writer) {
 		return
 	}
 	if u.Point == InRequestHeader {
-		_, _ = io.CopyN(io.Discard, from, 20)
+		const partOfHeader = 20 // bytes
+		_, _ = io.CopyN(io.Discard, from, partOfHeader)
 		return
 	}
 
