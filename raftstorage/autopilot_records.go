@@ -44,8 +44,8 @@ func (a *autopilot) upsertMember(ctx context.Context, info nodeInfo) (stopReason
 		return "", err
 	}
 
-	// Reject a process that a later one has replaced (Before lists the nonces of replaced processes), and a new process
-	// whose log lacks entries that earlier processes with this ID had applied.
+	// Reject a process that a later one has replaced: record.Before lists the nonces of replaced processes. Also reject
+	// a new process whose log, which ends at info.Last, lacks entries that earlier processes with this ID had applied.
 	record, known := records[info.ID]
 	confirmedIndex := a.contacts.of(info.ID).applied.maxOfOthers(info.Nonce)
 	switch {
@@ -172,7 +172,7 @@ func (a *autopilot) writeAddress(server raft.Server, address string) error {
 	// Adding a server that is already a member only updates its address.
 	var future raft.Future
 	if server.Suffrage == raft.Voter {
-		future = rn.raft.AddVoter(server.ID, raft.ServerAddress(address), 0, a.timing.change)
+		future = rn.raft.AddVoter(server.ID, raft.ServerAddress(address), 0, a.timing.change) // 0: whatever the configuration's index
 	} else {
 		future = rn.raft.AddNonvoter(server.ID, raft.ServerAddress(address), 0, a.timing.change)
 	}

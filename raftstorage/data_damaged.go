@@ -41,8 +41,8 @@ func (d *data) openOrSetAside(c *Cluster) error {
 		return errors.Join(err, closeErr)
 	}
 
-	// A node without peers keeps its files. If the state was discarded for a rebuild, it cannot tell whether there are
-	// peers, so assume that there are.
+	// A node without peers keeps its files. If openFiles has discarded the state in order to rebuild it, which sets
+	// rebuildReason, the node cannot tell whether it has peers, and assumes that it does.
 	if d.rebuildReason == "" && !hasOtherMembers(d.cfg) {
 		return err
 	}

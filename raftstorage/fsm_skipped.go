@@ -13,9 +13,9 @@ import (
 // applyBatchSize is how many entries fsm.applySkippedCommands and data.applyLog read from the log and apply at once.
 const applyBatchSize = 64
 
-// applySkippedCommands applies any commands that raft skipped between the applied index and the given index. A gap
-// usually holds only raft's internal entries, but a skipped command would make this node diverge permanently. The
-// commands are known to be committed, because raft has delivered a later entry.
+// applySkippedCommands applies any commands that raft skipped between the applied index and nextIndex. A gap usually
+// holds only raft's internal entries, but a skipped command would make this node diverge permanently. The commands are
+// known to be committed, because raft has delivered a later entry.
 func (f *fsm) applySkippedCommands(nextIndex uint64) error {
 	db := f.node.s.db
 	if db.Halted() != nil {
@@ -27,6 +27,7 @@ func (f *fsm) applySkippedCommands(nextIndex uint64) error {
 		var entry raft.Log
 		switch err := f.node.logs.GetLog(i, &entry); {
 		case errors.Is(err, raft.ErrLogNotFound):
+			// Continue after the snapshot that has replaced the entry.
 			if i, err = f.skipSnapshotted(i); err != nil {
 				return err
 			}

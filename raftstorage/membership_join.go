@@ -39,12 +39,12 @@ func (ms *membership) maintainMembership(ctx context.Context) {
 		var nextDelay time.Duration
 		leader, _ := ms.leadership.get()
 		switch {
-		case !ms.confirmOwnServerID(ctx):
+		case !ms.confirmOwnServerID(ctx): // another process has this server's ID
 			return
 		case leader.known() && (len(ms.servers()) == 0 || ms.db.ClusterID() == ""):
 			// The leader is about to send the raft configuration and the cluster ID.
 			nextDelay = 10 * time.Millisecond
-		case len(ms.servers()) == 0:
+		case len(ms.servers()) == 0: // this server is in no cluster yet
 			why := ms.tryJoinOrBootstrap(ctx)
 			ms.joinProblem.Store(&why)
 			nextDelay = backoff + rand.N(backoff/2+1) //nolint:gosec // jitter
@@ -79,8 +79,8 @@ func (ms *membership) markJoined() {
 	}
 }
 
-// tryJoinOrBootstrap makes one attempt to join or bootstrap a cluster. It returns why this node is not a member yet, or
-// "".
+// tryJoinOrBootstrap makes one attempt to join a cluster through the servers of the join list, or to bootstrap a new
+// cluster with them. It returns why this node is not a member yet, or "" if a bootstrap is under way.
 func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 	config := ms.clusterConfig()
 	if config == nil {
@@ -101,7 +101,7 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 
 	// Ask to join the first cluster that is found. Servers without a cluster are candidates for a bootstrap.
 	var serversWithoutCluster []form.Server
-	existingCluster := ms.db.ClusterID() // an existing cluster, which rules out bootstrapping another
+	existingCluster := ms.db.ClusterID() // the ID of a cluster that rules out bootstrapping another
 	for i, info := range infos {
 		if errs[i] == nil && info.Member && info.ID != string(ms.id()) {
 			existingCluster = cmp.Or(existingCluster, info.Cluster, info.ID)
@@ -115,7 +115,7 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 				"%s: this node advertises that address, but server %s responds there: set advertise",
 				ownAddress, info.ID,
 			))
-		case info.Member && info.Cluster != "":
+		case info.Member && info.Cluster != "": // Member: that server is in a cluster
 			err := ms.requestJoin(ctx, info)
 			if err == nil {
 				ms.log().Info(
@@ -134,8 +134,8 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 		}
 	}
 
-	// No cluster has admitted this server. If the option expect says how many servers form a new cluster, it may
-	// bootstrap one together with the waiting servers.
+	// No cluster has admitted this server. If the option expect says how many servers form a new cluster, this server
+	// may bootstrap one together with the others that have no cluster.
 	if config.Expect > 0 && !config.Edge && ctx.Err() == nil {
 		why, err := ms.bootstrapper.RunRound(ctx, form.Survey{
 			Waiting: serversWithoutCluster, Exists: existingCluster, Listed: ms.countListed(config, addresses, infos, errs),
@@ -207,8 +207,9 @@ func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 		return err
 	}
 
-	// The pledge stores this server's promises. A choice of another cluster binds it if it has promised to help form
-	// that one, or if it could form clusters at all (option expect).
+	// The pledge is the file that stores this server's promises. If they name another cluster, they bind the server in
+	// two cases: it has promised to help form that cluster, or it has the option expect, with which it can take part in
+	// forming clusters.
 	promises := ms.pledge.Promises()
 	promisedToAnother := promises.Cluster() != "" && promises.Cluster() != member.Cluster
 	promiseBinds := promises.Promised != nil || config.Expect > 0

@@ -113,7 +113,7 @@ func (f Failure) Run(connect func(addr string), warm func() error, send func() s
 			clients.Go(func() {
 				errs[i] = warm()
 				if errs[i] != nil {
-					upstream.closeAllWarm.Do(func() { close(upstream.allWarm) })
+					upstream.closeAllWarm.Do(func() { close(upstream.allWarm) }) // releases the other warm-up requests
 				}
 			})
 		}
@@ -163,7 +163,8 @@ func (u *failingUpstream) start(l net.Listener) (stop func()) {
 	}
 }
 
-// serve handles one connection. One that is opened before the failure begins first gets a warm-up request.
+// serve handles one connection. A connection that is opened before the failure begins first gets a warm-up request,
+// whose response waits until all idle connections are open. It then counts as reused.
 func (u *failingUpstream) serve(c *net.TCPConn) {
 	defer c.Close() //nolint:errcheck // closing is the failure
 	reused := !u.failing.Load()
@@ -193,7 +194,7 @@ func (u *failingUpstream) serve(c *net.TCPConn) {
 
 	u.fail(io.MultiReader(bytes.NewReader(firstByte), c), c)
 	if u.Reset {
-		_ = c.SetLinger(0)
+		_ = c.SetLinger(0) // makes Close send RST
 		return
 	}
 	_ = c.CloseWrite() // Close would reset a connection with unread data
@@ -218,7 +219,7 @@ func (u *failingUpstream) fail(from io.Reader, to io.Writer) {
 	switch u.Point {
 	case InRequestBody:
 		_, _ = io.CopyN(io.Discard, req.Body, req.ContentLength/2)
-	case EarlyResponse:
+	case EarlyResponse: // the body stays unread
 	default:
 		_, _ = io.Copy(io.Discard, req.Body)
 	}
