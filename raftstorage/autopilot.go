@@ -131,9 +131,9 @@ func (a *autopilot) collectCandidates(
 	hasVacancy := len(voters) < a.voterTarget() || slices.ContainsFunc(voters, down)
 
 	for _, server := range servers {
-		c := a.contacts.of(string(server.ID))
+		contact := a.contacts.of(string(server.ID))
 		promotable := hasVacancy && server.Suffrage != raft.Voter && records[string(server.ID)].Role != Edge
-		outOfTouch := c.followingSince.IsZero() || time.Since(c.pulseAt) > 2*a.timing.pulse
+		outOfTouch := contact.followingSince.IsZero() || time.Since(contact.pulseAt) > 2*a.timing.pulse
 		if server.ID == a.id() || promotable || outOfTouch {
 			toQuery = append(toQuery, server)
 		}
@@ -141,8 +141,8 @@ func (a *autopilot) collectCandidates(
 
 	// Read this leader's indexes before querying the servers. Otherwise, entries appended during the queries would make
 	// the servers appear to lag.
-	leaderLast := a.currentRaft().LastIndex()
-	leaderApplied := a.db.Applied()
+	leaderLastIndex := a.currentRaft().LastIndex()
+	leaderAppliedIndex := a.db.Applied()
 
 	infos, errs := a.queryMembers(ctx, toQuery)
 	queryErrs := map[string]error{}
@@ -158,27 +158,27 @@ func (a *autopilot) collectCandidates(
 	candidates := make([]candidate, len(servers))
 	for i, server := range servers {
 		id := string(server.ID)
-		known := a.contacts.of(id)
+		contact := a.contacts.of(id)
 
-		edge := known.report.Edge // a server that is joining has no record yet
+		edge := contact.report.Edge // a server that is joining has no record yet
 		if record, ok := records[id]; ok {
 			edge = record.Role == Edge
 		}
 
 		c := candidate{
-			id: id, voter: server.Suffrage == raft.Voter, edge: edge, level: known.report.Level,
-			reachProblem: reachNotChecked, downtime: known.downtime(),
-			storageProblem: known.report.Storage,
-			unreachable:    unreachableReason(queryErrs[id], known.sourceHostWhileSilent(), a.addressOf(server)),
-			reachesLeader:  now.Sub(known.pulseAt) < pulseValidity,
+			id: id, voter: server.Suffrage == raft.Voter, edge: edge, level: contact.report.Level,
+			reachProblem: reachNotChecked, downtime: contact.downtime(),
+			storageProblem: contact.report.Storage,
+			unreachable:    unreachableReason(queryErrs[id], contact.sourceHostWhileSilent(), a.addressOf(server)),
+			reachesLeader:  now.Sub(contact.pulseAt) < pulseValidity,
 		}
-		if !known.followingSince.IsZero() {
-			c.followingFor = max(now.Sub(known.followingSince), 1) // never 0, which means "not following"
+		if !contact.followingSince.IsZero() {
+			c.followingFor = max(now.Sub(contact.followingSince), 1) // never 0, which means "not following"
 		}
 		// Compute the lag only for servers that were queried just now. An older report would overstate it.
-		if _, fresh := queryErrs[id]; fresh {
-			c.lag = leaderLast - min(leaderLast, known.report.Last)
-			c.applyLag = leaderApplied - min(leaderApplied, known.report.Applied)
+		if _, wasQueried := queryErrs[id]; wasQueried {
+			c.lag = leaderLastIndex - min(leaderLastIndex, contact.report.Last)
+			c.applyLag = leaderAppliedIndex - min(leaderAppliedIndex, contact.report.Applied)
 		}
 
 		candidates[i] = c
@@ -217,7 +217,7 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 	}
 
 	// Pick the server to promote, and record for the status why the others are not promoted.
-	next, problems := pickPromotion(candidates, hasVacancy, level, a.timing.steady)
+	promotedID, problems := pickPromotion(candidates, hasVacancy, level, a.timing.steady)
 	if edgeVoter != "" {
 		problems[edgeVoter] = errVoteNeeded.Error()
 	}
@@ -227,7 +227,7 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 		a.contacts.edit(string(server.ID), func(c *contact) { c.problem = problems[string(server.ID)] })
 	}
 
-	if next == "" {
+	if promotedID == "" {
 		return nil
 	}
 
@@ -239,25 +239,25 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 		} else if err != nil {
 			return err
 		}
-		a.log().Warn("a spare replaces a voter that is down", zap.String("voter", downVoter), zap.String("spare", next))
+		a.log().Warn("a spare replaces a voter that is down", zap.String("voter", downVoter), zap.String("spare", promotedID))
 	}
 
 	a.changeMu.Lock()
 	defer a.changeMu.Unlock()
 
-	server, ok := findServer(a.servers(), next)
-	checked, _ := findServer(servers, next)
+	server, ok := findServer(a.servers(), promotedID)
+	serverAsChecked, _ := findServer(servers, promotedID)
 	rn := a.currentRaftNode()
-	stillPromotable := ok && server == checked && server.Suffrage != raft.Voter
+	stillPromotable := ok && server == serverAsChecked && server.Suffrage != raft.Voter
 	if rn == nil || !stillPromotable {
 		return nil // the server was changed or removed during the reachability check
 	}
 
 	if err := rn.awaitFuture(rn.raft.AddVoter(server.ID, server.Address, 0, a.timing.change)); err != nil {
-		return changeError("promote server "+next, err)
+		return changeError("promote server "+promotedID, err)
 	}
 
-	a.log().Info("server promoted to voter", zap.String("server", next), zap.String("address", string(server.Address)))
+	a.log().Info("server promoted to voter", zap.String("server", promotedID), zap.String("address", string(server.Address)))
 	wake(a.wake)
 	return nil
 }

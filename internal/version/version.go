@@ -85,12 +85,12 @@ func infoFromBuild(build *debug.BuildInfo, checkout string) Info {
 	}
 
 	// A pseudo-version has the commit and its time. That is all there is if the module came from a proxy.
-	plain, _, _ := strings.Cut(info.Version, "+")
-	if info.Commit == "" && module.IsPseudoVersion(plain) {
-		info.Commit, _ = module.PseudoVersionRev(plain)
-		info.Time, _ = module.PseudoVersionTime(plain)
+	baseVersion, _, _ := strings.Cut(info.Version, "+")
+	if info.Commit == "" && module.IsPseudoVersion(baseVersion) {
+		info.Commit, _ = module.PseudoVersionRev(baseVersion)
+		info.Time, _ = module.PseudoVersionTime(baseVersion)
 	}
-	if plain == unknown || module.IsPseudoVersion(plain) {
+	if baseVersion == unknown || module.IsPseudoVersion(baseVersion) {
 		info.Follows = Release
 	}
 	return info

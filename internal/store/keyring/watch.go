@@ -138,8 +138,8 @@ func (k *Keyring) LockedReason() string {
 			continue
 		}
 
-		used, usersErr := k.cachedKeyUsers(db)
-		if user, ok := used[rec.Key.Name]; ok {
+		userByDataKey, usersErr := k.cachedKeyUsers(db)
+		if user, ok := userByDataKey[rec.Key.Name]; ok {
 			problems = append(problems, unreadableError(user, err))
 		} else if usersErr != nil {
 			problems = append(problems, usersErr)
@@ -186,7 +186,7 @@ func (k *Keyring) cachedKeyUsers(db *state.DB) (map[string]resource.Key, error) 
 // findKeyUsers maps the name of each data key that is in use to one resource, or one file of the certificate storage,
 // that it encrypts. It reads every record that can have an encrypted value.
 func findKeyUsers(db *state.DB) (map[string]resource.Key, error) {
-	found := map[string]resource.Key{}
+	userByDataKey := map[string]resource.Key{}
 	var kinds []string
 	for _, kind := range resource.All {
 		if mayBeSealed(kind.Name) {
@@ -205,11 +205,11 @@ func findKeyUsers(db *state.DB) (map[string]resource.Key, error) {
 					return err
 				}
 				for _, name := range names {
-					found[name] = rec.Key
+					userByDataKey[name] = rec.Key
 				}
 			}
 		}
 		return nil
 	})
-	return found, err
+	return userByDataKey, err
 }

@@ -120,13 +120,13 @@ func (p *partReader) Read(b []byte) (int, error) {
 			return 0, io.EOF
 		}
 
-		s, err := decodeStored(p.value, withoutLinks)
+		stored, err := decodeStored(p.value, withoutLinks)
 		if err != nil {
 			p.err = damagedError(resource.Key{Kind: Part, Name: string(p.next)}, err)
 			return 0, p.err
 		}
-		p.sum.Write(s.data)
-		p.rest = s.data
+		p.sum.Write(stored.data)
+		p.rest = stored.data
 		p.next, p.value = p.cursor.Next()
 	}
 

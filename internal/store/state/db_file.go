@@ -65,7 +65,7 @@ func (db *DB) openFile(dirtyFileErr error) error {
 		return dirtyFileErr
 	}
 
-	b, m, err := openAndVerify(db.path())
+	boltDB, metadata, err := openAndVerify(db.path())
 	if damage, ok := errors.AsType[*damageError](err); ok {
 		if err := db.discard(damage.Error()); err != nil {
 			return err
@@ -73,14 +73,14 @@ func (db *DB) openFile(dirtyFileErr error) error {
 		if dirtyFileErr != nil {
 			return dirtyFileErr
 		}
-		b, m, err = openAndVerify(db.path())
+		boltDB, metadata, err = openAndVerify(db.path())
 	}
 	if err != nil {
 		return err
 	}
 
-	db.handle = &handle{bolt: b, drained: make(chan struct{})}
-	db.meta = m
+	db.handle = &handle{bolt: boltDB, drained: make(chan struct{})}
+	db.meta = metadata
 	return nil
 }
 
