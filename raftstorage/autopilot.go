@@ -253,7 +253,8 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 		return nil // the server was changed or removed during the reachability check
 	}
 
-	if err := rn.awaitFuture(rn.raft.AddVoter(server.ID, server.Address, 0, a.timing.change)); err != nil {
+	const anyPrevIndex = 0 // apply the change whatever the configuration's current index
+	if err := rn.awaitFuture(rn.raft.AddVoter(server.ID, server.Address, anyPrevIndex, a.timing.change)); err != nil {
 		return changeError("promote server "+promotedID, err)
 	}
 
@@ -285,7 +286,8 @@ func (a *autopilot) demote(ctx context.Context, id string) error {
 	if rn == nil {
 		return nil // raft is stopped or restarting
 	}
-	if err := rn.awaitFuture(rn.raft.DemoteVoter(raft.ServerID(id), 0, a.timing.change)); err != nil {
+	const anyPrevIndex = 0 // apply the change whatever the configuration's current index
+	if err := rn.awaitFuture(rn.raft.DemoteVoter(raft.ServerID(id), anyPrevIndex, a.timing.change)); err != nil {
 		return changeError("demote server "+id, err)
 	}
 

@@ -35,8 +35,9 @@ func (k *Keyring) Watch(ctx context.Context, report func(renewed int, err error)
 	}
 
 	changes := db.Subscribe(db.Applied())
-	lastMessage := ""
-	for pause, backoff := pollInterval, retrySoon; ctx.Err() == nil; {
+	lastReportedError := ""
+	pause, backoff := pollInterval, retrySoon
+	for ctx.Err() == nil {
 		resync, waitErr := k.waitForKeys(ctx, changes, pause)
 		if errors.Is(waitErr, state.ErrClosed) || ctx.Err() != nil {
 			return
@@ -61,8 +62,8 @@ func (k *Keyring) Watch(ctx context.Context, report func(renewed int, err error)
 			backoff = retrySoon
 		}
 
-		if renewed > 0 || errorText(err) != lastMessage {
-			lastMessage = errorText(err)
+		if renewed > 0 || errorText(err) != lastReportedError {
+			lastReportedError = errorText(err)
 			report(renewed, err)
 		}
 	}

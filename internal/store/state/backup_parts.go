@@ -73,14 +73,15 @@ func isRestoreEntry(entry []byte) bool {
 	// Read only the first field of the first change, which is its type. errStop ends both iterations.
 	var typ uint64
 	errStop := errors.New("that is enough")
-	err := eachField(entry[1:], func(f field) error {
+	readType := func(f field) error {
+		typ = f.value
+		return errStop
+	}
+	err := eachField(entry[1:], func(f field) error { // entry[0] is the format
 		if f.number != envChange {
 			return nil
 		}
-		return cmp.Or(eachField(f.data, func(f field) error {
-			typ = f.value
-			return errStop
-		}), errStop)
+		return cmp.Or(eachField(f.data, readType), errStop)
 	})
 	if !errors.Is(err, errStop) || changeType(typ) != restoreBackup {
 		return false

@@ -89,7 +89,8 @@ func (db *DB) markDirty() error {
 	if !db.needsDirtyFile {
 		return nil
 	}
-	if err := atomicfile.Write(filepath.Join(db.dir, dirtyFile), []byte("state.db is open\n"), true); err != nil {
+	const sync = true
+	if err := atomicfile.Write(filepath.Join(db.dir, dirtyFile), []byte("state.db is open\n"), sync); err != nil {
 		return fmt.Errorf("state directory: %w", err)
 	}
 	db.needsDirtyFile = false

@@ -112,7 +112,8 @@ func (db *DB) Subscribe(from uint64) *Subscription {
 // [ErrClosed].
 func (s *Subscription) Next(ctx context.Context) (changes []Change, resync bool, err error) {
 	for {
-		changes, resync, wake, err := s.take(true) // wait
+		const wait = true
+		changes, resync, wake, err := s.take(wait)
 		if wake == nil {
 			return changes, resync, err
 		}
@@ -126,7 +127,8 @@ func (s *Subscription) Next(ctx context.Context) (changes []Change, resync bool,
 
 // Poll is a non-blocking [Subscription.Next]. It may return no changes.
 func (s *Subscription) Poll() (changes []Change, resync bool, err error) {
-	changes, resync, _, err = s.take(false)
+	const wait = false
+	changes, resync, _, err = s.take(wait)
 	return changes, resync, err
 }
 

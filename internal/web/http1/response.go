@@ -51,7 +51,7 @@ func readUsualResponse(r *bufio.Reader, req *http.Request) *http.Response {
 		Header: header, ContentLength: length, Body: http.NoBody, Request: req,
 	}
 	if length > 0 {
-		res.Body = &fixedLengthBody{r, length}
+		res.Body = &fixedLengthBody{r: r, remaining: length}
 	}
 	return res
 }
@@ -83,9 +83,8 @@ func parseFields(lines string) (_ http.Header, length int64) {
 	for lines != "" {
 		var line string
 		line, lines, _ = strings.Cut(lines, "\r\n")
-		name, value, _ := strings.Cut(line, ":")
-		// The first test finds a line without a colon.
-		if len(name) == len(line) || !httpguts.ValidHeaderFieldName(name) || !isPrintableASCII(value) {
+		name, value, hasColon := strings.Cut(line, ":")
+		if !hasColon || !httpguts.ValidHeaderFieldName(name) || !isPrintableASCII(value) {
 			return nil, -1
 		}
 
