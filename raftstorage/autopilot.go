@@ -120,8 +120,9 @@ func (a *autopilot) reconcile(ctx context.Context) error {
 // status report). It must allow for members at feature level 1, which send a pulse only every 30 s.
 const pulseValidity = 2 * time.Minute
 
-// collectCandidates gathers the health of each server from its pulses (periodic status reports). A server is queried
-// directly if it sends no pulses, does not follow this leader, or is eligible for promotion.
+// collectCandidates returns the health of each server, as a candidate for promotion or demotion. It comes from the
+// server's pulses (periodic status reports). A server is queried directly if it sends no pulses, does not follow this
+// leader, or is eligible for promotion.
 func (a *autopilot) collectCandidates(
 	ctx context.Context, servers []raft.Server, records map[string]memberRecord,
 ) []candidate {
@@ -259,6 +260,7 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 	}
 
 	a.log().Info("server promoted to voter", zap.String("server", promotedID), zap.String("address", string(server.Address)))
+	// There may be more to adjust, so run the next pass at once.
 	wake(a.wake)
 	return nil
 }

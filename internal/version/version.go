@@ -65,7 +65,8 @@ func Get() Info {
 	return infoFromBuild(build, checkout)
 }
 
-// infoFromBuild derives the information from Go's record of a build. checkout is as the variable of that name.
+// infoFromBuild derives the information from Go's record of a build. checkout is the version that xcaddy.sh has set, or
+// "".
 func infoFromBuild(build *debug.BuildInfo, checkout string) Info {
 	info := Info{Version: checkout}
 	if checkout == "" {
@@ -85,7 +86,7 @@ func infoFromBuild(build *debug.BuildInfo, checkout string) Info {
 	}
 
 	// A pseudo-version has the commit and its time. That is all there is if the module came from a proxy.
-	baseVersion, _, _ := strings.Cut(info.Version, "+")
+	baseVersion, _, _ := strings.Cut(info.Version, "+") // without "+dirty"
 	if info.Commit == "" && module.IsPseudoVersion(baseVersion) {
 		info.Commit, _ = module.PseudoVersionRev(baseVersion)
 		info.Time, _ = module.PseudoVersionTime(baseVersion)

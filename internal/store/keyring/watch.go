@@ -23,8 +23,8 @@ const (
 //   - It retries a [Keyring.Unlock] that has failed for a transient reason, such as a missing leader.
 //   - It calls Unlock again when the whole state is replaced, as by the restore of a backup.
 //   - It decrypts the data keys that other nodes change. Those that only this node's key file encrypts are re-encrypted
-//     with the first configured KEK, because no other node has that file. The others are left alone: during a rotation,
-//     nodes have different first KEKs, and must not undo each other's changes.
+//     with the first configured key-encryption key (KEK), because no other node has that file. The others are left
+//     alone: during a rotation, nodes have different first KEKs, and must not undo each other's changes.
 //
 // The store must be open. report is called when keys were re-encrypted, or when the error has changed.
 func (k *Keyring) Watch(ctx context.Context, report func(renewed int, err error)) {
@@ -139,6 +139,7 @@ func (k *Keyring) LockedReason() string {
 			continue
 		}
 
+		// A data key that cannot be decrypted matters only if some resource is encrypted with it.
 		userByDataKey, usersErr := k.cachedKeyUsers(db)
 		if user, ok := userByDataKey[rec.Key.Name]; ok {
 			problems = append(problems, unreadableError(user, err))

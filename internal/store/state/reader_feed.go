@@ -132,8 +132,8 @@ func (s *Subscription) Poll() (changes []Change, resync bool, err error) {
 	return changes, resync, err
 }
 
-// take returns the pending changes. If there are none and wait is true, it returns a channel that is closed when more
-// arrive.
+// take returns the pending changes, or resync as [Subscription.Next] does. If there are none and wait is true, it
+// returns the channel wake, which is closed when more arrive.
 func (s *Subscription) take(wait bool) (changes []Change, resync bool, wake <-chan struct{}, err error) {
 	f := s.feed
 	f.mu.Lock()
