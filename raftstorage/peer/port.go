@@ -50,9 +50,10 @@ func (o Options) withDefaults() Options {
 		o.Logger = func() *zap.Logger { return nop }
 	}
 
-	for field, value := range map[*int]int{&o.MaxRaft: 64, &o.MaxRPC: 512, &o.MaxPerIP: 32, &o.maxHandshakes: 256} {
+	limitDefaults := map[*int]int{&o.MaxRaft: 64, &o.MaxRPC: 512, &o.MaxPerIP: 32, &o.maxHandshakes: 256}
+	for field, defaultValue := range limitDefaults {
 		if *field <= 0 {
-			*field = value
+			*field = defaultValue
 		}
 	}
 
@@ -369,7 +370,8 @@ func (p *Port) registerAccepted(c *conn) (handshakeStatus, func(net.Conn) bool, 
 }
 
 func (p *Port) deliverRaft(c *conn) bool {
-	return c.raftLayer.chanListener.deliver(newStallConn(c, p.options.StallTimeout, true)) // inbound
+	const inbound = true
+	return c.raftLayer.chanListener.deliver(newStallConn(c, p.options.StallTimeout, inbound))
 }
 
 // endHandshake removes c from the count of handshakes in progress. The caller holds p.mu.
