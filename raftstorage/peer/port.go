@@ -119,7 +119,7 @@ func Listen(address string, cred *Credentials, o Options) (*Port, error) {
 	p.server = newServer(p)
 	p.client = newClient(p)
 	p.wg.Go(p.acceptLoop)
-	cred.setPortInUse(p, true)
+	cred.setPortInUse(p, true) // so that p is notified when the credentials change
 	return p, nil
 }
 
@@ -282,6 +282,7 @@ func (p *Port) handleInbound(c *conn) {
 // serverHandshake performs the TLS handshake of an inbound connection, sends the status byte, and delivers the
 // connection to raft or the RPC server.
 func (p *Port) serverHandshake(c *conn) error {
+	// The peer's certificate must allow client authentication. The handshake stores the peer's identity in c.peer.
 	config, err := p.cred.tlsConfig(asClient, []string{RaftProtocol, RPCProtocol}, &c.peer)
 	if err != nil {
 		return &refusal{reason: reasonOther, text: "this node is not in a cluster yet: " + err.Error(), err: err}
