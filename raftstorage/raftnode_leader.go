@@ -115,7 +115,7 @@ func (rn *raftNode) transferToAny(ctx context.Context) raft.Future {
 const successorWait = 500 * time.Millisecond
 
 // findSuccessor returns the first other voter to report that it has all committed entries and can lead.
-func (rn *raftNode) findSuccessor(ctx context.Context) (next raft.Server, found bool) {
+func (rn *raftNode) findSuccessor(ctx context.Context) (successor raft.Server, found bool) {
 	ctx, cancel := context.WithTimeout(ctx, successorWait)
 	defer cancel()
 
@@ -131,8 +131,8 @@ func (rn *raftNode) findSuccessor(ctx context.Context) (next raft.Server, found 
 		}
 		wg.Go(func() {
 			info, err := ms.queryServer(ctx, ms.addressOf(voter))
-			followsUs := err == nil && info.ID == string(voter.ID) && info.Leader == string(rn.s.id())
-			canLead := followsUs && info.storesEntries() && !info.Edge
+			followsThisNode := err == nil && info.ID == string(voter.ID) && info.Leader == string(rn.s.id())
+			canLead := followsThisNode && info.storesEntries() && !info.Edge
 			if canLead && info.Last >= committed {
 				healthy <- voter
 				cancel() // one is enough, so end the other queries
@@ -142,8 +142,8 @@ func (rn *raftNode) findSuccessor(ctx context.Context) (next raft.Server, found 
 
 	wg.Wait()
 	close(healthy)
-	next, found = <-healthy
-	return next, found
+	successor, found = <-healthy
+	return successor, found
 }
 
 // runUnlessStopping runs f, which submits work to raft. During shutdown it skips f and returns false, because raft

@@ -32,13 +32,13 @@ func (p *Port) Raft() raft.StreamLayer {
 	}
 
 	ctx, cancel := context.WithCancel(p.ctx)
-	l := &streamLayer{chanListener: newChanListener(addr), port: p, ctx: ctx, cancel: cancel}
+	layer := &streamLayer{chanListener: newChanListener(addr), port: p, ctx: ctx, cancel: cancel}
 
 	p.mu.Lock()
 	previous := p.raftLayer
 	closed := p.closed
 	if !closed {
-		p.raftLayer = l
+		p.raftLayer = layer
 	}
 	p.mu.Unlock()
 
@@ -46,9 +46,9 @@ func (p *Port) Raft() raft.StreamLayer {
 		previous.Close() //nolint:errcheck // never fails
 	}
 	if closed {
-		l.Close() //nolint:errcheck // never fails
+		layer.Close() //nolint:errcheck // never fails
 	}
-	return l
+	return layer
 }
 
 // Dial implements raft.StreamLayer.

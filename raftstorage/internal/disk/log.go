@@ -78,7 +78,7 @@ func OpenLog(d Dir) (*Log, error) {
 	}
 
 	if worthCompacting(report, d.CompactSize) {
-		old, err := compactLog(d)
+		oldFile, err := compactLog(d)
 		switch {
 		case state.IsDiskFull(err):
 			d.Logger().Warn("not enough disk space to compact the raft log; skipping", zap.Error(err))
@@ -87,29 +87,29 @@ func OpenLog(d Dir) (*Log, error) {
 		default:
 			// Keep the old file locked until the new one is open. The old file was only read, so a Close error is
 			// harmless.
-			defer old.Close()
+			defer oldFile.Close()
 		}
 	}
 
-	fresh := report.Size == 0
-	opened, err := openBolt(d, fresh)
+	isNewFile := report.Size == 0
+	store, err := openBolt(d, isNewFile)
 	if err != nil {
 		return nil, err
 	}
 
 	info, err := os.Stat(d.path(LogFile))
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("data directory: %w", err), opened.Close())
+		return nil, errors.Join(fmt.Errorf("data directory: %w", err), store.Close())
 	}
 	if err := writePIDFile(d); err != nil {
-		return nil, errors.Join(err, opened.Close())
+		return nil, errors.Join(err, store.Close())
 	}
 
-	return &Log{BoltStore: opened, info: info, dir: d}, nil
+	return &Log{BoltStore: store, info: info, dir: d}, nil
 }
 
 // openBolt opens raft.db. A new file that a full disk left incomplete is removed, because it would look damaged.
-func openBolt(d Dir, fresh bool) (opened *raftboltdb.BoltStore, err error) {
+func openBolt(d Dir, isNewFile bool) (opened *raftboltdb.BoltStore, err error) {
 	err = CatchPanic(func() error {
 		opened, err = raftboltdb.New(raftboltdb.Options{Path: d.path(LogFile), BoltOptions: LogOptions(false)})
 		return err
@@ -117,7 +117,7 @@ func openBolt(d Dir, fresh bool) (opened *raftboltdb.BoltStore, err error) {
 	switch {
 	case isLockTimeout(err):
 		return nil, inUseError(d)
-	case fresh && state.IsDiskFull(err):
+	case isNewFile && state.IsDiskFull(err):
 		err = errors.Join(err, atomicfile.Remove(d.path(LogFile)))
 	}
 	if err != nil {
@@ -141,9 +141,9 @@ func checkLog(d Dir) (report boltfile.Report, err error) {
 		return report, fmt.Errorf("data directory: %w", err)
 	}
 
-	var shared *bolt.DB
+	var lockHolder *bolt.DB
 	err = CatchPanic(func() (err error) {
-		shared, err = bolt.Open(path, 0o600, LogOptions(true)) // read-only
+		lockHolder, err = bolt.Open(path, 0o600, LogOptions(true)) // read-only
 		return err
 	})
 	if isLockTimeout(err) {
@@ -156,7 +156,7 @@ func checkLog(d Dir) (report boltfile.Report, err error) {
 	if report, err = boltfile.Check(path); err != nil {
 		err = d.DamagedLog(err)
 	}
-	return report, errors.Join(err, shared.Close())
+	return report, errors.Join(err, lockHolder.Close())
 }
 
 // DamagedLog wraps err in a [DamageError] that advises restoring a backup. The log is the only file that cannot be
