@@ -143,7 +143,8 @@ func checkLog(d Dir) (report boltfile.Report, err error) {
 
 	var lockHolder *bolt.DB
 	err = CatchPanic(func() (err error) {
-		lockHolder, err = bolt.Open(path, 0o600, LogOptions(true)) // read-only
+		const readOnly = true // takes the shared lock
+		lockHolder, err = bolt.Open(path, 0o600, LogOptions(readOnly))
 		return err
 	})
 	if isLockTimeout(err) {
@@ -180,7 +181,8 @@ func (l *Log) Close() error {
 // A full disk is not an error.
 func writePIDFile(d Dir) error {
 	text := fmt.Sprintf("%d %s\n", os.Getpid(), time.Now().UTC().Format(time.RFC3339))
-	err := atomicfile.Write(d.path(LockFile), []byte(text), false)
+	const syncToDisk = false
+	err := atomicfile.Write(d.path(LockFile), []byte(text), syncToDisk)
 	if state.IsDiskFull(err) {
 		d.Logger().Warn("failed to write the PID file, which is only informational", zap.Error(err))
 		return nil
