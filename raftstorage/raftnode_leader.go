@@ -14,6 +14,7 @@ import (
 // runLeader runs when this node becomes leader. It applies the entries of earlier terms, assigns a cluster ID if there
 // is none, and then runs the leader's background loops until ctx is done.
 func (rn *raftNode) runLeader(ctx context.Context) {
+	// Retry each step with a growing pause, until it succeeds or ctx is done.
 	for _, step := range []func(context.Context) error{rn.applyEarlierTerms, rn.ensureClusterID} {
 		for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
 			err := step(ctx)
@@ -133,7 +134,7 @@ func (rn *raftNode) findSuccessor(ctx context.Context) (successor raft.Server, f
 			info, err := ms.queryServer(ctx, ms.addressOf(voter))
 			followsThisNode := err == nil && info.ID == string(voter.ID) && info.Leader == string(rn.s.id())
 			canLead := followsThisNode && info.storesEntries() && !info.Edge
-			if canLead && info.Last >= committed {
+			if canLead && info.Last >= committed { // Last is the last index of its log
 				healthy <- voter
 				cancel() // one is enough, so end the other queries
 			}

@@ -81,6 +81,7 @@ func (rn *raftNode) maintainLog(ctx context.Context) {
 
 		retry = nil
 		rn.updateRaftSettings()
+		// A snapshot rewrites the whole state, so the log must also have grown by the size of the state.
 		if s.snapshotStats.bytesSince.Load() < max(s.cfg.SnapshotBytes, s.db.Size()) {
 			continue
 		}

@@ -130,7 +130,8 @@ func openBolt(d Dir, isNewFile bool) (opened *raftboltdb.BoltStore, err error) {
 func isLockTimeout(err error) bool { return errors.Is(err, bolterrors.ErrTimeout) }
 
 // checkLog checks raft.db for corruption before the file is opened for writing. It holds a shared file lock during the
-// check, so that writes by another process are not mistaken for damage.
+// check, so that writes by another process are not mistaken for damage. The report is zero if the file is missing or
+// empty.
 func checkLog(d Dir) (report boltfile.Report, err error) {
 	path := d.path(LogFile)
 	info, err := os.Stat(path)
