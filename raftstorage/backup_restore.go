@@ -92,14 +92,14 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 		return fmt.Errorf("restore: %w", err)
 	}
 
-	lock, err := n.TryLock(ctx, restoreLock)
+	heldLock, err := n.TryLock(ctx, restoreLock)
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
-	if lock == nil { // someone else holds it
+	if heldLock == nil { // someone else holds it
 		return resource.Errorf(resource.Conflict, "another backup is being restored; try again when it has finished")
 	}
-	defer s.restorer.unlockRestore(lock)
+	defer s.restorer.unlockRestore(heldLock)
 
 	if err := s.restorer.deleteAllParts(ctx); err != nil {
 		return fmt.Errorf("restore: %w", err)
@@ -108,7 +108,7 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 	// Uploading stops if the lock is lost.
 	uploadCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(lock.Context(), func() { cancel(context.Cause(lock.Context())) })()
+	defer context.AfterFunc(heldLock.Context(), func() { cancel(context.Cause(heldLock.Context())) })()
 	err = s.restorer.sendParts(uploadCtx, restore, f)
 	if err == nil {
 		err = n.commitRestore(ctx, s, restore)

@@ -48,28 +48,28 @@ func (d *data) markRebuilding() error {
 // catchingUpFile or rebuildingFile then stays on disk, so that nothing is served until the node has caught up with a
 // leader.
 func (d *data) replayCommitted() error {
-	_, last, err := d.logBounds()
+	_, lastIndex, err := d.logBounds()
 	if err != nil {
 		return err
 	}
-	last = max(last, d.snapshotStats.snapshotIndex.Load())
+	lastIndex = max(lastIndex, d.snapshotStats.snapshotIndex.Load())
 
-	committed, err := d.lastAsSoleVoter(last)
+	committed, err := d.lastAsSoleVoter(lastIndex)
 	if err != nil {
 		return err
 	}
 
-	recordedCommit, known := d.commitIndex.Get()
-	if recordedCommit > last { // the log or a snapshot has lost entries
+	recordedCommit, hasRecordedCommit := d.commitIndex.Get()
+	if recordedCommit > lastIndex { // the log or a snapshot has lost entries
 		recordedCommit = 0
-		known = false
+		hasRecordedCommit = false
 		if err := d.commitIndex.Reset(); err != nil {
 			return err
 		}
 	}
 
 	// The state is being rebuilt, but it is unknown how much of the log it must include.
-	if !known && committed < last && d.hasMarker(rebuildingFile) {
+	if !hasRecordedCommit && committed < lastIndex && d.hasMarker(rebuildingFile) {
 		d.log().Error(
 			"the commit index is missing or does not match the log; serving nothing until this node has caught up with a leader",
 			zap.String("file", d.cfg.path(disk.CommitFile)),
@@ -90,7 +90,7 @@ func (d *data) replayCommitted() error {
 		return nil // not fatal: raft delivers the entries again once it runs
 	}
 
-	d.behindAtStart = d.behindAtStart && recordedCommit < last
+	d.behindAtStart = d.behindAtStart && recordedCommit < lastIndex
 	// Earlier releases did not write the commit index, so record at least the applied index.
 	if err := d.commitIndex.Advance(d.db.Applied()); err != nil && !state.IsDiskFull(err) {
 		return err
@@ -106,22 +106,22 @@ func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
 		return 0, fmt.Errorf("list snapshots: %w", err)
 	}
 
-	snapshot := d.snapshotStats.snapshotIndex.Load()
-	sole := len(snaps) > 0 && d.isSoleVoter(snaps[0].Configuration)
-	if sole {
-		index = snapshot
+	snapshotIndex := d.snapshotStats.snapshotIndex.Load()
+	isSoleVoter := len(snaps) > 0 && d.isSoleVoter(snaps[0].Configuration)
+	if isSoleVoter {
+		index = snapshotIndex
 	}
 
 	err = disk.CatchPanic(func() error { // raft panics on a configuration that it cannot decode
-		for i := snapshot + 1; i <= last; i++ {
+		for i := snapshotIndex + 1; i <= last; i++ {
 			var entry raft.Log
 			if err := d.retryingLog.GetLog(i, &entry); err != nil {
 				return err
 			}
 			if entry.Type == raft.LogConfiguration {
-				sole = d.isSoleVoter(raft.DecodeConfiguration(entry.Data))
+				isSoleVoter = d.isSoleVoter(raft.DecodeConfiguration(entry.Data))
 			}
-			if sole {
+			if isSoleVoter {
 				index = i
 			}
 		}

@@ -231,7 +231,7 @@ func memberKey(id string) resource.Key { return resource.Key{Kind: state.Member,
 
 // readMemberRecords returns the member records and their versions, by server ID.
 func (ms *membership) readMemberRecords() (map[string]memberRecord, map[string]uint64, error) {
-	found := map[string]memberRecord{}
+	records := map[string]memberRecord{}
 	versions := map[string]uint64{}
 	err := ms.db.View(func(r *state.Reader) error {
 		for rec, err := range r.List(state.Member, "") {
@@ -243,12 +243,12 @@ func (ms *membership) readMemberRecords() (map[string]memberRecord, map[string]u
 			if err := json.Unmarshal(rec.Data, &member); err != nil {
 				return fmt.Errorf("member %s: %w", rec.Key.Name, err)
 			}
-			found[rec.Key.Name] = member
+			records[rec.Key.Name] = member
 			versions[rec.Key.Name] = rec.Version
 		}
 		return nil
 	})
-	return found, versions, err
+	return records, versions, err
 }
 
 func findServer(servers []raft.Server, id string) (raft.Server, bool) {
