@@ -60,9 +60,8 @@ func (n *Node) Restore(ctx context.Context, r io.Reader) error {
 // restoreFrom copies the backup in r to the temporary file f, verifies it, and restores it.
 func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader) error {
 	sum := sha256.New()
-	size, err := io.Copy(
-		io.MultiWriter(&stoppableWriter{cancelableWriter(ctx, f), s.stop}, sum), io.LimitReader(r, maxBackup+1),
-	)
+	toFile := &stoppableWriter{w: cancelableWriter(ctx, f), stop: s.stop} // fails once ctx is done or the store stops
+	size, err := io.Copy(io.MultiWriter(toFile, sum), io.LimitReader(r, maxBackup+1))
 	switch {
 	case err != nil:
 		return fmt.Errorf("restore: %w", err)
@@ -108,7 +107,8 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 	// Uploading stops if the lock is lost.
 	uploadCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(heldLock.Context(), func() { cancel(context.Cause(heldLock.Context())) })()
+	stopWatchingLock := context.AfterFunc(heldLock.Context(), func() { cancel(context.Cause(heldLock.Context())) })
+	defer stopWatchingLock()
 	err = s.restorer.sendParts(uploadCtx, restore, f)
 	if err == nil {
 		err = n.commitRestore(ctx, s, restore)

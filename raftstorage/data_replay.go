@@ -37,7 +37,8 @@ func (rn *raftNode) recordCommit(index uint64) error {
 // markRebuilding writes a marker file before the state is rebuilt. If the rebuild is interrupted, the marker tells the
 // next start that the state is outdated.
 func (d *data) markRebuilding() error {
-	if err := atomicfile.Write(d.cfg.path(rebuildingFile), nil, true); err != nil {
+	const sync = true
+	if err := atomicfile.Write(d.cfg.path(rebuildingFile), nil, sync); err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
 	return nil
@@ -150,7 +151,8 @@ func (d *data) applyLog(last uint64, batchSize int) error {
 
 		// Checking the last outcome is enough: a failure of this node, such as a disk error, also fails all later
 		// entries of the batch.
-		if err := d.db.Apply(batch)[len(batch)-1].Err; isLocalFailure(err) {
+		outcomes := d.db.Apply(batch)
+		if err := outcomes[len(batch)-1].Err; isLocalFailure(err) {
 			return err
 		}
 		batch = nil

@@ -67,6 +67,8 @@ func describeMember(server raft.Server, record memberRecord, info nodeInfo, err 
 
 	if err != nil {
 		// Apart says why a member that is known to be running cannot be reached. It is empty if the member may be down.
+		// Without a source host and an address, unreachableReason recognizes only an authentication failure. That the
+		// member can dial out but cannot be dialed is known from the leader's report.
 		m.Apart = unreachableReason(err, "", "")
 		if m.Apart == "" && isCallsFromProblem(m.Problem) {
 			m.Apart = m.Problem
