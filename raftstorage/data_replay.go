@@ -44,10 +44,12 @@ func (d *data) markRebuilding() error {
 	return nil
 }
 
-// replayCommitted applies the committed entries that the state lacks, before raft starts. If the state is being rebuilt
-// and cannot be brought up to a known commit index, it may lack changes that this node served earlier. The marker
-// catchingUpFile or rebuildingFile then stays on disk, so that nothing is served until the node has caught up with a
-// leader.
+// replayCommitted applies the committed entries that the state lacks, before raft starts. An entry is known to be
+// committed if the recorded commit index covers it, or if this server was the only voter at that entry.
+//
+// If the state is being rebuilt and cannot be brought up to a known commit index, it may lack changes that this node
+// served earlier. The marker catchingUpFile or rebuildingFile then stays on disk, so that nothing is served until the
+// node has caught up with a leader.
 func (d *data) replayCommitted() error {
 	_, lastIndex, err := d.logBounds()
 	if err != nil {
@@ -91,6 +93,7 @@ func (d *data) replayCommitted() error {
 		return nil // not fatal: raft delivers the entries again once it runs
 	}
 
+	// The state is no longer behind the log if the replay has reached the last entry.
 	d.behindAtStart = d.behindAtStart && recordedCommit < lastIndex
 	// Earlier releases did not write the commit index, so record at least the applied index.
 	if err := d.commitIndex.Advance(d.db.Applied()); err != nil && !state.IsDiskFull(err) {
@@ -108,7 +111,7 @@ func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
 	}
 
 	snapshotIndex := d.snapshotStats.snapshotIndex.Load()
-	isSoleVoter := len(snaps) > 0 && d.isSoleVoter(snaps[0].Configuration)
+	isSoleVoter := len(snaps) > 0 && d.isSoleVoter(snaps[0].Configuration) // the newest snapshot comes first
 	if isSoleVoter {
 		index = snapshotIndex
 	}

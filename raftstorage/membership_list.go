@@ -89,12 +89,12 @@ func describeMember(server raft.Server, record memberRecord, info nodeInfo, err 
 	m.Level = info.Level
 	m.Exiting = info.Exiting
 	m.Lag = leader.Applied - min(leader.Applied, info.Applied)
-	if info.Contact > 0 {
+	if info.Contact > 0 { // milliseconds since it last heard from the leader
 		m.LastContact = time.Duration(info.Contact) * time.Millisecond
 	}
 
 	switch {
-	case info.Replaced != "":
+	case info.Replaced != "": // why the process has given up its server ID
 		m.Problem = info.Replaced
 	case info.Removed:
 		m.Problem = "it was removed from the cluster"
