@@ -116,12 +116,12 @@ func (s *store) checkWritable() error {
 // submit retries until the command is applied or time runs out. Retrying after an unknown outcome is safe, because a
 // command ID is applied at most once.
 func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (state.Outcome, error) {
-	var maybeApplied error // set when an attempt may have been applied
+	var uncertainErr error // set when an attempt may have been applied
 
 	giveUp := func(err error) (state.Outcome, error) {
 		switch {
-		case maybeApplied != nil:
-			return state.Outcome{}, unknownOutcome(maybeApplied)
+		case uncertainErr != nil:
+			return state.Outcome{}, unknownOutcome(uncertainErr)
 		case s.stopped():
 			return state.Outcome{}, closedError()
 		case ctx.Err() != nil:
@@ -137,18 +137,18 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 	waitCtx, cancel := s.withLeaderTimeout(ctx)
 	defer func() { cancel() }()
 	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
-		l, err := s.leadership.wait(waitCtx)
+		currentLeader, err := s.leadership.wait(waitCtx)
 		if err != nil {
 			return giveUp(err)
 		}
 
-		outcome, err := s.proposeOnce(ctx, l, cmd, data)
+		outcome, err := s.proposeOnce(ctx, currentLeader, cmd, data)
 		switch {
 		case err == nil && errors.Is(outcome.Err, state.ErrChunksMissing):
 			// A large command is split across log entries, which the state machine buffers. It evicted this command's
 			// entries to make room for other large commands, so send the command again.
 			err = outcome.Err
-		case err == nil && maybeApplied == nil && errors.Is(outcome.Err, state.ErrForgotten):
+		case err == nil && uncertainErr == nil && errors.Is(outcome.Err, state.ErrForgotten):
 			// The command was rejected as too old to deduplicate, because this node is far behind. All earlier attempts
 			// are known to have failed, so nothing was changed.
 			return state.Outcome{}, &resource.Error{
@@ -162,13 +162,13 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 			return outcome, nil
 			// Do not retry if the leader is overloaded and nothing was applied, or if the change is stored but not here
 			// yet.
-		case resource.CodeOf(err) == resource.Overloaded && maybeApplied == nil,
+		case resource.CodeOf(err) == resource.Overloaded && uncertainErr == nil,
 			resource.CodeOf(err) == resource.IndexTimeout:
 			return outcome, err
 		case ctx.Err() != nil:
-			maybeApplied = cmp.Or(s.storageFailure(), context.Cause(ctx))
+			uncertainErr = cmp.Or(s.storageFailure(), context.Cause(ctx))
 		case !neverApplied(err):
-			maybeApplied = err
+			uncertainErr = err
 			cancel()                                   // after an unknown outcome, restart the wait for a leader
 			waitCtx, cancel = s.withLeaderTimeout(ctx) //nolint:fatcontext // derived from ctx, not nested
 		}
@@ -179,8 +179,8 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 
 		// Pause with ctx rather than with waitCtx. After an unknown outcome, retries can continue past waitCtx's
 		// deadline, and an expired context would skip the pause.
-		s.leadership.waitForChange(ctx, l, pause)
-		if maybeApplied == nil && waitCtx.Err() != nil {
+		s.leadership.waitForChange(ctx, currentLeader, pause)
+		if uncertainErr == nil && waitCtx.Err() != nil {
 			return giveUp(err)
 		}
 	}
@@ -343,12 +343,12 @@ func (s *store) proposeFirstCommand(ctx context.Context) error {
 	}
 
 	ops := []state.Op{op}
-	if common := s.membership.queryCommonLevel(ctx); common > 0 { // 0 if a member's level is unknown
-		level, err := featureLevelOp(common)
+	if commonLevel := s.membership.queryCommonLevel(ctx); commonLevel > 0 { // 0 if a member's level is unknown
+		levelOp, err := featureLevelOp(commonLevel)
 		if err != nil {
 			return err
 		}
-		ops = append(ops, level)
+		ops = append(ops, levelOp)
 	}
 
 	if _, err := s.propose(ctx, state.Command{

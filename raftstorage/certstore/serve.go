@@ -97,9 +97,9 @@ func (s *Server) Close() error {
 
 // ServeHTTP implements [http.Handler].
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	var q socketRequest
+	var request socketRequest
 	r.Body = http.MaxBytesReader(w, r.Body, 2*MaxValue)
-	if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
+	if err := json.NewDecoder(r.Body).Decode(&request); err != nil {
 		reply(w, errorResponse(&resource.Error{
 			Code: resource.BadRequest, Message: "the request cannot be read", Err: err,
 		}))
@@ -108,35 +108,35 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	switch r.URL.Path {
 	case "/lock":
-		s.acquireAndHoldLock(w, r, q, true) // wait until it is free
+		s.acquireAndHoldLock(w, r, request, true) // wait until it is free
 	case "/trylock":
-		s.acquireAndHoldLock(w, r, q, false) // do not wait
+		s.acquireAndHoldLock(w, r, request, false) // do not wait
 	default:
-		reply(w, s.handle(r.Context(), r.URL.Path, q))
+		reply(w, s.handle(r.Context(), r.URL.Path, request))
 	}
 }
 
 // handle performs the operation that path names. It serves everything except acquiring locks.
-func (s *Server) handle(ctx context.Context, path string, q socketRequest) (res socketResponse) {
+func (s *Server) handle(ctx context.Context, path string, request socketRequest) (res socketResponse) {
 	var err error
 	switch path {
 	case "/ping":
 	case "/load":
-		res.Value, err = s.storage.Read(ctx, q.Key)
+		res.Value, err = s.storage.Read(ctx, request.Key)
 	case "/store":
-		err = s.storage.Store(ctx, q.Key, q.Value)
+		err = s.storage.Store(ctx, request.Key, request.Value)
 	case "/delete":
-		err = s.storage.Delete(ctx, q.Key)
+		err = s.storage.Delete(ctx, request.Key)
 	case "/exists":
-		res.OK = s.storage.Exists(ctx, q.Key)
+		res.OK = s.storage.Exists(ctx, request.Key)
 	case "/list":
-		res.Keys, err = s.storage.List(ctx, q.Key, q.Recursive)
+		res.Keys, err = s.storage.List(ctx, request.Key, request.Recursive)
 	case "/stat":
-		res.Info, err = s.storage.Stat(ctx, q.Key)
+		res.Info, err = s.storage.Stat(ctx, request.Key)
 	case "/renew":
-		err = s.storage.RenewLockLease(ctx, q.Key, q.Lease)
+		err = s.storage.RenewLockLease(ctx, request.Key, request.Lease)
 	case "/unlock":
-		err = s.unlock(q.Lock)
+		err = s.unlock(request.Lock)
 	default:
 		err = resource.Errorf(
 			resource.BadRequest,
@@ -155,19 +155,19 @@ func errorResponse(err error) socketResponse {
 	return socketResponse{Missing: errors.Is(err, fs.ErrNotExist), Code: resource.CodeOf(err), Error: err.Error()}
 }
 
-func reply(w http.ResponseWriter, a socketResponse) {
+func reply(w http.ResponseWriter, response socketResponse) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(a) // fails only if the caller is gone
+	_ = json.NewEncoder(w).Encode(response) // fails only if the caller is gone
 }
 
 // acquireAndHoldLock acquires a lock and keeps the request open until the client unlocks or disconnects.
-func (s *Server) acquireAndHoldLock(w http.ResponseWriter, r *http.Request, q socketRequest, wait bool) {
+func (s *Server) acquireAndHoldLock(w http.ResponseWriter, r *http.Request, request socketRequest, wait bool) {
 	acquire := s.storage.TryLock
 	if wait {
 		acquire = func(ctx context.Context, name string) (bool, error) { return true, s.storage.Lock(ctx, name) }
 	}
 
-	ok, err := acquire(r.Context(), q.Key)
+	ok, err := acquire(r.Context(), request.Key)
 	if err != nil || !ok {
 		a := socketResponse{} // not OK: someone else holds the lock
 		if err != nil {
@@ -177,25 +177,25 @@ func (s *Server) acquireAndHoldLock(w http.ResponseWriter, r *http.Request, q so
 		return
 	}
 
-	l := &clientLock{release: make(chan struct{}), released: make(chan struct{})}
+	held := &clientLock{release: make(chan struct{}), released: make(chan struct{})}
 	s.mu.Lock()
 	s.lastLockID++
 	id := s.lastLockID
-	s.locks[id] = l
+	s.locks[id] = held
 	s.mu.Unlock()
 
 	reply(w, socketResponse{OK: true, Lock: id})
 	_ = http.NewResponseController(w).Flush() // if the client is gone, r.Context() ends the wait below
 	select {
-	case <-l.release:
+	case <-held.release:
 	case <-r.Context().Done():
 	}
 
-	l.err = s.storage.Unlock(context.WithoutCancel(r.Context()), q.Key)
+	held.err = s.storage.Unlock(context.WithoutCancel(r.Context()), request.Key)
 	s.mu.Lock()
 	delete(s.locks, id)
 	s.mu.Unlock()
-	close(l.released)
+	close(held.released)
 }
 
 // unlock makes the request that holds a client's lock release it, and returns the result.

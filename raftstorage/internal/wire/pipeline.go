@@ -88,10 +88,10 @@ func (p *pipeline) AppendEntries(
 		return nil, err
 	}
 
-	sent := truncateEntries(args, p.t.sizeLimits.of(p.id))
+	sentBytes := truncateEntries(args, p.t.sizeLimits.of(p.id))
 	future, err := p.AppendPipeline.AppendEntries(args, resp)
 	if err != nil {
-		p.t.sizeLimits.adjust(p.id, sent, err)
+		p.t.sizeLimits.adjust(p.id, sentBytes, err)
 	}
 	return future, err
 }
