@@ -160,10 +160,10 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 			return state.Outcome{}, unknownOutcome(outcome.Err)
 		case err == nil:
 			return outcome, nil
-			// Do not retry if the leader is overloaded and nothing was applied, or if the change is stored but not here
-			// yet.
 		case resource.CodeOf(err) == resource.Overloaded && uncertainErr == nil,
 			resource.CodeOf(err) == resource.IndexTimeout:
+			// Do not retry if the leader is overloaded and nothing was applied, or if the change is stored but not here
+			// yet.
 			return outcome, err
 		case ctx.Err() != nil:
 			uncertainErr = cmp.Or(s.storageFailure(), context.Cause(ctx))
@@ -216,9 +216,9 @@ func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, d
 	case err == nil:
 	case errors.Is(err, state.ErrForgotten):
 		return state.Outcome{Err: err}, nil
-		// The call itself failed, or the leader could not process it, so the caller may retry.
 	case !errors.As(err, &leaderErr), leaderErr.Code == resource.NoLeader, leaderErr.Code == resource.Overloaded,
 		leaderErr.Code == resource.OutcomeUnknown, leaderErr.Code == resource.Internal:
+		// The call itself failed, or the leader could not process it, so the caller may retry.
 		return state.Outcome{}, err
 	default: // the command itself was rejected
 		return state.Outcome{Err: err}, nil

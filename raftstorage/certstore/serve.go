@@ -106,11 +106,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
+	const wait = true
 	switch r.URL.Path {
 	case "/lock":
-		s.acquireAndHoldLock(w, r, request, true) // wait until it is free
+		s.acquireAndHoldLock(w, r, request, wait)
 	case "/trylock":
-		s.acquireAndHoldLock(w, r, request, false) // do not wait
+		s.acquireAndHoldLock(w, r, request, !wait)
 	default:
 		reply(w, s.handle(r.Context(), r.URL.Path, request))
 	}
@@ -168,12 +169,12 @@ func (s *Server) acquireAndHoldLock(w http.ResponseWriter, r *http.Request, requ
 	}
 
 	ok, err := acquire(r.Context(), request.Key)
-	if err != nil || !ok {
-		a := socketResponse{} // not OK: someone else holds the lock
-		if err != nil {
-			a = errorResponse(err)
-		}
-		reply(w, a)
+	if err != nil {
+		reply(w, errorResponse(err))
+		return
+	}
+	if !ok {
+		reply(w, socketResponse{}) // not OK: someone else holds the lock
 		return
 	}
 

@@ -40,24 +40,24 @@ func ParseToken(text string) (Token, error) {
 			"token: must be %s:<cluster>:<secret>:<addresses>, but a part is missing", tokenPrefix,
 		)
 	}
-
+	escapedCluster, escapedSecret, addresses := parts[0], parts[1], parts[2]
 	var t Token
 	var err error
-	if t.Cluster, err = url.QueryUnescape(parts[0]); err != nil {
+	if t.Cluster, err = url.QueryUnescape(escapedCluster); err != nil {
 		return Token{}, errors.New("token: the name of the cluster is damaged")
 	}
 	if err := CheckName(t.Cluster); err != nil {
 		return Token{}, fmt.Errorf("token: %w", err)
 	}
 
-	if t.Secret, err = url.QueryUnescape(parts[1]); err != nil {
+	if t.Secret, err = url.QueryUnescape(escapedSecret); err != nil {
 		return Token{}, errors.New("token: the secret is damaged")
 	}
 	if _, err := ParseSecret(t.Secret); err != nil {
 		return Token{}, fmt.Errorf("token: the secret %w", err)
 	}
 
-	for address := range strings.SplitSeq(parts[2], ",") {
+	for address := range strings.SplitSeq(addresses, ",") {
 		_, port, err := net.SplitHostPort(address)
 		if err != nil || port == "" || strings.ContainsAny(address, " \t\r\n") {
 			return Token{}, fmt.Errorf("token: the address %q must be host:port", address)
