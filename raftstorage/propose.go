@@ -67,7 +67,7 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 	cmd.ID = s.inFlight.nextID(s.session)
 	cmd.Time = s.now().UTC()
 	cmd.Proposer = string(s.id())
-	cmd.Since = s.db.Applied()
+	cmd.Since = s.db.Applied() // bounds the search for a duplicate of the command
 	data, err := cmd.Encode()
 	if err != nil {
 		return state.Outcome{}, err
@@ -113,10 +113,10 @@ func (s *store) checkWritable() error {
 	return cmp.Or(s.membership.checkStillMember(), s.storageFailure())
 }
 
-// submit retries until the command is applied or time runs out. Retrying after an unknown outcome is safe, because a
-// command ID is applied at most once.
+// submit retries until the command is applied or time runs out. data is the encoded command. Retrying after an unknown
+// outcome is safe, because a command ID is applied at most once.
 func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (state.Outcome, error) {
-	var uncertainErr error // set when an attempt may have been applied
+	var uncertainErr error // the error of an attempt that may have been applied, or nil
 
 	giveUp := func(err error) (state.Outcome, error) {
 		switch {
@@ -135,7 +135,7 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 	}
 
 	waitCtx, cancel := s.withLeaderTimeout(ctx)
-	defer func() { cancel() }()
+	defer func() { cancel() }() // cancel is reassigned below
 	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
 		currentLeader, err := s.leadership.wait(waitCtx)
 		if err != nil {
@@ -191,8 +191,8 @@ func (s *store) withLeaderTimeout(ctx context.Context) (context.Context, context
 	return context.WithTimeoutCause(ctx, s.cfg.timing.leaderWait, errors.New("none was elected in time"))
 }
 
-// proposeOnce proposes a command once, locally or through the leader. After an error, the command may still have been
-// applied unless [neverApplied] reports true.
+// proposeOnce proposes a command once, locally or through the leader. A rejection of the command is returned in the
+// outcome's Err. After an error, the command may still have been applied unless [neverApplied] reports true.
 func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, data []byte) (state.Outcome, error) {
 	if l.self {
 		// The leader corrects the command's timestamp if it is too far ahead of the cluster's time.
@@ -224,7 +224,7 @@ func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, d
 		return state.Outcome{Err: err}, nil
 	}
 
-	// The command is committed. Counted has the results of its increments.
+	// The command is committed. res.Counted has the new contents of the documents that it has incremented.
 	return s.awaitOutcome(ctx, cmd.WithIncrementResults(res.Counted), res.Index)
 }
 

@@ -161,7 +161,8 @@ func reply(w http.ResponseWriter, response socketResponse) {
 	_ = json.NewEncoder(w).Encode(response) // fails only if the caller is gone
 }
 
-// acquireAndHoldLock acquires a lock and keeps the request open until the client unlocks or disconnects.
+// acquireAndHoldLock acquires a lock and keeps the request open until the client unlocks or disconnects. With wait, it
+// waits until the lock is free.
 func (s *Server) acquireAndHoldLock(w http.ResponseWriter, r *http.Request, request socketRequest, wait bool) {
 	acquire := s.storage.TryLock
 	if wait {
