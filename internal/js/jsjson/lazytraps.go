@@ -93,8 +93,8 @@ func (lv *lazyValue) tryAssign(key string, v goja.Value) bool {
 		return true
 	}
 
-	// The property is new. An array can only get the index just past its end here, and an inherited key may have a
-	// setter. For any other key, lazyValue.set falls back to Reflect.set.
+	// The property is new. lazyValue.set falls back to Reflect.set for any key of an array but the index just past its
+	// end, and for an inherited key, which may have a setter.
 	if (lv.isArray && arrayIndex(key) != int64(lv.length())) || lv.codec.inherits(lv.target, key) {
 		return false
 	}
