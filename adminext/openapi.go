@@ -103,8 +103,8 @@ func openAPI(c *call) (*reply, error) {
 	for methodAndPath, ep := range allEndpoints() {
 		method, path, _ := strings.Cut(methodAndPath, " /"+pathPrefix)
 		// allEndpoints always calls the first path parameter {namespace}. A path with only one parameter really takes
-		// the last field of the kind's key (see keyV1), so /api/v1/routes/{namespace} is documented as
-		// /api/v1/routes/{name}.
+		// the last field of the kind's key (see keyV1), so /api/v1/route/{namespace} is documented as
+		// /api/v1/route/{name}.
 		if listPath, ok := strings.CutSuffix(path, "/{namespace}"); ok {
 			fields := resource.MustKind(strings.TrimPrefix(listPath, "/api/v1/")).KeyFields()
 			path = listPath + "/{" + fields[len(fields)-1] + "}"

@@ -106,7 +106,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	// Reading the header consumes the start of the stream, so keep a copy for db.Restore.
 	var headerBytes bytes.Buffer
 	header, err := state.ReadSnapshotHeader(io.TeeReader(r, &headerBytes))
-	// A node that has repaired its log may have a newer state than the leader's snapshot. It must not move backwards.
+	// A node that was repaired may have a newer state than the leader's snapshot. It must not move backwards.
 	if err == nil && header.Index >= f.node.s.db.Applied() {
 		err = f.node.s.db.Restore(io.MultiReader(&headerBytes, r))
 	}

@@ -45,7 +45,7 @@ func (t *Table) hasServicesOf(prev *Table) bool {
 	})
 }
 
-// retainOnlyChainsOf compiles the chains of some tables, and releases all others.
+// retainChains compiles the chains of some tables, and releases all others.
 func (o *Options) keepChains(tables ...*Table) {
 	if o.Policies == nil {
 		return

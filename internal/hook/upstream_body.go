@@ -330,7 +330,7 @@ func (up *upstreamResponse) prepareForSending() {
 	wasUpgrade := up.originalStatus == http.StatusSwitchingProtocols
 	switch {
 	case wasUpgrade && resp.StatusCode == http.StatusSwitchingProtocols:
-	// The upgraded connection stays the body.
+		// The upgraded connection stays the body.
 	case bodyless && bodyAllowed(up.originalStatus), wasUpgrade && !up.replaced:
 		// The script has changed the status, so the original body no longer fits.
 		up.closeOriginal()

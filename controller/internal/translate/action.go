@@ -85,8 +85,8 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 		a.Use = append(a.Use, errorStep(http.StatusInternalServerError))
 	}
 
-	// Without a Middleware, a rule has no guards. It is then declared public if it reaches no backend, and so is only a
-	// redirect or an error, or if it serves ACME challenges.
+	// A rule without a Middleware is declared public if it serves ACME challenges, or if it reaches no backend, and so
+	// is only a redirect or an error.
 	hasMiddleware := a.middlewares != nil
 	if forwardsNothing := a.Service == "" && a.Split == nil; forwardsNothing {
 		a.rewrite = nil

@@ -75,7 +75,7 @@ func (g *gateway) useParameters(parameters *object.Middleware, bound *middleware
 	}
 
 	g.steps = bound.steps
-	// With the safe defaults, DGate accepts a route without a guard only if these steps have one. So a change of the
+	// With the safe defaults, whether DGate accepts a route depends on the guards in these steps. So a change of the
 	// steps must make DGate validate the routes again.
 	if g.settings.SafeDefaults {
 		g.settingsRevision = digestOf(string(parameters.Spec.Use)).shortHex()

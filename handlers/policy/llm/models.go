@@ -55,7 +55,7 @@ func (c *call) collectMentions(value gjson.Result, isModelMember bool, depth int
 		case value.IsArray():
 			complete = c.collectMentions(member, isModelMember, depth+1)
 		case slices.Contains(clientDataMembers, name), inFunction && name == "parameters":
-		// The client's own data is not searched.
+			// The client's own data is not searched.
 		case name == "messages", name == "input":
 			complete = c.collectToolMentions(member, depth+1)
 		default:

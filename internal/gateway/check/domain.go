@@ -97,7 +97,7 @@ func (c *checker) takenHostWarnings() {
 			wasServed := before != nil && before.Resource.Name == route.Namespace
 			switch {
 			case !wasServed && !hostsAreNew, isReachableOnPort(domainsAfter(), host.Text, route.Namespace):
-			// The route loses nothing.
+				// The route loses nothing.
 			case confined: // the caller must not learn of other namespaces
 				found.Add(lint.HostTaken, "", "a domain takes a host from a route of another namespace")
 			default:

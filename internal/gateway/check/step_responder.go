@@ -100,7 +100,7 @@ func (c *checker) checkResponders() {
 		key := route.Resource.Key()
 		switch {
 		case order.alwaysResponds < 0 && (order.mayRespond < 0 || draft.after.StrictGuards):
-		// No step responds early, or strictGuards already covers it.
+			// No step responds early, or strictGuards already covers it.
 		case route.NeedsGuard() && exposure.denialOf(route, exposure.programs.after).all:
 			// denyByDefault rejects every request of the route, which checkDenials reports.
 		case order.alwaysResponds >= 0:

@@ -59,8 +59,8 @@ func (rn *Runner) callDestination(target hook.Target) error {
 	ctx := rn.req.Context()
 	switch {
 	case err == nil, rn.modifyErr == nil:
-	// responseModifier has not caused an error. Unlike in callNext, a failure of the upstream drops the headers that
-	// hooks have set, such as Cache-Control.
+		// responseModifier has not caused an error. Unlike in callNext, a failure of the upstream drops the headers
+		// that hooks have set, such as Cache-Control.
 	case errors.Is(rn.modifyErr, hook.ErrBodyTooLarge): // the upstream's body, so the status is not 413
 		err = &httpmsg.StatusError{Status: http.StatusInternalServerError, Err: rn.modifyErr}
 	case errors.Is(rn.modifyErr, hook.ErrUpstreamBody) && ctx.Err() == nil:

@@ -125,19 +125,19 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, 
 	case x.Refused: // by an HTTP/2 upstream
 		result.evidence = troubled
 	case x.Stage == http1.Connecting && mayHaveQueued:
-	// The upstream may never have been contacted.
+		// The upstream may never have been contacted.
 	case x.Stage == http1.Connecting && !errors.Is(err, errTotalTimeout):
 		result.evidence = unreachable
 	case timedOut && upload.unfinished && failedIn(err, "read"):
-	// read_timeout also runs during an upload, so the client may be the slow one.
+		// read_timeout also runs during an upload, so the client may be the slow one.
 	case x.Stage == http1.Connecting, timedOut:
 		// Other requests that were served meanwhile excuse a timeout, but not one that exceeds unhealthy_latency.
 		mayBeExcused := !x.passiveCheck().isTooSlow(x.waited)
 		result.evidence = x.suspectUnlessOthersServed(mayBeExcused)
 	case upload.slow:
-	// Upstreams close connections to slow clients.
+		// Upstreams close connections to slow clients.
 	case closedAsIdle && x.tracker != nil && !x.tracker.recordLostConn(x.began):
-	// recordLostConn reports whether the loss is a repeated one. The first may be a race with the idle timeout.
+		// recordLostConn reports whether the loss is a repeated one. The first may be a race with the idle timeout.
 	case upload.unfinished: // an upstream may also reject an upload by closing
 		result.evidence = troubled
 	default:
@@ -243,7 +243,7 @@ func (x *Exchange) judgeBody(ctx context.Context, body bodyProgress) attemptResu
 	case body.grpc != nil: // a gRPC call has failed
 		result = x.judgeGRPC(body.grpc)
 	case body.complete:
-	// The result of the status stands.
+		// The result of the status stands.
 	case upload.err != nil:
 		result, _ = judgeUpload(ctx, upload)
 	case ctx.Err() != nil && body.hasLength && result.outcome == tail.Success:

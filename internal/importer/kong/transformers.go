@@ -51,9 +51,8 @@ func readEdits(p *plugin, result *conversion, targets ...string) (edits []edit) 
 					))
 				case action == "remove" || e.value.text != "":
 					edits = append(edits, e)
-					// The entry has no value. That is harmless only for a header to add or append, which Kong then
-					// skips.
 				case (action != "add" && action != "append") || target != "headers":
+					// The entry has no value. That is harmless only for a header to add or append, which Kong skips.
 					result.blocks = append(
 						result.blocks, p.conv.report(Blocked, node.Line, "%s: an entry has no value", section.label),
 					)

@@ -334,7 +334,7 @@ func (k *Keyring) unlock(
 	}
 
 	k.keyFileMu.Lock()
-	keks, err := k.source.keys(generateKeyFile) // the KEK may be in memory only, after a configuration change
+	keks, err := k.source.keys(generateKeyFile) // after a change of the configuration, the key may be in memory only
 	k.keyFileMu.Unlock()
 	if err != nil {
 		return false, err
