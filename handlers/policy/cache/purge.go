@@ -56,26 +56,26 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, key cacheKey)
 		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf("%s may not purge the cache", addr))
 	}
 
-	order := &purge{Cache: c.optionsHash, Namespace: key.namespace, Tags: tagsOf(r.Header)}
-	if len(order.Tags) == 0 {
-		order.Host = key.host
-		order.Path = key.path
-		order.ClientPath = key.clientPath
+	purgeRequest := &purge{Cache: c.optionsHash, Namespace: key.namespace, Tags: tagsOf(r.Header)}
+	if len(purgeRequest.Tags) == 0 {
+		purgeRequest.Host = key.host
+		purgeRequest.Path = key.path
+		purgeRequest.ClientPath = key.clientPath
 	}
 
 	stores := []*cacheStore{c.store}
 	// The canary's version of the route may have a cache with other options, so purge all caches while a canary runs.
 	if request.StateOf(r).Canary != nil {
-		order.Cache = ""
+		purgeRequest.Cache = ""
 		stores = c.stores.all()
 	}
 	purged := 0
 	for _, store := range stores {
-		purged += store.purge(order.matches)
+		purged += store.purge(purgeRequest.matches)
 	}
 
 	if c.env.Broadcast != nil {
-		data, err := json.Marshal(order)
+		data, err := json.Marshal(purgeRequest)
 		if err != nil {
 			return err
 		}

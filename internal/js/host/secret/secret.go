@@ -65,19 +65,19 @@ func getSecret(vm *js.VM, src Source, observe Observer, name goja.Value) goja.Va
 	}
 
 	var value string
-	var exists bool
+	var found bool
 	var err error
 	reads := readRecordOf(vm, src)
 	id := secretID{namespace, name.String()}
-	vm.RunBlocking(func() { value, exists, err = reads.readAndRecord(ctx, id) })
+	vm.RunBlocking(func() { value, found, err = reads.readAndRecord(ctx, id) })
 	if observe != nil {
-		observe(vm, namespace, id.name, exists)
+		observe(vm, namespace, id.name, found)
 	}
 
 	switch {
 	case err != nil:
 		vm.Throw(native.WithErrorCode(err))
-	case !exists:
+	case !found:
 		return goja.Null()
 	}
 	return vm.Runtime().ToValue(value)
