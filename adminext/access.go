@@ -29,8 +29,8 @@ const staticTokenAuthor = "token"
 type siteCredentials struct {
 	// hasStaticToken is true if the request has a static token from the configuration.
 	hasStaticToken bool
-	// bearer is the request's bearer token if that is not a static token, and "" otherwise.
-	bearer string
+	// unverifiedBearer is the request's bearer token if that is not a static token, and "" otherwise.
+	unverifiedBearer string
 	// hasOuterAuth is true if an authentication handler runs before the site, so the bearer token may be meant for it.
 	hasOuterAuth bool
 	// userRights is what [Site.Roles] gives the user, or nil if that option does not apply.
@@ -56,7 +56,7 @@ func siteCredentialsOf(r *http.Request) (creds siteCredentials, viaSite bool) {
 // [Site.Roles] grants. Any other caller gets full access, because either it has already been authenticated or no
 // authentication is required.
 func (c *call) identifyCaller() error {
-	c.rights = rights{Author: authorName(c.r), Role: resource.RoleAdmin, Namespaces: []string{resource.Everywhere}}
+	c.rights = rights{Author: authorName(c.r), Role: resource.RoleAdmin, Namespaces: []string{resource.AllNamespaces}}
 	creds, _ := siteCredentialsOf(c.r)
 	if creds.userRights != nil {
 		c.rights = *creds.userRights
@@ -66,7 +66,7 @@ func (c *call) identifyCaller() error {
 		// The email claim can be trusted: the dgate_oidc handler removes it if the provider marks it as unverified.
 		c.rights.Person = cmp.Or(claims.Text("email"), claims.Text("preferred_username"))
 	}
-	if creds.bearer == "" {
+	if creds.unverifiedBearer == "" {
 		return nil
 	}
 
@@ -77,23 +77,23 @@ func (c *call) identifyCaller() error {
 		return err
 	}
 
-	token, err := findStoredToken(db, creds.bearer)
+	token, err := findStoredToken(db, creds.unverifiedBearer)
 	if app, ok := c.app.(dgateapp.Clustered); ok && token != nil {
 		// A node that is still catching up may hold a token that the cluster has since deleted.
 		if err := app.AwaitResources(ctx); err != nil {
 			return resource.Errorf(resource.Overloaded, "stored tokens cannot be verified: %v", err)
 		}
-		token, err = findStoredToken(db, creds.bearer) // the node may have caught up meanwhile
+		token, err = findStoredToken(db, creds.unverifiedBearer) // the node may have caught up meanwhile
 	}
 
 	switch {
 	case err != nil:
 		return err
-	case token == nil && creds.hasOuterAuth && (authenticatedUser(c.r) != "" || !resource.IsKeyText(creds.bearer)):
+	case token == nil && creds.hasOuterAuth && (authenticatedUser(c.r) != "" || !resource.LooksLikeKeyText(creds.unverifiedBearer)):
 		return nil // the token was meant for an authentication handler that ran before the Site
 	case token == nil:
 		return resource.Errorf(resource.Unauthorized, "unknown or deleted bearer token")
-	case token.ExpiresAt.Passed(clock.Now()):
+	case token.ExpiresAt.HasPassed(clock.Now()):
 		return resource.Errorf(resource.Unauthorized, "the token %s has expired", token.Name)
 	}
 

@@ -14,14 +14,14 @@ import (
 // the lower e.dryRunPermission is enough. If only that permission admits the caller, authorizeEndpoint sets
 // c.isDryRunByReader. It rejects a dry run that the endpoint would execute as a real change.
 func (c *call) authorizeEndpoint(e endpoint) error {
-	err := c.rights.require(e.need)
+	err := c.rights.require(e.requiredPermission)
 	if e.admitsKeysRole && c.rights.Role == resource.RoleKeys {
 		err = nil
 	}
 
 	dryRun, flagErr := c.boolParam("dryRun")
-	wantsDryRun := dryRun || flagErr != nil          // an invalid value must not cause a real change
-	wouldChange := e.dryRun == 0 && !c.isReadOnly(e) // 0 means that the endpoint has no dry run
+	wantsDryRun := dryRun || flagErr != nil                    // an invalid value must not cause a real change
+	wouldChange := e.dryRunPermission == 0 && !c.isReadOnly(e) // 0 means that the endpoint has no dry run
 	if err == nil && wantsDryRun && wouldChange {
 		return resource.Errorf(
 			resource.BadRequest,
@@ -29,18 +29,18 @@ func (c *call) authorizeEndpoint(e endpoint) error {
 		)
 	}
 
-	if err == nil || e.dryRun == 0 || !dryRun {
+	if err == nil || e.dryRunPermission == 0 || !dryRun {
 		return err
 	}
 
 	// The caller may not make the change, but asks only for a dry run.
 	c.isDryRunByReader = true
-	return c.rights.require(e.dryRun)
+	return c.rights.require(e.dryRunPermission)
 }
 
 // isReadOnly reports whether the call changes nothing, even without dryRun.
 func (c *call) isReadOnly(e endpoint) bool {
-	return c.r.Method == http.MethodGet || c.r.Method == http.MethodHead || e.need == permRead
+	return c.r.Method == http.MethodGet || c.r.Method == http.MethodHead || e.requiredPermission == permRead
 }
 
 // plan reports the effects of changes without applying them.
@@ -61,13 +61,13 @@ func (c *call) plan(changes []change.Change) (change.Plan, error) {
 func (c *call) authorizeChange(requested *change.Change) error {
 	const isChange = true
 	effectiveRights := c.rights
-	if c.isDryRunByReader && permissionFor(requested.Target().Kind, isChange) != permAdmin {
+	if c.isDryRunByReader && permissionFor(requested.TargetKey().Kind, isChange) != permAdmin {
 		effectiveRights.Role = resource.RoleWrite
 	}
 	requested.Confined = !effectiveRights.coversAllNamespaces()
 
-	err := effectiveRights.checkResource(requested.Target(), isChange)
-	mayOnlyRead := err != nil && requested.Object != nil && effectiveRights.checkRead(requested.Target()) == nil
+	err := effectiveRights.checkResource(requested.TargetKey(), isChange)
+	mayOnlyRead := err != nil && requested.Object != nil && effectiveRights.checkRead(requested.TargetKey()) == nil
 	if mayOnlyRead && c.pinIfUnchanged(requested) {
 		return effectiveRights.require(permWrite)
 	}

@@ -25,7 +25,7 @@ func (m methods) admittingKeysRole() methods {
 // checkOutsideProjects keeps [resource.RoleKeys] from changing resources that a project owns. That includes all keys of
 // a consumer that a project owns, because a new key would let the caller act as that consumer.
 func (c *call) checkOutsideProjects(requested *change.Change) error {
-	target := requested.Target()
+	target := requested.TargetKey()
 	stored, _, err := c.db.Get(target)
 	if err != nil {
 		return err

@@ -48,13 +48,13 @@ func permissionFor(kind string, isChange bool) permission {
 	return permWrite
 }
 
-// restrictedFor returns a copy of m in which each endpoint requires at least the permission that [permissionFor]
-// returns for kind. For example, all endpoints for the kind "token" require the admin role.
-func (m methods) restrictedFor(kind string) methods {
+// withPermissionsOfKind returns a copy of m in which each endpoint requires at least the permission that
+// [permissionFor] returns for kind. For example, all endpoints for the kind "token" require the admin role.
+func (m methods) withPermissionsOfKind(kind string) methods {
 	all := methods{}
 	for method, e := range m {
-		if e.need != 0 { // zero denies every request, and must stay so
-			e.need = max(e.need, permissionFor(kind, e.need >= permWrite))
+		if e.requiredPermission != 0 { // zero denies every request, and must stay so
+			e.requiredPermission = max(e.requiredPermission, permissionFor(kind, e.requiredPermission >= permWrite))
 		}
 		all[method] = e
 	}
@@ -76,7 +76,7 @@ type rights struct {
 }
 
 func (r *rights) coversAllNamespaces() bool {
-	return slices.Contains(r.Namespaces, resource.Everywhere)
+	return slices.Contains(r.Namespaces, resource.AllNamespaces)
 }
 
 // coversNamespace reports whether the rights cover a namespace.

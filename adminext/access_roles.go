@@ -28,7 +28,7 @@ type RoleGrant struct {
 // scope returns the namespaces that the grant applies to.
 func (g RoleGrant) scope() []string {
 	if g.Namespaces == nil {
-		return []string{resource.Everywhere}
+		return []string{resource.AllNamespaces}
 	}
 	return slices.Clone(g.Namespaces)
 }
@@ -98,8 +98,8 @@ func (s *Site) rightsOfUser(r *http.Request) (*rights, error) {
 			}
 		}
 
-		if slices.Contains(namespaces, resource.Everywhere) {
-			namespaces = []string{resource.Everywhere}
+		if slices.Contains(namespaces, resource.AllNamespaces) {
+			namespaces = []string{resource.AllNamespaces}
 		}
 		if len(namespaces) > 0 {
 			slices.Sort(namespaces)

@@ -32,7 +32,7 @@ func TestReadingShowsNoSecrets(t *testing.T) {
 		}
 	}
 
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		paths = append(paths, "api/v1/"+kind.Name+"?namespace=*&collection=c")
 	}
 	for _, path := range paths {

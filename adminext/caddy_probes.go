@@ -138,7 +138,7 @@ func (c *call) isDraining() bool {
 
 func shuttingDownReply() *reply {
 	rep := jsonReply(http.StatusServiceUnavailable, health{Status: "shutting down"})
-	rep.header.Set("Retry-After", retryAfter)
+	rep.header.Set("Retry-After", retryAfterSeconds)
 	return rep
 }
 

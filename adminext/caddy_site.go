@@ -175,7 +175,7 @@ func (s *Site) admit(r *http.Request) (siteCredentials, error) {
 	case s.isStaticToken(token):
 		return siteCredentials{hasStaticToken: true}, nil
 	case token != "" || !s.requiresCredentials():
-		return siteCredentials{bearer: token, hasOuterAuth: s.hasOuterAuth}, nil
+		return siteCredentials{unverifiedBearer: token, hasOuterAuth: s.hasOuterAuth}, nil
 	case len(s.Roles) > 0:
 		granted, err := s.rightsOfUser(r)
 		return siteCredentials{userRights: granted}, err
@@ -228,7 +228,7 @@ func (s *Site) isStaticToken(token string) bool {
 // isPublicRequest reports whether a request needs no token.
 func isPublicRequest(r *http.Request) bool {
 	e, err := (&call{r: r}).findEndpoint()
-	return (err == nil && e.need == permPublic) || isConsolePageRequest(r)
+	return (err == nil && e.requiredPermission == permPublic) || isConsolePageRequest(r)
 }
 
 var (

@@ -173,7 +173,7 @@ func parseCanaryQuery(query url.Values) (*candidate.Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	record.Schedule = &candidate.Schedule{Shares: shares, Step: step, MinRequests: candidate.Enough}
+	record.Schedule = &candidate.Schedule{Shares: shares, Step: step, MinRequests: candidate.EnoughRequests}
 	record.Awaited = query["await"] // changes that the canary must have tried on an upstream before it is promoted
 
 	// A conclusive canary does not promote itself while a rate is above its limit or cannot be judged.

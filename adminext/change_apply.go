@@ -60,7 +60,7 @@ func (c *call) applyOrPlan(
 	}
 
 	results, err := c.writer().Apply(c.r.Context(), changes...)
-	c.index = max(c.index, results.Index)
+	c.responseIndex = max(c.responseIndex, results.Index)
 	c.logWarnings(results.Warnings)
 	return applyBodyOf(changes, results), results.Warnings, err
 }
@@ -83,28 +83,28 @@ func (c *call) planChanges(changes []change.Change) (body adminapi.Applied, warn
 	plan, err := c.plan(changes)
 	if err == nil && change.IsUnattended(c.r.Context()) {
 		// Mark the warnings that the live configuration has too, and that the changes therefore do not cause.
-		err = change.MarkOldFindings(c.db, changes, plan.Warnings, c.plan)
+		err = change.MarkPreexistingFindings(c.db, changes, plan.Warnings, c.plan)
 	}
 	return c.planBody(changes, plan), plan.Warnings, err
 }
 
 // planBody builds the response body for changes that were not applied.
 func (c *call) planBody(changes []change.Change, plan change.Plan) adminapi.Applied {
-	c.index = max(c.index, plan.Index)
+	c.responseIndex = max(c.responseIndex, plan.Index)
 	body := adminapi.Applied{
-		Index:    c.db.VersionOf(plan.Index),
+		Index:    c.db.VersionOfEntry(plan.Index),
 		Results:  []adminapi.Effect{},
 		ReadOnly: c.isDryRunByReader,
 	}
 
-	for i, planned := range plan.Each {
+	for i, planned := range plan.Effects {
 		effect := effectOf(changes[i], planned.Created, planned.Changed)
 		effect.Version = planned.Version
 		effect.Fields = planned.Differences
-		effect.Uncompared = planned.Uncompared
+		effect.Uncompared = planned.UncomparedFields
 		effect.Uncompiled = planned.Uncompiled
-		effect.Copied = planned.Copied
-		for _, key := range planned.Displaces {
+		effect.Copied = planned.CopiesManualChange
+		for _, key := range planned.DisplacedKeys {
 			effect.Displaces = append(effect.Displaces, key.Name)
 		}
 		body.Results = append(body.Results, effect)
@@ -114,7 +114,7 @@ func (c *call) planBody(changes []change.Change, plan change.Plan) adminapi.Appl
 
 // effectOf names the resource of a change, and says whether it is deleted, created, changed or unchanged.
 func effectOf(c change.Change, created, changed bool) adminapi.Effect {
-	effect := adminapi.Effect{Kind: c.Target().Kind, Key: c.Target().Fields(), Action: adminapi.Unchanged}
+	effect := adminapi.Effect{Kind: c.TargetKey().Kind, Key: c.TargetKey().Fields(), Action: adminapi.Unchanged}
 	switch {
 	case c.Object == nil:
 		effect.Action = adminapi.Deleted

@@ -94,13 +94,13 @@ func importFile(c *call) (*reply, error) {
 			return nil, err
 		}
 	}
-	changes, namespaceWarnings, err := change.WithRequired(c.db, conv.requiredNamespaces, changes)
+	changes, namespaceWarnings, err := change.WithRequiredNamespaces(c.db, conv.requiredNamespaces, changes)
 	if err != nil {
 		return nil, err
 	}
 
 	conv.warnings = append(conv.warnings, namespaceWarnings...)
-	if err := change.CheckStrict(c.r.Context(), conv.warnings); err != nil {
+	if err := change.RejectWarningsIfStrict(c.r.Context(), conv.warnings); err != nil {
 		return nil, err
 	}
 
@@ -179,7 +179,7 @@ func (c *call) readUpload() (file upload, warnings lint.Findings, err error) {
 
 // convert detects the format of the file and returns its resources.
 func (u upload) convert() (conv conversion, err error) {
-	if u.Content, err = text.Decode(u.Content); err != nil {
+	if u.Content, err = text.DecodeToUTF8(u.Content); err != nil {
 		return conv, resource.Errorf(resource.BadRequest, "%s: %v", u.Name, err)
 	}
 
@@ -211,7 +211,7 @@ func (u upload) convert() (conv conversion, err error) {
 		// uploads with the same name may be unrelated.
 		newImport := reimport.New(conv.format, "upload", nil, conv.objects) // nil: no resources of an earlier import
 		for _, obj := range conv.objects {
-			newImport.Mark(obj)
+			newImport.MarkOwned(obj)
 		}
 	}
 	return conv, nil
@@ -233,7 +233,7 @@ func openAPIDocument(content []byte) json.RawMessage {
 // fromOpenAPI converts an OpenAPI document to services and routes.
 func (u upload) fromOpenAPI(document json.RawMessage) (conversion, error) {
 	api, err := openapi.Read(document, openapi.Options{
-		Namespace: u.Namespace, Name: u.Name, Security: u.Security,
+		Namespace: u.Namespace, Name: u.Name, ImportSecurity: u.Security,
 		Load: func(string) (json.RawMessage, error) {
 			return nil, errors.New("an uploaded document cannot refer to other files; use dgate-cli import")
 		},
@@ -301,7 +301,7 @@ func (u upload) fromResourceFile() (conversion, error) {
 	listed, err := manifest.ReadUpload(u.Name, u.Content, u.Namespace)
 	if err == nil {
 		u.storedNamespace.Name = u.Namespace // the namespace may not be stored yet
-		err = listed.CheckGuards(func() (*resource.Namespace, error) { return &u.storedNamespace, nil })
+		err = listed.CheckNoGuardsLost(func() (*resource.Namespace, error) { return &u.storedNamespace, nil })
 	}
 
 	conv := conversion{

@@ -35,7 +35,7 @@ func listProjects(c *call) (*reply, error) {
 		}
 	}
 
-	err := change.EachMember(c.db, func(project string, rec state.Record) {
+	err := change.EachProjectMember(c.db, func(project string, rec state.Record) {
 		namespace := rec.Key.Namespace
 		if rec.Key.Kind == "namespace" {
 			namespace = rec.Key.Name
@@ -118,8 +118,9 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 	}
 
 	var deniedWarnings lint.Findings
-	// Prune deletes nothing: it returns the deletions, and spares each member for which the callback returns true.
-	deletions, keptWarnings, err := change.Prune(c.db, []string{project}, listed, func(key resource.Key) bool {
+	// UnlistedRemovals deletes nothing: it returns the deletions, and spares each member for which the callback returns
+	// true.
+	deletions, keptWarnings, err := change.UnlistedRemovals(c.db, []string{project}, listed, func(key resource.Key) bool {
 		const isChange = true
 		err := deleterRights.checkResource(key, isChange)
 		if err != nil && deleterRights.checkRead(key) == nil {
@@ -138,14 +139,14 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 		effects[i] = effectOf(ch, created, changed)
 		effects[i].Version = ch.If.Version
 	}
-	body := adminapi.Applied{Index: c.db.VersionOf(c.db.Applied()), Results: effects}
+	body := adminapi.Applied{Index: c.db.VersionOfEntry(c.db.AppliedIndex()), Results: effects}
 	return c.replyWithWarnings(http.StatusOK, body, slices.Concat(keptWarnings, deniedWarnings).LimitPerRule()), nil
 }
 
 // unlistedFromFiles returns the resources that are not in listed and belong to no project, but that were stored from a
 // resource file according to the history. It adds entries to listed.
 func (c *call) unlistedFromFiles(listed map[resource.Key]bool) (adminapi.Applied, error) {
-	body := adminapi.Applied{Index: c.db.VersionOf(c.db.Applied()), Results: []adminapi.Effect{}}
+	body := adminapi.Applied{Index: c.db.VersionOfEntry(c.db.AppliedIndex()), Results: []adminapi.Effect{}}
 	settled := listed // the resources whose older transactions do not matter
 	err := c.db.View(func(r *state.Reader) error {
 		for tx, err := range r.History(0) { // 0 starts at the newest transaction

@@ -128,9 +128,9 @@ func (m *revertMachine) start(t *rapid.T) {
 			Object: &resource.Service{Name: "a", Namespace: "default", URLs: []string{"http://" + m.file}},
 		},
 	}
-	if _, err := m.app.Writer().Load(
+	if _, err := m.app.Writer().LoadFiles(
 		state.WithOrigin(m.ctx, state.Origin{Source: "file"}), node.Status().ID, change.Files{Listed: listed},
-		change.Edited,
+		change.LoadEdits,
 	); err != nil {
 		t.Fatal(err)
 	}

@@ -92,7 +92,7 @@ func clusterSnapshot(c *call) (*reply, error) {
 	if err := c.app.Snapshot(c.r.Context()); err != nil {
 		return nil, err
 	}
-	return dataReply(http.StatusOK, snapshotResult{c.db.Applied()}), nil
+	return dataReply(http.StatusOK, snapshotResult{c.db.AppliedIndex()}), nil
 }
 
 type joinRequest struct {

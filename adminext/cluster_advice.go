@@ -158,7 +158,7 @@ func memberAdvice(s Status) []string {
 			add("%s is unreachable: start it, or if it is lost: dgate-cli cluster remove %s", name, m.ID)
 			continue
 		case adminapi.IsSpareProblem(m.Problem): // a spare node needs no action from the operator
-		case m.Self && m.Problem == adminapi.SelfCheckFailed(m.FailedChecks): // operatorAdvice has the details
+		case m.Self && m.Problem == adminapi.DescribeFailedChecks(m.FailedChecks): // operatorAdvice has the details
 		case m.Problem != "":
 			add("%s: %s", name, m.Problem)
 		case m.Lag > maxUnreportedLag:

@@ -124,10 +124,10 @@ func (c *call) restore(keepInstances bool) (*reply, error) {
 		return c.operationReply(err)
 	}
 
-	c.index = c.app.Index()
+	c.responseIndex = c.app.Index()
 	// Report the restore's own log entry as the one that this request wrote.
 	if last, found, err := c.db.LastRestore(); err == nil && found {
-		c.writtenIndex = c.db.EntryOf(last.Version)
+		c.writtenIndex = c.db.EntryOfVersion(last.Version)
 	}
 
 	c.logWarnings(warnings)

@@ -47,9 +47,9 @@ func (c *call) rejectPruneByOldCLI(changes []change.Change) error {
 	return nil
 }
 
-// marshalListed encodes a record for a listing. For an old dgate-cli, it omits two JSON members that this client
+// marshalListedRecord encodes a record for a listing. For an old dgate-cli, it omits two JSON members that this client
 // rejects: the project, and [resource.PreserveHostMarker].
-func (c *call) marshalListed(record state.Record) (json.RawMessage, error) {
+func (c *call) marshalListedRecord(record state.Record) (json.RawMessage, error) {
 	if !c.isFromOldCLI() {
 		return marshalRecord(record)
 	}
@@ -60,17 +60,17 @@ func (c *call) marshalListed(record state.Record) (json.RawMessage, error) {
 	}
 	data, err := marshalRecord(record)
 	if record.Key.Kind == "route" {
-		data = bytes.Replace(data, []byte(`,"`+resource.HostMarker+`":true`), nil, 1)
+		data = bytes.Replace(data, []byte(`,"`+resource.PreserveHostMarker+`":true`), nil, 1)
 	}
 	return data, err
 }
 
-// marshalOne encodes a single record like [call.marshalListed], except that a route keeps its
+// marshalSingleRecord encodes a single record like [call.marshalListedRecord], except that a route keeps its
 // [resource.PreserveHostMarker] if its namespace or service has preserveHost: true. Without the marker, a route that
 // "dgate-cli set" sends back would inherit that value, which would change the Host header.
-func (c *call) marshalOne(record state.Record) (json.RawMessage, error) {
+func (c *call) marshalSingleRecord(record state.Record) (json.RawMessage, error) {
 	if !c.isFromOldCLI() || record.Key.Kind != "route" {
-		return c.marshalListed(record)
+		return c.marshalListedRecord(record)
 	}
 
 	parents := []resource.Key{
@@ -84,5 +84,5 @@ func (c *call) marshalOne(record state.Record) (json.RawMessage, error) {
 	if mayInheritPreserveHost {
 		return marshalRecord(record)
 	}
-	return c.marshalListed(record)
+	return c.marshalListedRecord(record)
 }

@@ -19,15 +19,15 @@ type quirk struct {
 	listsAll bool
 }
 
-// quirks holds the kinds whose v1 endpoints differ from the defaults in quirkOf.
+// quirks holds the kinds whose v1 endpoints differ from the defaults in legacyQuirksOf.
 var quirks = map[string]quirk{
 	"service":    {deletedStatus: http.StatusNoContent},
 	"collection": {deletesByPath: true},
 	"domain":     {absentStatus: http.StatusUnprocessableEntity, listsAll: true},
 }
 
-// quirkOf returns a kind's quirks with the defaults filled in.
-func quirkOf(kind string) quirk {
+// legacyQuirksOf returns a kind's quirks with the defaults filled in.
+func legacyQuirksOf(kind string) quirk {
 	q := quirks[kind]
 	q.deletedStatus = cmp.Or(q.deletedStatus, http.StatusAccepted)
 	q.absentStatus = cmp.Or(q.absentStatus, http.StatusBadRequest)

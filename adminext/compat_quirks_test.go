@@ -46,7 +46,7 @@ type writing struct {
 }
 
 func (a *writing) State(context.Context) (*state.DB, error) { return a.store.DB(), nil }
-func (a *writing) Index() uint64                            { return a.store.DB().Applied() }
+func (a *writing) Index() uint64                            { return a.store.DB().AppliedIndex() }
 func (a *writing) Writer() *change.Writer                   { return a.writer }
 func (a *writing) Metrics() prometheus.Gatherer             { return prometheus.NewRegistry() }
 func (a *writing) DefaultNamespace() string                 { return resource.DefaultNamespace }

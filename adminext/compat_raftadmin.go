@@ -55,9 +55,9 @@ type raftRequest struct {
 
 func raftAdminMethods(command string) methods {
 	if slices.Contains(raftCommandsWithEffects, command) {
-		return methods{http.MethodPost: {run: runRaftAdmin, need: permAdmin}}
+		return methods{http.MethodPost: {run: runRaftAdmin, requiredPermission: permAdmin}}
 	}
-	e := endpoint{run: runRaftAdmin, need: permReadAll}
+	e := endpoint{run: runRaftAdmin, requiredPermission: permReadAll}
 	return methods{http.MethodGet: e, http.MethodPost: e}
 }
 
@@ -105,12 +105,12 @@ func (c *call) raftChangeReply(err error) (*reply, error) {
 		return nil, withConflictStatus(err)
 	}
 
-	c.index = c.app.Index()
+	c.responseIndex = c.app.Index()
 	rep := jsonReply(http.StatusAccepted, struct {
 		Index uint64 `json:"index"`
 		Error string `json:"error"`
-	}{Index: c.index})
-	rep.header.Set("X-Raft-Index", strconv.FormatUint(c.index, 10))
+	}{Index: c.responseIndex})
+	rep.header.Set("X-Raft-Index", strconv.FormatUint(c.responseIndex, 10))
 	return rep, nil
 }
 

@@ -10,16 +10,16 @@ import (
 
 // v1KindMethods holds the original DGate's endpoints at /api/v1/<kind>.
 var v1KindMethods = methods{
-	http.MethodGet:    {run: listV1, need: permRead},
-	http.MethodPut:    {run: putV1, need: permWrite},
-	http.MethodDelete: {run: deleteBodyV1, need: permWrite},
+	http.MethodGet:    {run: listV1, requiredPermission: permRead},
+	http.MethodPut:    {run: putV1, requiredPermission: permWrite},
+	http.MethodDelete: {run: deleteBodyV1, requiredPermission: permWrite},
 }
 
 // v1ItemMethods returns the original DGate's endpoints at /api/v1/<kind>/<name>. The rest of the key is in the query.
 func v1ItemMethods(kind *resource.Kind) methods {
-	m := methods{http.MethodGet: {run: getV1, need: permRead}}
-	if quirkOf(kind.Name).deletesByPath {
-		m[http.MethodDelete] = endpoint{run: deleteOneV1, need: permWrite}
+	m := methods{http.MethodGet: {run: getV1, requiredPermission: permRead}}
+	if legacyQuirksOf(kind.Name).deletesByPath {
+		m[http.MethodDelete] = endpoint{run: deleteOneV1, requiredPermission: permWrite}
 	}
 	return m
 }
@@ -42,7 +42,7 @@ func (c *call) listNamespace() (string, error) {
 	}
 
 	given := c.r.URL.Query().Get("namespace")
-	defaultsToAll := given == "" && c.app.DefaultNamespace() == "" && quirkOf(c.kind.Name).listsAll
+	defaultsToAll := given == "" && c.app.DefaultNamespace() == "" && legacyQuirksOf(c.kind.Name).listsAll
 	if given == allNamespaces || defaultsToAll {
 		return "", nil
 	}
@@ -109,7 +109,7 @@ func deleteOneV1(c *call) (*reply, error) {
 }
 
 func (c *call) deleteV1(key resource.Key) (*reply, error) {
-	quirk := quirkOf(c.kind.Name)
+	quirk := legacyQuirksOf(c.kind.Name)
 	if err := c.deleteResource(key); err != nil {
 		return nil, withV1Status(err, quirk.absentStatus)
 	}

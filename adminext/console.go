@@ -22,12 +22,12 @@ func serveRoot(c *call) (*reply, error) {
 		rep.header.Set("Location", pathPrefix+"/")
 		return rep, nil
 	}
-	return &reply{alreadySent: true}, console.Serve(c.w, c.r, console.Page)
+	return &reply{alreadySent: true}, console.Serve(c.w, c.r, console.IndexPage)
 }
 
 // consoleFile returns the endpoint that serves one of the console's files.
 func consoleFile(name string) methods {
-	return methods{http.MethodGet: {needsNoStore: true, need: permPublic, run: func(c *call) (*reply, error) {
+	return methods{http.MethodGet: {worksWithoutStore: true, requiredPermission: permPublic, run: func(c *call) (*reply, error) {
 		return &reply{alreadySent: true}, console.Serve(c.w, c.r, name)
 	}}}
 }

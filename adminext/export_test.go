@@ -22,7 +22,7 @@ func WithToken(r *http.Request) *http.Request {
 
 // NodePaths are the paths that are not about the resources of one kind.
 func NodePaths() (paths [][]string) {
-	for _, p := range nodePaths {
+	for _, p := range fixedPathEndpoints {
 		paths = append(paths, p.path)
 	}
 	return paths
@@ -33,7 +33,7 @@ func (s *Site) Use(h *Handler) { s.handler = h }
 
 // WithBearer marks a request as one to a site behind something else that takes bearer tokens.
 func WithBearer(r *http.Request, token string) *http.Request {
-	return withSiteCredentials(r, siteCredentials{bearer: token, hasOuterAuth: true})
+	return withSiteCredentials(r, siteCredentials{unverifiedBearer: token, hasOuterAuth: true})
 }
 
 // WithUser marks a request as one of a user whom an authentication handler knows.

@@ -44,7 +44,7 @@ type call struct {
 	r   *http.Request
 	log *zap.Logger
 
-	index uint64 // the response reflects at least this log index
+	responseIndex uint64 // the response reflects at least this log index
 	// writtenIndex is the log index of the change that this request committed, or 0. If set, it is used for
 	// X-DGate-Index instead of the index field above, which may also cover later changes by other clients.
 	writtenIndex uint64
@@ -79,11 +79,11 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // index after a restore. Nodes of earlier releases can only wait for a log index, so the log index is returned until
 // all nodes are upgraded, which the cluster's feature level tells.
 func (c *call) indexForHeader() uint64 {
-	index := cmp.Or(c.writtenIndex, c.index)
-	if c.db == nil || c.db.VersionOf(index) == index || c.db.UsedFeatureLevel() < state.LevelRollouts {
+	index := cmp.Or(c.writtenIndex, c.responseIndex)
+	if c.db == nil || c.db.VersionOfEntry(index) == index || c.db.EnabledFeatureLevel() < state.LevelRollouts {
 		return index
 	}
-	return c.db.VersionOf(index)
+	return c.db.VersionOfEntry(index)
 }
 
 // logInternal logs an error whose details are hidden from the client.
@@ -121,7 +121,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	// A request with an unverified bearer token learns of a routing error only after the token has been checked. Any
 	// other request learns of it at once.
 	e, err := c.findEndpoint()
-	if creds, _ := siteCredentialsOf(c.r); err != nil && creds.bearer == "" {
+	if creds, _ := siteCredentialsOf(c.r); err != nil && creds.unverifiedBearer == "" {
 		h.setIndexFromApp(c)
 		return nil, err
 	}
@@ -135,7 +135,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	if err := c.identifyCaller(); err != nil {
 		return nil, err // leave c.index at 0, so that X-DGate-Index reveals nothing to an unauthenticated caller
 	}
-	c.index = c.app.Index()
+	c.responseIndex = c.app.Index()
 	if err := cmp.Or(routeErr, c.authorizeEndpoint(e)); err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	// The client asks for values in plans with a header, because older servers warn about an unknown query parameter,
 	// and so fail in strict mode.
 	if c.r.Header.Get("X-DGate-Show-Values") == "true" {
-		c.r = c.r.WithContext(change.WithDetails(c.r.Context()))
+		c.r = c.r.WithContext(change.WithPlanDetails(c.r.Context()))
 	}
 	// An unattended change is one that a program makes with nobody to read its warnings.
 	if c.r.Header.Get("X-DGate-Unattended") == "true" {
@@ -162,7 +162,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 		}
 	}
 
-	if !e.needsNoStore {
+	if !e.worksWithoutStore {
 		if err := c.openStoreAndCatchUp(); err != nil {
 			return nil, err
 		}
@@ -176,7 +176,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 // setIndexFromApp sets c.index for an error response that is sent before the app has been looked up.
 func (h *Handler) setIndexFromApp(c *call) {
 	if app, err := h.lookupApp(); err == nil {
-		c.index = app.Index()
+		c.responseIndex = app.Index()
 	}
 }
 
@@ -190,7 +190,7 @@ func (c *call) openStoreAndCatchUp() error {
 	if c.db, err = c.app.State(ctx); err != nil {
 		return err
 	}
-	c.index = c.db.Applied()
+	c.responseIndex = c.db.AppliedIndex()
 
 	query := c.r.URL.Query()
 	mode := query.Get("consistency")
@@ -231,7 +231,7 @@ func (c *call) openStoreAndCatchUp() error {
 		}
 	}
 
-	c.index = c.db.Applied()
+	c.responseIndex = c.db.AppliedIndex()
 	return nil
 }
 
@@ -253,7 +253,7 @@ func (c *call) awaitRoutingTable(ctx context.Context, index uint64) error {
 	}
 
 	// Of the errors of this wait, only a timeout counts.
-	if compiler.Live(ctx, latest) != nil && ctx.Err() != nil {
+	if compiler.WaitUntilLive(ctx, latest) != nil && ctx.Err() != nil {
 		return resource.Errorf(resource.IndexTimeout, "this node has index %d, but does not serve it yet", index)
 	}
 	return nil
@@ -263,13 +263,13 @@ func (c *call) awaitRoutingTable(ctx context.Context, index uint64) error {
 type endpoint struct {
 	run func(*call) (*reply, error)
 	// requiredPermission is the permission that the caller must have.
-	need permission
+	requiredPermission permission
 	// dryRunPermission is enough for requests with dryRun=true. It is zero if the endpoint has no dry run.
-	dryRun permission
+	dryRunPermission permission
 	// admitsKeysRole is true if the endpoint also admits [resource.RoleKeys].
 	admitsKeysRole bool
-	// needsNoStore is true if the endpoint works without opening the store.
-	needsNoStore bool
+	// worksWithoutStore is true if the endpoint works without opening the store.
+	worksWithoutStore bool
 	// secretAction is set on endpoints that expose or replace all secrets, which [call.requireTrusted] restricts. The
 	// value names the operation in error messages, for example "a backup".
 	secretAction string
@@ -279,7 +279,7 @@ type endpoint struct {
 // accepts GET only from the node's own machine. Remote clients must use POST, so that a client that an operator has
 // restricted to GET cannot read secrets.
 func secretEndpoints(run func(*call) (*reply, error), action string) methods {
-	e := endpoint{run: run, need: permAdmin, secretAction: action}
+	e := endpoint{run: run, requiredPermission: permAdmin, secretAction: action}
 	return methods{http.MethodGet: e, http.MethodPost: e}
 }
 
@@ -311,7 +311,7 @@ func (c *call) findEndpoint() (endpoint, error) {
 // resolvePath returns the endpoints for a path, given as its segments after /dgate. If the path has a resource kind or
 // parameters, resolvePath stores them in c.kind and c.pathParams.
 func (c *call) resolvePath(segments []string) (methods, error) {
-	for _, p := range nodePaths {
+	for _, p := range fixedPathEndpoints {
 		if pathEquals(segments, p.path...) {
 			return p.methods, nil
 		}
@@ -319,17 +319,17 @@ func (c *call) resolvePath(segments []string) (methods, error) {
 
 	switch {
 	case pathEquals(segments, "schema", "resources"):
-		return methods{http.MethodGet: {run: resourceSchema, needsNoStore: true, need: permRead}}, nil
+		return methods{http.MethodGet: {run: resourceSchema, worksWithoutStore: true, requiredPermission: permRead}}, nil
 	case pathEquals(segments, "schema", "openapi"):
-		// Listing this path in nodePaths would cause an initialization cycle.
+		// Listing this path in fixedPathEndpoints would cause an initialization cycle.
 
-		return methods{http.MethodGet: {run: openAPI, needsNoStore: true, need: permRead}}, nil
+		return methods{http.MethodGet: {run: openAPI, worksWithoutStore: true, requiredPermission: permRead}}, nil
 	case len(segments) >= 3 && pathEquals(segments[:3], "api", "v1", "instances"):
 		c.pathParams = segments[3:]
 		return instanceMethods(c.pathParams)
 	case isMemberPath(segments):
 		c.pathParams = segments[2:]
-		return methods{http.MethodDelete: {run: deleteMember, need: permAdmin}}, nil
+		return methods{http.MethodDelete: {run: deleteMember, requiredPermission: permAdmin}}, nil
 	case isHistoryPath(segments):
 		c.pathParams = segments[1:]
 		return historyMethods(segments), nil
@@ -353,7 +353,7 @@ func (c *call) resolvePath(segments []string) (methods, error) {
 	if isManagedByKeysRole(kind.Name) && !isSubresource {
 		found = found.admittingKeysRole()
 	}
-	return found.restrictedFor(kind.Name), err
+	return found.withPermissionsOfKind(kind.Name), err
 }
 
 // methodsOfKind returns the resource endpoints for the path in c.pathParams. The v1 endpoints are those of the original

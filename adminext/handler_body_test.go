@@ -22,7 +22,7 @@ func TestBodySizes(t *testing.T) {
 	mark.Bulky(t)
 	s := newServer(t)
 	padding := func(n int64) string { return strings.Repeat(" ", int(n)) }
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		for name, tt := range map[string]struct {
 			body string
 			code string
@@ -194,7 +194,7 @@ func FuzzBodies(f *testing.F) {
 		`{"name":"a","paths":["/{id}"],"methods":["*"]}`, `{"name":"\u0000"}`, "\xff", `{"name":"a","name":"b"}`,
 		`{"a":{"a":{"a":[[[[]]]]}}}`, `{"name":"a","tags":null,"retryTimeout":"1h"}`, `{"retry_timeout_ms":1e400}`,
 	} {
-		for i := range resource.All {
+		for i := range resource.AllKinds {
 			f.Add(i, seed)
 		}
 	}
@@ -202,7 +202,7 @@ func FuzzBodies(f *testing.F) {
 	app := admintest.New(f)
 	handler := app.Handler()
 	f.Fuzz(func(t *testing.T, kind int, body string) {
-		name := resource.All[uint(kind)%uint(len(resource.All))].Name
+		name := resource.AllKinds[uint(kind)%uint(len(resource.AllKinds))].Name
 		w := httptest.NewRecorder()
 		handler.ServeHTTP(w, httptest.NewRequest("PUT", "/dgate/api/v1/"+name, strings.NewReader(body)))
 		if w.Code != 201 && w.Code != 400 && w.Code != 413 {

@@ -23,7 +23,7 @@ type Need struct {
 func Needs() map[string]Need {
 	all := map[string]Need{}
 	for name, e := range allEndpoints() {
-		all[name] = requirements[e.need]
+		all[name] = requirements[e.requiredPermission]
 	}
 	return all
 }
@@ -41,14 +41,14 @@ func allEndpoints() map[string]endpoint {
 		{"schema", "openapi"},
 	}
 
-	for _, p := range nodePaths {
+	for _, p := range fixedPathEndpoints {
 		paths = append(paths, p.path)
 	}
 	for name := range maps.Keys(raftAdminCommands) {
 		paths = append(paths, []string{"raftadmin", name})
 	}
 
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		path := []string{"api", "v1", kind.Name}
 		paths = append(paths, slices.Clone(path))
 		for _, field := range kind.KeyFields() {

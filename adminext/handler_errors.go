@@ -26,8 +26,8 @@ var statusByCode = map[resource.Code]int{
 	resource.Internal:           http.StatusInternalServerError,
 }
 
-// retryAfter is the Retry-After value for retryable errors, in seconds.
-const retryAfter = "1"
+// retryAfterSeconds is the Retry-After value for retryable errors, in seconds.
+const retryAfterSeconds = "1"
 
 // statusError is an error with an explicit HTTP status, which overrides the default status for its code. Its message is
 // shown to clients even if the error is internal.
@@ -82,7 +82,7 @@ func errorReply(err error) (rep *reply, internal bool) {
 	rep = jsonReply(body.Status, body)
 	rep.body = append(rep.body, '\n') // the original DGate ended errors with a newline
 	if code == resource.NoLeader || code == resource.Overloaded {
-		rep.header.Set("Retry-After", retryAfter)
+		rep.header.Set("Retry-After", retryAfterSeconds)
 	}
 	if body.Status == http.StatusUnauthorized {
 		rep.header.Set("WWW-Authenticate", `Bearer realm="DGate admin API"`)

@@ -211,7 +211,7 @@ type lagging struct {
 	leave func()
 }
 
-func (l lagging) Live(ctx context.Context, _ uint64) error {
+func (l lagging) WaitUntilLive(ctx context.Context, _ uint64) error {
 	l.leave()
 	<-ctx.Done()
 	return ctx.Err()
@@ -242,7 +242,7 @@ func (b broken) Check(context.Context, *state.DB, []change.Change) (lint.Finding
 	}
 	return nil, errors.New("open /secret/path: permission denied")
 }
-func (broken) Live(context.Context, uint64) error { return nil }
+func (broken) WaitUntilLive(context.Context, uint64) error { return nil }
 
 // closing is a [change.Code] whose store has been closed during the request.
 type closing struct{ broken }
@@ -287,7 +287,7 @@ type warner struct{}
 func (warner) Check(context.Context, *state.DB, []change.Change) (lint.Findings, error) {
 	return lint.Findings{lint.GuardRemoved.New("a <service> and a requestHandler")}, nil
 }
-func (warner) Live(context.Context, uint64) error { return nil }
+func (warner) WaitUntilLive(context.Context, uint64) error { return nil }
 
 func TestWarnings(t *testing.T) {
 	s := newServer(t, func(a *admintest.App) { a.Code = warner{} })

@@ -45,7 +45,7 @@ func (c *call) reportedFindings(all lint.Findings) (findings lint.Findings, mess
 	findings = c.lintOptions.WithoutAccepted(all)
 	isCLI := strings.HasPrefix(c.r.UserAgent(), "DGate CLI ")
 	for _, f := range findings {
-		isNewInDeployments := f.Rule == lint.RevivedCredential && c.origin().Deploys()
+		isNewInDeployments := f.Rule == lint.RevivedCredential && c.origin().IsFromResourceFiles()
 		isNew := f.Rule.IsNew() || isNewInDeployments
 		if !isCLI || !isNew {
 			messages = append(messages, f.Message)

@@ -90,13 +90,13 @@ func resourceSchema(*call) (*reply, error) {
 // every endpoint.
 func openAPI(c *call) (*reply, error) {
 	describer := schemaDescriber{schemas.NewSet("#/components/schemas/")}
-	if err := describer.DefineSteps(); err != nil {
+	if err := describer.DefineStepSchemas(); err != nil {
 		return nil, err
 	}
 
 	operations := describer.nodeOperations()
 	paths := map[string]object{}
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		describer.addKindOperations(operations, kind)
 	}
 
@@ -133,14 +133,14 @@ func openAPI(c *call) (*reply, error) {
 		// The empty alternative is for Caddy's admin endpoint, which needs no credentials.
 		"security": []object{{"token": []string{}}, {"basic": []string{}}, {}},
 		"components": object{
-			"schemas": describer.Named,
+			"schemas": describer.Definitions,
 			"responses": object{
-				"Error": object{"description": "Error", "content": jsonContent(describer.OutputOf(errorBody{}))},
+				"Error": object{"description": "Error", "content": jsonContent(describer.OutputSchemaOf(errorBody{}))},
 			},
 			"headers": object{
 				"Index": object{
 					"description": "The index that the response reflects.",
-					"schema":      describer.OutputOf(int(0)),
+					"schema":      describer.OutputSchemaOf(int(0)),
 				},
 			},
 			"securitySchemes": object{
@@ -161,7 +161,7 @@ func (op operation) describe(method, path string, e endpoint) object {
 		}
 	}
 
-	if method == http.MethodGet && !e.needsNoStore {
+	if method == http.MethodGet && !e.worksWithoutStore {
 		op.parameters += " consistency index"
 	}
 	responseHeaders := object{"X-DGate-Index": object{"$ref": "#/components/headers/Index"}}
@@ -199,7 +199,7 @@ func (op operation) describe(method, path string, e endpoint) object {
 		result["requestBody"] = op.request
 	}
 
-	switch need := requirements[e.need]; {
+	switch need := requirements[e.requiredPermission]; {
 	case need.Role == "":
 		result["security"] = []object{} // an empty list means that no credentials are needed
 	case e.admitsKeysRole:

@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// schemaDescriber builds OpenAPI operations from the Go types of request and response bodies. Its methods InputOf and
-// OutputOf return the schema of their argument's type, so d.OutputOf(0) is that of an integer.
+// schemaDescriber builds OpenAPI operations from the Go types of request and response bodies. Its methods InputSchemaOf
+// and OutputSchemaOf return the schema of their argument's type, so d.OutputSchemaOf(0) is that of an integer.
 type schemaDescriber struct{ *schemas.Set }
 
 func jsonContent(schema object) object { return object{"application/json": object{"schema": schema}} }
@@ -27,38 +27,38 @@ func requiredBody(schema object) object {
 
 // requestBody returns the Request Body Object for the type of v. The body is optional unless it has required fields.
 func (d schemaDescriber) requestBody(v any, required ...string) object {
-	return object{"required": required != nil, "content": jsonContent(d.Input(v, nil, required...))}
+	return object{"required": required != nil, "content": jsonContent(d.InputSchemaOf(v, nil, required...))}
 }
 
 // envelopeContent returns the content of a response whose [objectBody] holds a value with the schema data.
 func (d schemaDescriber) envelopeContent(data object) object {
-	return jsonContent(d.Struct(objectBody{}, object{"data": data}))
+	return jsonContent(d.OutputSchemaWith(objectBody{}, object{"data": data}))
 }
 
 // listContent returns the content of a response whose [listBody] holds values with the schema item.
 func (d schemaDescriber) listContent(item object) object {
-	return jsonContent(d.Struct(listBody[any]{}, object{"data": schemas.Array(item)}))
+	return jsonContent(d.OutputSchemaWith(listBody[any]{}, object{"data": schemas.Array(item)}))
 }
 
 // okResponses returns the OpenAPI responses of an endpoint that passes a value of data's type to [okReply].
 func (d schemaDescriber) okResponses(data any) responses {
-	return responses{200: d.envelopeContent(d.OutputOf(data))}
+	return responses{200: d.envelopeContent(d.OutputSchemaOf(data))}
 }
 
 // batchSchema returns the JSON Schema of a request body that lists several changes, as for POST /dgate/api/v1/apply.
 func (d schemaDescriber) batchSchema() object {
 	var variants []object
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		members := object{
 			"kind":      object{"const": kind.Name},
 			"put":       d.InputResource(kind),
-			"delete":    d.OutputOf(map[string]string{}),
-			"ifVersion": d.OutputOf(0),
-			"project":   d.OutputOf(""),
-			"adopt":     d.OutputOf(false),
+			"delete":    d.OutputSchemaOf(map[string]string{}),
+			"ifVersion": d.OutputSchemaOf(0),
+			"project":   d.OutputSchemaOf(""),
+			"adopt":     d.OutputSchemaOf(false),
 		}
 		if kind.Scope == resource.InCollection {
-			members["increment"] = d.OutputOf(resource.Increment{})
+			members["increment"] = d.OutputSchemaOf(resource.Increment{})
 		}
 		variants = append(variants, schemas.Object(members, "kind"))
 	}
@@ -76,18 +76,18 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 	status := d.okResponses(Status{})
 	report := d.okResponses(candidate.Report{})
 	probe := responses{
-		200: jsonContent(d.OutputOf(health{})),
-		503: jsonContent(schemas.AnyOf(d.OutputOf(health{}), d.OutputOf(errorBody{}))),
+		200: jsonContent(d.OutputSchemaOf(health{})),
+		503: jsonContent(schemas.AnyOf(d.OutputSchemaOf(health{}), d.OutputSchemaOf(errorBody{}))),
 	}
 	anyObject := jsonContent(schemas.AnyObject())
 	binary := object{"application/octet-stream": object{}}
 	backup := object{"required": true, "content": binary}
 	quotas := responses{
-		200: d.envelopeContent(schemas.Array(schemas.AnyOf(d.OutputOf(Quota{}), d.OutputOf(modelRow{})))),
+		200: d.envelopeContent(schemas.Array(schemas.AnyOf(d.OutputSchemaOf(Quota{}), d.OutputSchemaOf(modelRow{})))),
 	}
 	periodUsage := d.okResponses([]ratelimit.PeriodUsage{})
 	periodUsage[200]["text/csv"] = object{}
-	moduleTestSchema := d.Input(
+	moduleTestSchema := d.InputSchemaOf(
 		moduleTestRequest{},
 		object{"module": d.InputResource(resource.MustKind("module"))},
 		"module",
@@ -128,7 +128,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			"Get the count and hash of all changes",
 			"",
 			nil,
-			responses{200: jsonContent(d.OutputOf(changelogBody{}))},
+			responses{200: jsonContent(d.OutputSchemaOf(changelogBody{}))},
 		},
 
 		"POST /api/v1/apply":   {"apply", "Commit several changes atomically", "dryRun strict ignore", batch, applied},
@@ -170,7 +170,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			"List the policies and their options",
 			"",
 			nil,
-			responses{200: d.listContent(d.OutputOf(policyinfo.Policy{}))},
+			responses{200: d.listContent(d.OutputSchemaOf(policyinfo.Policy{}))},
 		},
 		"GET /api/v1/schedule": {"listSchedules", "List scheduled jobs", "", nil, d.okResponses([]Schedule{})},
 		"POST /api/v1/schedule/run": {
@@ -262,7 +262,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			"Stream requests, one batch per line",
 			"namespace route errors since",
 			nil,
-			responses{200: {"application/x-ndjson": object{"schema": d.OutputOf(tail.Batch{})}}},
+			responses{200: {"application/x-ndjson": object{"schema": d.OutputSchemaOf(tail.Batch{})}}},
 		},
 		"GET /stats": {
 			"getStats",
@@ -343,7 +343,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 
 		"GET /cluster/status": {"getStatus", "Get the status of the node and its cluster", "", nil, status},
 		"GET /cluster/members": {
-			"listMembers", "List the members", "", nil, responses{200: d.listContent(d.OutputOf(Member{}))},
+			"listMembers", "List the members", "", nil, responses{200: d.listContent(d.OutputSchemaOf(Member{}))},
 		},
 		"DELETE /cluster/members/{id}": {"deleteMember", "Remove a member", "force", nil, status},
 		"POST /cluster/remove": {
@@ -411,7 +411,7 @@ func (d schemaDescriber) addKindOperations(all map[string]operation, kind *resou
 	body := requiredBody(d.InputResource(kind))
 	oneResource := d.envelopeContent(d.StoredResource(kind))
 	list := d.listContent(d.StoredResource(kind))
-	deleted := responses{quirkOf(kind.Name).deletedStatus: nil}
+	deleted := responses{legacyQuirksOf(kind.Name).deletedStatus: nil}
 	keyContent := jsonContent(object{
 		"type":                 "object",
 		"additionalProperties": true,
@@ -484,7 +484,7 @@ func (d schemaDescriber) addKindOperations(all map[string]operation, kind *resou
 	// Documents have more endpoints, and some of the entries above differ for them.
 	data := requiredBody(object{"description": "The document's data."})
 	items := schemas.Array(d.StoredResource(kind))
-	page := jsonContent(d.Struct(documentsBody{}, object{"data": items, "documents": items}))
+	page := jsonContent(d.OutputSchemaWith(documentsBody{}, object{"data": items, "documents": items}))
 	all["GET "+base+"/{namespace}/{collection}"] = operation{
 		id:         "listDocuments",
 		summary:    "List documents in id order",

@@ -41,7 +41,7 @@ func (c *call) replyWithResource(key resource.Key) (*reply, error) {
 
 	rep := emptyReply(http.StatusNotModified)
 	if !unchanged {
-		if rep, err = okReply(c.marshalOne(record)); err != nil {
+		if rep, err = okReply(c.marshalSingleRecord(record)); err != nil {
 			return nil, err
 		}
 	}
@@ -62,7 +62,7 @@ func (c *call) readRecord(key resource.Key) (record state.Record, err error) {
 	}
 
 	err = c.db.View(func(r *state.Reader) error {
-		c.index = r.Index()
+		c.responseIndex = r.Index()
 		var found bool
 		if record, found, err = r.Get(key); err == nil && !found {
 			err = notFound(kind)
@@ -88,7 +88,7 @@ func (c *call) listRecords(namespace string) ([]json.RawMessage, error) {
 
 	data := []json.RawMessage{} // an empty list is [], not null
 	err := c.db.View(func(r *state.Reader) error {
-		c.index = r.Index()
+		c.responseIndex = r.Index()
 		if err := checkNamespaceExists(r, namespace); err != nil {
 			return err
 		}
@@ -104,7 +104,7 @@ func (c *call) listRecords(namespace string) ([]json.RawMessage, error) {
 				continue
 			}
 
-			encoded, err := c.marshalListed(record)
+			encoded, err := c.marshalListedRecord(record)
 			if err != nil {
 				return err
 			}
@@ -158,7 +158,7 @@ func (c *call) deleteResource(key resource.Key) error {
 	}
 
 	result, err := c.writer().Delete(c.r.Context(), key, cond)
-	c.index = max(c.index, result.Index)
+	c.responseIndex = max(c.responseIndex, result.Index)
 	c.logAndSendWarnings(result.Warnings)
 	return err
 }

@@ -14,22 +14,22 @@ import (
 // v1DocumentListMethods holds the original DGate's document endpoints without an ID in the path. They take the
 // collection from the query, or the document from the body.
 var v1DocumentListMethods = methods{
-	http.MethodGet:    {run: listDocumentsV1, need: permRead},
-	http.MethodPut:    {run: putDocumentV1, need: permWrite},
-	http.MethodDelete: {run: deleteDocumentsV1, need: permWrite},
+	http.MethodGet:    {run: listDocumentsV1, requiredPermission: permRead},
+	http.MethodPut:    {run: putDocumentV1, requiredPermission: permWrite},
+	http.MethodDelete: {run: deleteDocumentsV1, requiredPermission: permWrite},
 }
 
 // v1DocumentMethods holds the original DGate's endpoints for one document, whose ID is in the path.
 var v1DocumentMethods = methods{
-	http.MethodGet:    {run: getDocumentV1, need: permRead},
-	http.MethodPut:    {run: putDataV1, need: permWrite},
-	http.MethodDelete: {run: deleteDocumentV1, need: permWrite},
+	http.MethodGet:    {run: getDocumentV1, requiredPermission: permRead},
+	http.MethodPut:    {run: putDataV1, requiredPermission: permWrite},
+	http.MethodDelete: {run: deleteDocumentV1, requiredPermission: permWrite},
 }
 
 // documentListingMethods holds the endpoint that lists a collection at /document/<namespace>/<collection>. Unlike the
 // v1 listing, it also serves private collections.
 var documentListingMethods = methods{
-	http.MethodGet: {run: listDocuments, need: permRead},
+	http.MethodGet: {run: listDocuments, requiredPermission: permRead},
 }
 
 // documentsBody is a document listing in the original DGate's format. It adds the "data" and "status_code" fields,
@@ -174,7 +174,7 @@ func deleteDocumentsV1(c *call) (*reply, error) {
 	if err := c.deleteAllDocuments(key); err != nil {
 		return nil, err
 	}
-	return emptyReply(quirkOf(c.kind.Name).deletedStatus), nil
+	return emptyReply(legacyQuirksOf(c.kind.Name).deletedStatus), nil
 }
 
 func (c *call) deleteDocumentByKeyV1(key resource.Key) (*reply, error) {
@@ -187,7 +187,7 @@ func (c *call) deleteDocumentByKeyV1(key resource.Key) (*reply, error) {
 	if err := c.deleteResource(key); err != nil {
 		return nil, err
 	}
-	return emptyReply(quirkOf(c.kind.Name).deletedStatus), nil
+	return emptyReply(legacyQuirksOf(c.kind.Name).deletedStatus), nil
 }
 
 // documentKeyFromQuery returns the key of the document with the given ID, using the "namespace" and "collection" query

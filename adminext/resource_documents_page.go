@@ -39,7 +39,7 @@ func (c *call) readPage(collectionKey resource.Key) (p page, err error) {
 	p.data = []json.RawMessage{}
 	size := 0
 	err = c.eachDocument(collectionKey, p, func(record state.Record) error {
-		encoded, err := c.marshalListed(record)
+		encoded, err := c.marshalListedRecord(record)
 		if err != nil {
 			return err
 		}
@@ -66,14 +66,14 @@ func (c *call) eachDocument(key resource.Key, p page, visit func(state.Record) e
 	prefix := resource.DocumentNamePrefix(collection)
 	remaining := p.limit
 	return c.db.View(func(r *state.Reader) error {
-		c.index = r.Index()
+		c.responseIndex = r.Index()
 		if remaining == 0 {
 			return nil
 		}
 
-		documents := r.Page(c.r.Context(), c.kind.Name, key.Namespace, prefix, p.offset)
+		documents := r.ListFromOffset(c.r.Context(), c.kind.Name, key.Namespace, prefix, p.offset)
 		if p.after != "" {
-			documents = r.After(c.r.Context(), c.kind.Name, key.Namespace, prefix, prefix+p.after)
+			documents = r.ListAfter(c.r.Context(), c.kind.Name, key.Namespace, prefix, prefix+p.after)
 		}
 
 		for record, err := range documents {

@@ -38,12 +38,12 @@ type instancesEdit struct {
 func instanceMethods(pathParams []string) (methods, error) {
 	switch len(pathParams) {
 	case 0:
-		return methods{http.MethodGet: {run: listInstances, need: permRead}}, nil
+		return methods{http.MethodGet: {run: listInstances, requiredPermission: permRead}}, nil
 	case 2: // namespace and name
 		return methods{
-			http.MethodGet:  {run: getInstances, need: permRead},
-			http.MethodPut:  {run: replaceInstances, need: permWrite},
-			http.MethodPost: {run: editInstances, need: permWrite},
+			http.MethodGet:  {run: getInstances, requiredPermission: permRead},
+			http.MethodPut:  {run: replaceInstances, requiredPermission: permWrite},
+			http.MethodPost: {run: editInstances, requiredPermission: permWrite},
 		}, nil
 	}
 	return nil, pageNotFound()
@@ -56,7 +56,7 @@ func (c *call) instancesKey() resource.Key {
 // listInstances responds with the lists of instances in a namespace, or in all that the caller may see.
 func listInstances(c *call) (*reply, error) {
 	namespace := c.r.URL.Query().Get("namespace")
-	if namespace == "" || namespace == resource.Everywhere {
+	if namespace == "" || namespace == resource.AllNamespaces {
 		namespace = "" // lists all namespaces
 	} else if err := c.rights.checkNamespace(namespace); err != nil {
 		return nil, err

@@ -9,9 +9,9 @@ import (
 
 // itemMethods holds the endpoints that address one resource by its path.
 var itemMethods = methods{
-	http.MethodGet:    {run: getItem, need: permRead},
-	http.MethodPut:    {run: putItem, need: permWrite},
-	http.MethodDelete: {run: deleteItem, need: permWrite},
+	http.MethodGet:    {run: getItem, requiredPermission: permRead},
+	http.MethodPut:    {run: putItem, requiredPermission: permWrite},
+	http.MethodDelete: {run: deleteItem, requiredPermission: permWrite},
 }
 
 func getItem(c *call) (*reply, error) { return c.replyWithResource(c.kind.KeyOf(c.pathParams...)) }

@@ -21,7 +21,7 @@ func (c *call) putWithSuspensionWarning(obj resource.Object, body []byte) (chang
 				"%s: replacing it lifts its suspension; set suspended to true or false", key))
 		}
 	}
-	if err := change.CheckStrict(c.r.Context(), warnings); err != nil {
+	if err := change.RejectWarningsIfStrict(c.r.Context(), warnings); err != nil {
 		return change.Result{}, err
 	}
 

@@ -43,7 +43,7 @@ func (c *call) decodeLenient(body []byte) (resource.Object, lint.Findings, error
 // reportUnknownFields logs warnings about unknown fields and puts them into the response header, because some
 // responses have no body. In strict mode they are an error.
 func (c *call) reportUnknownFields(warnings lint.Findings) error {
-	if err := change.CheckStrict(c.r.Context(), warnings); err != nil {
+	if err := change.RejectWarningsIfStrict(c.r.Context(), warnings); err != nil {
 		return err
 	}
 

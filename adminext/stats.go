@@ -35,7 +35,7 @@ type statsQuery func(context.Context, *traffic.Reporter, traffic.Query) (any, er
 // namespace, consistency and index.
 func statsEndpoint(run statsQuery, allowedParams ...string) methods {
 	allowedParams = append(allowedParams, "namespace", "consistency", "index")
-	return methods{http.MethodGet: {need: permRead, run: func(c *call) (*reply, error) {
+	return methods{http.MethodGet: {requiredPermission: permRead, run: func(c *call) (*reply, error) {
 		values := c.r.URL.Query()
 		for _, name := range slices.Sorted(maps.Keys(values)) {
 			if !slices.Contains(allowedParams, name) {

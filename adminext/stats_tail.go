@@ -41,7 +41,7 @@ func streamTail(c *call) (*reply, error) {
 	encoder := json.NewEncoder(c.w)
 	// Ignore the error: the stream ends only when the request is canceled or the client's token becomes invalid, and in
 	// both cases there is nothing more to send.
-	_ = c.app.Tail().WatchAfter(c.r.Context(), filter, buildFirstBatch, func(b tail.Batch) error {
+	_ = c.app.Tail().WatchWithFirstBatch(c.r.Context(), filter, buildFirstBatch, func(b tail.Batch) error {
 		if err := c.recheckToken(); err != nil {
 			return err
 		}

@@ -30,8 +30,8 @@ const usageSegment = "usage"
 
 // consumerUsageMethods holds the endpoints of a consumer's quotas.
 var consumerUsageMethods = methods{
-	http.MethodGet:    {run: serveConsumerUsage, need: permRead, admitsKeysRole: true},
-	http.MethodDelete: {run: serveConsumerUsage, need: permWrite},
+	http.MethodGet:    {run: serveConsumerUsage, requiredPermission: permRead, admitsKeysRole: true},
+	http.MethodDelete: {run: serveConsumerUsage, requiredPermission: permWrite},
 }
 
 // serveConsumerUsage lists a consumer's quotas and LLM tokens. A DELETE first resets their counters.

@@ -82,7 +82,7 @@ func usageReport(c *call) (*reply, error) {
 	report := app.GatherUsageIn(c.r.Context(), namespace, period)
 	// RemainingRows is nil if nothing was used. Only then must the namespace exist, because stored totals outlive their
 	// namespace.
-	if report.Rest == nil {
+	if report.RemainingRows == nil {
 		if err := c.db.View(func(r *state.Reader) error { return checkNamespaceExists(r, namespace) }); err != nil {
 			return nil, err
 		}
@@ -108,7 +108,7 @@ func (c *call) writeUsageReport(namespace string, report adminapi.UsageReport, p
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("X-DGate-Index", strconv.FormatUint(c.indexForHeader(), 10))
-	for _, node := range report.Missing { // their latest counts may be absent
+	for _, node := range report.MissingNodes { // their latest counts may be absent
 		header.Add(adminapi.MissingHeader, node)
 	}
 	for _, gap := range report.Gaps { // other reasons why the report is incomplete
@@ -123,7 +123,7 @@ func (c *call) writeUsageReport(namespace string, report adminapi.UsageReport, p
 
 	for len(page) > 0 {
 		for i := range page {
-			for _, row := range report.Of(&page[i]) {
+			for _, row := range report.RowsOfConsumer(&page[i]) {
 				write(&row)
 			}
 		}
@@ -136,8 +136,8 @@ func (c *call) writeUsageReport(namespace string, report adminapi.UsageReport, p
 	}
 
 	// These rows belong to none of the consumers above.
-	if report.Rest != nil {
-		for row := range report.Rest {
+	if report.RemainingRows != nil {
+		for row := range report.RemainingRows {
 			write(&row)
 		}
 	}
@@ -159,7 +159,7 @@ func splitByPlan(write func(*ratelimit.PeriodUsage)) func(*ratelimit.PeriodUsage
 func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer, err error) {
 	const pageSize = 1000
 	err = c.db.View(func(r *state.Reader) error {
-		for record, err := range r.After(c.r.Context(), "consumer", namespace, "", name) { // "" is the name prefix
+		for record, err := range r.ListAfter(c.r.Context(), "consumer", namespace, "", name) { // "" is the name prefix
 			if err != nil || len(page) == pageSize {
 				return err
 			}

@@ -68,7 +68,7 @@ type NameStatus struct {
 	Lock string `json:"lock,omitempty"`
 }
 
-var domainStatusMethods = methods{http.MethodGet: {run: getDomainStatus, need: permReadAll}}
+var domainStatusMethods = methods{http.MethodGet: {run: getDomainStatus, requiredPermission: permReadAll}}
 
 func getDomainStatus(c *call) (*reply, error) {
 	key := c.kind.KeyOf(c.pathParams[:len(c.pathParams)-1]...) // without the segment "status"

@@ -17,54 +17,54 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// nodePaths lists the endpoints that have a fixed path and are not specific to a resource kind. Each path is given as
-// its segments after /dgate.
-var nodePaths = []struct {
+// fixedPathEndpoints lists the endpoints that have a fixed path and are not specific to a resource kind. Each path is
+// given as its segments after /dgate.
+var fixedPathEndpoints = []struct {
 	path    []string
 	methods methods
 }{
-	{nil, methods{http.MethodGet: {run: serveRoot, needsNoStore: true, need: permRead}}},
+	{nil, methods{http.MethodGet: {run: serveRoot, worksWithoutStore: true, requiredPermission: permRead}}},
 	{[]string{"console", "app.js"}, consoleFile("app.js")},
 	{[]string{"console", "app.css"}, consoleFile("app.css")},
-	{[]string{"healthz"}, methods{http.MethodGet: {run: healthz, needsNoStore: true, need: permPublic}}},
-	{[]string{"health"}, methods{http.MethodGet: {run: healthz, needsNoStore: true, need: permPublic}}},
-	{[]string{"readyz"}, methods{http.MethodGet: {run: readyz, needsNoStore: true, need: permPublic}}},
+	{[]string{"healthz"}, methods{http.MethodGet: {run: healthz, worksWithoutStore: true, requiredPermission: permPublic}}},
+	{[]string{"health"}, methods{http.MethodGet: {run: healthz, worksWithoutStore: true, requiredPermission: permPublic}}},
+	{[]string{"readyz"}, methods{http.MethodGet: {run: readyz, worksWithoutStore: true, requiredPermission: permPublic}}},
 	{
 		[]string{"readyz", "traffic"},
-		methods{http.MethodGet: {run: readyForTraffic, needsNoStore: true, need: permPublic}},
+		methods{http.MethodGet: {run: readyForTraffic, worksWithoutStore: true, requiredPermission: permPublic}},
 	},
-	{[]string{"readyz", "startup"}, methods{http.MethodGet: {run: startupProbe, needsNoStore: true, need: permPublic}}},
-	{[]string{"access"}, methods{http.MethodGet: {run: showAccess, needsNoStore: true, need: permRead}}},
-	{[]string{"api", "v1", "apply"}, methods{http.MethodPost: {run: apply, need: permWrite, dryRun: permRead}}},
+	{[]string{"readyz", "startup"}, methods{http.MethodGet: {run: startupProbe, worksWithoutStore: true, requiredPermission: permPublic}}},
+	{[]string{"access"}, methods{http.MethodGet: {run: showAccess, worksWithoutStore: true, requiredPermission: permRead}}},
+	{[]string{"api", "v1", "apply"}, methods{http.MethodPost: {run: apply, requiredPermission: permWrite, dryRunPermission: permRead}}},
 	{
 		[]string{"api", "v1", "compare"},
-		methods{http.MethodPost: {run: compareBatch, need: permWrite, dryRun: permRead}},
+		methods{http.MethodPost: {run: compareBatch, requiredPermission: permWrite, dryRunPermission: permRead}},
 	},
-	{[]string{"api", "v1", "unlisted"}, methods{http.MethodPost: {run: listUnlisted, need: permRead}}},
-	{[]string{"api", "v1", "project"}, methods{http.MethodGet: {run: listProjects, need: permRead}}},
-	{[]string{"api", "v1", "audit"}, methods{http.MethodGet: {run: auditRoutes, need: permRead}}},
-	{[]string{"api", "v1", "usage"}, methods{http.MethodGet: {run: usageReport, need: permRead, admitsKeysRole: true}}},
-	{[]string{"api", "v1", "explain"}, methods{http.MethodPost: {run: explainRequest, need: permRead}}},
-	{[]string{"api", "v1", "import"}, methods{http.MethodPost: {run: importFile, need: permWrite, dryRun: permWrite}}},
-	{[]string{"api", "v1", "policy"}, methods{http.MethodGet: {run: listPolicies, needsNoStore: true, need: permRead}}},
-	{[]string{"api", "v1", "module-test"}, methods{http.MethodPost: {run: testModule, need: permWrite}}},
-	{[]string{"api", "v1", "schedule"}, methods{http.MethodGet: {run: listSchedules, need: permRead}}},
-	{[]string{"api", "v1", "schedule", "run"}, methods{http.MethodPost: {run: runScheduled, need: permWrite}}},
+	{[]string{"api", "v1", "unlisted"}, methods{http.MethodPost: {run: listUnlisted, requiredPermission: permRead}}},
+	{[]string{"api", "v1", "project"}, methods{http.MethodGet: {run: listProjects, requiredPermission: permRead}}},
+	{[]string{"api", "v1", "audit"}, methods{http.MethodGet: {run: auditRoutes, requiredPermission: permRead}}},
+	{[]string{"api", "v1", "usage"}, methods{http.MethodGet: {run: usageReport, requiredPermission: permRead, admitsKeysRole: true}}},
+	{[]string{"api", "v1", "explain"}, methods{http.MethodPost: {run: explainRequest, requiredPermission: permRead}}},
+	{[]string{"api", "v1", "import"}, methods{http.MethodPost: {run: importFile, requiredPermission: permWrite, dryRunPermission: permWrite}}},
+	{[]string{"api", "v1", "policy"}, methods{http.MethodGet: {run: listPolicies, worksWithoutStore: true, requiredPermission: permRead}}},
+	{[]string{"api", "v1", "module-test"}, methods{http.MethodPost: {run: testModule, requiredPermission: permWrite}}},
+	{[]string{"api", "v1", "schedule"}, methods{http.MethodGet: {run: listSchedules, requiredPermission: permRead}}},
+	{[]string{"api", "v1", "schedule", "run"}, methods{http.MethodPost: {run: runScheduled, requiredPermission: permWrite}}},
 	{
 		[]string{"candidate"},
 		methods{
-			http.MethodGet:    {run: candidateReport, need: permRead},
-			http.MethodPut:    {run: startCandidate, need: permWrite},
-			http.MethodDelete: {run: endCandidate, need: permWrite},
+			http.MethodGet:    {run: candidateReport, requiredPermission: permRead},
+			http.MethodPut:    {run: startCandidate, requiredPermission: permWrite},
+			http.MethodDelete: {run: endCandidate, requiredPermission: permWrite},
 		},
 	},
-	{[]string{"candidates"}, methods{http.MethodGet: {run: listCandidates, need: permRead}}},
-	{[]string{"candidate", "diff"}, methods{http.MethodGet: {run: candidateDiff, need: permRead}}},
-	{[]string{"candidate", "canary"}, methods{http.MethodPost: {run: continueAsCanary, need: permWrite}}},
-	{[]string{"candidate", "promote"}, methods{http.MethodPost: {run: promoteCandidate, need: permWrite}}},
-	{[]string{"history"}, methods{http.MethodGet: {run: listHistory, need: permRead}}},
-	{[]string{"history", "rollback"}, methods{http.MethodPost: {run: rollback, need: permWrite, dryRun: permWrite}}},
-	{[]string{"tail"}, methods{http.MethodGet: {run: streamTail, need: permRead}}},
+	{[]string{"candidates"}, methods{http.MethodGet: {run: listCandidates, requiredPermission: permRead}}},
+	{[]string{"candidate", "diff"}, methods{http.MethodGet: {run: candidateDiff, requiredPermission: permRead}}},
+	{[]string{"candidate", "canary"}, methods{http.MethodPost: {run: continueAsCanary, requiredPermission: permWrite}}},
+	{[]string{"candidate", "promote"}, methods{http.MethodPost: {run: promoteCandidate, requiredPermission: permWrite}}},
+	{[]string{"history"}, methods{http.MethodGet: {run: listHistory, requiredPermission: permRead}}},
+	{[]string{"history", "rollback"}, methods{http.MethodPost: {run: rollback, requiredPermission: permWrite, dryRunPermission: permWrite}}},
+	{[]string{"tail"}, methods{http.MethodGet: {run: streamTail, requiredPermission: permRead}}},
 	{[]string{"stats"}, statsEndpoint(statsSeries, "since", "until", "route", "service", "step")},
 	{[]string{"stats", "routes"}, statsEndpoint(statsRoutes, "since", "until", "sort", "limit")},
 	{[]string{"stats", "services"}, statsEndpoint(statsServices, "since", "until", "sort", "limit")},
@@ -80,29 +80,29 @@ var nodePaths = []struct {
 	{[]string{"stats", "upstreams"}, statsEndpoint(statsUpstreams)},
 	{[]string{"stats", "certificates"}, statsEndpoint(statsCertificates)},
 	{[]string{"stats", "quotas"}, statsEndpoint(statsQuotas, "limit")},
-	{[]string{"metrics"}, methods{http.MethodGet: {run: serveMetrics, needsNoStore: true, need: permRead}}},
-	{[]string{"changelog"}, methods{http.MethodGet: {run: showChangelog, need: permReadAll}}},
-	{[]string{"cluster", "status"}, methods{http.MethodGet: {run: clusterStatus, need: permReadAll}}},
-	{[]string{"cluster", "members"}, methods{http.MethodGet: {run: clusterMembers, need: permReadAll}}},
-	{[]string{"cluster", "snapshot"}, methods{http.MethodPost: {run: clusterSnapshot, need: permAdmin}}},
-	{[]string{"cluster", "join"}, methods{http.MethodPost: {run: clusterJoin, need: permAdmin}}},
-	{[]string{"cluster", "leave"}, methods{http.MethodPost: {run: clusterLeave, need: permAdmin}}},
-	{[]string{"cluster", "remove"}, methods{http.MethodPost: {run: clusterRemove, need: permAdmin}}},
-	{[]string{"cluster", "transfer"}, methods{http.MethodPost: {run: clusterTransfer, need: permAdmin}}},
-	{[]string{"cluster", "recover"}, methods{http.MethodPost: {run: clusterRecover, need: permAdmin}}},
+	{[]string{"metrics"}, methods{http.MethodGet: {run: serveMetrics, worksWithoutStore: true, requiredPermission: permRead}}},
+	{[]string{"changelog"}, methods{http.MethodGet: {run: showChangelog, requiredPermission: permReadAll}}},
+	{[]string{"cluster", "status"}, methods{http.MethodGet: {run: clusterStatus, requiredPermission: permReadAll}}},
+	{[]string{"cluster", "members"}, methods{http.MethodGet: {run: clusterMembers, requiredPermission: permReadAll}}},
+	{[]string{"cluster", "snapshot"}, methods{http.MethodPost: {run: clusterSnapshot, requiredPermission: permAdmin}}},
+	{[]string{"cluster", "join"}, methods{http.MethodPost: {run: clusterJoin, requiredPermission: permAdmin}}},
+	{[]string{"cluster", "leave"}, methods{http.MethodPost: {run: clusterLeave, requiredPermission: permAdmin}}},
+	{[]string{"cluster", "remove"}, methods{http.MethodPost: {run: clusterRemove, requiredPermission: permAdmin}}},
+	{[]string{"cluster", "transfer"}, methods{http.MethodPost: {run: clusterTransfer, requiredPermission: permAdmin}}},
+	{[]string{"cluster", "recover"}, methods{http.MethodPost: {run: clusterRecover, requiredPermission: permAdmin}}},
 	{[]string{"cluster", "token"}, secretEndpoints(clusterToken, "the join token")},
 	{[]string{"cluster", "backup"}, secretEndpoints(clusterBackup, "a backup")},
 	{
 		[]string{"cluster", "restore"},
-		methods{http.MethodPost: {run: clusterRestore, need: permAdmin, secretAction: "a restore"}},
+		methods{http.MethodPost: {run: clusterRestore, requiredPermission: permAdmin, secretAction: "a restore"}},
 	},
 	{
 		[]string{"cluster", "restore", "keep-instances"},
-		methods{http.MethodPost: {run: restoreKeepingInstances, need: permAdmin, secretAction: "a restore"}},
+		methods{http.MethodPost: {run: restoreKeepingInstances, requiredPermission: permAdmin, secretAction: "a restore"}},
 	},
 	{
 		[]string{"cluster", "restore", "preview"},
-		methods{http.MethodPost: {run: previewRestore, need: permAdmin, secretAction: "a restore"}},
+		methods{http.MethodPost: {run: previewRestore, requiredPermission: permAdmin, secretAction: "a restore"}},
 	},
 }
 
@@ -119,7 +119,7 @@ func banner(c *call) (*reply, error) {
 	rep := textReply(http.StatusOK, "DGate Admin API")
 	rep.header.Set("X-DGate-WatchOnly", strconv.FormatBool(status.Role == roleEdge))
 	index, hash := c.db.AppliedHash()
-	c.index = index
+	c.responseIndex = index
 	rep.header.Set("X-DGate-ChangeHash", decimalHash(hash))
 	rep.header.Set("X-DGate-Raft-State", capitalizeRole(status.Role))
 	return rep, nil
@@ -183,12 +183,12 @@ func readyz(c *call) (*reply, error) {
 	rep := jsonReply(http.StatusOK, health{Status: "ok", Version: c.app.Version()})
 	if readyErr != nil {
 		rep = c.notReady(readyErr)
-	} else if len(status.SelfCheck.Checks()) > 0 {
+	} else if len(status.SelfCheck.CheckNames()) > 0 {
 		// The self-check has found faults. Ready succeeds despite faults only if no peer is healthier than this node.
 		// Respond with 200, because repairing a fault may require a write through this node.
 		rep = jsonReply(http.StatusOK, health{
 			Status:  adminapi.Degraded,
-			Error:   adminapi.SelfCheckFailed(status.SelfCheck.Checks()),
+			Error:   adminapi.DescribeFailedChecks(status.SelfCheck.CheckNames()),
 			Version: c.app.Version(),
 		})
 	}
@@ -228,7 +228,7 @@ func (c *call) notReady(err error) *reply {
 	}
 
 	rep := jsonReply(http.StatusServiceUnavailable, body)
-	rep.header.Set("Retry-After", retryAfter)
+	rep.header.Set("Retry-After", retryAfterSeconds)
 	return rep
 }
 
@@ -245,7 +245,7 @@ type changelogBody struct {
 // in a "data" field.
 func showChangelog(c *call) (*reply, error) {
 	log := c.db.Changelog()
-	c.index = log.Index
+	c.responseIndex = log.Index
 	return jsonReply(http.StatusOK, changelogBody{Count: log.Count, Hash: log.Hash, Latest: log.Latest}), nil
 }
 

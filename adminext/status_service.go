@@ -53,7 +53,7 @@ type UpstreamHealth struct {
 	Fails int `json:"fails"`
 }
 
-var serviceHealthMethods = methods{http.MethodGet: {run: getServiceHealth, need: permRead}}
+var serviceHealthMethods = methods{http.MethodGet: {run: getServiceHealth, requiredPermission: permRead}}
 
 // healthSegment is the last path segment of a service's health endpoint.
 const healthSegment = "health"

@@ -42,7 +42,7 @@ func (a *App) State(ctx context.Context) (*state.DB, error) {
 // Index implements [adminext.App].
 func (a *App) Index() uint64 {
 	if db := a.node.Store.DB(); db != nil {
-		return db.Applied()
+		return db.AppliedIndex()
 	}
 	return 0
 }
@@ -60,7 +60,7 @@ func (a *App) Barrier(ctx context.Context) error { return a.node.Store.Barrier(c
 // It combines the store's status with the problems of the routing table, policies, secrets and services.
 func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 	s := a.node.Store.Status()
-	tableIndex, tableErr := a.node.Gateway.Progress()
+	tableIndex, tableErr := a.node.Gateway.LastCompileResult()
 	status := adminext.Status{
 		ID:        s.ID,
 		Name:      cmp.Or(s.Name, s.ID),

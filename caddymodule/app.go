@@ -234,7 +234,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 		a.moduleHashes = running.moduleHashes
 	}
 	a.bundles = a.bundleCache()
-	a.mustRevalidate = a.changesValidationOptions()
+	a.mustRevalidate = a.reloadChangesValidationOptions()
 	if err = a.provisionResources(); err != nil {
 		return err
 	}
@@ -294,20 +294,20 @@ func (a *App) settings() node.Settings {
 		Purge:        a.policies.Purge,
 		Files:        a.rereadResourceFiles,
 		Gateway: gateway.Options{
-			Limits:         a.Limits.engineLimits(),
-			Tags:           a.tags,
-			Env:            a.Env,
-			Logger:         a.logger,
-			Discover:       true,
-			Precompile:     true,
-			Resolvers:      a.Resolvers,
-			MaxLimits:      a.Limits.maxLimits(),
-			AllowedSocket:  egressGuard{sockets: a.Sockets}.AllowedSocket,
-			AllowedDomains: a.allowedHosts,
-			NoDefault:      a.DefaultNamespace() == "",
-			Proxies:        a.proxy,
-			Scripted:       a.proxy.Scripted(), // forwards the requests of scripts, mirrors and health checks
-			Policies:       a.policies,
+			Limits:             a.Limits.engineLimits(),
+			Tags:               a.tags,
+			Env:                a.Env,
+			Logger:             a.logger,
+			DiscoverUpstreams:  true,
+			Precompile:         true,
+			Resolvers:          a.Resolvers,
+			MaxLimits:          a.Limits.maxLimits(),
+			CheckSocket:        egressGuard{sockets: a.Sockets}.CheckSocketPath,
+			AllowedDomains:     a.allowedHosts,
+			NoDefaultNamespace: a.DefaultNamespace() == "",
+			Proxies:            a.proxy,
+			Scripted:           a.proxy.Scripted(), // forwards the requests of scripts, mirrors and health checks
+			Policies:           a.policies,
 		},
 	}
 	if a.Limits != nil {

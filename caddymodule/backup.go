@@ -113,7 +113,7 @@ func unmarshalBackup(d *caddyfile.Dispenser) (*Backup, error) {
 			return nil, err
 		}
 
-		value, ok := duration.Join(d.RemainingArgs()) // accepts "5 min" as well as "5m"
+		value, ok := duration.JoinArgs(d.RemainingArgs()) // accepts "5 min" as well as "5m"
 		if !ok {
 			return nil, d.ArgErr()
 		}

@@ -21,7 +21,7 @@ func runningApp() *App {
 func (a *App) bundleCache() *npm.Cache {
 	cache := new(npm.Cache)
 	if running := runningApp(); running != nil {
-		cache = running.bundles.Next() // starts with the bundles that it has used
+		cache = running.bundles.NextGeneration() // starts with the bundles that it has used
 	}
 	if key, err := a.storeKey(); err == nil && !key.Memory {
 		cache.Dir = filepath.Join(key.Dir, "bundles")
@@ -37,9 +37,9 @@ func (a *App) saveBundles() {
 	}
 }
 
-// changesValidationOptions reports whether this is a reload that changes limits, env, directives or sockets. These
-// options affect which resources are valid.
-func (a *App) changesValidationOptions() bool {
+// reloadChangesValidationOptions reports whether this is a reload that changes limits, env, directives or sockets.
+// These options affect which resources are valid.
+func (a *App) reloadChangesValidationOptions() bool {
 	old := runningApp()
 	if old == nil {
 		return false

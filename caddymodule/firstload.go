@@ -44,8 +44,8 @@ func (a *App) finishFileLoad(ctx context.Context) {
 	if db := a.node.Store.DB(); db != nil {
 		// Wait for the latest change and not for db.Applied. A command that changes no resource yields no table, so
 		// that wait would never end.
-		// Live waits for the routing table. The gateway itself reports one that does not compile.
-		_ = a.node.Gateway.Live(ctx, db.Changelog().LatestIndex)
+		// WaitUntilLive waits for the routing table. The gateway itself reports one that does not compile.
+		_ = a.node.Gateway.WaitUntilLive(ctx, db.Changelog().LatestIndex)
 	}
 	if ctx.Err() != nil {
 		return

@@ -35,7 +35,7 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	wg.Go(func() { selfChecks = o.app.node.PeerChecks(ctx) })
 	raftMembers, err := o.Node.Members(ctx)
 	wg.Wait()
-	selfChecks[o.ID()] = node.PeerCheck{Failed: o.app.node.SelfCheck().Checks(), WithoutJoin: o.Status().WithoutJoin}
+	selfChecks[o.ID()] = node.PeerCheck{Failed: o.app.node.SelfCheck().CheckNames(), WithoutJoin: o.Status().WithoutJoin}
 	if err != nil {
 		return []adminext.Member{o.selfMember(err.Error())}, nil
 	}
@@ -72,11 +72,11 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 		})
 		// A failed self-check is more important than the note that a node is a spare, which waits to become a voter.
 		if len(member.FailedChecks) > 0 && (m.Problem == "" || adminapi.IsSpareProblem(m.Problem)) {
-			member.Problem = adminapi.SelfCheckFailed(member.FailedChecks)
+			member.Problem = adminapi.DescribeFailedChecks(member.FailedChecks)
 		}
 		// The least serious problem is that the member's Caddyfile has a cluster block without the option "join".
 		if member.Problem == "" && m.Storage == "ok" && selfChecks[m.ID].WithoutJoin {
-			member.Problem = adminapi.WithoutJoin
+			member.Problem = adminapi.ProblemWithoutJoin
 		}
 
 		if m.Self {
@@ -143,7 +143,7 @@ func (o operations) Restore(ctx context.Context, r io.Reader) error {
 
 	// Wait for the routing table to reflect the restore, and fail only if ctx ends first. Resources that do not compile
 	// are reported by the node status in the admin API's response.
-	if err := o.app.node.Gateway.Live(ctx, db.Changelog().LatestIndex); err != nil && ctx.Err() != nil {
+	if err := o.app.node.Gateway.WaitUntilLive(ctx, db.Changelog().LatestIndex); err != nil && ctx.Err() != nil {
 		return &resource.Error{
 			Code: resource.IndexTimeout, Message: "the backup is restored, but not active on this node yet", Err: err,
 		}

@@ -35,8 +35,8 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 
 	usesUnsetEnv := false
 	files, err := manifest.Reader{
-		MaxSize: manifest.MaxExport, Bundles: bundles, Listed: a.Env, SeveralProjects: true,
-		Env: func(name string) (string, bool) {
+		MaxSize: manifest.MaxExportSize, Bundles: bundles, UnrestrictedEnvNames: a.Env, AllowSeveralProjects: true,
+		LookupEnv: func(name string) (string, bool) {
 			value, set := os.LookupEnv(name) //nolint:forbidigo // secrets may refer to environment variables
 			usesUnsetEnv = usesUnsetEnv || !set
 			return value, set
@@ -49,14 +49,14 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 		return files, fmt.Errorf("resources: %w", err)
 	}
 
-	for _, pattern := range files.Unmatched {
+	for _, pattern := range files.UnmatchedPatterns {
 		a.logger.Warn("no resource file matches", zap.String("pattern", pattern), ruleField(lint.NoFileMatches))
 	}
 	for _, skipped := range manifest.UnreadFileWarnings(patterns) {
 		a.logger.Warn(skipped.Message, ruleField(skipped.Rule))
 	}
-	if len(files.Passed) > 0 {
-		a.logger.Info("skipping files that list no resources", zap.Strings("files", files.Passed))
+	if len(files.SkippedFiles) > 0 {
+		a.logger.Info("skipping files that list no resources", zap.Strings("files", files.SkippedFiles))
 	}
 	return files, nil
 }
@@ -68,8 +68,8 @@ func (a *App) provisionResources() error {
 	a.projectFiles = files.Projects
 
 	a.files = change.Files{
-		Projects: slices.Sorted(maps.Keys(files.Projects)), Incomplete: files.Incomplete,
-		Required: files.Resources.RequiredNamespaces(),
+		Projects: slices.Sorted(maps.Keys(files.Projects)), MayBeIncomplete: files.MayBeIncomplete,
+		RequiredNamespaces: files.Resources.RequiredNamespaces(),
 	}
 	a.logFileWarnings(files.Warnings)
 	return err
@@ -110,24 +110,24 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 	restoreID := a.lastRestoreID()
 	// A start applies only new and edited resources. A reload, which finds the node running, also restores those that
 	// were changed in the store.
-	mode := change.Edited
+	mode := change.LoadEdits
 	if a.node.Running() {
-		mode = change.Reloaded
+		mode = change.LoadAndRestore
 	}
 
 	// An error that is written to this logger also marks filesTask as failing.
-	log := a.node.Events().Watch(a.logger).With(event.StateOf(filesTask))
+	log := a.node.Events().RecordingLogger(a.logger).With(event.TaskStateField(filesTask))
 	hasLoadRecord, err := a.storeResourceFiles(ctx, mode)
 
-	if mode == change.Edited && a.conflictsOnlyWithStore(ctx, err) {
+	if mode == change.LoadEdits && a.conflictsOnlyWithStore(ctx, err) {
 		// Caddy has to start, because only its admin API can remove the conflicting resources.
 		log.Error(
 			"resource files conflict with stored resources; serving the stored ones until you resolve that and run "+
 				"caddy reload --force", zap.Error(err),
 		)
 		// Of the files' edits, apply only those that replace or delete keys and tokens.
-		if _, err := a.storeResourceFiles(ctx, change.RevokeOnly); err != nil {
-			a.node.Events().Watch(a.logger).Error(
+		if _, err := a.storeResourceFiles(ctx, change.LoadRevocationsOnly); err != nil {
+			a.node.Events().RecordingLogger(a.logger).Error(
 				"keys and tokens that the resource files have replaced are still valid", zap.Error(err),
 			)
 		}
@@ -212,19 +212,19 @@ func (a *App) maintainLoadRecord(ctx context.Context, hasLoadRecord bool, seenRe
 	}
 
 	db := a.node.Store.DB()
-	changes := db.Subscribe(db.Applied())
+	changes := db.Subscribe(db.AppliedIndex())
 	for {
 		var err error
 		// The upgrade is complete when the feature level that all nodes support has reached the one that the files
 		// need.
-		justUpgraded := !hasLoadRecord && db.UsedFeatureLevel() >= a.files.Level()
+		justUpgraded := !hasLoadRecord && db.EnabledFeatureLevel() >= a.files.Level()
 		latestRestoreID := a.lastRestoreID()
 		if justUpgraded || (hasLoadRecord && latestRestoreID != seenRestoreID) {
 			seenRestoreID = latestRestoreID
-			hasLoadRecord, err = a.storeFilesWithRetries(ctx, change.RecordOnly)
+			hasLoadRecord, err = a.storeFilesWithRetries(ctx, change.LoadRecordOnly)
 		}
 		if err == nil && justUpgraded && len(a.files.Projects) > 0 { // the projects can own their resources now
-			hasLoadRecord, err = a.storeFilesWithRetries(ctx, change.Edited)
+			hasLoadRecord, err = a.storeFilesWithRetries(ctx, change.LoadEdits)
 		}
 		if err == nil {
 			err = awaitSettingChange(ctx, changes)
@@ -264,13 +264,13 @@ func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) (rec
 	files := a.files
 	files.Listed = withFileNames(a.fileResources)
 	for i := range files.Listed {
-		files.Listed[i].Recheck = a.mustRevalidate
+		files.Listed[i].MustRevalidate = a.mustRevalidate
 	}
 
 	writer := a.Writer()
-	writer.Modules = a.moduleHashes
+	writer.ModuleCache = a.moduleHashes
 	nodeID := a.node.Store.Status().ID
-	loaded, err := writer.Load(state.WithOrigin(ctx, state.Origin{Source: "file"}), nodeID, files, mode)
+	loaded, err := writer.LoadFiles(state.WithOrigin(ctx, state.Origin{Source: "file"}), nodeID, files, mode)
 	if !resource.IsTemporary(err) {
 		a.logSkipped(loaded.Skipped)
 	}
@@ -279,8 +279,8 @@ func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) (rec
 	}
 
 	// A nil error marks the task as working. The result is true if the task had been failing.
-	applied := mode == change.Edited || mode == change.Reloaded
-	if applied && a.node.Events().Set(event.Subject{Task: filesTask}, nil, nil) {
+	applied := mode == change.LoadEdits || mode == change.LoadAndRestore
+	if applied && a.node.Events().RecordResult(event.Subject{Task: filesTask}, nil, nil) {
 		a.logger.Info("resource files are stored now")
 	}
 
@@ -290,7 +290,7 @@ func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) (rec
 		return f.Rule == lint.GuessableCredential
 	})
 	for _, r := range a.fileResources {
-		warnings = append(warnings, lint.GuessableFindings(r.Object)...)
+		warnings = append(warnings, lint.GuessableCredentialFindings(r.Object)...)
 	}
 	a.logFileWarnings(warnings)
 	return loaded.Recorded, nil
@@ -309,7 +309,7 @@ func withFileNames(resources manifest.Resources) []change.Listed {
 // rereadResourceFiles rereads the resource files without applying them. It returns this node's ID and the files'
 // resources.
 func (a *App) rereadResourceFiles() (node string, listed []change.Listed, err error) {
-	files, err := a.readResources(a.bundles.Next())
+	files, err := a.readResources(a.bundles.NextGeneration())
 	return a.node.Store.Status().ID, withFileNames(files.Resources), err
 }
 
@@ -370,7 +370,7 @@ func changesTo(resources manifest.Resources) []change.Change {
 
 // locateError annotates err with the file and line of each resource that it rejects.
 func (a *App) locateError(err error) error {
-	return fmt.Errorf("resources: %w", a.fileResources.Locate(err))
+	return fmt.Errorf("resources: %w", a.fileResources.AddPlacesTo(err))
 }
 
 // AwaitResources waits briefly for this node to receive and compile its cluster's resources. It returns an error if

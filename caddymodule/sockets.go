@@ -31,9 +31,9 @@ type egressGuard struct {
 	sockets []string
 }
 
-// AllowedSocket returns an error unless services may use the socket at a clean path.
-func (g egressGuard) AllowedSocket(path string) error {
-	if err := g.ForbiddenSocket(path); err != nil {
+// CheckSocketPath returns an error unless services may use the socket at a clean path.
+func (g egressGuard) CheckSocketPath(path string) error {
+	if err := g.CheckSocketPeer(path); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(g.sockets, func(allowed string) bool { return filepath.Clean(allowed) == path }) {
@@ -42,7 +42,7 @@ func (g egressGuard) AllowedSocket(path string) error {
 	return nil
 }
 
-// ForbiddenSocket returns an error for Caddy's admin socket.
-func (egressGuard) ForbiddenSocket(name string) error { return adminguard.CheckSocket(name) }
+// CheckSocketPeer returns an error for Caddy's admin socket.
+func (egressGuard) CheckSocketPeer(name string) error { return adminguard.CheckSocket(name) }
 
 var _ upstream.SocketFilter = egressGuard{}

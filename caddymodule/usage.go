@@ -26,7 +26,7 @@ func (a *App) GatherUsage(ctx context.Context, namespace string, previous bool) 
 func (a *App) GatherUsageIn(ctx context.Context, namespace string, span ratelimit.Span) adminapi.UsageReport {
 	missing := a.node.GatherTotalsIn(ctx, namespace, span)
 	report := limits.ReportIn(a.node.Limiter, a.node.Gateway.Table(), namespace, span)
-	report.Missing = missing
+	report.MissingNodes = missing
 	return report
 }
 

@@ -33,7 +33,7 @@ func (a *App) validateResourceFiles() error {
 	if err != nil && len(implied) > 0 && a.mayHaveStoredResources() {
 		caveat := lint.FileNotChecked.New(
 			"valid only if the stored namespace has a guard: %v",
-			a.fileResources.Locate(err),
+			a.fileResources.AddPlacesTo(err),
 		)
 		for _, namespace := range implied {
 			namespace.Object.(*resource.Namespace).DenyByDefault = false
@@ -72,7 +72,7 @@ func (a *App) CheckResources(ctx context.Context, resources manifest.Resources) 
 	}
 
 	settings := a.settings()
-	settings.Gateway.AllowedSocket = nil // only the server that gets the resources knows its sockets
+	settings.Gateway.CheckSocket = nil // only the server that gets the resources knows its sockets
 	gw, err := a.openOfflineGateway(ctx, settings)
 	if err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ func (a *App) CheckResources(ctx context.Context, resources manifest.Resources) 
 			break
 		}
 	}
-	return warnings, resources.Locate(errors.Join(err, gw.Close()))
+	return warnings, resources.AddPlacesTo(errors.Join(err, gw.Close()))
 }
 
 // openOfflineGateway opens an empty gateway in memory, with the directives of this configuration.

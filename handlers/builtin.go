@@ -27,7 +27,7 @@ import (
 // init registers the built-in policies, and a directive for each one that is also a Caddy module.
 func init() {
 	llmSpec := llm.Spec()
-	llmSpec.Traits.Level = state.LevelTokens // the cluster feature level that an llm step requires
+	llmSpec.Traits.Level = state.LevelLLMTokens // the cluster feature level that an llm step requires
 
 	builtin := []policy.Spec{
 		auth.Spec(),

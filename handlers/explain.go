@@ -36,7 +36,7 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 	// through a site here, so assume that option if a domain lists the port.
 	port, _ := strconv.Atoi((&url.URL{Host: r.Host}).Port())
 	if query.Namespace == "" && app.Gateway().Table().Domains.Ports[port] != nil {
-		query.Namespace = gateway.ByPort
+		query.Namespace = gateway.NamespaceByPort
 		*r = *r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, &net.TCPAddr{Port: port}))
 	}
 

@@ -66,7 +66,7 @@ func readScriptFiles(files []string) ([]ScriptModule, error) {
 		// A file that imports npm packages is replaced by a JavaScript bundle. Imports of the script's own files remain
 		// imports.
 		code, bundled, err := npm.File{
-			Path: file, Code: []byte(source), Module: importsSibling(file, files), Limit: resource.MaxModuleSize,
+			Path: file, Code: []byte(source), IsDGateModule: importsSibling(file, files), MaxBundleSize: resource.MaxModuleSize,
 		}.Bundle()
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
@@ -108,7 +108,7 @@ func readSource(file string) (string, error) {
 		return "", fmt.Errorf("%s: must not be larger than %d bytes", file, resource.MaxModuleSize)
 	}
 
-	if data, err = text.Decode(data); err != nil {
+	if data, err = text.DecodeToUTF8(data); err != nil {
 		return "", fmt.Errorf("%s: %w", file, err)
 	}
 	return string(data), nil

@@ -86,13 +86,13 @@ type Gateway struct {
 	// wrong method or a failure still gets an error response. Default: false.
 	Fallthrough bool `json:"fallthrough,omitempty"`
 
-	app     App
-	headers GlobalHeaders
-	logger  *zap.Logger
-	debug   bool
-	closing context.Context    // done when the server stops accepting connections; nil without a server
-	place   func() *site.Place // the handler's position in its site; nil if offline
-	offline bool               // whether it runs outside a Caddy server, and must log errors itself
+	app              App
+	headers          GlobalHeaders
+	logger           *zap.Logger
+	debug            bool
+	serverClosingCtx context.Context    // done when the server stops accepting connections; nil without a server
+	placeInSite      func() *site.Place // the handler's position in its site; nil if offline
+	offline          bool               // whether it runs outside a Caddy server, and must log errors itself
 
 	firstLoadDone <-chan struct{} // see FileLoader
 }
@@ -120,18 +120,18 @@ func (h *Gateway) Provision(ctx caddy.Context) error {
 	h.logger = ctx.Logger()
 	h.debug = request.LogsAtDebugLevel(h.logger)
 	h.headers = h.app.GlobalHeaderList()
-	h.closing = serverClosing(ctx)
-	h.place = site.PlaceFinder(ctx, h)
+	h.serverClosingCtx = serverClosingContext(ctx)
+	h.placeInSite = site.PlaceFinder(ctx, h)
 	if loader, ok := app.(FileLoader); ok {
 		h.firstLoadDone = loader.FirstLoadDone()
 	}
 
 	h.app.PrepareServer(ctx)
-	request.PrepareBodyIdle(ctx)
+	request.PrepareBodyIdleTimeout(ctx)
 	if h.ByPort {
 		recordSocketAddrs(ctx)
 	}
-	return errors.Join(redact.ServerLogs(ctx), h.app.RequireStore())
+	return errors.Join(redact.WrapServerLoggers(ctx), h.app.RequireStore())
 }
 
 // NewGateway returns a handler for use outside a Caddy server.

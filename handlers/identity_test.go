@@ -25,7 +25,7 @@ func sendThrough(t *testing.T, namespace, route string, headers ...string) *http
 		return n.Steps()
 	}
 
-	chain := &gateway.Chain{Steps: append(steps(namespace), steps(route)...), Inherited: len(steps(namespace))}
+	chain := &gateway.Chain{Steps: append(steps(namespace), steps(route)...), NumNamespaceSteps: len(steps(namespace))}
 	chain.IDs = make([]string, len(chain.Steps))
 	p := testPolicies(t)
 	p.env.Consumers = oneKey("k")

@@ -63,9 +63,9 @@ func (h *Gateway) awaitRoutes(ctx context.Context) error {
 	}
 }
 
-// serverClosing returns a context that is done when the handler's server stops accepting connections, or nil if
+// serverClosingContext returns a context that is done when the handler's server stops accepting connections, or nil if
 // there is no server.
-func serverClosing(ctx caddy.Context) context.Context {
+func serverClosingContext(ctx caddy.Context) context.Context {
 	server, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	if !ok || server == nil {
 		return nil

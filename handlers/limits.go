@@ -102,7 +102,7 @@ func EachLimit(d *caddyfile.Dispenser, set func(name, value string) (known bool,
 		}
 
 		name := d.Val()
-		value, ok := duration.Join(d.RemainingArgs())
+		value, ok := duration.JoinArgs(d.RemainingArgs())
 		if !ok {
 			return d.ArgErr()
 		}

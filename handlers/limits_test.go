@@ -103,7 +103,7 @@ func compileLimits(t *testing.T, store *changetest.Store, namespace, a, b []byte
 
 	g := gateway.New(js.Options{}, gateway.Options{Logger: zap.NewNop()})
 	outcome := store.Apply(state.Command{Ops: ops})
-	if _, err := g.Load(store.DB()); err != nil || outcome.Err != nil {
+	if _, err := g.CompileStored(store.DB()); err != nil || outcome.Err != nil {
 		t.Fatal(err, outcome.Err)
 	}
 	return g

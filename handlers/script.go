@@ -83,7 +83,7 @@ func (h *Script) Provision(ctx caddy.Context) error {
 	app.(App).PrepareServer(ctx)
 
 	// A stamp identifies one version of a file. The watcher compares later stamps with these to detect edits.
-	stamps := watch.Files(h.Files) // before reading, so that no change is missed
+	stamps := watch.StampsOf(h.Files) // before reading, so that no change is missed
 	modules, err := h.readModules()
 	if err != nil {
 		return err
@@ -96,7 +96,7 @@ func (h *Script) Provision(ctx caddy.Context) error {
 		if node, ok := app.(event.LogHolder); ok {
 			h.events = node.Events()
 		}
-		h.watch = watch.Start(watchInterval, stamps, func() []watch.Stamp { return watch.Files(h.Files) }, h.reload)
+		h.watch = watch.Start(watchInterval, stamps, func() []watch.Stamp { return watch.StampsOf(h.Files) }, h.reload)
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func (h *Script) recordReload(ctx context.Context, modules []*resource.Module, e
 	if scriptErr, ok := errors.AsType[*js.Error](err); ok {
 		err = errors.New(script.SafeReason(scriptErr, modules))
 	}
-	h.events.Set(event.Subject{Task: "dgate_js", Name: h.Files[0]}, err, func() bool { return ctx.Err() == nil })
+	h.events.RecordResult(event.Subject{Task: "dgate_js", Name: h.Files[0]}, err, func() bool { return ctx.Err() == nil })
 }
 
 // Cleanup implements [caddy.CleanerUpper]. Requests in flight finish with their modules.
@@ -187,7 +187,7 @@ func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 
 	// If the response is partial, responseModifier may need the whole one too, so next may be called more than once.
 	if httpmsg.MayGetPartialResponse(r) {
-		next = request.Repeatable(r, next)
+		next = request.RepeatableHandler(r, next)
 	}
 
 	clientIP := request.ClientIP(r)
@@ -195,7 +195,7 @@ func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 		return request.AsStatusError(next.ServeHTTP(w, r))
 	})
 	if err != nil {
-		return request.HandlerError(w, upload.ReplaceIfBodyTimeout(err), h.debug)
+		return request.ToCaddyError(w, upload.ReplaceIfBodyTimeout(err), h.debug)
 	}
 	return nil
 }

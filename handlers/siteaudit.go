@@ -59,7 +59,7 @@ func siteHidesEndpoint(server *caddyhttp.Server, host string, endpoint *audit.En
 	}
 
 	overlaps := func(pattern string) bool { return matchesHost(pattern, host) || matchesHost(host, pattern) }
-	hiddenGateway, ok := site.Intercepted(server, isGateway, method, host, endpoint.Path).(*Gateway)
+	hiddenGateway, ok := site.InterceptedHandler(server, isGateway, method, host, endpoint.Path).(*Gateway)
 	if !ok {
 		return false // no dgate handler is hidden
 	}

@@ -33,10 +33,10 @@ type siteFinding struct {
 
 // siteCheck holds what the checks need: the sites of all servers, and the routing table.
 type siteCheck struct {
-	sites       []*site.Site
-	withGateway map[*site.Site]bool
-	table       *gateway.Table
-	usesDefault bool // whether hosts that match no domain go to the default namespace
+	sites                []*site.Site
+	hasDGateHandler      map[*site.Site]bool
+	table                *gateway.Table
+	usesDefaultNamespace bool // whether hosts that match no domain go to the default namespace
 
 	proxySites map[string][]*site.Site // by the addresses that their reverse_proxy directives dial
 }
@@ -44,7 +44,7 @@ type siteCheck struct {
 // newSiteCheck collects the sites of all servers, which must be provisioned. It returns nil if no site has the
 // directive dgate.
 func newSiteCheck(ctx caddy.Context) *siteCheck {
-	c := &siteCheck{withGateway: map[*site.Site]bool{}}
+	c := &siteCheck{hasDGateHandler: map[*site.Site]bool{}}
 	servers := serversOf(ctx)
 	for _, name := range slices.Sorted(maps.Keys(servers)) {
 		c.sites = append(c.sites, site.Sites(servers[name])...)
@@ -52,9 +52,9 @@ func newSiteCheck(ctx caddy.Context) *siteCheck {
 
 	for _, s := range c.sites {
 		if h := firstGateway(s); h != nil {
-			c.withGateway[s] = true
+			c.hasDGateHandler[s] = true
 			c.table = h.app.Gateway().Table()
-			c.usesDefault = !h.app.Gateway().Options().NoDefault
+			c.usesDefaultNamespace = !h.app.Gateway().Options().NoDefaultNamespace
 		}
 	}
 	if c.table == nil {
@@ -157,7 +157,7 @@ func auditOpenSites(ctx caddy.Context, report *audit.Report) {
 func (c *siteCheck) findHiddenDirectives() []siteFinding {
 	var found []siteFinding
 	for _, s := range c.sites {
-		if !c.withGateway[s] {
+		if !c.hasDGateHandler[s] {
 			continue
 		}
 
@@ -173,7 +173,7 @@ func (c *siteCheck) findHiddenDirectives() []siteFinding {
 				effectAndFix(hidden),
 			)
 
-			for _, host := range hidden.Hosts {
+			for _, host := range hidden.AffectedHosts {
 				f.namespaces = append(f.namespaces, c.namespacesOf(hidden.Gateway.(*Gateway), host)...)
 			}
 			found = append(found, f)
@@ -206,7 +206,7 @@ func (c *siteCheck) namespacesOf(handler *Gateway, host string) []string {
 	}
 
 	var names []string
-	if n := c.table.NamespaceOf(strings.ToLower(host), c.usesDefault); n != nil && !handler.ByPort {
+	if n := c.table.NamespaceOf(strings.ToLower(host), c.usesDefaultNamespace); n != nil && !handler.ByPort {
 		names = append(names, n.Resource.Name)
 	}
 	if !strings.Contains(host, "*") && !handler.ByPort {
@@ -244,12 +244,12 @@ func eachRoute(n *gateway.Namespace, visit func(*gateway.Route)) {
 
 // isGuarded reports whether a route has a step that is known to reject some clients.
 func isGuarded(route *gateway.Route) bool {
-	return slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return g.Known })
+	return slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return g.IsDefinite })
 }
 
 // isPublic reports whether a route admits every client that reaches dgate.
 func isPublic(n *gateway.Namespace, route *gateway.Route) bool {
-	if route.Guarded {
+	if route.AlwaysRunsGuard {
 		return false
 	}
 	return route.Resource.Public || (len(route.Guards) == 0 && !n.Resource.DenyByDefault)

@@ -80,13 +80,13 @@ type proxyProbe struct {
 func (p *proxyProbe) findOpenPath() string {
 	var paths []string
 	if p.routeChangesPath {
-		paths = slices.Clone(p.site.Paths)
+		paths = slices.Clone(p.site.SamplePaths)
 	}
 	for _, pattern := range p.route.Resource.Paths {
 		paths = append(paths, samplePathsFor(p.site, pattern)...)
 	}
 
-	for _, host := range p.site.Hosts {
+	for _, host := range p.site.SampleHosts {
 		for _, path := range paths {
 			if p.reachesProxy(host, path) {
 				return path
@@ -105,7 +105,7 @@ func (p *proxyProbe) reachesProxy(host, path string) bool {
 		return h.Fallthrough && !p.isServedBy(h, host, path)
 	}
 	// The stops are the handlers that the imaginary request meets in the site, in order.
-	stops := p.site.Follow(site.Sample{Host: host, Path: path, FallsThrough: fallsThrough})
+	stops := p.site.TraceSample(site.Sample{Host: host, Path: path, FallsThrough: fallsThrough})
 
 	for i, stop := range stops {
 		if !isProxyTo(stop, p.address) || p.isDeclaredPublic(host, stop.Path) {
@@ -114,7 +114,7 @@ func (p *proxyProbe) reachesProxy(host, path string) bool {
 
 		// A site that has no dgate, but an allow list of its own, is a deliberate second entrance, such as one for
 		// staff.
-		isOtherEntrance := !p.withGateway[p.site] && site.AccessTo(stops[:i+1]).Level == site.AllowList
+		isOtherEntrance := !p.hasDGateHandler[p.site] && site.AccessTo(stops[:i+1]).Level == site.AllowList
 		belongsToRoute := p.routeChangesPath || p.routeMayMatchPath(path) || p.routeMayMatchPath(stop.Path)
 		if belongsToRoute && !isOtherEntrance {
 			return true

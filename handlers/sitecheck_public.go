@@ -64,12 +64,12 @@ func (c *siteCheck) findSkippedRule(route *gateway.Route) (_ *site.Site, rule st
 
 // arrivalsOfRoute returns the sample requests that reach a route through a site.
 func (c *siteCheck) arrivalsOfRoute(s *site.Site, route *gateway.Route) []arrival {
-	if !c.withGateway[s] {
+	if !c.hasDGateHandler[s] {
 		return nil
 	}
 
 	var all []arrival
-	for _, host := range s.Hosts {
+	for _, host := range s.SampleHosts {
 		for _, a := range arrivalsFor(route, s, host, s) {
 			if servesHost(route, host) && slices.Contains(c.namespacesOf(a.gateway, host), route.Resource.Namespace) {
 				all = append(all, a)
@@ -83,7 +83,7 @@ func (c *siteCheck) arrivalsOfRoute(s *site.Site, route *gateway.Route) []arriva
 // the site had no dgate. It returns the zero value if no such proxy is reached.
 func accessToProxy(s *site.Site, sample site.Sample, address string) site.Access {
 	sample.WithoutGateway = true
-	stops := s.Follow(sample)
+	stops := s.TraceSample(sample)
 
 	// If there are several such proxies, a client can choose the weakest rule.
 	var all []site.Access

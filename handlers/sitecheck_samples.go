@@ -18,7 +18,7 @@ func samplePathsFor(s *site.Site, pattern string) []string {
 		paths = append(paths, prefix+pattern)
 	}
 
-	for _, sitePath := range s.Paths {
+	for _, sitePath := range s.SamplePaths {
 		isWithin := func(prefix string) bool { return patternMayMatch(prefix+pattern, sitePath) }
 		if isWithin("") || slices.ContainsFunc(s.StrippedPrefixes, isWithin) {
 			paths = append(paths, sitePath)
@@ -47,7 +47,7 @@ type arrival struct {
 func arrivalsAt(s *site.Site, host, path string) []arrival {
 	fallsThrough := func(handler caddyhttp.MiddlewareHandler, _ string) bool { return hasFallthrough(handler) }
 	sample := site.Sample{Host: host, Path: path, FallsThrough: fallsThrough}
-	stops := s.Follow(sample)
+	stops := s.TraceSample(sample)
 
 	var all []arrival
 	for i, stop := range stops {

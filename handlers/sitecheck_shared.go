@@ -92,11 +92,11 @@ func (c *siteCheck) findEntrances() map[string]*entrances {
 	}
 
 	for _, s := range c.sites {
-		if !c.withGateway[s] {
+		if !c.hasDGateHandler[s] {
 			continue
 		}
-		for _, host := range s.Hosts {
-			for _, path := range s.Paths {
+		for _, host := range s.SampleHosts {
+			for _, path := range s.SamplePaths {
 				for _, a := range arrivalsAt(s, host, path) {
 					if !a.gateway.ByPort { // with by_port, the port selects the namespace, so sites share none
 						add(entrance{site: s, host: host, gateway: a.gateway}, a.access.Level)

@@ -59,12 +59,12 @@ func WarnOfSkippedRules(ctx caddy.Context, logger *zap.Logger) {
 			isDirective := func(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == directive }
 			for _, place := range site.FindPlaces(server, isDirective) {
 				// A place is where the directive occurs in a site. Only the first rule that runs too late is reported.
-				i := slices.IndexFunc(place.Later, mayBeMeantToProtect)
+				i := slices.IndexFunc(place.LaterRules, mayBeMeantToProtect)
 				if i < 0 {
 					continue
 				}
 
-				rule := place.Later[i]
+				rule := place.LaterRules[i]
 				logger.Warn(
 					fmt.Sprintf(
 						"%s runs before %s, which does not protect it: %s",

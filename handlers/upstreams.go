@@ -115,7 +115,7 @@ func (u *Upstreams) applyEgressGuard(ctx caddy.Context, h *reverseproxy.Handler)
 		}
 		h.Transport = rt
 	}
-	u.guard = proxy.Protect(u.app.Proxy(), h.Transport)
+	u.guard = proxy.ApplyEgressFilter(u.app.Proxy(), h.Transport)
 	return nil
 }
 

@@ -35,7 +35,7 @@ func (a *autopilot) runAsLeader(ctx context.Context) {
 	a.contacts.forgetFollowers()
 	defer a.contacts.forgetFollowers()
 
-	ticker := time.NewTicker(a.timing.reconcile)
+	ticker := time.NewTicker(a.timing.reconcileInterval)
 	defer ticker.Stop()
 
 	var lastDeadCheck time.Time
@@ -43,7 +43,7 @@ func (a *autopilot) runAsLeader(ctx context.Context) {
 		if err := a.reconcile(ctx); err != nil && ctx.Err() == nil {
 			a.log().Warn("autopilot failed to reconcile cluster members", zap.Error(err))
 		}
-		if time.Since(lastDeadCheck) >= a.timing.deadCheck {
+		if time.Since(lastDeadCheck) >= a.timing.deadCheckInterval {
 			lastDeadCheck = time.Now()
 			if err := a.removeDead(ctx); err != nil && ctx.Err() == nil {
 				a.log().Warn("failed to remove a dead server", zap.Error(err))
@@ -68,7 +68,7 @@ func (a *autopilot) runAsStandaloneLeader(ctx context.Context) {
 		if err == nil {
 			err = errors.Join(a.finishRecovery(ctx), a.raiseFeatureLevel(ctx, a.servers(), records))
 		}
-		if err == nil || !sleep(ctx, pause) {
+		if err == nil || !sleepUnlessDone(ctx, pause) {
 			return
 		}
 		a.log().Warn("a leader task failed; retrying", zap.Error(err))
@@ -128,13 +128,13 @@ func (a *autopilot) collectCandidates(
 ) []candidate {
 	var toQuery []raft.Server
 	voters := votersOf(servers)
-	down := func(s raft.Server) bool { return a.contacts.of(string(s.ID)).downtime() > 0 }
+	down := func(s raft.Server) bool { return a.contacts.get(string(s.ID)).downtime() > 0 }
 	hasVacancy := len(voters) < a.voterTarget() || slices.ContainsFunc(voters, down)
 
 	for _, server := range servers {
-		contact := a.contacts.of(string(server.ID))
+		contact := a.contacts.get(string(server.ID))
 		promotable := hasVacancy && server.Suffrage != raft.Voter && records[string(server.ID)].Role != Edge
-		outOfTouch := contact.followingSince.IsZero() || time.Since(contact.pulseAt) > 2*a.timing.pulse
+		outOfTouch := contact.followingSince.IsZero() || time.Since(contact.lastStatusReportAt) > 2*a.timing.pulseInterval
 		if server.ID == a.id() || promotable || outOfTouch {
 			toQuery = append(toQuery, server)
 		}
@@ -143,7 +143,7 @@ func (a *autopilot) collectCandidates(
 	// Read this leader's indexes before querying the servers. Otherwise, entries appended during the queries would make
 	// the servers appear to lag.
 	leaderLastIndex := a.currentRaft().LastIndex()
-	leaderAppliedIndex := a.db.Applied()
+	leaderAppliedIndex := a.db.AppliedIndex()
 
 	infos, errs := a.queryMembers(ctx, toQuery)
 	queryErrs := map[string]error{}
@@ -159,7 +159,7 @@ func (a *autopilot) collectCandidates(
 	candidates := make([]candidate, len(servers))
 	for i, server := range servers {
 		id := string(server.ID)
-		contact := a.contacts.of(id)
+		contact := a.contacts.get(id)
 
 		edge := contact.report.Edge // a server that is joining has no record yet
 		if record, ok := records[id]; ok {
@@ -170,8 +170,8 @@ func (a *autopilot) collectCandidates(
 			id: id, voter: server.Suffrage == raft.Voter, edge: edge, level: contact.report.Level,
 			reachProblem: reachNotChecked, downtime: contact.downtime(),
 			storageProblem: contact.report.Storage,
-			unreachable:    unreachableReason(queryErrs[id], contact.sourceHostWhileSilent(), a.addressOf(server)),
-			reachesLeader:  now.Sub(contact.pulseAt) < pulseValidity,
+			unreachable:    unreachableReason(queryErrs[id], contact.sourceHostWhileSilent(), a.lastKnownAddress(server)),
+			reachesLeader:  now.Sub(contact.lastStatusReportAt) < pulseValidity,
 		}
 		if !contact.followingSince.IsZero() {
 			c.followingFor = max(now.Sub(contact.followingSince), 1) // never 0, which means "not following"
@@ -209,16 +209,16 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 	// If there is a vacancy, check that the voters can reach each healthy spare (a non-voter that may vote).
 	level := a.usedFeatureLevel()
 	servers := a.servers()
-	hasVacancy, downVoter := findVacancy(candidates, a.voterTarget(), a.timing.replace)
+	hasVacancy, downVoter := findVacancy(candidates, a.voterTarget(), a.timing.replaceVoterAfter)
 	for i, c := range candidates {
 		spare := !c.voter && !c.edge
-		if hasVacancy && spare && c.healthProblem(level, a.timing.steady) == "" {
+		if hasVacancy && spare && c.healthProblem(level, a.timing.minSteadyContact) == "" {
 			candidates[i].reachProblem = a.reachProblemOf(ctx, servers, c.id, candidates)
 		}
 	}
 
 	// Pick the server to promote, and record for the status why the others are not promoted.
-	promotedID, problems := pickPromotion(candidates, hasVacancy, level, a.timing.steady)
+	promotedID, problems := pickPromotion(candidates, hasVacancy, level, a.timing.minSteadyContact)
 	if edgeVoter != "" {
 		problems[edgeVoter] = errVoteNeeded.Error()
 	}
@@ -255,7 +255,7 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 	}
 
 	const anyPrevIndex = 0 // apply the change whatever the configuration's current index
-	if err := rn.awaitFuture(rn.raft.AddVoter(server.ID, server.Address, anyPrevIndex, a.timing.change)); err != nil {
+	if err := rn.awaitFuture(rn.raft.AddVoter(server.ID, server.Address, anyPrevIndex, a.timing.configChangeTimeout)); err != nil {
 		return changeError("promote server "+promotedID, err)
 	}
 
@@ -289,7 +289,7 @@ func (a *autopilot) demote(ctx context.Context, id string) error {
 		return nil // raft is stopped or restarting
 	}
 	const anyPrevIndex = 0 // apply the change whatever the configuration's current index
-	if err := rn.awaitFuture(rn.raft.DemoteVoter(raft.ServerID(id), anyPrevIndex, a.timing.change)); err != nil {
+	if err := rn.awaitFuture(rn.raft.DemoteVoter(raft.ServerID(id), anyPrevIndex, a.timing.configChangeTimeout)); err != nil {
 		return changeError("demote server "+id, err)
 	}
 
@@ -321,7 +321,7 @@ func (a *autopilot) checkReachFrom(ctx context.Context, from raft.Server, in rea
 		_, err := a.serveReach(ctx, peer.Identity{}, in)
 		return err
 	}
-	return a.call(ctx, a.addressOf(from), "reach", in, nil)
+	return a.callPeer(ctx, a.lastKnownAddress(from), "reach", in, nil)
 }
 
 // reachProblemOf asks every voter to connect to the given server at its configured address. It returns a description of
@@ -334,13 +334,13 @@ func (a *autopilot) reachProblemOf(
 		return reachNotChecked
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, 3*a.timing.query)
+	ctx, cancel := context.WithTimeout(ctx, 3*a.timing.queryTimeout)
 	defer cancel()
 
 	problems := make([]string, len(candidates))
 	var wg sync.WaitGroup
 	for i, c := range candidates {
-		if !c.voter || !a.contacts.of(c.id).silentSince.IsZero() {
+		if !c.voter || !a.contacts.get(c.id).silentSince.IsZero() {
 			continue // not a voter, or down
 		}
 
@@ -374,7 +374,7 @@ func (a *autopilot) raiseFeatureLevel(
 		return err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, a.timing.change)
+	ctx, cancel := context.WithTimeout(ctx, a.timing.configChangeTimeout)
 	defer cancel()
 	if _, err := a.propose(ctx, state.Command{Ops: []state.Op{op}}); err != nil {
 		return fmt.Errorf("raise cluster feature level: %w", err)

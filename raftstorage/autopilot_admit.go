@@ -19,7 +19,7 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, joiner no
 	switch {
 	// During Node.Recover, boundClusterID returns the new cluster ID while a.db still has the old one. Reject joins
 	// until the new ID is committed.
-	case !a.leads() || cluster != a.boundClusterID():
+	case !a.isSettledLeader() || cluster != a.boundClusterID():
 		return nil, notLeader()
 	case from.ServerID != joiner.ID:
 		return nil, resource.Errorf(
@@ -91,7 +91,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 
 	for _, other := range servers {
 		// other.Address is the address in the raft configuration, which may be older than the last known one.
-		if a.addressOf(other) != joiner.Address && string(other.Address) != joiner.Address {
+		if a.lastKnownAddress(other) != joiner.Address && string(other.Address) != joiner.Address {
 			continue
 		}
 		if other.ID == a.id() {
@@ -116,8 +116,8 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 				resource.Conflict, "server %s advertises the address %s, where server %s responds: set advertise",
 				joiner.ID, joiner.Address, responder.ID,
 			)
-		case a.addressOf(other) != joiner.Address: // other has moved, but raft still lists its old address
-			if err := a.moveServer(string(other.ID), a.addressOf(other)); err != nil {
+		case a.lastKnownAddress(other) != joiner.Address: // other has moved, but raft still lists its old address
+			if err := a.moveServer(string(other.ID), a.lastKnownAddress(other)); err != nil {
 				return err
 			}
 			continue
@@ -137,7 +137,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 		return notLeader()
 	}
 	const anyPrevIndex = 0 // the change does not depend on the current configuration
-	added := rn.raft.AddNonvoter(raft.ServerID(joiner.ID), raft.ServerAddress(joiner.Address), anyPrevIndex, a.timing.change)
+	added := rn.raft.AddNonvoter(raft.ServerID(joiner.ID), raft.ServerAddress(joiner.Address), anyPrevIndex, a.timing.configChangeTimeout)
 	if err := rn.awaitFuture(added); err != nil {
 		return changeError("add server "+joiner.ID, err)
 	}
@@ -155,7 +155,7 @@ func (a *autopilot) removeServer(ctx context.Context, id string) error {
 	if rn == nil {
 		return notLeader()
 	}
-	if err := rn.awaitFuture(rn.raft.RemoveServer(raft.ServerID(id), 0, a.timing.change)); err != nil {
+	if err := rn.awaitFuture(rn.raft.RemoveServer(raft.ServerID(id), 0, a.timing.configChangeTimeout)); err != nil {
 		return changeError("remove server "+id, err)
 	}
 	return a.deleteRecord(ctx, id)
@@ -170,7 +170,7 @@ func (a *autopilot) deleteRecord(ctx context.Context, id string) error {
 		return err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, a.timing.change)
+	ctx, cancel := context.WithTimeout(ctx, a.timing.configChangeTimeout)
 	defer cancel()
 	_, err = a.propose(ctx, state.Command{
 		Ops: []state.Op{state.Delete(memberKey(id), state.Condition{Mode: state.AtVersion, Version: versions[id]})},

@@ -31,7 +31,7 @@ func (c connectivity) exceeds(other connectivity) bool {
 // connected. The new leader must be strictly better connected, so a follower that cannot call any server never causes a
 // transfer.
 func (a *autopilot) yieldIfUnreachable(ctx context.Context) {
-	for sleep(ctx, a.timing.reconcile) {
+	for sleepUnlessDone(ctx, a.timing.reconcileInterval) {
 		servers := a.servers()
 		if !slices.ContainsFunc(servers, a.followsWithoutPulse) {
 			continue
@@ -44,7 +44,7 @@ func (a *autopilot) yieldIfUnreachable(ctx context.Context) {
 
 		a.log().Warn(
 			"other nodes cannot connect to this leader; transferring leadership. Check its cluster port and advertise address",
-			a.serverFields(best.ID, a.addressOf(best))...,
+			a.serverFields(best.ID, a.lastKnownAddress(best))...,
 		)
 		if err := a.transferLeadership(ctx, string(best.ID)); err != nil {
 			a.log().Warn("failed to transfer leadership; retrying", zap.Error(err))
@@ -55,9 +55,9 @@ func (a *autopilot) yieldIfUnreachable(ctx context.Context) {
 // followsWithoutPulse reports whether server receives this leader's heartbeats, but its own periodic status reports
 // (pulses) have stopped arriving. That suggests that the server cannot connect to this leader.
 func (a *autopilot) followsWithoutPulse(server raft.Server) bool {
-	c := a.contacts.of(string(server.ID))
+	c := a.contacts.get(string(server.ID))
 	return server.ID != a.id() && !c.followingSince.IsZero() &&
-		min(time.Since(c.followingSince), time.Since(c.pulseAt)) > missedPulses*a.timing.pulse
+		min(time.Since(c.followingSince), time.Since(c.lastStatusReportAt)) > missedPulses*a.timing.pulseInterval
 }
 
 // bestConnected returns the voter with the most working two-way connections. Only voters that are connected to a quorum
@@ -82,7 +82,7 @@ func (a *autopilot) bestConnected(ctx context.Context, servers []raft.Server) ra
 	for _, voter := range voters {
 		c := connectivityOf(voter.ID)
 		if c.voters >= quorum(len(voters)) && c.exceeds(connectivityOf(best.ID)) &&
-			a.contacts.of(string(voter.ID)).report.Storage == "" { // it reports no storage error
+			a.contacts.get(string(voter.ID)).report.Storage == "" { // it reports no storage error
 			best = voter
 		}
 	}
@@ -94,7 +94,7 @@ type link struct{ from, to raft.ServerID }
 
 // probeLinks tests both directions between each voter and every other member, and reports which links work.
 func (a *autopilot) probeLinks(ctx context.Context, servers []raft.Server) map[link]bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*a.timing.query)
+	ctx, cancel := context.WithTimeout(ctx, 2*a.timing.queryTimeout)
 	defer cancel()
 
 	reaches := map[link]bool{}
@@ -107,7 +107,7 @@ func (a *autopilot) probeLinks(ctx context.Context, servers []raft.Server) map[l
 				continue
 			}
 			wg.Go(func() {
-				err := a.checkReachFrom(ctx, from, reachRequest{ID: string(to.ID), Address: a.addressOf(to)})
+				err := a.checkReachFrom(ctx, from, reachRequest{ID: string(to.ID), Address: a.lastKnownAddress(to)})
 				mu.Lock()
 				defer mu.Unlock()
 				reaches[link{from: from.ID, to: to.ID}] = err == nil

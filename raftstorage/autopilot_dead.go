@@ -21,11 +21,11 @@ func (a *autopilot) removeDead(ctx context.Context) error {
 
 	for _, server := range a.servers() {
 		id := string(server.ID)
-		contact := a.contacts.of(id)
+		contact := a.contacts.get(id)
 		// An ephemeral edge counts as gone only if its status reports have stopped too. One that is still running would
 		// assume that an operator had removed it, and would not rejoin.
-		vanished := records[id].Ephemeral && min(contact.downtime(), time.Since(contact.pulseAt)) > a.timing.deadEphemeral
-		if server.Suffrage != raft.Voter && (vanished || contact.downtime() > a.timing.dead) {
+		vanished := records[id].Ephemeral && min(contact.downtime(), time.Since(contact.lastStatusReportAt)) > a.timing.removeEphemeralAfter
+		if server.Suffrage != raft.Voter && (vanished || contact.downtime() > a.timing.removeAfter) {
 			a.log().Warn("removing a dead server from the cluster", zap.String("server", id))
 			return a.removeServer(ctx, id)
 		}

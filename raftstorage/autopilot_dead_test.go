@@ -8,7 +8,7 @@ import (
 func TestEphemeralEdgeIsRemovedAndRejoins(t *testing.T) {
 	t.Parallel()
 	soon := func(i int, cfg *Config) {
-		cfg.timing.members.deadCheck, cfg.timing.members.deadEphemeral = 50*time.Millisecond, time.Second
+		cfg.timing.members.deadCheckInterval, cfg.timing.members.removeEphemeralAfter = 50*time.Millisecond, time.Second
 		cfg.Cluster.Edge, cfg.Cluster.LeaveOnExit = i > 0, i == 2
 	}
 
@@ -55,7 +55,7 @@ func TestFormerMembersAreNotPassedOn(t *testing.T) {
 	c.grow(2, 2)
 	c.awaitConfirmed(1)
 	heard := mustStore(t, c.nodes[1]).membership.contacts
-	if former, recent := heard.of("former").address, heard.of("recent").address; former != "" || recent == "" {
+	if former, recent := heard.get("former").address, heard.get("recent").address; former != "" || recent == "" {
 		t.Errorf("the new node has the addresses %q and %q", former, recent)
 	}
 }

@@ -47,7 +47,7 @@ func (a *autopilot) upsertMember(ctx context.Context, info nodeInfo) (stopReason
 	// Reject a process that a later one has replaced: record.Before lists the nonces of replaced processes. Also reject
 	// a new process whose log, which ends at info.Last, lacks entries that earlier processes with this ID had applied.
 	record, known := records[info.ID]
-	confirmedIndex := a.contacts.of(info.ID).applied.maxOfOthers(info.Nonce)
+	confirmedIndex := a.contacts.get(info.ID).applied.highestOfOtherProcesses(info.Nonce)
 	switch {
 	case slices.Contains(record.Before, info.Nonce):
 		return copiedDirMessage(info.ID), nil
@@ -116,7 +116,7 @@ func (a *autopilot) saveRecord(ctx context.Context, id string, r memberRecord, c
 		return err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, a.timing.change)
+	ctx, cancel := context.WithTimeout(ctx, a.timing.configChangeTimeout)
 	defer cancel()
 	_, err = a.propose(ctx, state.Command{Ops: []state.Op{{Key: memberKey(id), Data: data, If: cond}}})
 	return err
@@ -138,7 +138,7 @@ func (a *autopilot) moveServer(id, address string) error {
 	}
 
 	other := servers[i]
-	otherAddress := a.addressOf(other)
+	otherAddress := a.lastKnownAddress(other)
 	if other.ID == a.id() {
 		otherAddress = a.advertisedAddress()
 	}
@@ -172,9 +172,9 @@ func (a *autopilot) writeAddress(server raft.Server, address string) error {
 	// Adding a server that is already a member only updates its address.
 	var future raft.Future
 	if server.Suffrage == raft.Voter {
-		future = rn.raft.AddVoter(server.ID, raft.ServerAddress(address), 0, a.timing.change) // 0: whatever the configuration's index
+		future = rn.raft.AddVoter(server.ID, raft.ServerAddress(address), 0, a.timing.configChangeTimeout) // 0: whatever the configuration's index
 	} else {
-		future = rn.raft.AddNonvoter(server.ID, raft.ServerAddress(address), 0, a.timing.change)
+		future = rn.raft.AddNonvoter(server.ID, raft.ServerAddress(address), 0, a.timing.configChangeTimeout)
 	}
 	if err := rn.awaitFuture(future); err != nil {
 		return fmt.Errorf("new address of server %s: %w", server.ID, err)

@@ -15,7 +15,7 @@ import (
 // serveRemove removes a server from the cluster, unless that would lose the quorum. It runs on the leader. To remove
 // itself, the leader only hands over its leadership.
 func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in serverRequest) (any, error) {
-	if !a.leads() {
+	if !a.isSettledLeader() {
 		return nil, notLeader()
 	}
 
@@ -45,10 +45,10 @@ func (a *autopilot) serveRemove(ctx context.Context, _ peer.Identity, in serverR
 	}
 	a.log().Info("a server was removed from the cluster", zap.String("server", string(server.ID)))
 
-	notifyCtx, cancel := context.WithTimeout(ctx, a.timing.query)
+	notifyCtx, cancel := context.WithTimeout(ctx, a.timing.queryTimeout)
 	defer cancel()
 	// This call is best effort: the server also learns of its removal when it next reports to the leader.
-	_ = a.call(notifyCtx, a.addressOf(server), "removed", nil, nil)
+	_ = a.callPeer(notifyCtx, a.lastKnownAddress(server), "removed", nil, nil)
 	wake(a.wake) // a non-voter may now be promoted
 	return struct{}{}, nil
 }
@@ -77,7 +77,7 @@ func (a *autopilot) checkRemovable(ctx context.Context, servers []raft.Server, s
 	for i, voter := range voters {
 		switch {
 		case voter.ID == server.ID: // will be gone
-		case errs[i] == nil && infos[i].storesEntries():
+		case errs[i] == nil && infos[i].canStoreEntries():
 			healthy++
 		default:
 			faulty = append(faulty, string(voter.ID))
@@ -97,7 +97,7 @@ func (a *autopilot) checkRemovable(ctx context.Context, servers []raft.Server, s
 
 // serveTransfer transfers leadership.
 func (a *autopilot) serveTransfer(ctx context.Context, _ peer.Identity, in serverRequest) (any, error) {
-	if !a.leads() {
+	if !a.isSettledLeader() {
 		return nil, notLeader()
 	}
 	return struct{}{}, a.transferLeadership(ctx, in.ID)
@@ -137,7 +137,7 @@ func (a *autopilot) transferLeadership(ctx context.Context, to string) error {
 			}
 		}
 		return nil
-	case <-time.After(a.timing.change):
-		return resource.Errorf(resource.Conflict, "leadership transfer timed out after %s", a.timing.change)
+	case <-time.After(a.timing.configChangeTimeout):
+		return resource.Errorf(resource.Conflict, "leadership transfer timed out after %s", a.timing.configChangeTimeout)
 	}
 }

@@ -42,7 +42,7 @@ func (c *cluster) role(i int, id string) MemberRole {
 // A rollout replaces machines one by one, as an autoscaling group does, and nobody removes the old ones.
 func TestSparesReplaceStoppedVoters(t *testing.T) {
 	t.Parallel()
-	soon := func(_ int, cfg *Config) { cfg.timing.members.replace = 300 * time.Millisecond }
+	soon := func(_ int, cfg *Config) { cfg.timing.members.replaceVoterAfter = 300 * time.Millisecond }
 	c := newCluster(t, 1, joining, soon)
 	c.grow(3, 3, soon)
 	ids := []string{c.nodes[0].Status().ID, c.nodes[1].Status().ID, c.nodes[2].Status().ID}
@@ -74,7 +74,7 @@ func TestSparesReplaceStoppedVoters(t *testing.T) {
 
 func TestSpareHoldsRolloutWhileVoterIsDown(t *testing.T) {
 	t.Parallel()
-	never := func(_ int, cfg *Config) { cfg.timing.members.replace = time.Hour }
+	never := func(_ int, cfg *Config) { cfg.timing.members.replaceVoterAfter = time.Hour }
 	c := newCluster(t, 1, joining, never)
 	c.grow(3, 3, never)
 	c.grow(4, 3, never)
@@ -93,7 +93,7 @@ func TestDeadVoterStaysUntilReplaced(t *testing.T) {
 	t.Parallel()
 	soon := func(_ int, cfg *Config) {
 		m := &cfg.timing.members
-		m.deadCheck, m.replace, m.dead = 50*time.Millisecond, 300*time.Millisecond, time.Second
+		m.deadCheckInterval, m.replaceVoterAfter, m.removeAfter = 50*time.Millisecond, 300*time.Millisecond, time.Second
 	}
 
 	c := newCluster(t, 1, joining, soon)

@@ -174,7 +174,7 @@ func TestRestoreWhileLeadersChange(t *testing.T) {
 			if c.raft(i).LeadershipTransfer().Error() == nil {
 				n++
 			}
-			sleep(ctx, c.cfgs[0].timing.election/2)
+			sleepUnlessDone(ctx, c.cfgs[0].timing.electionTimeout/2)
 		}
 	}()
 

@@ -143,7 +143,7 @@ const partCleanupInterval = 10 * time.Second
 
 // unlockRestore releases the restore lock. After a failure the lock manager keeps retrying.
 func (r *restorer) unlockRestore(lock *Lock) {
-	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.timing.propose)
+	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.timing.proposeTimeout)
 	defer cancel()
 	if err := lock.Unlock(ctx); err != nil {
 		r.log().Warn("failed to release the restore lock", zap.Error(err))
@@ -233,7 +233,7 @@ func (r *restorer) retryTransient(ctx context.Context, do func(context.Context) 
 		}
 
 		select {
-		case <-time.After(r.cfg.timing.retry):
+		case <-time.After(r.cfg.timing.retryBackoff):
 		case <-ctx.Done():
 			return err
 		case <-r.stop:
@@ -246,7 +246,7 @@ func (r *restorer) retryTransient(ctx context.Context, do func(context.Context) 
 // take longer than the proposal timeout, so after an error, commitRestore checks whether the restore has succeeded
 // anyway.
 func (n *Node) commitRestore(ctx context.Context, s *store, restore *state.Restore) error {
-	origin := state.OriginOf(ctx).ForFeatureLevel(s.db.UsedFeatureLevel())
+	origin := state.OriginOf(ctx).ForFeatureLevel(s.db.EnabledFeatureLevel())
 	return s.restorer.retryTransient(ctx, func(ctx context.Context) error {
 		// Anew makes resource versions jump past all earlier ones, so that no version is reused for other contents.
 		_, err := s.propose(ctx, state.Command{
@@ -299,7 +299,7 @@ func (r *restorer) deleteAbandonedParts(ctx context.Context) error {
 
 // runPartCleanup periodically deletes the backup chunks left by abandoned restores. It runs only on the leader.
 func (r *restorer) runPartCleanup(ctx context.Context) {
-	for sleep(ctx, partCleanupInterval) {
+	for sleepUnlessDone(ctx, partCleanupInterval) {
 		if err := r.deleteAbandonedParts(ctx); err != nil && ctx.Err() == nil {
 			r.log().Warn("failed to remove the parts of an abandoned restore; retrying later", zap.Error(err))
 		}
@@ -330,7 +330,7 @@ func partDeletionOpsIn(r *state.Reader, id string) (ops []state.Op, err error) {
 // deleteFailedRestoreParts deletes the backup chunks uploaded by the failed restore id. If it cannot,
 // [restorer.runPartCleanup] or the next restore deletes them.
 func (r *restorer) deleteFailedRestoreParts(id string) {
-	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.timing.propose)
+	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.timing.proposeTimeout)
 	defer cancel()
 
 	ops, err := r.partDeletionOps(id)

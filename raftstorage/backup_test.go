@@ -36,7 +36,7 @@ func contents(t testing.TB, n *Node) map[resource.Key]string {
 	t.Helper()
 	all := map[resource.Key]string{}
 	err := n.DB().View(func(r *state.Reader) error {
-		for _, kind := range resource.All {
+		for _, kind := range resource.AllKinds {
 			for rec, err := range r.List(kind.Name, "") {
 				if err != nil {
 					return err

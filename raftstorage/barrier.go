@@ -20,7 +20,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 		return err
 	}
 
-	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
+	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.proposeTimeout, errors.New("timed out"))
 	defer cancel()
 
 	switch err = s.awaitLeaderCommits(ctx); {
@@ -71,15 +71,15 @@ func (s *store) serveBarrier(ctx context.Context, _ peer.Identity, _ *http.Reque
 // it. A standalone node appends a barrier entry, which also proves that its disk works. A cluster member instead
 // confirms its leadership with a quorum.
 func (rn *raftNode) readIndex(ctx context.Context) (uint64, error) {
-	if !rn.networked {
+	if !rn.hasClusterPort {
 		if err := rn.barrier(ctx); err != nil {
 			return 0, err
 		}
-		return rn.s.db.Applied(), nil
+		return rn.store.db.AppliedIndex(), nil
 	}
 
 	term := rn.raft.CurrentTerm()
-	if err := rn.applyEarlierTerms(ctx); err != nil {
+	if err := rn.awaitEarlierTermsApplied(ctx); err != nil {
 		return 0, err
 	}
 
@@ -106,13 +106,13 @@ func (rn *raftNode) readIndex(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return index, rn.s.db.Wait(ctx, index)
+	return index, rn.store.db.Wait(ctx, index)
 }
 
 // lastFSMIndex returns the index of the last entry, at or before index, that raft passes to the FSM. Raft's internal
 // entries are never passed on, so waiting for one to be applied could block forever.
 func (rn *raftNode) lastFSMIndex(index uint64) (uint64, error) {
-	for ; index > rn.s.db.Applied(); index-- {
+	for ; index > rn.store.db.AppliedIndex(); index-- {
 		var entry raft.Log
 		if err := rn.retryingLog.GetLog(index, &entry); err != nil {
 			if errors.Is(err, raft.ErrLogNotFound) {
@@ -131,7 +131,7 @@ func (rn *raftNode) lastFSMIndex(index uint64) (uint64, error) {
 func (rn *raftNode) barrier(ctx context.Context) error {
 	deadline, ok := ctx.Deadline()
 	if !ok {
-		deadline = time.Now().Add(rn.s.cfg.timing.propose)
+		deadline = time.Now().Add(rn.store.cfg.timing.proposeTimeout)
 	}
 
 	// Raft's timeout covers only enqueuing the barrier. The wait for the result, which can hang on a failing disk, is
@@ -164,7 +164,7 @@ func (n *Node) Leads() bool {
 		return false
 	}
 	l, _ := s.leadership.get()
-	return l.self
+	return l.isSelf
 }
 
 // Follows reports whether this node knows another node to be the leader.
@@ -174,5 +174,5 @@ func (n *Node) Follows() bool {
 		return false
 	}
 	l, _ := s.leadership.get()
-	return l.known() && !l.self
+	return l.known() && !l.isSelf
 }

@@ -20,7 +20,7 @@ func BenchmarkCluster(b *testing.B) {
 					continue
 				}
 				b.Run(fmt.Sprintf("%d nodes/%d callers/%s", size, callers, at), func(b *testing.B) {
-					c := newCluster(b, size, func(_ int, cfg *Config) { cfg.timing.election = time.Second })
+					c := newCluster(b, size, func(_ int, cfg *Config) { cfg.timing.electionTimeout = time.Second })
 					n := c.nodes[c.leads()]
 					if at == "follower" {
 						n = c.nodes[c.follower()]
@@ -87,7 +87,7 @@ func BenchmarkBarrier(b *testing.B) {
 
 // BenchmarkLostLeader measures how long nothing can be written after the leader is cut off.
 func BenchmarkLostLeader(b *testing.B) {
-	c := newCluster(b, 3, func(_ int, cfg *Config) { cfg.timing.election = time.Second })
+	c := newCluster(b, 3, func(_ int, cfg *Config) { cfg.timing.electionTimeout = time.Second })
 	var gaps []time.Duration
 	for b.Loop() {
 		l := c.leads()

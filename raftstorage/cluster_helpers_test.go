@@ -18,12 +18,12 @@ import (
 // a busy machine would lose leaders all the time, and a change as long as it needs.
 func brisk() *timing {
 	t := *defaultTiming()
-	t.joinWait, t.drain, t.propose = 10*time.Millisecond, 500*time.Millisecond, time.Minute
+	t.joinWait, t.drainTimeout, t.proposeTimeout = 10*time.Millisecond, 500*time.Millisecond, time.Minute
 	return &t
 }
 
 // stableLeader lets a leader keep its lease on a busy machine, for tests of calls that fail if the leader changes.
-func stableLeader(_ int, cfg *Config) { cfg.timing.election = 5 * time.Second }
+func stableLeader(_ int, cfg *Config) { cfg.timing.electionTimeout = 5 * time.Second }
 
 // cluster is several nodes in one process, each with its directory and its port.
 type cluster struct {

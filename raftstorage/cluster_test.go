@@ -30,7 +30,7 @@ func TestForwarding(t *testing.T) {
 					t.Errorf("outcome %+v", o)
 				}
 
-				if n.DB().Applied() < o.Index {
+				if n.DB().AppliedIndex() < o.Index {
 					t.Error("the node that was asked does not have it")
 				}
 			})
@@ -75,7 +75,7 @@ func TestForwardedRefusals(t *testing.T) {
 
 func TestForwardedLarge(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2, func(_ int, cfg *Config) { cfg.timing.propose = time.Minute }) // the machine may be busy
+	c := newCluster(t, 2, func(_ int, cfg *Config) { cfg.timing.proposeTimeout = time.Minute }) // the machine may be busy
 	m := &resource.Module{Name: "m", Namespace: "default", Payload: make([]byte, 3<<20)}
 	op, err := state.Put(m, state.Condition{})
 	if err != nil {
@@ -195,7 +195,7 @@ func TestBarrierOnFollowers(t *testing.T) {
 		if err := c.nodes[f].Barrier(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if got := c.nodes[f].DB().Applied(); got < o.Index {
+		if got := c.nodes[f].DB().AppliedIndex(); got < o.Index {
 			t.Fatalf("behind the barrier: %d of %d", got, o.Index)
 		}
 	}
@@ -203,7 +203,7 @@ func TestBarrierOnFollowers(t *testing.T) {
 
 func TestClusterRestart(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, func(_ int, cfg *Config) { cfg.timing.catchUp = time.Hour }) // nobody waits for it
+	c := newCluster(t, 3, func(_ int, cfg *Config) { cfg.timing.catchUpTimeout = time.Hour }) // nobody waits for it
 	write(t, c.nodes[0], service("s0", "http://a"))
 	for i := range c.nodes { // one after the other
 		stop(t, c.nodes[i])

@@ -25,7 +25,7 @@ type data struct {
 	db            *state.DB
 	retryingLog   *disk.RetryingStore // wraps logs and stable, for use while raft is stopped
 	snaps         *disk.Snapshots
-	pledge        *form.Pledge // which cluster this node has promised to join or form
+	clusterPledge *form.Pledge // which cluster this node has promised to join or form
 	snapshotStats snapshotStats
 
 	stateIncomplete atomic.Bool   // the state is new or was lost, and has yet to catch up with the cluster

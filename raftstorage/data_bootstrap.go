@@ -70,7 +70,7 @@ func (d *data) verifyAndSaveClusterID() error {
 	case err == nil && savedID == id:
 		d.savedClusterID.Store(&id)
 		return nil
-	case err == nil && savedID != "" && savedID != d.db.SealID() && d.pledge.Promises().Recovering != id:
+	case err == nil && savedID != "" && savedID != d.db.SealID() && d.clusterPledge.Promises().Recovering != id:
 		// The file names another cluster, and no recovery explains that.
 		return fmt.Errorf(
 			"the state is of cluster %s and the data directory of cluster %s: they do not belong together", id, savedID,
@@ -98,7 +98,7 @@ func (d *data) syncClusterIDFile() {
 
 // saveClusterID writes the cluster-id file. A full disk is not an error.
 func (d *data) saveClusterID() error {
-	err := d.writeClusterID()
+	err := d.writeClusterIDFile()
 	if state.IsDiskFull(err) {
 		d.log().Warn("no space for the copy of the cluster's id", zap.Error(err)) // retried at the next start
 		return nil
@@ -106,8 +106,8 @@ func (d *data) saveClusterID() error {
 	return err
 }
 
-// writeClusterID writes the state's cluster ID, if it has one, to the cluster-id file, and removes joiningFile.
-func (d *data) writeClusterID() error {
+// writeClusterIDFile writes the state's cluster ID, if it has one, to the cluster-id file, and removes joiningFile.
+func (d *data) writeClusterIDFile() error {
 	if d.cfg.Memory {
 		return nil
 	}

@@ -26,9 +26,9 @@ const (
 	maxDamaged = 3
 )
 
-// openOrSetAside opens the data directory. If a cluster member's files are damaged, it moves them aside, and the node
-// rejoins as a new server and catches up. The files of a node without peers are left untouched.
-func (d *data) openOrSetAside(c *Cluster) error {
+// openOrSetAsideDamaged opens the data directory. If a cluster member's files are damaged, it moves them aside, and the
+// node rejoins as a new server and catches up. The files of a node without peers are left untouched.
+func (d *data) openOrSetAsideDamaged(c *Cluster) error {
 	err := d.openFiles(c)
 	if err == nil {
 		return nil
@@ -58,7 +58,7 @@ func (d *data) openOrSetAside(c *Cluster) error {
 	if reopenErr := d.openFiles(c); reopenErr != nil {
 		return errors.Join(reopenErr, err)
 	}
-	d.rebuildReason = fmt.Sprintf("the data directory was damaged, %s: %v", adminapi.KeptFiles(dir), err)
+	d.rebuildReason = fmt.Sprintf("the data directory was damaged, %s: %v", adminapi.DescribeKeptFiles(dir), err)
 	return nil
 }
 

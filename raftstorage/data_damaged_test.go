@@ -200,14 +200,14 @@ func TestSettingAsideInterrupted(t *testing.T) {
 		}
 
 		s := &store{data: data{cfg: half.withDefaults(), stop: make(chan struct{})}}
-		if err := s.openOrSetAside(half.Cluster); err != nil {
+		if err := s.openOrSetAsideDamaged(half.Cluster); err != nil {
 			t.Errorf("after %s: %v", moves[done], err)
 			continue
 		}
-		if string(s.id())+"\n" == string(id) || s.pledge.Promises().Cluster() != cluster || s.db.Applied() != 0 {
+		if string(s.id())+"\n" == string(id) || s.clusterPledge.Promises().Cluster() != cluster || s.db.AppliedIndex() != 0 {
 			t.Errorf(
-				"after %s: id %s, bound to %q, at %d", moves[done], s.id(), s.pledge.Promises().Cluster(),
-				s.db.Applied(),
+				"after %s: id %s, bound to %q, at %d", moves[done], s.id(), s.clusterPledge.Promises().Cluster(),
+				s.db.AppliedIndex(),
 			)
 		}
 
@@ -233,14 +233,14 @@ func TestAnotherServerAtAnAddress(t *testing.T) {
 		t.Fatalf("it is at %s and not at %s", now, address)
 	}
 
-	ctx, cancel := context.WithTimeout(t.Context(), 5*c.cfgs[0].timing.election)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*c.cfgs[0].timing.electionTimeout)
 	defer cancel()
 	if _, err := c.nodes[0].Propose(ctx, service("b", "http://a")); err == nil {
 		t.Error("a change was agreed on by one of two")
 	}
 
 	c.eventually("notice that there is no majority", func() bool { return c.nodes[0].Status().Leader == "" })
-	if !sleep(t.Context(), 3*c.cfgs[0].timing.election) || c.nodes[0].Status().Leader != "" {
+	if !sleepUnlessDone(t.Context(), 3*c.cfgs[0].timing.electionTimeout) || c.nodes[0].Status().Leader != "" {
 		t.Error("it was elected with the vote of a server that has nothing")
 	}
 	if st := other.Status(); st.LastIndex != 0 {

@@ -18,7 +18,7 @@ import (
 // cluster's ID. Raft must be stopped. If dropCluster is interrupted, the next start completes it.
 func (d *data) dropCluster(joining string) error {
 	// Record the intent first. The pledge is the file of this node's promises, which the next start reads.
-	err := d.pledge.Change(func(v *form.Promises) error {
+	err := d.clusterPledge.Change(func(v *form.Promises) error {
 		v.Dropping = true
 		v.Joining = joining
 		return nil
@@ -29,7 +29,7 @@ func (d *data) dropCluster(joining string) error {
 
 	if err := d.clearState(); err != nil {
 		// The log is still complete, so cancel the drop and stay in the current cluster.
-		cancelErr := d.pledge.Change(func(v *form.Promises) error {
+		cancelErr := d.clusterPledge.Change(func(v *form.Promises) error {
 			v.Dropping = false
 			v.Joining = ""
 			return nil
@@ -104,13 +104,13 @@ func (d *data) finishDrop() error {
 
 	d.snapshotStats.snapshotIndex.Store(0)
 	d.snapshotStats.snapshotTime.Store(0)
-	return d.pledge.Change(func(v *form.Promises) error { v.Dropping = false; return nil })
+	return d.clusterPledge.Change(func(v *form.Promises) error { v.Dropping = false; return nil })
 }
 
-// resumeDrop completes an interrupted [data.dropCluster]. It deletes state.db, so it must run before that file is
-// opened.
-func (d *data) resumeDrop() error {
-	if !d.pledge.Promises().Dropping {
+// resumeDropCluster completes an interrupted [data.dropCluster]. It deletes state.db, so it must run before that file
+// is opened.
+func (d *data) resumeDropCluster() error {
+	if !d.clusterPledge.Promises().Dropping {
 		return nil
 	}
 	if err := atomicfile.Remove(d.cfg.path(state.FileName)); err != nil {

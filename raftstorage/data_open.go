@@ -24,7 +24,7 @@ func (d *data) openFiles(c *Cluster) (err error) {
 	d.removeLeftovers()
 
 	// The pledge records which cluster this node has promised to join or form.
-	if d.pledge, err = form.Open(d.cfg.path(form.File)); err != nil {
+	if d.clusterPledge, err = form.Open(d.cfg.path(form.File)); err != nil {
 		return err
 	}
 	if d.commitIndex, err = disk.ReadCommitIndex(d.cfg.dir()); err != nil {
@@ -32,7 +32,7 @@ func (d *data) openFiles(c *Cluster) (err error) {
 	}
 
 	// Finish deleting a former cluster's data, if a crash interrupted that.
-	if err := d.resumeDrop(); err != nil {
+	if err := d.resumeDropCluster(); err != nil {
 		return err
 	}
 
@@ -53,13 +53,13 @@ func (d *data) openFiles(c *Cluster) (err error) {
 	if d.db, err = state.Open(d.cfg.Dir, state.Options{}); err != nil {
 		return err
 	}
-	if fresh && d.db.Applied() > 0 {
+	if fresh && d.db.AppliedIndex() > 0 {
 		return d.logLostError()
 	}
 
 	// An unreadable or missing state is rebuilt from the snapshot and the log.
 	d.rebuildReason = d.db.RebuildReason()
-	if d.rebuildReason == "" && d.db.Applied() == 0 && !fresh {
+	if d.rebuildReason == "" && d.db.AppliedIndex() == 0 && !fresh {
 		d.rebuildReason = "state.db was missing"
 	}
 	if d.rebuildReason != "" {
@@ -129,7 +129,7 @@ func (d *data) openMemory() error {
 	}
 
 	d.setID(raft.ServerID(newServerID()))
-	d.pledge, err = form.Open("")
+	d.clusterPledge, err = form.Open("")
 	return err
 }
 
@@ -149,13 +149,13 @@ func (d *data) newRetryingStore(stop <-chan struct{}) *disk.RetryingStore {
 	}
 
 	return disk.NewRetryingStore(disk.Options{
-		Logs:   logs,
-		Stable: stable,
-		Logger: d.log,
-		Pause:  d.cfg.timing.retry,
-		Stop:   stop,
-		Grown:  d.onLogAppend,
-		Stall:  d.cfg.timing.stall,
+		Logs:         logs,
+		Stable:       stable,
+		Logger:       d.log,
+		RetryDelay:   d.cfg.timing.retryBackoff,
+		Stop:         stop,
+		OnAppend:     d.onLogAppend,
+		StallTimeout: d.cfg.timing.stallTimeout,
 	})
 }
 
@@ -198,7 +198,7 @@ func (d *data) isFresh() (bool, error) {
 }
 
 func (d *data) logLostError() error {
-	return disk.Damaged(fmt.Errorf(
+	return disk.WrapAsDamage(fmt.Errorf(
 		"the log in %s is empty, but there is a state or a snapshot: restore %s from a backup", d.cfg.Dir, disk.LogFile,
 	))
 }
@@ -211,8 +211,8 @@ func (d *data) initDirectory(c *Cluster, fresh bool) error {
 	switch {
 	case !fresh:
 		return atomicfile.Remove(path)
-	case c.bootstrapsAlone() && d.pledge.Promises().Cluster() == "": // and has not promised to join a cluster
-		address := string(localAddress)
+	case c.bootstrapsAlone() && d.clusterPledge.Promises().Cluster() == "": // and has not promised to join a cluster
+		address := string(standaloneAddress)
 		if c != nil && c.Advertise != "" {
 			address = c.Advertise // raftNode.updateOwnAddress updates this later if needed
 		}
@@ -260,7 +260,7 @@ func (d *data) restoreNewestSnapshot() error {
 	if err == nil && first == 1 {
 		return nil // the log starts at entry 1, so no snapshot is needed
 	}
-	return disk.Damaged(errors.Join(append(problems, err)...))
+	return disk.WrapAsDamage(errors.Join(append(problems, err)...))
 }
 
 // restoreSnapshot loads a snapshot into the state, unless the state already includes the snapshot's last entry.
@@ -269,7 +269,7 @@ func (d *data) restoreSnapshot(meta *raft.SnapshotMeta) error {
 	if err != nil {
 		return err
 	}
-	if d.db.Applied() >= header.Index {
+	if d.db.AppliedIndex() >= header.Index {
 		return nil
 	}
 
@@ -300,16 +300,16 @@ func (d *data) checkConsistency() error {
 	}
 
 	snapshotIndex := d.snapshotStats.snapshotIndex.Load()
-	applied := d.db.Applied()
+	applied := d.db.AppliedIndex()
 	switch {
 	case last > 0 && first > snapshotIndex+1:
-		return disk.Damaged(fmt.Errorf(
+		return disk.WrapAsDamage(fmt.Errorf(
 			"the log begins at %d and the newest usable snapshot ends at %d: entries are missing; restore the data directory from a backup",
 			first,
 			snapshotIndex,
 		))
 	case applied > max(last, snapshotIndex):
-		return disk.Damaged(fmt.Errorf(
+		return disk.WrapAsDamage(fmt.Errorf(
 			"the state is at index %d and the log ends at %d: they do not belong together",
 			applied,
 			max(last, snapshotIndex),
@@ -329,10 +329,10 @@ func (d *data) checkLogEntries(first, last, snapshotIndex, applied uint64) error
 			continue
 		}
 		if err != nil {
-			return d.cfg.dir().DamagedLog(fmt.Errorf("entry %d: %w", i, err))
+			return d.cfg.dir().DamagedLogError(fmt.Errorf("entry %d: %w", i, err))
 		}
 		if entry.Index != i {
-			return d.cfg.dir().DamagedLog(fmt.Errorf("entry %d has the index %d", i, entry.Index))
+			return d.cfg.dir().DamagedLogError(fmt.Errorf("entry %d has the index %d", i, entry.Index))
 		}
 
 		if entry.Type == raft.LogCommand || entry.Type == raft.LogConfiguration {
@@ -340,12 +340,12 @@ func (d *data) checkLogEntries(first, last, snapshotIndex, applied uint64) error
 		}
 		if entry.Type == raft.LogCommand {
 			if err := state.Verify(entry.Data); err != nil {
-				return d.cfg.dir().DamagedLog(fmt.Errorf("entry %d: %w", i, err))
+				return d.cfg.dir().DamagedLogError(fmt.Errorf("entry %d: %w", i, err))
 			}
 		}
 
 		if i == applied && entry.Term != d.db.AppliedTerm() {
-			return disk.Damaged(fmt.Errorf(
+			return disk.WrapAsDamage(fmt.Errorf(
 				"the state has entry %d of term %d and the log that of term %d: they do not belong together", i,
 				d.db.AppliedTerm(), entry.Term,
 			))

@@ -262,9 +262,9 @@ func TestTrailing(t *testing.T) {
 		entries, bytes int64
 		want           uint64
 	}{
-		"nothing yet":   {0, 0, maxTrailing},
-		"small entries": {1000, 256_000, maxTrailing},
-		"large entries": {1000, 1000 * 256 << 10, minTrailing},
+		"nothing yet":   {0, 0, maxTrailingLogs},
+		"small entries": {1000, 256_000, maxTrailingLogs},
+		"large entries": {1000, 1000 * 256 << 10, minTrailingLogs},
 		"between":       {1000, 1000 * 16 << 10, 4096},
 	} {
 		var u snapshotStats

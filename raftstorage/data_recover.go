@@ -15,7 +15,7 @@ import (
 // cluster ID, which shuts out the members of the old cluster, and then appends the new raft configuration. If it is
 // interrupted between these steps, the next start discards the ID; see [data.cancelInterruptedRecovery].
 func (d *data) appendRecovery(id, address string) error {
-	err := d.pledge.Change(func(v *form.Promises) error {
+	err := d.clusterPledge.Change(func(v *form.Promises) error {
 		*v = form.Promises{Number: v.Number, Recovering: id}
 		return nil
 	})
@@ -30,7 +30,7 @@ func (d *data) appendRecovery(id, address string) error {
 // it appended the one-server raft configuration. This server then stays in its old cluster. servers is the latest raft
 // configuration in the log.
 func (d *data) cancelInterruptedRecovery(servers []raft.Server) {
-	id := d.pledge.Promises().Recovering
+	id := d.clusterPledge.Promises().Recovering
 	pending := id != "" && d.db.ClusterID() != id
 	if !pending {
 		return
@@ -43,7 +43,7 @@ func (d *data) cancelInterruptedRecovery(servers []raft.Server) {
 		"a recovery was interrupted before it began; this server is still a member of its cluster",
 		zap.String("cluster", d.db.ClusterID()),
 	)
-	if err := d.pledge.ForgetRecovery(); err != nil {
+	if err := d.clusterPledge.ForgetRecovery(); err != nil {
 		d.log().Error("failed to delete the recovery marker; it will be found again at the next start", zap.Error(err))
 	}
 }
@@ -83,7 +83,7 @@ func (d *data) appendSoleVoterConfig(address string) error {
 		Servers: []raft.Server{{Suffrage: raft.Voter, ID: d.id(), Address: raft.ServerAddress(address)}},
 	}
 	if address == "" {
-		alone.Servers[0].Address = localAddress
+		alone.Servers[0].Address = standaloneAddress
 	}
 
 	if err := d.retryingLog.SetUint64(currentTermKey, term); err != nil {

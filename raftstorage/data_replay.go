@@ -16,22 +16,22 @@ import (
 // A node never serves an older state than it has served before. It records the commit index before it applies an entry,
 // and replays the log up to that index when it opens, so it needs no leader after a power cut.
 
-// recordCommit durably records that index is committed, so that a replay after a crash reaches it. A sole voter records
-// nothing, because its whole log is committed.
-func (rn *raftNode) recordCommit(index uint64) error {
-	if recorded, _ := rn.s.commitIndex.Get(); index <= recorded {
+// persistCommitIndex durably records that index is committed, so that a replay after a crash reaches it. A sole voter
+// records nothing, because its whole log is committed.
+func (rn *raftNode) persistCommitIndex(index uint64) error {
+	if recorded, _ := rn.store.commitIndex.Get(); index <= recorded {
 		return nil
 	}
 
 	// Raft can apply entries before rn.raft is set. Read that field only once rn is stored in rn.s.raftNode, which
 	// happens afterward.
-	if rn.s.raftNode.Load() == rn {
-		if rn.s.isSoleVoter(raft.Configuration{Servers: rn.servers()}) {
+	if rn.store.raftNode.Load() == rn {
+		if rn.store.isSoleVoter(raft.Configuration{Servers: rn.servers()}) {
 			return nil
 		}
 		index = max(index, rn.raft.CommitIndex()) // saves an fsync for each committed batch that is still queued
 	}
-	return rn.s.commitIndex.Advance(index)
+	return rn.store.commitIndex.Advance(index)
 }
 
 // markRebuilding writes a marker file before the state is rebuilt. If the rebuild is interrupted, the marker tells the
@@ -96,7 +96,7 @@ func (d *data) replayCommitted() error {
 	// The state is no longer behind the log if the replay has reached the last entry.
 	d.behindAtStart = d.behindAtStart && recordedCommit < lastIndex
 	// Earlier releases did not write the commit index, so record at least the applied index.
-	if err := d.commitIndex.Advance(d.db.Applied()); err != nil && !state.IsDiskFull(err) {
+	if err := d.commitIndex.Advance(d.db.AppliedIndex()); err != nil && !state.IsDiskFull(err) {
 		return err
 	}
 	return atomicfile.Remove(d.cfg.path(rebuildingFile))
@@ -132,7 +132,7 @@ func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
 		return nil
 	})
 	if err != nil {
-		return 0, d.cfg.dir().DamagedLog(err)
+		return 0, d.cfg.dir().DamagedLogError(err)
 	}
 	return index, nil
 }
@@ -140,7 +140,7 @@ func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
 // applyLog applies the command and configuration entries up to the index last. Like raft, it skips other entry types.
 func (d *data) applyLog(last uint64, batchSize int) error {
 	var batch []state.Entry
-	for i := max(d.db.Applied(), d.snapshotStats.snapshotIndex.Load()) + 1; i <= last; i++ {
+	for i := max(d.db.AppliedIndex(), d.snapshotStats.snapshotIndex.Load()) + 1; i <= last; i++ {
 		var entry raft.Log
 		if err := d.retryingLog.GetLog(i, &entry); err != nil {
 			return fmt.Errorf("read log: %w", err)

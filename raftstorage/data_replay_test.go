@@ -58,7 +58,7 @@ func TestReplayWithoutLeader(t *testing.T) {
 				return errCut
 			}
 
-			cfg.timing.catchUp = time.Millisecond
+			cfg.timing.catchUpTimeout = time.Millisecond
 			tt.harm(t, cfg)
 			for _, powerCut := range []bool{true, false, true} {
 				if powerCut {
@@ -95,7 +95,7 @@ func TestReplayOfFormerSoleVoter(t *testing.T) {
 	})
 
 	must(t, os.Remove(c.cfgs[0].path(state.FileName)))
-	c.cfgs[0].timing.catchUp, c.cfgs[0].checkLink = time.Millisecond, func(string) error { return errCut }
+	c.cfgs[0].timing.catchUpTimeout, c.cfgs[0].checkLink = time.Millisecond, func(string) error { return errCut }
 	c.open(0)
 	if _, err := c.nodes[0].CaughtUp(t.Context()); err != nil || c.nodes[0].Status().Hash != status.Hash {
 		t.Errorf("%v, with the services %v", err, names(t, c.nodes[0], "service"))

@@ -49,7 +49,7 @@ func (rn *raftNode) entryAt(index uint64) entryID {
 
 // appliedEntry identifies the last entry that the state contains.
 func (rn *raftNode) appliedEntry() entryID {
-	index, term := rn.s.db.AppliedEntry()
+	index, term := rn.store.db.AppliedEntry()
 	if logged := rn.entryAt(index); logged.Term == term {
 		return logged
 	}
@@ -70,7 +70,7 @@ func (rn *raftNode) lacksEntry(e entryID) bool {
 // term anyway.
 func (rn *raftNode) findConflict(member nodeInfo, term uint64) string {
 	if applied := member.AppliedEntry; rn.lacksEntry(applied) {
-		return fmt.Sprintf("it has applied entry %d of term %d, which server %s lacks", applied.Index, applied.Term, rn.s.id())
+		return fmt.Sprintf("it has applied entry %d of term %d, which server %s lacks", applied.Index, applied.Term, rn.store.id())
 	}
 
 	// Raft overwrites unapplied entries by itself, but only if their terms differ from the leader's.
@@ -82,7 +82,7 @@ func (rn *raftNode) findConflict(member nodeInfo, term uint64) string {
 	// A conflict can also lie between the applied entry and the last. TermStarts has the first entry of each term
 	// there.
 	for _, start := range member.TermStarts {
-		if rn.logView().reusesTerm(start) {
+		if rn.logView().hasTermFromOtherLeader(start) {
 			return fmt.Sprintf("its entry %d is from another leader of term %d", start.Index, start.Term)
 		}
 	}
@@ -92,17 +92,17 @@ func (rn *raftNode) findConflict(member nodeInfo, term uint64) string {
 // mayLead implements [wire.Options.MayLead]. It returns an error if this node must not ask the server at address for
 // its vote, or replicate to it. That server is then left without a leader, and so fails its health probes.
 func (rn *raftNode) mayLead(address raft.ServerAddress, term uint64) error {
-	if rn.s.raftNode.Load() != rn { // rn.raft may not be set yet
+	if rn.store.raftNode.Load() != rn { // rn.raft may not be set yet
 		return errors.New("raft is still starting")
 	}
-	if !rn.s.membership.confirmOwnServerID(rn.ctx) { // false if it runs on a copy of another process's data
+	if !rn.store.membership.confirmOwnServerID(rn.ctx) { // false if it runs on a copy of another process's data
 		return errors.New("this process has given up its server ID")
 	}
-	if why := rn.s.divergenceReason(); why != "" {
+	if why := rn.store.divergenceReason(); why != "" {
 		return fmt.Errorf("this node has diverged: %s", why)
 	}
 
-	member, err := rn.s.membership.queryServer(rn.ctx, string(address))
+	member, err := rn.store.membership.queryServer(rn.ctx, string(address))
 	if err != nil {
 		return err
 	}

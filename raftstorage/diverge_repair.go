@@ -26,7 +26,7 @@ import (
 
 // repairs is the progress of this node's repairs.
 type repairs struct {
-	reason       atomic.Pointer[string] // why a repair is needed, or nil
+	neededReason atomic.Pointer[string] // why a repair is needed, or nil
 	running      atomic.Bool
 	lastSummary  atomic.Pointer[string] // describes the last repair, or nil
 	fetchedIndex atomic.Uint64          // the index of the state that the last repair fetched
@@ -34,7 +34,7 @@ type repairs struct {
 
 // divergenceReason says why this node's state must be replaced, or returns "".
 func (s *store) divergenceReason() string {
-	if why := s.repairs.reason.Load(); why != nil {
+	if why := s.repairs.neededReason.Load(); why != nil {
 		return *why
 	}
 	return ""
@@ -45,7 +45,7 @@ func (s *store) divergenceReason() string {
 func (s *store) resumeRepair() {
 	if s.hasMarker(repairingFile) {
 		why := "it was restarted during a repair"
-		s.repairs.reason.Store(&why)
+		s.repairs.neededReason.Store(&why)
 	}
 }
 
@@ -56,7 +56,7 @@ func (s *store) startRepair(why string, from nodeInfo) {
 		return
 	}
 
-	if s.repairs.reason.Swap(&why) == nil {
+	if s.repairs.neededReason.Swap(&why) == nil {
 		s.log().Error(
 			"this node's state has diverged from the cluster; rejoining as a new server", zap.String("reason", why),
 		)
@@ -68,7 +68,7 @@ func (s *store) startRepair(why string, from nodeInfo) {
 		if err := s.rejoin(ctx, from); err != nil {
 			s.log().Error("failed to rejoin the cluster", zap.Error(err))
 			// The state can be large, so do not fetch it again with every pulse (periodic status report).
-			sleep(ctx, s.cfg.timing.members.maxJoinBackoff)
+			sleepUnlessDone(ctx, s.cfg.timing.members.maxJoinBackoff)
 		}
 	})
 }
@@ -80,12 +80,12 @@ func (s *store) rejoin(ctx context.Context, report nodeInfo) error {
 		return s.abandonRepair(err)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.timing.open)
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.timing.openTimeout)
 	defer cancel()
 
 	// Leave first. The leader refuses if its quorum needs this server, which can never vote again without its files.
 	if report.Cluster == s.db.ClusterID() {
-		err := s.call(ctx, report.LeaderAddress, "remove", serverRequest{ID: string(s.id())}, nil)
+		err := s.callPeer(ctx, report.LeaderAddress, "remove", serverRequest{ID: string(s.id())}, nil)
 		if err != nil && resource.CodeOf(err) != resource.NotFound {
 			return fmt.Errorf("leave the cluster: %w", err)
 		}
@@ -122,14 +122,14 @@ func (s *store) rejoin(ctx context.Context, report nodeInfo) error {
 // abandonRepair takes this node out of service until it is restarted. It returns err, which is the reason.
 func (s *store) abandonRepair(err error) error {
 	why := fmt.Sprintf("%s; the repair failed: %v", s.divergenceReason(), err)
-	s.repairs.reason.Store(&why)
+	s.repairs.neededReason.Store(&why)
 	s.membership.giveUpServerID(why)
 	return err
 }
 
 // fetchState downloads the state of the leader at report.LeaderAddress to f, verifies it, and rewinds f.
 func (s *store) fetchState(ctx context.Context, report nodeInfo, f *os.File) (header state.SnapshotHeader, err error) {
-	if err := s.call(ctx, report.LeaderAddress, "snapshot", nil, f); err != nil {
+	if err := s.callPeer(ctx, report.LeaderAddress, "snapshot", nil, f); err != nil {
 		return header, err
 	}
 
@@ -161,7 +161,7 @@ func (s *store) resetAsNewServer(header state.SnapshotHeader, r io.Reader) error
 		if err != nil {
 			return err
 		}
-		summary += "; " + adminapi.KeptFiles(dir)
+		summary += "; " + adminapi.DescribeKeptFiles(dir)
 	}
 
 	s.snapshotStats.snapshotIndex.Store(0)
@@ -174,7 +174,7 @@ func (s *store) resetAsNewServer(header state.SnapshotHeader, r io.Reader) error
 	s.log().Warn(summary)
 	s.repairs.lastSummary.Store(&summary)
 	s.repairs.fetchedIndex.Store(header.Index)
-	s.repairs.reason.Store(nil)
+	s.repairs.neededReason.Store(nil)
 	return s.saveClusterID()
 }
 
@@ -193,7 +193,7 @@ func (d *data) replaceFiles(header state.SnapshotHeader) (dir string, err error)
 	}
 
 	// Forget all earlier promises about forming or joining a cluster, and promise to join this one.
-	err = d.pledge.Change(func(v *form.Promises) error {
+	err = d.clusterPledge.Change(func(v *form.Promises) error {
 		*v = form.Promises{Joining: header.ClusterID}
 		return nil
 	})
@@ -218,7 +218,7 @@ func (ms *membership) rejoinThrough(peers []string) {
 	defer ms.mu.Unlock()
 	ms.joinAddresses = peers
 	ms.removed = false
-	ms.reportedProblem = ""
+	ms.problemReportedByLeader = ""
 }
 
 // serveSnapshot streams the leader's state, including all committed entries.

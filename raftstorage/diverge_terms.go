@@ -55,10 +55,10 @@ func (l logView) termStarts(applied entryID) (starts []entryID) {
 	return starts
 }
 
-// reusesTerm reports whether this log has entries of e's term from another leader, at e's index or later. Such entries
-// before that index are harmless if e starts its term: the logs then have that term at no common index. It reports
-// false if this log has compacted e's index.
-func (l logView) reusesTerm(e entryID) bool {
+// hasTermFromOtherLeader reports whether this log has entries of e's term from another leader, at e's index or later.
+// Such entries before that index are harmless if e starts its term: the logs then have that term at no common index. It
+// reports false if this log has compacted e's index.
+func (l logView) hasTermFromOtherLeader(e entryID) bool {
 	ours := l.at(e.Index)
 	if ours.Index == 0 || ours.Term >= e.Term {
 		return ours.differsInSameTerm(e)

@@ -39,7 +39,7 @@ func TestRestoredDiskWithUnappliedTerms(t *testing.T) {
 	// A mixed log yields the right state if the entries that it has missed happen to be raft's own,
 	// so compare logs too.
 	restored, other := c.nodes[0].store.raftNode.Load(), c.nodes[1].store.raftNode.Load()
-	for index := uint64(1); index <= c.nodes[1].DB().Applied(); index++ {
+	for index := uint64(1); index <= c.nodes[1].DB().AppliedIndex(); index++ {
 		if restored.entryAt(index).differsInSameTerm(other.entryAt(index)) {
 			t.Errorf("entry %d is from before the restore", index)
 		}
@@ -86,7 +86,7 @@ func startAlike(a, b []uint64) bool {
 func TestTermStartsFindEveryCollision(t *testing.T) {
 	t.Parallel()
 	conflicts := func(ours, theirs logView) bool {
-		return slices.ContainsFunc(theirs.termStarts(theirs.at(1)), ours.reusesTerm)
+		return slices.ContainsFunc(theirs.termStarts(theirs.at(1)), ours.hasTermFromOtherLeader)
 	}
 
 	logs := allTerms(1)

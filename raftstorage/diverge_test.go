@@ -15,7 +15,7 @@ func TestDivergedByNothing(t *testing.T) {
 	c.same()
 	s := c.nodes[f].store
 	if o := s.db.Apply([]state.Entry{
-		{Index: s.db.Applied() + 1, Term: s.db.AppliedTerm(), NoOp: true},
+		{Index: s.db.AppliedIndex() + 1, Term: s.db.AppliedTerm(), NoOp: true},
 	}); o[0].Err != nil {
 		t.Fatal(o[0].Err)
 	}
@@ -36,7 +36,7 @@ func TestComparedSoon(t *testing.T) {
 	s := c.nodes[f].store
 	data, err := (&state.Command{Time: time.Now(), Ops: []state.Op{service("wrong", "http://a")}}).Encode()
 	must(t, err)
-	s.db.Apply([]state.Entry{{Index: s.db.Applied() + 1, Term: s.db.AppliedTerm(), Data: data}})
+	s.db.Apply([]state.Entry{{Index: s.db.AppliedIndex() + 1, Term: s.db.AppliedTerm(), Data: data}})
 	write(t, c.nodes[c.leads()], service("right", "http://a"))
 	stop(t, c.nodes[f])
 	c.open(f)

@@ -31,16 +31,16 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 
 	began := time.Now()
-	defer func() { f.node.s.cfg.Applied(time.Since(began)) }() // Applied is a callback
+	defer func() { f.node.store.cfg.Applied(time.Since(began)) }() // Applied is a callback
 	// The state halts, and stays read-only, at an entry that this version of the program does not understand.
-	haltedBefore := f.node.s.db.Halted() != nil
+	haltedBefore := f.node.store.db.HaltErr() != nil
 
 	var outcomes []state.Outcome
-	f.node.retryingLog.Retry("write state", func() error {
+	f.node.retryingLog.RetryUntilSuccess("write state", func() error {
 		if f.node.ctx.Err() != nil {
 			return nil
 		}
-		if err := f.node.recordCommit(entries[len(entries)-1].Index); err != nil {
+		if err := f.node.persistCommitIndex(entries[len(entries)-1].Index); err != nil {
 			return err
 		}
 		if err := f.applySkippedCommands(entries[0].Index); err != nil {
@@ -48,7 +48,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		}
 
 		// A retry resumes after the entries that already have an outcome.
-		for _, outcome := range f.node.s.db.Apply(entries[len(outcomes):]) {
+		for _, outcome := range f.node.store.db.Apply(entries[len(outcomes):]) {
 			if storageErr := new(state.StorageError); errors.As(outcome.Err, &storageErr) {
 				// The rest of the batch has failed too. The storage counts as failing until a retry succeeds.
 				f.node.retryingLog.SetStateBlocked(true)
@@ -60,12 +60,12 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	})
 	f.node.retryingLog.SetStateBlocked(false)
 
-	if err := f.node.s.db.Halted(); err != nil && !haltedBefore {
-		f.node.s.log().Error(
+	if err := f.node.store.db.HaltErr(); err != nil && !haltedBefore {
+		f.node.store.log().Error(
 			"this node is read-only from now on and needs a newer version of the program", zap.Error(err),
 		)
 	}
-	f.node.s.syncClusterIDFile()
+	f.node.store.syncClusterIDFile()
 
 	// Raft panics unless there is one result for each entry. Entries that were not applied get ErrClosed.
 	results := make([]any, len(logs))
@@ -90,11 +90,11 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 		// Entries are not applied during shutdown, but raft would still count them as part of the snapshot.
 		return nil, ErrClosed
 	}
-	if err := f.node.s.storageFailure(); err != nil {
+	if err := f.node.store.storageFailure(); err != nil {
 		return nil, err
 	}
 
-	snap, err := f.node.s.db.BeginSnapshot()
+	snap, err := f.node.store.db.BeginSnapshot()
 	if err != nil {
 		return nil, err
 	}
@@ -107,21 +107,21 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	var headerBytes bytes.Buffer
 	header, err := state.ReadSnapshotHeader(io.TeeReader(r, &headerBytes))
 	// A node that was repaired may have a newer state than the leader's snapshot. It must not move backwards.
-	if err == nil && header.Index >= f.node.s.db.Applied() {
-		err = f.node.s.db.Restore(io.MultiReader(&headerBytes, r))
+	if err == nil && header.Index >= f.node.store.db.AppliedIndex() {
+		err = f.node.store.db.Restore(io.MultiReader(&headerBytes, r))
 	}
 
 	if err = errors.Join(err, r.Close()); err != nil {
 		return err
 	}
 
-	f.node.s.snapshotStats.recordTaken(header.Index)
-	f.node.s.syncClusterIDFile()
+	f.node.store.snapshotStats.recordTaken(header.Index)
+	f.node.store.syncClusterIDFile()
 
 	// The snapshot is already durable. The commit index is advanced only so that a later loss of the snapshot is
 	// detected.
-	if err := f.node.s.commitIndex.Advance(f.node.s.db.Applied()); err != nil {
-		f.node.s.log().Warn("failed to record an installed snapshot", zap.Error(err))
+	if err := f.node.store.commitIndex.Advance(f.node.store.db.AppliedIndex()); err != nil {
+		f.node.store.log().Warn("failed to record an installed snapshot", zap.Error(err))
 	}
 	return nil
 }
@@ -137,7 +137,7 @@ type fsmSnapshot struct {
 func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	err := s.snap.Write(&stoppableWriter{sink, s.node.ctx.Done()})
 	if err == nil {
-		err = s.node.s.db.Sync()
+		err = s.node.store.db.Sync()
 	}
 	if err == nil {
 		err = sink.Close()
@@ -146,7 +146,7 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 		return errors.Join(fmt.Errorf("snapshot: %w", err), sink.Cancel())
 	}
 
-	s.node.s.snapshotStats.recordTaken(s.snap.Header().Index)
+	s.node.store.snapshotStats.recordTaken(s.snap.Header().Index)
 	return nil
 }
 

@@ -17,13 +17,13 @@ const applyBatchSize = 64
 // holds only raft's internal entries, but a skipped command would make this node diverge permanently. The commands are
 // known to be committed, because raft has delivered a later entry.
 func (f *fsm) applySkippedCommands(nextIndex uint64) error {
-	db := f.node.s.db
-	if db.Halted() != nil {
+	db := f.node.store.db
+	if db.HaltErr() != nil {
 		return nil // a halted state applies nothing
 	}
 
 	var missing []state.Entry
-	for i := db.Applied() + 1; i < nextIndex; i++ {
+	for i := db.AppliedIndex() + 1; i < nextIndex; i++ {
 		var entry raft.Log
 		switch err := f.node.logs.GetLog(i, &entry); {
 		case errors.Is(err, raft.ErrLogNotFound):
@@ -52,24 +52,24 @@ func (f *fsm) applySkippedCommands(nextIndex uint64) error {
 // skipSnapshotted handles an entry that is missing from the log. If the newest snapshot includes the entry and has been
 // applied, it returns the snapshot's last index. Otherwise it returns an error.
 func (f *fsm) skipSnapshotted(index uint64) (uint64, error) {
-	snaps, err := f.node.s.snaps.List() // the newest first
+	snaps, err := f.node.store.snaps.List() // the newest first
 	if err != nil {
 		return 0, fmt.Errorf("list snapshots: %w", err)
 	}
 
 	if len(snaps) > 0 && snaps[0].Index >= index {
-		header, err := f.node.s.snaps.Header(snaps[0].ID)
+		header, err := f.node.store.snaps.Header(snaps[0].ID)
 		if err != nil {
 			return 0, fmt.Errorf("snapshot %s: %w", snaps[0].ID, err)
 		}
-		if f.node.s.db.Applied() >= header.Index {
+		if f.node.store.db.AppliedIndex() >= header.Index {
 			return snaps[0].Index, nil
 		}
 	}
 
 	return 0, fmt.Errorf("entry %d is missing: the state ends at %d, and it is neither in the log nor in a snapshot; "+
 		"restart this node, and if that does not help, delete its data directory and let it join again", index,
-		f.node.s.db.Applied())
+		f.node.store.db.AppliedIndex())
 }
 
 // applyMissing applies entries that raft has skipped. It returns only storage errors.
@@ -78,10 +78,10 @@ func (f *fsm) applyMissing(entries []state.Entry) error {
 		return nil
 	}
 
-	f.node.s.log().Warn("applying log entries that were skipped",
+	f.node.store.log().Warn("applying log entries that were skipped",
 		zap.Uint64("first", entries[0].Index), zap.Uint64("last", entries[len(entries)-1].Index))
 
-	for _, o := range f.node.s.db.Apply(entries) {
+	for _, o := range f.node.store.db.Apply(entries) {
 		if storageErr := new(state.StorageError); errors.As(o.Err, &storageErr) {
 			return storageErr
 		}

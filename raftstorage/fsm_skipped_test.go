@@ -48,8 +48,8 @@ func TestStoppedWhileStateFails(t *testing.T) {
 	plugged := plug(t, dir, "dirty")
 	f := machine(t, dir)
 	ctx, end := context.WithCancel(t.Context())
-	f.node.ctx, f.node.retryingLog = ctx, f.node.s.newRetryingStore(ctx.Done())
-	f.node.retryingLog.Pause = time.Hour
+	f.node.ctx, f.node.retryingLog = ctx, f.node.store.newRetryingStore(ctx.Done())
+	f.node.retryingLog.RetryDelay = time.Hour
 	newest := last(t, f)
 	gaveUp := make(chan struct{})
 	go func() {
@@ -57,13 +57,13 @@ func TestStoppedWhileStateFails(t *testing.T) {
 		f.Apply(f.entry(t, newest-1))
 	}()
 
-	waittest.Until(t, "fail to write", func() bool { return f.node.retryingLog.Failed() != nil })
+	waittest.Until(t, "fail to write", func() bool { return f.node.retryingLog.CurrentFailures() != nil })
 	must(t, os.Remove(plugged))
 	end()
 	<-gaveUp
-	before := f.node.s.db.Applied()
+	before := f.node.store.db.AppliedIndex()
 	f.Apply(f.entry(t, newest))
-	if got := f.node.s.db.Applied(); got != before {
+	if got := f.node.store.db.AppliedIndex(); got != before {
 		t.Errorf("applied %d after %d: there is a hole", got, before)
 	}
 }
@@ -87,14 +87,14 @@ func TestFollowerStoppedWhileStateFails(t *testing.T) {
 	for range 6 { // raft takes one of two ways each time
 		plugged := plug(t, c.cfgs[f].Dir, "dirty")
 		slow := *usual
-		slow.retry = time.Hour
+		slow.retryBackoff = time.Hour
 		c.cfgs[f].timing = &slow
 		c.open(f)
 
 		m := c.nodes[f].store.raftNode.Load()
 		c.eventually("have batches that wait", func() bool {
 			waiting, err := strconv.Atoi(m.raft.Stats()["fsm_pending"])
-			return err == nil && waiting > 0 && m.retryingLog.Failed() != nil
+			return err == nil && waiting > 0 && m.retryingLog.CurrentFailures() != nil
 		})
 
 		must(t, os.Remove(plugged))
@@ -112,7 +112,7 @@ func machine(t *testing.T, dir string) *fsm {
 	s := &store{data: data{cfg: logged(t, Config{Dir: dir, timing: quick()}).withDefaults(), stop: make(chan struct{})}}
 	must(t, s.openFiles(nil))
 	t.Cleanup(func() { must(t, s.close()) })
-	m := &raftNode{s: s, ctx: t.Context(), retryingLog: s.newRetryingStore(s.stop)}
+	m := &raftNode{store: s, ctx: t.Context(), retryingLog: s.newRetryingStore(s.stop)}
 	m.logs = disk.NewLogCache(m.retryingLog)
 	return &fsm{m}
 }
@@ -137,7 +137,7 @@ func TestFill(t *testing.T) {
 	t.Parallel()
 	f := machine(t, logOf(t, 150))
 	f.Apply(f.entry(t, last(t, f)))
-	n := &Node{store: f.node.s}
+	n := &Node{store: f.node.store}
 	if got := len(names(t, n, "service")); got != 150 {
 		t.Errorf("%d services", got)
 	}
@@ -147,13 +147,13 @@ func TestFill(t *testing.T) {
 func TestFillWithout(t *testing.T) {
 	t.Parallel()
 	f := machine(t, logOf(t, 5))
-	applied := f.node.s.db.Applied()
+	applied := f.node.store.db.AppliedIndex()
 	l := f.entry(t, last(t, f))
 	err := f.applySkippedCommands(l.Index + 3)
 	if err == nil || !strings.Contains(err.Error(), "neither in the log nor in a snapshot") {
 		t.Errorf("got %v", err)
 	}
-	if got := f.node.s.db.Applied(); got > l.Index {
+	if got := f.node.store.db.AppliedIndex(); got > l.Index {
 		t.Errorf("applied %d, before it was %d", got, applied)
 	}
 }
@@ -164,15 +164,15 @@ func TestEndingAppliesNothing(t *testing.T) {
 	n := start(t, Config{Dir: t.TempDir()})
 	m := n.store.raftNode.Load()
 	must(t, n.Barrier(t.Context()))
-	f, applied := &fsm{m}, n.store.db.Applied()
+	f, applied := &fsm{m}, n.store.db.AppliedIndex()
 	m.cancel()
 
 	cmd := state.Command{ID: [16]byte{1}, Time: time.Now(), Ops: []state.Op{service("late", "http://a")}}
 	data, err := cmd.Encode()
 	must(t, err)
 	o, ok := f.Apply(&raft.Log{Index: applied + 10, Term: 1, Data: data}).(state.Outcome)
-	if !ok || !errors.Is(o.Err, state.ErrClosed) || n.store.db.Applied() != applied {
-		t.Errorf("outcome %+v, applied %d instead of %d", o, n.store.db.Applied(), applied)
+	if !ok || !errors.Is(o.Err, state.ErrClosed) || n.store.db.AppliedIndex() != applied {
+		t.Errorf("outcome %+v, applied %d instead of %d", o, n.store.db.AppliedIndex(), applied)
 	}
 	if _, err := f.Snapshot(); !errors.Is(err, ErrClosed) {
 		t.Errorf("snapshot: %v", err)

@@ -17,9 +17,9 @@ import (
 // quick is a timing that lets tests of failures end soon.
 func quick() *timing {
 	t := *defaultTiming()
-	t.leaderWait, t.propose, t.drain, t.retry =
+	t.leaderWait, t.proposeTimeout, t.drainTimeout, t.retryBackoff =
 		500*time.Millisecond, 2*time.Second, 500*time.Millisecond, 5*time.Millisecond
-	t.snapshotGap = 10 * time.Millisecond
+	t.minSnapshotInterval = 10 * time.Millisecond
 	return &t
 }
 

@@ -12,13 +12,13 @@ import (
 
 // leader identifies the current leader as this node sees it. The zero value means that none is known.
 type leader struct {
-	self    bool
+	isSelf  bool
 	term    uint64 // set only if this node is the leader
 	id      raft.ServerID
 	address string // empty if this node is the leader
 }
 
-func (l leader) known() bool { return l.self || l.id != "" }
+func (l leader) known() bool { return l.isSelf || l.id != "" }
 
 // leadership tracks the current leader and notifies waiters of changes.
 type leadership struct {
@@ -29,8 +29,8 @@ type leadership struct {
 	target  catchUpTarget
 }
 
-// end wakes all waiters on shutdown.
-func (l *leadership) end() {
+// wakeWaitersForShutdown wakes all waiters on shutdown.
+func (l *leadership) wakeWaitersForShutdown() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.ended = true

@@ -36,8 +36,8 @@ func (s *store) checkCaughtUp() error {
 	target := s.leadership.target
 	s.leadership.mu.Unlock()
 
-	switch applied := s.db.Applied(); {
-	case len(s.membership.servers()) == 1 || s.membership.leads():
+	switch applied := s.db.AppliedIndex(); {
+	case len(s.membership.servers()) == 1 || s.membership.isSettledLeader():
 		return nil
 	case !target.known:
 		return errors.New("this node is catching up: no leader has confirmed the commit index yet")
@@ -51,9 +51,9 @@ func (s *store) checkCaughtUp() error {
 func (s *store) trackCommitIndex(ctx context.Context) {
 	for ctx.Err() == nil {
 		l, changed := s.leadership.get()
-		if l.known() && !l.self {
+		if l.known() && !l.isSelf {
 			var response commitResponse
-			callCtx, cancel := context.WithTimeout(ctx, s.cfg.timing.propose)
+			callCtx, cancel := context.WithTimeout(ctx, s.cfg.timing.proposeTimeout)
 			err := s.callLeader(callCtx, "barrier", nil, &response)
 			cancel()
 			if err != nil {
@@ -71,7 +71,7 @@ func (s *store) trackCommitIndex(ctx context.Context) {
 }
 
 // raiseCatchUpTarget raises the catch-up target to index, unless the leader has changed since
-// [leadership.currentAndChanged] returned the channel.
+// [leadership.get] returned the channel.
 func (l *leadership) raiseCatchUpTarget(changed <-chan struct{}, index uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

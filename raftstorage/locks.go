@@ -87,13 +87,13 @@ type storeLocks struct{ s *store }
 
 var _ lock.Group = storeLocks{}
 
-func (g storeLocks) Change(ctx context.Context, ops ...state.Op) (state.Outcome, error) {
+func (g storeLocks) CommitOps(ctx context.Context, ops ...state.Op) (state.Outcome, error) {
 	return g.s.propose(ctx, state.Command{Ops: ops})
 }
 
 // CatchUp waits until this node has applied everything that is committed.
 func (g storeLocks) CatchUp(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, g.s.cfg.timing.propose, errors.New("timed out"))
+	ctx, cancel := context.WithTimeoutCause(ctx, g.s.cfg.timing.proposeTimeout, errors.New("timed out"))
 	defer cancel()
 	if err := g.s.awaitLeaderCommits(ctx); err != nil {
 		return barrierError(err)
@@ -105,5 +105,5 @@ func (g storeLocks) Database() *state.DB { return g.s.db }
 
 func (g storeLocks) Leads() bool {
 	l, _ := g.s.leadership.get()
-	return l.self
+	return l.isSelf
 }

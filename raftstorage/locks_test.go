@@ -256,9 +256,9 @@ func TestLockTorture(t *testing.T) {
 			_ = c.raft(c.leads()).LeadershipTransfer().Error() // there may be none
 		}
 		c.isolate(victim, true)
-		sleep(ctx, time.Duration(rand.Int64N(int64(2*ttl)))) //nolint:gosec // a test
+		sleepUnlessDone(ctx, time.Duration(rand.Int64N(int64(2*ttl)))) //nolint:gosec // a test
 		c.isolate(victim, false)
-		sleep(ctx, 500*time.Millisecond)
+		sleepUnlessDone(ctx, 500*time.Millisecond)
 	}
 
 	wg.Wait()

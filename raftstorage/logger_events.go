@@ -18,11 +18,11 @@ func (rn *raftNode) logLeaderChanges(ctx context.Context) {
 	var lastLogged leader
 	warned := false // whether the "no leader" warning has been logged for this outage
 	for {
-		current, changed := rn.s.leadership.get()
+		current, changed := rn.store.leadership.get()
 		var noLeaderTimeout <-chan time.Time
 		switch {
 		case !current.known() && !warned:
-			noLeaderTimeout = time.After(rn.s.cfg.timing.leaderWait)
+			noLeaderTimeout = time.After(rn.store.cfg.timing.leaderWait)
 		case current.known() && (warned || current.id != lastLogged.id):
 			rn.logLeader(current)
 			lastLogged = current
@@ -33,10 +33,10 @@ func (rn *raftNode) logLeaderChanges(ctx context.Context) {
 		case <-changed:
 		case <-noLeaderTimeout:
 			// A node that has not joined yet, or was removed, is not expected to have a leader.
-			warned = len(rn.servers()) > 0 && !rn.s.membership.isRemoved()
+			warned = len(rn.servers()) > 0 && !rn.store.membership.isRemoved()
 			if warned {
-				rn.s.log().Warn(
-					"the cluster has no leader and rejects writes; see dgate-cli status", event.StateOf("cluster"),
+				rn.store.log().Warn(
+					"the cluster has no leader and rejects writes; see dgate-cli status", event.TaskStateField("cluster"),
 				)
 			}
 		case <-ctx.Done():
@@ -46,12 +46,12 @@ func (rn *raftNode) logLeaderChanges(ctx context.Context) {
 }
 
 func (rn *raftNode) logLeader(current leader) {
-	log := rn.s.log().With(event.StateOf("cluster"))
-	if current.self {
+	log := rn.store.log().With(event.TaskStateField("cluster"))
+	if current.isSelf {
 		log.Info("this node is the cluster leader", zap.Uint64("term", current.term))
 		return
 	}
-	log.Info("another node is the cluster leader", rn.s.membership.serverFields(current.id, current.address)...)
+	log.Info("another node is the cluster leader", rn.store.membership.serverFields(current.id, current.address)...)
 }
 
 // logReachability logs members that have become unreachable or reachable again, once per change. errs holds the errors
@@ -61,7 +61,7 @@ func (a *autopilot) logReachability(servers []raft.Server, errs map[string]error
 		var wentDown, cameBack bool
 		a.contacts.edit(string(server.ID), func(c *contact) {
 			wentDown = !c.loggedUnreachable && !c.silentSince.IsZero() &&
-				time.Since(c.silentSince) >= a.timing.logUnreachable
+				time.Since(c.silentSince) >= a.timing.logUnreachableAfter
 			cameBack = c.loggedUnreachable && c.silentSince.IsZero()
 			c.loggedUnreachable = (c.loggedUnreachable || wentDown) && !cameBack
 		})
@@ -69,13 +69,13 @@ func (a *autopilot) logReachability(servers []raft.Server, errs map[string]error
 			continue
 		}
 
-		fields := a.serverFields(server.ID, a.addressOf(server))
+		fields := a.serverFields(server.ID, a.lastKnownAddress(server))
 		name := fields[0].String
 
 		// This field makes the log entry set the member's state in the node's events. A failing state also ends once
 		// stillUnreachable returns false, as when the member is removed or this node stops leading.
-		stillUnreachable := func() bool { return a.contacts.of(string(server.ID)).loggedUnreachable }
-		fields = append(fields, event.StateWhile(event.Subject{Task: "member", Name: name}, stillUnreachable))
+		stillUnreachable := func() bool { return a.contacts.get(string(server.ID)).loggedUnreachable }
+		fields = append(fields, event.SubjectStateField(event.Subject{Task: "member", Name: name}, stillUnreachable))
 
 		if wentDown {
 			a.log().Warn(

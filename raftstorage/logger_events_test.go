@@ -18,7 +18,7 @@ func TestNews(t *testing.T) {
 	core, log := observer.New(zapcore.InfoLevel)
 	cfg := Config{Dir: t.TempDir(), timing: brisk(), noBackgroundTasks: true, Cluster: &Cluster{Listen: "127.0.0.1:0"}}
 	cfg.Logger = func() *zap.Logger { return zap.New(core) }
-	cfg.timing.leaderWait, cfg.timing.members.logUnreachable = time.Millisecond, 0
+	cfg.timing.leaderWait, cfg.timing.members.logUnreachableAfter = time.Millisecond, 0
 	s := mustStore(t, start(t, cfg))
 
 	says := func(level zapcore.Level, msg string, fields ...zap.Field) {

@@ -22,43 +22,43 @@ import (
 
 // memberTiming holds the membership durations that tests shorten.
 type memberTiming struct {
-	query          time.Duration // timeout of one query to another server
-	minJoinBackoff time.Duration // initial join backoff; doubles
-	maxJoinBackoff time.Duration // maximum join backoff
-	pulse          time.Duration // interval between a member's status reports
-	reconcile      time.Duration // interval between the leader's reconciliation passes
-	steady         time.Duration // uninterrupted contact required before a server is promoted
-	logUnreachable time.Duration // delay before an unresponsive server is logged
-	change         time.Duration // timeout of a raft configuration change
-	deadCheck      time.Duration // interval between checks for dead servers
+	queryTimeout        time.Duration // timeout of one query to another server
+	minJoinBackoff      time.Duration // initial join backoff; doubles
+	maxJoinBackoff      time.Duration // maximum join backoff
+	pulseInterval       time.Duration // interval between a member's status reports
+	reconcileInterval   time.Duration // interval between the leader's reconciliation passes
+	minSteadyContact    time.Duration // uninterrupted contact required before a server is promoted
+	logUnreachableAfter time.Duration // delay before an unresponsive server is logged
+	configChangeTimeout time.Duration // timeout of a raft configuration change
+	deadCheckInterval   time.Duration // interval between checks for dead servers
 
 	// peerWait is how long after startup [Node.Rejoined] waits for any peer to respond before it assumes that all are
 	// down. The peers' DNS names may not resolve at first.
 	peerWait time.Duration
-	// replace is how long a voter may be unresponsive before a spare takes over its vote. It is longer than a restart,
-	// so that a rolling upgrade changes no roles.
-	replace time.Duration
-	dead    time.Duration // delay before an unresponsive non-voter is removed
-	// deadEphemeral replaces dead for an ephemeral edge. Until that edge is removed, cluster-wide reports wait for it
-	// and count as incomplete.
-	deadEphemeral time.Duration
+	// replaceVoterAfter is how long a voter may be unresponsive before a spare takes over its vote. It is longer than a
+	// restart, so that a rolling upgrade changes no roles.
+	replaceVoterAfter time.Duration
+	removeAfter       time.Duration // delay before an unresponsive non-voter is removed
+	// removeEphemeralAfter replaces dead for an ephemeral edge. Until that edge is removed, cluster-wide reports wait
+	// for it and count as incomplete.
+	removeEphemeralAfter time.Duration
 }
 
 func defaultMemberTiming() memberTiming {
 	return memberTiming{
-		query:          2 * time.Second,
-		minJoinBackoff: time.Second,
-		maxJoinBackoff: 15 * time.Second,
-		pulse:          2 * time.Second,
-		reconcile:      2 * time.Second,
-		steady:         steadyContact,
-		logUnreachable: 5 * time.Second,
-		change:         5 * time.Second,
-		deadCheck:      10 * time.Second,
-		peerWait:       15 * time.Second,
-		replace:        30 * time.Second,
-		dead:           72 * time.Hour,
-		deadEphemeral:  5 * time.Minute,
+		queryTimeout:         2 * time.Second,
+		minJoinBackoff:       time.Second,
+		maxJoinBackoff:       15 * time.Second,
+		pulseInterval:        2 * time.Second,
+		reconcileInterval:    2 * time.Second,
+		minSteadyContact:     steadyContact,
+		logUnreachableAfter:  5 * time.Second,
+		configChangeTimeout:  5 * time.Second,
+		deadCheckInterval:    10 * time.Second,
+		peerWait:             15 * time.Second,
+		replaceVoterAfter:    30 * time.Second,
+		removeAfter:          72 * time.Hour,
+		removeEphemeralAfter: 5 * time.Minute,
 	}
 }
 
@@ -75,7 +75,7 @@ type host interface {
 	releaseLocksToLeave(context.Context)
 
 	propose(context.Context, state.Command) (state.Outcome, error)
-	call(ctx context.Context, address, method string, in, out any) error
+	callPeer(ctx context.Context, address, method string, in, out any) error
 	callLeader(ctx context.Context, method string, in, out any) error
 
 	runInBackground(job func())             // runs job in its own goroutine, so that it can restart raft
@@ -106,19 +106,19 @@ type membership struct {
 	timing         memberTiming
 	resolver       resolver
 
-	copyCheck   sync.Once              // see confirmOwnServerID
-	forming     atomic.Bool            // a bootstrap is in progress
-	joinProblem atomic.Pointer[string] // why this node has not been admitted yet; "" once it has
-	joinNow     chan struct{}          // wakes maintainMembership, to join or report status now
+	copyCheck       sync.Once              // see confirmOwnServerID
+	forming         atomic.Bool            // a bootstrap is in progress
+	joinProblem     atomic.Pointer[string] // why this node has not been admitted yet; "" once it has
+	wakeMaintenance chan struct{}          // wakes maintainMembership, to join or report status now
 
-	mu              sync.Mutex
-	joinAddresses   []string // addresses to join through, from Node.Join or a repair
-	joinTarget      string   // the cluster that this node asked to join; not persisted
-	removed         bool
-	confirmed       bool   // a leader has confirmed membership since this process started
-	replacedReason  string // why this process must stop using its server ID, or ""
-	sawReplacedBy   bool   // a peer has sent pulseResponse.ReplacedBy; a second one sets replacedReason
-	reportedProblem string // why the leader cannot reach or does not promote this server, or ""
+	mu                      sync.Mutex
+	joinAddresses           []string // addresses to join through, from Node.Join or a repair
+	joinTarget              string   // the cluster that this node asked to join; not persisted
+	removed                 bool
+	confirmed               bool   // a leader has confirmed membership since this process started
+	replacedReason          string // why this process must stop using its server ID, or ""
+	sawReplacedBy           bool   // a peer has sent pulseResponse.ReplacedBy; a second one sets replacedReason
+	problemReportedByLeader string // why the leader cannot reach or does not promote this server, or ""
 
 	// decidedAt is when a leader last said whether this server is a member.
 	decidedAt time.Time
@@ -129,12 +129,12 @@ type membership struct {
 
 func (s *store) newMembership() *membership {
 	ms := &membership{
-		host: s, db: s.db, leadership: &s.leadership, addresses: &s.addresses, pledge: s.pledge,
+		host: s, db: s.db, leadership: &s.leadership, addresses: &s.addresses, pledge: s.clusterPledge,
 		nonce: randomHex(8), supportedLevel: cmp.Or(s.cfg.level, state.FeatureLevel), timing: s.cfg.timing.members,
-		resolver: net.DefaultResolver,
-		started:  time.Now(),
-		joinNow:  make(chan struct{}, 1),
-		contacts: &contacts{self: s.id, addresses: &s.addresses, byID: map[string]*contact{}},
+		resolver:        net.DefaultResolver,
+		started:         time.Now(),
+		wakeMaintenance: make(chan struct{}, 1),
+		contacts:        &contacts{self: s.id, addresses: &s.addresses, byID: map[string]*contact{}},
 	}
 
 	ms.autopilot = &autopilot{membership: ms, wake: make(chan struct{}, 1)}
@@ -184,20 +184,20 @@ func (ms *membership) servers() []raft.Server {
 
 // advertisedAddress returns the address at which peers reach this server, or "" if it has no cluster port.
 func (ms *membership) advertisedAddress() string {
-	if rn := ms.currentRaftNode(); rn != nil && rn.networked {
+	if rn := ms.currentRaftNode(); rn != nil && rn.hasClusterPort {
 		return string(rn.address)
 	}
 	return ""
 }
 
-// leads reports whether this server is the leader and has applied all entries of earlier terms.
-func (ms *membership) leads() bool {
+// isSettledLeader reports whether this server is the leader and has applied all entries of earlier terms.
+func (ms *membership) isSettledLeader() bool {
 	rn := ms.currentRaftNode()
 	if rn == nil || rn.raft == nil {
 		return false
 	}
 	l, _ := ms.leadership.get()
-	return l.self && rn.settledTerm.Load() == l.term
+	return l.isSelf && rn.settledTerm.Load() == l.term
 }
 
 // wake signals c without blocking.
@@ -259,7 +259,7 @@ func findServer(servers []raft.Server, id string) (raft.Server, bool) {
 	return servers[i], true
 }
 
-// addressOf returns the address that a server last reported, or else its address in the configuration.
-func (ms *membership) addressOf(server raft.Server) string {
-	return string(ms.addresses.Of(server.ID, server.Address))
+// lastKnownAddress returns the address that a server last reported, or else its address in the configuration.
+func (ms *membership) lastKnownAddress(server raft.Server) string {
+	return string(ms.addresses.LatestOr(server.ID, server.Address))
 }

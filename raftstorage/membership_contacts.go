@@ -12,15 +12,15 @@ import (
 // contact is what this node last learned about one server. It is used to promote, remove and dial the server, and to
 // report its status.
 type contact struct {
-	report     nodeInfo  // the server's last status report, periodic or requested
-	address    string    // last known address
-	addressAt  time.Time // when address was observed
-	pulseAt    time.Time // when the server's last pulse (periodic status report) arrived
-	sourceHost string    // source host of the server's requests
-	applied    appliedByProcess
-	clock      clockReading
-	jobTime    clockReading // reported while the server led
-	level      int          // feature level that the server reported when last queried
+	report             nodeInfo  // the server's last status report, periodic or requested
+	address            string    // last known address
+	addressAt          time.Time // when address was observed
+	lastStatusReportAt time.Time // when the server's last pulse (periodic status report) arrived
+	sourceHost         string    // source host of the server's requests
+	applied            appliedByProcess
+	clock              clockReading
+	jobTime            clockReading // reported while the server led
+	level              int          // feature level that the server reported when last queried
 
 	followingSince    time.Time // start of uninterrupted contact with this leader, or zero
 	silentSince       time.Time // when the server stopped responding to this leader, or zero
@@ -69,8 +69,8 @@ func (cs *contacts) edit(id string, change func(*contact)) {
 	change(c)
 }
 
-// of returns a copy of a server's contact.
-func (cs *contacts) of(id string) contact {
+// get returns a copy of a server's contact.
+func (cs *contacts) get(id string) contact {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if c := cs.byID[id]; c != nil {
@@ -84,7 +84,7 @@ func (cs *contacts) recordReport(info nodeInfo) {
 	self := string(cs.self())
 	cs.edit(info.ID, func(c *contact) {
 		c.report = info
-		c.applied = c.applied.with(info.Nonce, info.Applied)
+		c.applied = c.applied.withProcess(info.Nonce, info.Applied)
 
 		// Contact is how many milliseconds ago the server heard from its leader, or negative if it never has.
 		followsUs := info.Leader == self && info.Contact >= 0 && info.Contact < recentContact.Milliseconds()
@@ -121,7 +121,7 @@ func (cs *contacts) recordPulse(info nodeInfo) {
 	cs.recordReport(info)
 	cs.recordAddress(info.ID, info.Address, now)
 	cs.edit(info.ID, func(c *contact) {
-		c.pulseAt = now
+		c.lastStatusReportAt = now
 		c.clock = readClock(info)
 	})
 }

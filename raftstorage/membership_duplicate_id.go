@@ -15,7 +15,7 @@ func (ms *membership) duplicateIDReason(ctx context.Context, info nodeInfo, reco
 		return "" // the record is of this very process
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, ms.timing.query/2) // the process is waiting for a response
+	ctx, cancel := context.WithTimeout(ctx, ms.timing.queryTimeout/2) // the process is waiting for a response
 	defer cancel()
 	other, err := ms.queryServer(ctx, record.Address)
 	if err != nil || other.ID != info.ID || other.Nonce == info.Nonce {

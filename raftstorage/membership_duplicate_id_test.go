@@ -31,7 +31,7 @@ func (c *cluster) copies(t *testing.T) *cluster {
 }
 
 // patient keeps a starved original from passing for a stopped one.
-func patient(_ int, cfg *Config) { cfg.timing.members.query = 20 * time.Second }
+func patient(_ int, cfg *Config) { cfg.timing.members.queryTimeout = 20 * time.Second }
 
 func TestCopiedCluster(t *testing.T) {
 	t.Parallel()

@@ -31,9 +31,9 @@ func (h formHost) Cluster() (id string, member bool) {
 
 // Call implements [form.Host].
 func (h formHost) Call(ctx context.Context, address, method string, in, out any) error {
-	ctx, cancel := context.WithTimeout(ctx, h.ms.timing.query)
+	ctx, cancel := context.WithTimeout(ctx, h.ms.timing.queryTimeout)
 	defer cancel()
-	return h.ms.call(ctx, address, method, in, out)
+	return h.ms.callPeer(ctx, address, method, in, out)
 }
 
 // Begin implements [form.Host]. It bootstraps the cluster that the servers in p have agreed to form. It restarts raft

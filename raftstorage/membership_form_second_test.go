@@ -51,12 +51,12 @@ func TestNoSecondClusterBesideOne(t *testing.T) {
 
 	for range 12 { // of their rounds
 		for i, n := range c.nodes[3:] {
-			wake(n.store.membership.joinNow)
+			wake(n.store.membership.wakeMaintenance)
 			if got := n.store.membership.boundClusterID(); got != "" && got != id {
 				t.Fatalf("node %d is bound to cluster %s beside %s", i+3, got, id)
 			}
 		}
-		sleep(t.Context(), 50*time.Millisecond)
+		sleepUnlessDone(t.Context(), 50*time.Millisecond)
 	}
 
 	c.open(0)
@@ -101,7 +101,7 @@ func TestProposalGivenUpIsNotBegun(t *testing.T) {
 	host := formHost{s.membership}
 	propose := func(p form.Proposal) form.Proposal {
 		p.Proposer, p.Servers = string(s.id()), servers
-		must(t, s.pledge.Change(func(v *form.Promises) error { v.Promised = &p; return nil }))
+		must(t, s.clusterPledge.Change(func(v *form.Promises) error { v.Promised = &p; return nil }))
 		return p
 	}
 
@@ -125,7 +125,7 @@ func TestProposalGivenUpIsNotBegun(t *testing.T) {
 	if err := giveUp(p); err == nil {
 		t.Error("a cluster that has begun was given up")
 	}
-	if got := s.pledge.Promises().Promised; got == nil || got.Cluster != p.Cluster {
+	if got := s.clusterPledge.Promises().Promised; got == nil || got.Cluster != p.Cluster {
 		t.Errorf("it has promised %v", got)
 	}
 }
@@ -142,11 +142,11 @@ func TestPromiseIsAskedForAgain(t *testing.T) {
 	c.eventually("have a name", func() bool { return leader.db.ClusterID() != "" })
 
 	p := form.Proposal{Cluster: leader.db.ClusterID(), Proposer: string(leader.id()), Number: 1}
-	if err := leader.rpc.call(t.Context(), other.membership.advertisedAddress(), "promise", p, nil); err != nil {
+	if err := leader.rpc.callPeer(t.Context(), other.membership.advertisedAddress(), "promise", p, nil); err != nil {
 		t.Errorf("the same cluster: %v", err)
 	}
 	p.Cluster = "another"
-	if err := leader.rpc.call(
+	if err := leader.rpc.callPeer(
 		t.Context(), other.membership.advertisedAddress(), "promise", p, nil,
 	); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("another cluster: %v", err)

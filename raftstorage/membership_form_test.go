@@ -41,7 +41,7 @@ func (c *cluster) openAll(pause time.Duration) {
 	for i := range c.nodes {
 		wg.Go(func() {
 			if pause > 0 {
-				sleep(c.t.Context(), rand.N(pause))
+				sleepUnlessDone(c.t.Context(), rand.N(pause))
 			}
 			if err := c.nodes[i].Open(c.t.Context()); err != nil {
 				c.t.Errorf("node %d: %v", i, err)

@@ -55,8 +55,8 @@ type nodeInfo struct {
 	Ephemeral bool `json:"ephemeral,omitempty"`
 }
 
-// storesEntries reports whether the server can append to its log, and so count toward a quorum.
-func (info nodeInfo) storesEntries() bool { return info.Replaced == "" && info.Storage == "" }
+// canStoreEntries reports whether the server can append to its log, and so count toward a quorum.
+func (info nodeInfo) canStoreEntries() bool { return info.Replaced == "" && info.Storage == "" }
 
 // hasLiveLeader reports whether the server leads, or has heard from its leader within the last second. A follower keeps
 // naming a stopped leader for longer than that.
@@ -96,7 +96,7 @@ func (ms *membership) nodeInfo() nodeInfo {
 	if err := ms.storageFailure(); err != nil {
 		info.Storage = err.Error()
 	}
-	if err := ms.db.Halted(); err != nil { // the state applies nothing more, which peers treat like a failed disk
+	if err := ms.db.HaltErr(); err != nil { // the state applies nothing more, which peers treat like a failed disk
 		info.Storage = err.Error()
 	}
 
@@ -115,7 +115,7 @@ func (ms *membership) nodeInfo() nodeInfo {
 		info.TermStarts = rn.logView().termStarts(info.AppliedEntry)
 
 		if server, ok := findServer(servers, info.Leader); ok {
-			info.LeaderAddress = ms.addressOf(server)
+			info.LeaderAddress = ms.lastKnownAddress(server)
 		}
 		if leader == ms.id() {
 			info.LeaderAddress = info.Address
@@ -139,17 +139,17 @@ func (ms *membership) nodeInfo() nodeInfo {
 // queryServer fetches the status of the server at address. It also records that server's feature level and clock, and
 // the problem that it reports for this node, if it is the leader.
 func (ms *membership) queryServer(ctx context.Context, address string) (nodeInfo, error) {
-	ctx, cancel := context.WithTimeout(ctx, ms.timing.query)
+	ctx, cancel := context.WithTimeout(ctx, ms.timing.queryTimeout)
 	defer cancel()
 
 	var info nodeInfo
-	if address == "" || address == string(localAddress) {
+	if address == "" || address == string(standaloneAddress) {
 		return info, fmt.Errorf("its address is not known")
 	}
 
-	err := ms.call(ctx, address, "hello", nil, &info)
+	err := ms.callPeer(ctx, address, "hello", nil, &info)
 	if err == nil {
-		ms.recordReportedProblem(info)
+		ms.recordProblemFromLeader(info)
 		ms.contacts.edit(info.ID, func(c *contact) {
 			c.level = info.Level
 			c.clock = readClock(info)

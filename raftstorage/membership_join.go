@@ -30,7 +30,7 @@ func (ms *membership) maintainMembership(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ms.joinNow:
+		case <-ms.wakeMaintenance:
 			backoff = ms.timing.minJoinBackoff
 		case <-leaderChanged: // report to a new leader at once, so that it knows that this server can reach it
 		case <-timer.C:
@@ -53,7 +53,7 @@ func (ms *membership) maintainMembership(ctx context.Context) {
 			ms.markJoined()
 			ms.sendPulses(ctx)
 			backoff = ms.timing.minJoinBackoff
-			nextDelay = ms.timing.pulse
+			nextDelay = ms.timing.pulseInterval
 			nextDelay += rand.N(nextDelay/10 + 1) //nolint:gosec // jitter
 		}
 		timer.Reset(nextDelay)
@@ -138,7 +138,7 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 	// may bootstrap one together with the others that have no cluster.
 	if config.Expect > 0 && !config.Edge && ctx.Err() == nil {
 		why, err := ms.bootstrapper.RunRound(ctx, form.Survey{
-			Waiting: serversWithoutCluster, Exists: existingCluster, Listed: ms.countListed(config, addresses, infos, errs),
+			WaitingServers: serversWithoutCluster, ExistingCluster: existingCluster, NumListed: ms.countListed(config, addresses, infos, errs),
 		})
 		if err != nil {
 			why = err.Error()
@@ -236,12 +236,12 @@ func (ms *membership) requestJoin(ctx context.Context, member nodeInfo) error {
 	ms.joinTarget = member.Cluster
 	ms.mu.Unlock()
 
-	ctx, cancel := context.WithTimeout(ctx, 2*ms.timing.change)
+	ctx, cancel := context.WithTimeout(ctx, 2*ms.timing.configChangeTimeout)
 	defer cancel()
 	request := ms.nodeInfo()
 	request.Cluster = member.Cluster
 
-	err := ms.call(ctx, member.LeaderAddress, "join", request, nil) // nil: no result to decode
+	err := ms.callPeer(ctx, member.LeaderAddress, "join", request, nil) // nil: no result to decode
 	// If the request has certainly failed, this server is free to join another cluster.
 	if err != nil && (hadNoEffect(err) || isRefusal(err)) {
 		ms.mu.Lock()

@@ -48,7 +48,7 @@ func (ms *membership) joinNowThrough(ctx context.Context, entries []string) erro
 	ms.mu.Lock()
 	ms.joinAddresses = entries
 	ms.mu.Unlock()
-	wake(ms.joinNow)
+	wake(ms.wakeMaintenance)
 	return &resource.Error{
 		Code: resource.NoLeader, Message: errorOnOneLine(errors.Join(problems...)), Err: errors.Join(problems...),
 	}

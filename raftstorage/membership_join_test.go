@@ -158,7 +158,7 @@ func TestDropThatFails(t *testing.T) {
 	if err := n.store.membership.dropOwnCluster(g); err == nil {
 		t.Fatal("it did not fail")
 	}
-	if v := n.store.pledge.Promises(); v.Dropping || v.Joining != "" {
+	if v := n.store.clusterPledge.Promises(); v.Dropping || v.Joining != "" {
 		t.Errorf("it has promised %+v", v)
 	}
 
@@ -186,7 +186,7 @@ func TestDropComesTooLate(t *testing.T) {
 	dropped := make(chan error, 1)
 	go func() { dropped <- n.store.membership.dropOwnCluster(g) }()
 	write(t, n, service("mine", "http://a"))
-	if v := n.store.pledge.Promises(); v.Dropping {
+	if v := n.store.clusterPledge.Promises(); v.Dropping {
 		t.Error("it has promised to forget what it can be asked to change")
 	}
 

@@ -6,10 +6,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// handleOtherCluster is called when a server from the join list turns out to be in another cluster. If this server has
-// no peers and no user data, it discards its own cluster and joins the other. If both servers could do so, only the one
-// with the higher cluster ID does.
-func (ms *membership) handleOtherCluster(other nodeInfo) {
+// joinOtherClusterIfEmpty is called when a server from the join list turns out to be in another cluster. If this server
+// has no peers and no user data, it discards its own cluster and joins the other. If both servers could do so, only the
+// one with the higher cluster ID does.
+func (ms *membership) joinOtherClusterIfEmpty(other nodeInfo) {
 	config := ms.clusterConfig()
 	servers := ms.servers()
 	seeksPeers := config != nil && len(config.Join) > 0 && len(servers) == 1
@@ -75,7 +75,7 @@ func (ms *membership) checkDroppable(other nodeInfo) error {
 }
 
 // dropOwnCluster discards this server's unused one-node cluster so that it can join the other server's. If it is
-// interrupted, the next start resumes it; see [data.resumeDrop].
+// interrupted, the next start resumes it; see [data.resumeDropCluster].
 func (ms *membership) dropOwnCluster(other nodeInfo) error {
 	if len(ms.servers()) == 0 {
 		return nil // already dropped

@@ -98,7 +98,7 @@ func (ms *membership) queryCommonLevel(ctx context.Context) int {
 	for i, server := range servers {
 		level := infos[i].Level
 		if errs[i] != nil {
-			level = ms.contacts.of(string(server.ID)).level
+			level = ms.contacts.get(string(server.ID)).level
 		}
 		common = min(common, level)
 	}
@@ -113,7 +113,7 @@ func (ms *membership) awaitFeatureLevel(ctx context.Context, level int) error {
 		return err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, ms.timing.change)
+	ctx, cancel := context.WithTimeout(ctx, ms.timing.configChangeTimeout)
 	defer cancel()
 	_ = pollUntil(ctx, func() bool { // on timeout, err has the reason
 		err = ms.requireFeatureLevel(level)

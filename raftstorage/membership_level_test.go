@@ -74,7 +74,7 @@ func TestLevelOfANewCluster(t *testing.T) {
 	t.Parallel()
 	c := starters(t, 3, 3)
 	for _, cfg := range c.cfgs {
-		cfg.timing.members.query = time.Minute // they answer, however busy the machine is
+		cfg.timing.members.queryTimeout = time.Minute // they answer, however busy the machine is
 	}
 
 	c.openAll(0)

@@ -35,12 +35,12 @@ func (ms *membership) queryMembers(ctx context.Context, servers []raft.Server) (
 			continue
 		}
 		wg.Go(func() {
-			infos[i], errs[i] = ms.queryServer(ctx, ms.addressOf(server))
+			infos[i], errs[i] = ms.queryServer(ctx, ms.lastKnownAddress(server))
 			if errs[i] != nil {
 				return
 			}
 			if info := infos[i]; info.ID != string(server.ID) {
-				errs[i] = fmt.Errorf("server %s responds at %s", info.ID, ms.addressOf(server))
+				errs[i] = fmt.Errorf("server %s responds at %s", info.ID, ms.lastKnownAddress(server))
 			} else {
 				errs[i] = ms.checkSameCluster(info)
 			}
@@ -60,7 +60,7 @@ func describeMember(server raft.Server, record memberRecord, info nodeInfo, err 
 	}
 
 	if clusterErr, ok := errors.AsType[*otherClusterError](err); ok {
-		m.Cluster = clusterErr.theirs
+		m.Cluster = clusterErr.theirClusterID
 		m.Problem = clusterErr.Error()
 		return m
 	}
@@ -70,7 +70,7 @@ func describeMember(server raft.Server, record memberRecord, info nodeInfo, err 
 		// Without a source host and an address, unreachableReason recognizes only an authentication failure. That the
 		// member can dial out but cannot be dialed is known from the leader's report.
 		m.Apart = unreachableReason(err, "", "")
-		if m.Apart == "" && isCallsFromProblem(m.Problem) {
+		if m.Apart == "" && isDialOutOnlyProblem(m.Problem) {
 			m.Apart = m.Problem
 		}
 		m.Problem = m.Apart

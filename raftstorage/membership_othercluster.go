@@ -14,14 +14,14 @@ import (
 // otherClusterError reports that a member now has a different cluster ID. That happens after [Node.Recover] runs on
 // either the member or this node.
 type otherClusterError struct {
-	server, theirs, ours string
+	server, theirClusterID, ourClusterID string
 }
 
 // Error implements error.
 func (e *otherClusterError) Error() string {
 	return fmt.Sprintf(
 		"server %s is in cluster %s now, and this node in cluster %s: one of the two was recovered without the other",
-		e.server, e.theirs, e.ours,
+		e.server, e.theirClusterID, e.ourClusterID,
 	)
 }
 
@@ -31,7 +31,7 @@ func (ms *membership) checkSameCluster(info nodeInfo) error {
 	if info.Cluster == "" || ours == "" || info.Cluster == ours {
 		return nil
 	}
-	return &otherClusterError{server: info.ID, theirs: info.Cluster, ours: ours}
+	return &otherClusterError{server: info.ID, theirClusterID: info.Cluster, ourClusterID: ours}
 }
 
 // recordPeerCluster records which cluster the server that reported info is in. It logs once if a member of our cluster
@@ -64,9 +64,9 @@ func (ms *membership) joinListIncludes(ctx context.Context, address string) bool
 	return slices.Contains(listed, address)
 }
 
-// followRecovery moves an edge to the cluster in info, which was recovered or restored from its own, unless its own can
-// still have a leader. Other servers wait for an operator, who may want to recover from their logs instead.
-func (ms *membership) followRecovery(ctx context.Context, info nodeInfo) {
+// moveEdgeToRecoveredCluster moves an edge to the cluster in info, which was recovered or restored from its own, unless
+// its own can still have a leader. Other servers wait for an operator, who may want to recover from their logs instead.
+func (ms *membership) moveEdgeToRecoveredCluster(ctx context.Context, info nodeInfo) {
 	c := ms.clusterConfig()
 	servers := ms.servers()
 	self, member := findServer(servers, string(ms.id()))
@@ -96,8 +96,8 @@ func (ms *membership) recoveredReason() string {
 
 	var found []string
 	for _, server := range ms.servers() {
-		if c := ms.contacts.of(string(server.ID)); c.otherCluster != "" && server.ID != ms.id() {
-			err := &otherClusterError{server: string(server.ID), theirs: c.otherCluster, ours: ms.db.ClusterID()}
+		if c := ms.contacts.get(string(server.ID)); c.otherCluster != "" && server.ID != ms.id() {
+			err := &otherClusterError{server: string(server.ID), theirClusterID: c.otherCluster, ourClusterID: ms.db.ClusterID()}
 			found = append(found, err.Error())
 		}
 	}

@@ -54,14 +54,14 @@ type pulseResponse struct {
 func (ms *membership) sendPulses(ctx context.Context) {
 	leader, _ := ms.leadership.get()
 	switch {
-	case leader.self && len(ms.servers()) > 1:
+	case leader.isSelf && len(ms.servers()) > 1:
 		return // the leader receives pulses and sends none
-	case leader.known() && !leader.self:
-		ms.sendPulseTo(ctx, []string{string(ms.addresses.Of(leader.id, raft.ServerAddress(leader.address)))})
+	case leader.known() && !leader.isSelf:
+		ms.sendPulseTo(ctx, []string{string(ms.addresses.LatestOr(leader.id, raft.ServerAddress(leader.address)))})
 		return
 	}
 
-	skip := []string{"", ms.advertisedAddress(), string(localAddress)} // those that are no peer's, or have been tried
+	skip := []string{"", ms.advertisedAddress(), string(standaloneAddress)} // those that are no peer's, or have been tried
 	var joinAddresses []string
 	if c := ms.clusterConfig(); c != nil {
 		joinAddresses, _ = resolveJoin(ctx, ms.resolver, c.Join) // partial results are enough
@@ -87,7 +87,7 @@ func (ms *membership) memberAddresses(listed []string) []string {
 	addresses := slices.Clone(listed)
 	for _, server := range ms.servers() {
 		if server.ID != ms.id() {
-			addresses = append(addresses, ms.addressOf(server), string(server.Address))
+			addresses = append(addresses, ms.lastKnownAddress(server), string(server.Address))
 		}
 	}
 
@@ -115,10 +115,10 @@ func (ms *membership) sendPulseTo(ctx context.Context, addresses []string) {
 	responses := make(chan pulseResponse, len(addresses))
 	for _, address := range addresses {
 		go func() {
-			ctx, cancel := context.WithTimeout(ctx, ms.timing.query)
+			ctx, cancel := context.WithTimeout(ctx, ms.timing.queryTimeout)
 			defer cancel()
 			var res pulseResponse
-			err := ms.call(ctx, address, methodPulse, status, &res)
+			err := ms.callPeer(ctx, address, methodPulse, status, &res)
 			if err != nil {
 				res = pulseResponse{}
 			}
@@ -144,15 +144,15 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res pulseResponse
 	ms.recordPeerCluster(res.nodeInfo)
 	if res.Cluster != ms.db.ClusterID() {
 		ms.notifyIfStrayCluster(ctx, res.nodeInfo)
-		ms.handleOtherCluster(res.nodeInfo)
+		ms.joinOtherClusterIfEmpty(res.nodeInfo)
 		// The responder's cluster succeeds ours: it was recovered from it, or restored from its backup.
 		if res.Recovered || (res.Restored && ms.joinListIncludes(ctx, res.dialed)) {
-			ms.followRecovery(ctx, res.nodeInfo)
+			ms.moveEdgeToRecoveredCluster(ctx, res.nodeInfo)
 		}
 		return
 	}
 
-	ms.recordReportedProblem(res.nodeInfo)
+	ms.recordProblemFromLeader(res.nodeInfo)
 	ms.leadership.recordLeaderApplied(res.nodeInfo)
 
 	// Record what the peer knows about itself and the other servers.
@@ -161,7 +161,7 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res pulseResponse
 		ms.contacts.recordAddress(id, known.Address, now.Add(-time.Duration(known.Age)*time.Millisecond))
 		// Remember each server's applied index. If this node becomes leader, it needs the index to detect a server that
 		// restarts on a stale data directory; see [appliedByProcess].
-		ms.contacts.edit(id, func(c *contact) { c.applied = c.applied.with(known.Nonce, known.Applied) })
+		ms.contacts.edit(id, func(c *contact) { c.applied = c.applied.withProcess(known.Nonce, known.Applied) })
 	}
 
 	// Only a leader sends JobTime, the clock by which scheduled jobs run.
@@ -175,7 +175,7 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res pulseResponse
 	// server's data with the leader's, takes precedence.
 	switch {
 	case !res.Decided:
-	case res.Diverged != "" && ms.db.Halted() == nil:
+	case res.Diverged != "" && ms.db.HaltErr() == nil:
 		ms.startRepair(res.Diverged, res.nodeInfo)
 	case res.ReplacedBy == "" && ms.divergenceReason() != "":
 		// Resume a repair. Its earlier attempt may have removed this server already.
@@ -193,7 +193,7 @@ func (ms *membership) applyMembershipDecision(res pulseResponse, now time.Time) 
 	// An edge that was cut off for long may have been removed as dead, so its membership counts as unconfirmed, and it
 	// rejoins as after a restart. Round(0) selects the wall clock, which also counts the time that a machine was
 	// suspended.
-	if c != nil && c.Edge && !ms.removed && now.Round(0).Sub(ms.decidedAt) > ms.timing.deadEphemeral/2 {
+	if c != nil && c.Edge && !ms.removed && now.Round(0).Sub(ms.decidedAt) > ms.timing.removeEphemeralAfter/2 {
 		ms.confirmed = false
 	}
 
@@ -218,7 +218,7 @@ func (ms *membership) applyMembershipDecision(res pulseResponse, now time.Time) 
 	case firstReplacedBy:
 		// This is the first response to say that this process must give up its server ID. Ask again before stopping
 		// raft, because a leader that runs DGate 0.1.0 sometimes sets ReplacedBy wrongly.
-		wake(ms.joinNow)
+		wake(ms.wakeMaintenance)
 	case res.ReplacedBy != "":
 		ms.giveUpServerID(res.ReplacedBy)
 	}
@@ -226,13 +226,13 @@ func (ms *membership) applyMembershipDecision(res pulseResponse, now time.Time) 
 
 // rejoinAfterLeave rejoins the cluster that this server left at its last shutdown, or that removed it as dead.
 func (ms *membership) rejoinAfterLeave(leader nodeInfo) {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*ms.timing.change)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*ms.timing.configChangeTimeout)
 	defer cancel()
 	if err := ms.requestJoin(ctx, leader); err != nil {
 		ms.log().Warn("this server is no longer in its cluster and has not been readmitted yet", zap.Error(err))
 		return
 	}
-	wake(ms.joinNow)
+	wake(ms.wakeMaintenance)
 }
 
 // giveUpServerID permanently stops raft and closes the cluster port, because another process has this server ID, or
@@ -279,7 +279,7 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	servers := ms.servers()
 	maps.DeleteFunc(res.Known, func(id string, known lastKnownAddress) bool {
 		_, member := findServer(servers, id)
-		return !member && known.Age > ms.timing.deadEphemeral.Milliseconds()
+		return !member && known.Age > ms.timing.removeEphemeralAfter.Milliseconds()
 	})
 
 	records, _, err := ms.readMemberRecords()
@@ -296,8 +296,8 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	}
 
 	// Only the leader can decide anything else.
-	if !ms.leads() {
-		if !ms.ignoresReport(records[caller.ID], caller) {
+	if !ms.isSettledLeader() {
+		if !ms.isFromUnrecordedProcess(records[caller.ID], caller) {
 			ms.contacts.recordPulse(caller)
 		}
 		return res, nil

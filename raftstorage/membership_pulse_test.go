@@ -136,10 +136,10 @@ func TestDirectoryOfBefore(t *testing.T) {
 	}
 
 	c.same()
-	id, last := c.nodes[2].Status().ID, c.nodes[2].DB().Applied()
+	id, last := c.nodes[2].Status().ID, c.nodes[2].DB().AppliedIndex()
 	c.eventually("be known to whoever leads next", func() bool {
 		for _, n := range c.nodes[:2] {
-			if mustStore(t, n).membership.contacts.of(id).applied.maxOfOthers("") < last {
+			if mustStore(t, n).membership.contacts.get(id).applied.highestOfOtherProcesses("") < last {
 				return false
 			}
 		}
@@ -179,7 +179,7 @@ func TestPulseOvertaken(t *testing.T) {
 	var l *store
 	c.eventually("say that it has applied more", func() bool {
 		l = mustStore(t, c.nodes[c.leads()])
-		return l.membership.contacts.of(a.ID).applied.maxOfOthers("") > a.Last
+		return l.membership.contacts.get(a.ID).applied.highestOfOtherProcesses("") > a.Last
 	})
 
 	if replaced, err := l.membership.autopilot.upsertMember(t.Context(), a); replaced != "" || err != nil {

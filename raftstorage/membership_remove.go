@@ -26,7 +26,7 @@ func (ms *membership) remove(ctx context.Context, id string, force bool) error {
 		return standaloneError()
 	}
 
-	ctx, cancel := context.WithTimeoutCause(ctx, 2*ms.timing.change, errors.New("timed out"))
+	ctx, cancel := context.WithTimeoutCause(ctx, 2*ms.timing.configChangeTimeout, errors.New("timed out"))
 	defer cancel()
 
 	// Make the call in a goroutine. On the leader, it ignores ctx while raft waits to commit the change, which full
@@ -51,7 +51,7 @@ func (ms *membership) remove(ctx context.Context, id string, force bool) error {
 // serveRemoved handles the leader's notice that this server was removed. It only triggers an immediate status report;
 // the response to that report confirms the removal.
 func (ms *membership) serveRemoved(context.Context, peer.Identity, *http.Request) (any, error) {
-	wake(ms.joinNow)
+	wake(ms.wakeMaintenance)
 	return struct{}{}, nil
 }
 

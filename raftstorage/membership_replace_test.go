@@ -31,7 +31,7 @@ func (c *cluster) load(nodes *atomic.Pointer[[]*Node]) *writing {
 					w.acked = append(w.acked, name)
 					w.mu.Unlock()
 				}
-				sleep(ctx, 5*time.Millisecond)
+				sleepUnlessDone(ctx, 5*time.Millisecond)
 			}
 		})
 	}

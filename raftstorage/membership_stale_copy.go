@@ -9,9 +9,9 @@ import (
 // log ends before an index that an earlier process had applied.
 type appliedByProcess map[string]uint64
 
-// with returns a copy of a, updated with the applied index of the process identified by nonce, or a itself if nothing
-// changes. Nodes that run DGate 0.1.0 send no nonce, so their reports are ignored.
-func (a appliedByProcess) with(nonce string, applied uint64) appliedByProcess {
+// withProcess returns a copy of a, updated with the applied index of the process identified by nonce, or a itself if
+// nothing changes. Nodes that run DGate 0.1.0 send no nonce, so their reports are ignored.
+func (a appliedByProcess) withProcess(nonce string, applied uint64) appliedByProcess {
 	if nonce == "" || applied <= a[nonce] {
 		return a
 	}
@@ -35,10 +35,10 @@ func (a appliedByProcess) with(nonce string, applied uint64) appliedByProcess {
 	return a
 }
 
-// maxOfOthers returns the highest applied index reported by the server's other processes. The process identified by
-// nonce is excluded because the caller compares the result with the last log index in one of that process's reports. A
-// newer report could have a higher applied index, which would make the process look stale.
-func (a appliedByProcess) maxOfOthers(nonce string) (last uint64) {
+// highestOfOtherProcesses returns the highest applied index reported by the server's other processes. The process
+// identified by nonce is excluded because the caller compares the result with the last log index in one of that
+// process's reports. A newer report could have a higher applied index, which would make the process look stale.
+func (a appliedByProcess) highestOfOtherProcesses(nonce string) (last uint64) {
 	for other, index := range a {
 		if other != nonce {
 			last = max(last, index)

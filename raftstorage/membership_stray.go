@@ -32,13 +32,13 @@ func (ms *membership) notifyIfStrayCluster(ctx context.Context, info nodeInfo) {
 	if isMember || !selfIsVoter {
 		return
 	}
-	if !slices.ContainsFunc(servers, func(s raft.Server) bool { return ms.addressOf(s) == info.Address }) {
+	if !slices.ContainsFunc(servers, func(s raft.Server) bool { return ms.lastKnownAddress(s) == info.Address }) {
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, ms.timing.query)
+	ctx, cancel := context.WithTimeout(ctx, ms.timing.queryTimeout)
 	defer cancel()
-	_ = ms.call(ctx, info.Address, methodStray, ms.nodeInfo(), nil) // earlier releases lack the method
+	_ = ms.callPeer(ctx, info.Address, methodStray, ms.nodeInfo(), nil) // earlier releases lack the method
 }
 
 // serveStray records a former peer's notice that this node is a stray.

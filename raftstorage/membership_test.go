@@ -14,7 +14,7 @@ import (
 func hasty() memberTiming {
 	t := defaultMemberTiming()
 	t.minJoinBackoff, t.maxJoinBackoff = 20*time.Millisecond, 200*time.Millisecond
-	t.pulse, t.reconcile, t.steady = 100*time.Millisecond, 50*time.Millisecond, 100*time.Millisecond
+	t.pulseInterval, t.reconcileInterval, t.minSteadyContact = 100*time.Millisecond, 50*time.Millisecond, 100*time.Millisecond
 	return t
 }
 

@@ -20,9 +20,9 @@ import (
 // callsFromPrefix is the prefix of the message for a member that can dial out but cannot be dialed.
 const callsFromPrefix = "it calls from "
 
-// isCallsFromProblem reports whether a problem is that of a member that can dial out but cannot be dialed. The leader
+// isDialOutOnlyProblem reports whether a problem is that of a member that can dial out but cannot be dialed. The leader
 // sends only the text, and may run another version, so callsFromPrefix must keep its value.
-func isCallsFromProblem(problem string) bool {
+func isDialOutOnlyProblem(problem string) bool {
 	return strings.HasPrefix(problem, callsFromPrefix)
 }
 
@@ -57,13 +57,13 @@ func (ms *membership) withSourceRecorded(run method) method {
 // report went to the leader, and otherwise 0.
 func (ms *membership) recordPulseResult(address string, term uint64, err error) {
 	for _, server := range ms.servers() {
-		if ms.addressOf(server) == address {
+		if ms.lastKnownAddress(server) == address {
 			ms.contacts.edit(string(server.ID), func(c *contact) {
 				c.authFailure = peer.Refusal(err)
 				if err == nil {
 					c.respondedAt = time.Now()
 					c.pulseFailure = ""
-				} else if time.Since(c.respondedAt) > missedPulses*ms.timing.pulse {
+				} else if time.Since(c.respondedAt) > missedPulses*ms.timing.pulseInterval {
 					c.pulseFailure = fmt.Sprintf("at %s (%v)", address, withoutAddress(err))
 					c.failedTerm = term
 				}
@@ -74,7 +74,7 @@ func (ms *membership) recordPulseResult(address string, term uint64, err error) 
 
 // leaderUnreachableReason explains why this node cannot call the leader whose heartbeats it receives, or returns "".
 func (ms *membership) leaderUnreachableReason(leader raft.ServerID) string {
-	c := ms.contacts.of(string(leader))
+	c := ms.contacts.get(string(leader))
 	if c.pulseFailure != "" && c.failedTerm == ms.currentRaft().CurrentTerm() && leader != ms.id() {
 		return "this node cannot connect to the leader " + c.pulseFailure +
 			", so its writes fail: check the firewall and the leader's advertise address"
@@ -82,15 +82,15 @@ func (ms *membership) leaderUnreachableReason(leader raft.ServerID) string {
 	return ""
 }
 
-// recordReportedProblem saves why the leader cannot reach or does not promote this server. It does nothing unless info
-// is the leader's status report.
-func (ms *membership) recordReportedProblem(info nodeInfo) {
+// recordProblemFromLeader saves why the leader cannot reach or does not promote this server. It does nothing unless
+// info is the leader's status report.
+func (ms *membership) recordProblemFromLeader(info nodeInfo) {
 	if info.ID != info.Leader {
 		return
 	}
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	ms.reportedProblem = info.Problems[string(ms.id())]
+	ms.problemReportedByLeader = info.Problems[string(ms.id())]
 }
 
 // disconnectedReason explains why this node has no leader although peers are running, or returns "".
@@ -101,16 +101,16 @@ func (ms *membership) disconnectedReason() string {
 
 	var found []string
 	for _, server := range ms.servers() {
-		if c := ms.contacts.of(string(server.ID)); c.authFailure != "" && server.ID != ms.id() {
-			found = append(found, fmt.Sprintf("server %s at %s: %s", server.ID, ms.addressOf(server), c.authFailure))
+		if c := ms.contacts.get(string(server.ID)); c.authFailure != "" && server.ID != ms.id() {
+			found = append(found, fmt.Sprintf("server %s at %s: %s", server.ID, ms.lastKnownAddress(server), c.authFailure))
 		}
 	}
 	slices.Sort(found)
 
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	if len(found) == 0 && isCallsFromProblem(ms.reportedProblem) {
-		return "the leader reports for this node: " + ms.reportedProblem
+	if len(found) == 0 && isDialOutOnlyProblem(ms.problemReportedByLeader) {
+		return "the leader reports for this node: " + ms.problemReportedByLeader
 	}
 	return strings.Join(found, "; ")
 }
@@ -147,16 +147,16 @@ func (ms *membership) waitingReason() string {
 	why := ms.isolationReason()
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	if why == "" || ms.reportedProblem == "" {
+	if why == "" || ms.problemReportedByLeader == "" {
 		return why
 	}
-	return why + "; the leader says: " + ms.reportedProblem
+	return why + "; the leader says: " + ms.problemReportedByLeader
 }
 
-// ignoresReport reports whether this follower should ignore a status report, because the sending process (info.Nonce)
-// is not the one in the member's record. Only the leader decides whether a new process may take over a member's ID.
-// While there is no leader, no report is ignored.
-func (ms *membership) ignoresReport(record memberRecord, info nodeInfo) bool {
+// isFromUnrecordedProcess reports whether this follower should ignore a status report, because the sending process
+// (info.Nonce) is not the one in the member's record. Only the leader decides whether a new process may take over a
+// member's ID. While there is no leader, no report is ignored.
+func (ms *membership) isFromUnrecordedProcess(record memberRecord, info nodeInfo) bool {
 	l, _ := ms.leadership.get()
 	return l.known() && record.Nonce != "" && record.Nonce != info.Nonce
 }
@@ -164,7 +164,7 @@ func (ms *membership) ignoresReport(record memberRecord, info nodeInfo) bool {
 // sourceHostWhileSilent returns the source host of a server that still calls this leader but has stopped responding to
 // it. Otherwise it returns "".
 func (c contact) sourceHostWhileSilent() string {
-	if !c.silentSince.IsZero() && c.pulseAt.After(c.silentSince) {
+	if !c.silentSince.IsZero() && c.lastStatusReportAt.After(c.silentSince) {
 		return c.sourceHost
 	}
 	return ""

@@ -24,13 +24,13 @@ type Node struct {
 
 	configureMu sync.Mutex // held by Configure
 
-	mu      sync.Mutex   // guards the fields below; held only briefly
-	cluster *Cluster     // the configuration that the next Open uses
-	attempt *openAttempt // an Open that is under way
-	store   *store       // set while open
-	closed  chan struct{}
-	closing bool
-	err     error // the result of Close
+	mu          sync.Mutex   // guards the fields below; held only briefly
+	cluster     *Cluster     // the configuration that the next Open uses
+	pendingOpen *openAttempt // an Open that is under way
+	store       *store       // set while open
+	closed      chan struct{}
+	closing     bool
+	err         error // the result of Close
 }
 
 // openAttempt is one try to open the store; several callers can wait for it.
@@ -68,15 +68,15 @@ func (n *Node) Open(ctx context.Context) error {
 		return nil
 	}
 
-	attempt := n.attempt
+	attempt := n.pendingOpen
 	if attempt == nil {
 		attempt = &openAttempt{done: make(chan struct{})}
-		n.attempt = attempt
+		n.pendingOpen = attempt
 		go n.open(attempt)
 	}
 	n.mu.Unlock()
 
-	ctx, cancel := context.WithTimeoutCause(ctx, n.cfg.timing.open, errors.New("timed out"))
+	ctx, cancel := context.WithTimeoutCause(ctx, n.cfg.timing.openTimeout, errors.New("timed out"))
 	defer cancel()
 	select {
 	case <-attempt.done:
@@ -89,7 +89,7 @@ func (n *Node) Open(ctx context.Context) error {
 // open makes one attempt to open the store and reports the result in a. It runs in its own goroutine.
 func (n *Node) open(a *openAttempt) {
 	ctx, cancel := context.WithTimeoutCause(
-		context.Background(), n.cfg.timing.open, errors.New("no leader was elected in time"),
+		context.Background(), n.cfg.timing.openTimeout, errors.New("no leader was elected in time"),
 	)
 	defer cancel()
 
@@ -105,7 +105,7 @@ func (n *Node) open(a *openAttempt) {
 	} else {
 		n.store = s
 	}
-	n.attempt = nil
+	n.pendingOpen = nil
 	close(a.done)
 }
 
@@ -162,7 +162,7 @@ func (n *Node) Close(ctx context.Context) error {
 	n.mu.Lock()
 	if !n.closing {
 		n.closing = true
-		go n.close(n.attempt)
+		go n.close(n.pendingOpen)
 	}
 	n.mu.Unlock()
 

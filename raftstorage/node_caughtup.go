@@ -83,8 +83,8 @@ func (s *store) catchUpInBackground() {
 
 	s.runInBackground(func() {
 		defer cancel()
-		for s.waitForCluster(ctx, s.cfg.timing.catchUp) != nil {
-			if !sleep(ctx, s.cfg.timing.retry) {
+		for s.waitForCluster(ctx, s.cfg.timing.catchUpTimeout) != nil {
+			if !sleepUnlessDone(ctx, s.cfg.timing.retryBackoff) {
 				return
 			}
 		}
@@ -109,6 +109,6 @@ func (d *data) markCaughtUp() {
 		)
 	}
 
-	d.caughtUpIndex.Store(d.db.Applied())
+	d.caughtUpIndex.Store(d.db.AppliedIndex())
 	d.stateIncomplete.Store(false)
 }

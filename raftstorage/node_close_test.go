@@ -13,7 +13,7 @@ import (
 // A node without a leader has nobody to wait for when it ends.
 func TestCloseWithoutLeader(t *testing.T) {
 	t.Parallel()
-	patient := func(_ int, cfg *Config) { cfg.timing.drain, cfg.timing.leaderWait = time.Hour, time.Hour }
+	patient := func(_ int, cfg *Config) { cfg.timing.drainTimeout, cfg.timing.leaderWait = time.Hour, time.Hour }
 	t.Run("joining", func(t *testing.T) {
 		t.Parallel()
 		c := alone(t)
@@ -57,7 +57,7 @@ func TestCloseWithoutLeader(t *testing.T) {
 func TestCloseKeepsOutcomes(t *testing.T) {
 	t.Parallel()
 	noDrain := brisk()
-	noDrain.drain = 0
+	noDrain.drainTimeout = 0
 	for range 20 {
 		n := start(t, Config{Memory: true, timing: noDrain})
 		var began, ended sync.WaitGroup

@@ -70,36 +70,36 @@ type Config struct {
 
 // timing holds the durations that tests shorten.
 type timing struct {
-	open           time.Duration // overall timeout of Open
-	catchUp        time.Duration // how long Open waits for the state to catch up with the log
-	leaderWait     time.Duration // how long a proposal waits for a leader
-	propose        time.Duration // overall timeout of a proposal
-	drain          time.Duration // how long Close waits for running proposals
-	shutdown       time.Duration // how long Close waits for raft
-	snapshotGap    time.Duration // minimum interval between size-triggered snapshots
-	retry          time.Duration // initial backoff after a failed write; grows up to 100-fold
-	election       time.Duration // election timeout
-	joinWait       time.Duration // how long an Open waits for a cluster to admit this node
-	localApplyWait time.Duration // how long a forwarded proposal waits to be applied here
-	stall          time.Duration // a log write this slow makes the leader give up leadership
-	members        memberTiming
+	openTimeout         time.Duration // overall timeout of Open
+	catchUpTimeout      time.Duration // how long Open waits for the state to catch up with the log
+	leaderWait          time.Duration // how long a proposal waits for a leader
+	proposeTimeout      time.Duration // overall timeout of a proposal
+	drainTimeout        time.Duration // how long Close waits for running proposals
+	shutdownTimeout     time.Duration // how long Close waits for raft
+	minSnapshotInterval time.Duration // minimum interval between size-triggered snapshots
+	retryBackoff        time.Duration // initial backoff after a failed write; grows up to 100-fold
+	electionTimeout     time.Duration // election timeout
+	joinWait            time.Duration // how long an Open waits for a cluster to admit this node
+	localApplyWait      time.Duration // how long a forwarded proposal waits to be applied here
+	stallTimeout        time.Duration // a log write this slow makes the leader give up leadership
+	members             memberTiming
 }
 
 func defaultTiming() *timing {
 	return &timing{
-		open:           10 * time.Minute,
-		catchUp:        20 * time.Second,
-		leaderWait:     5 * time.Second,
-		propose:        10 * time.Second,
-		drain:          2 * time.Second,
-		shutdown:       10 * time.Second,
-		snapshotGap:    30 * time.Second,
-		retry:          50 * time.Millisecond,
-		election:       time.Second,
-		joinWait:       5 * time.Second,
-		localApplyWait: 2 * time.Second,
-		stall:          5 * time.Second,
-		members:        defaultMemberTiming(),
+		openTimeout:         10 * time.Minute,
+		catchUpTimeout:      20 * time.Second,
+		leaderWait:          5 * time.Second,
+		proposeTimeout:      10 * time.Second,
+		drainTimeout:        2 * time.Second,
+		shutdownTimeout:     10 * time.Second,
+		minSnapshotInterval: 30 * time.Second,
+		retryBackoff:        50 * time.Millisecond,
+		electionTimeout:     time.Second,
+		joinWait:            5 * time.Second,
+		localApplyWait:      2 * time.Second,
+		stallTimeout:        5 * time.Second,
+		members:             defaultMemberTiming(),
 	}
 }
 
@@ -133,9 +133,9 @@ const (
 
 // Limits on how much of the log is kept after a snapshot, so that lagging followers can catch up.
 const (
-	trailingBytes = 64 << 20
-	minTrailing   = 256
-	maxTrailing   = 10_240
+	trailingBytes   = 64 << 20
+	minTrailingLogs = 256
+	maxTrailingLogs = 10_240
 )
 
 const (

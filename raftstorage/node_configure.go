@@ -30,7 +30,7 @@ func (n *Node) Configure(c *Cluster) error {
 		return closedError()
 	}
 	previous := n.cluster
-	opening := n.attempt
+	opening := n.pendingOpen
 	s := n.store
 	n.cluster = c
 	n.mu.Unlock()
@@ -212,7 +212,7 @@ func (s *store) stopRaft() error {
 // cluster, which discards its data ([data.dropCluster]), it finishes that first. It also restores the newest snapshot
 // if the state is older, and opens the cluster port if ep has none.
 func (s *store) startRaft(c *Cluster, ep endpoint) (err error) {
-	if s.pledge.Promises().Dropping { // stored when a drop begins, so that it survives a crash
+	if s.clusterPledge.Promises().Dropping { // stored when a drop begins, so that it survives a crash
 		err := s.clearState()
 		if err == nil {
 			err = s.finishDrop()
@@ -314,7 +314,7 @@ func (s *store) keepRestartingRaft(err error) {
 
 	s.runInBackground(func() {
 		defer s.restartingRaft.Store(false)
-		for pause := s.cfg.timing.retry; ; pause = min(2*pause, maxRestartPause) {
+		for pause := s.cfg.timing.retryBackoff; ; pause = min(2*pause, maxRestartPause) {
 			select {
 			case <-time.After(pause):
 			case <-s.stop:

@@ -171,7 +171,7 @@ func TestRotation(t *testing.T) {
 	t.Parallel()
 	// No write may fail, even if a busy machine stalls one for seconds.
 	c := newCluster(t, 3, func(_ int, cfg *Config) {
-		cfg.timing.election = 15 * time.Second
+		cfg.timing.electionTimeout = 15 * time.Second
 		cfg.timing.localApplyWait = time.Minute
 	})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -203,8 +203,8 @@ func TestRotation(t *testing.T) {
 			cluster.Listen = n.store.cluster.Load().Listen
 			cluster.Secret, cluster.Previous = step.secret, step.previous
 			must(t, n.Configure(&cluster))
-			before := n.DB().Applied()
-			c.eventually("go on", func() bool { return n.DB().Applied() > before+10 })
+			before := n.DB().AppliedIndex()
+			c.eventually("go on", func() bool { return n.DB().AppliedIndex() > before+10 })
 		}
 	}
 
@@ -218,7 +218,7 @@ func TestRotation(t *testing.T) {
 	// Who still has the old one is not let in.
 	c.secret = old
 	i := c.add()
-	if err := c.nodes[i].store.rpc.call(t.Context(), c.address(0), "barrier", nil, nil); err == nil ||
+	if err := c.nodes[i].store.rpc.callPeer(t.Context(), c.address(0), "barrier", nil, nil); err == nil ||
 		!strings.Contains(err.Error(), "secret") {
 		t.Errorf("with the old secret: %v", err)
 	}
@@ -271,14 +271,14 @@ func TestRemoved(t *testing.T) {
 func TestStuckTransfer(t *testing.T) {
 	t.Parallel()
 	cfg := quiet(Config{Dir: t.TempDir(), timing: brisk(), noBackgroundTasks: true})
-	cfg.timing.election = 10 * time.Millisecond
+	cfg.timing.electionTimeout = 10 * time.Millisecond
 	n := start(t, cfg)
 	m := n.store.raftNode.Load()
 	m.restartIfTransferStuck(nil)
 
 	for n.store.raftNode.Load() == m {
 		m.restartIfTransferStuck(raft.ErrLeadershipTransferInProgress)
-		if !sleep(t.Context(), time.Millisecond) {
+		if !sleepUnlessDone(t.Context(), time.Millisecond) {
 			t.Fatal("it was not restarted")
 		}
 	}

@@ -33,7 +33,7 @@ func (n *Node) Untouched(before time.Time) bool {
 
 // hasResources reports whether a user has stored a resource. An unreadable record counts as one.
 func hasResources(r *state.Reader) bool {
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		for rec, err := range r.List(kind.Name, "") {
 			if err != nil || !isPreinstalled(rec) {
 				return true

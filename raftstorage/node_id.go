@@ -31,7 +31,7 @@ func loadOrCreateServerID(cfg Config, hasNoLog bool) (string, error) {
 	}
 
 	if !hasNoLog {
-		return "", disk.Damaged(fmt.Errorf(
+		return "", disk.WrapAsDamage(fmt.Errorf(
 			"%s is missing, but there is a log: restore the data directory from a backup", path,
 		))
 	}

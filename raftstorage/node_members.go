@@ -60,7 +60,7 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 			members[i].Problem = adminapi.OtherLeaderProblem(infos[i].Leader)
 		}
 
-		members[i].Address = s.membership.addressOf(server)
+		members[i].Address = s.membership.lastKnownAddress(server)
 		if server.ID == s.id() {
 			members[i].Address = s.membership.advertisedAddress()
 		}
@@ -115,7 +115,7 @@ func (n *Node) Transfer(ctx context.Context, to string) error {
 	if len(votersOf(s.membership.servers())) <= 1 {
 		return resource.Errorf(resource.Conflict, "there is no other voter to become leader")
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
+	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.proposeTimeout, errors.New("timed out"))
 	defer cancel()
 	return s.rpc.callLeader(ctx, "transfer", serverRequest{ID: to}, nil)
 }

@@ -28,7 +28,7 @@ func TestRestart(t *testing.T) {
 	}
 
 	o := write(t, n, service("s", "http://a"))
-	if n.DB().Applied() < o.Index {
+	if n.DB().AppliedIndex() < o.Index {
 		t.Error("not applied when Propose returned")
 	}
 	write(t, n, state.Delete(resource.Key{Kind: "service", Namespace: "default", Name: "s"}, state.Condition{}),

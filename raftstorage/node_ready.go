@@ -29,7 +29,7 @@ func (s *store) waitUntilUsable(ctx context.Context) error {
 	needsPeers := s.stateIncomplete.Load() && len(s.membership.servers()) > 1
 	switch {
 	case s.db.ClusterID() == "" && s.cluster.Load().bootstrapsAlone() && !needsPeers:
-		if err := s.waitForCluster(ctx, s.cfg.timing.catchUp); err != nil {
+		if err := s.waitForCluster(ctx, s.cfg.timing.catchUpTimeout); err != nil {
 			if storageErr := s.storageFailure(); storageErr != nil {
 				return storageErr
 			}
@@ -51,7 +51,7 @@ func (s *store) waitUntilUsable(ctx context.Context) error {
 		if err := s.catchUpAtStart(ctx); err != nil {
 			s.log().Error(
 				"the latest changes have not arrived yet; serving the previous state",
-				zap.Uint64("index", s.db.Applied()),
+				zap.Uint64("index", s.db.AppliedIndex()),
 				zap.Error(err),
 			)
 		}
@@ -87,7 +87,7 @@ func (s *store) waitForCluster(ctx context.Context, timeout time.Duration) error
 // catchUpAtStart waits until this node has applied all committed entries. In a multi-node cluster that requires a
 // leader, which may not exist, so the wait is limited to memberCatchUpTimeout.
 func (s *store) catchUpAtStart(ctx context.Context) error {
-	timeout := s.cfg.timing.catchUp
+	timeout := s.cfg.timing.catchUpTimeout
 	if len(s.raftNode.Load().servers()) > 1 {
 		timeout = min(timeout, memberCatchUpTimeout)
 	}
@@ -103,12 +103,12 @@ func (s *store) catchUpAtStart(ctx context.Context) error {
 // waitForCommitted waits until this node has applied every entry that was committed before the store was opened.
 func (s *store) waitForCommitted(ctx context.Context) error {
 	rn := s.raftNode.Load()
-	if rn.networked {
+	if rn.hasClusterPort {
 		return s.awaitLeaderCommits(ctx)
 	}
 
 	select {
-	case <-rn.ready:
+	case <-rn.readyAsLeader:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("wait for a leader: %w", context.Cause(ctx))

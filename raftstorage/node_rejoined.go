@@ -58,7 +58,7 @@ func (ms *membership) checkPromoted(ctx context.Context) error {
 	// local value can exceed the leader's, so relying on it would mean waiting for a promotion that never comes.
 	// A spare is a healthy non-voter that the leader does not need as a voter at present.
 	ms.mu.Lock()
-	isSpare := ms.reportedProblem == adminapi.SpareProblem(len(voters))
+	isSpare := ms.problemReportedByLeader == adminapi.SpareProblem(len(voters))
 	ms.mu.Unlock()
 	if !isSpare {
 		return errors.New("this node has not been promoted to voter yet")
@@ -89,7 +89,7 @@ func (ms *membership) checkPromoted(ctx context.Context) error {
 // checkNoPeerHasLeader is called when this node has no leader or cannot write. It queries the peers, and returns an
 // error if they may have a working cluster without this node.
 func (ms *membership) checkNoPeerHasLeader(ctx context.Context, join []string) error {
-	resolveCtx, cancel := context.WithTimeout(ctx, ms.timing.query/2)
+	resolveCtx, cancel := context.WithTimeout(ctx, ms.timing.queryTimeout/2)
 	defer cancel()
 	listed, _ := resolveJoin(resolveCtx, ms.resolver, join) // partial results are enough
 	addresses := slices.DeleteFunc(

@@ -110,7 +110,7 @@ func (n *Node) Status() Status {
 	if err := s.storageFailure(); err != nil {
 		st.StorageFailed = err.Error()
 	}
-	if err := s.db.Halted(); err != nil {
+	if err := s.db.HaltErr(); err != nil {
 		st.Halted = err.Error()
 	}
 	return st
@@ -126,27 +126,27 @@ func (rn *raftNode) fillMembership(st *Status) {
 	for _, server := range servers {
 		if server.Suffrage == raft.Voter {
 			voters++
-			isVoter = isVoter || server.ID == rn.s.id()
+			isVoter = isVoter || server.ID == rn.store.id()
 		}
-		isMember = isMember || server.ID == rn.s.id()
+		isMember = isMember || server.ID == rn.store.id()
 	}
 
 	st.Members = len(servers)
 	st.FaultTolerance = max(voters-1, 0) / 2
-	st.Superseded = rn.s.membership.gaveUpServerID()
-	st.Diverged = rn.s.divergenceReason()
+	st.Superseded = rn.store.membership.gaveUpServerID()
+	st.Diverged = rn.store.divergenceReason()
 
 	// A node whose state has diverged repairs itself by leaving the cluster and rejoining. It then replays raft
 	// configurations from before it rejoined, which do not list it. Neither counts as being removed.
-	repairing := st.Diverged != "" || st.LastIndex <= rn.s.repairs.fetchedIndex.Load()
+	repairing := st.Diverged != "" || st.LastIndex <= rn.store.repairs.fetchedIndex.Load()
 	if !repairing {
-		st.Removed = len(servers) > 0 && (!isMember || rn.s.membership.isRemoved())
+		st.Removed = len(servers) > 0 && (!isMember || rn.store.membership.isRemoved())
 	}
 
-	if repairSummary := rn.s.repairs.lastSummary.Load(); repairSummary != nil {
+	if repairSummary := rn.store.repairs.lastSummary.Load(); repairSummary != nil {
 		st.Rebuilt = *repairSummary
 	}
-	if c := rn.s.cluster.Load(); c != nil {
+	if c := rn.store.cluster.Load(); c != nil {
 		st.Name = c.NodeName
 		st.Address = string(rn.address)
 		st.Edge = c.Edge && !isVoter

@@ -38,7 +38,7 @@ func (n *Node) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, err
 	cmd := state.Command{Ops: ops}
 	// The origin says who made the change. It is attached only to changes that are kept in the history.
 	if origin := state.OriginOf(ctx); origin.KeepsInHistory(ops) {
-		origin = origin.ForFeatureLevel(s.db.UsedFeatureLevel())
+		origin = origin.ForFeatureLevel(s.db.EnabledFeatureLevel())
 		cmd.Origin = &origin
 	}
 	return s.propose(ctx, cmd)
@@ -57,7 +57,7 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 	}
 
 	// The feature level is the version of the log's format that all members understand.
-	if s.membership.usedFeatureLevel() < state.LevelTrials {
+	if s.membership.usedFeatureLevel() < state.LevelCandidates {
 		cmd.Origin = nil // members below this level cannot store the author of a change
 	}
 	if err := s.membership.awaitFeatureLevel(ctx, cmd.Level()); err != nil {
@@ -67,7 +67,7 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 	cmd.ID = s.inFlight.nextID(s.session)
 	cmd.Time = s.now().UTC()
 	cmd.Proposer = string(s.id())
-	cmd.Since = s.db.Applied() // bounds the search for a duplicate of the command
+	cmd.Since = s.db.AppliedIndex() // bounds the search for a duplicate of the command
 	data, err := cmd.Encode()
 	if err != nil {
 		return state.Outcome{}, err
@@ -78,7 +78,7 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 	}
 	defer s.inFlight.release(len(data))
 
-	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
+	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.proposeTimeout, errors.New("timed out"))
 	defer cancel()
 	outcome, err := s.submit(ctx, &cmd, data)
 	if err == nil {
@@ -107,7 +107,7 @@ func (s *store) waitForClusterID(ctx context.Context) error {
 
 // checkWritable returns an error if this node cannot accept writes.
 func (s *store) checkWritable() error {
-	if err := s.db.Halted(); err != nil {
+	if err := s.db.HaltErr(); err != nil {
 		return &resource.Error{Code: resource.NoLeader, Message: "this node is read-only: " + err.Error(), Err: err}
 	}
 	return cmp.Or(s.membership.checkStillMember(), s.storageFailure())
@@ -194,13 +194,13 @@ func (s *store) withLeaderTimeout(ctx context.Context) (context.Context, context
 // proposeOnce proposes a command once, locally or through the leader. A rejection of the command is returned in the
 // outcome's Err. After an error, the command may still have been applied unless [neverApplied] reports true.
 func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, data []byte) (state.Outcome, error) {
-	if l.self {
+	if l.isSelf {
 		// The leader corrects the command's timestamp if it is too far ahead of the cluster's time.
 		data, err := s.limitCommandTime(*cmd, data)
 		if err != nil {
 			return state.Outcome{Err: err}, nil
 		}
-		return s.raftNode.Load().submit(ctx, state.Split(data))
+		return s.raftNode.Load().submit(ctx, state.SplitIntoEntries(data))
 	}
 
 	// Forward the command, and stop waiting for the response if the leader changes.
@@ -211,7 +211,7 @@ func (s *store) proposeOnce(ctx context.Context, l leader, cmd *state.Command, d
 	}
 
 	var res commitResponse
-	err := s.rpc.call(leaderCtx, s.rpc.leaderAddress(l), "propose", data, &res)
+	err := s.rpc.callPeer(leaderCtx, s.rpc.leaderAddress(l), "propose", data, &res)
 	switch leaderErr := new(resource.Error); {
 	case err == nil:
 	case errors.Is(err, state.ErrForgotten):
@@ -236,7 +236,7 @@ func (s *store) awaitOutcome(ctx context.Context, cmd *state.Command, index uint
 		return state.Outcome{Index: index}, &resource.Error{
 			Code: resource.IndexTimeout, Err: err,
 			Message: fmt.Sprintf(
-				"the change is stored, at index %d, but this node does not have it yet", s.db.VersionOf(index),
+				"the change is stored, at index %d, but this node does not have it yet", s.db.VersionOfEntry(index),
 			),
 		}
 	}
@@ -247,7 +247,7 @@ func (s *store) awaitOutcome(ctx context.Context, cmd *state.Command, index uint
 	}
 	if err != nil {
 		return state.Outcome{Index: index}, fmt.Errorf(
-			"outcome of the change at index %d: %w", s.db.VersionOf(index), err,
+			"outcome of the change at index %d: %w", s.db.VersionOfEntry(index), err,
 		)
 	}
 	return outcome, nil
@@ -291,9 +291,9 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 	}
 	defer s.inFlight.release(len(data))
 
-	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
+	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.proposeTimeout, errors.New("timed out"))
 	defer cancel()
-	outcome, err := rn.submit(ctx, state.Split(data))
+	outcome, err := rn.submit(ctx, state.SplitIntoEntries(data))
 	switch {
 	case neverApplied(err):
 		return nil, notLeader()

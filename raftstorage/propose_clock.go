@@ -38,7 +38,7 @@ func (ms *membership) clockOf(id raft.ServerID) (now time.Time, known bool) {
 	if id == ms.id() {
 		return ms.now(), true
 	}
-	return ms.contacts.of(string(id)).clock.now()
+	return ms.contacts.get(string(id)).clock.now()
 }
 
 // middleClocks returns the two middle values of the members' clocks. With an odd number of clocks, both are the median.
@@ -76,8 +76,8 @@ func (n *Node) JobTime() time.Time {
 func (ms *membership) jobTime() time.Time {
 	leader, _ := ms.leadership.get()
 	own := ms.now()
-	if !leader.self {
-		if now, known := ms.contacts.of(string(leader.id)).jobTime.now(); known {
+	if !leader.isSelf {
+		if now, known := ms.contacts.get(string(leader.id)).jobTime.now(); known {
 			return now
 		}
 		return own

@@ -33,7 +33,7 @@ func TestHistoryOfCluster(t *testing.T) {
 	t.Parallel()
 	older := func(i int, cfg *Config) {
 		if i == 0 {
-			cfg.level = state.LevelTrials - 1
+			cfg.level = state.LevelCandidates - 1
 		}
 	}
 
@@ -50,11 +50,11 @@ func TestHistoryOfCluster(t *testing.T) {
 
 	by(1, "nobody", service("a", "http://1"))
 	stop(t, c.nodes[0])
-	c.cfgs[0].level = state.LevelTrials
+	c.cfgs[0].level = state.LevelCandidates
 	c.open(0)
 	for _, n := range c.nodes { // each decides by what it has applied
 		c.eventually("use the level", func() bool {
-			return mustStore(t, n).membership.usedFeatureLevel() == state.LevelTrials
+			return mustStore(t, n).membership.usedFeatureLevel() == state.LevelCandidates
 		})
 	}
 

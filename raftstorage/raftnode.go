@@ -19,16 +19,16 @@ import (
 // raftNode is the part of an open store that can be restarted without closing any file: raft, its transport and their
 // goroutines.
 type raftNode struct {
-	s             *store
-	raft          *raft.Raft
-	logFile       *disk.Log // nil if Config.Memory is set
-	retryingLog   *disk.RetryingStore
-	logs          *disk.LogCache
-	commitNotices commitNotices
-	transport     raft.Transport
-	address       raft.ServerAddress // where others reach this node, or [localAddress]
-	port          *peer.Port         // nil if standalone
-	networked     bool               // the node has a cluster port
+	store          *store
+	raft           *raft.Raft
+	logFile        *disk.Log // nil if Config.Memory is set
+	retryingLog    *disk.RetryingStore
+	logs           *disk.LogCache
+	commitNotices  commitNotices
+	transport      raft.Transport
+	address        raft.ServerAddress // where others reach this node, or [standaloneAddress]
+	port           *peer.Port         // nil if standalone
+	hasClusterPort bool               // the node has a cluster port
 
 	stopping atomic.Bool
 	submitMu sync.RWMutex    // read-locked during calls of runUnlessStopping, which drainProposals waits for
@@ -41,8 +41,8 @@ type raftNode struct {
 	raftExited chan struct{} // closed when raft has exited
 	stopOnce   sync.Once
 
-	ready     chan struct{} // closed once this node, as leader, has first applied its whole log
-	readyOnce sync.Once
+	readyAsLeader chan struct{} // closed once this node, as leader, has first applied its whole log
+	readyOnce     sync.Once
 
 	// hasLed is true once this node has been leader, so that it no longer needs the short startup timeouts.
 	hasLed       atomic.Bool
@@ -61,20 +61,20 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 	}
 	// A new node forms a cluster of its own, unless it has a cluster to join, or has promised to join one.
 	if err == nil && len(conf.Servers) == 0 && c.bootstrapsAlone() && s.membership.boundClusterID() == "" {
-		conf, err = s.bootstrapAlone(cmp.Or(ep.address, string(localAddress)))
+		conf, err = s.bootstrapAlone(cmp.Or(ep.address, string(standaloneAddress)))
 	}
 	if err != nil {
 		return nil, err
 	}
 
 	rn := &raftNode{
-		s:         s,
-		logFile:   s.logFile,
-		address:   raft.ServerAddress(ep.address),
-		port:      ep.port,
-		networked: c != nil,
-		ready:     make(chan struct{}),
-		ended:     make(chan struct{}),
+		store:          s,
+		logFile:        s.logFile,
+		address:        raft.ServerAddress(ep.address),
+		port:           ep.port,
+		hasClusterPort: c != nil,
+		readyAsLeader:  make(chan struct{}),
+		ended:          make(chan struct{}),
 	}
 	rn.raftExited = make(chan struct{})
 	rn.ctx, rn.cancel = context.WithCancel(context.Background())
@@ -83,23 +83,23 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 	rn.commitNotices.wake = make(chan struct{}, 1)
 
 	if c == nil {
-		rn.address = localAddress
-		_, inmem := raft.NewInmemTransport(localAddress)
+		rn.address = standaloneAddress
+		_, inmem := raft.NewInmemTransport(standaloneAddress)
 		rn.transport = &loopback{InmemTransport: inmem, starting: rn.retryingLog.EnableRetries}
 	} else {
 		rn.transport = wire.New(wire.Options{
-			Port:      ep.port.Raft(),
-			Advertise: rn.address,
-			Addresses: &s.addresses,
-			Self:      s.id,
-			Cluster:   s.membership.boundClusterID,
-			Foreign:   s.logForeignPeer,
-			MayLead:   rn.mayLead,
-			Starting:  rn.retryingLog.EnableRetries,
-			Stalled:   rn.retryingLog.Stalled,
-			Link:      s.cfg.checkLink,
-			Done:      rn.ctx.Done(),
-			Logger:    newLogger(s.cfg.Logger),
+			Port:           ep.port.Raft(),
+			Advertise:      rn.address,
+			Addresses:      &s.addresses,
+			Self:           s.id,
+			Cluster:        s.membership.boundClusterID,
+			OnForeignPeer:  s.logForeignPeer,
+			MayLead:        rn.mayLead,
+			OnRaftStarting: rn.retryingLog.EnableRetries,
+			CheckStalled:   rn.retryingLog.Stalled,
+			CheckLink:      s.cfg.checkLink,
+			Done:           rn.ctx.Done(),
+			Logger:         newLogger(s.cfg.Logger),
 		})
 	}
 
@@ -132,12 +132,12 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 
 	rn.wg.Go(func() { rn.followLeadership(notify, observations) })
 	rn.startLoop(rn.maintainLog)
-	if rn.networked {
+	if rn.hasClusterPort {
 		rn.startLoop(rn.logLeaderChanges)
 		rn.startLoop(rn.sendCommitNotices)
-		rn.startLoop(rn.forgetDeparted)
+		rn.startLoop(rn.forgetFormerMembers)
 	}
-	if rn.networked && !s.cfg.noBackgroundTasks {
+	if rn.hasClusterPort && !s.cfg.noBackgroundTasks {
 		rn.startLoop(s.membership.maintainMembership)
 		rn.startLoop(s.trackCommitIndex)
 	}
@@ -147,16 +147,16 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 
 // leaderTasks returns the leader's background loops. Their context is done when leadership is lost.
 func (rn *raftNode) leaderTasks() []func(ctx context.Context) {
-	if rn.networked {
+	if rn.hasClusterPort {
 		return []func(context.Context){
-			rn.s.membership.autopilot.runAsLeader,
-			rn.s.membership.autopilot.yieldIfUnreachable,
-			rn.s.restorer.runPartCleanup,
-			rn.s.runExpiry,
+			rn.store.membership.autopilot.runAsLeader,
+			rn.store.membership.autopilot.yieldIfUnreachable,
+			rn.store.restorer.runPartCleanup,
+			rn.store.runExpiry,
 		}
 	}
 	return []func(context.Context){
-		rn.s.membership.autopilot.runAsStandaloneLeader, rn.s.restorer.runPartCleanup, rn.s.runExpiry,
+		rn.store.membership.autopilot.runAsStandaloneLeader, rn.store.restorer.runPartCleanup, rn.store.runExpiry,
 	}
 }
 
@@ -167,13 +167,13 @@ func (rn *raftNode) startLoop(f func(ctx context.Context)) { rn.wg.Go(func() { f
 // timeout, or with soloTimeout if it is standalone.
 func (rn *raftNode) raftConfig(c *Cluster, servers raft.Configuration) *raft.Config {
 	conf := raft.DefaultConfig()
-	conf.LocalID = rn.s.id()
+	conf.LocalID = rn.store.id()
 
-	usualTimeout := rn.s.cfg.timing.election
+	usualTimeout := rn.store.cfg.timing.electionTimeout
 	conf.HeartbeatTimeout = usualTimeout
 	conf.ElectionTimeout = usualTimeout
 	conf.LeaderLeaseTimeout = usualTimeout / 2
-	if rn.s.isSoleVoter(servers) {
+	if rn.store.isSoleVoter(servers) {
 		conf.HeartbeatTimeout = usualTimeout / 2
 		conf.ElectionTimeout = usualTimeout / 2
 		if c == nil {
@@ -186,12 +186,12 @@ func (rn *raftNode) raftConfig(c *Cluster, servers raft.Configuration) *raft.Con
 	conf.CommitTimeout = commitTimeout
 	conf.BatchApplyCh = true
 	conf.ShutdownOnRemove = false
-	conf.TrailingLogs = maxTrailing
+	conf.TrailingLogs = maxTrailingLogs
 	conf.SnapshotInterval = snapshotInterval
-	conf.SnapshotThreshold = rn.s.cfg.SnapshotEntries
+	conf.SnapshotThreshold = rn.store.cfg.SnapshotEntries
 	conf.NoSnapshotRestoreOnStart = true // openFiles has already restored the snapshot if needed
 	conf.NoLegacyTelemetry = true
-	conf.Logger = newLogger(rn.s.cfg.Logger)
+	conf.Logger = newLogger(rn.store.cfg.Logger)
 	return conf
 }
 
@@ -235,11 +235,11 @@ func (rn *raftNode) servers() []raft.Server {
 // means that the log belongs to that server.
 func (rn *raftNode) checkLogIsOwn() error {
 	servers := rn.servers()
-	if len(servers) == 1 && servers[0].ID != rn.s.id() && !rn.networked {
+	if len(servers) == 1 && servers[0].ID != rn.store.id() && !rn.hasClusterPort {
 		return fmt.Errorf(
 			"the log is that of server %s, and this directory is that of server %s: they do not belong together",
 			servers[0].ID,
-			rn.s.id(),
+			rn.store.id(),
 		)
 	}
 	return nil
@@ -253,7 +253,7 @@ func (rn *raftNode) followLeadership(notify <-chan bool, observations <-chan raf
 	defer func() {
 		stopTasks()
 		tasks.Wait()
-		rn.s.leadership.set(leader{})
+		rn.store.leadership.set(leader{})
 	}()
 
 	previous := leader{}
@@ -261,10 +261,10 @@ func (rn *raftNode) followLeadership(notify <-chan bool, observations <-chan raf
 		current := rn.currentLeader()
 		if current != previous {
 			stopTasks()
-			rn.s.leadership.set(current)
-			if current.self {
+			rn.store.leadership.set(current)
+			if current.isSelf {
 				rn.hasLed.Store(true)
-				wake(rn.s.snapshotStats.wake) // maintainLog restores the usual timeouts
+				wake(rn.store.snapshotStats.wake) // maintainLog restores the usual timeouts
 				var ctx context.Context
 				ctx, stopTasks = context.WithCancel(rn.ctx)
 				tasks.Go(func() { rn.runLeader(ctx) })
@@ -285,17 +285,17 @@ func (rn *raftNode) followLeadership(notify <-chan bool, observations <-chan raf
 // currentLeader returns the current leader according to raft.
 func (rn *raftNode) currentLeader() leader {
 	if rn.raft.State() == raft.Leader {
-		return leader{self: true, id: rn.s.id(), term: rn.raft.CurrentTerm()}
+		return leader{isSelf: true, id: rn.store.id(), term: rn.raft.CurrentTerm()}
 	}
 	address, id := rn.knownLeader()
-	if id == "" || id == rn.s.id() {
+	if id == "" || id == rn.store.id() {
 		return leader{}
 	}
-	return leader{id: id, address: string(rn.s.addresses.Of(id, address))}
+	return leader{id: id, address: string(rn.store.addresses.LatestOr(id, address))}
 }
 
-// sleep waits for d. It returns false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
+// sleepUnlessDone waits for d. It returns false if ctx is done first.
+func sleepUnlessDone(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -319,5 +319,6 @@ func (t *loopback) SetHeartbeatHandler(handler func(raft.RPC)) {
 	t.starting()
 }
 
-// localAddress is the address of a standalone node. Nothing listens there; a node that joins others gets a real one.
-const localAddress raft.ServerAddress = "local"
+// standaloneAddress is the address of a standalone node. Nothing listens there; a node that joins others gets a real
+// one.
+const standaloneAddress raft.ServerAddress = "local"

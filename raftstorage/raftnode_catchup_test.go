@@ -22,7 +22,7 @@ func TestReturnedServerCatchesUp(t *testing.T) {
 	}
 
 	c.isolate(away, false)
-	want := c.nodes[leader].DB().Applied()
+	want := c.nodes[leader].DB().AppliedIndex()
 	if err := c.nodes[away].DB().Wait(t.Context(), want); err != nil {
 		t.Fatal(err)
 	}

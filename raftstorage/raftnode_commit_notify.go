@@ -85,7 +85,7 @@ func (rn *raftNode) sendCommitNotice(id raft.ServerID, index uint64) {
 	transport, ok := rn.transport.(*wire.Transport)
 	server, found := findServer(rn.servers(), string(id))
 	var entry raft.Log
-	if !ok || !found || id == rn.s.id() || rn.logs.GetLog(index, &entry) != nil {
+	if !ok || !found || id == rn.store.id() || rn.logs.GetLog(index, &entry) != nil {
 		return
 	}
 
@@ -95,7 +95,7 @@ func (rn *raftNode) sendCommitNotice(id raft.ServerID, index uint64) {
 		return
 	}
 
-	self := rn.s.id()
+	self := rn.store.id()
 	request := &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{
 			ProtocolVersion: raft.ProtocolVersionMax,

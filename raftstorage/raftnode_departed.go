@@ -10,11 +10,11 @@ import (
 // forgetInterval is how often a node looks for servers that have left.
 const forgetInterval = 2 * time.Second
 
-// forgetDeparted drops the connections and addresses of former members until ctx is done. It runs on every node,
+// forgetFormerMembers drops the connections and addresses of former members until ctx is done. It runs on every node,
 // because followers learn addresses from the leader, and a former leader still has its connections.
-func (rn *raftNode) forgetDeparted(ctx context.Context) {
-	ms := rn.s.membership
-	for sleep(ctx, forgetInterval) {
+func (rn *raftNode) forgetFormerMembers(ctx context.Context) {
+	ms := rn.store.membership
+	for sleepUnlessDone(ctx, forgetInterval) {
 		servers := rn.servers()
 		isMember := func(id string) bool {
 			_, found := findServer(servers, id)
@@ -25,7 +25,7 @@ func (rn *raftNode) forgetDeparted(ctx context.Context) {
 		for id, w := range ms.contacts.knownAddresses() {
 			// A server that was seen recently may be in a configuration that this node has yet to receive.
 			// Age is how long ago its address was seen.
-			if !isMember(id) && w.Age > ms.timing.deadEphemeral.Milliseconds() {
+			if !isMember(id) && w.Age > ms.timing.removeEphemeralAfter.Milliseconds() {
 				ms.contacts.forget(id)
 			}
 		}

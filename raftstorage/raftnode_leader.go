@@ -15,23 +15,23 @@ import (
 // is none, and then runs the leader's background loops until ctx is done.
 func (rn *raftNode) runLeader(ctx context.Context) {
 	// Retry each step with a growing pause, until it succeeds or ctx is done.
-	for _, step := range []func(context.Context) error{rn.applyEarlierTerms, rn.ensureClusterID} {
+	for _, step := range []func(context.Context) error{rn.awaitEarlierTermsApplied, rn.ensureClusterID} {
 		for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
 			err := step(ctx)
 			if err == nil {
 				break
 			}
-			if !sleep(ctx, pause) {
+			if !sleepUnlessDone(ctx, pause) {
 				return
 			}
-			rn.s.log().Warn("leader initialization failed; retrying", zap.Error(err))
+			rn.store.log().Warn("leader initialization failed; retrying", zap.Error(err))
 		}
 	}
 
 	if err := rn.updateOwnAddress(ctx); err != nil { // autopilot retries this
-		rn.s.log().Warn("the address of this leader is not known to its cluster yet", zap.Error(err))
+		rn.store.log().Warn("the address of this leader is not known to its cluster yet", zap.Error(err))
 	}
-	if rn.s.cfg.noBackgroundTasks {
+	if rn.store.cfg.noBackgroundTasks {
 		return
 	}
 
@@ -42,14 +42,14 @@ func (rn *raftNode) runLeader(ctx context.Context) {
 	wg.Wait()
 }
 
-// applyEarlierTerms waits until all entries of earlier terms are applied here.
-func (rn *raftNode) applyEarlierTerms(ctx context.Context) error {
+// awaitEarlierTermsApplied waits until all entries of earlier terms are applied here.
+func (rn *raftNode) awaitEarlierTermsApplied(ctx context.Context) error {
 	term := rn.raft.CurrentTerm()
 	if rn.settledTerm.Load() == term {
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeoutCause(ctx, rn.s.cfg.timing.propose, errors.New("timed out"))
+	ctx, cancel := context.WithTimeoutCause(ctx, rn.store.cfg.timing.proposeTimeout, errors.New("timed out"))
 	defer cancel()
 	if err := rn.barrier(ctx); err != nil {
 		return fmt.Errorf("apply the log: %w", err)
@@ -57,28 +57,28 @@ func (rn *raftNode) applyEarlierTerms(ctx context.Context) error {
 
 	if rn.raft.CurrentTerm() == term {
 		rn.settledTerm.Store(term)
-		rn.readyOnce.Do(func() { close(rn.ready) })
+		rn.readyOnce.Do(func() { close(rn.readyAsLeader) })
 	}
 	return nil
 }
 
 // ensureClusterID assigns the cluster an ID if it has none yet; see [store.proposeFirstCommand].
 func (rn *raftNode) ensureClusterID(ctx context.Context) error {
-	if rn.s.db.ClusterID() != "" {
+	if rn.store.db.ClusterID() != "" {
 		return nil
 	}
-	return rn.s.proposeFirstCommand(ctx)
+	return rn.store.proposeFirstCommand(ctx)
 }
 
 // updateOwnAddress writes this leader's advertised address to the raft configuration if it differs. For example, a
-// formerly standalone node is still listed with the placeholder [localAddress].
+// formerly standalone node is still listed with the placeholder [standaloneAddress].
 func (rn *raftNode) updateOwnAddress(context.Context) error {
-	if !rn.networked {
+	if !rn.hasClusterPort {
 		return nil
 	}
 	for _, server := range rn.servers() {
-		if server.ID == rn.s.id() && server.Suffrage == raft.Voter && server.Address != rn.address {
-			return rn.awaitFuture(rn.raft.AddVoter(server.ID, rn.address, 0, rn.s.cfg.timing.propose))
+		if server.ID == rn.store.id() && server.Suffrage == raft.Voter && server.Address != rn.address {
+			return rn.awaitFuture(rn.raft.AddVoter(server.ID, rn.address, 0, rn.store.cfg.timing.proposeTimeout))
 		}
 	}
 	return nil
@@ -86,7 +86,7 @@ func (rn *raftNode) updateOwnAddress(context.Context) error {
 
 // stepDown gives leadership to another voter, if this node is the leader and another voter exists.
 func (rn *raftNode) stepDown(ctx context.Context) error {
-	if rn.raft.State() != raft.Leader || rn.s.isSoleVoter(raft.Configuration{Servers: rn.servers()}) {
+	if rn.raft.State() != raft.Leader || rn.store.isSoleVoter(raft.Configuration{Servers: rn.servers()}) {
 		return nil
 	}
 
@@ -120,20 +120,20 @@ func (rn *raftNode) findSuccessor(ctx context.Context) (successor raft.Server, f
 	ctx, cancel := context.WithTimeout(ctx, successorWait)
 	defer cancel()
 
-	ms := rn.s.membership
+	ms := rn.store.membership
 	voters := votersOf(rn.servers())
 	committed := rn.raft.CommitIndex()
 
 	healthy := make(chan raft.Server, len(voters))
 	var wg sync.WaitGroup
 	for _, voter := range voters {
-		if voter.ID == rn.s.id() {
+		if voter.ID == rn.store.id() {
 			continue
 		}
 		wg.Go(func() {
-			info, err := ms.queryServer(ctx, ms.addressOf(voter))
-			followsThisNode := err == nil && info.ID == string(voter.ID) && info.Leader == string(rn.s.id())
-			canLead := followsThisNode && info.storesEntries() && !info.Edge
+			info, err := ms.queryServer(ctx, ms.lastKnownAddress(voter))
+			followsThisNode := err == nil && info.ID == string(voter.ID) && info.Leader == string(rn.store.id())
+			canLead := followsThisNode && info.canStoreEntries() && !info.Edge
 			if canLead && info.Last >= committed { // Last is the last index of its log
 				healthy <- voter
 				cancel() // one is enough, so end the other queries

@@ -100,10 +100,10 @@ func TestSlowLink(t *testing.T) {
 	})
 
 	began := time.Now()
-	for c.nodes[i].DB().Applied() < c.nodes[0].DB().Applied() {
+	for c.nodes[i].DB().AppliedIndex() < c.nodes[0].DB().AppliedIndex() {
 		time.Sleep(10 * time.Millisecond) // it is a matter of time
 		if time.Since(began) > 5*time.Minute {
-			t.Fatalf("at %d of %d", c.nodes[i].DB().Applied(), c.nodes[0].DB().Applied())
+			t.Fatalf("at %d of %d", c.nodes[i].DB().AppliedIndex(), c.nodes[0].DB().AppliedIndex())
 		}
 	}
 
@@ -118,7 +118,7 @@ func TestStall(t *testing.T) {
 	c := newCluster(t, 3, func(i int, cfg *Config) {
 		disks[i] = &hanging{}
 		cfg.injectFaults = disks[i].between
-		cfg.timing.stall = 300 * time.Millisecond
+		cfg.timing.stallTimeout = 300 * time.Millisecond
 	})
 
 	l := c.leads()
@@ -213,7 +213,7 @@ func TestDiverged(t *testing.T) {
 	data, err := cmd.Encode()
 	must(t, err)
 	if o := s.db.Apply([]state.Entry{
-		{Index: s.db.Applied() + 1, Term: s.db.AppliedTerm(), Data: data},
+		{Index: s.db.AppliedIndex() + 1, Term: s.db.AppliedTerm(), Data: data},
 	}); o[0].Err != nil {
 		t.Fatal(o[0].Err)
 	}
@@ -248,7 +248,7 @@ func TestStrangers(t *testing.T) {
 		t.Errorf("%d services, status %+v", len(got), a.nodes[1].Status())
 	}
 
-	err := b.nodes[0].store.rpc.call(t.Context(), st.Address, "compare", comparisonRequest{}, nil)
+	err := b.nodes[0].store.rpc.callPeer(t.Context(), st.Address, "compare", comparisonRequest{}, nil)
 	if resource.CodeOf(err) != resource.Conflict || !strings.Contains(err.Error(), b.nodes[0].Status().ClusterID) {
 		t.Errorf("asked: %v", err)
 	}

@@ -19,13 +19,13 @@ func (rn *raftNode) drainProposals() {
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
 	for !rn.submitMu.TryLock() { // succeeds once every call of runUnlessStopping has returned
-		if rn.retryingLog.Failed() != nil || !sleep(ctx, retryPause) {
+		if rn.retryingLog.CurrentFailures() != nil || !sleepUnlessDone(ctx, retryPause) {
 			return
 		}
 	}
 	rn.submitMu.Unlock()
 
-	if rn.retryingLog.Failed() != nil {
+	if rn.retryingLog.CurrentFailures() != nil {
 		return
 	}
 
@@ -42,7 +42,7 @@ func (rn *raftNode) drainProposals() {
 		case <-ctx.Done():
 			return
 		case <-time.After(retryPause):
-			if rn.retryingLog.Failed() != nil {
+			if rn.retryingLog.CurrentFailures() != nil {
 				return
 			}
 		}
@@ -88,7 +88,7 @@ func (rn *raftNode) shutdown() error {
 		done <- err
 	}()
 
-	timer := time.NewTimer(rn.s.cfg.timing.shutdown)
+	timer := time.NewTimer(rn.store.cfg.timing.shutdownTimeout)
 	defer timer.Stop()
 	select {
 	case err := <-done:

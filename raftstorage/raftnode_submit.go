@@ -12,7 +12,7 @@ import (
 )
 
 // submit submits one command to raft, without retrying, and waits for its outcome. entries holds the command's log
-// entries in order; a large command has several (see [state.Split]).
+// entries in order; a large command has several (see [state.SplitIntoEntries]).
 func (rn *raftNode) submit(ctx context.Context, entries [][]byte) (outcome state.Outcome, err error) {
 	// Waiting for the outcome delays a shutdown too. Otherwise rn.ctx could be canceled after raft has responded but
 	// before this goroutine has read the response, and a known outcome would be reported as unknown.
@@ -74,13 +74,13 @@ func (rn *raftNode) restartIfTransferStuck(err error) {
 		rn.stuckSince.Store(&now)
 		return
 	}
-	if now.Sub(*since) < 3*rn.s.cfg.timing.election {
+	if now.Sub(*since) < 3*rn.store.cfg.timing.electionTimeout {
 		return
 	}
 
 	if rn.restarting.CompareAndSwap(false, true) {
-		rn.s.log().Error("leadership transfer is stuck; restarting raft")
-		go rn.s.restartStuckRaft() // not tracked in rn.wg, because the restart waits for rn.wg
+		rn.store.log().Error("leadership transfer is stuck; restarting raft")
+		go rn.store.restartStuckRaft() // not tracked in rn.wg, because the restart waits for rn.wg
 	}
 }
 

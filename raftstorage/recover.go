@@ -41,11 +41,11 @@ func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 	switch lastIndex := r.LastIndex(); {
 	case len(servers) == 0:
 		return resource.Errorf(resource.Conflict, "this node has nothing to recover: it has not been in a cluster yet")
-	case !isMember && s.pledge.Promises().Recovering == "": // unless an earlier recovery is unfinished
+	case !isMember && s.clusterPledge.Promises().Recovering == "": // unless an earlier recovery is unfinished
 		return resource.Errorf(resource.Conflict, "this node was removed from its cluster")
 	case s.membership.gaveUpServerID():
 		return resource.Errorf(resource.Conflict, "another process is server %s now", s.id())
-	case currentLeader.self || (self.Suffrage == raft.Voter && len(votersOf(servers)) == 1):
+	case currentLeader.isSelf || (self.Suffrage == raft.Voter && len(votersOf(servers)) == 1):
 		return resource.Errorf(resource.Conflict, "this node is the leader, so there is nothing to recover")
 	case currentLeader.known():
 		return resource.Errorf(
@@ -68,13 +68,13 @@ func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 		return fmt.Errorf("recover: %w", err)
 	}
 
-	s.repairs.reason.Store(nil) // this node's state is now the cluster's, so it needs no repair
+	s.repairs.neededReason.Store(nil) // this node's state is now the cluster's, so it needs no repair
 	if err := atomicfile.Remove(s.cfg.path(repairingFile)); err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
 
 	// Once this node leads, finishRecovery commits the new cluster ID.
-	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
+	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.proposeTimeout, errors.New("timed out"))
 	defer cancel()
 	if err := pollUntil(ctx, func() bool { return s.db.ClusterID() == newClusterID }); err != nil {
 		return &resource.Error{
@@ -138,13 +138,13 @@ func recoveredKey(cluster string) resource.Key {
 // calls it until it succeeds, even after a restart.
 func (s *store) finishRecovery(ctx context.Context) error {
 	ms := s.membership
-	id := s.pledge.Promises().Recovering
+	id := s.clusterPledge.Promises().Recovering
 	if id == "" {
 		return nil
 	}
 
 	if s.db.ClusterID() != id {
-		ctx, cancel := context.WithTimeout(ctx, ms.timing.change)
+		ctx, cancel := context.WithTimeout(ctx, ms.timing.configChangeTimeout)
 		defer cancel()
 		// Anew makes resource versions jump past all earlier ones, which the lost servers may have assigned too.
 		if _, err := s.propose(ctx, state.Command{
@@ -155,8 +155,8 @@ func (s *store) finishRecovery(ctx context.Context) error {
 		}
 	}
 
-	if err := s.writeClusterID(); err != nil { // once the recovery is finished, an outdated file would prevent a start
+	if err := s.writeClusterIDFile(); err != nil { // once the recovery is finished, an outdated file would prevent a start
 		return err
 	}
-	return s.pledge.Clear()
+	return s.clusterPledge.Clear()
 }

@@ -102,7 +102,7 @@ func TestInterruptedRecovery(t *testing.T) {
 	c.open(i)
 	write(t, c.nodes[(i+1)%3], service("b", "http://a"))
 	c.same()
-	if v := c.nodes[i].store.pledge.Promises(); v.Recovering != "" {
+	if v := c.nodes[i].store.clusterPledge.Promises(); v.Recovering != "" {
 		t.Errorf("it still recovers: %+v", v)
 	}
 
@@ -117,7 +117,7 @@ func TestRecoveryWaitsForClusterIDFile(t *testing.T) {
 	s := start(t, quiet(Config{Dir: t.TempDir(), timing: quick()})).store
 	id, path := form.NewID(), s.cfg.path(clusterIDFile)
 	must(t, os.MkdirAll(filepath.Join(path+".new", "obstacle"), 0o700))
-	must(t, s.pledge.Change(func(v *form.Promises) error { v.Recovering = id; return nil }))
+	must(t, s.clusterPledge.Change(func(v *form.Promises) error { v.Recovering = id; return nil }))
 
 	for range 2 {
 		if s.finishRecovery(t.Context()) == nil {

@@ -35,7 +35,7 @@ type wireOp struct {
 // wireCauses maps wire names to the sentinel errors that errors.Is can still match after an RPC.
 var wireCauses = map[string]error{
 	"not_leader": errNotLeader,
-	"outdated":   state.ErrOutdated,
+	"outdated":   state.ErrDependencyChanged,
 	"chunks":     state.ErrChunksMissing,
 	"forgotten":  state.ErrForgotten,
 	"closed":     ErrClosed,

@@ -73,7 +73,7 @@ func (n *Node) callMember(ctx context.Context, id, method string, in, out any) e
 	if !found {
 		return resource.Errorf(resource.NotFound, "no member %s", id)
 	}
-	return s.rpc.call(ctx, s.membership.addressOf(server), method, in, out)
+	return s.rpc.callPeer(ctx, s.membership.lastKnownAddress(server), method, in, out)
 }
 
 // tellMethod adapts a [Config.Told] handler to an RPC method.

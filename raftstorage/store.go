@@ -58,7 +58,7 @@ func openStore(ctx context.Context, cfg Config, c *Cluster) (_ *store, err error
 	if cfg.Memory {
 		err = s.openMemory()
 	} else {
-		err = s.openOrSetAside(c)
+		err = s.openOrSetAsideDamaged(c)
 	}
 	if err != nil {
 		return nil, err
@@ -106,7 +106,7 @@ func (s *store) stepDown(ctx context.Context) error {
 // pending writes, stops raft and closes the files. It is called once.
 func (s *store) close() error {
 	currentLeader, _ := s.leadership.get()
-	drainWait := s.cfg.timing.drain
+	drainWait := s.cfg.timing.drainTimeout
 	if currentLeader.known() {
 		if s.locks != nil {
 			s.locks.Close()
@@ -128,7 +128,7 @@ func (s *store) close() error {
 	var errs []error
 	raftStopped := true
 	s.stopOnce.Do(func() { close(s.stop) })
-	s.leadership.end()
+	s.leadership.wakeWaitersForShutdown()
 	s.configureMu.Lock() // never unlocked, so that raft cannot be restarted
 	if rn := s.raftNode.Load(); rn != nil {
 		if err := rn.shutdown(); err != nil {
@@ -164,7 +164,7 @@ func (s *store) stopped() bool {
 // pollUntil waits until cond returns true. If ctx is done first, it returns the cause.
 func pollUntil(ctx context.Context, cond func() bool) error {
 	for !cond() {
-		if !sleep(ctx, 10*time.Millisecond) {
+		if !sleepUnlessDone(ctx, 10*time.Millisecond) {
 			return context.Cause(ctx)
 		}
 	}

@@ -15,7 +15,7 @@ const expiryInterval = 10 * time.Second
 
 // runExpiry removes expired resources while this node leads.
 func (s *store) runExpiry(ctx context.Context) {
-	for sleep(ctx, expiryInterval) {
+	for sleepUnlessDone(ctx, expiryInterval) {
 		if err := s.removeExpired(ctx); err != nil && ctx.Err() == nil {
 			s.log().Warn("failed to remove expired resources; retrying later", zap.Error(err))
 		}

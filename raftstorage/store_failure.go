@@ -15,7 +15,7 @@ func (s *store) storageFailure() error {
 		rn.checkLogFile()
 	}
 
-	err := s.retryingStore().Failed()
+	err := s.retryingStore().CurrentFailures()
 	if err == nil {
 		return nil
 	}
@@ -44,7 +44,7 @@ func (rn *raftNode) checkLogFile() {
 
 	moved, err := rn.logFile.Moved()
 	if moved {
-		err = &goneError{dir: rn.s.cfg.Dir, err: err}
+		err = &goneError{dir: rn.store.cfg.Dir, err: err}
 	}
 	rn.retryingLog.RecordResult("look for "+disk.LogFile, err)
 }

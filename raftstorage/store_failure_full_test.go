@@ -54,8 +54,8 @@ func plug(t *testing.T, dir, name string) string {
 func soon(t *testing.T, cfg Config) (*Node, error) {
 	t.Helper()
 	cfg.timing = defaultTiming()
-	cfg.timing.retry = 5 * time.Millisecond
-	cfg.timing.catchUp, cfg.timing.joinWait = time.Hour, time.Hour
+	cfg.timing.retryBackoff = 5 * time.Millisecond
+	cfg.timing.catchUpTimeout, cfg.timing.joinWait = time.Hour, time.Hour
 	n := New(quiet(cfg))
 	t.Cleanup(func() { stop(t, n) })
 	err := n.Open(t.Context())

@@ -39,7 +39,7 @@ func TestFullDiskOfTheLeader(t *testing.T) {
 	c := newCluster(t, 3, func(i int, cfg *Config) {
 		disks[i] = &fullDisk{}
 		cfg.injectFaults = disks[i].between
-		cfg.timing.election, cfg.timing.stall = time.Second, 40*time.Second // longer than the test waits
+		cfg.timing.electionTimeout, cfg.timing.stallTimeout = time.Second, 40*time.Second // longer than the test waits
 	})
 
 	l := c.leads()

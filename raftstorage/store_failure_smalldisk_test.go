@@ -97,7 +97,7 @@ func TestSmallDisk(t *testing.T) {
 	d := &smallDisks{rnd: seedtest.Rand(1, 2), disk: smallDisk(t, 24<<20), logs: logs}
 
 	d.cluster = newCluster(t, 3, joining, func(i int, cfg *Config) {
-		cfg.timing.retry = 5 * time.Millisecond
+		cfg.timing.retryBackoff = 5 * time.Millisecond
 		cfg.SnapshotEntries = 200
 		if i == 2 {
 			cfg.Dir = filepath.Join(d.disk, "data")

@@ -57,8 +57,8 @@ func (s *store) lockConfigureIfOpen() bool {
 	return true
 }
 
-func (s *store) call(ctx context.Context, address, method string, in, out any) error {
-	return s.rpc.call(ctx, address, method, in, out)
+func (s *store) callPeer(ctx context.Context, address, method string, in, out any) error {
+	return s.rpc.callPeer(ctx, address, method, in, out)
 }
 
 func (s *store) callLeader(ctx context.Context, method string, in, out any) error {

@@ -60,16 +60,16 @@ func (st *snapshotStats) trailingLogs() uint64 {
 	entries := st.entries.Load()
 	bytes := st.bytes.Load()
 	if entries == 0 || bytes == 0 {
-		return maxTrailing
+		return maxTrailingLogs
 	}
 	averageSize := max(bytes/entries, 1)
-	return uint64(min(max(trailingBytes/averageSize, minTrailing), maxTrailing))
+	return uint64(min(max(trailingBytes/averageSize, minTrailingLogs), maxTrailingLogs))
 }
 
 // maintainLog takes a snapshot whenever the log has grown enough (see Config.SnapshotBytes), and keeps raft's settings
 // up to date with [raftNode.updateRaftSettings]. It runs until ctx is done.
 func (rn *raftNode) maintainLog(ctx context.Context) {
-	s := rn.s
+	s := rn.store
 	var retry <-chan time.Time
 	for {
 		select {
@@ -87,14 +87,14 @@ func (rn *raftNode) maintainLog(ctx context.Context) {
 		}
 
 		lastSnapshot := time.Unix(0, s.snapshotStats.snapshotTime.Load())
-		if wait := time.Until(lastSnapshot.Add(s.cfg.timing.snapshotGap)); wait > 0 { // the last snapshot is too recent
+		if wait := time.Until(lastSnapshot.Add(s.cfg.timing.minSnapshotInterval)); wait > 0 { // the last snapshot is too recent
 			retry = time.After(wait)
 			continue
 		}
 
 		if err := rn.snapshot(); err != nil && !errors.Is(err, raft.ErrRaftShutdown) {
 			s.log().Error("snapshot failed", zap.Error(err))
-			retry = time.After(s.cfg.timing.snapshotGap)
+			retry = time.After(s.cfg.timing.minSnapshotInterval)
 		}
 	}
 }
@@ -103,24 +103,24 @@ func (rn *raftNode) maintainLog(ctx context.Context) {
 // replaces the short startup heartbeat and election timeouts with the normal ones.
 func (rn *raftNode) updateRaftSettings() {
 	conf := rn.raft.ReloadableConfig()
-	conf.TrailingLogs = rn.s.snapshotStats.trailingLogs()
+	conf.TrailingLogs = rn.store.snapshotStats.trailingLogs()
 	if rn.hasLed.Load() {
-		conf.HeartbeatTimeout = rn.s.cfg.timing.election
-		conf.ElectionTimeout = rn.s.cfg.timing.election
+		conf.HeartbeatTimeout = rn.store.cfg.timing.electionTimeout
+		conf.ElectionTimeout = rn.store.cfg.timing.electionTimeout
 	}
 
 	if conf == rn.raft.ReloadableConfig() {
 		return
 	}
 	if err := rn.raft.ReloadConfig(conf); err != nil {
-		rn.s.log().Error("raft rejected its configuration", zap.Error(err))
+		rn.store.log().Error("raft rejected its configuration", zap.Error(err))
 	}
 }
 
 // snapshot takes a snapshot, unless no entries were applied since the last one. While storage is failing, it returns
 // that error without calling raft, which would block.
 func (rn *raftNode) snapshot() error {
-	if err := rn.s.storageFailure(); err != nil {
+	if err := rn.store.storageFailure(); err != nil {
 		return err
 	}
 

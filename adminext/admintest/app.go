@@ -106,7 +106,7 @@ func (a *App) State(context.Context) (*state.DB, error) {
 }
 
 // Index implements [adminext.App].
-func (a *App) Index() uint64 { return a.Store.DB().Applied() }
+func (a *App) Index() uint64 { return a.Store.DB().AppliedIndex() }
 
 // Writer implements [adminext.App].
 func (a *App) Writer() *change.Writer {
@@ -257,7 +257,7 @@ func (singleNode) ExpiringCertificates(func(string) bool) iter.Seq[traffic.Certi
 	return slices.Values([]traffic.Certificate{})
 }
 
-func (singleNode) NearQuota(context.Context, func(string) bool) (traffic.Quotas, error) {
+func (singleNode) NearlyExhaustedQuotas(context.Context, func(string) bool) (traffic.Quotas, error) {
 	return traffic.Quotas{}, nil
 }
 

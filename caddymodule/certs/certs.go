@@ -59,12 +59,12 @@ func appWithStore(ctx caddy.Context) (App, error) {
 	return app.(App), app.(App).RequireStore()
 }
 
-// waitTimeout is how long a handshake waits for the store to open.
-const waitTimeout = 10 * time.Second
+// storeWaitTimeout is how long a handshake waits for the store to open.
+const storeWaitTimeout = 10 * time.Second
 
 // awaitDomains waits until the stored domains are loaded. name is used only in the error.
 func awaitDomains(ctx context.Context, app App, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
+	ctx, cancel := context.WithTimeout(ctx, storeWaitTimeout)
 	defer cancel()
 	if err := app.Wait(ctx); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
@@ -169,7 +169,7 @@ func (k *Keeper) Update(domains iter.Seq[*resource.Domain]) {
 
 // Misdirected implements [gateway.Hosts].
 func (k *Keeper) Misdirected(host string) bool {
-	return k.Directory.Misdirected(host) && !k.node.Config().providesCertificate(host)
+	return k.Directory.Misdirected(host) && !k.node.Config().caddyProvidesCertificate(host)
 }
 
 // warningThrottle throttles log warnings about issuance limits.

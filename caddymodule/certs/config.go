@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/private"
 )
 
-// Config exposes the certificate settings of one Caddy configuration. The methods tls, providesCertificate, isOnDemand,
-// automationPolicy and issuerKeysFor accept a nil receiver, which means that no configuration has started.
+// Config exposes the certificate settings of one Caddy configuration. The methods tls, caddyProvidesCertificate,
+// isOnDemand, automationPolicy and issuerKeysFor accept a nil receiver, which means that no configuration has started.
 type Config struct {
 	ctx     caddy.Context
 	events  *caddyevents.App
@@ -59,9 +59,9 @@ func (c *Config) tls() *caddytls.TLS {
 	return nil
 }
 
-// providesCertificate reports whether Caddy's own configuration provides a certificate for name. Manually loaded and
-// managed certificates count, but on-demand certificates do not. DGate domains have no effect on such names.
-func (c *Config) providesCertificate(name string) bool {
+// caddyProvidesCertificate reports whether Caddy's own configuration provides a certificate for name. Manually loaded
+// and managed certificates count, but on-demand certificates do not. DGate domains have no effect on such names.
+func (c *Config) caddyProvidesCertificate(name string) bool {
 	app := c.tls()
 	if app == nil {
 		return false
@@ -105,7 +105,7 @@ func (c *Config) issuerKeysFor(name string) string {
 	case policy == nil:
 		return ""
 	case len(policy.Issuers) == 0:
-		return letsEncrypt // Caddy's default issuer
+		return letsEncryptIssuerKey // Caddy's default issuer
 	}
 
 	keys := make([]string, len(policy.Issuers))
@@ -121,4 +121,4 @@ func joinIssuerKeys(issuers []string) string {
 }
 
 //nolint:gochecknoglobals // it never changes
-var letsEncrypt = (&certmagic.ACMEIssuer{CA: certmagic.LetsEncryptProductionCA}).IssuerKey()
+var letsEncryptIssuerKey = (&certmagic.ACMEIssuer{CA: certmagic.LetsEncryptProductionCA}).IssuerKey()

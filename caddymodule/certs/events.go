@@ -32,7 +32,7 @@ func (c *Config) Handle(ctx context.Context, event caddy.Event) error {
 
 	switch event.Name() {
 	case "cert_obtaining":
-		if err := c.checkCANotReplaced(ctx, name); err != nil {
+		if err := c.loadRestoredBeforeIssuing(ctx, name); err != nil {
 			k.cancelHandshakes(name)
 			return err
 		}

@@ -32,7 +32,7 @@ func (k *Keeper) evictSuperseded() {
 // is served instead. It does nothing and returns false if name has no custom certificate, if Caddy's own configuration
 // provides a certificate for name, or if the automation policy does not use [Manager].
 func (c *Config) evictIfSuperseded(name string) bool {
-	if c.keeper.Certificate(name) == nil || c.providesCertificate(name) {
+	if c.keeper.Certificate(name) == nil || c.caddyProvidesCertificate(name) {
 		return false
 	}
 	if len(c.byPortServers) > 0 && c.keeper.isAllowedOnlyOnPorts(name) {
@@ -54,7 +54,7 @@ func (c *Config) evictIfSuperseded(name string) bool {
 // onCached is called when Caddy has cached a managed certificate for name. If a custom certificate takes precedence,
 // the managed one is evicted. Otherwise, if it belongs to a domain, it is recorded in Keeper.issuances.
 func (c *Config) onCached(name string) {
-	if !c.evictIfSuperseded(name) && c.keeper.allowsIssuance(name) && !c.providesCertificate(name) {
+	if !c.evictIfSuperseded(name) && c.keeper.allowsIssuance(name) && !c.caddyProvidesCertificate(name) {
 		c.keeper.issuances.RecordCertificate(name, cachedManagedCertificate(name))
 	}
 }

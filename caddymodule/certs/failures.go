@@ -44,11 +44,11 @@ func failureKey(name string) string {
 
 func storeFailure(ctx context.Context, storage certmagic.Storage, name string, r domaintls.Record) error {
 	data, err := json.Marshal(failure{
-		Failed:   r.Failed,
-		Next:     r.Next,
+		Failed:   r.FailedAt,
+		Next:     r.RetryAt,
 		Failures: r.Failures,
 		Problem:  r.Problem,
-		Type:     r.Type,
+		Type:     r.ProblemType,
 		Issuers:  r.Issuers,
 		Version:  r.Version,
 	})
@@ -82,8 +82,8 @@ func loadFailure(ctx context.Context, storage certmagic.Storage, key string) (r 
 		return r, false // corrupt, or dated in the future
 	}
 	return domaintls.Record{
-		Failed: f.Failed, Next: f.Next, Failures: f.Failures,
-		Failure: domaintls.Failure{Problem: f.Problem, Type: f.Type, Issuers: f.Issuers, Version: f.Version},
+		FailedAt: f.Failed, RetryAt: f.Next, Failures: f.Failures,
+		Failure: domaintls.Failure{Problem: f.Problem, ProblemType: f.Type, Issuers: f.Issuers, Version: f.Version},
 	}, true
 }
 
@@ -112,7 +112,7 @@ func (k *Keeper) onObtained(storage certmagic.Storage, name string) {
 	record, _ := k.issuances.Get(name)
 	k.reportResult(name, nil)
 	k.issuances.RecordSuccess(name)
-	if record.Type == "" || storage == nil { // only ACME problems, which have a type, are stored
+	if record.ProblemType == "" || storage == nil { // only ACME problems, which have a type, are stored
 		return
 	}
 
@@ -136,7 +136,7 @@ func (k *Keeper) reportResult(name string, err error) {
 		current, _ := k.issuances.Get(name)
 		return denied == nil && current.Leaf.Equal(before.Leaf)
 	}
-	k.node.Events.Set(event.Subject{Namespace: domain.Namespace, Task: "certificate", Name: name}, err, stillFailing)
+	k.node.Events.RecordResult(event.Subject{Namespace: domain.Namespace, Task: "certificate", Name: name}, err, stillFailing)
 }
 
 // storeRetryDelay is the retry delay when issuance fails because the store has no leader or no disk space. The hostname
@@ -169,9 +169,9 @@ func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err e
 	}
 
 	failure := domaintls.Failure{Issuers: issuers, Version: domainVersion}
-	failure.Problem, failure.Type = problemOf(err)
+	failure.Problem, failure.ProblemType = problemOf(err)
 	// The scope is the name itself, or the group of names to which the CA's rate limit applies.
-	scope := domaintls.ScopeOf(name, failure.Type, failure.Problem)
+	scope := domaintls.ScopeOf(name, failure.ProblemType, failure.Problem)
 	if scope != name {
 		// The CA's rate limit covers other domains too. Domains changed after failure.Version are exempt from the
 		// backoff, so set it to the latest store revision: then no existing domain is exempt.
@@ -186,7 +186,7 @@ func (k *Keeper) onFailed(storage certmagic.Storage, name, issuers string, err e
 	}
 
 	// Share the failure with other nodes only if it is an ACME problem and the name has no certificate yet.
-	if failure.Type != "" && record.Leaf == nil {
+	if failure.ProblemType != "" && record.Leaf == nil {
 		if err := storeFailure(ctx, storage, scope, record); err != nil {
 			k.node.Logger().Warn(
 				"failed to share a certificate issuance error with other nodes",

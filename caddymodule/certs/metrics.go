@@ -80,7 +80,7 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 			}
 			issued[domain].add(record.Leaf.NotAfter)
 		}
-		if !record.Failed.IsZero() {
+		if !record.FailedAt.IsZero() {
 			failing[domain]++
 		}
 	}
@@ -90,8 +90,8 @@ func (k *Keeper) Collect(out chan<- prometheus.Metric) {
 		gauge(expiryDesc, float64(summary.expiry.Unix()), key.Namespace, key.Name, source)
 	}
 	for d := range k.Domains() {
-		if d.Own != nil && d.Err == nil {
-			emitSummary(d.Key, "own", certSummary{count: 1, expiry: d.Own.NotAfter})
+		if d.CustomCert != nil && d.CustomCertErr == nil {
+			emitSummary(d.Key, "own", certSummary{count: 1, expiry: d.CustomCert.NotAfter})
 		}
 	}
 	for key, summary := range issued {
@@ -124,7 +124,7 @@ func (k *Keeper) refreshIssuances() {
 		if record.Leaf != nil { // the certificate may have been renewed
 			k.issuances.RecordCertificate(name, cachedManagedCertificate(name))
 		}
-		if !record.Failed.IsZero() && ctx.Err() == nil {
+		if !record.FailedAt.IsZero() && ctx.Err() == nil {
 			k.refreshFromStorage(ctx, config.ctx.Storage(), name)
 		}
 	}

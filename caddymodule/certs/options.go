@@ -63,10 +63,10 @@ func (c *Certificates) fieldsByOption() map[string]**int {
 // limits returns the limits with defaults applied.
 func (c *Certificates) limits() domaintls.Limits {
 	limits := domaintls.Limits{
-		PerHour:             defaultPerHour,
-		PerNamespace:        defaultPerNamespace,
-		PerRegisteredDomain: defaultPerRegisteredDomain,
-		Issuers:             letsEncrypt,
+		PerHour:                 defaultPerHour,
+		PerNamespace:            defaultPerNamespace,
+		PerRegisteredDomain:     defaultPerRegisteredDomain,
+		RegisteredDomainIssuers: letsEncryptIssuerKey,
 	}
 	if c == nil {
 		return limits
@@ -80,7 +80,7 @@ func (c *Certificates) limits() domaintls.Limits {
 	}
 	if c.PerRegisteredDomain != nil {
 		limits.PerRegisteredDomain = *c.PerRegisteredDomain
-		limits.Issuers = "" // an explicit limit applies to all issuers
+		limits.RegisteredDomainIssuers = "" // an explicit limit applies to all issuers
 	}
 	return limits
 }

@@ -85,7 +85,7 @@ func (p *Permission) CertificateAllowed(ctx context.Context, name string) error 
 	if isLimited && keeper.limitWarnings.claimWarning(limitErr.Refusal, time.Now()) {
 		p.logger.Warn("certificate issuance limit reached",
 			zap.String("name", name), zap.String("namespace", limitErr.Namespace), zap.String("limit", limitErr.Limit),
-			zap.Int("allowed", limitErr.Bound), zap.Time("until", limitErr.Until),
+			zap.Int("allowed", limitErr.MaxOrders), zap.Time("until", limitErr.Until),
 			zap.String(
 				"note",
 				"further names are counted by the metric dgate_domain_certificates_refused_total, and logged once a minute",
@@ -99,7 +99,7 @@ type backoffError struct{ domaintls.Record }
 
 // Error implements [error].
 func (e *backoffError) Error() string {
-	return fmt.Sprintf("no retry before %s: %s", e.Next.UTC().Format(time.RFC3339), e.Problem)
+	return fmt.Sprintf("no retry before %s: %s", e.RetryAt.UTC().Format(time.RFC3339), e.Problem)
 }
 
 // admitCertificate lets Caddy load or order the certificate for name, or returns the reason why it may not. A domain
@@ -169,7 +169,7 @@ func (k *Keeper) reserveNewOrder(
 		return errNoLeader
 	}
 
-	err := k.limiter.Take(
+	err := k.limiter.CountOrder(
 		domaintls.Order{Name: name, Namespace: domain.Namespace, Issuers: k.node.Config().issuerKeysFor(name)}, now,
 	)
 	if limited, ok := errors.AsType[*domaintls.LimitError](err); ok && isExactName {

@@ -94,7 +94,7 @@ func (c *Config) certificateByPort(app App, hello *tls.ClientHelloInfo, next get
 
 	// AllowOn fails unless a domain of the port allows obtaining a certificate for name.
 	_, refusal := c.keeper.AllowOn(port, name)
-	if refusal == nil || c.providesCertificate(name) {
+	if refusal == nil || c.caddyProvidesCertificate(name) {
 		helloWithPort := *hello
 		helloWithPort.Conn = portConn{Conn: hello.Conn, port: port}
 		return next(&helloWithPort)
@@ -122,7 +122,7 @@ func acceptingPort(conn net.Conn) int {
 // The function then does what CertMagic would do without the cached certificate.
 func (c *Config) certificateWithoutByPort(hello *tls.ClientHelloInfo, next getCertificate) (*tls.Certificate, error) {
 	name := handshakeName(hello)
-	if !c.keeper.isAllowedOnlyOnPorts(name) || !c.isOnDemand(name) || c.providesCertificate(name) {
+	if !c.keeper.isAllowedOnlyOnPorts(name) || !c.isOnDemand(name) || c.caddyProvidesCertificate(name) {
 		return next(hello)
 	}
 

@@ -86,7 +86,7 @@ func (k *Keeper) claimDueNames(
 			continue
 		}
 
-		needsNoPrefetch := config.providesCertificate(name) ||
+		needsNoPrefetch := config.caddyProvidesCertificate(name) ||
 			!config.isOnDemand(name) ||
 			hasStoredCertificate(ctx, config.ctx.Storage(), name)
 		if needsNoPrefetch {
@@ -95,7 +95,7 @@ func (k *Keeper) claimDueNames(
 		}
 
 		if failure, inBackoff := k.backoffOf(name, domain, now); inBackoff {
-			untilNext = min(untilNext, failure.Next.Sub(now))
+			untilNext = min(untilNext, failure.RetryAt.Sub(now))
 			continue
 		}
 
@@ -112,7 +112,7 @@ func (k *Keeper) prefetchNames() map[string]bool {
 		if !d.Prefetch {
 			continue
 		}
-		for _, name := range d.Exact {
+		for _, name := range d.ExactNames {
 			if _, err := netip.ParseAddr(name); err != nil { // SNI cannot carry an IP address
 				names[name] = true
 			}
@@ -129,7 +129,7 @@ func (k *Keeper) obtainAll(
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	lockCtx, cancelLock := context.WithTimeout(ctx, waitTimeout)
+	lockCtx, cancelLock := context.WithTimeout(ctx, storeWaitTimeout)
 	defer cancelLock()
 	// The lock is cluster-wide. It is nil, without an error, if another node holds it.
 	lock, err := k.node.Store.TryLock(lockCtx, prefetchLock)
@@ -171,7 +171,7 @@ func (k *Keeper) obtainAll(
 }
 
 func (k *Keeper) releasePrefetchLock(ctx context.Context, lock interface{ Unlock(context.Context) error }) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), waitTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeWaitTimeout)
 	defer cancel()
 	if err := lock.Unlock(ctx); err != nil {
 		k.node.Logger().Warn("failed to release the certificate prefetch lock", zap.Error(err))
@@ -190,12 +190,12 @@ func (k *Keeper) obtainOne(ctx context.Context, config *Config, name string) boo
 	}
 
 	record, ok := k.issuances.Get(name)
-	if !ok || !time.Now().Before(record.Next) { // the event handler has not recorded this failure
+	if !ok || !time.Now().Before(record.RetryAt) { // the event handler has not recorded this failure
 		k.onFailed(config.ctx.Storage(), name, "", err) // "" means that the issuers are unknown
 		record, _ = k.issuances.Get(name)
 	}
 	k.node.Logger().Warn(
-		"failed to prefetch a certificate", zap.String("name", name), zap.Time("next", record.Next), zap.Error(err),
+		"failed to prefetch a certificate", zap.String("name", name), zap.Time("next", record.RetryAt), zap.Error(err),
 	)
 	return false
 }

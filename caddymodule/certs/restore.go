@@ -35,7 +35,7 @@ type restoreState struct {
 // followRestores calls loadRestored whenever the state is replaced, until ctx is done.
 func (k *Keeper) followRestores(ctx context.Context) {
 	db := k.node.Store.DB()
-	changes := db.Subscribe(db.Applied())
+	changes := db.Subscribe(db.AppliedIndex())
 	for {
 		k.loadRestoredWithRetries(ctx)
 
@@ -116,7 +116,7 @@ func (c *Config) loadRestored(ctx context.Context) error {
 
 // loadRestoredBeforeIssuing calls loadRestored if one of Caddy's own CAs issues the certificate for name. That keeps a
 // CA that a restore has just replaced from adding a certificate to the restored storage.
-func (c *Config) checkCANotReplaced(ctx context.Context, name string) error {
+func (c *Config) loadRestoredBeforeIssuing(ctx context.Context, name string) error {
 	if c != c.keeper.node.Config() || c.keeper.node.Store.DB() == nil {
 		return nil
 	}
@@ -154,7 +154,7 @@ func (c *Config) loadAuthority(ctx context.Context, ca *caddypki.CA) (err error)
 
 	// The PKI app's Start renews an intermediate that has expired since the backup. The lock lets only one node renew
 	// it; the other nodes then load the new one.
-	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
+	ctx, cancel := context.WithTimeout(ctx, storeWaitTimeout)
 	defer cancel()
 	if err := storage.Lock(ctx, authorityLock); err != nil {
 		return err

@@ -98,7 +98,7 @@ func withRetryTime(data []byte, retryAt time.Time) []byte {
 	}
 
 	detail, _ := problem["detail"].(string)
-	if !domaintls.RetryAfter(detail).IsZero() {
+	if !domaintls.ParseRetryAfter(detail).IsZero() {
 		return data
 	}
 

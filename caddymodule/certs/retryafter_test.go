@@ -59,7 +59,7 @@ func TestRetryAfter(t *testing.T) {
 			if err := json.NewDecoder(resp.Body).Decode(&problem); err != nil {
 				t.Fatal(err)
 			}
-			if got := domaintls.RetryAfter(problem.Detail).Format(time.DateTime); got != tt.want {
+			if got := domaintls.ParseRetryAfter(problem.Detail).Format(time.DateTime); got != tt.want {
 				t.Errorf("%q says %s, want %s", problem.Detail, got, tt.want)
 			}
 		})

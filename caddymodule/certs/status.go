@@ -38,17 +38,17 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 
 	status := adminext.DomainStatus{TLS: domain.TLS, Names: []adminext.NameStatus{}, Warnings: []string{}}
 	var findings lint.Findings
-	if domain.Own != nil {
-		status.Certificate = describeCertificate(domain.Own)
-		findings = lint.CertificateFindings(domain.Own, now).UnderField("", "the certificate ") // only adds a prefix to each message
+	if domain.CustomCert != nil {
+		status.Certificate = describeCertificate(domain.CustomCert)
+		findings = lint.CertificateFindings(domain.CustomCert, now).UnderField("", "the certificate ") // only adds a prefix to each message
 	}
-	if domain.Err != nil {
-		findings.Add(lint.NoCertificate, "cert", "the certificate is not served: %v", domain.Err)
+	if domain.CustomCertErr != nil {
+		findings.Add(lint.NoCertificate, "cert", "the certificate is not served: %v", domain.CustomCertErr)
 	}
 
 	// Warn about each name whose requests go to a domain of another namespace.
-	for name, namespace := range k.ElsewhereOn(domain.Port, key, domain.Exact) {
-		if domain.HasOwn {
+	for name, namespace := range k.ElsewhereOn(domain.Port, key, domain.ExactNames) {
+		if domain.HasCustomCert {
 			findings.Add(
 				lint.HostInOtherNamespace, "patterns",
 				"the certificate is not served for %s: requests for it are routed in the namespace %s", name, namespace,
@@ -97,7 +97,7 @@ func describeCertificate(cert *x509.Certificate) *adminext.CertificateStatus {
 func (c *Config) statusNamesOf(
 	ctx context.Context, d domaintls.Domain, storage certmagic.Storage, issuers []string,
 ) []string {
-	exact := slices.Clone(d.Exact)
+	exact := slices.Clone(d.ExactNames)
 	var wildcardNames []string
 	addIfUnderWildcard := func(name string) {
 		// AllowOn returns the domain that allows issuance of a certificate for the name on that port.
@@ -153,7 +153,7 @@ func (c *Config) nameStatus(
 	switch {
 	case denialErr != nil:
 		status.Reason = denialErr.Error()
-	case c.providesCertificate(name):
+	case c.caddyProvidesCertificate(name):
 		status.Reason = "Caddy's own configuration has a certificate for it"
 	case !c.isOnDemand(name):
 		status.Reason = "on-demand TLS is not enabled: a site for it needs tls { on_demand }"
@@ -168,7 +168,7 @@ func (c *Config) nameStatus(
 
 	// Bring this node's record up to date with what other nodes have stored.
 	record, _ := k.issuances.Get(name)
-	if leaf != nil && !record.Failed.IsZero() {
+	if leaf != nil && !record.FailedAt.IsZero() {
 		k.issuances.RecordCertificate(name, leaf) // maybe another node has succeeded
 	} else if leaf == nil && denialErr == nil {
 		k.loadFailures(ctx, storage, name)
@@ -191,10 +191,10 @@ func (c *Config) nameStatus(
 	}
 
 	status.Error = record.Problem
-	status.ErrorType = record.Type
-	status.ErrorTime = optionalTime(record.Failed)
+	status.ErrorType = record.ProblemType
+	status.ErrorTime = optionalTime(record.FailedAt)
 	status.Obtaining = optionalTime(record.Obtaining) // when the current attempt began
-	status.NextTry = optionalTime(record.Next)
+	status.NextTry = optionalTime(record.RetryAt)
 	status.Lock = c.lockHolder("issue_cert_" + name) // CertMagic's name for the issuance lock
 	return status
 }
@@ -269,7 +269,7 @@ func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic
 		}
 
 		for d := range k.Domains() {
-			if d.Own != nil && resource.EndsSoon(d.Own, now) && !yieldIfSelected(d.Key, "own", d.Own) {
+			if d.CustomCert != nil && resource.ExpiresSoon(d.CustomCert, now) && !yieldIfSelected(d.Key, "own", d.CustomCert) {
 				return
 			}
 		}

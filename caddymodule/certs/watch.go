@@ -63,7 +63,7 @@ func (k *Keeper) warnOfExpiry(
 	ctx context.Context, config *Config, now time.Time, lastWarned map[resource.Key]time.Time,
 ) {
 	for d := range k.Domains() {
-		if d.Own == nil || !resource.EndsSoon(d.Own, now) {
+		if d.CustomCert == nil || !resource.ExpiresSoon(d.CustomCert, now) {
 			delete(lastWarned, d.Key)
 			continue
 		}
@@ -74,7 +74,7 @@ func (k *Keeper) warnOfExpiry(
 		lastWarned[d.Key] = now
 		k.node.Logger().Warn("a domain certificate has expired or expires soon; replace it",
 			zap.String("namespace", d.Key.Namespace), zap.String("domain", d.Key.Name),
-			zap.Time("not_after", d.Own.NotAfter), zap.Int("days_left", daysLeft(d.Own.NotAfter, now)))
+			zap.Time("not_after", d.CustomCert.NotAfter), zap.Int("days_left", daysLeft(d.CustomCert.NotAfter, now)))
 		k.emitExpiringEvent(ctx, config, d, now)
 	}
 }
@@ -87,7 +87,7 @@ func (k *Keeper) emitExpiringEvent(ctx context.Context, config *Config, d domain
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
+	ctx, cancel := context.WithTimeout(ctx, storeWaitTimeout)
 	defer cancel()
 	// Once reports true to only one node of the cluster for each job and slot, which are the domain and the date here.
 	isFirstToday, err := k.node.Store.Once(
@@ -101,7 +101,7 @@ func (k *Keeper) emitExpiringEvent(ctx context.Context, config *Config, d domain
 	}
 
 	config.events.Emit(config.ctx, expiringEvent, map[string]any{
-		"namespace": d.Key.Namespace, "domain": d.Key.Name, "names": d.Own.DNSNames,
-		"not_after": d.Own.NotAfter, "days_left": daysLeft(d.Own.NotAfter, now),
+		"namespace": d.Key.Namespace, "domain": d.Key.Name, "names": d.CustomCert.DNSNames,
+		"not_after": d.CustomCert.NotAfter, "days_left": daysLeft(d.CustomCert.NotAfter, now),
 	})
 }

@@ -113,7 +113,7 @@ func runCheck(cmd *cobra.Command, paths, envNames []string, namespace string, op
 	files, warnings, validationErr := validateFiles(cmd, paths, envNames, namespace)
 	warnings = append(warnings, manifest.UnreadFileWarnings(paths)...)
 	filesNamed := cmd.Flags().NArg() > 0 || cmd.Flags().Changed("file")
-	if validationErr == nil && len(files.Kinds) == 0 && !filesNamed {
+	if validationErr == nil && len(files.ListedKinds) == 0 && !filesNamed {
 		warningPrinter(cmd)(options.WithoutAccepted(warnings))
 		return cli.Exit(exitErrors, "no resource files in this directory; specify them with -f <file>")
 	}
@@ -122,9 +122,9 @@ func runCheck(cmd *cobra.Command, paths, envNames []string, namespace string, op
 	if len(files.Projects) > 0 && refersToUnlisted(files.Resources) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "if another project has the missing resources, add its files with -f")
 	}
-	if len(files.Missing) > 0 {
+	if len(files.UnresolvedPlaceholders) > 0 {
 		fmt.Fprintf(
-			cmd.ErrOrStderr(), "not checked, because they have no value here: %s\n", strings.Join(files.Missing, ", "),
+			cmd.ErrOrStderr(), "not checked, because they have no value here: %s\n", strings.Join(files.UnresolvedPlaceholders, ", "),
 		)
 	}
 	return exitErr
@@ -186,13 +186,13 @@ func validateFiles(
 	cmd *cobra.Command, paths, envNames []string, namespace string,
 ) (files manifest.Files, warnings lint.Findings, err error) {
 	reader := manifest.Reader{
-		Env:             os.LookupEnv, //nolint:forbidigo // secrets may refer to environment variables
-		Listed:          envNames,
-		Namespace:       namespace,
-		Stdin:           cmd.InOrStdin(),
-		WithoutSecrets:  true,
-		MaxSize:         manifest.MaxExport,
-		SeveralProjects: true,
+		LookupEnv:            os.LookupEnv, //nolint:forbidigo // secrets may refer to environment variables
+		UnrestrictedEnvNames: envNames,
+		Namespace:            namespace,
+		Stdin:                cmd.InOrStdin(),
+		AllowMissingSecrets:  true,
+		MaxSize:              manifest.MaxExportSize,
+		AllowSeveralProjects: true,
 	}
 
 	if files, err = reader.Read(paths); err != nil {
@@ -221,7 +221,7 @@ func validateFiles(
 
 	warnings, err = app.CheckResources(cmd.Context(), resources)
 	warnings = append(warnings, files.Warnings...)
-	for _, pattern := range files.Unmatched {
+	for _, pattern := range files.UnmatchedPatterns {
 		warnings = append(warnings, lint.NoFileMatches.New("no file matches %s", pattern))
 	}
 	return files, warnings, err

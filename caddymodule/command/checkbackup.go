@@ -113,12 +113,12 @@ func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 		err = errors.New("it was written by a newer release; check it with that release or a later one")
 	}
 
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		objs = append(objs, byKind[kind.Name]...)
 	}
-	// Only releases up to LevelTokens write no level in the header. For them, estimate the level from the fields that
-	// the resources use.
-	return objs, cmp.Or(header.WriterLevel, min(level, state.LevelTokens)), err
+	// Only releases up to LevelLLMTokens write no level in the header. For them, estimate the level from the fields
+	// that the resources use.
+	return objs, cmp.Or(header.WriterLevel, min(level, state.LevelLLMTokens)), err
 }
 
 // validateBackupResources validates the resources of a backup in batches. Later batches may refer to earlier ones, so a
@@ -158,7 +158,7 @@ func validateBackupResources(
 
 		plan, planErr := gw.Writer().Plan(ctx, changes...)
 		if planErr != nil {
-			planErr = listed.Locate(planErr)
+			planErr = listed.AddPlacesTo(planErr)
 		}
 		for _, f := range findingsOf(nil, plan.Warnings, planErr) {
 			if f.File != "" && !strings.HasPrefix(f.Message, f.File) {

@@ -110,15 +110,15 @@ func TestUpgradeWarnings(t *testing.T) {
 		want  string
 	}{
 		"public sibling": {
-			state.LevelTokens,
+			state.LevelLLMTokens,
 			[]resource.Object{guarded, routeWith("package", "/npm/{package}", "[]")},
 			"literally. This may affect route default/version",
 		},
 		"guarded sibling": {
-			state.LevelTokens, []resource.Object{guarded, routeWith("package", "/npm/{package}", guard)}, "",
+			state.LevelLLMTokens, []resource.Object{guarded, routeWith("package", "/npm/{package}", guard)}, "",
 		},
 		"before the change": {
-			state.LevelTrials, []resource.Object{pdf}, "final.pdf. This may affect route default/pdf",
+			state.LevelCandidates, []resource.Object{pdf}, "final.pdf. This may affect route default/pdf",
 		},
 		"pattern under strictPaths": {
 			state.LevelDeny, []resource.Object{strict, pattern}, "gets 400. This may affect route default/all",
@@ -137,7 +137,7 @@ func TestUpgradeWarnings(t *testing.T) {
 			"route's service. This may affect route default/site",
 		},
 		"pattern without it": {state.LevelDeny, []resource.Object{pattern}, ""},
-		"after the change":   {state.LevelTokens, []resource.Object{pdf}, ""},
+		"after the change":   {state.LevelLLMTokens, []resource.Object{pdf}, ""},
 	} {
 		got := strings.Join(upgradeWarnings(tt.objs, tt.level).Messages(), "\n")
 		if !strings.Contains(got+"\n", tt.want+"\n") || (tt.want == "" && got != "") {

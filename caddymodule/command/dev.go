@@ -203,5 +203,5 @@ func (d *dev) prepareConfig() ([]byte, error) {
 // resources name or modules import, even outside the directory. Other files are left out, because one of them may be
 // this command's output.
 func (d *dev) fileStamps() []watch.Stamp {
-	return append(watch.Below(manifest.IsResourceFileName, d.dir), d.imported.Stamps()...)
+	return append(watch.StampsBelow(manifest.IsResourceFileName, d.dir), d.imported.Stamps()...)
 }

@@ -66,7 +66,7 @@ func (d *dev) syncStore(
 	ctx context.Context,
 ) (files manifest.Files, results change.Results, changes []change.Change, err error) {
 	//nolint:forbidigo // secrets may refer to environment variables
-	reader := manifest.Reader{Env: os.LookupEnv, Listed: d.env, Watch: d.imported.Add}
+	reader := manifest.Reader{LookupEnv: os.LookupEnv, UnrestrictedEnvNames: d.env, OnDependency: d.imported.Add}
 	if files, err = reader.Read([]string{d.dir}); err != nil {
 		return files, results, nil, err
 	}
@@ -88,7 +88,7 @@ func (d *dev) syncStore(
 	writer := app.(dgateapp.StoreHolder).Writer()
 	results, err = writer.Apply(state.WithOrigin(ctx, state.Origin{Source: "file"}), changes...)
 	results.Warnings = append(results.Warnings, keptWarnings...)
-	return files, results, changes, files.Resources.Locate(err)
+	return files, results, changes, files.Resources.AddPlacesTo(err)
 }
 
 // changesToMatchFiles returns the changes that make the store match the files, and warnings about unlisted resources
@@ -109,16 +109,16 @@ func changesToMatchFiles(
 	required := files.Resources.RequiredNamespaces()
 	var removals []change.Change
 	if files.Project != "" {
-		removals, keptWarnings, err = change.Prune(db, []string{files.Project}, listed, required.Has)
+		removals, keptWarnings, err = change.UnlistedRemovals(db, []string{files.Project}, listed, required.Has)
 	} else {
-		removals, err = removeUnlistedRoutingChanges(db, listed)
-		removals = slices.DeleteFunc(removals, func(c change.Change) bool { return required.Has(c.Target()) })
+		removals, err = unlistedRoutingRemovals(db, listed)
+		removals = slices.DeleteFunc(removals, func(c change.Change) bool { return required.Has(c.TargetKey()) })
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 
-	changes, requiredWarnings, err := change.WithRequired(db, required, append(changes, removals...))
+	changes, requiredWarnings, err := change.WithRequiredNamespaces(db, required, append(changes, removals...))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -136,7 +136,7 @@ func projectRenameWarnings(
 ) (warnings lint.Findings, err error) {
 	var formerProjects []string
 	unlistedByProject := map[string][]resource.Key{}
-	err = change.EachMember(db, func(owner string, rec state.Record) {
+	err = change.EachProjectMember(db, func(owner string, rec state.Record) {
 		if !listed[rec.Key] {
 			unlistedByProject[owner] = append(unlistedByProject[owner], rec.Key)
 		} else if owner != project && !slices.Contains(formerProjects, owner) {
@@ -157,10 +157,10 @@ func projectRenameWarnings(
 // unlistedRoutingRemovals is for files without a project. It returns the deletions of the unlisted resources that
 // affect routing and belong to no project. An unlisted namespace is kept, because it may hold documents or secrets, but
 // its routing options are reset.
-func removeUnlistedRoutingChanges(db *state.DB, listed map[resource.Key]bool) (changes []change.Change, err error) {
+func unlistedRoutingRemovals(db *state.DB, listed map[resource.Key]bool) (changes []change.Change, err error) {
 	err = db.View(func(r *state.Reader) error {
-		for _, kind := range slices.Backward(resource.All) { // dependents first
-			if !kind.Routed {
+		for _, kind := range slices.Backward(resource.AllKinds) { // dependents first
+			if !kind.AffectsRouting {
 				continue
 			}
 			for record, err := range r.List(kind.Name, "") {
@@ -192,12 +192,12 @@ func removeUnlistedRoutingChanges(db *state.DB, listed map[resource.Key]bool) (c
 // affectsRequests reports whether a namespace affects its requests.
 func affectsRequests(ns *resource.Namespace) bool {
 	guards := len(ns.Use) > 0 || cmp.Or(ns.DenyByDefault, ns.StrictPaths, ns.StrictGuards)
-	return guards || ns.Errors != "" || ns.PreserveHost != resource.Unset
+	return guards || ns.Errors != "" || ns.PreserveHost != resource.ToggleUnset
 }
 
 // formatChange formats a change for display.
 func formatChange(c change.Change, created bool) string {
-	key := c.Target()
+	key := c.TargetKey()
 	text := key.Kind + " " + key.Name
 	if key.Namespace != "" && key.Namespace != resource.DefaultNamespace {
 		text = key.Kind + " " + key.Namespace + "/" + key.Name

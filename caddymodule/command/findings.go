@@ -132,7 +132,7 @@ func (f finding) writeWithExcerpt(out io.Writer, style codeframe.Style) {
 			codeframe.Gray, fmt.Sprintf("  at %s:%d:%d", filepath.ToSlash(f.File), f.Line, f.Column),
 		))
 	}
-	style.Write(out, data, f.Line, f.Column)
+	style.WriteExcerpt(out, data, f.Line, f.Column)
 	fmt.Fprintln(out)
 }
 
@@ -140,7 +140,7 @@ func (f finding) writeWithExcerpt(out io.Writer, style codeframe.Style) {
 // no excerpt of it may be printed. It matches text instead of parsing, because the file may be invalid.
 func mayHoldSecrets(file []byte) bool {
 	file = bytes.ReplaceAll(file, []byte{0}, nil) // drop the zero bytes of UTF-16 and UTF-32
-	return slices.ContainsFunc(resource.All, func(k *resource.Kind) bool {
+	return slices.ContainsFunc(resource.AllKinds, func(k *resource.Kind) bool {
 		// Match the kind's name as a key whose value is a list or an object. A key with a string value, such as
 		// `secret: name`, is only an option.
 		keyPattern := `(?i)\b(` + strings.Join(append([]string{k.Name, k.Plural}, k.Aliases...), "|") +

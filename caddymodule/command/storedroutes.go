@@ -73,8 +73,8 @@ func (m storedModule) matchesPattern(pattern *regexp.Regexp) bool {
 // moduleList is a list of modules that run together.
 type moduleList []storedModule
 
-// matchAll reports whether each pattern matches one of the modules.
-func (c moduleList) matchAll(patterns ...*regexp.Regexp) bool {
+// matchEveryPattern reports whether each pattern matches one of the modules.
+func (c moduleList) matchEveryPattern(patterns ...*regexp.Regexp) bool {
 	for _, pattern := range patterns {
 		if !slices.ContainsFunc(c, func(m storedModule) bool { return m.matchesPattern(pattern) }) {
 			return false
@@ -85,14 +85,14 @@ func (c moduleList) matchAll(patterns ...*regexp.Regexp) bool {
 
 // hasModuleStep reports whether the source of a module step matches all patterns.
 func (r storedRoute) hasModuleStep(patterns ...*regexp.Regexp) bool {
-	return r.countSteps(func(s storedStep) bool { return s.Module != "" && s.code.matchAll(patterns...) }) > 0
+	return r.countSteps(func(s storedStep) bool { return s.Module != "" && s.code.matchEveryPattern(patterns...) }) > 0
 }
 
 // hasCode is like hasModuleStep, but also searches the modules that policies run, and those in the route's "modules"
 // field.
 func (r storedRoute) hasCode(patterns ...*regexp.Regexp) bool {
-	return r.routeModules.matchAll(patterns...) ||
-		r.countSteps(func(s storedStep) bool { return s.code.matchAll(patterns...) }) > 0
+	return r.routeModules.matchEveryPattern(patterns...) ||
+		r.countSteps(func(s storedStep) bool { return s.code.matchEveryPattern(patterns...) }) > 0
 }
 
 func (r storedRoute) countSteps(matches func(storedStep) bool) (n int) {
@@ -183,15 +183,15 @@ func markPreservedHosts(routes []storedRoute, objs []resource.Object) {
 		case *resource.Namespace:
 			namespaceSetting[o.Name] = o.PreserveHost
 		case *resource.Service:
-			if cmp.Or(o.PreserveHost, namespaceSetting[o.Namespace]) == resource.On {
+			if cmp.Or(o.PreserveHost, namespaceSetting[o.Namespace]) == resource.ToggleOn {
 				anyServicePreserves[o.Namespace] = true
 			}
 		}
 	}
 
 	for i, r := range routes {
-		inherits := r.PreserveHost == resource.Unset
-		routes[i].mayPreserveHost = r.PreserveHost == resource.On || (inherits && anyServicePreserves[r.Namespace])
+		inherits := r.PreserveHost == resource.ToggleUnset
+		routes[i].mayPreserveHost = r.PreserveHost == resource.ToggleOn || (inherits && anyServicePreserves[r.Namespace])
 	}
 }
 
@@ -267,7 +267,7 @@ func markSharedLimits(routes []storedRoute) {
 	for i, r := range routes {
 		var login string // the most recent way to authenticate among the steps so far
 		for _, s := range r.steps {
-			if s.Traits().Identifies {
+			if s.Traits().IdentifiesClients {
 				login = s.loginID()
 			}
 

@@ -26,7 +26,7 @@ func (t testOptions) runAndWatch(ctx context.Context, out io.Writer, paths []str
 	// A test may read any file, but a log is probably this command's output.
 	notLog := func(name string) bool { return filepath.Ext(name) != ".log" && name != "nohup.out" }
 	// A stamp identifies one version of a file.
-	readStamps := func() []watch.Stamp { return watch.Below(notLog, folders...) }
+	readStamps := func() []watch.Stamp { return watch.StampsBelow(notLog, folders...) }
 	lastStamps := readStamps()
 
 	run := func(ctx context.Context, changed []string) {

@@ -144,7 +144,7 @@ var strictChanges = []behaviorChange{
 		func(r storedRoute) bool {
 			examinesClient := func(s storedStep) bool {
 				traits := s.Traits()
-				passesOn := !traits.KeepsRequest && traits.Reads.IsKnownToRead(policyinfo.Headers)
+				passesOn := !traits.NeverRewritesRequest && traits.PlaceholderReads.IsKnownToRead(policyinfo.Headers)
 				custom := s.Module != "" || s.Guard || traits.MayReachUpstream
 				return custom || passesOn
 			}
@@ -188,8 +188,8 @@ var behaviorChanges = []behaviorChange{
 	{
 		state.LevelSteps, "responseModifier also sees, and can delete, the headers and cookies of requestModifier",
 		func(r storedRoute) bool {
-			return r.routeModules.matchAll(requestHook, responseHook) &&
-				(r.routeModules.matchAll(setsResponseHeader) || r.routeModules.matchAll(setsCookie))
+			return r.routeModules.matchEveryPattern(requestHook, responseHook) &&
+				(r.routeModules.matchEveryPattern(setsResponseHeader) || r.routeModules.matchEveryPattern(setsCookie))
 		},
 	},
 	{state.LevelSteps, "fetch(url, ctx.request()) no longer follows redirects", func(r storedRoute) bool {
@@ -247,17 +247,17 @@ var behaviorChanges = []behaviorChange{
 		state.LevelDeclared,
 		"a URL from fetchUpstream that names an instance of the service gets the service's credential, " +
 			"and 503 while that instance fails its health checks",
-		func(r storedRoute) bool { return r.hasInstances && r.allCode.matchAll(upstreamHook) },
+		func(r storedRoute) bool { return r.hasInstances && r.allCode.matchEveryPattern(upstreamHook) },
 	},
 }
 
 // resendsHostOrPrefix reports whether a hook may pass its request to a service that then gets another host than its
 // own, or a prefix.
 func resendsHostOrPrefix(r storedRoute) bool {
-	if !r.allCode.matchAll(callsService, namesRequest, fetchesVariable) {
+	if !r.allCode.matchEveryPattern(callsService, namesRequest, fetchesVariable) {
 		return false
 	}
-	return r.mayPreserveHost || r.ForwardPrefix || r.allCode.matchAll(setsHost)
+	return r.mayPreserveHost || r.ForwardPrefix || r.allCode.matchEveryPattern(setsHost)
 }
 
 // mayServeRefused reports whether a hook that sees the refusals of later steps may fetch or change their status. A
@@ -265,12 +265,12 @@ func resendsHostOrPrefix(r storedRoute) bool {
 func mayServeRefused(r storedRoute) bool {
 	laterStepRefuses := false
 	for _, s := range slices.Backward(r.steps) {
-		mayChangeOutcome := s.code.matchAll(errorHook) || s.code.matchAll(responseHook, fetchesOrResponds)
+		mayChangeOutcome := s.code.matchEveryPattern(errorHook) || s.code.matchEveryPattern(responseHook, fetchesOrResponds)
 		if s.Module != "" && mayChangeOutcome && (laterStepRefuses || s.Guard) {
 			return true
 		}
 		// A response from a requestHandler does not count as a refusal.
-		laterStepRefuses = laterStepRefuses || (s.canReject && (s.Module == "" || s.code.matchAll(requestHook)))
+		laterStepRefuses = laterStepRefuses || (s.canReject && (s.Module == "" || s.code.matchEveryPattern(requestHook)))
 	}
 	return false
 }

@@ -28,10 +28,10 @@ import (
 
 // fakes serves a gateway's outgoing requests with functions that the test provides.
 type fakes struct {
-	vm       *js.VM
-	inbox    *inbox        // runs functions on vm, which other goroutines must not access
-	byName   *goja.Object  // the test's fake functions, by service name or host
-	failures []fakeFailure // accessed only on the VM's event loop
+	vm              *js.VM
+	inbox           *inbox        // runs functions on vm, which other goroutines must not access
+	functionsByName *goja.Object  // the test's fake functions, by service name or host
+	failures        []fakeFailure // accessed only on the VM's event loop
 
 	mu       sync.Mutex
 	services map[string][]string // service names, by upstream address
@@ -187,7 +187,7 @@ func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResp
 	}
 
 	init := fetch.RequestInit{Method: r.Method, URL: u, Header: r.Header, Host: r.Host}
-	init.Client = r.Header.Get("Cf-Connecting-Ip") // the fake sees the client address that the gateway has sent
+	init.ClientIP = r.Header.Get("Cf-Connecting-Ip") // the fake sees the client address that the gateway has sent
 	if len(requestBody) > 0 {
 		init.Body = bytes.NewReader(requestBody)
 		init.Size = int64(len(requestBody))
@@ -196,7 +196,7 @@ func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResp
 	// The JavaScript function "call" in gateway.js runs the fake. It passes the fake's result to "answered", or its
 	// exception to "failed". Each of these callbacks takes one argument.
 	gatewayScript.Call(vm, "call", fake, fetch.NewRequest(vm, init),
-		vm.Func("answered", 1, func(call goja.FunctionCall) goja.Value {
+		vm.NewFunction("answered", 1, func(call goja.FunctionCall) goja.Value {
 			answer, err := fetch.AnswerOf(r.Context(), call.Argument(0)) // converts a JavaScript Response to Go; nil for any other value
 			switch {
 			case errors.Is(err, fetch.ErrNetwork): // the fake simulates a network error
@@ -220,7 +220,7 @@ func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResp
 			}
 			return goja.Undefined()
 		}),
-		vm.Func("failed", 1, func(call goja.FunctionCall) goja.Value {
+		vm.NewFunction("failed", 1, func(call goja.FunctionCall) goja.Value {
 			const thrownByTest = true
 			fail(call.Argument(0), thrownByTest)
 			return goja.Undefined()
@@ -231,7 +231,7 @@ func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResp
 // findFake returns the fake for an address, or nil.
 func (f *fakes) findFake(address, service string) goja.Value {
 	for _, name := range f.fakeNamesFor(address, service) {
-		if v := f.byName.Get(name); !native.IsNullish(v) {
+		if v := f.functionsByName.Get(name); !native.IsNullish(v) {
 			return v
 		}
 	}

@@ -43,8 +43,8 @@ type file struct {
 	missingPlaceholders []string // the placeholders of secrets and keys that had no value
 
 	// bundles spares each gateway of the file from bundling all modules again.
-	bundles  npm.Cache
-	bundling sync.Mutex
+	bundles   npm.Cache
+	bundlesMu sync.Mutex
 }
 
 // noNetwork is the network behind the global fetch function in test code. It rejects all connections.
@@ -63,7 +63,7 @@ func noOwnState(context.Context) (*change.Writer, error) {
 func (f *file) newEngine() *js.Engine {
 	data := moduledata.New(noOwnState, nil)
 	deps := host.Deps{
-		Fetch:     fetch.New(fetch.Options{Network: noNetwork{}}),
+		Fetch:     fetch.New(fetch.Options{FakeNetwork: noNetwork{}}),
 		Documents: data,
 		Secrets:   data,
 		Cache:     storage.New(),
@@ -125,13 +125,13 @@ func readSource(path string) (source js.Source, err error) {
 	if source.Code, err = os.ReadFile(path); err != nil {
 		return source, err
 	}
-	if source.Code, err = text.Decode(source.Code); err != nil {
+	if source.Code, err = text.DecodeToUTF8(source.Code); err != nil {
 		return source, err
 	}
 
 	// No import refers to a stored module, so all of them are bundled.
 	isDGateModule := func(string) bool { return false }
-	code, bundled, err := npm.File{Path: path, Code: source.Code, Module: isDGateModule}.Bundle()
+	code, bundled, err := npm.File{Path: path, Code: source.Code, IsDGateModule: isDGateModule}.Bundle()
 	if bundled {
 		source.Code = code
 	}

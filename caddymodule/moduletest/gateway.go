@@ -59,12 +59,12 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 			upstreams = given
 		}
 		if env, ok := options.Get("env").(*goja.Object); ok {
-			native.Entries(vm, env, func(name, value goja.Value) { g.env[name.String()] = value.String() })
+			native.ForEachEntry(vm, env, func(name, value goja.Value) { g.env[name.String()] = value.String() })
 		}
 	}
 
 	g.initial = f.parseResourceArgs(vm, call.Argument(0), g.env)
-	g.fakes = &fakes{vm: vm, inbox: inboxOf(vm), byName: upstreams, services: map[string][]string{}}
+	g.fakes = &fakes{vm: vm, inbox: inboxOf(vm), functionsByName: upstreams, services: map[string][]string{}}
 	g.upstreamNet = offline.NewNetwork(g.fakes)
 	g.clientNet = offline.NewNetwork(g)
 	f.gateways = append(f.gateways, g)
@@ -78,7 +78,7 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 			if !ok {
 				vm.ThrowType("upstreams: expected an object with functions, got %s", native.TypeName(call.Argument(0)))
 			}
-			g.fakes.byName = functions
+			g.fakes.functionsByName = functions
 			return goja.Undefined()
 		}),
 		test.PendingOperations(), // lets gateway.js report operations that the test has not awaited
@@ -89,14 +89,14 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 				return vm.NewLazyObject(state.Module(moduledata.New(g.writer, noSecrets)).Exports)
 			},
 		},
-		{Name: "send", New: fetch.New(fetch.Options{Network: g.clientNet}).Global().New},
+		{Name: "send", New: fetch.New(fetch.Options{FakeNetwork: g.clientNet}).Global().New},
 		native.Function("failure", 0, func(*js.VM, goja.FunctionCall) goja.Value { return g.fakes.takeFailure() }),
 		native.Function("open", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
-			inboxOf(vm).startTest() // the fakes can now be called
+			inboxOf(vm).attachToCurrentTest() // the fakes can now be called
 			return g.openAndRunAsync(vm, func(context.Context, *offline.Gateway) error { return nil })
 		}),
 		native.Function("runScheduled", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			inboxOf(vm).startTest()
+			inboxOf(vm).attachToCurrentTest()
 			module := call.Argument(0).String()
 			return g.openAndRunAsync(vm, func(ctx context.Context, inner *offline.Gateway) error {
 				return inner.RunScheduled(ctx, resource.DefaultNamespace, module)

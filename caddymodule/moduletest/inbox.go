@@ -22,11 +22,11 @@ type inboxKey struct{}
 
 func inboxOf(vm *js.VM) *inbox {
 	//nolint:forcetypeassert // it is made here
-	return vm.Value(inboxKey{}, func(vm *js.VM) any { return &inbox{vm: vm} }).(*inbox)
+	return vm.CachedValue(inboxKey{}, func(vm *js.VM) any { return &inbox{vm: vm} }).(*inbox)
 }
 
-// startTest prepares the inbox for the current test.
-func (b *inbox) startTest() {
+// attachToCurrentTest prepares the inbox for the current test.
+func (b *inbox) attachToCurrentTest() {
 	if b.call == b.vm.CallNumber() {
 		return
 	}

@@ -39,7 +39,7 @@ func (p *pipe) fill(vm *js.VM, response *fetch.Answer) goja.Value {
 	context.AfterFunc(vm.Context(), func() { p.add(nil, io.ErrUnexpectedEOF) })
 
 	endWith := func(err error) goja.Value {
-		return vm.Func("end", 0, func(goja.FunctionCall) goja.Value {
+		return vm.NewFunction("end", 0, func(goja.FunctionCall) goja.Value {
 			p.add(nil, err)
 			return goja.Undefined()
 		})

@@ -143,7 +143,7 @@ func (r *Report) printExcerpt(file string, line, column int) {
 	}
 
 	if data, err := os.ReadFile(file); err == nil { // an unreadable file gets no excerpt
-		style.Write(&b, data, line, column)
+		style.WriteExcerpt(&b, data, line, column)
 	}
 	for text := range strings.Lines(b.String()) {
 		fmt.Fprint(r.Out, indent+text)
@@ -177,8 +177,8 @@ type Line struct {
 	Reason bool // a gateway error, not console output
 }
 
-// takeLines returns the lines that were logged since the last call.
-func takeLines(logs *observer.ObservedLogs) (lines []Line) {
+// takeLoggedLines returns the lines that were logged since the last call.
+func takeLoggedLines(logs *observer.ObservedLogs) (lines []Line) {
 	for _, e := range logs.TakeAll() {
 		// The name of a module's logger ends with the name of the module.
 		line := Line{Text: e.Message, Source: e.LoggerName[strings.LastIndexByte(e.LoggerName, '.')+1:]}

@@ -93,25 +93,25 @@ func jsonOf(v any) json.RawMessage {
 }
 
 // load reads the resources, using the test's environment variables. It skips secrets that have no value, and records
-// their placeholders for [file.missingValuesHint]. It returns what it could read together with all errors.
+// their placeholders for [file.missingSecretsHint]. It returns what it could read together with all errors.
 func (r resourceArgs) load() (all manifest.Resources, err error) {
 	var errs []error
 	read := func(reader manifest.Reader, patterns ...string) (manifest.Resources, error) {
-		reader.Env = func(name string) (string, bool) {
+		reader.LookupEnv = func(name string) (string, bool) {
 			value, ok := r.env[name]
 			return value, ok
 		}
-		reader.Listed = slices.Collect(maps.Keys(r.env))
-		reader.WithoutSecrets = true
+		reader.UnrestrictedEnvNames = slices.Collect(maps.Keys(r.env))
+		reader.AllowMissingSecrets = true
 		reader.Bundles = &r.testFile.bundles
 
-		r.testFile.bundling.Lock()
+		r.testFile.bundlesMu.Lock()
 		files, err := reader.Read(patterns)
-		r.testFile.bundling.Unlock()
+		r.testFile.bundlesMu.Unlock()
 
 		r.testFile.mu.Lock()
 		defer r.testFile.mu.Unlock()
-		r.testFile.missingPlaceholders = append(r.testFile.missingPlaceholders, files.Missing...)
+		r.testFile.missingPlaceholders = append(r.testFile.missingPlaceholders, files.UnresolvedPlaceholders...)
 		return withoutMissingSecrets(files.Resources), err
 	}
 
@@ -155,9 +155,9 @@ func withoutMissingSecrets(all manifest.Resources) manifest.Resources {
 	})
 }
 
-// missingValuesHint returns a hint that lists the secret placeholders that had no value, as a possible cause of a
+// missingSecretsHint returns a hint that lists the secret placeholders that had no value, as a possible cause of a
 // test's failure. It returns nil if the test passed or no value was missing.
-func (f *file) missingValuesHint(failure error) []Line {
+func (f *file) missingSecretsHint(failure error) []Line {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if failure == nil || len(f.missingPlaceholders) == 0 {

@@ -62,7 +62,7 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 		if err := f.close(); result.Err == nil {
 			result.Err = err
 		}
-		result.Lines = takeLines(logs)
+		result.Lines = takeLoggedLines(logs)
 		result.Took = time.Since(began)
 	}()
 
@@ -87,7 +87,7 @@ func (r Runner) Run(ctx context.Context, path string) (result File) {
 		if !res.Skipped {
 			began := time.Now()
 			res.Err = f.runTest(ctx, testIndex)
-			res.Lines = append(takeLines(logs), f.missingValuesHint(res.Err)...)
+			res.Lines = append(takeLoggedLines(logs), f.missingSecretsHint(res.Err)...)
 			res.Took = time.Since(began)
 		}
 		result.Tests = append(result.Tests, res)

@@ -39,7 +39,7 @@ func (s backupSource) Ready(ctx context.Context) error {
 
 	// A store without resources needs no backup, unless it has certificates older than certificatesOnlyGrace.
 	if s.Untouched(time.Now().Add(-certificatesOnlyGrace)) {
-		return backup.ErrUntouched
+		return backup.ErrNothingToBackUp
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func TestNoBackupWhenLeftBehind(t *testing.T) {
 	}
 
 	ready := func(n *raftstorage.Node) bool { // an empty store is the last reason that Ready checks
-		return errors.Is(backupSource{n}.Ready(t.Context()), backup.ErrUntouched)
+		return errors.Is(backupSource{n}.Ready(t.Context()), backup.ErrNothingToBackUp)
 	}
 
 	survivor, dir := open(t.TempDir()), t.TempDir()

@@ -32,19 +32,19 @@ func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate
 	rec := cand.Record
 	report := n.sumCounts(cand)
 	decision := cand.Tally.Judge.Observe(rec, report.Counts, len(report.Nodes), time.Now())
-	cand.Tally.Judge.Describe(report)
+	cand.Tally.Judge.CompleteReport(report)
 	n.lastReportByNamespace.Store(rec.Namespace, report)
 
 	// report.Stopped is the reason of a node that has already stopped the canary on its own.
-	switch reason := cmp.Or(report.Stopped, decision.Abort); {
+	switch reason := cmp.Or(report.Stopped, decision.AbortReason); {
 	case reason != "":
 		cand.Tally.Stop(reason) // stop locally first, because storing the abort needs a leader
 		cand.Overlay.End()      // stop serving its secrets, keys and documents
 		const outdated = false
 		c.abort(ctx, rec, reason, outdated)
-	case cand.Outdated:
+	case cand.IsBroken:
 		const outdated = true
-		c.abort(ctx, rec, cand.Problem.Error(), outdated)
+		c.abort(ctx, rec, cand.TableError.Error(), outdated)
 	case !n.Store.Leads(): // only the leader advances a canary
 	case report.State == candidate.Running && decision.Advance:
 		c.advance(ctx, rec, report)
@@ -57,7 +57,7 @@ func (c *canaryController) advance(ctx context.Context, rec *candidate.Record, r
 	warnings, err := n.Writer().Advance(ctx, rec)
 	// After the last stage, also warn about the report's doubts: the error or latency limits for which there is too
 	// little evidence.
-	if _, hasNextStage := rec.Schedule.After(rec.Share); err == nil && !hasNextStage {
+	if _, hasNextStage := rec.Schedule.ShareAfter(rec.Share); err == nil && !hasNextStage {
 		doubts := lint.FromMessages(lint.CanaryInconclusive, report.Doubts)
 		warnings = append(warnings, lint.Options{Ignore: rec.Ignore}.WithoutAccepted(doubts)...)
 	}
@@ -78,7 +78,7 @@ func (c *canaryController) advance(ctx context.Context, rec *candidate.Record, r
 func (n *Node) trafficBeforeCandidate(
 	ctx context.Context,
 	rec *candidate.Record,
-) map[candidate.Route]candidate.Earlier {
+) map[candidate.Route]candidate.EarlierTraffic {
 	ctx, cancel := context.WithTimeout(ctx, countsInterval)
 	defer cancel()
 
@@ -93,10 +93,10 @@ func (n *Node) trafficBeforeCandidate(
 		query.Namespaces = []string{rec.Namespace}
 	}
 
-	routes := map[candidate.Route]candidate.Earlier{}
+	routes := map[candidate.Route]candidate.EarlierTraffic{}
 	for _, row := range n.Stats.Ranking(ctx, query).Rows {
 		if row.Name != "" { // the row without a name is for unmatched requests
-			routes[candidate.Route{Namespace: row.Namespace, Name: row.Name}] = candidate.Earlier{
+			routes[candidate.Route{Namespace: row.Namespace, Name: row.Name}] = candidate.EarlierTraffic{
 				Group: candidate.Group{
 					// A request that the client has canceled counts as a failure here, but as a client error in the
 					// statistics.
@@ -115,7 +115,7 @@ func (n *Node) trafficBeforeCandidate(
 
 // subtractCanary removes the canary's first requests from the earlier traffic. Statistics have steps of 10 seconds, so
 // the last step includes requests that the canary has served, whose failures would otherwise count as the usual rate.
-func subtractCanary(earlier map[candidate.Route]candidate.Earlier, counts candidate.Counts) {
+func subtractCanary(earlier map[candidate.Route]candidate.EarlierTraffic, counts candidate.Counts) {
 	for _, served := range counts.Routes {
 		route := candidate.Route{Namespace: served.Namespace, Name: served.Name}
 		if e, ok := earlier[route]; ok {
@@ -175,7 +175,7 @@ func (c *canaryController) logError(message string, err error, fields ...zap.Fie
 func (c *canaryController) recordEnd(rec *candidate.Record, cand *gateway.Candidate) {
 	outcome := candidate.Aborted
 	if cand == nil {
-		end, err := change.CanaryEnd(c.node.Store.DB(), rec.ID)
+		end, err := change.FindCanaryEnd(c.node.Store.DB(), rec.ID)
 		if end == nil || err != nil { // the history does not record canaries during a rolling upgrade
 			return
 		}
@@ -218,7 +218,7 @@ func (m *canaryMetrics) collect(out chan<- prometheus.Metric, table *gateway.Tab
 
 		namespace := cand.Record.Namespace
 		counts := cand.Tally.Counts()
-		out <- gauge(m.share, cand.Record.Share*boolToFloat(cand.Runs() && !cand.Tally.Stopped()), namespace)
+		out <- gauge(m.share, cand.Record.Share*boolToFloat(cand.GetsRequests() && !cand.Tally.Stopped()), namespace)
 		for group, served := range map[string]candidate.Served{"canary": counts.Canary, "baseline": counts.Live} {
 			out <- counter(m.requests, served.Requests, namespace, group)
 			out <- counter(m.failures, served.Failures, namespace, group)

@@ -17,7 +17,7 @@ func TestCanaryIsNotItsOwnBaseline(t *testing.T) {
 		{group(50, 4, 3), group(10, 3, 1), group(40, 1, 2)},
 		{group(2, 1, 0), group(20, 2, 0), group(0, 0, 0)}, // it has served more since the query
 	} {
-		earlier := map[candidate.Route]candidate.Earlier{route: {Group: c.queried}}
+		earlier := map[candidate.Route]candidate.EarlierTraffic{route: {Group: c.queried}}
 		served := candidate.RouteCounts{Route: route, Groups: candidate.Groups{Canary: c.canary}}
 		subtractCanary(earlier, candidate.Counts{Routes: []candidate.RouteCounts{served}})
 		if got := earlier[route].Group; got != c.want {

@@ -88,7 +88,7 @@ func (n *Node) CandidateReport(id string) *candidate.Report {
 
 func (n *Node) judgedReport(cand *gateway.Candidate) *candidate.Report {
 	r := n.sumCounts(cand)
-	cand.Tally.Judge.Describe(r)
+	cand.Tally.Judge.CompleteReport(r)
 	return r
 }
 
@@ -99,11 +99,11 @@ func (n *Node) sumCounts(cand *gateway.Candidate) *candidate.Report {
 	rec := cand.Record
 	now := time.Now()
 	report := candidate.NewReport(rec, now)
-	hasEnded := rec.Over(now)
+	hasEnded := rec.HasEndedBy(now)
 	wasAborted := rec.Aborted != ""
-	if !wasAborted && cand.Problem != nil {
+	if !wasAborted && cand.TableError != nil {
 		report.State = candidate.Broken
-		report.Reason = cand.Problem.Error()
+		report.Reason = cand.TableError.Error()
 	}
 
 	// This node's counts are final once none of the candidate's requests is in flight. An unattended rehearsal, which
@@ -162,7 +162,7 @@ func (n *Node) followCandidates(ctx context.Context) {
 		if _, _, err := changes.Next(ctx); err != nil {
 			return
 		}
-		_ = n.Gateway.Live(ctx, n.Store.DB().Changelog().LatestIndex) // compile errors are reported elsewhere
+		_ = n.Gateway.WaitUntilLive(ctx, n.Store.DB().Changelog().LatestIndex) // compile errors are reported elsewhere
 	}
 }
 
@@ -171,7 +171,7 @@ func (n *Node) followCandidates(ctx context.Context) {
 // done.
 func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 	id := cand.Record.ID
-	defer n.Gateway.EndRehearsal(id)
+	defer n.Gateway.ReleaseRehearser(id)
 
 	// controller advances or aborts a running canary, which is also compared with the traffic before it began. It is
 	// nil for a rehearsal, and once the canary has ended.
@@ -180,14 +180,14 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 		controller = &canaryController{node: n}
 		earlier := n.trafficBeforeCandidate(ctx, cand.Record)
 		subtractCanary(earlier, cand.Tally.Counts())
-		cand.Tally.SetEarlier(earlier)
+		cand.Tally.SetEarlierTraffic(earlier)
 	}
 
 	// A rehearsal reports which of its changes affect resources in use. If the deploy command has started it, so that
 	// it is unattended, it also reports how much it has tested.
 	if cand.Record.Mode == candidate.Rehearsal {
 		usedChanges := n.changesInUse(ctx, cand)
-		cand.Tally.SetInUse(usedChanges)
+		cand.Tally.SetChangesInUse(usedChanges)
 		if cand.Record.Unattended {
 			cand.Tally.SetCoverage(n.rehearsalCoverage(ctx, cand, usedChanges))
 		}
@@ -207,7 +207,7 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 		lastRecord = cand.Record
 		message := nodeCounts{Candidate: id, Final: finishIfOver(cand), Counts: cand.Tally.Counts()}
 		if message.Final {
-			n.Gateway.EndRehearsal(id)
+			n.Gateway.ReleaseRehearser(id)
 		}
 		reachedAllNodes := n.broadcastCounts(ctx, message)
 		if reachedAllNodes && message.Final {
@@ -227,7 +227,7 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 // changesInUse returns the positions, in the list of cand's changes, of those whose resources this node has used. If
 // that cannot be determined, it returns all positions.
 func (n *Node) changesInUse(ctx context.Context, cand *gateway.Candidate) []int {
-	routed := n.Gateway.InUse(ctx)
+	routed := n.Gateway.ResourcesInUse(ctx)
 	isRead, err := n.Data.InUse(ctx, cand.Record.Namespace)
 	return cand.Overlay.PositionsOfChanges(
 		func(key resource.Key) bool { return err != nil || routed[key] || isRead(key) },
@@ -242,7 +242,7 @@ const inFlightGrace = 2 * time.Second
 // final.
 func finishIfOver(cand *gateway.Candidate) bool {
 	switch now := time.Now(); {
-	case !cand.Record.Over(now):
+	case !cand.Record.HasEndedBy(now):
 		return false
 	case cand.Record.Mode == candidate.Canary:
 		const dropOpenRequests = true

@@ -39,7 +39,7 @@ type Settings struct {
 	// LookupEnv reads the environment for scripts. Default: [os.LookupEnv].
 	LookupEnv func(name string) (value string, ok bool)
 	Gateway   gateway.Options
-	// Files reads the node's resource files; see [change.Writer.Files].
+	// Files reads the node's resource files; see [change.Writer.ReadFiles].
 	Files func() (node string, listed []change.Listed, err error)
 	// Purge applies a cache purge from another node. A nil argument purges all cached responses.
 	Purge func(what []byte)
@@ -243,6 +243,6 @@ func (n *Node) Use(s *Settings) error {
 }
 
 // logger returns the logger of the running configuration, for background work. Its warnings are also events.
-func (n *Node) logger() *zap.Logger { return n.Events().Watch(n.settings.Load().Logger) }
+func (n *Node) logger() *zap.Logger { return n.Events().RecordingLogger(n.settings.Load().Logger) }
 
 var _ caddyevents.Handler = (*Config)(nil)

@@ -33,7 +33,7 @@ func (n *Node) rehearsalCoverage(ctx context.Context, cand *gateway.Candidate, i
 		return coverage
 	}
 
-	resourcesInUse := n.Gateway.InUse(ctx)
+	resourcesInUse := n.Gateway.ResourcesInUse(ctx)
 	earlierTraffic := n.trafficBeforeCandidate(ctx, cand.Record)
 	shadowing := map[resource.Key]bool{}
 	for _, d := range diversions {
@@ -42,7 +42,7 @@ func (n *Node) rehearsalCoverage(ctx context.Context, cand *gateway.Candidate, i
 		}
 		coverage.Diverts = true
 		earlier := earlierTraffic[candidate.Route{Namespace: d.From.Namespace, Name: d.From.Name}]
-		isRarelyUsed := earlier.Requests < candidate.Enough
+		isRarelyUsed := earlier.Requests < candidate.EnoughRequests
 		// The route d.To shadows d.From if it takes over requests that are too rare for the rehearsal to see.
 		if d.From.Kind == "route" && isRarelyUsed {
 			shadowing[d.To] = true

@@ -52,7 +52,7 @@ func (n *Node) emitChanges(ctx context.Context, sub *state.Subscription) {
 		}
 		for _, change := range changes {
 			if c := n.activeConfig(); c != nil && ctx.Err() == nil {
-				c.emitChange(change, n.Store.DB().VersionOf(change.Index))
+				c.emitChange(change, n.Store.DB().VersionOfEntry(change.Index))
 			}
 		}
 	}

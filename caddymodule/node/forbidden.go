@@ -53,5 +53,5 @@ func (n *Node) configureFetch() {
 	n.fetchMu.Lock()
 	defer n.fetchMu.Unlock()
 	s := n.settings.Load()
-	n.Fetch.Configure(fetch.Options{Policy: s.Fetch, Forbidden: forbiddenAddresses.list(), Network: s.Network})
+	n.Fetch.Configure(fetch.Options{Policy: s.Fetch, Forbidden: forbiddenAddresses.list(), FakeNetwork: s.Network})
 }

@@ -82,7 +82,7 @@ func (n *Node) openAndServe(ctx context.Context) (opened bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	follower, err := n.Gateway.Load(n.Store.DB())
+	follower, err := n.Gateway.CompileStored(n.Store.DB())
 	if err != nil {
 		return false, fmt.Errorf("read the store: %w", err)
 	}
@@ -93,12 +93,12 @@ func (n *Node) openAndServe(ctx context.Context) (opened bool, err error) {
 
 	runCtx, cancel := context.WithCancel(context.Background()) // lasts until the node is closed
 	n.started = true
-	n.cancel = cancel
+	n.stopBackground = cancel
 
 	n.startLimits(runCtx, keepSavingRateLimits) // must run before any change is applied to the routing table
 	n.startStats(runCtx)
 	go n.followStore(runCtx, follower)
-	n.background.Go(func() { n.Keys.Watch(runCtx, n.onUnlock) })
+	n.background.Go(func() { n.Keys.Watch(runCtx, n.onDataKeysUnlocked) })
 	n.background.Go(func() { followCachePurges(runCtx) })
 	n.startSchedules(runCtx)
 	n.background.Go(func() { n.Backups.Run(runCtx) })
@@ -109,7 +109,7 @@ func (n *Node) openAndServe(ctx context.Context) (opened bool, err error) {
 	close(n.Ready)
 	n.Storage.serveOtherProcesses()
 	n.logger().Info(
-		"serving stored resources", zap.String("data", n.key.String()), zap.Uint64("index", n.Gateway.Table().Index),
+		"serving stored resources", zap.String("data", n.dataLocation.String()), zap.Uint64("index", n.Gateway.Table().Index),
 	)
 	return true, nil
 }
@@ -119,7 +119,7 @@ func (n *Node) followStore(ctx context.Context, follower *gateway.Follower) {
 	defer close(n.followDone)
 	if err := follower.Follow(ctx); err != nil {
 		n.logger().Error(
-			"failed to read the store; keeping the current routing table", zap.Error(err), event.StateOf("routing"),
+			"failed to read the store; keeping the current routing table", zap.Error(err), event.TaskStateField("routing"),
 		)
 	}
 }
@@ -136,7 +136,7 @@ func (n *Node) Destruct() error {
 // close waits for the scripts that may still need the store, stops the background work, and then closes the store.
 func (n *Node) close() error {
 	finishCtx, cancelFinish := context.WithTimeout(context.Background(), stopTimeout)
-	n.Gateway.Finish(finishCtx)
+	n.Gateway.Drain(finishCtx)
 	cancelFinish()
 
 	n.mu.Lock()
@@ -151,7 +151,7 @@ func (n *Node) close() error {
 		if caddy.Exiting() {
 			n.stepDown()
 		}
-		n.cancel()
+		n.stopBackground()
 		n.Gateway.Tail.Close()
 		<-n.followDone
 		n.background.Wait()

@@ -27,12 +27,12 @@ const levelUserKeys = 16
 // If a file cannot be read, a single node must not start: it would serve all quotas anew, and bill too little. A member
 // of a cluster gets the counts from the others.
 func (n *Node) loadLimits() (keepSaving func(context.Context), _ error) {
-	if n.key.Memory {
+	if n.dataLocation.Memory {
 		return func(context.Context) {}, nil
 	}
 
 	// Keep loads the files now. FileError reports whether that has failed.
-	keepSaving = n.Limiter.Keep(filepath.Join(n.key.Dir, "rate-limits"), n.logger)
+	keepSaving = n.Limiter.Keep(filepath.Join(n.dataLocation.Dir, "rate-limits"), n.logger)
 	err := n.Limiter.FileError()
 	if err == nil {
 		return keepSaving, nil
@@ -46,7 +46,7 @@ func (n *Node) loadLimits() (keepSaving func(context.Context), _ error) {
 
 	n.logger().Error(
 		"failed to read the counts of quotas and usage; using those of the other nodes, and saving none",
-		zap.Error(err), event.StateOf("rate limit file"),
+		zap.Error(err), event.TaskStateField("rate limit file"),
 	)
 	return keepSaving, nil
 }
@@ -56,12 +56,12 @@ func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)
 	// Older nodes have no room for the records of which IDs belong to a user (owners), and count users under other
 	// names. So until all nodes are upgraded, the limiter records no owners and uses the former names.
 	n.Limiter.SkipOwnersWhile(
-		func() bool { return ctx.Err() == nil && n.Store.DB().UsedFeatureLevel() < state.LevelDeny },
+		func() bool { return ctx.Err() == nil && n.Store.DB().EnabledFeatureLevel() < state.LevelDeny },
 	)
 	// Usage totals are saved and shared for longer than ctx lasts, until they are final.
 	billingCtx := n.contextUntilTotalsFinal(ctx)
 	n.Limiter.UseFormerNamesWhile(func() bool {
-		return billingCtx.Err() == nil && n.Store.DB().UsedFeatureLevel() < levelUserKeys
+		return billingCtx.Err() == nil && n.Store.DB().EnabledFeatureLevel() < levelUserKeys
 	})
 
 	hasLegacyMembers := n.hasLegacyMembers()
@@ -79,7 +79,7 @@ func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)
 	n.background.Go(func() { keepSaving(billingCtx) })
 	n.background.Go(func() {
 		// Share blocks, and sends this node's counts to the other nodes, until billingCtx is done.
-		n.Limiter.Share(billingCtx, limitPeers{limitCluster: n.limitCluster(), node: n, failing: new(sync.Map)})
+		n.Limiter.Share(billingCtx, limitPeers{limitCluster: n.limitCluster(), node: n, failingNodeNames: new(sync.Map)})
 		n.handOverTotals()
 	})
 }
@@ -92,7 +92,7 @@ func (n *Node) limitCluster() limitCluster { return limitCluster{messenger{n.Sto
 // Level returns the feature level that all nodes support.
 func (c limitCluster) Level() int {
 	if db := c.store.DB(); db != nil {
-		return db.UsedFeatureLevel()
+		return db.EnabledFeatureLevel()
 	}
 	return 1 // the lowest level
 }
@@ -100,8 +100,8 @@ func (c limitCluster) Level() int {
 // limitPeers reports the nodes that do not receive this node's counts, and therefore admit too many requests.
 type limitPeers struct {
 	limitCluster
-	node    *Node
-	failing *sync.Map // node name by ID, so that a node that returns with another name still recovers
+	node             *Node
+	failingNodeNames *sync.Map // node name by ID, so that a node that returns with another name still recovers
 }
 
 // Tell sends counts to another node. It records an event when sending to that node starts or stops failing.
@@ -112,19 +112,19 @@ func (p limitPeers) Tell(ctx context.Context, to string, message []byte) error {
 		return err
 	}
 
-	name, wasFailing := p.failing.Load(to)
+	name, wasFailing := p.failingNodeNames.Load(to)
 	switch {
 	case err == nil && !wasFailing:
 		return nil
 	case err == nil:
-		p.failing.Delete(to)
+		p.failingNodeNames.Delete(to)
 	case !wasFailing:
-		name, _ = p.failing.LoadOrStore(to, p.NameOf(to))
+		name, _ = p.failingNodeNames.LoadOrStore(to, p.NameOf(to))
 	}
 
 	subject := event.Subject{Task: "rate limit sharing", Name: "with " + name.(string)}
 	peerIsMember := func() bool { return slices.Contains(p.Others(), to) } // a failure ends when the peer leaves
-	if stateChanged := p.node.Events().Set(subject, err, peerIsMember); stateChanged {
+	if stateChanged := p.node.Events().RecordResult(subject, err, peerIsMember); stateChanged {
 		logMessage := "another node receives rate limit counts again"
 		if err != nil {
 			logMessage = "another node does not receive rate limit counts"
@@ -136,7 +136,7 @@ func (p limitPeers) Tell(ctx context.Context, to string, message []byte) error {
 
 // hasLegacyMembers reports whether the cluster may have members whose release predates [state.LevelQuotas]. Those
 // members identify a rate limit by its position in a resource's list of policy steps.
-func (n *Node) hasLegacyMembers() bool { return n.Store.DB().UsedFeatureLevel() < state.LevelQuotas }
+func (n *Node) hasLegacyMembers() bool { return n.Store.DB().EnabledFeatureLevel() < state.LevelQuotas }
 
 // followUpgrade runs until all members are upgraded. Whenever the routing table changes, it records the position of
 // each rate limit in its list of steps, because older releases identify rate limits by position.

@@ -185,12 +185,12 @@ func (m *metrics) collectRoutes(out chan<- prometheus.Metric) {
 			out <- counter(m.policyResponses, count, name.Namespace, name.Route, response.Policy, status)
 		}
 
-		hasSamples := collectDurations(out, m.requestDuration, &stats.Took, name.Namespace, name.Route)
+		hasSamples := collectDurations(out, m.requestDuration, &stats.Durations, name.Namespace, name.Route)
 		if running := stats.InFlight.Load(); name.Route != "" && (hasSamples || running > 0) {
 			out <- gauge(m.inFlight, float64(running), name.Namespace, name.Route)
 		}
 
-		for series, count := range stats.Counters() {
+		for series, count := range stats.PolicyCounters() {
 			if desc := m.policyCounters[series.Counter]; desc != nil {
 				out <- counter(desc, count, name.Namespace, name.Route, series.Label)
 			}
@@ -217,7 +217,7 @@ func (m *metrics) collectServices(out chan<- prometheus.Metric) {
 func (m *metrics) collectScripts(out chan<- prometheus.Metric) {
 	g := m.node.Gateway
 	for name, s := range g.Scripts.Hooks() {
-		if collectDurations(out, m.hookDuration, &s.Took, name.Namespace, name.Module, name.Hook) {
+		if collectDurations(out, m.hookDuration, &s.CallDurations, name.Namespace, name.Module, name.Hook) {
 			out <- counter(m.hookFailures, s.Failures.Load(), name.Namespace, name.Module, name.Hook)
 		}
 	}
@@ -232,12 +232,12 @@ func (m *metrics) collectScripts(out chan<- prometheus.Metric) {
 // collectOpenNode sends the metrics that exist only once the store is open.
 func (m *metrics) collectOpenNode(out chan<- prometheus.Metric) {
 	g := m.node.Gateway
-	index, compileErr := g.Progress()
+	index, compileErr := g.LastCompileResult()
 	out <- gauge(m.tableIndex, float64(index))
-	collectDurations(out, m.buildDuration, g.Builds())
+	collectDurations(out, m.buildDuration, g.BuildDurations())
 	out <- gauge(m.buildSuccessful, boolToFloat(compileErr == nil))
 
-	failedChecks := m.node.SelfCheck().Checks()
+	failedChecks := m.node.SelfCheck().CheckNames()
 	for _, check := range adminapi.Checks {
 		out <- gauge(m.selfCheck, boolToFloat(!slices.Contains(failedChecks, check)), check)
 	}

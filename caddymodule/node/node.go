@@ -82,7 +82,7 @@ type Node struct {
 
 	serving               atomic.Bool // whether the last CheckServing succeeded
 	probes                probeState
-	key                   Key
+	dataLocation          Key
 	processID             string     // identifies this process in stored records
 	fetchMu               sync.Mutex // serializes calls to Fetch.Configure
 	metrics               *metrics
@@ -93,11 +93,11 @@ type Node struct {
 	configuring sync.Mutex                // serializes changes to settings and configs
 	configs     atomic.Pointer[[]*Config] // the running configurations, oldest first
 
-	mu         sync.Mutex
-	started    bool
-	closed     bool
-	cancel     context.CancelFunc
-	followDone chan struct{} // closed when Follow has returned
+	mu             sync.Mutex
+	started        bool
+	closed         bool
+	stopBackground context.CancelFunc
+	followDone     chan struct{} // closed when Follow has returned
 
 	endSchedules func() // cancels scheduled runs and waits until their results are stored
 
@@ -114,7 +114,7 @@ func New(key Key) *Node { return newNode(key, ratelimit.New()) }
 func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n := &Node{
 		Limiter:         limiter,
-		key:             key,
+		dataLocation:    key,
 		processID:       rand.Text(),
 		Ready:           make(chan struct{}),
 		FirstLoad:       newFirstLoad(),
@@ -146,19 +146,19 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	})
 
 	n.Keys = keyring.New(n.measuredStore(), n.kekSource())
-	n.Keys.Approve = n.approveRewrap
+	n.Keys.ApproveRewrap = n.approveRewrap
 	n.Fetch = fetch.New(fetch.Options{Forbidden: forbiddenAddresses.list()})
 	n.Data = moduledata.New(n.openedAndCaughtUp, n.Keys)
 	n.Fetch.Services = n.lookUpService
-	n.Fetch.Declared = n.declaresHost
-	n.Fetch.OwnsPort = ownsPort
+	n.Fetch.IsDeclaredHost = n.declaresHost
+	n.Fetch.ListensOnPort = ownsPort
 	n.Fetch.TrustsProxy = trustsProxy
 
 	cache := storage.New()
 	recorder := traffic.NewRecorder()
 	n.Gateway = n.newGateway(
 		host.Deps{Fetch: n.Fetch, Documents: n.Data, Cache: cache, Limiter: n.Limiter, Events: &recorder.Events},
-		js.Options{Failed: n.metrics.countScriptFailure},
+		js.Options{OnFailure: n.metrics.countScriptFailure},
 	)
 	// n.Data provides the secrets of upstreams. The tail hub streams live events to watchers on any node.
 	n.Gateway.Attach(n.Data, tail.New(messenger{n.Store, tailSubject}), recorder)
@@ -177,7 +177,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	}
 
 	n.Gateway.NewReplayGateway = func() *gateway.Gateway {
-		return n.newGateway(n.replayDeps(cache), js.Options{Replays: true})
+		return n.newGateway(n.replayDeps(cache), js.Options{IsForReplay: true})
 	}
 
 	n.Storage = newStorage(n)
@@ -199,7 +199,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 // the live gateway and the gateways on which rehearsals replay requests.
 func (n *Node) newGateway(deps host.Deps, o js.Options) *gateway.Gateway {
 	deps.Secrets = n.Data
-	o.Modules = append(host.Modules(deps), test.Refused()) // stands in for "dgate/test" outside tests
+	o.Modules = append(host.Modules(deps), test.RefusingModule()) // stands in for "dgate/test" outside tests
 	o.Globals = host.Globals(deps)
 	o.Env = n.scriptEnv
 	return gateway.New(o, gateway.Options{Logger: zap.NewNop()})
@@ -208,12 +208,12 @@ func (n *Node) newGateway(deps host.Deps, o js.Options) *gateway.Gateway {
 // Writer returns a trusted writer, for the changes of the node itself, of its resource files and of its modules.
 func (n *Node) Writer() *change.Writer {
 	return &change.Writer{
-		Trusted: true,
-		Store:   n.measuredStore(),
-		Code:    check.Changes{Gateway: n.Gateway},
-		Sealer:  n.Keys,
-		Needs:   handlers.SecretNeeds,
-		Files:   n.settings.Load().Files,
+		Trusted:             true,
+		Store:               n.measuredStore(),
+		Code:                check.Changes{Gateway: n.Gateway},
+		Sealer:              n.Keys,
+		DescribeSecretNeeds: handlers.SecretNeeds,
+		ReadFiles:           n.settings.Load().Files,
 	}
 }
 

@@ -69,7 +69,7 @@ func (n *Node) loadPurges() (recent []purge, version uint64, err error) {
 // watchPurges was called are skipped, because this node is just starting and has cached nothing.
 func (n *Node) watchPurges() (follow func(context.Context), err error) {
 	db := n.Store.DB()
-	subscription := db.Subscribe(db.Applied())
+	subscription := db.Subscribe(db.AppliedIndex())
 	recent, _, err := n.loadPurges()
 	lastHandledID := ""
 	if len(recent) > 0 {
@@ -91,7 +91,7 @@ func (n *Node) watchPurges() (follow func(context.Context), err error) {
 			if err != nil {
 				n.logger().Error(
 					"failed to read the store; cache purges from other nodes are no longer applied", zap.Error(err),
-					event.StateOf("cache purges"), // marks this task as failing in the node's events
+					event.TaskStateField("cache purges"), // marks this task as failing in the node's events
 				)
 				return
 			}

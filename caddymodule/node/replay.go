@@ -23,7 +23,7 @@ func (n *Node) replayDeps(cache *storage.Cache) host.Deps {
 	}, n.Keys)
 
 	client := fetch.New(fetch.Options{})
-	client.Instead = noRequests{}
+	client.OverrideTransport = noRequests{}
 	client.Services = func(_ context.Context, _, name string) (*url.URL, http.RoundTripper, error) {
 		return &url.URL{Scheme: "http", Host: name}, noRequests{}, nil
 	}
@@ -45,7 +45,7 @@ type noRequests struct{}
 
 // RoundTrip implements [http.RoundTripper].
 func (noRequests) RoundTrip(r *http.Request) (*http.Response, error) {
-	if run := rehearsal.Of(r.Context()); run != nil {
+	if run := rehearsal.RunOf(r.Context()); run != nil {
 		run.MarkUndecided("a module sends a request to " + r.URL.Host)
 	}
 	return nil, errors.New("a rehearsal sends no requests")

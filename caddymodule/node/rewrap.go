@@ -37,7 +37,7 @@ func (n *Node) approveRewrap(ctx context.Context, r keyring.Rewrap) error {
 			var wouldBeLockedOut bool
 			err := n.Store.Ask(ctx, id, rewrapSubject, r, &wouldBeLockedOut) // the peer runs serveRewrap
 			if err == nil && wouldBeLockedOut {
-				errs[i] = fmt.Errorf("%w: %s lacks it", keyring.ErrPostponed, n.Store.NameOf(id))
+				errs[i] = fmt.Errorf("%w: %s lacks it", keyring.ErrRewrapPostponed, n.Store.NameOf(id))
 			}
 		})
 	}

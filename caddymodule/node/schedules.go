@@ -41,9 +41,9 @@ func jobName(module resource.Key) string { return jobPrefix + module.Namespace +
 func (n *Node) scheduler() *schedule.Keeper {
 	return &schedule.Keeper{
 		Jobs: func() ([]schedule.Job, <-chan struct{}) {
-			modules, changed := n.Gateway.Scheduled()
+			modules, changed := n.Gateway.ScheduledModules()
 			// Forget the recorded runs of modules that are no longer scheduled.
-			n.Events().KeepRuns(func(namespace, name string) bool {
+			n.Events().RetainRunsIf(func(namespace, name string) bool {
 				return n.Gateway.CheckHasSchedule(resource.Key{Kind: "module", Namespace: namespace, Name: name}) == nil
 			})
 			jobs := make([]schedule.Job, len(modules))
@@ -52,8 +52,8 @@ func (n *Node) scheduler() *schedule.Keeper {
 			}
 			return jobs, changed
 		},
-		Claimed: n.mustSkipRun,
-		TryLock: func(ctx context.Context, job string, run func(context.Context)) (busy bool, err error) {
+		IsSlotClaimed: n.mustSkipRun,
+		RunIfUnlocked: func(ctx context.Context, job string, run func(context.Context)) (busy bool, err error) {
 			lock, err := n.Store.TryLock(ctx, job)
 			if lock == nil {
 				return err == nil, err // without an error, the lock is held elsewhere
@@ -61,19 +61,19 @@ func (n *Node) scheduler() *schedule.Keeper {
 			n.runWithLock(ctx, lock, run)
 			return false, nil
 		},
-		Once: n.claimSlot,
+		ClaimSlot: n.claimSlot,
 		Run: func(ctx context.Context, job schedule.Job, due time.Time) error {
 			namespace, name, _ := strings.Cut(strings.TrimPrefix(job.Name, jobPrefix), "/")
 			return n.runJob(ctx, resource.Key{Kind: "module", Namespace: namespace, Name: name}, due)
 		},
-		Ended: func(ctx context.Context, job schedule.Job, due time.Time, err error) {
+		OnRunEnded: func(ctx context.Context, job schedule.Job, due time.Time, err error) {
 			prefix := doneRunPrefix
 			if err != nil {
 				prefix = failedRunPrefix // the cause is in the log
 			}
 			n.storeRunResult(ctx, prefix+job.Name, schedule.Slot(due))
 		},
-		Failed: func(job schedule.Job, err error) {
+		OnStartFailed: func(job schedule.Job, err error) {
 			n.logger().Warn("failed to start a scheduled run", zap.String("job", job.Name), zap.Error(err))
 		},
 	}
@@ -128,7 +128,7 @@ func (n *Node) runJob(ctx context.Context, module resource.Key, due time.Time) e
 
 	run := event.Run{Namespace: module.Namespace, Module: module.Name, Time: began.UTC(), Took: time.Since(began)}
 	if err != nil {
-		run.Error = n.Gateway.ScheduledReason(module, err)
+		run.Error = n.Gateway.SafeScheduledReason(module, err)
 	}
 
 	// If the store has no results or cannot be read, this node's own last run counts as the previous one.
@@ -187,7 +187,7 @@ func (n *Node) followSchedules(ctx context.Context) {
 
 	var recording sync.WaitGroup
 	defer recording.Wait()
-	modules, _ := n.Gateway.Scheduled()
+	modules, _ := n.Gateway.ScheduledModules()
 	for _, m := range modules {
 		job := jobOf(m).Name
 		run, err := n.lastRun(job)
@@ -199,7 +199,7 @@ func (n *Node) followSchedules(ctx context.Context) {
 		}
 	}
 
-	n.scheduler().Follow(ctx)
+	n.scheduler().RunJobs(ctx)
 }
 
 // storeRunResult stores the result of a scheduled run for [Node.Schedules] to report. name is the job name prefixed
@@ -251,7 +251,7 @@ func (n *Node) lastRun(job string) (run lastRun, err error) {
 
 // Schedules lists the scheduled modules with their last and next runs.
 func (n *Node) Schedules() ([]adminext.Schedule, error) {
-	modules, _ := n.Gateway.Scheduled()
+	modules, _ := n.Gateway.ScheduledModules()
 	list := make([]adminext.Schedule, len(modules))
 	for i, m := range modules {
 		job := jobOf(m)

@@ -58,7 +58,7 @@ func TestFailedRuns(t *testing.T) {
 		{2002, t.Context(), false},
 	} {
 		claim(run.year)
-		keeper.Ended(run.ctx, jobs[0], due(run.year), keeper.Run(run.ctx, jobs[0], due(run.year)))
+		keeper.OnRunEnded(run.ctx, jobs[0], due(run.year), keeper.Run(run.ctx, jobs[0], due(run.year)))
 		list, err := n.Schedules()
 		if err != nil || len(list) != 1 || list[0].Last == nil || !list[0].Last.Equal(due(run.year)) ||
 			list[0].Failed != run.failed {
@@ -112,7 +112,7 @@ func TestRunsFinish(t *testing.T) {
 	<-said
 	late, end := context.WithCancel(t.Context())
 	end()
-	n.Gateway.Finish(late)
+	n.Gateway.Drain(late)
 	stop()
 	run.Wait()
 
@@ -170,23 +170,23 @@ func TestFutureRunsDoNotCount(t *testing.T) {
 	const job = "schedule/default/clean"
 	now, future := schedule.Slot(time.Now()), schedule.Slot(time.Now().Add(9*time.Hour))
 
-	if !keeper.Claimed(job, future) {
+	if !keeper.IsSlotClaimed(job, future) {
 		t.Error("the node would claim a run in the future")
 	}
 
 	if _, err := n.Store.Once(t.Context(), job, future); err != nil { // as an older release does
 		t.Fatal(err)
 	}
-	if keeper.Claimed(job, now) {
+	if keeper.IsSlotClaimed(job, now) {
 		t.Error("the current run counts as claimed")
 	}
 
 	for _, want := range []bool{true, false} {
-		if mine, err := keeper.Once(t.Context(), job, now); mine != want || err != nil {
+		if mine, err := keeper.ClaimSlot(t.Context(), job, now); mine != want || err != nil {
 			t.Errorf("claiming the current run: got %t, %v, want %t", mine, err, want)
 		}
 	}
-	if !keeper.Claimed(job, now) {
+	if !keeper.IsSlotClaimed(job, now) {
 		t.Error("the current run can be claimed again")
 	}
 }

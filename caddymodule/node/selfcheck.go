@@ -44,7 +44,7 @@ func (n *Node) SelfCheck() adminapi.Faults {
 	}
 
 	if status.WithoutJoin {
-		faults = append(faults, adminapi.Fault{Check: adminapi.CheckJoin, Error: adminapi.WithoutJoin})
+		faults = append(faults, adminapi.Fault{Check: adminapi.CheckJoin, Error: adminapi.ProblemWithoutJoin})
 	}
 	return faults
 }
@@ -66,7 +66,7 @@ func (n *Node) resourceFaults() (faults adminapi.Faults) {
 	if policies, ok := n.Gateway.Options().Policies.(gateway.ProblemReporter); ok {
 		add(adminapi.CheckPolicies, unjoin(policies.Problem())...)
 	}
-	_, err := n.Gateway.Progress()
+	_, err := n.Gateway.LastCompileResult()
 	add(adminapi.CheckRoutes, err)
 	return faults
 }
@@ -111,13 +111,13 @@ func (n *Node) serveSelfCheck(ctx context.Context, _ []byte) (any, error) {
 		return PeerCheck{}, nil
 	}
 
-	applied := n.Store.DB().Applied()
-	_, err := n.Gateway.CurrentTable(ctx, n.Store.DB())
+	applied := n.Store.DB().AppliedIndex()
+	_, err := n.Gateway.AwaitCurrentTable(ctx, n.Store.DB())
 	caughtUp := err == nil && n.CheckServing(ctx) == nil && n.Gateway.AwaitModules(ctx) == nil
 	serving := caughtUp && !caddy.Exiting()
 
 	faults := n.SelfCheck()
-	check := PeerCheck{Failed: faults.Checks(), Applied: applied, Serving: serving, Pool: n.trafficPool()}
+	check := PeerCheck{Failed: faults.CheckNames(), Applied: applied, Serving: serving, Pool: n.trafficPool()}
 	check.WithoutJoin = n.Store.Status().WithoutJoin
 	check.Faults = len(slices.DeleteFunc(faults, func(f adminapi.Fault) bool {
 		return f.Check == adminapi.CheckLeader || f.Check == adminapi.CheckJoin
@@ -213,7 +213,7 @@ func (n *Node) Compare() Comparison {
 	p.mu.Lock()
 	if len(faults) != p.faults {
 		p.faults = len(faults)
-		p.since = n.Store.DB().Applied()
+		p.since = n.Store.DB().AppliedIndex()
 	}
 	since := p.since
 	p.mu.Unlock()
@@ -232,7 +232,7 @@ func (n *Node) recentPeerChecks() map[string]PeerCheck {
 // faults. Call it only while this node is stalled or known to be behind, because healthy nodes also lag briefly.
 func (n *Node) Outdated() bool {
 	peers := n.recentPeerChecks()
-	self := PeerCheck{Faults: len(n.resourceFaults()), Applied: n.Store.DB().Applied(), Pool: n.trafficPool()}
+	self := PeerCheck{Faults: len(n.resourceFaults()), Applied: n.Store.DB().AppliedIndex(), Pool: n.trafficPool()}
 	return isOutdated(self, peers)
 }
 

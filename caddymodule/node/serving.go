@@ -26,8 +26,8 @@ func (n *Node) CheckServing(ctx context.Context) error {
 	defer cancel()
 	index, err := n.Store.CaughtUp(ctx)
 	if err == nil {
-		_ = n.Gateway.Live(ctx, index) // a resource that fails to compile does not stop the others
-		if compiled, _ := n.Gateway.Progress(); compiled < index {
+		_ = n.Gateway.WaitUntilLive(ctx, index) // a resource that fails to compile does not stop the others
+		if compiled, _ := n.Gateway.LastCompileResult(); compiled < index {
 			err = errors.New("this node is still compiling the resources of its cluster")
 		}
 	}

@@ -29,8 +29,8 @@ func (n *Node) Events() *event.Log { return &n.Gateway.Traffic.Events }
 // cluster hands them to another node.
 func (n *Node) startStats(ctx context.Context) {
 	path := ""
-	if !n.key.Memory {
-		path = filepath.Join(n.key.Dir, "statistics")
+	if !n.dataLocation.Memory {
+		path = filepath.Join(n.dataLocation.Dir, "statistics")
 	}
 
 	run := n.Gateway.Traffic.Start(path, n.logger)
@@ -158,9 +158,9 @@ type quotaScan struct {
 	expires         time.Time
 }
 
-// NearQuota implements [traffic.Node]. It returns the nearly exhausted quotas of the selected namespaces, from cached
-// scans where possible.
-func (a *alerts) NearQuota(ctx context.Context, selectsNamespace func(string) bool) (all traffic.Quotas, err error) {
+// NearlyExhaustedQuotas implements [traffic.Node]. It returns the nearly exhausted quotas of the selected namespaces,
+// from cached scans where possible.
+func (a *alerts) NearlyExhaustedQuotas(ctx context.Context, selectsNamespace func(string) bool) (all traffic.Quotas, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	maps.DeleteFunc(a.scans, func(_ string, s quotaScan) bool { return !time.Now().Before(s.expires) })
@@ -192,7 +192,7 @@ func (a *alerts) scanQuotas(
 ) (scan quotaScan, err error) {
 	checks := 0
 	err = a.node.Store.DB().View(func(r *state.Reader) error {
-		for record, err := range r.Page(ctx, "consumer", namespace, "", 0) { // all of them: no prefix and no offset
+		for record, err := range r.ListFromOffset(ctx, "consumer", namespace, "", 0) { // all of them: no prefix and no offset
 			checks += len(quotas)
 			if err != nil || checks > maxQuotaChecks {
 				scan.nearlyExhausted.Incomplete = true

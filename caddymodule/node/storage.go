@@ -38,7 +38,7 @@ type backend interface {
 }
 
 // String names the storage in logs.
-func (s *Storage) String() string { return "dgate:" + s.node.key.String() }
+func (s *Storage) String() string { return "dgate:" + s.node.dataLocation.String() }
 
 // selectBackend returns the certificate storage to delegate an operation to. If another process has the store open,
 // that is a client for the process. Otherwise it is the local store, which is opened if necessary.
@@ -50,7 +50,7 @@ func (s *Storage) selectBackend(ctx context.Context) (backend, error) {
 		return remote, nil
 	}
 
-	if err := checkStoreExists(s.node.key); err != nil {
+	if err := checkStoreExists(s.node.dataLocation); err != nil {
 		return nil, err
 	}
 	_, err := s.node.Opened(ctx) // opens the store
@@ -65,7 +65,7 @@ func (s *Storage) selectBackend(ctx context.Context) (backend, error) {
 
 // remoteBackend returns a client for the process that has the store open, or nil.
 func (s *Storage) remoteBackend(ctx context.Context) backend {
-	if s.node.key.Memory {
+	if s.node.dataLocation.Memory {
 		return nil
 	}
 
@@ -78,7 +78,7 @@ func (s *Storage) remoteBackend(ctx context.Context) backend {
 		s.remote = nil
 	}
 
-	remote, err := certstore.Dial(ctx, s.node.key.Dir)
+	remote, err := certstore.Dial(ctx, s.node.dataLocation.Dir)
 	if err != nil {
 		return nil
 	}
@@ -104,11 +104,11 @@ func checkStoreExists(key Key) error {
 // serveOtherProcesses lets other processes, such as `caddy storage export`, use the certificate storage while this
 // process has the store open.
 func (s *Storage) serveOtherProcesses() {
-	if s.node.key.Memory {
+	if s.node.dataLocation.Memory {
 		return
 	}
 
-	server, err := certstore.Serve(s.node.key.Dir, s.local)
+	server, err := certstore.Serve(s.node.dataLocation.Dir, s.local)
 	if err != nil {
 		s.node.logger().Warn("caddy storage export and import will not work while Caddy runs", zap.Error(err))
 		return

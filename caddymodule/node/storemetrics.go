@@ -18,7 +18,7 @@ type storeMetrics struct {
 	proposalDuration prometheus.Histogram
 	applyDuration    prometheus.Histogram
 
-	applied, lastIndex, size, writable, snapshot, snapshotTime *prometheus.Desc
+	appliedIndex, lastIndex, size, writable, snapshotIndex, snapshotTime *prometheus.Desc
 
 	forwarded prometheus.Counter
 	cluster   clusterMetrics
@@ -53,15 +53,15 @@ func newStoreMetrics(descs *descList) storeMetrics {
 		}),
 		cluster: newClusterMetrics(descs),
 
-		applied:   descs.add("store_applied_index", "Index of the last change that this node has applied."),
-		lastIndex: descs.add("store_last_index", "Index of the last entry in this node's log."),
-		size:      descs.add("store_size_bytes", "Size of the database with the applied state."),
+		appliedIndex: descs.add("store_applied_index", "Index of the last change that this node has applied."),
+		lastIndex:    descs.add("store_last_index", "Index of the last entry in this node's log."),
+		size:         descs.add("store_size_bytes", "Size of the database with the applied state."),
 		writable: descs.add(
 			"store_writable",
 			"1 if the store is writable, 0 if storage is failing or this node has stopped applying changes.",
 		),
-		snapshot:     descs.add("store_snapshot_index", "Index of the newest snapshot, 0 if there is none."),
-		snapshotTime: descs.add("store_snapshot_timestamp_seconds", "When the newest snapshot was taken."),
+		snapshotIndex: descs.add("store_snapshot_index", "Index of the newest snapshot, 0 if there is none."),
+		snapshotTime:  descs.add("store_snapshot_timestamp_seconds", "When the newest snapshot was taken."),
 	}
 }
 
@@ -75,13 +75,13 @@ func (m *storeMetrics) describe(out chan<- *prometheus.Desc) {
 // collect sends the store's metrics to out. The store must have been opened, but may be closing.
 func (m *storeMetrics) collect(out chan<- prometheus.Metric, store *raftstorage.Node) {
 	status := store.Status()
-	out <- gauge(m.applied, float64(status.Applied))
+	out <- gauge(m.appliedIndex, float64(status.Applied))
 	out <- gauge(m.lastIndex, float64(status.LastIndex))
 	if db := store.DB(); db != nil {
 		out <- gauge(m.size, float64(db.Size()))
 	}
 	out <- gauge(m.writable, boolToFloat(status.StorageFailed == "" && status.Halted == ""))
-	out <- gauge(m.snapshot, float64(status.SnapshotIndex))
+	out <- gauge(m.snapshotIndex, float64(status.SnapshotIndex))
 	if !status.SnapshotTime.IsZero() {
 		out <- gauge(m.snapshotTime, float64(status.SnapshotTime.UnixMilli())/1000)
 	}

@@ -145,7 +145,7 @@ func (n *Node) importLegacyCounts() {
 func readPlans(r *state.Reader, table *gateway.Table, plans map[resource.Key]string) error {
 	for namespace := range table.Namespaces {
 		const anyPrefix, fromStart = "", ""
-		for record, err := range r.After(context.Background(), "consumer", namespace, anyPrefix, fromStart) {
+		for record, err := range r.ListAfter(context.Background(), "consumer", namespace, anyPrefix, fromStart) {
 			if err != nil {
 				return err
 			}

@@ -108,7 +108,7 @@ func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, opts Option
 	}
 	settings.ManualSchedules = true // scheduled modules run only through RunScheduled
 	settings.Gateway.Precompile = false
-	settings.Gateway.Discover = false // names resolve on the in-memory network
+	settings.Gateway.DiscoverUpstreams = false // names resolve on the in-memory network
 
 	if opts.Env != nil {
 		settings.Gateway.Env = slices.Collect(maps.Keys(opts.Env))
@@ -118,7 +118,7 @@ func (g *Gateway) start(ctx context.Context, caddyCtx caddy.Context, opts Option
 		}
 	}
 
-	g.node.Fetch.Configure(fetch.Options{Network: settings.Network}) // must happen before any transport is created
+	g.node.Fetch.Configure(fetch.Options{FakeNetwork: settings.Network}) // must happen before any transport is created
 	secrets, consumers := g.node.Data, g.node.Data
 	g.policies = handlers.NewPolicies(caddyCtx, g.node.Fetch, secrets, consumers)
 	g.policies.Limiter = g.node.Limiter
@@ -151,13 +151,13 @@ func (g *Gateway) Apply(ctx context.Context, resources manifest.Resources) error
 		changes[i].Object = res.Object
 	}
 
-	// WithRequired adds the changes that give the namespaces of the files their safe defaults.
-	changes, _, err := change.WithRequired(g.node.Store.DB(), resources.RequiredNamespaces(), changes)
+	// WithRequiredNamespaces adds the changes that give the namespaces of the files their safe defaults.
+	changes, _, err := change.WithRequiredNamespaces(g.node.Store.DB(), resources.RequiredNamespaces(), changes)
 	if err != nil {
 		return err
 	}
 	if _, err := g.node.Writer().Apply(ctx, changes...); err != nil {
-		return resources.Locate(err)
+		return resources.AddPlacesTo(err)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func copyChangesFor(
 		return nil, nil, err
 	}
 
-	for _, kind := range resource.All { // in dependency order
+	for _, kind := range resource.AllKinds { // in dependency order
 		for key, object := range c.found {
 			if key.Kind == kind.Name {
 				changes = append(changes, change.Change{Object: object})
@@ -53,8 +53,8 @@ func (c *copier) gather(module *resource.Module) error {
 	if err := c.add(resource.Key{Kind: "namespace", Name: module.Namespace}); err != nil {
 		return err
 	}
-	for _, kind := range resource.All {
-		if !kind.InTestRuns {
+	for _, kind := range resource.AllKinds {
+		if !kind.AlwaysCopiedToTestRuns {
 			continue
 		}
 		if err := c.addAll(kind.Name, module.Namespace); err != nil {

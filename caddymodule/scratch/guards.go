@@ -15,15 +15,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// signingKey serves as both the name and the value of the secret that adaptGuards adds to the test gateway. All jwt
-// policies in that gateway verify tokens with it.
+// signingKey serves as both the name and the value of the secret that adaptGuardsForTest adds to the test gateway. All
+// jwt policies in that gateway verify tokens with it.
 const signingKey = "signing-key-of-the-dgate-module-test-run"
 
-// adaptGuards makes the authentication policies in changes work without real secrets or identity providers. It
+// adaptGuardsForTest makes the authentication policies in changes work without real secrets or identity providers. It
 // switches jwt policies to signingKey and re-signs the tokens in r's headers with that key, so that only their
 // claims are checked. If test.SkipGuards is set, it removes the access control policies instead. It modifies the
 // resources in place, and returns changes with the secret for signingKey appended if a policy needs it.
-func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleTest) ([]change.Change, error) {
+func adaptGuardsForTest(changes []change.Change, r *http.Request, test adminext.ModuleTest) ([]change.Change, error) {
 	adapter := guardAdapter{skipGuards: test.SkipGuards, module: test.Module.Name}
 	for _, c := range changes {
 		var err error
@@ -57,7 +57,7 @@ func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleT
 	}), nil
 }
 
-// guardAdapter rewrites the steps of the copied resources for [adaptGuards].
+// guardAdapter rewrites the steps of the copied resources for [adaptGuardsForTest].
 type guardAdapter struct {
 	module     string // the name of the module under test
 	skipGuards bool   // remove guards instead of adapting them

@@ -46,7 +46,7 @@ var logger = zap.New(zapcore.NewCore(
 // log lines. It only reads from db: the module's writes are discarded.
 func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *adminext.ModuleTestResult, err error) {
 	ctx, cancel := context.WithTimeoutCause(
-		change.Isolated(ctx), Timeout, resource.Errorf(resource.Overloaded, "the test timed out after %s", Timeout),
+		change.ForTemporaryStore(ctx), Timeout, resource.Errorf(resource.Overloaded, "the test timed out after %s", Timeout),
 	)
 	defer cancel()
 
@@ -66,7 +66,7 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *a
 	if err != nil {
 		return nil, err
 	}
-	if changes, err = adaptGuards(changes, request, test); err != nil {
+	if changes, err = adaptGuardsForTest(changes, request, test); err != nil {
 		return nil, err
 	}
 

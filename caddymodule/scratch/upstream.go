@@ -91,7 +91,7 @@ func copyResponse(result *adminext.ModuleTestResult, w *httpwriter.Recorder, bod
 	result.Status = w.Status
 	result.Size = w.Size
 	result.Headers = []string{}
-	for name, values := range w.Sent {
+	for name, values := range w.SentHeader {
 		for _, value := range values {
 			result.Headers = append(result.Headers, name+": "+value)
 		}

@@ -113,7 +113,7 @@ func TestPendingUntilEveryNodeServes(t *testing.T) {
 		f.attempt(false)
 		f.attempt(false)
 		pending := f.out.Pending[refOf("Gateway", "edge/main")]
-		if !pending.Objects[added] || pending.Objects[old] || pending.Stored != (f.nodes != nil) {
+		if !pending.ChangedObjects[added] || pending.ChangedObjects[old] || pending.Committed != (f.nodes != nil) {
 			t.Errorf("with the nodes %v: got %+v", f.nodes, pending)
 		}
 	}

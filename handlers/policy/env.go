@@ -93,7 +93,7 @@ func (e *Env) Allow(r *http.Request, key string, limit int, window time.Duration
 
 	window = min(max(window, ratelimit.MinWindow), ratelimit.MaxWindow)
 	rule := ratelimit.NewRule(min(limit, ratelimit.MaxLimit), 0, window) // 0: no limit on bursts
-	counter := ratelimit.NewKey(request.StateOf(r).Step, window.String(), key)
+	counter := ratelimit.NewKey(request.StateOf(r).StepID, window.String(), key)
 	return rehearsal.Take(r.Context(), e.Limiter, counter, rule).Pass
 }
 

@@ -28,11 +28,11 @@ type Attempt struct {
 // new copy of the request.
 func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, a Attempt) (failed bool, err error) {
 	state := request.StateOf(r)
-	extra := state.Extra()
+	extra := state.EnsureExtra()
 	outerOnResult := state.OnResult
 	heldWriter := &heldResponse{request: r, earlierFault: state.Fault}
 	heldWriter.ResponseWriter = w
-	heldWriter.Hook = heldWriter // the embedded Interceptor calls BeforeHeader
+	heldWriter.HeaderHook = heldWriter // the embedded Interceptor calls BeforeHeader
 	extra.Service = a.Service
 	extra.RetryOn = nil // filled in during the attempt, from the service's retryOn
 
@@ -49,7 +49,7 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 			res.Body = http.NoBody
 			res.ContentLength = 0
 			heldWriter.decided = true
-			heldWriter.Drop = true
+			heldWriter.DropResponse = true
 		default:
 			heldWriter.decided = true
 			if a.Observe != nil {
@@ -66,7 +66,7 @@ func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, 
 	if err = next.ServeHTTP(heldWriter, r); err != nil {
 		heldWriter.BeforeHeader(request.StatusOf(err))
 	}
-	if !heldWriter.Drop {
+	if !heldWriter.DropResponse {
 		return false, err
 	}
 
@@ -90,7 +90,7 @@ func (h *heldResponse) BeforeHeader(status int) {
 	if !h.decided && status >= http.StatusOK {
 		failed := request.StateOf(h.request).Fault != h.earlierFault
 		h.decided = true
-		h.Drop = failed && status >= http.StatusBadRequest && h.request.Context().Err() == nil
+		h.DropResponse = failed && status >= http.StatusBadRequest && h.request.Context().Err() == nil
 	}
 }
 

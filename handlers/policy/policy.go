@@ -164,15 +164,15 @@ func Register(spec Spec) {
 	// The gateway asks for the traits of the same options again and again, so they are cached.
 	var traitsByOptions memoize.Table[policyinfo.Traits]
 	policyinfo.Register(policyinfo.Entry{
-		Policy:   info,
-		Counters: spec.Counters,
-		Replaces: slices.Contains(lateBuiltinNames, spec.Name) && !spec.yieldsToPlugin(),
+		Policy:          info,
+		Counters:        spec.Counters,
+		ReplacesBuiltin: slices.Contains(lateBuiltinNames, spec.Name) && !spec.yieldsToPlugin(),
 		Traits: func(data json.RawMessage) policyinfo.Traits {
 			traits := traitsByOptions.Get(data, func() policyinfo.Traits {
 				handler, declared, _ := spec.Decode(new(Env), data) // invalid options have the zero traits
 				traits := declared.toPolicyInfo(handler)
 				if _, expandsNoPlaceholders := handler.(policyinfo.LiteralHandler); !expandsNoPlaceholders {
-					traits.Reads = policyinfo.ReadsOf(string(data))
+					traits.PlaceholderReads = policyinfo.ReadsOf(string(data))
 				}
 				return traits
 			})
@@ -213,7 +213,7 @@ func (s Spec) Decode(env *Env, data json.RawMessage) (Handler, Traits, error) {
 	}
 	// A value was converted to its option's type, such as "5" to 5. Nodes below the feature level LevelAccess reject
 	// that.
-	if notes.Converted {
+	if notes.HasConvertedValue {
 		s.Traits.Level = max(s.Traits.Level, state.LevelAccess)
 	}
 	return handler, s.Traits, nil

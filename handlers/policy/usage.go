@@ -34,7 +34,7 @@ func (e *Env) ReportUsage(r *http.Request, usage Usage) {
 
 	ctx := r.Context()
 	state := request.StateOf(r)
-	extra := state.Extra()
+	extra := state.EnsureExtra()
 	if extra.Usage == nil {
 		extra.Usage = &tail.Usage{Model: usage.Model}
 	}
@@ -48,7 +48,7 @@ func (e *Env) ReportUsage(r *http.Request, usage Usage) {
 
 	state.Charge(ctx, ratelimit.Tokens, float64(usage.Input+usage.Output))
 	// Replays of a rehearsal are not billed.
-	if rehearsal.Of(ctx) == nil && usage.Input+usage.Output > 0 {
+	if rehearsal.RunOf(ctx) == nil && usage.Input+usage.Output > 0 {
 		e.billTokens(r, usage)
 	}
 }

@@ -39,8 +39,8 @@ type Effect struct {
 	Displaces []string `json:"displaces,omitempty"`
 }
 
-// Target returns the resource of the effect, or false if only the server knows its kind.
-func (e Effect) Target() (resource.Key, bool) {
+// ResourceKey returns the resource of the effect, or false if only the server knows its kind.
+func (e Effect) ResourceKey() (resource.Key, bool) {
 	kind, known := resource.KindByName(e.Kind)
 	if !known {
 		return resource.Key{}, false

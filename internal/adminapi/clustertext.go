@@ -38,12 +38,12 @@ func IsOtherLeaderProblem(problem string) bool {
 	return strings.HasPrefix(problem, otherLeaderPrefix)
 }
 
-// KeptFiles returns the part of the reason for a rebuild that says where the node has moved its earlier files.
-func KeptFiles(dir string) string {
+// DescribeKeptFiles returns the part of the reason for a rebuild that says where the node has moved its earlier files.
+func DescribeKeptFiles(dir string) string {
 	return keptFilesPrefix + dir
 }
 
-// MentionsKeptFiles reports whether the reason for a rebuild includes [KeptFiles].
+// MentionsKeptFiles reports whether the reason for a rebuild includes [DescribeKeptFiles].
 func MentionsKeptFiles(reason string) bool {
 	return strings.Contains(reason, keptFilesPrefix)
 }

@@ -20,8 +20,8 @@ const (
 // Checks lists the parts of the self-check that can fail.
 var Checks = []string{CheckSecrets, CheckModules, CheckPolicies, CheckRoutes, CheckLeader}
 
-// WithoutJoin is the warning of [CheckJoin].
-const WithoutJoin = "its cluster block has no join, so it would start an empty cluster if it lost its data: " +
+// ProblemWithoutJoin is the warning of [CheckJoin].
+const ProblemWithoutJoin = "its cluster block has no join, so it would start an empty cluster if it lost its data: " +
 	"list all nodes in join, and reload"
 
 // Degraded is the status of a readiness probe that passes despite faults, because no other node is healthier.
@@ -38,8 +38,8 @@ type Fault struct {
 // Faults is the result of a self-check, in the order of [Checks].
 type Faults []Fault
 
-// Checks names the checks that have failed.
-func (faults Faults) Checks() (names []string) {
+// CheckNames names the checks that have failed.
+func (faults Faults) CheckNames() (names []string) {
 	for _, f := range faults {
 		if f.Check != CheckJoin {
 			names = append(names, f.Check)
@@ -48,7 +48,7 @@ func (faults Faults) Checks() (names []string) {
 	return slices.Compact(names)
 }
 
-// SelfCheckFailed describes failed checks without naming resources, because probes need no token.
-func SelfCheckFailed(checks []string) string {
+// DescribeFailedChecks describes failed checks without naming resources, because probes need no token.
+func DescribeFailedChecks(checks []string) string {
 	return fmt.Sprintf("the self-check fails (%s)", strings.Join(checks, ", "))
 }

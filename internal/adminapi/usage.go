@@ -10,12 +10,12 @@ import (
 
 // UsageReport has the rows of a namespace's usage report.
 type UsageReport struct {
-	// Of returns the rows of an existing consumer.
-	Of func(*resource.Consumer) []ratelimit.PeriodUsage
-	// Rest yields the rows that Of has not returned. It is nil if nothing was used.
-	Rest iter.Seq[ratelimit.PeriodUsage]
-	// Missing names the nodes whose latest counts the rows may lack.
-	Missing []string
+	// RowsOfConsumer returns the rows of an existing consumer.
+	RowsOfConsumer func(*resource.Consumer) []ratelimit.PeriodUsage
+	// RemainingRows yields the rows that RowsOfConsumer has not returned. It is nil if nothing was used.
+	RemainingRows iter.Seq[ratelimit.PeriodUsage]
+	// MissingNodes names the nodes whose latest counts the rows may lack.
+	MissingNodes []string
 	// Gaps are the other reasons why the report is incomplete.
 	Gaps []string
 }
@@ -36,7 +36,7 @@ var UsageColumns = []string{
 // columns of the other kind empty.
 func UsageCells(u *ratelimit.PeriodUsage) []string {
 	// u.Count names the unit: requests, tokens or cost.
-	formatAmount := func(n int64) string { return ratelimit.Format(u.Count, n) }
+	formatAmount := func(n int64) string { return ratelimit.FormatAmount(u.Count, n) }
 	start := u.Start.Format(time.RFC3339)
 	end := u.End.Format(time.RFC3339)
 

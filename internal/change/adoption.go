@@ -13,14 +13,14 @@ import (
 // consumer has an API key that the files do not list. If customers choose their own consumer names, that key may belong
 // to a stranger, who would get the new plan or tags.
 func (a *attempt) adoptionWarnings(ctx context.Context) (warnings lint.Findings, _ error) {
-	if !a.problems.isEmpty() || !state.OriginOf(ctx).Deploys() {
+	if !a.problems.isEmpty() || !state.OriginOf(ctx).IsFromResourceFiles() {
 		return nil, nil
 	}
 
 	listedAPIKeys := map[resource.Key]bool{}
 	for _, c := range a.changes {
-		if c.Target().Kind == "key" {
-			listedAPIKeys[c.Target()] = true
+		if c.TargetKey().Kind == "key" {
+			listedAPIKeys[c.TargetKey()] = true
 		}
 	}
 

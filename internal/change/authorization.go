@@ -18,9 +18,9 @@ func WithAuthorizer(ctx context.Context, allow func(*Change) error) context.Cont
 	return context.WithValue(ctx, authorizerKey{}, allow)
 }
 
-// Isolated returns a context for changes to a temporary store. It drops the authorization and the strict mode of ctx,
-// which are meant for the real store. The writer of the temporary store must be trusted.
-func Isolated(ctx context.Context) context.Context {
+// ForTemporaryStore returns a context for changes to a temporary store. It drops the authorization and the strict mode
+// of ctx, which are meant for the real store. The writer of the temporary store must be trusted.
+func ForTemporaryStore(ctx context.Context) context.Context {
 	return context.WithValue(context.WithValue(ctx, authorizerKey{}, nil), strictKey{}, nil)
 }
 

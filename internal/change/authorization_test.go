@@ -21,13 +21,13 @@ func TestGuarded(t *testing.T) {
 	}
 
 	rec := &candidate.Record{Mode: candidate.Canary}
-	if _, err := w.Try(t.Context(), rec, aService("a", "http://b")); err != nil {
+	if _, err := w.StartCandidate(t.Context(), rec, aService("a", "http://b")); err != nil {
 		t.Fatal(err)
 	}
 	errForbidden := errors.New("forbidden")
 
 	ctx := change.WithAuthorizer(t.Context(), func(c *change.Change) error {
-		if c.Target().Name == "a" {
+		if c.TargetKey().Name == "a" {
 			return errForbidden
 		}
 		return nil
@@ -48,11 +48,11 @@ func TestGuarded(t *testing.T) {
 			return err
 		},
 		"delete": func(ctx context.Context) error {
-			_, err := w.Delete(ctx, aService("a", "").Target(), state.Condition{})
+			_, err := w.Delete(ctx, aService("a", "").TargetKey(), state.Condition{})
 			return err
 		},
 		"try": func(ctx context.Context) error {
-			_, err := w.Try(ctx, new(candidate.Record), aService("a", "http://b"))
+			_, err := w.StartCandidate(ctx, new(candidate.Record), aService("a", "http://b"))
 			return err
 		},
 		"promote": func(ctx context.Context) error { _, _, err := w.Promote(ctx, rec.ID); return err },
@@ -75,9 +75,9 @@ func TestChangeWithoutAuthorizerIsRefused(t *testing.T) {
 		"plan":    func(ctx context.Context) error { _, err := w.Plan(ctx, c); return err },
 		"preview": func(ctx context.Context) error { _, err := w.Preview(ctx, c); return err },
 		"compare": func(ctx context.Context) error { _, err := w.Compare(ctx, false, c); return err },
-		"try":     func(ctx context.Context) error { _, err := w.Try(ctx, new(candidate.Record), c); return err },
+		"try":     func(ctx context.Context) error { _, err := w.StartCandidate(ctx, new(candidate.Record), c); return err },
 		"delete": func(ctx context.Context) error {
-			_, err := w.Delete(ctx, c.Target(), state.Condition{})
+			_, err := w.Delete(ctx, c.TargetKey(), state.Condition{})
 			return err
 		},
 	} {
@@ -88,7 +88,7 @@ func TestChangeWithoutAuthorizerIsRefused(t *testing.T) {
 		})
 	}
 
-	if isStored(t, w.Store, c.Target()) {
+	if isStored(t, w.Store, c.TargetKey()) {
 		t.Error("the service was stored")
 	}
 	if _, err := w.Apply(asAdmin(t.Context()), c); err != nil {
@@ -109,7 +109,7 @@ func TestCallersOfProjectDocument(t *testing.T) {
 	}{
 		"administrator":   {ctx: asAdmin(t.Context()), wantProject: "shop", wantWarning: true},
 		"module":          {ctx: t.Context()},
-		"temporary store": {ctx: change.Isolated(asAdmin(t.Context()))},
+		"temporary store": {ctx: change.ForTemporaryStore(asAdmin(t.Context()))},
 	} {
 		t.Run(name, func(t *testing.T) {
 			store := changetest.New(t)

@@ -66,9 +66,9 @@ func candidateByID(db *state.DB, id string) (*Candidate, error) {
 // ErrNoCandidate returns the error for a candidate that does not exist.
 func ErrNoCandidate() error { return resource.Errorf(resource.NotFound, "there is no candidate") }
 
-// Operations decodes the operations that promoting a candidate would commit. For a resource that the candidate lists
+// CandidateOps decodes the operations that promoting a candidate would commit. For a resource that the candidate lists
 // but does not change, the operation is only a precondition.
-func Operations(c *candidate.Record) ([]state.Op, error) {
+func CandidateOps(c *candidate.Record) ([]state.Op, error) {
 	cmd, err := state.Decode(c.Command)
 	if err != nil {
 		return nil, fmt.Errorf("the stored candidate: %w", err)
@@ -85,7 +85,7 @@ func putCandidateOp(c *candidate.Record, version uint64) (state.Op, error) {
 // withCanaryEvent returns a context whose commands appear in the history as an action on the canary c. It returns ctx
 // itself if c is no canary, or if some node is too old to record such events (the cluster's feature level is too low).
 func withCanaryEvent(ctx context.Context, db *state.DB, c *candidate.Record, action, detail string) context.Context {
-	if c.Mode != candidate.Canary || db.UsedFeatureLevel() < state.LevelRollouts {
+	if c.Mode != candidate.Canary || db.EnabledFeatureLevel() < state.LevelRollouts {
 		return ctx
 	}
 
@@ -95,10 +95,10 @@ func withCanaryEvent(ctx context.Context, db *state.DB, c *candidate.Record, act
 }
 
 // describeCanaryShare says which share of the traffic a canary gets, for the history.
-func describeCanaryShare(c *candidate.Record) string { return candidate.Portion(c.Share, c.By) }
+func describeCanaryShare(c *candidate.Record) string { return candidate.DescribeShare(c.Share, c.By) }
 
-// CanaryEnd returns the transaction that has promoted or aborted a canary, or nil if there is none.
-func CanaryEnd(db *state.DB, id string) (end *state.Transaction, err error) {
+// FindCanaryEnd returns the transaction that has promoted or aborted a canary, or nil if there is none.
+func FindCanaryEnd(db *state.DB, id string) (end *state.Transaction, err error) {
 	err = db.View(func(r *state.Reader) error {
 		for t, err := range r.History(0) { // 0 starts at the latest transaction
 			if err != nil {
@@ -139,5 +139,5 @@ func (w *Writer) commitOps(ctx context.Context, ops ...state.Op) (index uint64, 
 	if err != nil || w.Code == nil {
 		return outcome.Index, err
 	}
-	return outcome.Index, w.Code.Live(ctx, outcome.Index)
+	return outcome.Index, w.Code.WaitUntilLive(ctx, outcome.Index)
 }

@@ -54,7 +54,7 @@ func TestPromote(t *testing.T) {
 				aService("new", "http://n"),
 				{Object: secret("hunter2")},
 			}
-			if _, err := w.Try(t.Context(), rec, tried...); err != nil {
+			if _, err := w.StartCandidate(t.Context(), rec, tried...); err != nil {
 				t.Fatal(err)
 			}
 			if len(rec.Changes) != 3 || isStored(t, store, secret("").Key()) {
@@ -93,7 +93,7 @@ func TestOneCandidate(t *testing.T) {
 	w := change.Writer{Trusted: true, Store: changetest.New(t)}
 	var rec candidate.Record // the last one that has started
 	try := func(next candidate.Record, name string) error {
-		_, err := w.Try(t.Context(), &next, aService(name, "http://a"))
+		_, err := w.StartCandidate(t.Context(), &next, aService(name, "http://a"))
 		if err == nil {
 			rec = next
 		}

@@ -11,8 +11,8 @@ import (
 
 // RestartCandidate is [Writer.StartCandidate] for the changes of a stored candidate. The canary c replaces a rehearsal,
 // or gives a running canary new settings.
-func (w *Writer) TryAgain(ctx context.Context, canary, stored *candidate.Record) (Results, error) {
-	ops, err := Operations(stored)
+func (w *Writer) RestartCandidate(ctx context.Context, canary, stored *candidate.Record) (Results, error) {
+	ops, err := CandidateOps(stored)
 	if err != nil {
 		return Results{}, err
 	}
@@ -36,7 +36,7 @@ func (w *Writer) TryAgain(ctx context.Context, canary, stored *candidate.Record)
 		}
 
 		if !op.Delete {
-			if change, err = w.RestoreChange(rec, op.If); err != nil {
+			if change, err = w.ChangeToRestore(rec, op.If); err != nil {
 				return Results{}, err
 			}
 			change.Increment = op.Increment
@@ -49,7 +49,7 @@ func (w *Writer) TryAgain(ctx context.Context, canary, stored *candidate.Record)
 		ctx = state.AsDeployment(ctx)
 	}
 
-	results, err := w.Try(withCandidateStrictness(ctx, stored), canary, changes...)
+	results, err := w.StartCandidate(withCandidateStrictness(ctx, stored), canary, changes...)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
 		err = outdatedCandidateError(err)
 	}
@@ -61,7 +61,7 @@ func (w *Writer) TryAgain(ctx context.Context, canary, stored *candidate.Record)
 func CandidateDiff(
 	r *state.Reader, c *candidate.Record, compare resource.Comparer, visible func(resource.Key) bool,
 ) ([]resource.Revision, error) {
-	ops, err := Operations(c)
+	ops, err := CandidateOps(c)
 	if err != nil {
 		return nil, err
 	}

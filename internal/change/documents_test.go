@@ -129,7 +129,7 @@ func TestDocuments(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			before := store.DB().Applied()
+			before := store.DB().AppliedIndex()
 			_, err := w.Apply(t.Context(), tt.changes...)
 			if tt.code == "" {
 				if err != nil {
@@ -155,7 +155,7 @@ func TestDocuments(t *testing.T) {
 			if diff := cmp.Diff(tt.fields, fields); diff != "" {
 				t.Errorf("fields (-want +got):\n%s", diff)
 			}
-			if store.DB().Applied() != before {
+			if store.DB().AppliedIndex() != before {
 				t.Error("a refused change reached the log")
 			}
 		})
@@ -309,7 +309,7 @@ func TestOtherSpelling(t *testing.T) {
 		`{"a":"/","b":1}`: false, `{"a":"/","b":1.0}`: true, `{"b":1,"a":"/"}`: true,
 	} {
 		plan, err := w.Plan(t.Context(), change.Change{Object: document("c", "d", data)})
-		if err != nil || plan.Each[0].Changed != want {
+		if err != nil || plan.Effects[0].Changed != want {
 			t.Errorf("%s: %+v, %v", data, plan, err)
 		}
 	}

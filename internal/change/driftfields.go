@@ -92,8 +92,8 @@ func (v driftVersions) restoresOldValue(field string) bool {
 
 func isCredentialValue(f resource.Field) bool { return f.Secret || f.Name == "hash" }
 
-// hasNewCredential reports whether the deployment gives a credential a value that it has not had.
-func (v driftVersions) hasNewCredential(kind *resource.Kind) bool {
+// hasNewCredentialValue reports whether the deployment gives a credential a value that it has not had.
+func (v driftVersions) hasNewCredentialValue(kind *resource.Kind) bool {
 	return slices.ContainsFunc(kind.Fields, func(f resource.Field) bool {
 		return isCredentialValue(f) && v.next[f.Name] != v.current[f.Name] && !v.restoresOldValue(f.Name)
 	})
@@ -106,7 +106,7 @@ func (v driftVersions) undoneFields(kind *resource.Kind) (fields []string) {
 	}
 
 	deployed := v.earlier[len(v.earlier)-1] // the version before the first manual change
-	rotatesCredential := v.hasNewCredential(kind)
+	rotatesCredential := v.hasNewCredentialValue(kind)
 	for _, f := range kind.Fields {
 		changesWithRotation := isCredentialValue(f) || f.Name == "expiresAt"
 		if v.next[f.Name] == v.current[f.Name] || (rotatesCredential && changesWithRotation) {
@@ -116,7 +116,7 @@ func (v driftVersions) undoneFields(kind *resource.Kind) (fields []string) {
 		// Normally, the files may replace a manually changed value with a third one without a warning. There are two
 		// exceptions. In a credential, a new role may lift a restriction. In code (type "bytes") that was edited by
 		// hand, and not restored, the new code may lack the manual fix.
-		allowThirdValue := !kind.Credential && (f.Type != "bytes" || v.restored)
+		allowThirdValue := !kind.IsCredential && (f.Type != "bytes" || v.restored)
 		if v.restoresOldValue(f.Name) || !keepsEdit(deployed[f.Name], v.current[f.Name], v.next[f.Name], allowThirdValue) {
 			fields = append(fields, f.Name)
 		}

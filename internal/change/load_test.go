@@ -76,7 +76,7 @@ func (f *fleet) load(node string, mode change.LoadMode, words ...string) change.
 	for _, word := range words {
 		listed = append(listed, change.Listed{Object: fleetObject(word), File: "f.yaml"})
 	}
-	loaded, err := f.Load(f.Context(), node, change.Files{Listed: listed}, mode)
+	loaded, err := f.LoadFiles(f.Context(), node, change.Files{Listed: listed}, mode)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -202,9 +202,9 @@ func TestLoad(t *testing.T) {
 				case "restore":
 					f.restoreEmpty()
 				case "record":
-					f.load("A", change.RecordOnly, words[1:]...)
+					f.load("A", change.LoadRecordOnly, words[1:]...)
 				default:
-					f.load(words[0], change.Edited, words[1:]...)
+					f.load(words[0], change.LoadEdits, words[1:]...)
 				}
 
 				if got := f.stored(); got != want {
@@ -218,9 +218,9 @@ func TestLoad(t *testing.T) {
 func TestLoadReportsSkipped(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, state.LevelRollouts)
-	f.load("A", change.Edited, "s=1", "k=1", "x=1")
+	f.load("A", change.LoadEdits, "s=1", "k=1", "x=1")
 	f.command("k")
-	skipped := f.load("A", change.Edited, "s=1", "k=1", "x=1").Skipped
+	skipped := f.load("A", change.LoadEdits, "s=1", "k=1", "x=1").Skipped
 	if len(skipped) != 1 || skipped[0].Object.Key().String() != "token k" {
 		t.Errorf("skipped %v, want only the deleted token", skipped)
 	}
@@ -230,16 +230,16 @@ func TestLoadReportsSkipped(t *testing.T) {
 func TestLoadDuringUpgrade(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, state.LevelRollouts-1)
-	if f.load("A", change.Edited, "s=1", "k=1").Recorded || f.stored() != "s=1 k=1" || len(f.records()) > 0 {
+	if f.load("A", change.LoadEdits, "s=1", "k=1").Recorded || f.stored() != "s=1 k=1" || len(f.records()) > 0 {
 		t.Fatalf("the store has %q and the records %s", f.stored(), f.records())
 	}
 
 	f.command("k")
 	f.setLevel(state.LevelRollouts)
-	f.load("A", change.RecordOnly, "s=1", "k=1")
-	f.load("B", change.RecordOnly, "s=0", "k=1")
-	f.load("A", change.Edited, "s=1", "k=1")
-	f.load("B", change.Edited, "s=0", "k=1")
+	f.load("A", change.LoadRecordOnly, "s=1", "k=1")
+	f.load("B", change.LoadRecordOnly, "s=0", "k=1")
+	f.load("A", change.LoadEdits, "s=1", "k=1")
+	f.load("B", change.LoadEdits, "s=0", "k=1")
 	if got := f.stored(); got != "s=1" {
 		t.Errorf("the store has %q", got)
 	}
@@ -274,7 +274,7 @@ func TestRecordsHideSecrets(t *testing.T) {
 	var plain []string
 	for _, word := range []string{"x=one", "x=two"} {
 		f := newFleet(t, state.LevelRollouts)
-		f.load("A", change.Edited, word)
+		f.load("A", change.LoadEdits, word)
 		before, sealed, found := strings.Cut(string(f.records()), `"dg1.`)
 		_, after, _ := strings.Cut(sealed, `"`)
 		if !found {
@@ -301,9 +301,9 @@ func TestLoadAtLimit(t *testing.T) {
 		words[i] = fmt.Sprintf("s%d=1", i)
 	}
 
-	f.load("A", change.Edited, words...)
+	f.load("A", change.LoadEdits, words...)
 	f.command("s7")
-	if skipped := f.load("A", change.Edited, words...).Skipped; len(skipped) != 1 {
+	if skipped := f.load("A", change.LoadEdits, words...).Skipped; len(skipped) != 1 {
 		t.Errorf("%d resources were skipped, want 1", len(skipped))
 	}
 }
@@ -311,8 +311,8 @@ func TestLoadAtLimit(t *testing.T) {
 func TestFileWarnings(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, state.LevelRollouts)
-	f.load("A", change.Edited, "s=1", "k=1", "x=1", "s2=1")
-	f.load("A", change.Edited, "s=1", "k=1", "x=1")
+	f.load("A", change.LoadEdits, "s=1", "k=1", "x=1", "s2=1")
+	f.load("A", change.LoadEdits, "s=1", "k=1", "x=1")
 	if _, err := f.Plan(
 		change.WithStrictness(f.admin(), lint.Options{Strictness: lint.Strict}), fleetChanges([]string{"k"})...,
 	); err == nil || !strings.Contains(err.Error(), "f.yaml") {
@@ -343,16 +343,16 @@ func TestFileWarnings(t *testing.T) {
 // A reload restores what commands have changed, but no credential, and nothing from an outdated file.
 func TestReload(t *testing.T) {
 	f, file := newFleet(t, state.LevelRollouts), []string{"s=1", "r=1", "k=1", "x=1"}
-	f.load("a", change.Edited, file...)
-	f.load("b", change.Edited, file...)
+	f.load("a", change.LoadEdits, file...)
+	f.load("b", change.LoadEdits, file...)
 	f.command("s=2", "r", "k", "x=2")
-	f.load("a", change.Reloaded, file...)
+	f.load("a", change.LoadAndRestore, file...)
 	if f.stored() != "s=1 r=1 x=2" {
 		t.Errorf("after a reload: %s", f.stored())
 	}
 
-	f.load("b", change.Reloaded, "s=3", "r=1", "k=1", "x=1")
-	f.load("a", change.Reloaded, file...)
+	f.load("b", change.LoadAndRestore, "s=3", "r=1", "k=1", "x=1")
+	f.load("a", change.LoadAndRestore, file...)
 	if f.stored() != "s=3 r=1 x=2" {
 		t.Errorf("after a reload of an outdated file: %s", f.stored())
 	}
@@ -360,9 +360,9 @@ func TestReload(t *testing.T) {
 
 func TestRevivedCredentialWarns(t *testing.T) {
 	f := newFleet(t, state.LevelRollouts)
-	f.load("a", change.Edited, "k=1")
+	f.load("a", change.LoadEdits, "k=1")
 	f.command("k")
-	if warnings := f.load("a", change.Edited, "k=2").Warnings.Messages(); len(warnings) != 1 ||
+	if warnings := f.load("a", change.LoadEdits, "k=2").Warnings.Messages(); len(warnings) != 1 ||
 		!strings.Contains(warnings[0], "token k was deleted, and is created again") {
 		t.Errorf("warnings: %q", warnings)
 	}
@@ -371,7 +371,7 @@ func TestRevivedCredentialWarns(t *testing.T) {
 // Loads with a cache store the same resources and records as loads without one.
 func TestModuleCache(t *testing.T) {
 	plain, cached := newFleet(t, state.LevelRollouts), newFleet(t, state.LevelRollouts)
-	cached.Modules = new(change.ModuleCache)
+	cached.ModuleCache = new(change.ModuleCache)
 	for i, step := range []string{
 		"load a", "load a", "load b", "load b tag", "apply c", "load b tag", "delete c", "load b tag", "load a",
 		"apply d", "load d",
@@ -386,7 +386,7 @@ func TestModuleCache(t *testing.T) {
 			var err error
 			switch words[0] {
 			case "load":
-				_, err = f.Load(t.Context(), "A", change.Files{Listed: []change.Listed{{Object: m}}}, change.Reloaded)
+				_, err = f.LoadFiles(t.Context(), "A", change.Files{Listed: []change.Listed{{Object: m}}}, change.LoadAndRestore)
 			case "apply":
 				_, err = f.Apply(t.Context(), change.Change{Object: m})
 			case "delete":
@@ -401,7 +401,7 @@ func TestModuleCache(t *testing.T) {
 				t.Fatalf("step %d: listed: %t, error: %v", i, found, err)
 			}
 
-			got = append(got, fmt.Sprintf("%d %s %s", f.store.DB().Applied(), rec.Data, listing.Data))
+			got = append(got, fmt.Sprintf("%d %s %s", f.store.DB().AppliedIndex(), rec.Data, listing.Data))
 		}
 		if got[0] != got[1] {
 			t.Fatalf("step %d: got %s, want %s", i, got[1], got[0])

@@ -18,25 +18,25 @@ func (c *countingCode) Check(_ context.Context, _ *state.DB, changes []change.Ch
 	return nil, nil
 }
 
-func (*countingCode) Live(context.Context, uint64) error { return nil }
+func (*countingCode) WaitUntilLive(context.Context, uint64) error { return nil }
 
 func TestLoadChecksOnlyEdits(t *testing.T) {
 	for _, level := range []int{state.LevelRollouts - 1, state.LevelRollouts} {
 		f, code := newFleet(t, level), new(countingCode)
-		f.load("A", change.Edited, "s=1", "r=1")
+		f.load("A", change.LoadEdits, "s=1", "r=1")
 		f.Code = code
-		f.load("A", change.Edited, "s=1", "r=1")
-		f.load("B", change.Edited, "s=1", "r=1")
-		f.load("A", change.Reloaded, "s=1", "r=2")
+		f.load("A", change.LoadEdits, "s=1", "r=1")
+		f.load("B", change.LoadEdits, "s=1", "r=1")
+		f.load("A", change.LoadAndRestore, "s=1", "r=2")
 		if code.checked != 1 {
 			t.Errorf("level %d: checked %d resources after one edit", level, code.checked)
 		}
 
-		_, err := f.Load(
+		_, err := f.LoadFiles(
 			t.Context(),
 			"A",
-			change.Files{Listed: []change.Listed{{Object: fleetObject("s=1"), Recheck: true}}},
-			change.Reloaded,
+			change.Files{Listed: []change.Listed{{Object: fleetObject("s=1"), MustRevalidate: true}}},
+			change.LoadAndRestore,
 		)
 		if err != nil || code.checked != 2 {
 			t.Errorf("level %d: no check for a new configuration: %v", level, err)
@@ -61,19 +61,19 @@ func TestLoadAfterInterruption(t *testing.T) {
 	for _, v := range []string{"1", "2", "3"} {
 		f := newFleet(t, state.LevelRollouts)
 		f.Limits.Operations = 1
-		f.load("A", change.Edited, "s=1", "r=1")
+		f.load("A", change.LoadEdits, "s=1", "r=1")
 		f.Code = &interruptingCode{stop: func() bool { return f.stored() == "s=2 r=1" }}
-		if _, err := f.Load(
+		if _, err := f.LoadFiles(
 			t.Context(),
 			"A",
 			change.Files{Listed: []change.Listed{{Object: fleetObject("s=2")}, {Object: fleetObject("r=2")}}},
-			change.Edited,
+			change.LoadEdits,
 		); err == nil {
 			t.Fatal("the load was not interrupted")
 		}
 
 		f.Code = nil
-		f.load("A", change.Edited, "s="+v, "r="+v)
+		f.load("A", change.LoadEdits, "s="+v, "r="+v)
 		if got := f.stored(); got != "s="+v+" r="+v {
 			t.Errorf("a start with version %s of the files left %s", v, got)
 		}
@@ -83,23 +83,23 @@ func TestLoadAfterInterruption(t *testing.T) {
 func TestLoadInBatches(t *testing.T) {
 	f := newFleet(t, state.LevelRollouts)
 	f.Limits.Operations = 1
-	before := f.store.DB().Applied()
-	_, err := f.Load(
+	before := f.store.DB().AppliedIndex()
+	_, err := f.LoadFiles(
 		t.Context(),
 		"A",
 		change.Files{Listed: []change.Listed{{Object: fleetObject("s2=1")}, {Object: fleetObject("r=1")}}},
-		change.Edited,
+		change.LoadEdits,
 	)
-	if err == nil || f.store.DB().Applied() != before {
+	if err == nil || f.store.DB().AppliedIndex() != before {
 		t.Fatalf("the second batch lacks its service; stored %q, error %v", f.stored(), err)
 	}
 
-	f.load("A", change.Edited, "s=1", "r=1")
-	if n := f.store.DB().Applied() - before; n != 4 {
+	f.load("A", change.LoadEdits, "s=1", "r=1")
+	if n := f.store.DB().AppliedIndex() - before; n != 4 {
 		t.Errorf("%d commands, want the node's record, two batches and their listings", n)
 	}
 	f.command("r")
-	if skipped := f.load("A", change.Edited, "s=1", "r=1").Skipped; len(skipped) != 1 {
+	if skipped := f.load("A", change.LoadEdits, "s=1", "r=1").Skipped; len(skipped) != 1 {
 		t.Errorf("a restart undid a deletion: %s", f.stored())
 	}
 }

@@ -28,7 +28,7 @@ const (
 const joinGracePeriod = time.Hour
 
 // loader decides which resources of a node's files (the Caddyfile's option resources) to apply. A loader serves one try
-// of [Writer.Load]. It plans the changes and the records described below, which Load then stores together.
+// of [Writer.LoadFiles]. It plans the changes and the records described below, which Load then stores together.
 //
 // # The problem
 //
@@ -54,7 +54,7 @@ const joinGracePeriod = time.Hour
 //   - Its serial is lower than the node's. The node has gone back to an earlier file, which is a rollback: the edition
 //     is applied, at a start as well as a reload, and becomes the latest under a new serial. So the same old file is a
 //     rollback on a node that has loaded a newer one, but only lags on a node that has not.
-//   - It is the latest edition. A start (mode [Edited]) leaves the store alone. A reload (mode [Reloaded]) applies it
+//   - It is the latest edition. A start (mode [LoadEdits]) leaves the store alone. A reload (mode [LoadAndRestore]) applies it
 //     again, which undoes commands. Credentials and suspended consumers are exempt, so that a reload gives nobody
 //     their access back.
 //   - Otherwise, the node lags behind another node's files. Neither a start nor a reload applies it.
@@ -87,8 +87,8 @@ const joinGracePeriod = time.Hour
 //     members.
 //   - The latest files delete unlisted members on a reload. A start keeps those that a command has created.
 //
-// Deletion is postponed while the files are [Files.Incomplete], although their edits apply. [loader.reasonToSpare] has
-// the exact rules. If the edits of a project conflict with the store at a start, Load tries again as for a reload.
+// Deletion is postponed while the files are [Files.MayBeIncomplete], although their edits apply. [loader.reasonToSpare]
+// has the exact rules. If the edits of a project conflict with the store at a start, Load tries again as for a reload.
 //
 // Each of several projects has its own listing and age, so a node can have an edit of one and lag in another. They are
 // still stored together, because they may refer to each other, and a resource may move between them.
@@ -115,8 +115,8 @@ type loader struct {
 
 	// The serials that the node loaded last time and this time, by listing name.
 	oldSerials, newSerials map[string]uint64
-	items                  []resourceDecision // one for each listed resource
-	records                []state.Op         // the operations that update the listings and the node's record
+	decisions              []resourceDecision // one for each listed resource
+	recordOps              []state.Op         // the operations that update the listings and the node's record
 
 	// applyWarnings are about deleted credentials that are applied again, and about withheld resources.
 	applyWarnings lint.Findings
@@ -153,8 +153,8 @@ func nodeRecordKey(node string) resource.Key {
 	return resource.Key{Kind: state.Listed, Namespace: nodesNamespace, Name: node}
 }
 
-// plan decides what to apply (l.items) and delete (l.removals), and prepares the updated records (l.records). node is
-// the ID of the node whose files are being loaded.
+// plan decides what to apply (l.decisions) and delete (l.removals), and prepares the updated records (l.recordOps).
+// node is the ID of the node whose files are being loaded.
 func (l *loader) plan(ctx context.Context, node string) error {
 	listed := l.files.Listed
 	nodeRecord, err := readJSON(l.db, nodeRecordKey(node), &l.oldSerials)
@@ -182,13 +182,13 @@ func (l *loader) plan(ctx context.Context, node string) error {
 		}
 	}
 
-	for i := range l.items {
-		if err := l.planItem(ctx, &l.items[i]); err != nil {
+	for i := range l.decisions {
+		if err := l.planItem(ctx, &l.decisions[i]); err != nil {
 			return err
 		}
 	}
 
-	if err := l.planRequirements(ctx); err != nil {
+	if err := l.planRequiredNamespaces(ctx); err != nil {
 		return err
 	}
 	if l.displaced, err = l.displacedByEdits(); err != nil {
@@ -221,7 +221,7 @@ func (l *loader) planItem(ctx context.Context, item *resourceDecision) error {
 		// The latest edition has no digest if no file has listed the resource, or the files have removed it.
 		wasDeleted := item.version == 0 && list.latest().Digest != ""
 		item.apply, err = l.decideAndRecord(ctx, *item, list, name)
-		if item.apply && wasDeleted && resource.MustKind(key.Kind).Credential {
+		if item.apply && wasDeleted && resource.MustKind(key.Kind).IsCredential {
 			l.applyWarnings = append(l.applyWarnings, lint.RevivedCredential.At(
 				key, "", "%s was deleted, and is created again because its entry in %s has changed", key, item.File,
 			))
@@ -230,7 +230,7 @@ func (l *loader) planItem(ctx context.Context, item *resourceDecision) error {
 	})
 }
 
-// readItems sets l.items, by comparing the listed resources with the stored ones.
+// readItems sets l.decisions, by comparing the listed resources with the stored ones.
 func (l *loader) readItems() error {
 	l.projects = map[string]*projectStatus{"": {}}
 	for _, project := range l.files.Projects {
@@ -245,7 +245,7 @@ func (l *loader) readItems() error {
 		l.listed[listed.Object.Key()] = true
 	}
 
-	moduleHashes := l.writer.Modules.hashModules(l.files.Listed)
+	moduleHashes := l.writer.ModuleCache.hashModules(l.files.Listed)
 	for _, listed := range l.files.Listed {
 		rec, _, err := l.db.Get(listed.Object.Key())
 		if err != nil {
@@ -273,7 +273,7 @@ func (l *loader) readItems() error {
 				return err
 			}
 		}
-		l.items = append(l.items, item)
+		l.decisions = append(l.decisions, item)
 	}
 	return nil
 }
@@ -306,7 +306,7 @@ func (l *loader) updateListing(key resource.Key, edit func(list *listing, name s
 func (l *loader) addRecordOp(key resource.Key, old state.Record, value any) error {
 	data, err := json.Marshal(value)
 	if err == nil && !bytes.Equal(data, old.Data) {
-		l.records = append(l.records, state.Op{Key: key, Data: data, If: state.IfVersion(old.Version)})
+		l.recordOps = append(l.recordOps, state.Op{Key: key, Data: data, If: state.IfVersion(old.Version)})
 	}
 	return err
 }
@@ -333,12 +333,12 @@ func (l *loader) decideAndRecord(
 	// secret digest cannot be decrypted.
 	editionIndex, isCertainMatch := l.findEdition(key, list, publicDigest, secretDigest)
 	rollbackBelow := oldSerial // going back to an edition with a lower serial is a rollback
-	if item.age == editedFiles {
+	if item.filesAge == editedFiles {
 		rollbackBelow = list.latest().Serial // this node may have missed versions of the project
 	}
 
 	// The whole project lags behind another node's files.
-	if item.age == outdatedFiles {
+	if item.filesAge == outdatedFiles {
 		l.newSerials[name] = oldSerial
 		if editionIndex >= 0 {
 			l.newSerials[name] = max(oldSerial, list.Editions[editionIndex].Serial)
@@ -347,7 +347,7 @@ func (l *loader) decideAndRecord(
 	}
 
 	// An edit or a rollback. Mode LoadRecordOnly, which only records files that were applied earlier, has no rollbacks.
-	if editionIndex < 0 || (l.mode != RecordOnly && list.Editions[editionIndex].Serial < rollbackBelow) {
+	if editionIndex < 0 || (l.mode != LoadRecordOnly && list.Editions[editionIndex].Serial < rollbackBelow) {
 		if !isCertainMatch {
 			editionIndex = -1 // append without replacing the match, which may be another node's edition
 		}
@@ -358,7 +358,7 @@ func (l *loader) decideAndRecord(
 		}
 
 		// Another node's edition is in use, so record this one as the oldest, without a serial.
-		if l.mode == RecordOnly && !item.matchesStored && len(list.Editions) > 0 {
+		if l.mode == LoadRecordOnly && !item.matchesStored && len(list.Editions) > 0 {
 			list.Editions = slices.Insert(list.Editions, 0, newEdition)
 			l.newSerials[name] = oldSerial
 			return false, nil
@@ -378,10 +378,10 @@ func (l *loader) decideAndRecord(
 		if matched.Serial == list.latest().Serial {
 			list.File = item.File
 			kind, isResource := resource.KindByName(parseListingName(name).Kind)
-			restorable := isResource && !kind.Credential && !item.suspended
-			return l.mode == Reloaded && restorable, nil
+			restorable := isResource && !kind.IsCredential && !item.suspended
+			return l.mode == LoadAndRestore && restorable, nil
 		}
-		item.lags = true // marks the resource's project
+		item.hasOutdatedResource = true // marks the resource's project
 
 	case matched.Serial == oldSerial:
 		// This is the edition that the node loaded last, but its secret digest was encrypted with a key that is gone,
@@ -461,7 +461,7 @@ func (l *loader) deleteFormerNodeRecords(self string) error {
 				return err
 			}
 			if !member && rec.Key.Name != self && time.Since(rec.UpdatedAt) > joinGracePeriod {
-				l.records = append(l.records, state.Delete(rec.Key, state.IfVersion(rec.Version)))
+				l.recordOps = append(l.recordOps, state.Delete(rec.Key, state.IfVersion(rec.Version)))
 			}
 		}
 		return nil
@@ -473,11 +473,11 @@ func (l *loader) deleteFormerNodeRecords(self string) error {
 func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error) {
 	missing := map[resource.Key]*resourceDecision{}
 	var applied []*resourceDecision
-	for i := range l.items {
-		it := &l.items[i]
+	for i := range l.decisions {
+		it := &l.decisions[i]
 		if key := it.Object.Key(); it.apply {
 			applied = append(applied, it)
-		} else if it.version == 0 && !resource.MustKind(key.Kind).Credential {
+		} else if it.version == 0 && !resource.MustKind(key.Kind).IsCredential {
 			missing[key] = it
 		}
 	}
@@ -492,15 +492,15 @@ func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error
 		}
 	}
 
-	for _, item := range l.items {
+	for _, item := range l.decisions {
 		// To adopt a stored resource is to move it into the project that lists it.
-		mayAdopt := item.age != outdatedFiles && !item.withheld && l.mayAdoptFrom(item.owner)
+		mayAdopt := item.filesAge != outdatedFiles && !item.withheld && l.mayAdoptFrom(item.owner)
 		adopts := mayAdopt && item.version != 0 && item.owner != item.project()
 		if !item.matchesStored && !item.apply && !item.withheld {
 			skipped = append(skipped, item.Listed)
 		}
 
-		needsWrite := !item.matchesStored || item.Recheck || item.owner != item.project()
+		needsWrite := !item.matchesStored || item.MustRevalidate || item.owner != item.project()
 		switch {
 		case item.apply && needsWrite:
 			changes = append(changes, Change{Object: item.Object, Adopt: adopts})
@@ -511,7 +511,7 @@ func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error
 				return nil, nil, err
 			}
 			changes = append(changes, c)
-		case item.matchesStored && item.Recheck:
+		case item.matchesStored && item.MustRevalidate:
 			obj := resource.InProject(item.Object, item.owner)
 			// The resource is written unchanged, only so that it is validated again.
 			changes = append(changes, Change{Object: obj, If: state.IfVersion(item.version)})

@@ -12,7 +12,7 @@ import (
 
 func TestPackagedDefaultsAreOnlyForNewGateways(t *testing.T) {
 	for _, isNew := range []bool{true, false} {
-		read, err := manifest.Reader{Env: os.LookupEnv}.Read([]string{"../../packaging/resources.d/project.yaml"})
+		read, err := manifest.Reader{LookupEnv: os.LookupEnv}.Read([]string{"../../packaging/resources.d/project.yaml"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -23,8 +23,8 @@ func TestPackagedDefaultsAreOnlyForNewGateways(t *testing.T) {
 		}
 		files := change.Files{Projects: []string{read.Project}, Listed: []change.Listed{{Object: listed}}}
 
-		for _, mode := range []change.LoadMode{change.Edited, change.Reloaded} {
-			loaded, err := f.Load(t.Context(), "node", files, mode)
+		for _, mode := range []change.LoadMode{change.LoadEdits, change.LoadAndRestore} {
+			loaded, err := f.LoadFiles(t.Context(), "node", files, mode)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -30,9 +30,9 @@ const (
 
 // projectStatus is what a load has found out about the files of one project.
 type projectStatus struct {
-	age       projectAge
-	lags      bool // the cluster has a later edition of a resource
-	withholds bool // a resource has the changes of a canary
+	filesAge            projectAge
+	hasOutdatedResource bool // the cluster has a later edition of a resource
+	hasWithheldResource bool // a resource has the changes of a canary
 }
 
 // statusOf returns the status that decides what happens to an unlisted resource of the project owner. A resource that
@@ -44,9 +44,9 @@ func (l *loader) statusOf(owner string) (combined projectStatus) {
 	}
 
 	for _, s := range l.projects {
-		combined.age = max(combined.age, s.age)
-		combined.lags = combined.lags || s.lags
-		combined.withholds = combined.withholds || s.withholds
+		combined.filesAge = max(combined.filesAge, s.filesAge)
+		combined.hasOutdatedResource = combined.hasOutdatedResource || s.hasOutdatedResource
+		combined.hasWithheldResource = combined.hasWithheldResource || s.hasWithheldResource
 	}
 	return combined
 }
@@ -61,7 +61,7 @@ func projectListingKey(project string) resource.Key {
 // planProject sets the age of a project's files, and records their content as an edition in the project's listing.
 func (l *loader) planProject(ctx context.Context, project string) error {
 	var publicDigests, secretDigests []string
-	for _, item := range l.items {
+	for _, item := range l.decisions {
 		if item.project() != project {
 			continue
 		}
@@ -71,8 +71,8 @@ func (l *loader) planProject(ctx context.Context, project string) error {
 		}
 	}
 
-	// The project as a whole is treated like one resource. whole points to the project's status, so setting whole.age
-	// updates l.projects.
+	// The project as a whole is treated like one resource. whole points to the project's status, so setting
+	// whole.filesAge updates l.projects.
 	whole := resourceDecision{digest: digestOfAll(publicDigests), projectStatus: l.projects[project]}
 	if secretDigests != nil {
 		whole.secretDigest = digestOfAll(secretDigests)
@@ -92,15 +92,15 @@ func (l *loader) planProject(ctx context.Context, project string) error {
 		}
 
 		// Files that cannot be applied as a whole are not recorded as an edition.
-		partial := l.files.Incomplete || whole.withholds
+		partial := l.files.MayBeIncomplete || whole.hasWithheldResource
 		if partial && filesAge != outdatedFiles {
 			l.newSerials[listingName] = l.oldSerials[listingName] // keep the serial that this node loaded last time
 			return nil
 		}
 
 		_, err := l.decideAndRecord(ctx, whole, list, listingName)
-		if l.mode != RecordOnly {
-			whole.age = filesAge
+		if l.mode != LoadRecordOnly {
+			whole.filesAge = filesAge
 		}
 		return err
 	})
@@ -118,9 +118,9 @@ func digestOfAll(digests []string) string {
 func (l *loader) mayAdoptFrom(owner string) bool {
 	_, isOwnProject := l.oldSerials[projectListingKey(owner).Name]
 	if slices.Contains(l.files.Projects, owner) {
-		isOwnProject = l.projects[owner].age != outdatedFiles
+		isOwnProject = l.projects[owner].filesAge != outdatedFiles
 	}
-	return owner == "" || (isOwnProject && !l.files.Incomplete)
+	return owner == "" || (isOwnProject && !l.files.MayBeIncomplete)
 }
 
 // adoptionChange returns the change that moves a stored resource into a project, without changing its content.
@@ -141,15 +141,15 @@ func (l *loader) adoptionChange(key resource.Key, project string) (Change, error
 // but that its files no longer list. It skips projects whose files are outdated.
 func (l *loader) planPruning() error {
 	projects := slices.DeleteFunc(slices.Clone(l.files.Projects), func(project string) bool {
-		return l.projects[project].age == outdatedFiles
+		return l.projects[project].filesAge == outdatedFiles
 	})
-	if len(projects) == 0 || l.mode == RecordOnly {
+	if len(projects) == 0 || l.mode == LoadRecordOnly {
 		return nil
 	}
 
 	var spareErr error
 	shouldSpare := func(key resource.Key) bool {
-		if l.files.Required.Has(key) {
+		if l.files.RequiredNamespaces.Has(key) {
 			return true
 		}
 
@@ -162,7 +162,7 @@ func (l *loader) planPruning() error {
 		}
 		return reason != ""
 	}
-	removals, keptWarnings, err := Prune(l.db, projects, l.listed, shouldSpare)
+	removals, keptWarnings, err := UnlistedRemovals(l.db, projects, l.listed, shouldSpare)
 	if spareErr != nil {
 		return spareErr
 	}
@@ -194,16 +194,16 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 
 	switch {
 	// A resource that conflicts with a listed one cannot be in a missing file: it was renamed.
-	case l.files.Incomplete && !l.displaced[key]:
+	case l.files.MayBeIncomplete && !l.displaced[key]:
 		return "nothing is deleted while a pattern of the option resources matches no resource file", nil
 	// Revoking a key cannot wait for a canary that has nothing to do with it.
-	case l.withheldRemovals[key], status.withholds && !isKeyOrToken(key):
+	case l.withheldRemovals[key], status.hasWithheldResource && !isKeyOrToken(key):
 		return "the files have the changes of a canary that is running or was aborted", nil
-	case status.lags:
+	case status.hasOutdatedResource:
 		return "a later version of the files has been applied", nil
 		// A reload deletes every unlisted resource. A start deletes only what these files have removed, and not what
 		// someone may have created with a command.
-	case l.mode == Reloaded, removedHere, status.age != latestFiles && !broughtBack:
+	case l.mode == LoadAndRestore, removedHere, status.filesAge != latestFiles && !broughtBack:
 		return "", nil
 	}
 	return "a restart undoes no command; caddy reload --force deletes it", nil
@@ -226,7 +226,7 @@ func (l *loader) handleLeftover(key resource.Key, list *listing, justRemoved boo
 	}
 
 	owner := obj.Metadata().Project
-	if slices.Contains(l.files.Projects, owner) || !l.mayAdoptFrom(owner) || l.files.Required.Has(key) {
+	if slices.Contains(l.files.Projects, owner) || !l.mayAdoptFrom(owner) || l.files.RequiredNamespaces.Has(key) {
 		return nil
 	}
 
@@ -253,7 +253,7 @@ func (l *loader) recordUnlisted() error {
 	usesProjects := len(l.files.Projects) > 0 // now, or in the node's last load
 	var listingNames []string
 	for _, c := range l.removals {
-		name := listingKey(c.Target()).Name
+		name := listingKey(c.TargetKey()).Name
 		pruned[name] = true
 		listingNames = append(listingNames, name)
 	}
@@ -275,8 +275,8 @@ func (l *loader) recordUnlisted() error {
 		// Outdated or partial files cannot show that a resource was removed, so a later load decides. That load needs
 		// to know what this node used to list, so keep the previous serial.
 		status := l.statusOf(owner)
-		partial := l.files.Incomplete || status.withholds
-		postponed := status.age == outdatedFiles || (usesProjects && partial)
+		partial := l.files.MayBeIncomplete || status.hasWithheldResource
+		postponed := status.filesAge == outdatedFiles || (usesProjects && partial)
 		if postponed && !pruned[name] {
 			l.newSerials[name] = l.oldSerials[name]
 			continue
@@ -309,7 +309,7 @@ func (l *loader) recordUnlisted() error {
 // displacedByEdits returns the stored resources that conflict with those that this load applies.
 func (l *loader) displacedByEdits() (map[resource.Key]bool, error) {
 	displaced := map[resource.Key]bool{}
-	for _, item := range l.items {
+	for _, item := range l.decisions {
 		if !item.apply || item.matchesStored {
 			continue
 		}

@@ -31,7 +31,7 @@ func (f *fleet) loadProjects(node string, mode change.LoadMode, text string) str
 		files.Listed = append(files.Listed, change.Listed{Object: obj, File: "f.yaml"})
 	}
 
-	f.must(f.Load(state.WithOrigin(f.Context(), state.Origin{Source: "file"}), node, files, mode))
+	f.must(f.LoadFiles(state.WithOrigin(f.Context(), state.Origin{Source: "file"}), node, files, mode))
 	var members []string
 	for key, data := range changetest.Contents(f, f.store.DB()) {
 		if project := resource.ProjectOf([]byte(data)); project != "" {
@@ -68,11 +68,11 @@ func TestSeveralProjects(t *testing.T) {
 				text, want, isLoad := strings.Cut(step, " -> ")
 				switch words := strings.Fields(text); {
 				case isLoad:
-					if got := f.loadProjects("A", change.Edited, text); got != want {
+					if got := f.loadProjects("A", change.LoadEdits, text); got != want {
 						t.Fatalf("%s: got %s", step, got)
 					}
 				case words[0] == "canary":
-					f.must(f.Try(f.admin(), &candidate.Record{Mode: candidate.Canary}, fleetChanges(words[1:])...))
+					f.must(f.StartCandidate(f.admin(), &candidate.Record{Mode: candidate.Canary}, fleetChanges(words[1:])...))
 				default:
 					f.command(words[1:]...)
 				}
@@ -88,7 +88,7 @@ func TestProjectsHaveTheirOwnAges(t *testing.T) {
 	f := newFleet(t, state.LevelProjects)
 	var has [3][2]int // by node and team
 	var latest [2]int
-	f.loadProjects("0", change.Edited, "a: sa0 b: sb0")
+	f.loadProjects("0", change.LoadEdits, "a: sa0 b: sb0")
 
 	for step := range 60 {
 		node, team := rnd.IntN(3), rnd.IntN(2)
@@ -99,7 +99,7 @@ func TestProjectsHaveTheirOwnAges(t *testing.T) {
 			has[node][team] += rnd.IntN(latest[team] - has[node][team] + 1)
 		}
 
-		mode := []change.LoadMode{change.Edited, change.Reloaded}[rnd.IntN(2)]
+		mode := []change.LoadMode{change.LoadEdits, change.LoadAndRestore}[rnd.IntN(2)]
 		got := f.loadProjects(fmt.Sprint(node), mode, fmt.Sprintf("a: sa%d b: sb%d", has[node][0], has[node][1]))
 		if want := fmt.Sprintf("a:sa%d b:sb%d", latest[0], latest[1]); got != want {
 			t.Fatalf("step %d: got %s, want %s", step, got, want)

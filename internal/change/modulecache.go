@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// ModuleCache holds the hashes of the modules of the last [Writer.Load], so that a reload does not encode unchanged
-// code. The zero value is an empty cache. It is safe for concurrent use.
+// ModuleCache holds the hashes of the modules of the last [Writer.LoadFiles], so that a reload does not encode
+// unchanged code. The zero value is an empty cache. It is safe for concurrent use.
 type ModuleCache struct {
 	mu      sync.Mutex
 	modules map[resource.Key]hashedModule

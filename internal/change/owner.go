@@ -22,11 +22,11 @@ func (a *attempt) assignOwners(ctx context.Context) error {
 		}
 
 		requestedProject := c.Object.Metadata().Project
-		if requestedProject == "" && fromModule && c.Target().Kind == "document" {
+		if requestedProject == "" && fromModule && c.TargetKey().Kind == "document" {
 			continue // what a module writes belongs to no project, so no project deletes it
 		}
 
-		owner, err := storedProjectOf(a.db, c.Target())
+		owner, err := storedProjectOf(a.db, c.TargetKey())
 		if err != nil {
 			return err
 		}
@@ -46,12 +46,12 @@ func (a *attempt) assignOwners(ctx context.Context) error {
 		}
 		// Files may list a shareable resource of another project, as long as they do not change it. A change that comes
 		// with encrypted secrets, as in a preview, cannot be compared and counts as unchanged.
-		unchanged := same || len(c.sealed) > 0
+		unchanged := same || len(c.sealedSecrets) > 0
 		if !unchanged || !isShareable(c.Object) {
 			return resource.Errorf(
 				resource.Conflict,
 				"%s belongs to the project %s; apply it with that project's files, or take it over with apply --adopt",
-				c.Target(), owner,
+				c.TargetKey(), owner,
 			)
 		}
 	}

@@ -9,15 +9,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// Prune returns the changes that remove the members of the given projects that are not in listed, the resources of
-// their files. Together with the listed resources, these changes make the store match the files. A member stays if the
-// function spare, which may be nil, reports true for it. It also stays if a resource that the files do not control
-// depends on it. kept has a warning for each member that stays for that reason.
-func Prune(
+// UnlistedRemovals returns the changes that remove the members of the given projects that are not in listed, the
+// resources of their files. Together with the listed resources, these changes make the store match the files. A member
+// stays if the function spare, which may be nil, reports true for it. It also stays if a resource that the files do not
+// control depends on it. kept has a warning for each member that stays for that reason.
+func UnlistedRemovals(
 	db *state.DB, projects []string, listed map[resource.Key]bool, spare func(resource.Key) bool,
 ) (changes []Change, kept lint.Findings, err error) {
 	var deletions []Change
-	err = EachMember(db, func(project string, rec state.Record) {
+	err = EachProjectMember(db, func(project string, rec state.Record) {
 		if !listed[rec.Key] && slices.Contains(projects, project) {
 			deletions = append(deletions, Change{Key: rec.Key, If: state.IfVersion(rec.Version)})
 		}
@@ -72,10 +72,10 @@ func stillNeededWarning(member, user resource.Key) lint.Finding {
 
 var defaultNamespace = resource.InitialNamespace().Key() //nolint:gochecknoglobals // it never changes
 
-// EachMember calls visit for the members of all projects, in reverse dependency order. visit must not use db.
-func EachMember(db *state.DB, visit func(project string, rec state.Record)) error {
+// EachProjectMember calls visit for the members of all projects, in reverse dependency order. visit must not use db.
+func EachProjectMember(db *state.DB, visit func(project string, rec state.Record)) error {
 	return db.View(func(r *state.Reader) error {
-		for _, kind := range slices.Backward(resource.All) {
+		for _, kind := range slices.Backward(resource.AllKinds) {
 			for rec, err := range r.Filter(kind.Name, "", resource.MayHaveProject) {
 				if err != nil {
 					return err

@@ -59,8 +59,8 @@ func TestProjectAcrossNodes(t *testing.T) {
 			has[node] += rnd.IntN(len(versions) - has[node])
 		}
 
-		mode := []change.LoadMode{change.Edited, change.Reloaded}[rnd.IntN(2)]
-		f.must(f.Load(t.Context(), node, filesOf("shop", versions[has[node]]), mode))
+		mode := []change.LoadMode{change.LoadEdits, change.LoadAndRestore}[rnd.IntN(2)]
+		f.must(f.LoadFiles(t.Context(), node, filesOf("shop", versions[has[node]]), mode))
 		f.wantContents(fmt.Sprintf("step %d, node %s", step, node), versions[len(versions)-1])
 	}
 }
@@ -73,7 +73,7 @@ func TestProjectRollbacksInBatches(t *testing.T) {
 	for step := range 30 {
 		versions = append(versions, changetest.RandomProject(rnd))
 		objs := versions[rnd.IntN(len(versions))]
-		f.must(f.Load(t.Context(), "A", filesOf("shop", objs), change.Edited))
+		f.must(f.LoadFiles(t.Context(), "A", filesOf("shop", objs), change.LoadEdits))
 		f.wantContents(fmt.Sprint("step ", step), objs)
 	}
 }
@@ -146,13 +146,13 @@ func (f *fleet) projectStep(action string, changes []change.Change) lint.Finding
 		}
 	}
 
-	files, mode := filesOf("shop", objs), change.Edited
+	files, mode := filesOf("shop", objs), change.LoadEdits
 	switch action {
 	case "cli", "member":
 		f.must(f.Apply(f.admin(), changes...))
 		return nil
 	case "canary":
-		f.must(f.Try(f.Context(), &candidate.Record{Mode: candidate.Canary}, changes...))
+		f.must(f.StartCandidate(f.Context(), &candidate.Record{Mode: candidate.Canary}, changes...))
 		return nil
 
 	case "none":
@@ -160,14 +160,14 @@ func (f *fleet) projectStep(action string, changes []change.Change) lint.Finding
 	case "other":
 		files = filesOf("other", objs)
 	case "incomplete":
-		files.Incomplete = true
+		files.MayBeIncomplete = true
 	case "reload":
-		mode = change.Reloaded
+		mode = change.LoadAndRestore
 	case "revoke":
-		mode = change.RevokeOnly
+		mode = change.LoadRevocationsOnly
 	}
 
-	loaded, err := f.Load(state.WithOrigin(f.Context(), state.Origin{Source: "file"}), "A", files, mode)
+	loaded, err := f.LoadFiles(state.WithOrigin(f.Context(), state.Origin{Source: "file"}), "A", files, mode)
 	f.must(nil, err)
 	return loaded.Warnings
 }
@@ -190,7 +190,7 @@ func TestProjectKeepsDocumentsOfModules(t *testing.T) {
 	doc := &resource.Document{ID: "d", Collection: "c", Namespace: "default", Data: []byte("1")}
 	collection := resource.MustKind("collection").New()
 	collection.SetKey(doc.References()[0].Target)
-	f.must(f.Load(t.Context(), "A", filesOf("shop", []resource.Object{collection, doc}), change.Edited))
+	f.must(f.LoadFiles(t.Context(), "A", filesOf("shop", []resource.Object{collection, doc}), change.LoadEdits))
 	doc.Data = []byte("2")
 	f.must(f.Put(t.Context(), doc, state.Condition{}))
 	f.projectStep("shop", nil)

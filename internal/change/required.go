@@ -10,13 +10,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// WithRequired returns the changes of some resource files, preceded by changes that give the safe defaults to the
-// namespaces that the files require to have them. It skips a namespace that the changes already cover.
-func WithRequired(
+// WithRequiredNamespaces returns the changes of some resource files, preceded by changes that give the safe defaults to
+// the namespaces that the files require to have them. It skips a namespace that the changes already cover.
+func WithRequiredNamespaces(
 	db *state.DB, namespaces required.Namespaces, changes []Change,
 ) (all []Change, warnings lint.Findings, _ error) {
 	for _, namespace := range namespaces {
-		if slices.ContainsFunc(changes, func(c Change) bool { return c.Target() == namespace.Key() }) {
+		if slices.ContainsFunc(changes, func(c Change) bool { return c.TargetKey() == namespace.Key() }) {
 			continue
 		}
 
@@ -26,7 +26,7 @@ func WithRequired(
 		}
 		owners := func() (map[string]string, error) { return routeOwners(db, namespace.Name, changes) }
 		// updated has the safe defaults, or is nil if the namespace needs no change.
-		updated, err := namespace.Meet(stored, owners)
+		updated, err := namespace.UpdateToMeet(stored, owners)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -40,8 +40,8 @@ func WithRequired(
 	return append(all, changes...), warnings, nil
 }
 
-// routeOwners implements [required.Owners]. It returns the project of each route in a namespace, except for the routes
-// that changes delete.
+// routeOwners implements [required.RouteOwnersFunc]. It returns the project of each route in a namespace, except for
+// the routes that changes delete.
 func routeOwners(db *state.DB, namespace string, changes []Change) (map[string]string, error) {
 	owners := map[string]string{}
 	err := db.View(func(r *state.Reader) error {
@@ -67,10 +67,11 @@ func routeOwners(db *state.DB, namespace string, changes []Change) (map[string]s
 // restart must not undo.
 const requirementKind = "requirement"
 
-// planRequirements sets l.requirements to the required namespaces that this load gives their safe defaults. It decides
-// by the same rules as for a resource in the files, and warns about the other namespaces that lack the defaults.
-func (l *loader) planRequirements(ctx context.Context) error {
-	for _, namespace := range l.files.Required {
+// planRequiredNamespaces sets l.requirements to the required namespaces that this load gives their safe defaults. It
+// decides by the same rules as for a resource in the files, and warns about the other namespaces that lack the
+// defaults.
+func (l *loader) planRequiredNamespaces(ctx context.Context) error {
+	for _, namespace := range l.files.RequiredNamespaces {
 		if l.listed[namespace.Key()] { // another project lists the namespace itself
 			continue
 		}
@@ -85,7 +86,7 @@ func (l *loader) planRequirements(ctx context.Context) error {
 		}
 
 		isAppliedInNamespace := func(it resourceDecision) bool { return it.apply && it.Object.Key().Namespace == namespace.Name }
-		if mustApply || (stored == nil && slices.ContainsFunc(l.items, isAppliedInNamespace)) {
+		if mustApply || (stored == nil && slices.ContainsFunc(l.decisions, isAppliedInNamespace)) {
 			l.requirements = append(l.requirements, namespace)
 		} else if stored != nil {
 			l.warnIfUnmet(namespace, stored)
@@ -103,7 +104,7 @@ func (l *loader) decideRequirement(ctx context.Context, namespace required.Names
 	// is held back for a canary.
 	currentIndex := slices.IndexFunc(namespace.Projects, func(project string) bool {
 		s := l.statusOf(project)
-		return s.age != outdatedFiles && !s.withholds
+		return s.filesAge != outdatedFiles && !s.hasWithheldResource
 	})
 	if currentIndex < 0 {
 		l.newSerials[key.Name] = l.oldSerials[key.Name] // keep the record of what this node has loaded
@@ -113,13 +114,13 @@ func (l *loader) decideRequirement(ctx context.Context, namespace required.Names
 	// A requirement has no content, so a constant serves as its digest.
 	decision := resourceDecision{
 		digest:        requirementKind,
-		projectStatus: &projectStatus{age: l.statusOf(namespace.Projects[currentIndex]).age},
+		projectStatus: &projectStatus{filesAge: l.statusOf(namespace.Projects[currentIndex]).filesAge},
 	}
 	err = l.updateListing(key, func(list *listing, name string) (err error) {
 		mustApply, err = l.decideAndRecord(ctx, decision, list, name)
 		return err
 	})
-	return mustApply || (l.mode == Reloaded && !decision.lags), err
+	return mustApply || (l.mode == LoadAndRestore && !decision.hasOutdatedResource), err
 }
 
 // warnIfUnmet warns if a stored namespace lacks some of the safe defaults.

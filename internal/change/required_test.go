@@ -31,8 +31,8 @@ func TestLoadMeetsRequirements(t *testing.T) {
 					continue
 				}
 				words := strings.Fields(step)
-				mode := map[string]change.LoadMode{"start": change.Edited, "reload": change.Reloaded}[words[1]]
-				f.must(f.Load(t.Context(), words[0], shopFiles(words[2]), mode))
+				mode := map[string]change.LoadMode{"start": change.LoadEdits, "reload": change.LoadAndRestore}[words[1]]
+				f.must(f.LoadFiles(t.Context(), words[0], shopFiles(words[2]), mode))
 				got, _, err := state.Load[*resource.Namespace](f.store.DB(), resource.InitialNamespace().Key())
 				if err != nil || got.StrictGuards != (words[3] == "safe") {
 					t.Fatalf("%s: %+v, %v", step, got, err)
@@ -46,7 +46,7 @@ func TestLoadLeavesOtherRoutesAlone(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 16)
 	f.command("s=1", "r=1")
-	_, err := f.Load(t.Context(), "a", shopFiles("line"), change.Edited)
+	_, err := f.LoadFiles(t.Context(), "a", shopFiles("line"), change.LoadEdits)
 	if resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("want a conflict, got %v", err)
 	}
@@ -62,7 +62,7 @@ func shopFiles(form string) change.Files {
 	case "five":
 		list(resource.SafeNamespace("default"))
 	case "line":
-		files.Required = required.Namespaces{{Name: "default", Projects: files.Projects}}
+		files.RequiredNamespaces = required.Namespaces{{Name: "default", Projects: files.Projects}}
 	}
 
 	list(fleetObject("s=1"))

@@ -43,7 +43,7 @@ func (f *fleet) wantSchema(want string) {
 	if err := allValid(db); err != nil {
 		f.Error(err)
 	}
-	if _, found, err := db.Get(state.PendingKey(key)); found || err != nil {
+	if _, found, err := db.Get(state.PendingSchemaKey(key)); found || err != nil {
 		f.Errorf("a schema is still pending: %v", err)
 	}
 }
@@ -105,7 +105,7 @@ func TestSchemaChange(t *testing.T) {
 			stored: []change.Change{large}, changes: []change.Change{increment("large", -1), next},
 		},
 		"one that is deleted": {
-			stored: []change.Change{large}, changes: []change.Change{next, {Key: large.Target()}},
+			stored: []change.Change{large}, changes: []change.Change{next, {Key: large.TargetKey()}},
 		},
 		"one that is listed unchanged": {
 			[]change.Change{large}, []change.Change{next, large}, resource.ValidationFailed, "data.n must be at most 9",
@@ -114,7 +114,7 @@ func TestSchemaChange(t *testing.T) {
 			[]change.Change{large}, []change.Change{put(collection("c", "true")), next}, resource.InUse, `"large"`,
 		},
 		"a collection that is created again": {
-			[]change.Change{large}, []change.Change{{Key: next.Target()}, next}, resource.InUse, `"large"`,
+			[]change.Change{large}, []change.Change{{Key: next.TargetKey()}, next}, resource.InUse, `"large"`,
 		},
 		"another type": {
 			nil,
@@ -126,9 +126,9 @@ func TestSchemaChange(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newCounts(t)
 			f.must(f.Apply(t.Context(), tt.stored...))
-			before := f.store.DB().Applied()
+			before := f.store.DB().AppliedIndex()
 			_, planned := f.Plan(t.Context(), tt.changes...)
-			if f.store.DB().Applied() != before {
+			if f.store.DB().AppliedIndex() != before {
 				t.Error("the plan reached the log")
 			}
 
@@ -237,7 +237,7 @@ func TestAbandonedSchemaChange(t *testing.T) {
 	f := newCounts(t)
 	f.must(f.Apply(t.Context(), put(collection("c", objects))))
 	f.propose(state.Command{Ops: []state.Op{
-		{Key: state.PendingKey(collection("c", "").Key()), Data: []byte(`{"schema":` + smallCounts + `}`)},
+		{Key: state.PendingSchemaKey(collection("c", "").Key()), Data: []byte(`{"schema":` + smallCounts + `}`)},
 	}})
 
 	for data, want := range map[string]string{`{"n":2}`: "<nil>", `[]`: "data must be an object"} {
@@ -266,7 +266,7 @@ func TestCompetingSchemaChanges(t *testing.T) {
 
 func TestSchemaChangeIsCheckedAgainAtPromotion(t *testing.T) {
 	f, rec := newCounts(t), &candidate.Record{Mode: candidate.Canary}
-	f.must(f.Try(t.Context(), rec, put(collection("c", smallCounts))))
+	f.must(f.StartCandidate(t.Context(), rec, put(collection("c", smallCounts))))
 	f.must(f.Apply(t.Context(), put(document("c", "d", `{"n":10}`))))
 	_, _, err := f.Promote(t.Context(), rec.ID)
 	wantError(t, err, resource.Conflict, `document "d" (data.n`)

@@ -141,7 +141,7 @@ func TestSecrets(t *testing.T) {
 			}
 
 			// A plan is for changes of different resources.
-			if planErr != nil || (len(tt.changes) == 1 && plan.Each[0].Changed != tt.changed) {
+			if planErr != nil || (len(tt.changes) == 1 && plan.Effects[0].Changed != tt.changed) {
 				t.Errorf("plan %+v, %v", plan, planErr)
 			}
 			last := results.Each[len(results.Each)-1]

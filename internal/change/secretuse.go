@@ -41,7 +41,7 @@ func checkSecretUnused(db *state.DB, secret resource.Key) error {
 	user := users[0].Key()
 	neededBy := "a policy"
 	for _, use := range resource.SecretUses(users[0]) {
-		if use.Secret == secret && use.Problem != nil { // it is nil for a policy
+		if use.Secret == secret && use.DescribeValueProblem != nil { // it is nil for a policy
 			neededBy = use.Field
 		}
 	}
@@ -56,7 +56,7 @@ func (a *attempt) createsSecret(c Change) bool {
 	if _, ok := c.Object.(*resource.Secret); !ok {
 		return false
 	}
-	stored, _, err := state.Load[*resource.Secret](a.db, c.Target())
+	stored, _, err := state.Load[*resource.Secret](a.db, c.TargetKey())
 	return stored == nil && err == nil
 }
 
@@ -66,8 +66,8 @@ func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {
 	changed := make(map[resource.Key]resource.Object, len(a.changes)) // nil for a deletion
 	var users []resource.PolicyHolder
 	for _, c := range a.changes {
-		changed[c.Target()] = c.Object
-		warnings = append(warnings, lint.GuessableFindings(c.Object)...)
+		changed[c.TargetKey()] = c.Object
+		warnings = append(warnings, lint.GuessableCredentialFindings(c.Object)...)
 		if user, ok := c.Object.(resource.PolicyHolder); ok && user.Validate() == nil {
 			users = append(users, user)
 		}
@@ -105,12 +105,12 @@ func (a *attempt) secretUseWarnings(
 		findings.Add(lint.MissingSecret, "", "secret %s does not exist; requests get 503 until it is created", name)
 	case value == "":
 		// The value cannot be read here, so it cannot be checked.
-	case use.Problem != nil: // the use has its own check of the value
-		if problem := use.Problem(value); problem != "" {
+	case use.DescribeValueProblem != nil: // the use has its own check of the value
+		if problem := use.DescribeValueProblem(value); problem != "" {
 			findings.Add(lint.UnusableSecret, "", "the secret %s %s", name, problem)
 		}
-	case a.writer.Needs != nil: // the policy says what the value lacks
-		if needs := a.writer.Needs(use.Step, value); needs != "" {
+	case a.writer.DescribeSecretNeeds != nil: // the policy says what the value lacks
+		if needs := a.writer.DescribeSecretNeeds(use.Step, value); needs != "" {
 			findings.Add(
 				lint.UnusableSecret, "", "the secret %s must have %s; requests get 503 until it does", name, needs,
 			)

@@ -23,10 +23,10 @@ func strictOptions(ctx context.Context) lint.Options {
 	return options
 }
 
-// CheckStrict turns warnings into an error if the context is [WithStrictness] about them.
-func CheckStrict(ctx context.Context, warnings lint.Findings) error {
+// RejectWarningsIfStrict turns warnings into an error if the context is [WithStrictness] about them.
+func RejectWarningsIfStrict(ctx context.Context, warnings lint.Findings) error {
 	var failing []string
-	for _, f := range strictOptions(ctx).Failing(warnings) {
+	for _, f := range strictOptions(ctx).FailingFindings(warnings) {
 		failing = append(failing, f.String())
 	}
 	if failing == nil {

@@ -19,17 +19,17 @@ func WithUnattended(ctx context.Context) context.Context {
 // IsUnattended reports whether a context is [WithUnattended].
 func IsUnattended(ctx context.Context) bool { return ctx.Value(unattendedKey{}) != nil }
 
-// MarkOldFindings sets [lint.Finding.Old] in those findings of a plan that the live configuration has too. To find
-// them, it calls plan with the stored versions of the changed resources. Such a plan changes nothing, so all of its
-// warnings are old ones.
-func MarkOldFindings(db *state.DB, changes []Change, findings lint.Findings, plan func([]Change) (Plan, error)) error {
+// MarkPreexistingFindings sets [lint.Finding.Old] in those findings of a plan that the live configuration has too. To
+// find them, it calls plan with the stored versions of the changed resources. Such a plan changes nothing, so all of
+// its warnings are old ones.
+func MarkPreexistingFindings(db *state.DB, changes []Change, findings lint.Findings, plan func([]Change) (Plan, error)) error {
 	if len(findings) == 0 {
 		return nil
 	}
 
 	var stored []Change
 	for _, c := range changes {
-		obj, _, err := state.Load[resource.Object](db, c.Target())
+		obj, _, err := state.Load[resource.Object](db, c.TargetKey())
 		if err != nil {
 			return err
 		}

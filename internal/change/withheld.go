@@ -28,7 +28,7 @@ func withheldKey(resourceKey resource.Key) resource.Key {
 // stored when the canary starts, so they hold while it runs and however it ends. A promotion passes nil for c, which
 // releases the changes.
 func (a *attempt) withholdOps(ctx context.Context, c *candidate.Record) ([]state.Op, error) {
-	if (c != nil && c.Mode != candidate.Canary) || a.db.UsedFeatureLevel() < state.LevelRollouts {
+	if (c != nil && c.Mode != candidate.Canary) || a.db.EnabledFeatureLevel() < state.LevelRollouts {
 		return nil, nil
 	}
 
@@ -41,7 +41,7 @@ func (a *attempt) withholdOps(ctx context.Context, c *candidate.Record) ([]state
 			return nil, err
 		}
 	}
-	return l.records, nil
+	return l.recordOps, nil
 }
 
 // withholdOlderCanaries records the changes of stored canaries as withheld, where that is missing. A node of an older
@@ -49,7 +49,7 @@ func (a *attempt) withholdOps(ctx context.Context, c *candidate.Record) ([]state
 func (a *attempt) withholdOlderCanaries(ctx context.Context) error {
 	candidates, _ := StoredCandidates(a.db) // an unreadable one must not keep the node from starting
 	for _, c := range candidates {
-		ops, err := Operations(c.Record)
+		ops, err := CandidateOps(c.Record)
 		if err != nil || c.Mode != candidate.Canary {
 			continue
 		}
@@ -69,12 +69,12 @@ func (a *attempt) withholdOlderCanaries(ctx context.Context) error {
 			}
 
 			// Skip a resource that has changed since the canary began. A command may have applied this very change.
-			changedSince := a.db.Check([]state.Op{state.Require(op.Key, op.If)}) != nil
+			changedSince := a.db.CheckOps([]state.Op{state.Require(op.Key, op.If)}) != nil
 			if changedSince {
 				continue
 			}
 
-			change, err := a.writer.RestoreChange(state.Record{Key: op.Key, Data: op.Data}, op.If)
+			change, err := a.writer.ChangeToRestore(state.Record{Key: op.Key, Data: op.Data}, op.If)
 			if err != nil { // for example, this node cannot decrypt its secrets
 				continue
 			}
@@ -83,8 +83,8 @@ func (a *attempt) withholdOlderCanaries(ctx context.Context) error {
 			}
 		}
 
-		if len(l.records) > 0 {
-			if _, err := a.writer.applyWithRecords(ctx, nil, l.records); err != nil {
+		if len(l.recordOps) > 0 {
+			if _, err := a.writer.applyWithRecords(ctx, nil, l.recordOps); err != nil {
 				return err
 			}
 		}
@@ -92,11 +92,11 @@ func (a *attempt) withholdOlderCanaries(ctx context.Context) error {
 	return nil
 }
 
-// setWithheld adds an operation to l.records that marks a change as withheld from resource files, because it belongs to
-// the canary c. If c is nil, the operation removes that mark.
+// setWithheld adds an operation to l.recordOps that marks a change as withheld from resource files, because it belongs
+// to the canary c. If c is nil, the operation removes that mark.
 func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Record) error {
 	var list listing
-	key := withheldKey(change.Target())
+	key := withheldKey(change.TargetKey())
 	stored, err := readJSON(l.db, key, &list)
 	if err != nil {
 		return err
@@ -128,7 +128,7 @@ func (l *loader) setWithheld(ctx context.Context, change Change, c *candidate.Re
 		return l.addRecordOp(key, stored, list)
 	}
 	if stored.Version != 0 { // the listing is stored, but now empty
-		l.records = append(l.records, state.Delete(key, state.IfVersion(stored.Version)))
+		l.recordOps = append(l.recordOps, state.Delete(key, state.IfVersion(stored.Version)))
 	}
 	return nil
 }
@@ -197,8 +197,8 @@ func (l *loader) markWithheld(ctx context.Context) error {
 	// Both maps are keyed by the ID of the canary.
 	asInCanary := map[string][]*resourceDecision{} // items that have the canary's edition
 	edited := map[string][]*resourceDecision{}     // items of the canary that have a new edition
-	for i := range l.items {
-		item := &l.items[i]
+	for i := range l.decisions {
+		item := &l.decisions[i]
 		key := withheldKey(item.Object.Key())
 		list := withheldListings[key]
 		if list == nil {
@@ -232,7 +232,7 @@ func (l *loader) markWithheld(ctx context.Context) error {
 
 	if len(withheld) > 0 {
 		for _, it := range withheld {
-			it.withholds = true // a field of the status that the item shares with its project
+			it.hasWithheldResource = true // a field of the status that the item shares with its project
 		}
 		l.applyWarnings = append(l.applyWarnings, lint.FileEditSkipped.New(
 			"skipping %s: the change is that of a canary that is running or was aborted; "+
@@ -257,8 +257,8 @@ func (l *loader) isNewEdition(it *resourceDecision, public, secret string) bool 
 // returns each marked item once.
 func (l *loader) withholdWithReferrers(queue []*resourceDecision) (marked []*resourceDecision) {
 	referrers := map[resource.Key][]*resourceDecision{}
-	for i := range l.items {
-		if it := &l.items[i]; !it.matchesStored {
+	for i := range l.decisions {
+		if it := &l.decisions[i]; !it.matchesStored {
 			for _, ref := range it.Object.References() {
 				referrers[ref.Target] = append(referrers[ref.Target], it)
 			}

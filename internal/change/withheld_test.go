@@ -44,12 +44,12 @@ func TestFilesDoNotApplyCanaries(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f, rec := newFleet(t, state.FeatureLevel), &candidate.Record{Mode: candidate.Canary}
-			f.load("A", change.Edited, "s=1", "x=1")
+			f.load("A", change.LoadEdits, "s=1", "x=1")
 			for _, step := range steps {
 				action, want, checked := strings.Cut(step, " -> ")
 				switch words := strings.Fields(action); words[0] {
 				case "canary":
-					f.must(f.Try(f.admin(), rec, fleetChanges(words[1:])...))
+					f.must(f.StartCandidate(f.admin(), rec, fleetChanges(words[1:])...))
 				case "unrecorded":
 					for _, c := range fleetChanges(words[1:]) {
 						key := resource.Key{
@@ -67,12 +67,12 @@ func TestFilesDoNotApplyCanaries(t *testing.T) {
 				case "cli":
 					f.command(words[1:]...)
 				case "reload":
-					if warnings := f.load("A", change.Reloaded, words[1:]...).Warnings; len(warnings) != 1 {
+					if warnings := f.load("A", change.LoadAndRestore, words[1:]...).Warnings; len(warnings) != 1 {
 						t.Errorf("%s: warnings %q", step, warnings)
 					}
 
 				default:
-					f.load(words[0], change.Edited, words[1:]...)
+					f.load(words[0], change.LoadEdits, words[1:]...)
 				}
 
 				if got := f.stored(); checked && got != want {
@@ -87,10 +87,10 @@ func TestFilesDoNotApplyCanaries(t *testing.T) {
 func TestApplyOwnFiles(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, state.FeatureLevel)
-	f.load("A", change.Edited, "s=1", "r=1", "x=1")
-	f.load("B", change.Edited, "s=1", "r=1", "x=1")
+	f.load("A", change.LoadEdits, "s=1", "r=1", "x=1")
+	f.load("B", change.LoadEdits, "s=1", "r=1", "x=1")
 
-	f.Files = func() (string, []change.Listed, error) {
+	f.ReadFiles = func() (string, []change.Listed, error) {
 		return "A", []change.Listed{
 			{Object: fleetObject("s=2"), File: "f.yaml"}, {Object: fleetObject("x=2"), File: "f.yaml"},
 		}, nil
@@ -107,13 +107,13 @@ func TestApplyOwnFiles(t *testing.T) {
 	}
 
 	f.must(f.Apply(ctx, fleetChanges([]string{"s=2", "r", "x=2"})...))
-	f.load("B", change.Reloaded, "s=1", "r=1", "x=1")
+	f.load("B", change.LoadAndRestore, "s=1", "r=1", "x=1")
 	if f.stored() != "s=2 x=2" {
 		t.Errorf("after a reload with the earlier file: %s", f.stored())
 	}
 
 	f.command("s=1")
-	f.load("A", change.Edited, "s=2", "x=2")
+	f.load("A", change.LoadEdits, "s=2", "x=2")
 	if f.stored() != "s=1 x=2" {
 		t.Errorf("after a revert and a restart: %s", f.stored())
 	}
@@ -123,13 +123,13 @@ func TestRehearsalOfOwnFilesWarns(t *testing.T) {
 	t.Parallel()
 	for route, want := range map[string]int{"r=1": 1, "r=2": 0} {
 		f := newFleet(t, state.FeatureLevel)
-		f.load("A", change.Edited, "s=1")
-		f.Files = func() (string, []change.Listed, error) {
+		f.load("A", change.LoadEdits, "s=1")
+		f.ReadFiles = func() (string, []change.Listed, error) {
 			return "A", []change.Listed{{Object: fleetObject("s=1")}, {Object: fleetObject("r=1")}}, nil
 		}
 
 		ctx := state.WithOrigin(f.admin(), state.Origin{Source: "file"})
-		results, err := f.Try(
+		results, err := f.StartCandidate(
 			ctx, &candidate.Record{Mode: candidate.Rehearsal}, fleetChanges([]string{"s=1", route})...,
 		)
 		if err != nil || len(results.Warnings) != want {
@@ -174,7 +174,7 @@ func TestPromotionChecks(t *testing.T) {
 			Schedule: &candidate.Schedule{Shares: []float64{1}, Step: time.Second},
 		}
 
-		f.must(f.Try(
+		f.must(f.StartCandidate(
 			change.WithStrictness(
 				f.admin(),
 				lint.Options{Strictness: lint.Strict},
@@ -214,12 +214,12 @@ func TestStartWithDependentEdit(t *testing.T) {
 
 	f.must(doc, err)
 	f.must(f.Apply(t.Context(), change.Change{Object: collection("string")}))
-	f.must(f.Try(t.Context(), &candidate.Record{Mode: candidate.Canary}, change.Change{Object: collection("number")}))
-	loaded, err := f.Load(
+	f.must(f.StartCandidate(t.Context(), &candidate.Record{Mode: candidate.Canary}, change.Change{Object: collection("number")}))
+	loaded, err := f.LoadFiles(
 		t.Context(),
 		"A",
 		change.Files{Listed: []change.Listed{{Object: collection("number")}, {Object: doc}}},
-		change.Edited,
+		change.LoadEdits,
 	)
 	if err != nil || len(loaded.Warnings) != 2 || isStored(t, f.store, doc.Key()) {
 		t.Errorf("error %v, warnings %q", err, loaded.Warnings)
@@ -245,7 +245,7 @@ func TestPromotionKeepsItsFindingOptions(t *testing.T) {
 			Mode: candidate.Canary, Share: 1, Schedule: &candidate.Schedule{Shares: []float64{1}, Step: time.Second},
 		}
 
-		f.must(f.Try(change.WithStrictness(f.admin(), tt.options), rec, change.Change{Object: service}))
+		f.must(f.StartCandidate(change.WithStrictness(f.admin(), tt.options), rec, change.Change{Object: service}))
 		f.Code = code{check: func([]change.Change) (lint.Findings, error) {
 			return lint.Findings{tt.appears.New("a warning")}, nil
 		}}
@@ -258,7 +258,7 @@ func TestPromotionKeepsItsFindingOptions(t *testing.T) {
 // A command that adjusts a canary cannot make it less strict, so it must keep what the first command has accepted.
 func TestAdjustedCanaryKeepsIgnoredRules(t *testing.T) {
 	adjusted := &candidate.Record{Strict: true, Ignore: []string{"unknown-method"}}
-	adjusted.KeepLimits(&candidate.Record{Strict: true, StrictAll: true, Ignore: []string{"dropped-header"}})
+	adjusted.InheritUnsetLimits(&candidate.Record{Strict: true, StrictAll: true, Ignore: []string{"dropped-header"}})
 	if !adjusted.StrictAll || !slices.Equal(adjusted.Ignore, []string{"dropped-header", "unknown-method"}) {
 		t.Errorf("got %+v", adjusted)
 	}

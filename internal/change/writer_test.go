@@ -29,7 +29,7 @@ func (c code) Check(_ context.Context, _ *state.DB, changes []change.Change) (li
 	return c.check(changes)
 }
 
-func (c code) Live(ctx context.Context, index uint64) error {
+func (c code) WaitUntilLive(ctx context.Context, index uint64) error {
 	if c.live == nil {
 		return nil
 	}
@@ -149,7 +149,7 @@ func TestRefusals(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			store := changetest.New(t)
-			before := store.DB().Applied()
+			before := store.DB().AppliedIndex()
 			w := change.Writer{Trusted: true, Store: store, Code: tt.code}
 			_, err := w.Apply(t.Context(), tt.changes...)
 			if err == nil {
@@ -170,7 +170,7 @@ func TestRefusals(t *testing.T) {
 			if diff := cmp.Diff(tt.fields, fields); diff != "" {
 				t.Errorf("fields (-want +got):\n%s", diff)
 			}
-			if after := store.DB().Applied(); after != before {
+			if after := store.DB().AppliedIndex(); after != before {
 				t.Errorf("a refused change reached the log: %d entries", after-before)
 			}
 		})
@@ -185,7 +185,7 @@ func TestApplyIsAllOrNothing(t *testing.T) {
 		Store:   store,
 		Code: code{check: func(changes []change.Change) (lint.Findings, error) {
 			for _, c := range changes {
-				seen = append(seen, c.Target().String())
+				seen = append(seen, c.TargetKey().String())
 			}
 			return lint.Findings{{Message: "look at this"}}, nil
 		}},

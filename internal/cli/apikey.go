@@ -32,7 +32,7 @@ func (in *input) needsGeneratedValue() bool {
 // that pass -n to every command rely on getting tokens for all namespaces.
 func (s *commands) warnIfTokenUnscoped(in *input) {
 	selectsNamespace := s.Flags.Namespace != "" && s.Flags.Namespace != session.AllNamespaces
-	if in.kind.Name != "token" || !selectsNamespace || in.values["namespaces"] != nil {
+	if in.kind.Name != "token" || !selectsNamespace || in.fieldValues["namespaces"] != nil {
 		return
 	}
 
@@ -47,7 +47,7 @@ func (s *commands) warnIfTokenUnscoped(in *input) {
 // sees the credential. If a generated credential cannot be printed, it is deleted again.
 func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	if in.stringValue("name") == "" {
-		in.values["name"] = display.JSONString(strings.ToLower(rand.Text()[:12]))
+		in.fieldValues["name"] = display.JSONString(strings.ToLower(rand.Text()[:12]))
 	}
 	if err := in.kind.CheckKey(in.key()); err != nil {
 		return fmt.Errorf("input error: %w", err)
@@ -57,7 +57,7 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 	if resource.IsUnexpandedReference(in.stringValue("value")) {
 		s.Warn(lint.GuessableCredential.At(in.key(), "value", "value %s", resource.UnexpandedProblem))
 	}
-	if err := s.CheckStrict(); err != nil {
+	if err := s.FailIfStrictWarnings(); err != nil {
 		return err
 	}
 
@@ -69,13 +69,13 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 		return runCreate(ctx, s, client, in)
 	}
 
-	credential := resource.NewKeyText(in.stringValue("name"))
+	credential := resource.GenerateKeyText(in.stringValue("name"))
 	if err := in.replaceValueWithHash(credential); err != nil {
 		return err
 	}
-	written, err := client.Put(ctx, in.key(), in.body(), adminclient.Condition{Absent: true})
+	written, err := client.Put(ctx, in.key(), in.body(), adminclient.Condition{MustBeAbsent: true})
 
-	if s.tellIfLeftUnchanged(in, err) { // only with --if-absent
+	if s.reportIfAlreadyExists(in, err) { // only with --if-absent
 		if s.Flags.Output == session.FormatValue { // a script would go on with an empty credential
 			return errors.New("-o value has nothing to print, because the value of an existing one is not stored")
 		}
@@ -92,8 +92,8 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 
 	s.Warn(written.Warnings...)
 	fmt.Fprintln(s.Stderr, "keep the value: it is not stored, and cannot be shown again")
-	delete(in.values, "hash")
-	in.values["value"] = display.JSONString(credential)
+	delete(in.fieldValues, "hash")
+	in.fieldValues["value"] = display.JSONString(credential)
 
 	if s.Flags.Output == session.FormatValue {
 		_, err = fmt.Fprintln(s.Stdout, credential)
@@ -126,7 +126,7 @@ func (in *input) replaceValueWithHash(text string) error {
 		return fmt.Errorf("input error: %w", err)
 	}
 
-	delete(in.values, "value")
-	in.values["hash"] = display.JSONString(hash)
+	delete(in.fieldValues, "value")
+	in.fieldValues["hash"] = display.JSONString(hash)
 	return nil
 }

@@ -15,15 +15,15 @@ const (
 	asFile operator = "@="
 )
 
-// pair is one argument key=value, key:=json or key@=file.
-type pair struct {
+// keyValuePair is one argument key=value, key:=json or key@=file.
+type keyValuePair struct {
 	key   string
 	op    operator
 	value string
 }
 
 // parseArgs splits command-line arguments into pairs, which contain "=", and positional arguments, which do not.
-func parseArgs(args []string) (pairs []pair, positional []string, err error) {
+func parseArgs(args []string) (pairs []keyValuePair, positional []string, err error) {
 	for _, arg := range args {
 		beforeEquals, value, ok := strings.Cut(arg, "=")
 		if !ok {
@@ -31,7 +31,7 @@ func parseArgs(args []string) (pairs []pair, positional []string, err error) {
 			continue
 		}
 
-		p := pair{key: beforeEquals, op: asText, value: value}
+		p := keyValuePair{key: beforeEquals, op: asText, value: value}
 		switch {
 		case strings.HasSuffix(beforeEquals, ":"):
 			p.key = strings.TrimSuffix(beforeEquals, ":")

@@ -38,7 +38,7 @@ func FuzzArgs(f *testing.F) {
 			}
 		}
 
-		for _, kind := range resource.All {
+		for _, kind := range resource.AllKinds {
 			allowed, _ := everyField(kind)
 			in, err := s.readPairs(kind, pairs, allowed)
 			if err != nil {

@@ -600,7 +600,7 @@ func TestHelp(t *testing.T) {
 		}
 	}
 
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		if !strings.Contains(root.Stdout, "  "+kind.Name+" ") {
 			t.Errorf("help does not name %s", kind.Name)
 		}

@@ -60,7 +60,7 @@ func completeFieldNames(kind *resource.Kind, allowed []string) cobra.CompletionF
 
 		var completions []cobra.Completion
 		for _, f := range kind.Fields {
-			given := slices.ContainsFunc(pairs, func(p pair) bool { return p.key == f.Name })
+			given := slices.ContainsFunc(pairs, func(p keyValuePair) bool { return p.key == f.Name })
 			if given || !slices.Contains(allowed, f.Name) {
 				continue
 			}
@@ -91,7 +91,7 @@ func (s *commands) fetchQuietly(cmd *cobra.Command, call adminclient.Call, into 
 	quiet.Stdin = strings.NewReader("")
 	quiet.Stdout = io.Discard
 	quiet.Stderr = io.Discard
-	quiet.Terminal = false
+	quiet.StdoutIsTerminal = false
 	quiet.Flags.Output = session.FormatJSON
 
 	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)

@@ -27,7 +27,7 @@ func (s *commands) consoleCommand() *cobra.Command {
 		GroupID: session.GroupNode,
 		Long: `Serve the web console at a local URL until Ctrl+C. Works with any server that the other
 commands can reach, with the same credentials. Only someone who knows the URL can use it.`,
-		Example:           "  " + s.Name + " console",
+		Example:           "  " + s.ProgramName + " console",
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -53,7 +53,7 @@ commands can reach, with the same credentials. Only someone who knows the URL ca
 			secretPrefix := "/" + strings.ToLower(rand.Text())
 			errorLog := log.New(s.Stderr, "", 0)
 			server := &http.Server{
-				Handler:           http.StripPrefix(secretPrefix, client.Forward(errorLog)),
+				Handler:           http.StripPrefix(secretPrefix, client.ProxyHandler(errorLog)),
 				ErrorLog:          errorLog,
 				ReadHeaderTimeout: 10 * time.Second,
 			}

@@ -19,7 +19,7 @@ import (
 )
 
 // fieldJSON turns a command-line value into the JSON of its field. readFile reads the file of a key@=file pair.
-func fieldJSON(field *resource.Field, p pair, readFile func(string) ([]byte, error)) (json.RawMessage, error) {
+func fieldJSON(field *resource.Field, p keyValuePair, readFile func(string) ([]byte, error)) (json.RawMessage, error) {
 	switch p.op {
 	case asJSON: // key:=json
 		if !json.Valid([]byte(p.value)) {
@@ -42,7 +42,7 @@ func fieldJSON(field *resource.Field, p pair, readFile func(string) ([]byte, err
 
 // fromFile converts the content of a file. Source code becomes base64, text and JSON stay as they are, and anything
 // else is converted as if it had been typed. A secret loses its final line break.
-func fromFile(field *resource.Field, p pair, content []byte) (json.RawMessage, error) {
+func fromFile(field *resource.Field, p keyValuePair, content []byte) (json.RawMessage, error) {
 	switch field.Type {
 	case "bytes":
 		return display.JSONString(base64.StdEncoding.EncodeToString(content)), nil
@@ -63,7 +63,7 @@ func fromFile(field *resource.Field, p pair, content []byte) (json.RawMessage, e
 }
 
 // invalidJSONError returns an error that says where and why data, the value of p, is not valid JSON.
-func invalidJSONError(p pair, data []byte) error {
+func invalidJSONError(p keyValuePair, data []byte) error {
 	place := ""
 	err := json.Unmarshal(data, new(any))
 	if p.op == asFile {
@@ -84,7 +84,7 @@ func invalidJSONError(p pair, data []byte) error {
 }
 
 // fromText converts text to the JSON of the field's type. p is the argument that the text came from.
-func fromText(field *resource.Field, p pair, text string) (json.RawMessage, error) {
+func fromText(field *resource.Field, p keyValuePair, text string) (json.RawMessage, error) {
 	switch field.Type {
 	case "strings":
 		return fromCommaList(p, text)
@@ -147,7 +147,7 @@ func fromText(field *resource.Field, p pair, text string) (json.RawMessage, erro
 }
 
 // fromCommaList converts comma-separated values to a JSON list. Spaces around them are ignored.
-func fromCommaList(p pair, text string) (json.RawMessage, error) {
+func fromCommaList(p keyValuePair, text string) (json.RawMessage, error) {
 	text = strings.TrimSpace(text)
 	switch {
 	case text == "":
@@ -162,7 +162,7 @@ func fromCommaList(p pair, text string) (json.RawMessage, error) {
 
 // fromJSON converts a key:=json value as leniently as the original DGate CLI did: fractions are cut off, and a string
 // is also accepted for a list or a duration.
-func fromJSON(field *resource.Field, p pair) (json.RawMessage, error) {
+func fromJSON(field *resource.Field, p keyValuePair) (json.RawMessage, error) {
 	var value any
 	if err := json.Unmarshal([]byte(p.value), &value); err != nil {
 		return nil, invalidJSONError(p, []byte(p.value))
@@ -192,7 +192,7 @@ func fromJSON(field *resource.Field, p pair) (json.RawMessage, error) {
 
 // truncateNumber drops the fraction of a JSON number. An integer is not converted to a float, so it keeps its
 // precision.
-func truncateNumber(p pair) (json.RawMessage, error) {
+func truncateNumber(p keyValuePair) (json.RawMessage, error) {
 	text := strings.TrimSpace(p.value)
 	if _, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return json.RawMessage(text), nil
@@ -207,7 +207,7 @@ func truncateNumber(p pair) (json.RawMessage, error) {
 
 // fromMilliseconds converts milliseconds to the JSON of a duration, in nanoseconds. parseErr is the error of parsing
 // ms, if any.
-func fromMilliseconds(ms float64, p pair, parseErr error) (json.RawMessage, error) {
+func fromMilliseconds(ms float64, p keyValuePair, parseErr error) (json.RawMessage, error) {
 	if parseErr == nil && math.Abs(ms) >= float64(math.MaxInt64/int64(time.Millisecond)) {
 		parseErr = strconv.ErrRange
 	}
@@ -216,7 +216,7 @@ func fromMilliseconds(ms float64, p pair, parseErr error) (json.RawMessage, erro
 
 // jsonOrInputError returns the JSON of v. If err, the error of parsing v, is not nil, it returns an input error
 // instead.
-func jsonOrInputError(v any, p pair, err error) (json.RawMessage, error) {
+func jsonOrInputError(v any, p keyValuePair, err error) (json.RawMessage, error) {
 	if err != nil {
 		if numErr := new(strconv.NumError); errors.As(err, &numErr) {
 			err = fmt.Errorf("%q: %w", numErr.Num, numErr.Err)

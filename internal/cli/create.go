@@ -32,10 +32,10 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 		return createIfAbsent(ctx, s, client, in)
 	}
 
-	existing, _ := client.Untraced().Get(ctx, in.key()) // only for the prompt and the note, so errors are ignored
+	existing, _ := client.WithoutTracing().Get(ctx, in.key()) // only for the prompt and the note, so errors are ignored
 
 	// A script inherits the standard input of its terminal, so there is no prompt with redirected output either.
-	interactive := s.Terminal && session.IsTerminal(s.Stdin) && session.IsTerminal(s.Stderr)
+	interactive := s.StdoutIsTerminal && session.IsTerminal(s.Stdin) && session.IsTerminal(s.Stderr)
 	if existing != nil && interactive && !s.yes {
 		fmt.Fprintf(
 			s.Stderr, "%s already exists: create replaces all its fields, and set only those that you give\n",
@@ -56,20 +56,20 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 		fmt.Fprintln(s.Stderr, note)
 	}
 	s.Warn(written.Warnings...)
-	if interactive && in.kind.Name == "namespace" && in.values["denyByDefault"] == nil {
+	if interactive && in.kind.Name == "namespace" && in.fieldValues["denyByDefault"] == nil {
 		fmt.Fprintln(
 			s.Stderr, "note: its routes are public unless they have a guard; "+
 				"for the settings of a new project, repeat the command with --safe-defaults",
 		)
 	}
 
-	return s.Print(in.kind, in.createOutput(s.Terminal))
+	return s.Print(in.kind, in.createOutput(s.StdoutIsTerminal))
 }
 
 // createIfAbsent creates a resource, or prints the one that exists. The server decides, so there is no race.
 func createIfAbsent(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
-	written, err := in.put(ctx, client, in.body(), nil, adminclient.Condition{Absent: true})
-	if s.tellIfLeftUnchanged(in, err) {
+	written, err := in.put(ctx, client, in.body(), nil, adminclient.Condition{MustBeAbsent: true})
+	if s.reportIfAlreadyExists(in, err) {
 		stored, err := client.Get(ctx, in.key())
 		if err != nil {
 			return err
@@ -81,12 +81,12 @@ func createIfAbsent(ctx context.Context, s *commands, client *adminclient.Client
 	}
 
 	s.Warn(written.Warnings...)
-	return s.Print(in.kind, in.createOutput(s.Terminal))
+	return s.Print(in.kind, in.createOutput(s.StdoutIsTerminal))
 }
 
-// tellIfLeftUnchanged reports whether err only means that --if-absent has left an existing resource alone. If so, it
+// reportIfAlreadyExists reports whether err only means that --if-absent has left an existing resource alone. If so, it
 // also tells the user. err may be nil.
-func (s *commands) tellIfLeftUnchanged(in *input, err error) bool {
+func (s *commands) reportIfAlreadyExists(in *input, err error) bool {
 	if !s.ifAbsent || err == nil || resource.CodeOf(err) != resource.PreconditionFailed {
 		return false
 	}
@@ -106,7 +106,7 @@ func (in *input) addSafeDefaults() error {
 		return err
 	}
 
-	maps.Copy(values, in.values)
-	in.values = values
+	maps.Copy(values, in.fieldValues)
+	in.fieldValues = values
 	return nil
 }

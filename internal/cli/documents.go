@@ -45,7 +45,7 @@ func listDocuments(ctx context.Context, s *commands, client *adminclient.Client,
 		return err
 	}
 
-	rows, err := display.Rows(data)
+	rows, err := display.ParseRows(data)
 	if err != nil {
 		return err
 	}
@@ -68,8 +68,8 @@ func (in *input) put(
 		return client.Put(ctx, in.key(), body, cond)
 	}
 
-	expirySource := &input{kind: in.kind, values: storedFields}
-	if in.values["expiresAt"] != nil {
+	expirySource := &input{kind: in.kind, fieldValues: storedFields}
+	if in.fieldValues["expiresAt"] != nil {
 		expirySource = in
 	}
 	return client.PutUntil(ctx, in.key(), expirySource.stringValue("expiresAt"), body, cond)

@@ -39,16 +39,16 @@ func (s *commands) dryRun(ctx context.Context, cmd *cobra.Command, client *admin
 		}
 		s.Warn(effects.Warnings...)
 		applied.Index = effects.Index
-		applied.ReadOnly = effects.ReadOnly
-		applied.Results = append(applied.Results, effects.Each...)
+		applied.ReadOnly = effects.TokenIsReadOnly
+		applied.Results = append(applied.Results, effects.PerOperation...)
 	}
 
 	data, err := resource.MarshalUnescaped(applied)
 	if err != nil {
 		return err
 	}
-	p := &plan.Plan{Ops: ops, Effects: &adminclient.Effects{Each: applied.Results, JSON: data}}
-	return cmp.Or(plan.Show(s.Session, cmd, p), s.CheckStrict())
+	p := &plan.Plan{Ops: ops, Effects: &adminclient.Effects{PerOperation: applied.Results, JSON: data}}
+	return cmp.Or(plan.Show(s.Session, cmd, p), s.FailIfStrictWarnings())
 }
 
 // setOperations returns the operation that set would perform: a put that requires the version that was read.
@@ -66,7 +66,7 @@ func setOperations(
 
 	// The body of a document is only its data, but an operation needs the whole document.
 	if in.kind.Scope == resource.InCollection {
-		maps.Copy(storedFields, in.values)
+		maps.Copy(storedFields, in.fieldValues)
 		storedFields["data"] = body
 		if body, err = resource.MarshalUnescaped(storedFields); err != nil {
 			return nil, err

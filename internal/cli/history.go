@@ -30,8 +30,8 @@ func (s *commands) historyCommand() *cobra.Command {
 		GroupID: session.GroupHistory,
 		Long: `Show who changed what, newest first: + created, ~ changed, - deleted.
 Each line is a transaction; pass its index to revert to undo it.`,
-		Example: "  " + s.Name + " history\n  " + s.Name + " history route users\n  " +
-			s.Name + " history show 1240",
+		Example: "  " + s.ProgramName + " history\n  " + s.ProgramName + " history route users\n  " +
+			s.ProgramName + " history show 1240",
 		Args: session.ArgCount(
 			0, 2, "input error: history takes a kind and a name, as in history route users",
 		),
@@ -50,7 +50,7 @@ Each line is a transaction; pass its index to revert to undo it.`,
 				return err
 			}
 
-			printResponse := session.DecodeThen(func(transactions []resource.Transaction) error {
+			printResponse := session.DecodeJSONThen(func(transactions []resource.Transaction) error {
 				return s.printHistory(transactions, limit)
 			})
 			// With -o json and the like, the response is printed as it is.
@@ -74,7 +74,7 @@ func parseKind(word string) (*resource.Kind, error) {
 	kind, ok := resource.KindByName(word)
 	if !ok {
 		return nil, fmt.Errorf(
-			"input error: unknown resource kind %s%s", word, resource.Hint(word, "the kinds are", resource.KindNames()),
+			"input error: unknown resource kind %s%s", word, resource.SuggestionSuffix(word, "the kinds are", resource.KindNames()),
 		)
 	}
 	return kind, nil
@@ -108,14 +108,14 @@ func (s *commands) printHistory(transactions []resource.Transaction, limit int) 
 		for _, t := range transactions {
 			// Person is the readable name of an author who used single sign-on. Programs that read the table rely on
 			// Author, so Person replaces it only on a terminal.
-			if s.Terminal {
+			if s.StdoutIsTerminal {
 				t.Author = cmp.Or(t.Person, t.Author)
 			}
 			row := historyRow(
 				withAuthor,
 				strconv.FormatUint(t.Index, 10),
 				t.Time.Local().Format("2006-01-02 15:04:05"),
-				display.Shorten(display.SafeLine(cmp.Or(t.Author, "-"))),
+				display.ShortenCell(display.SafeLine(cmp.Or(t.Author, "-"))),
 				display.SafeLine(cmp.Or(t.Source, "api")),
 				summarizeChanges(t),
 			)
@@ -123,7 +123,7 @@ func (s *commands) printHistory(transactions []resource.Transaction, limit int) 
 		}
 	})
 
-	if _, err := s.Stdout.Write(display.TrimLines(table)); err != nil || len(transactions) < limit {
+	if _, err := s.Stdout.Write(display.TrimTrailingSpaces(table)); err != nil || len(transactions) < limit {
 		return err
 	}
 	_, err := fmt.Fprintf(s.Stderr, "for older ones: --before %d\n", transactions[len(transactions)-1].Index)
@@ -161,7 +161,7 @@ func summarizeChanges(tx resource.Transaction) string {
 	for i, c := range tx.Changes {
 		// The default namespace is left out of names.
 		name := strings.Replace(plan.FormatName(c.Kind, c.Key), " "+resource.DefaultNamespace+"/", " ", 1)
-		entry := plan.Signs[c.Action] + " " + name
+		entry := plan.SignByAction[c.Action] + " " + name
 		if i > 0 && len(summary)+len(entry) > maxSummary {
 			// More counts the changes that the server left out of the list.
 			return fmt.Sprintf("%s and %d more", summary, len(tx.Changes)-i+tx.More)
@@ -169,7 +169,7 @@ func summarizeChanges(tx resource.Transaction) string {
 		if i > 0 {
 			summary += ", "
 		}
-		summary += display.Shorten(entry)
+		summary += display.ShortenCell(entry)
 	}
 	return summary
 }
@@ -177,10 +177,10 @@ func summarizeChanges(tx resource.Transaction) string {
 func (s *commands) showHistoryCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "show <index>", Short: "Show a transaction with the fields that it changed",
-		Example: "  " + s.Name + " history show 1240",
+		Example: "  " + s.ProgramName + " history show 1240",
 		Args:    requireIndexArg("history show"), ValidArgsFunction: s.completeIndexes,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			show := session.DecodeThen(s.printTransaction)
+			show := session.DecodeJSONThen(s.printTransaction)
 			if s.WantsMachineOutput(cmd) {
 				show = s.PrintData
 			}
@@ -209,7 +209,7 @@ func (s *commands) printTransaction(tx resource.Transaction) error {
 	if tx.Author != "" {
 		byAuthor = " by " + display.SafeLine(tx.Author)
 	}
-	if s.Terminal && tx.Person != "" {
+	if s.StdoutIsTerminal && tx.Person != "" {
 		byAuthor += " (" + display.SafeLine(tx.Person) + ")"
 	}
 	fmt.Fprintf(

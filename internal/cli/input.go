@@ -17,10 +17,10 @@ import (
 
 // input holds the fields of a resource that the arguments of one command give.
 type input struct {
-	kind       *resource.Kind
-	values     map[string]json.RawMessage // by field name
-	pairs      []pair                     // as they were typed
-	npmBundled bool                       // whether npm packages were bundled into the code of a file
+	kind        *resource.Kind
+	fieldValues map[string]json.RawMessage // by field name
+	pairs       []keyValuePair             // as they were typed
+	npmBundled  bool                       // whether npm packages were bundled into the code of a file
 }
 
 // readInput parses arguments that may set the allowed fields. A positional argument is the value of the last key field,
@@ -38,7 +38,7 @@ func (s *commands) readInput(kind *resource.Kind, args []string, allowed []strin
 	startsWithPositional := len(positional) > 0 && positional[0] == args[0]
 	mayBeName := len(positional) > 0 && slices.Contains(allowed, nameField)
 	if mayBeName && (startsWithPositional || !setsOtherValue(kind, pairs, nameField, positional[0])) {
-		pairs = append(pairs, pair{key: nameField, op: asText, value: positional[0]})
+		pairs = append(pairs, keyValuePair{key: nameField, op: asText, value: positional[0]})
 		positional = positional[1:]
 	}
 	if len(positional) > 0 {
@@ -46,22 +46,22 @@ func (s *commands) readInput(kind *resource.Kind, args []string, allowed []strin
 	}
 
 	if s.Flags.Namespace != "" && slices.Contains(allowed, "namespace") {
-		pairs = append(pairs, pair{key: "namespace", op: asText, value: s.Flags.Namespace})
+		pairs = append(pairs, keyValuePair{key: "namespace", op: asText, value: s.Flags.Namespace})
 	}
 	return s.readPairs(kind, pairs, allowed)
 }
 
 // setsOtherValue reports whether one of the pairs sets field to something other than value.
-func setsOtherValue(kind *resource.Kind, pairs []pair, field, value string) bool {
-	return slices.ContainsFunc(pairs, func(p pair) bool {
+func setsOtherValue(kind *resource.Kind, pairs []keyValuePair, field, value string) bool {
+	return slices.ContainsFunc(pairs, func(p keyValuePair) bool {
 		f, ok := kind.FieldByName(p.key)
 		return ok && f.Name == field && p.value != value
 	})
 }
 
 // readPairs converts pairs to fields. It rejects keys that are not allowed, and a field that gets two different values.
-func (s *commands) readPairs(kind *resource.Kind, pairs []pair, allowed []string) (*input, error) {
-	in := &input{kind: kind, values: map[string]json.RawMessage{}, pairs: pairs}
+func (s *commands) readPairs(kind *resource.Kind, pairs []keyValuePair, allowed []string) (*input, error) {
+	in := &input{kind: kind, fieldValues: map[string]json.RawMessage{}, pairs: pairs}
 	var unknownKeys []string
 	for _, p := range pairs {
 		field, ok := kind.FieldByName(p.key)
@@ -74,10 +74,10 @@ func (s *commands) readPairs(kind *resource.Kind, pairs []pair, allowed []string
 		if err != nil {
 			return nil, err
 		}
-		if given, ok := in.values[field.Name]; ok && !bytes.Equal(given, value) {
+		if given, ok := in.fieldValues[field.Name]; ok && !bytes.Equal(given, value) {
 			return nil, fmt.Errorf("input error: %s is given twice", field.Name)
 		}
-		in.values[field.Name] = value
+		in.fieldValues[field.Name] = value
 	}
 
 	if len(unknownKeys) > 0 {
@@ -104,7 +104,7 @@ func suggestKey(unknownKeys, allowed []string) string {
 func (in *input) checkRequired(fields []string) error {
 	var missing []string
 	for _, f := range fields {
-		if _, ok := in.values[f]; !ok {
+		if _, ok := in.fieldValues[f]; !ok {
 			missing = append(missing, f)
 		}
 	}
@@ -148,7 +148,7 @@ func (in *input) withFileHint(err error) error {
 // stringValue returns the value of a string field, or "" if it was not given.
 func (in *input) stringValue(field string) string {
 	var text string
-	_ = json.Unmarshal(in.values[field], &text) // a value of another type is rejected later, with the whole object
+	_ = json.Unmarshal(in.fieldValues[field], &text) // a value of another type is rejected later, with the whole object
 	return text
 }
 
@@ -173,7 +173,7 @@ func (in *input) object() json.RawMessage { return in.objectWithFallbacks(nil) }
 // body returns the request body that stores the resource: the object, or the data of a document.
 func (in *input) body() json.RawMessage {
 	if in.kind.Scope == resource.InCollection {
-		return in.values["data"]
+		return in.fieldValues["data"]
 	}
 	return in.object()
 }
@@ -182,7 +182,7 @@ func (in *input) body() json.RawMessage {
 func (in *input) objectWithFallbacks(fallbacks map[string]string) json.RawMessage {
 	var members []display.Member
 	for _, f := range in.kind.Fields {
-		if value, ok := in.values[f.Name]; ok {
+		if value, ok := in.fieldValues[f.Name]; ok {
 			members = append(members, display.Member{Name: f.Name, Value: value})
 		} else if text, ok := fallbacks[f.Name]; ok {
 			members = append(members, display.Member{Name: f.Name, Value: json.RawMessage(text)})
@@ -199,7 +199,7 @@ func (s *commands) readFieldFile(in *input, field *resource.Field, name string) 
 		return content, err
 	}
 
-	code, wasBundled, err := npm.File{Path: name, Code: content, Limit: resource.MaxModuleSize}.Bundle()
+	code, wasBundled, err := npm.File{Path: name, Code: content, MaxBundleSize: resource.MaxModuleSize}.Bundle()
 	if err != nil || !wasBundled {
 		return content, err
 	}

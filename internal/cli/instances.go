@@ -41,7 +41,7 @@ func (s *commands) instanceNamespace() string {
 func (s *commands) listInstancesCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "list [<list>]", Aliases: []string{"ls"}, Short: "Show one list of instances, or all",
-		Example:           "  " + s.Name + " instance list orders",
+		Example:           "  " + s.ProgramName + " instance list orders",
 		Args:              session.ArgCount(0, 1, "instance list takes the name of at most one list"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -60,7 +60,7 @@ func (s *commands) editInstancesCommand(verb, short string) *cobra.Command {
 	return &cobra.Command{
 		Use:               verb + " <list> <host:port>...",
 		Short:             short,
-		Example:           "  " + s.Name + " " + example,
+		Example:           "  " + s.ProgramName + " " + example,
 		Args:              session.ArgCount(2, math.MaxInt, "name a list and at least one address, as in "+example),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -75,7 +75,7 @@ func (s *commands) editInstancesCommand(verb, short string) *cobra.Command {
 
 				var counts adminapi.InstanceCounts
 				emptied := json.Unmarshal(data, &counts) == nil && counts.Removed > 0 && counts.Total == 0
-				s.warnIfListUnusedOrEmptied(cmd.Context(), client.Untraced(), listName, emptied)
+				s.warnIfListUnusedOrEmptied(cmd.Context(), client.WithoutTracing(), listName, emptied)
 				return s.PrintData(data)
 			})
 		},

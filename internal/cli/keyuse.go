@@ -18,14 +18,14 @@ import (
 // column of a table, or as a note for a single key.
 func (s *commands) printStored(ctx context.Context, client *adminclient.Client, in *input, data json.RawMessage) error {
 	asTable := s.Flags.Output == session.FormatTable
-	keysOnTerminal := s.Terminal && in.kind.Name == "key"
+	keysOnTerminal := s.StdoutIsTerminal && in.kind.Name == "key"
 	if !keysOnTerminal || (!asTable && !display.IsObject(data)) {
 		return s.Print(in.kind, data)
 	}
 
 	var uses traffic.KeyUses
 	query := url.Values{"namespace": {in.key().Namespace}, "key": {in.stringValue("name")}}
-	response, err := client.Untraced().FetchData(ctx, adminclient.Get(query, "stats", "keys"))
+	response, err := client.WithoutTracing().FetchData(ctx, adminclient.Get(query, "stats", "keys"))
 	if err != nil || json.Unmarshal(response, &uses) != nil || len(uses.Keys) == 0 { // older servers lack the endpoint
 		return s.Print(in.kind, data)
 	}
@@ -42,7 +42,7 @@ func (s *commands) printStored(ctx context.Context, client *adminclient.Client, 
 // printKeyTable prints keys with their last use instead of their hash.
 func (s *commands) printKeyTable(kind *resource.Kind, data json.RawMessage, uses traffic.KeyUses) error {
 	const column = "last used"
-	rows, err := display.Rows(data)
+	rows, err := display.ParseRows(data)
 	if err != nil {
 		return err
 	}
@@ -53,8 +53,8 @@ func (s *commands) printKeyTable(kind *resource.Kind, data json.RawMessage, uses
 		lastUse[keyID{namespace: k.Namespace, name: k.Name}] = display.LastUse(k, uses.Missing)
 	}
 	for _, row := range rows {
-		// Without a field (nil), Cell just converts the JSON string to text.
-		id := keyID{namespace: display.Cell(nil, row["namespace"]), name: display.Cell(nil, row["name"])}
+		// Without a field (nil), FormatCell just converts the JSON string to text.
+		id := keyID{namespace: display.FormatCell(nil, row["namespace"]), name: display.FormatCell(nil, row["name"])}
 		row[column] = display.JSONString(lastUse[id])
 		delete(row, "hash")
 	}

@@ -19,15 +19,15 @@ var echoedDefaults = map[string]map[string]string{
 // createOutput returns the output of create: the input as the original CLI printed it, without secrets and source code.
 // A terminal gets the actual namespace instead of an empty one.
 func (in *input) createOutput(terminal bool) []byte {
-	output := &input{kind: in.kind, values: maps.Clone(in.values)}
+	output := &input{kind: in.kind, fieldValues: maps.Clone(in.fieldValues)}
 	for _, f := range in.kind.Fields {
 		if f.Secret && in.stringValue(f.Name) != "" {
-			output.values[f.Name] = display.JSONString(resource.Redacted)
+			output.fieldValues[f.Name] = display.JSONString(resource.Redacted)
 		}
 	}
 
 	if f := display.SourceField(in.kind); f != nil {
-		delete(output.values, f.Name)
+		delete(output.fieldValues, f.Name)
 	}
 
 	// fallbacks has JSON values for the fields that were not given.
@@ -56,10 +56,10 @@ var extensionRules = map[string]struct {
 
 // setFieldFromFileExtension sets a field listed in [extensionRules] from the extension of the file that p names, unless
 // the user has set it.
-func setFieldFromFileExtension(in *input, p pair) {
+func setFieldFromFileExtension(in *input, p keyValuePair) {
 	rule, ok := extensionRules[in.kind.Name]
 	isSourceFile := ok && p.key == rule.from && p.op == asFile
-	if !isSourceFile || in.values[rule.field] != nil {
+	if !isSourceFile || in.fieldValues[rule.field] != nil {
 		return
 	}
 
@@ -68,6 +68,6 @@ func setFieldFromFileExtension(in *input, p pair) {
 		extension = ".js" // bundling produces JavaScript, also from TypeScript
 	}
 	if value, ok := rule.byExtension[extension]; ok {
-		in.values[rule.field] = display.JSONString(value)
+		in.fieldValues[rule.field] = display.JSONString(value)
 	}
 }

@@ -21,14 +21,14 @@ func (s *commands) policyCommand() *cobra.Command {
 	policies := &cobra.Command{
 		Use: "policy", Aliases: []string{"policies"}, Short: "Show the policies that resources can use",
 		GroupID: session.GroupNode, RunE: session.ShowHelpOrRejectSubcommand,
-		Example: "  " + s.Name + " policy show cors",
+		Example: "  " + s.ProgramName + " policy show cors",
 		Long:    "Show the policies that namespaces, routes and services can list in their use field.",
 	}
 
 	policies.AddCommand(
 		&cobra.Command{
 			Use: "list", Aliases: []string{"ls"}, Short: "List the policies",
-			Example: "  " + s.Name + " policy list",
+			Example: "  " + s.ProgramName + " policy list",
 			Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				return s.printPolicies(cmd, func(all []policyinfo.Policy) (any, string, error) {
@@ -38,7 +38,7 @@ func (s *commands) policyCommand() *cobra.Command {
 		},
 		&cobra.Command{
 			Use: "show <name>", Aliases: []string{"get"}, Short: "Show the options of a policy, and an example",
-			Example: "  " + s.Name + " policy show cors",
+			Example: "  " + s.ProgramName + " policy show cors",
 			Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 			RunE: func(cmd *cobra.Command, args []string) error {
 				return s.printPolicies(cmd, func(all []policyinfo.Policy) (any, string, error) {
@@ -50,7 +50,7 @@ func (s *commands) policyCommand() *cobra.Command {
 					i := slices.Index(names, args[0])
 					if i < 0 {
 						return nil, "", fmt.Errorf(
-							"the server has no policy %q%s", args[0], resource.Hint(args[0], "available:", names),
+							"the server has no policy %q%s", args[0], resource.SuggestionSuffix(args[0], "available:", names),
 						)
 					}
 					return all[i], policyHelp(all[i]), nil
@@ -70,7 +70,7 @@ func (s *commands) printPolicies(
 	return s.CallAndShow(
 		cmd,
 		adminclient.Get(nil, "api", "v1", "policy"),
-		s.ThenEndOutput(session.DecodeThen(func(all []policyinfo.Policy) error {
+		s.ThenEndOutput(session.DecodeJSONThen(func(all []policyinfo.Policy) error {
 			data, text, err := format(all)
 			if err != nil {
 				return err

@@ -68,7 +68,7 @@ func (p Program) newCommands() *commands {
 	}
 
 	return &commands{Session: &session.Session{
-		Name: p.Name, Version: p.Version, Getenv: p.Getenv, Setenv: p.Setenv, Limits: p.Limits,
+		ProgramName: p.Name, Version: p.Version, Getenv: p.Getenv, Setenv: p.Setenv, Limits: p.Limits,
 	}}
 }
 
@@ -126,19 +126,19 @@ func Exit(code int, text string) error { return session.Exit(code, text) }
 // rootCommand builds a new tree of commands, so that runs share nothing. extraCommands is [Program.Commands], and may
 // be nil.
 func (s *commands) rootCommand(extraCommands func() []*cobra.Command) *cobra.Command {
-	name, _, _ := strings.Cut(s.Name, " ") // "caddy" for "caddy dgate"
+	name, _, _ := strings.Cut(s.ProgramName, " ") // "caddy" for "caddy dgate"
 	root := &cobra.Command{
 		Use:         name,
-		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: s.Name},
+		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: s.ProgramName},
 		Short:       "Manage the resources of a DGate gateway",
 		Long:        rootHelp,
-		Example: "  " + s.Name + " apply -f resources.yaml\n  " +
-			s.Name + " service create users urls=http://10.0.0.1:8080\n  " +
-			s.Name + ` route create users 'paths=/users/*' service=users use:='[{"key-auth":{}}]'`,
+		Example: "  " + s.ProgramName + " apply -f resources.yaml\n  " +
+			s.ProgramName + " service create users urls=http://10.0.0.1:8080\n  " +
+			s.ProgramName + ` route create users 'paths=/users/*' service=users use:='[{"key-auth":{}}]'`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		// A completion script is for a whole program, so there is none if this is a subcommand of another.
-		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: s.Name != name},
+		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: s.ProgramName != name},
 		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			s.SetDefaultOutput(cmd)
@@ -204,19 +204,19 @@ func caddyOnlyCommands() (commands []*cobra.Command) {
 func (s *commands) versionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "Print the version and build commit",
-		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, Example: "  " + s.Name + " version",
+		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, Example: "  " + s.ProgramName + " version",
 		RunE: func(*cobra.Command, []string) error { return s.printVersion() },
 	}
 }
 
 func (s *commands) printVersion() error {
-	_, err := fmt.Fprintf(s.Stdout, "%s version %s\n", s.Name, s.Version)
+	_, err := fmt.Fprintf(s.Stdout, "%s version %s\n", s.ProgramName, s.Version)
 	return err
 }
 
 // serverCommands returns the commands that ask about the server instead of managing resources.
 func (s *commands) serverCommands() []*cobra.Command {
-	changelog := s.RequestCommand(
+	changelog := s.NewRequestCommand(
 		"changelog", "Show the change count and a state hash for comparing nodes", http.MethodGet, "changelog",
 	)
 	changelog.GroupID = session.GroupNode

@@ -12,7 +12,7 @@ import (
 
 // projectCommand returns the command that lists projects, which own resources.
 func (s *commands) projectCommand() *cobra.Command {
-	example := "  " + s.Name + " project list"
+	example := "  " + s.ProgramName + " project list"
 	projects := &cobra.Command{
 		Use: "project", Aliases: []string{"projects"}, Short: "List the projects that own resources",
 		GroupID: session.GroupFiles, RunE: session.ShowHelpOrRejectSubcommand, Example: example,

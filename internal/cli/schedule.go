@@ -15,16 +15,16 @@ func (s *commands) scheduleCommand() *cobra.Command {
 	schedules := &cobra.Command{
 		Use: "schedule", Aliases: []string{"schedules"}, Short: "List and run scheduled jobs (cron)",
 		GroupID: session.GroupNode, RunE: session.ShowHelpOrRejectSubcommand,
-		Example: "  " + s.Name + " schedule list",
+		Example: "  " + s.ProgramName + " schedule list",
 		Long:    "List scheduled modules, or run one now.",
 	}
 
-	list := s.RequestCommand(
+	list := s.NewRequestCommand(
 		"list", "List scheduled modules with their next run, last run and last error", http.MethodGet, "api", "v1",
 		"schedule",
 	)
 	list.Aliases = []string{"ls"}
-	list.Example = "  " + s.Name + " schedule list"
+	list.Example = "  " + s.ProgramName + " schedule list"
 
 	schedules.AddCommand(list, s.runScheduleCommand(), session.HelpCommand(schedules))
 	return schedules
@@ -35,7 +35,7 @@ func (s *commands) runScheduleCommand() *cobra.Command {
 		Use:               "run <module>",
 		Short:             "Run a module's scheduled hook now",
 		Long:              "Run a module's scheduled hook now, on the node at --admin. If the job is running\non any node, waits for that run first. Fails if the new run fails.",
-		Example:           "  " + s.Name + " schedule run clean",
+		Example:           "  " + s.ProgramName + " schedule run clean",
 		ValidArgsFunction: s.completeNames("module"),
 		Args: session.ArgCount(
 			1, 1, "schedule run takes the name of one module, as in schedule run clean",
@@ -46,7 +46,7 @@ func (s *commands) runScheduleCommand() *cobra.Command {
 				request["namespace"] = s.Flags.Namespace
 			}
 			call := adminclient.Post(request, "api", "v1", "schedule", "run")
-			return s.CallAndShow(cmd, call, func(json.RawMessage) error { return s.EndOutput() })
+			return s.CallAndShow(cmd, call, func(json.RawMessage) error { return s.PrintClosingBlankLine() })
 		},
 	}
 }

@@ -22,7 +22,7 @@ func (s *commands) schemaCommand() *cobra.Command {
 
 	resources := &cobra.Command{
 		Use: "resources", Short: "Print the JSON Schema of resource files",
-		Example: "  " + s.Name + " schema resources > " + schemas.FileName,
+		Example: "  " + s.ProgramName + " schema resources > " + schemas.FileName,
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, RunE: run,
 	}
 	schema := &cobra.Command{
@@ -32,7 +32,7 @@ func (s *commands) schemaCommand() *cobra.Command {
 
 	schema.AddCommand(resources, &cobra.Command{
 		Use: "openapi", Short: "Print the OpenAPI description of the admin API",
-		Example: "  " + s.Name + " schema openapi -o yaml",
+		Example: "  " + s.ProgramName + " schema openapi -o yaml",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, RunE: run,
 	}, session.HelpCommand(schema))
 	return schema

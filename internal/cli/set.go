@@ -62,7 +62,7 @@ func (in *input) fetchStored(
 
 // hasNonKeyField reports whether a field was given besides those that identify the resource.
 func (in *input) hasNonKeyField() bool {
-	for field := range in.values {
+	for field := range in.fieldValues {
 		if !slices.Contains(in.kind.KeyFields(), field) {
 			return true
 		}
@@ -74,34 +74,34 @@ func (in *input) hasNonKeyField() bool {
 // it is the stored data with the given data applied as a merge patch.
 func (in *input) mergedBody(storedFields map[string]json.RawMessage) (json.RawMessage, error) {
 	if in.kind.Scope == resource.InCollection {
-		if in.values["data"] == nil {
+		if in.fieldValues["data"] == nil {
 			return storedFields["data"], nil
 		}
-		return mergePatch(storedFields["data"], in.values["data"])
+		return mergePatch(storedFields["data"], in.fieldValues["data"])
 	}
 
 	// The merged body includes the stored version number. For such a body, the server does not check whether a duration
 	// lacks its unit, so check the user's values here.
 	for _, p := range in.pairs {
 		if f, ok := in.kind.FieldByName(p.key); ok && f.Type == "duration" {
-			if err := resource.CheckDurationUnit(f.Name, in.values[f.Name]); err != nil {
+			if err := resource.CheckDurationUnit(f.Name, in.fieldValues[f.Name]); err != nil {
 				return nil, fmt.Errorf("input error: %w", err)
 			}
 		}
 	}
 
 	merged := maps.Clone(storedFields)
-	if rule, ok := extensionRules[in.kind.Name]; ok && in.values[rule.from] != nil {
+	if rule, ok := extensionRules[in.kind.Name]; ok && in.fieldValues[rule.from] != nil {
 		// A field such as moduleType was deduced from the extension of the file that is being replaced, so its stored
 		// value no longer applies.
 		delete(merged, rule.field)
 	}
-	if in.kind.Name == "route" && in.values["preserveHost"] != nil {
+	if in.kind.Name == "route" && in.fieldValues["preserveHost"] != nil {
 		// A response shows an unset preserveHost as false. In a body with a version, which may be such a response sent
-		// back, the server would therefore not take false as the user's choice. See resource.HostMarker.
+		// back, the server would therefore not take false as the user's choice. See resource.PreserveHostMarker.
 		delete(merged, "version")
 	}
-	maps.Copy(merged, in.values)
+	maps.Copy(merged, in.fieldValues)
 	return resource.MarshalUnescaped(merged)
 }
 
@@ -133,10 +133,10 @@ func mergePatch(before, patch json.RawMessage) (json.RawMessage, error) {
 // withoutSource removes a resource's source code from its JSON, because it is too long to print back.
 func withoutSource(kind *resource.Kind, object json.RawMessage) json.RawMessage {
 	stored := &input{kind: kind}
-	if display.SourceField(kind) == nil || json.Unmarshal(object, &stored.values) != nil {
+	if display.SourceField(kind) == nil || json.Unmarshal(object, &stored.fieldValues) != nil {
 		return object
 	}
-	delete(stored.values, display.SourceField(kind).Name)
+	delete(stored.fieldValues, display.SourceField(kind).Name)
 	return stored.object()
 }
 
@@ -157,7 +157,7 @@ func describeReplacement(kind *resource.Kind, key resource.Key, before, after js
 		case old == nil:
 			changes = append(changes, f.Name+" (was not set)")
 		default:
-			changes = append(changes, f.Name+" (was "+display.Shorten(display.SafeLine(string(old)))+")")
+			changes = append(changes, f.Name+" (was "+display.ShortenCell(display.SafeLine(string(old)))+")")
 		}
 	}
 

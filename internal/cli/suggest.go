@@ -35,9 +35,9 @@ func suggestKindBeforeVerb(root *cobra.Command, args []string) error {
 	return session.Exit(session.ExitFailure, session.UnknownCommandMessage(root, words[0], kind.Name+" "+verbName))
 }
 
-// warnIfFollowMeantFile warns if -f, which is --follow for these commands, seems to be meant for a resource file. It
-// cannot be an error, because a.yaml is a valid name of a resource.
-func (s *commands) warnIfFollowMeantFile(cmd *cobra.Command, args []string) {
+// warnIfFollowFlagMeantFile warns if -f, which is --follow for these commands, seems to be meant for a resource file.
+// It cannot be an error, because a.yaml is a valid name of a resource.
+func (s *commands) warnIfFollowFlagMeantFile(cmd *cobra.Command, args []string) {
 	isFile := func(arg string) bool {
 		return arg == "-" ||
 			(!strings.Contains(arg, "=") && slices.Contains([]string{".", ".yaml", ".yml", ".json"}, filepath.Ext(arg)))
@@ -48,6 +48,6 @@ func (s *commands) warnIfFollowMeantFile(cmd *cobra.Command, args []string) {
 		if cmd.Name() == "delete" {
 			advice = "delete resources by name, or remove them from the file and review %s diff --prune -f %s"
 		}
-		s.Warn(lint.IneffectiveFlag.New("-f means --follow here; "+advice, s.Name, display.SafeLine(args[i])))
+		s.Warn(lint.IneffectiveFlag.New("-f means --follow here; "+advice, s.ProgramName, display.SafeLine(args[i])))
 	}
 }

@@ -43,17 +43,17 @@ func (u *undoFlags) previewAndApply(
 	if s.WantsMachineOutput(cmd) {
 		err = plan.Print(s.Session, effects.JSON)
 	} else {
-		for _, e := range effects.Each {
+		for _, e := range effects.PerOperation {
 			plan.ShowChange(s.Session, e.Action, e.Kind, e.Key, e.Fields)
 		}
 		// The undo would delete these values, which modules keep in dgate/storage.
-		for _, values := range effects.Drops {
+		for _, values := range effects.StorageDrops {
 			fmt.Fprintln(s.Stderr, "drops from dgate/storage:", display.SafeLine(values))
 		}
 	}
 
 	// Stop after the preview if it failed, if only a dry run was asked for, or if nothing would change.
-	if err := cmp.Or(err, s.CheckStrict()); err != nil || u.dryRun || !plan.HasChanges(effects) {
+	if err := cmp.Or(err, s.FailIfStrictWarnings()); err != nil || u.dryRun || !plan.HasChanges(effects) {
 		return err
 	}
 	if err := s.Confirm(u.yes); err != nil {
@@ -83,7 +83,7 @@ Fails if one of its resources has changed since, or if a newer resource depends
 on one that would be deleted. If it changed or deleted secrets, keys or tokens,
 --credentials must say what to do with them. The plan lists the values that are
 dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
-		Example: "  " + s.Name + " revert 1240 --dry-run",
+		Example: "  " + s.ProgramName + " revert 1240 --dry-run",
 		Args:    requireIndexArg("revert"), ValidArgsFunction: s.completeIndexes,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			index, err := strconv.ParseUint(args[0], 10, 64)
@@ -125,8 +125,8 @@ func (s *commands) rollbackCommand() *cobra.Command {
 		Long: `Restore an earlier version of one resource, even a deleted one: the most recent
 different version, or the one given by --to. Without --to, a second rollback
 undoes the first. Asks for confirmation if run in a terminal.`,
-		Example: "  " + s.Name + " rollback route users\n  " + s.Name +
-			" rollback module auth --to 1240\n  " + s.Name + " rollback document ada collection=people",
+		Example: "  " + s.ProgramName + " rollback route users\n  " + s.ProgramName +
+			" rollback module auth --to 1240\n  " + s.ProgramName + " rollback document ada collection=people",
 		Args: session.ArgCount(
 			2, math.MaxInt, "input error: rollback takes a kind and a name, as in rollback route users",
 		),
@@ -136,7 +136,7 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 			if err != nil {
 				return err
 			}
-			allowed, required := keyFields(kind)
+			allowed, required := keyFieldNames(kind)
 			in, err := s.readInput(kind, args[1:], allowed)
 			if err != nil {
 				return err

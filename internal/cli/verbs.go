@@ -38,7 +38,7 @@ var verbs = []verb{
 		fields: everyField, run: runCreate,
 	},
 	{name: "set", short: "Update selected fields of a %s", fields: settableFields, run: runSet},
-	{name: "delete", aliases: []string{"rm"}, short: "Delete a %s", fields: keyFields, run: runDelete},
+	{name: "delete", aliases: []string{"rm"}, short: "Delete a %s", fields: keyFieldNames, run: runDelete},
 	{
 		name:            "list",
 		aliases:         []string{"ls"},
@@ -47,7 +47,7 @@ var verbs = []verb{
 		onManyResources: true,
 		run:             runList,
 	},
-	{name: getVerb, short: "Show a %s", fields: keyFields, run: runGet},
+	{name: getVerb, short: "Show a %s", fields: keyFieldNames, run: runGet},
 }
 
 // everyField returns the names of all fields of a kind, and of those that are required.
@@ -64,12 +64,12 @@ func everyField(k *resource.Kind) (allowed, required []string) {
 // settableFields allows all fields, and requires only those of the key.
 func settableFields(k *resource.Kind) (allowed, required []string) {
 	allowed, _ = everyField(k)
-	_, required = keyFields(k)
+	_, required = keyFieldNames(k)
 	return allowed, required
 }
 
-// keyFields returns the names of the fields that identify a resource, and of those that are required.
-func keyFields(k *resource.Kind) (allowed, required []string) {
+// keyFieldNames returns the names of the fields that identify a resource, and of those that are required.
+func keyFieldNames(k *resource.Kind) (allowed, required []string) {
 	for _, name := range k.KeyFields() {
 		allowed = append(allowed, name)
 		if f, ok := k.FieldByName(name); ok && f.Required {
@@ -79,10 +79,10 @@ func keyFields(k *resource.Kind) (allowed, required []string) {
 	return allowed, required
 }
 
-// scopeFields is like keyFields, but without the resource's own name, which leaves its namespace and collection.
+// scopeFields is like keyFieldNames, but without the resource's own name, which leaves its namespace and collection.
 func scopeFields(k *resource.Kind) (allowed, required []string) {
 	nameField := k.KeyFields()[len(k.KeyFields())-1]
-	all, needed := keyFields(k)
+	all, needed := keyFieldNames(k)
 	return without(all, nameField), without(needed, nameField)
 }
 
@@ -93,12 +93,12 @@ func without(words []string, word string) []string {
 // kindCommands returns a command for each kind of resource, such as route, with its verbs as subcommands.
 func (s *commands) kindCommands() []*cobra.Command {
 	var kindCmds []*cobra.Command
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		kindCmd := &cobra.Command{
 			Use: kind.Name, Aliases: append([]string{kind.Plural}, kind.Aliases...),
 			Short: "Manage " + kind.Plural, Long: kind.Help + "\n\n" + fieldHelp(kind, everyField),
 			GroupID: session.GroupResources,
-			Example: exampleText(s.Name, kind, verbs[0]), // the examples of create
+			Example: exampleText(s.ProgramName, kind, verbs[0]), // the examples of create
 			RunE:    session.ShowHelpOrRejectSubcommand,
 		}
 
@@ -142,9 +142,9 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 		Aliases: v.aliases,
 		Short:   verbSummary(kind, v),
 		Long:    verbSummary(kind, v) + ".\n\n" + fieldHelp(kind, v.fields),
-		Example: exampleText(s.Name, kind, v),
+		Example: exampleText(s.ProgramName, kind, v),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s.warnIfFollowMeantFile(cmd, args)
+			s.warnIfFollowFlagMeantFile(cmd, args)
 			in, err := s.readInput(kind, args, allowed)
 			if err != nil {
 				return err
@@ -184,7 +184,7 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 			if err := v.run(cmd.Context(), s, client, in); err != nil {
 				return err
 			}
-			return s.EndOutput()
+			return s.PrintClosingBlankLine()
 		},
 		ValidArgsFunction: s.completeArgs(kind, allowed),
 	}
@@ -252,7 +252,7 @@ func subresourceVerb(name, short string) verb {
 		}
 		return s.PrintData(data)
 	}
-	return verb{name: name, short: short, fields: keyFields, run: run}
+	return verb{name: name, short: short, fields: keyFieldNames, run: run}
 }
 
 // maxLinkedNames is the most referring resources that an error names.
@@ -266,13 +266,13 @@ func nameLinkedResourcesInError(ctx context.Context, client *adminclient.Client,
 	}
 
 	// Only the message says which kind refers to the resource.
-	kindIndex := slices.IndexFunc(resource.All, func(k *resource.Kind) bool {
+	kindIndex := slices.IndexFunc(resource.AllKinds, func(k *resource.Kind) bool {
 		return k.Scope != resource.InCollection && resource.IsStillLinkedBy(err.Error(), k)
 	})
 	if kindIndex < 0 {
 		return err
 	}
-	kind := resource.All[kindIndex]
+	kind := resource.AllKinds[kindIndex]
 
 	var names []string
 	// Errors are ignored: a resource that cannot be read is left out.
@@ -285,7 +285,7 @@ func nameLinkedResourcesInError(ctx context.Context, client *adminclient.Client,
 		return nil
 	}
 	namespace := cmp.Or(key.Namespace, key.Name) // the key of a namespace has only a Name
-	_ = plan.EachResource(ctx, client.Untraced(), kind, namespace, collectIfLinked)
+	_ = plan.EachResource(ctx, client.WithoutTracing(), kind, namespace, collectIfLinked)
 
 	if len(names) == 0 {
 		return err

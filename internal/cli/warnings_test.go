@@ -82,11 +82,11 @@ func (a combinationApp) Writer() *change.Writer {
 	return &change.Writer{Trusted: true, Store: a.Store, Code: a}
 }
 
-func (combinationApp) Live(context.Context, uint64) error { return nil }
+func (combinationApp) WaitUntilLive(context.Context, uint64) error { return nil }
 
 func (combinationApp) Check(_ context.Context, _ *state.DB, changes []change.Change) (lint.Findings, error) {
 	for _, name := range []string{"guarded", "wide"} {
-		if !slices.ContainsFunc(changes, func(c change.Change) bool { return c.Target().Name == name }) {
+		if !slices.ContainsFunc(changes, func(c change.Change) bool { return c.TargetKey().Name == name }) {
 			return nil, nil
 		}
 	}

@@ -16,12 +16,12 @@ var sources embed.FS
 // compileSources bundles the console's embedded TypeScript and CSS with esbuild, and returns the files for browsers by
 // name.
 func compileSources() (map[string][]byte, error) {
-	page, err := sources.ReadFile("app/" + Page)
+	page, err := sources.ReadFile("app/" + IndexPage)
 	if err != nil {
 		return nil, err
 	}
 
-	files := map[string][]byte{Page: page}
+	files := map[string][]byte{IndexPage: page}
 	result := api.Build(api.BuildOptions{
 		EntryPoints:      []string{"app.ts", "app.css"},
 		Plugins:          []api.Plugin{{Name: "embedded", Setup: setUpEmbeddedSources}},

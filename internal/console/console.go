@@ -18,12 +18,12 @@ import (
 	"time"
 )
 
-// Page is the name of the page itself. The others are below /dgate/console/.
-const Page = "index.html"
+// IndexPage is the name of the page itself. The others are below /dgate/console/.
+const IndexPage = "index.html"
 
 // contentTypes has the Content-Type of each file.
 var contentTypes = map[string]string{
-	Page: "text/html; charset=utf-8", "app.js": "text/javascript; charset=utf-8",
+	IndexPage: "text/html; charset=utf-8", "app.js": "text/javascript; charset=utf-8",
 	"app.css": "text/css; charset=utf-8",
 }
 

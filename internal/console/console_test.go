@@ -67,7 +67,7 @@ func TestDocsLinks(t *testing.T) {
 		}
 	}
 
-	for _, k := range resource.All {
+	for _, k := range resource.AllKinds {
 		if !linked[k.Name] {
 			t.Errorf("kind %s has no link", k.Name)
 		}
@@ -101,7 +101,7 @@ func TestRegistry(t *testing.T) {
 	if app := get(t, "app.js").Body.String(); !strings.Contains(app, registry.Kinds[0].Help) {
 		t.Error("the script lacks the registry")
 	}
-	if len(registry.Kinds) != len(resource.All) || len(registry.Policies) == 0 {
+	if len(registry.Kinds) != len(resource.AllKinds) || len(registry.Policies) == 0 {
 		t.Fatalf("%d kinds, %d policies", len(registry.Kinds), len(registry.Policies))
 	}
 

@@ -45,11 +45,11 @@ var (
 
 // declarationReader reads declarations line by line. The indentation shows what a line belongs to.
 type declarationReader struct {
-	all     declarations
-	module  string        // the module that the line is in, or ""
-	iface   *declaredType // the interface that the line is in, or nil
-	depth   int           // the indentation of that interface's members
-	comment []string      // the lines of the preceding doc comment
+	all         declarations
+	module      string        // the module that the line is in, or ""
+	iface       *declaredType // the interface that the line is in, or nil
+	memberDepth int           // the indentation of that interface's members
+	comment     []string      // the lines of the preceding doc comment
 }
 
 // declarationsJSON returns the declarations of the modules' API as JSON, for the console's editor.
@@ -73,14 +73,14 @@ func (r *declarationReader) readLine(text string, depth int) {
 	if depth == 0 {
 		r.module = ""
 	}
-	if depth < r.depth {
+	if depth < r.memberDepth {
 		r.iface = nil
 	}
 
 	if m := interfaceLine.FindStringSubmatch(text); m != nil {
 		name, extends := m[1], m[2]
 		r.iface = r.all.Types[name] // an interface may be declared in several parts
-		r.depth = depth + 1
+		r.memberDepth = depth + 1
 		if r.iface == nil {
 			r.iface = &declaredType{Members: []declared{}}
 			r.all.Types[name] = r.iface
@@ -96,7 +96,7 @@ func (r *declarationReader) readLine(text string, depth int) {
 	}
 
 	// Each of these patterns captures a name, and then the rest of its declaration.
-	if m := memberLine.FindStringSubmatch(text); m != nil && r.iface != nil && depth == r.depth {
+	if m := memberLine.FindStringSubmatch(text); m != nil && r.iface != nil && depth == r.memberDepth {
 		r.addDeclaration(&r.iface.Members, m[1], m[2])
 	} else if m := exportLine.FindStringSubmatch(text); m != nil && r.module != "" && depth == 1 {
 		exports := r.all.Modules[r.module]

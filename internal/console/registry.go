@@ -34,8 +34,8 @@ type field struct {
 // registryJSON describes all kinds and policies, and the settings of a new namespace.
 func registryJSON() ([]byte, error) {
 	var kinds []kind
-	for _, k := range resource.All {
-		described := kind{Name: k.Name, Plural: k.Plural, Help: k.Help, Keys: k.KeyFields(), Routed: k.Routed}
+	for _, k := range resource.AllKinds {
+		described := kind{Name: k.Name, Plural: k.Plural, Help: k.Help, Keys: k.KeyFields(), Routed: k.AffectsRouting}
 		referencedKinds := k.ReferencedKindsByField()
 		for _, f := range k.Fields {
 			described.Fields = append(described.Fields, field{
@@ -46,7 +46,7 @@ func registryJSON() ([]byte, error) {
 				Help:     f.Help,
 				Label:    f.Label,
 				Choices:  f.Choices,
-				Toggle:   f.Toggle,
+				Toggle:   f.IsToggle,
 				Quiet:    f.Quiet,
 				Secret:   f.Secret,
 				Refers:   referencedKinds[f.Name],

@@ -68,8 +68,8 @@ func newEvent(at time.Time, t Type, s Subject, message string) Event {
 	return Event{Time: at.UTC(), Type: t, Subject: s, Message: sanitize(message)}
 }
 
-// maxText bounds a name or a message, in bytes.
-const maxText = 512
+// maxTextBytes bounds a name or a message, in bytes.
+const maxTextBytes = 512
 
 // urlSecrets matches a URL from its "://". The group excludes the user information and the query.
 var urlSecrets = regexp.MustCompile(`://(?:[^\s/]*@)?([^\s"?]*)[^\s"]*`)
@@ -77,8 +77,8 @@ var urlSecrets = regexp.MustCompile(`://(?:[^\s/]*@)?([^\s"?]*)[^\s"]*`)
 // sanitize removes the parts of URLs that may hold credentials, and truncates the string.
 func sanitize(text string) string {
 	text = urlSecrets.ReplaceAllString(text, "://$1")
-	if len(text) > maxText {
-		text = text[:maxText] + "…"
+	if len(text) > maxTextBytes {
+		text = text[:maxTextBytes] + "…"
 	}
 	return strings.ToValidUTF8(text, "")
 }

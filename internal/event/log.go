@@ -16,13 +16,13 @@ type Log struct {
 	// Logger returns the logger of the running configuration. It may be nil, and is set before the first event.
 	Logger func() *zap.Logger
 
-	mu      sync.RWMutex
-	events  []Event         // oldest first
-	counts  map[Subject]int // the number of events of each subject
-	tasks   map[Subject]*task
-	warned  map[warningKey][]warning // the recent warnings, oldest first
-	runs    map[Subject][]Run        // oldest first
-	version uint64
+	mu             sync.RWMutex
+	events         []Event         // oldest first
+	counts         map[Subject]int // the number of events of each subject
+	tasks          map[Subject]*task
+	recentWarnings map[warningKey][]warning // the recent warnings, oldest first
+	runs           map[Subject][]Run        // oldest first
+	version        uint64
 }
 
 // LogHolder is the dgate app, as a site's handlers see it when they look for the node's log. Without one, their events
@@ -38,14 +38,14 @@ type ValueKey struct{}
 func (l *Log) Add(at time.Time, t Type, s Subject, message string) {
 	e := newEvent(at, t, s, message)
 	l.mu.Lock()
-	l.push(e)
+	l.appendEvent(e)
 	l.mu.Unlock()
 	l.logEvent(e)
 }
 
-// push appends an event. A full log drops the oldest event of the subject that has the most, so that one flapping task
-// does not displace the others. The caller holds mu.
-func (l *Log) push(e Event) {
+// appendEvent appends an event. A full log drops the oldest event of the subject that has the most, so that one
+// flapping task does not displace the others. The caller holds mu.
+func (l *Log) appendEvent(e Event) {
 	if l.counts == nil {
 		l.counts = map[Subject]int{}
 	}
@@ -115,7 +115,7 @@ func (l *Log) Restore(events []Event, runs []Run) {
 	l.events = nil
 	l.counts = nil
 	for _, e := range events {
-		l.push(e)
+		l.appendEvent(e)
 	}
 	for _, run := range runs {
 		l.pushRun(run)

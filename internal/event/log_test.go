@@ -26,10 +26,10 @@ func expect(t *testing.T, events []Event, want ...string) {
 
 func TestFloodsKeepOtherEvents(t *testing.T) {
 	var l Log
-	l.Set(Subject{Task: "rare"}, errDown, nil)
+	l.RecordResult(Subject{Task: "rare"}, errDown, nil)
 	for range MaxEvents {
-		l.Set(Subject{Task: "noisy"}, errDown, nil)
-		l.Set(Subject{Task: "noisy"}, nil, nil)
+		l.RecordResult(Subject{Task: "noisy"}, errDown, nil)
+		l.RecordResult(Subject{Task: "noisy"}, nil, nil)
 	}
 
 	if n := len(l.Events()); n != MaxEvents {
@@ -79,12 +79,12 @@ func TestWarningsAreLimited(t *testing.T) {
 
 func TestWatch(t *testing.T) {
 	var l Log
-	logger := l.Watch(zap.NewNop())
+	logger := l.RecordingLogger(zap.NewNop())
 	logger.Info("routine")
 	logger.Warn("cannot save", zap.String("file", "f"), zap.Error(errDown))
-	logger.With(StateOf("disk")).Error("full")
-	logger.Error("still full", StateOf("disk"))
+	logger.With(TaskStateField("disk")).Error("full")
+	logger.Error("still full", TaskStateField("disk"))
 	expect(t, l.Failing(), "disk failing: still full")
-	logger.Info("fine", StateOf("disk"))
+	logger.Info("fine", TaskStateField("disk"))
 	expect(t, l.Events(), "node: cannot save: file f, down", "disk failing: full", "disk recovered")
 }

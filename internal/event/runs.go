@@ -36,7 +36,7 @@ func (l *Log) RecordRun(run Run, previousDue time.Time, previousFailed bool) {
 	}
 	l.pushRun(run)
 	if run.Error != "" && !previousFailed { // not logged, because the module's logger has the error
-		l.push(newEvent(time.Now(), Failing, run.Job(), run.Error))
+		l.appendEvent(newEvent(time.Now(), Failing, run.Job(), run.Error))
 	}
 	l.mu.Unlock()
 
@@ -65,8 +65,8 @@ func (l *Log) Runs(n int) (all []Run) {
 	return all
 }
 
-// KeepRuns drops the runs of modules that are no longer scheduled.
-func (l *Log) KeepRuns(scheduled func(namespace, module string) bool) {
+// RetainRunsIf drops the runs of modules that are no longer scheduled.
+func (l *Log) RetainRunsIf(scheduled func(namespace, module string) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.runs, func(job Subject, _ []Run) bool { return !scheduled(job.Namespace, job.Name) })

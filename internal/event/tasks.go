@@ -23,21 +23,21 @@ type task struct {
 	message     string      // the message of the latest failure
 	recovered   time.Time   // zero while it is failing
 	flapping    bool        // it has failed again soon after a recovery
-	stillExists func() bool // may be nil; see [Log.Set]
+	stillExists func() bool // may be nil; see [Log.RecordResult]
 }
 
 func (t *task) isFailing() bool { return t != nil && t.recovered.IsZero() }
 
-// Set records whether a task works, for callers that log its result themselves. Only a change of state is an event. A
-// task is failing until err is nil, or until stillExists, which may be nil, returns false.
-func (l *Log) Set(s Subject, err error, stillExists func() bool) (changed bool) {
+// RecordResult records whether a task works, for callers that log its result themselves. Only a change of state is an
+// event. A task is failing until err is nil, or until stillExists, which may be nil, returns false.
+func (l *Log) RecordResult(s Subject, err error, stillExists func() bool) (changed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, changed = l.set(s, err, stillExists)
 	return changed
 }
 
-// set is [Log.Set] for a caller that holds mu. It also returns the event, if the state has changed.
+// set is [Log.RecordResult] for a caller that holds mu. It also returns the event, if the state has changed.
 func (l *Log) set(s Subject, err error, stillExists func() bool) (e Event, changed bool) {
 	state := l.tasks[s]
 	now := time.Now()
@@ -61,7 +61,7 @@ func (l *Log) set(s Subject, err error, stillExists func() bool) (e Event, chang
 		e = newEvent(now, Failing, s, err.Error())
 	}
 
-	l.push(e)
+	l.appendEvent(e)
 	return e, true
 }
 
@@ -95,7 +95,7 @@ func (l *Log) mustRecord(s Subject, err error) bool {
 // Failing returns an event for each task that is failing now, with the time of its first failure and the message of its
 // latest. It does not include jobs, whose last run may have been on another node.
 func (l *Log) Failing() (events []Event) {
-	l.Sweep()
+	l.ForgetResolved()
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	for s, t := range l.tasks {
@@ -106,13 +106,13 @@ func (l *Log) Failing() (events []Event) {
 	return events
 }
 
-// Sweep forgets what is over: expired warnings, tasks that have worked for settleTime since they recovered, and tasks
-// whose subject no longer exists. Their events remain.
-func (l *Log) Sweep() {
+// ForgetResolved forgets what is over: expired warnings, tasks that have worked for settleTime since they recovered,
+// and tasks whose subject no longer exists. Their events remain.
+func (l *Log) ForgetResolved() {
 	toForget := map[Subject]task{}
 
 	l.mu.Lock()
-	maps.DeleteFunc(l.warned, func(_ warningKey, recent []warning) bool { return recent[len(recent)-1].isExpired() })
+	maps.DeleteFunc(l.recentWarnings, func(_ warningKey, recent []warning) bool { return recent[len(recent)-1].isExpired() })
 	for s, t := range l.tasks {
 		if !t.isFailing() && time.Since(t.recovered) >= settleTime {
 			delete(l.tasks, s)
@@ -123,7 +123,7 @@ func (l *Log) Sweep() {
 	l.mu.Unlock()
 
 	// Keep the tasks whose subjects still exist. The stillExists callbacks run without l.mu, because they take locks
-	// that their owners hold while they call Set.
+	// that their owners hold while they call RecordResult.
 	maps.DeleteFunc(toForget, func(_ Subject, t task) bool { return t.stillExists() })
 
 	l.mu.Lock()

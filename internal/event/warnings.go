@@ -36,24 +36,24 @@ func (l *Log) Warn(s Subject, message, detail string) {
 // recordWarning records a warning as an event without logging it. It returns false if the warning is suppressed.
 func (l *Log) recordWarning(s Subject, message, detail string) (e Event, ok bool) {
 	key := warningKey{subject: s, message: message}
-	detail = detail[:min(len(detail), 2*maxText)]
+	detail = detail[:min(len(detail), 2*maxTextBytes)]
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	recent := l.warned[key]
+	recent := l.recentWarnings[key]
 	repeated := slices.ContainsFunc(recent, func(w warning) bool { return w.detail == detail && !w.isExpired() })
 	tooFrequent := len(recent) >= maxPerMinute && time.Since(recent[len(recent)-maxPerMinute].time) < time.Minute
 	if repeated || tooFrequent {
 		return e, false
 	}
 
-	if l.warned == nil {
-		l.warned = map[warningKey][]warning{}
+	if l.recentWarnings == nil {
+		l.recentWarnings = map[warningKey][]warning{}
 	}
 	recent = slices.DeleteFunc(recent, warning.isExpired)
-	l.warned[key] = append(recent, warning{time: time.Now(), detail: strings.Clone(detail)})
+	l.recentWarnings[key] = append(recent, warning{time: time.Now(), detail: strings.Clone(detail)})
 	e = newEvent(time.Now(), Warning, s, withDetail(message, detail))
-	l.push(e)
+	l.appendEvent(e)
 	return e, true
 }
 

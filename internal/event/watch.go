@@ -10,20 +10,21 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// Watch returns a logger whose warnings and errors also become events of the node, whatever the configured log level.
-// Background work that logs through it therefore cannot fail unnoticed.
-func (l *Log) Watch(logger *zap.Logger) *zap.Logger {
+// RecordingLogger returns a logger whose warnings and errors also become events of the node, whatever the configured
+// log level. Background work that logs through it therefore cannot fail unnoticed.
+func (l *Log) RecordingLogger(logger *zap.Logger) *zap.Logger {
 	return logger.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core {
 		return zapcore.NewTee(core, watcher{LevelEnabler: zap.InfoLevel, log: l})
 	}))
 }
 
-// StateOf is an invisible field for the loggers of [Log.Watch]. With it, a warning or an error says that a task of the
-// node is failing, and an entry at level INFO says that it works.
-func StateOf(task string) zap.Field { return StateWhile(Subject{Task: task}, nil) }
+// TaskStateField is an invisible field for the loggers of [Log.RecordingLogger]. With it, a warning or an error says
+// that a task of the node is failing, and an entry at level INFO says that it works.
+func TaskStateField(task string) zap.Field { return SubjectStateField(Subject{Task: task}, nil) }
 
-// StateWhile is [StateOf] for a task that can end without recovering; see [Log.Set] for stillExists.
-func StateWhile(s Subject, stillExists func() bool) zap.Field {
+// SubjectStateField is [TaskStateField] for a task that can end without recovering; see [Log.RecordResult] for
+// stillExists.
+func SubjectStateField(s Subject, stillExists func() bool) zap.Field {
 	return zap.Field{Type: zapcore.SkipType, Interface: &watchedTask{subject: s, stillExists: stillExists}}
 }
 
@@ -53,8 +54,8 @@ func (w watcher) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapc
 	return checked
 }
 
-// Write implements [zapcore.Core]. An entry with a field from [StateOf] records whether that task works or fails. Any
-// other warning or error becomes a warning of the node.
+// Write implements [zapcore.Core]. An entry with a field from [TaskStateField] records whether that task works or
+// fails. Any other warning or error becomes a warning of the node.
 func (w watcher) Write(entry zapcore.Entry, fields []zap.Field) error {
 	var subject Subject
 	var stillExists func() bool
@@ -78,9 +79,9 @@ func (w watcher) Write(entry zapcore.Entry, fields []zap.Field) error {
 	failed := entry.Level >= zap.WarnLevel
 	switch {
 	case subject.Task != "" && failed:
-		w.log.Set(subject, errors.New(withDetail(entry.Message, detail)), stillExists)
+		w.log.RecordResult(subject, errors.New(withDetail(entry.Message, detail)), stillExists)
 	case subject.Task != "":
-		w.log.Set(subject, nil, nil) // the task works
+		w.log.RecordResult(subject, nil, nil) // the task works
 	case failed:
 		w.log.recordWarning(Subject{Task: "node"}, entry.Message, detail)
 	}

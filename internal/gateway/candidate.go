@@ -17,10 +17,10 @@ import (
 // Candidate is a stored candidate on this node: a second table, which shares everything unchanged with the live one.
 type Candidate struct {
 	Record *candidate.Record
-	// Problem is the reason why the candidate has no table, or nil.
-	Problem error
-	// Outdated reports whether the candidate has a Problem, from which it never recovers.
-	Outdated bool
+	// TableError is the reason why the candidate has no table, or nil.
+	TableError error
+	// IsBroken reports whether the candidate has a TableError, from which it never recovers.
+	IsBroken bool
 	// Tally counts the candidate's requests, and survives the replacement of tables.
 	Tally *candidate.Tally
 	// Overlay has the candidate's changes to the resources that are not part of tables.
@@ -79,17 +79,17 @@ func (g *Gateway) CandidateFor(t *Table, ns string, r *http.Request) *Candidate 
 
 // NamespaceFor returns the namespace of a request, or nil.
 func (g *Gateway) NamespaceFor(t *Table, ns string, r *http.Request) *Namespace {
-	if ns != "" && ns != ByPort {
+	if ns != "" && ns != NamespaceByPort {
 		return t.Namespaces[ns]
 	}
-	return t.NamespaceOn(PortOf(ns, r), resource.CanonicalHost(r.Host), !g.options.Load().NoDefault)
+	return t.NamespaceOn(PortOf(ns, r), resource.CanonicalHost(r.Host), !g.options.Load().NoDefaultNamespace)
 }
 
-// Runs reports whether the candidate, which may be nil, gets requests.
-func (c *Candidate) Runs() bool { return c != nil && c.table != nil }
+// GetsRequests reports whether the candidate, which may be nil, gets requests.
+func (c *Candidate) GetsRequests() bool { return c != nil && c.table != nil }
 
 // StoreIndex returns the index of the store.
-func (c *Candidate) StoreIndex() uint64 { return c.db.Applied() }
+func (c *Candidate) StoreIndex() uint64 { return c.db.AppliedIndex() }
 
 // MatchCandidate is [Gateway.MatchIn] for the candidate's table.
 func (g *Gateway) MatchCandidate(t *Candidate, ns string, r *http.Request) (Match, error) {
@@ -133,7 +133,7 @@ func sameRejection(a, b *httpmsg.StatusError) bool {
 // although the route itself is unchanged.
 func (c *Candidate) MayAffectIndirectly(m Match) bool {
 	route := m.Route
-	if route == nil || (!m.HasSteps() && route.Last == nil) {
+	if route == nil || (!m.HasSteps() && route.FinalModule == nil) {
 		return false
 	}
 
@@ -167,7 +167,7 @@ func (c *Candidate) ChangedRoutes(live *Table) (keys []resource.Key) {
 // findServiceModules fills in c.serviceModules, for the namespaces that differ from those of the live table.
 func (c *Candidate) findServiceModules(live *Table) {
 	c.serviceModules = map[string]bool{}
-	changed := func(m *resource.Module) bool { return c.Overlay.Changes(m.Key()) }
+	changed := func(m *resource.Module) bool { return c.Overlay.HasChangeOf(m.Key()) }
 	for name, n := range c.table.Namespaces {
 		if n == live.Namespaces[name] {
 			continue
@@ -175,12 +175,12 @@ func (c *Candidate) findServiceModules(live *Table) {
 
 		var entryModules []string
 		for _, s := range n.Services {
-			for _, ref := range resource.ModuleUses(s.Resource) {
+			for _, ref := range resource.ModuleReferences(s.Resource) {
 				entryModules = append(entryModules, ref.Target.Name)
 			}
 		}
 		// The name of a missing module is ignored, because the requests that need that module fail anyway.
-		modules, _ := resource.WithImports(entryModules, n.variants.objs.module)
+		modules, _ := resource.ModulesWithImports(entryModules, n.variants.objs.module)
 		c.serviceModules[name] = slices.ContainsFunc(modules, changed)
 	}
 }
@@ -209,8 +209,8 @@ func (m Match) UsedResources(ran func(module string) bool, proxied bool) (keys [
 	return keys
 }
 
-// Domains returns the domains that match the host of m in the candidate's table and in the live one.
-func (c *Candidate) Domains(live *Table, m Match, host string) (keys []resource.Key) {
+// MatchingDomains returns the domains that match the host of m in the candidate's table and in the live one.
+func (c *Candidate) MatchingDomains(live *Table, m Match, host string) (keys []resource.Key) {
 	for _, table := range [...]*Table{live, c.table} {
 		if d := table.Domains.OnPort(m.port).Find(resource.CanonicalHost(host)); d != nil {
 			keys = append(keys, d.Resource.Key())
@@ -221,7 +221,7 @@ func (c *Candidate) Domains(live *Table, m Match, host string) (keys []resource.
 
 type candidateKey struct{}
 
-// MarkServing marks the context of a request that the candidate serves.
-func (c *Candidate) MarkServing(ctx context.Context) context.Context {
+// ServingContext marks the context of a request that the candidate serves.
+func (c *Candidate) ServingContext(ctx context.Context) context.Context {
 	return context.WithValue(ctx, candidateKey{}, c)
 }

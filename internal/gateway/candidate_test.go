@@ -29,13 +29,13 @@ func TestTrial(t *testing.T) {
 	}
 
 	c := &candidate.Record{Mode: candidate.Canary}
-	if _, err := w.Try(t.Context(), c, aRoute("r1", "/changed"), aRoute("new", "/new")); err != nil {
+	if _, err := w.StartCandidate(t.Context(), c, aRoute("r1", "/changed"), aRoute("new", "/new")); err != nil {
 		t.Fatal(err)
 	}
 	plans := func(name string) (live, tried *Route) {
 		t.Helper()
 		table := g.Table()
-		if !table.Candidate(c.ID).Runs() {
+		if !table.Candidate(c.ID).GetsRequests() {
 			t.Fatalf("the candidate is not tried: %+v", table.Candidate(c.ID))
 		}
 		return table.Namespaces["default"].Routes[name], table.Candidate(c.ID).table.Namespaces["default"].Routes[name]
@@ -68,13 +68,13 @@ func TestTrial(t *testing.T) {
 	if logs.Len() != 1 {
 		t.Errorf("it is logged %d times: %v", logs.Len(), logs.All())
 	}
-	if trial := g.Table().Candidate(c.ID); trial.Runs() || trial.Problem == nil ||
-		!strings.Contains(trial.Problem.Error(), "r1 has changed") {
+	if trial := g.Table().Candidate(c.ID); trial.GetsRequests() || trial.TableError == nil ||
+		!strings.Contains(trial.TableError.Error(), "r1 has changed") {
 		t.Errorf("it goes on although r1 is another one: %+v", trial)
 	}
 
 	restarted := newGateway()
-	if _, err := restarted.Load(w.Store.DB()); err != nil || restarted.Table().Candidate(c.ID).Problem == nil {
+	if _, err := restarted.CompileStored(w.Store.DB()); err != nil || restarted.Table().Candidate(c.ID).TableError == nil {
 		t.Errorf("after a restart: %+v, %v", restarted.Table().Candidate(c.ID), err)
 	}
 	if _, err := w.EndCandidate(t.Context(), c.ID); err != nil {
@@ -89,7 +89,7 @@ func TestTrial(t *testing.T) {
 func TestTrialEnds(t *testing.T) {
 	g, w := following(t, 1)
 	c := &candidate.Record{Mode: candidate.Rehearsal, Ends: time.Now().Add(20 * time.Millisecond)}
-	if _, err := w.Try(t.Context(), c, aRoute("r0", "/changed")); err != nil {
+	if _, err := w.StartCandidate(t.Context(), c, aRoute("r0", "/changed")); err != nil {
 		t.Fatal(err)
 	}
 
@@ -97,7 +97,7 @@ func TestTrialEnds(t *testing.T) {
 		g.liveProgress.mu.Lock()
 		changed := g.liveProgress.changed
 		g.liveProgress.mu.Unlock()
-		if trial := g.Table().Candidate(c.ID); trial != nil && !trial.Runs() {
+		if trial := g.Table().Candidate(c.ID); trial != nil && !trial.GetsRequests() {
 			return
 		}
 		<-changed
@@ -116,7 +116,7 @@ func TestBrokenCandidateStaysBroken(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &candidate.Record{Mode: candidate.Canary}
-	if _, err := w.Try(t.Context(), c, route); err != nil {
+	if _, err := w.StartCandidate(t.Context(), c, route); err != nil {
 		t.Fatal(err)
 	}
 
@@ -124,7 +124,7 @@ func TestBrokenCandidateStaysBroken(t *testing.T) {
 		if _, err := w.Apply(t.Context(), one); err != nil {
 			t.Fatal(err)
 		}
-		if got := g.Table().Candidate(c.ID); got.Runs() || !got.Outdated {
+		if got := g.Table().Candidate(c.ID); got.GetsRequests() || !got.IsBroken {
 			t.Errorf("after %+v: %+v", one, got)
 		}
 	}

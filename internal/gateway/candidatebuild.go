@@ -23,7 +23,7 @@ import (
 // storedCandidates is the builder's copy of the stored candidates.
 type storedCandidates struct {
 	all         []*storedCandidate
-	keys        map[resource.Key]bool // the resources that their operations change
+	changedKeys map[resource.Key]bool // the resources that their operations change
 	changed     bool                  // whether they differ from those of the table
 	rewindUntil time.Time             // until when the store keeps previous values for them
 }
@@ -40,11 +40,11 @@ type storedCandidate struct {
 // readCandidates replaces b.stored with the candidates in the store. Those that it already knows keep their counts. An
 // unreadable candidate is only logged, because it must not block other changes.
 func (b *builder) readCandidates(r *state.Reader) error {
-	previous := b.stored.all
-	logger := b.gateway.Scripts.Events.Watch(b.gateway.options.Load().Logger)
-	b.stored.all = nil
-	b.stored.keys = map[resource.Key]bool{}
-	b.stored.changed = true
+	previous := b.candidates.all
+	logger := b.gateway.Scripts.Events.RecordingLogger(b.gateway.options.Load().Logger)
+	b.candidates.all = nil
+	b.candidates.changedKeys = map[resource.Key]bool{}
+	b.candidates.changed = true
 
 	stored, err := change.Candidates(r)
 	if err != nil {
@@ -66,9 +66,9 @@ func (b *builder) readCandidates(r *state.Reader) error {
 			cand.tally.MarkRestarted()
 		}
 		cand.record = entry.Record
-		b.stored.all = append(b.stored.all, cand)
+		b.candidates.all = append(b.candidates.all, cand)
 		for _, op := range cand.ops {
-			b.stored.keys[op.Key] = true
+			b.candidates.changedKeys[op.Key] = true
 		}
 		if err := cand.markIfConflicting(r); err != nil {
 			return err
@@ -79,7 +79,7 @@ func (b *builder) readCandidates(r *state.Reader) error {
 
 func newStoredCandidate(record *candidate.Record) (cand *storedCandidate, err error) {
 	cand = &storedCandidate{tally: candidate.NewTally()}
-	if cand.ops, err = change.Operations(record); err == nil {
+	if cand.ops, err = change.CandidateOps(record); err == nil {
 		cand.overlay, err = overlay.New(cand.ops, record.Began)
 	}
 	return cand, err
@@ -108,7 +108,7 @@ func (b *builder) untilCandidateEnds(ctx context.Context) (context.Context, cont
 	var first time.Time
 	for _, cand := range b.table.Candidates() {
 		ends := cand.Record.Ends
-		willEnd := cand.Runs() && !ends.IsZero()
+		willEnd := cand.GetsRequests() && !ends.IsZero()
 		if willEnd && (first.IsZero() || ends.Before(first)) {
 			first = ends
 		}
@@ -129,10 +129,10 @@ const replayGrace = 2 * time.Minute
 func (b *builder) compileCandidates(next *Table) *tableCandidates {
 	result := &tableCandidates{running: map[string]*Candidate{}}
 	rewindUntil := time.Time{}
-	for _, stored := range b.stored.all {
+	for _, stored := range b.candidates.all {
 		cand := b.compileCandidate(stored, next, result.running)
 		result.all = append(result.all, cand)
-		if cand.Runs() {
+		if cand.GetsRequests() {
 			result.running[stored.record.Namespace] = cand
 		}
 		until := stored.record.Ends.Add(replayGrace)
@@ -143,13 +143,13 @@ func (b *builder) compileCandidates(next *Table) *tableCandidates {
 
 	// Replays read the store as it was at the time of their request, so it must keep previous values while they can
 	// run.
-	if !rewindUntil.Equal(b.stored.rewindUntil) {
-		b.stored.rewindUntil = rewindUntil
-		b.db.AllowRewind(rewindUntil)
+	if !rewindUntil.Equal(b.candidates.rewindUntil) {
+		b.candidates.rewindUntil = rewindUntil
+		b.db.AllowRewindUntil(rewindUntil)
 	}
 
 	for _, old := range b.table.Candidates() {
-		stillRuns := slices.ContainsFunc(b.stored.all, func(c *storedCandidate) bool {
+		stillRuns := slices.ContainsFunc(b.candidates.all, func(c *storedCandidate) bool {
 			return c.overlay == old.Overlay && c.record.Aborted == "" && c.problem == nil
 		})
 		if !stillRuns {
@@ -168,36 +168,36 @@ func (b *builder) compileCandidates(next *Table) *tableCandidates {
 // requests, by namespace. The result has no table if the candidate has ended or has a problem.
 func (b *builder) compileCandidate(stored *storedCandidate, next *Table, running map[string]*Candidate) *Candidate {
 	cand := &Candidate{
-		Record:   stored.record,
-		Tally:    stored.tally,
-		Overlay:  stored.overlay,
-		Problem:  stored.problem,
-		Outdated: stored.problem != nil,
-		db:       b.db,
+		Record:     stored.record,
+		Tally:      stored.tally,
+		Overlay:    stored.overlay,
+		TableError: stored.problem,
+		IsBroken:   stored.problem != nil,
+		db:         b.db,
 	}
-	if cand.Record.Over(time.Now()) {
+	if cand.Record.HasEndedBy(time.Now()) {
 		return cand
 	}
 
 	// Candidates can overlap if they began at the same time. The namespace "" stands for all namespaces.
 	overlaps := running[""] != nil || (stored.record.Namespace == "" && len(running) > 0)
-	if cand.Problem == nil && overlaps {
-		cand.Problem = errors.New("another candidate covers the same requests")
+	if cand.TableError == nil && overlaps {
+		cand.TableError = errors.New("another candidate covers the same requests")
 	}
-	if cand.Problem == nil {
-		cand.table, cand.Problem = b.compileOverlay(stored, next)
+	if cand.TableError == nil {
+		cand.table, cand.TableError = b.compileOverlay(stored, next)
 	}
-	if cand.Problem == nil {
+	if cand.TableError == nil {
 		cand.findServiceModules(next)
 	}
 
 	// A candidate must not resume after it has been reported as broken.
-	stored.problem = cand.Problem
-	cand.Outdated = cand.Problem != nil
+	stored.problem = cand.TableError
+	cand.IsBroken = cand.TableError != nil
 	before := b.table.Candidate(stored.record.ID)
-	wasReported := before != nil && before.Problem != nil
-	if cand.Problem != nil && !wasReported {
-		b.gateway.reportIgnored(stored.record, next.Index, cand.Problem)
+	wasReported := before != nil && before.TableError != nil
+	if cand.TableError != nil && !wasReported {
+		b.gateway.reportIgnored(stored.record, next.Index, cand.TableError)
 	}
 	return cand
 }
@@ -206,15 +206,15 @@ func (b *builder) compileCandidate(stored *storedCandidate, next *Table, running
 // not in use yet.
 func (g *Gateway) reportIgnored(record *candidate.Record, index uint64, problem error) {
 	subject := event.Subject{Namespace: record.Namespace, Task: "candidate", Name: record.ID}
-	g.Scripts.Events.Watch(g.options.Load().Logger).Warn(
+	g.Scripts.Events.RecordingLogger(g.options.Load().Logger).Warn(
 		"ignoring the candidate: it conflicts with the current resources", zap.Error(problem),
-		event.StateWhile(subject, func() bool {
+		event.SubjectStateField(subject, func() bool {
 			t := g.table.Load()
 			if t == nil || t.Index < index {
 				return true
 			}
 			c := t.Candidate(subject.Name)
-			return c != nil && !c.Record.Over(time.Now())
+			return c != nil && !c.Record.HasEndedBy(time.Now())
 		}),
 	)
 }
@@ -223,11 +223,11 @@ func (g *Gateway) reportIgnored(record *candidate.Record, index uint64, problem 
 // candidate does not change with the live table.
 func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error) {
 	staged := &builder{
-		gateway:    b.gateway,
-		bundles:    b.bundles,
-		namespaces: maps.Clone(b.namespaces),
-		dirty:      map[string]bool{},
-		domains:    maps.Clone(b.domains),
+		gateway:         b.gateway,
+		bundles:         b.bundles,
+		namespaces:      maps.Clone(b.namespaces),
+		dirtyNamespaces: map[string]bool{},
+		domains:         maps.Clone(b.domains),
 	}
 	if err := staged.applyCandidate(c); err != nil {
 		return nil, err
@@ -241,7 +241,7 @@ func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error
 		}
 	}
 
-	for name := range staged.dirty {
+	for name := range staged.dirtyNamespaces {
 		objs := staged.namespaces[name]
 		if objs == nil || objs.namespace == nil { // the candidate deletes the namespace
 			delete(table.Namespaces, name)
@@ -270,7 +270,7 @@ func (b *builder) compileOverlay(c *storedCandidate, live *Table) (*Table, error
 // candidate's secret.
 func (b *builder) applyCandidate(c *storedCandidate) error {
 	copyOnWrite := func(name string) {
-		if !b.dirty[name] && b.namespaces[name] != nil {
+		if !b.dirtyNamespaces[name] && b.namespaces[name] != nil {
 			b.namespaces[name] = b.namespaces[name].clone()
 		}
 	}
@@ -280,7 +280,7 @@ func (b *builder) applyCandidate(c *storedCandidate) error {
 			continue
 		}
 		for _, s := range objs.services {
-			if slices.ContainsFunc(upstream.CredentialKeys(s), c.overlay.Changes) {
+			if slices.ContainsFunc(upstream.CredentialKeys(s), c.overlay.HasChangeOf) {
 				copyOnWrite(name)
 				b.editObjects(name).services[s.Name] = new(*s) // a new pointer makes the service count as changed
 			}

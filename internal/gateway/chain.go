@@ -38,21 +38,22 @@ type Chain struct {
 	When string
 	// Steps are empty only with When.
 	Steps []resource.Step
-	// Captures is the condition of the route if it has regular expressions, whose groups the steps can read.
-	Captures *Chain
+	// CaptureCondition is the condition of the route if it has regular expressions, whose groups the steps can read.
+	CaptureCondition *Chain
 
-	// Inherited is the number of leading steps that come from the namespace, and Common the number of those that come
-	// from the namespace or the route. These stay the same if a hook chooses another service.
-	Inherited, Common int
-	// Open is true if the route has a module, so that the steps of another service may follow.
-	Open bool
-	// OnDemand is true if the chain is for a service that the route does not name. Possibly no request ever runs it.
-	OnDemand bool
+	// NumNamespaceSteps is the number of leading steps that come from the namespace, and NumCommonSteps the number of
+	// those that come from the namespace or the route. These stay the same if a hook chooses another service.
+	NumNamespaceSteps, NumCommonSteps int
+	// MayChangeService is true if the route has a module, so that the steps of another service may follow.
+	MayChangeService bool
+	// CompilesOnDemand is true if the chain is for a service that the route does not name. Possibly no request ever
+	// runs it.
+	CompilesOnDemand bool
 
 	// IDs name the steps. An ID stays the same when the options of its step change.
 	IDs []string
-	// Users has, for each step, the resource that lists it.
-	Users []resource.Key
+	// StepOwners has, for each step, the resource that lists it.
+	StepOwners []resource.Key
 	// Scripts are the modules of steps that have one, at the same index; nil for the others.
 	Scripts []*script.Step
 	// Authenticators are the modules whose hook authenticate a step calls, by the index of the step.
@@ -125,16 +126,16 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 	keyData = strconv.AppendBool(keyData, mayChangeService)
 
 	chain := &Chain{
-		Key:           sha256.Sum256(keyData),
-		Common:        commonSteps,
-		Open:          mayChangeService,
-		Captures:      captures,
-		Steps:         steps,
-		Inherited:     namespaceSteps,
-		IDs:           ids,
-		Users:         owners,
-		modelServices: modelServices,
-		Scripts:       make([]*script.Step, len(steps)),
+		Key:               sha256.Sum256(keyData),
+		NumCommonSteps:    commonSteps,
+		MayChangeService:  mayChangeService,
+		CaptureCondition:  captures,
+		Steps:             steps,
+		NumNamespaceSteps: namespaceSteps,
+		IDs:               ids,
+		StepOwners:        owners,
+		modelServices:     modelServices,
+		Scripts:           make([]*script.Step, len(steps)),
 	}
 
 	for i, step := range steps {
@@ -149,7 +150,7 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 				Namespace: route.Namespace, Route: route.Name, Service: route.Service, Module: m.Name,
 			}
 			moduleStep := bundles.NewStep(modules, names, m.Options)
-			if m.Authenticates {
+			if m.IsAuthenticator {
 				chain.addAuthenticator(i, moduleStep)
 			} else {
 				chain.Scripts[i] = moduleStep
@@ -174,19 +175,19 @@ func corsChain(n *resource.Namespace) *Chain {
 	}
 
 	steps := slices.DeleteFunc(n.Steps(), func(s resource.Step) bool {
-		return !policyinfo.TraitsOf(s.Policy, s.Options).Preflights
+		return !policyinfo.TraitsOf(s.Policy, s.Options).AnswersPreflights
 	})
 	if len(steps) == 0 {
 		return nil
 	}
 
 	return &Chain{
-		Key:       sha256.Sum256(append([]byte("cors "), n.Use...)),
-		Steps:     steps,
-		Inherited: len(steps),
-		IDs:       stepIDs(n, steps),
-		Users:     slices.Repeat([]resource.Key{n.Key()}, len(steps)),
-		Scripts:   make([]*script.Step, len(steps)),
+		Key:               sha256.Sum256(append([]byte("cors "), n.Use...)),
+		Steps:             steps,
+		NumNamespaceSteps: len(steps),
+		IDs:               stepIDs(n, steps),
+		StepOwners:        slices.Repeat([]resource.Key{n.Key()}, len(steps)),
+		Scripts:           make([]*script.Step, len(steps)),
 	}
 }
 
@@ -227,7 +228,7 @@ func (m Match) Chain() *Chain { return m.Route.Chain }
 // of any candidate.
 func (t *Table) Chains() (all []*Chain) {
 	for n := range t.allNamespaces() {
-		all = append(all, n.conditions...)
+		all = append(all, n.routeConditions...)
 	}
 	for n := range t.servingNamespaces() {
 		if n.cors != nil {

@@ -33,17 +33,17 @@ func compile(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (_
 
 	if prev == nil {
 		prev = &Namespace{
-			Services: map[string]*upstream.Service{}, Routes: map[string]*Route{}, unmatched: new(RouteStats),
+			Services: map[string]*upstream.Service{}, Routes: map[string]*Route{}, unmatchedStats: new(RouteStats),
 		}
 	}
 
 	// Most changes concern one resource, and cloning a map is several times faster than filling one.
 	n := &Namespace{
-		Resource:  objs.namespace,
-		Services:  maps.Clone(prev.Services),
-		Routes:    maps.Clone(prev.Routes),
-		unmatched: prev.unmatched,
-		chains:    make([]*Chain, 0, len(prev.chains)+1),
+		Resource:       objs.namespace,
+		Services:       maps.Clone(prev.Services),
+		Routes:         maps.Clone(prev.Routes),
+		unmatchedStats: prev.unmatchedStats,
+		chains:         make([]*Chain, 0, len(prev.chains)+1),
 	}
 
 	for name, res := range objs.services {
@@ -63,14 +63,14 @@ func compile(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) (_
 	for name, route := range objs.routes {
 		compiled := prev.Routes[name]
 		unchanged := onlyRoutesChange && compiled != nil && compiled.Resource == route
-		if !unchanged && !compiled.upToDate(route, n, objs) {
+		if !unchanged && !compiled.isUpToDate(route, n, objs) {
 			if compiled, err = n.recompile(route, compiled, objs, bundles); err != nil {
 				return nil, err
 			}
 			n.Routes[name] = compiled
 		}
 		if compiled.When != nil {
-			n.conditions = append(n.conditions, compiled.When)
+			n.routeConditions = append(n.routeConditions, compiled.When)
 		}
 		n.chains = compiled.appendChains(n.chains)
 	}
@@ -110,15 +110,15 @@ func (n *Namespace) recompile(
 	return compiled, err
 }
 
-// upToDate reports whether rt, which may be nil, is what compiling the route again would produce. A route that splits
+// isUpToDate reports whether rt, which may be nil, is what compiling the route again would produce. A route that splits
 // its traffic has one compiled route for each share of it.
-func (rt *Route) upToDate(route *resource.Route, n *Namespace, objs *namespaceObjects) bool {
+func (rt *Route) isUpToDate(route *resource.Route, n *Namespace, objs *namespaceObjects) bool {
 	if rt == nil {
 		return false
 	}
 
 	if rt.shares != nil {
-		outdated := func(share *Route) bool { return !share.upToDate(share.Resource, n, objs) }
+		outdated := func(share *Route) bool { return !share.isUpToDate(share.Resource, n, objs) }
 		return rt.Resource == route && !slices.ContainsFunc(rt.shares, outdated)
 	}
 
@@ -137,7 +137,7 @@ func (rt *Route) upToDate(route *resource.Route, n *Namespace, objs *namespaceOb
 func (n *Namespace) compileRoute(
 	route *resource.Route, share *resource.Share, objs *namespaceObjects, bundles script.Bundles,
 ) (_ *Route, err error) {
-	compiled := &Route{Share: share, namespace: n.Resource, header: []string{route.Name}}
+	compiled := &Route{Share: share, namespace: n.Resource, routeHeaderValue: []string{route.Name}}
 	compiled.revision = rand.Uint64() //nolint:gosec // it only has to differ from earlier ones
 	compiled.Names = telemetry.Names{Namespace: route.Namespace, Route: route.Name, Service: route.Service}
 
@@ -162,14 +162,14 @@ func (n *Namespace) compileRoute(
 			return nil, err
 		}
 		compiled.Names.Module = finalStep.Module
-		compiled.Last = bundles.NewStep(modules, compiled.Names, finalStep.Options)
+		compiled.FinalModule = bundles.NewStep(modules, compiled.Names, finalStep.Options)
 	}
 
 	var steps []resource.Step
 	var owners []resource.Key
 	if compiled.Chain != nil {
 		steps = compiled.Chain.Steps
-		owners = compiled.Chain.Users
+		owners = compiled.Chain.StepOwners
 	}
 	if compiled.Route, err = router.NewRoute(route, steps, n.Resource.DenyByDefault, owners...); err != nil {
 		return nil, fmt.Errorf("route %s: rewrite %w", route.Name, err)
@@ -178,7 +178,7 @@ func (n *Namespace) compileRoute(
 	compiled.Owner = compiled                        // lets a match of the router lead back to this Route
 	compiled.NeedsParams = compiled.Scripts() != nil // modules get the path parameters
 	if compiled.NeedsParams {
-		compiled.Modules = sync.OnceValue(compiled.moduleEffects)
+		compiled.ModuleEffects = sync.OnceValue(compiled.moduleEffects)
 	}
 	if compiled.Service != nil && compiled.Service.Resource.LiteralPaths {
 		compiled.SetLiteralPaths()
@@ -188,7 +188,7 @@ func (n *Namespace) compileRoute(
 
 // modulesWithImports returns the named modules for a route, with their imports.
 func (objs *namespaceObjects) modulesWithImports(route *resource.Route, names []string) ([]*resource.Module, error) {
-	modules, missing := resource.WithImports(names, objs.module)
+	modules, missing := resource.ModulesWithImports(names, objs.module)
 	if missing != "" {
 		return nil, fmt.Errorf("route %s: module not found: %s", route.Name, missing)
 	}

@@ -52,7 +52,7 @@ func (g *Gateway) callableService(ctx context.Context, namespace, name string) (
 	if t == nil || g.options.Load().Scripted == nil {
 		return nil, errors.New("services are not available here")
 	}
-	return t.Namespaces[namespace].useService(ctx, namespace, name)
+	return t.Namespaces[namespace].lookUpAndRecordService(ctx, namespace, name)
 }
 
 // ServiceResource returns a service, or nil.
@@ -77,19 +77,19 @@ func (n *Namespace) HasTarget(service, address string) bool {
 // AsRoute implements [hook.Services].
 func (n *Namespace) AsRoute(to http.RoundTripper, route *resource.Route, r hook.Resend) http.RoundTripper {
 	req := upstream.Request{
-		RouteHost: route.PreserveHost, NamespaceHost: n.variants.objs.namespace.PreserveHost,
-		ForwardPrefix: route.ForwardPrefix, Stripped: r.Stripped,
-		Service: n.Services[r.Service], Preferred: r.Preferred,
+		RoutePreserveHost: route.PreserveHost, NamespacePreserveHost: n.variants.objs.namespace.PreserveHost,
+		ForwardPrefix: route.ForwardPrefix, StrippedPrefix: r.Stripped,
+		Service: n.Services[r.Service], PreferredAddresses: r.Preferred,
 	}
 	if r.OwnHost {
-		req.Host = r.Host
+		req.HostOverride = r.Host
 	}
 	return upstream.WithRouteSettings(to, req, r.Host)
 }
 
-// useService finds a service that a request is about to use. If the request runs in a rehearsal or canary, it records
-// that use in the candidate's view. n is nil if the namespace does not exist.
-func (n *Namespace) useService(ctx context.Context, namespace, name string) (*upstream.Service, error) {
+// lookUpAndRecordService finds a service that a request is about to use. If the request runs in a rehearsal or canary,
+// it records that use in the candidate's view. n is nil if the namespace does not exist.
+func (n *Namespace) lookUpAndRecordService(ctx context.Context, namespace, name string) (*upstream.Service, error) {
 	candidateView := overlay.ViewOf(ctx)
 	candidateView.RecordUse(resource.Key{Kind: "service", Namespace: namespace, Name: name}) // does nothing for a nil view
 
@@ -100,7 +100,7 @@ func (n *Namespace) useService(ctx context.Context, namespace, name string) (*up
 		}
 		return nil, fmt.Errorf(
 			"there is no service %q in the namespace %s%s", name, namespace,
-			resource.Hint(name, "available:", available),
+			resource.SuggestionSuffix(name, "available:", available),
 		)
 	}
 

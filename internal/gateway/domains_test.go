@@ -39,9 +39,9 @@ func TestNamespaces(t *testing.T) {
 			changes: gatewaytest.InNamespaces("n1", "n2"), host: "a.com", want: "default",
 		},
 		"no domains, default off": {
-			changes: gatewaytest.InNamespaces("n1"), options: Options{NoDefault: true}, host: "a.com", want: "404",
+			changes: gatewaytest.InNamespaces("n1"), options: Options{NoDefaultNamespace: true}, host: "a.com", want: "404",
 		},
-		"one namespace, default off": {options: Options{NoDefault: true}, host: "a.com", want: "default"},
+		"one namespace, default off": {options: Options{NoDefaultNamespace: true}, host: "a.com", want: "default"},
 		"one namespace, not default": {
 			changes: append(gatewaytest.InNamespaces("n1"), remove("route", "r"), remove("namespace", "default")),
 			host:    "a.com",
@@ -72,7 +72,7 @@ func TestNamespaces(t *testing.T) {
 		},
 		"another host, default off": {
 			changes: append(gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "d", 0, "*.a.com")),
-			options: Options{NoDefault: true},
+			options: Options{NoDefaultNamespace: true},
 			host:    "a.com",
 			want:    "404",
 		},
@@ -81,7 +81,7 @@ func TestNamespaces(t *testing.T) {
 		},
 		"default by its domain, default off": {
 			changes: []change.Change{gatewaytest.Domain("default", "d", 0, "a.com")},
-			options: Options{NoDefault: true},
+			options: Options{NoDefaultNamespace: true},
 			host:    "a.com",
 			want:    "default",
 		},
@@ -161,7 +161,7 @@ func TestNamespaces(t *testing.T) {
 		},
 		"neither allowed nor there": {
 			changes: append(gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "d", 0, "b.com")),
-			options: Options{AllowedDomains: allow("b.com"), NoDefault: true},
+			options: Options{AllowedDomains: allow("b.com"), NoDefaultNamespace: true},
 			host:    "a.com",
 			want:    "404",
 		},
@@ -202,7 +202,7 @@ func TestFixedNamespace(t *testing.T) {
 	gatewaytest.Apply(t, w, gatewaytest.InNamespaces("default", "n1")...)
 	gatewaytest.Apply(t, w, gatewaytest.Domain("n1", "d", 0, "*"))
 	g.Configure(Options{
-		NoDefault: true, AllowedDomains: []resource.HostPattern{{Form: resource.HostExact, Text: "a.com"}},
+		NoDefaultNamespace: true, AllowedDomains: []resource.HostPattern{{Form: resource.HostExact, Text: "a.com"}},
 	})
 
 	r := gatewaytest.Request(t, "GET", "/")

@@ -24,8 +24,8 @@ type Follower struct {
 	sub     *state.Subscription
 }
 
-// Load compiles the stored resources. Later changes take effect while [Follower.Follow] runs.
-func (g *Gateway) Load(db *state.DB) (*Follower, error) {
+// CompileStored compiles the stored resources. Later changes take effect while [Follower.Follow] runs.
+func (g *Gateway) CompileStored(db *state.DB) (*Follower, error) {
 	b := &builder{gateway: g, db: db, bundles: g.Scripts.NewBundles()}
 	var index uint64
 	err := db.View(func(r *state.Reader) error {
@@ -44,7 +44,7 @@ func (g *Gateway) Load(db *state.DB) (*Follower, error) {
 
 // Follow compiles changes as they are applied, until ctx is done or the store is closed. It
 // returns an error only if the store cannot be read. End ctx only once the gateway accepts no more requests; see
-// [Gateway.Live].
+// [Gateway.WaitUntilLive].
 func (f *Follower) Follow(ctx context.Context) (err error) {
 	defer func() {
 		if err == nil { // after an error, the gateway keeps serving by its last table
@@ -69,7 +69,7 @@ func (f *Follower) Follow(ctx context.Context) (err error) {
 		}
 		// A candidate has reached its end time. Nothing was stored, but the table must stop serving it.
 		if err != nil && candidateEnded {
-			f.builder.stored.changed = true
+			f.builder.candidates.changed = true
 			f.builder.publish(f.builder.table.Index)
 			continue
 		}
@@ -79,7 +79,7 @@ func (f *Follower) Follow(ctx context.Context) (err error) {
 
 		// The view may be newer than changes, so it comes with the changes that have been applied since.
 		var index uint64
-		err = f.db.ViewChanges(f.sub, func(r *state.Reader, laterChanges []state.Change, missed bool) error {
+		err = f.db.ViewWithChanges(f.sub, func(r *state.Reader, laterChanges []state.Change, missed bool) error {
 			index = r.Index()
 			f.builder.notifyStorageCache(r)
 			if resync || missed { // changes were lost, so read everything again
@@ -101,20 +101,20 @@ func (f *Follower) Follow(ctx context.Context) (err error) {
 // IsRoutedKind reports whether a kind is part of the table. Other changes only advance its index.
 func IsRoutedKind(kind string) bool {
 	k, ok := resource.KindByName(kind)
-	return ok && k.Routed
+	return ok && k.AffectsRouting
 }
 
 // builder compiles one table after another. It runs on the goroutine of Load, and then on that of Follow.
 type builder struct {
-	gateway        *Gateway
-	db             *state.DB
-	namespaces     map[string]*namespaceObjects
-	dirty          map[string]bool // namespaces that differ from the table
-	domains        map[resource.Key]*router.Domain
-	domainsChanged bool // since the last table
-	bundles        script.Bundles
-	stored         storedCandidates
-	table          *Table
+	gateway         *Gateway
+	db              *state.DB
+	namespaces      map[string]*namespaceObjects
+	dirtyNamespaces map[string]bool // namespaces that differ from the table
+	domains         map[resource.Key]*router.Domain
+	domainsChanged  bool // since the last table
+	bundles         script.Bundles
+	candidates      storedCandidates
+	table           *Table
 
 	lastTransaction uint64 // the newest one that notifyStorageCache has seen
 }
@@ -122,20 +122,20 @@ type builder struct {
 // readAll replaces the builder's resources with everything that is stored.
 func (b *builder) readAll(r *state.Reader) error {
 	b.namespaces = map[string]*namespaceObjects{}
-	b.dirty = map[string]bool{}
+	b.dirtyNamespaces = map[string]bool{}
 	b.domains = map[resource.Key]*router.Domain{}
 	b.domainsChanged = true
 	if b.table != nil {
 		for name := range b.table.Namespaces {
-			b.dirty[name] = true
+			b.dirtyNamespaces[name] = true
 		}
 	}
 
 	if err := b.readAllInstances(r); err != nil {
 		return err
 	}
-	for _, kind := range resource.All {
-		if !kind.Routed {
+	for _, kind := range resource.AllKinds {
+		if !kind.AffectsRouting {
 			continue
 		}
 		for rec, err := range r.List(kind.Name, "") {
@@ -155,7 +155,7 @@ func (b *builder) readChanges(r *state.Reader, changes []state.Change) error {
 	candidatesAffected := false // whether the candidates must be read again
 	for _, change := range changes {
 		for _, key := range change.Keys {
-			if key.Kind == state.Candidate || b.stored.keys[key] {
+			if key.Kind == state.Candidate || b.candidates.changedKeys[key] {
 				candidatesAffected = true
 			}
 			if key.Kind == state.Instances {
@@ -213,7 +213,7 @@ func (b *builder) remove(key resource.Key) {
 	switch key.Kind {
 	case "namespace":
 		delete(b.namespaces, key.Name)
-		b.dirty[key.Name] = true
+		b.dirtyNamespaces[key.Name] = true
 	case "service":
 		delete(b.editObjects(key.Namespace).services, key.Name)
 	case "module":
@@ -228,7 +228,7 @@ func (b *builder) remove(key resource.Key) {
 
 // editObjects returns the resources of a namespace for the caller to change, and marks the namespace as dirty.
 func (b *builder) editObjects(name string) *namespaceObjects {
-	b.dirty[name] = true
+	b.dirtyNamespaces[name] = true
 	objs := b.namespaces[name]
 	if objs == nil {
 		objs = &namespaceObjects{
@@ -246,8 +246,8 @@ func (b *builder) editObjects(name string) *namespaceObjects {
 func (b *builder) publish(index uint64) {
 	b.gateway.building.Lock()
 	defer b.gateway.building.Unlock()
-	if len(b.dirty) > 0 || b.domainsChanged {
-		defer func(began time.Time) { b.gateway.builds.Observe(time.Since(began)) }(time.Now())
+	if len(b.dirtyNamespaces) > 0 || b.domainsChanged {
+		defer func(began time.Time) { b.gateway.buildDurations.Observe(time.Since(began)) }(time.Now())
 	}
 
 	prev := b.table
@@ -262,26 +262,26 @@ func (b *builder) publish(index uint64) {
 		outdated:   prev.outdated,
 	}
 
-	routingChanged := len(b.dirty) > 0 || b.domainsChanged || b.stored.changed
+	routingChanged := len(b.dirtyNamespaces) > 0 || b.domainsChanged || b.candidates.changed
 	var compileErr error
 
 	if b.domainsChanged {
 		next.Domains, compileErr = router.NewDomains(b.domains)
-		if h := b.gateway.hosts; h != nil {
+		if h := b.gateway.domainObserver; h != nil {
 			h.Update(next.Domains.All())
 		}
 		b.domainsChanged = compileErr != nil // if it has failed, the next publish tries again
 	}
 
-	if len(b.dirty) > 0 { // copy the map, which requests still read through prev
+	if len(b.dirtyNamespaces) > 0 { // copy the map, which requests still read through prev
 		next.Namespaces = make(map[string]*Namespace, len(prev.Namespaces))
 		maps.Copy(next.Namespaces, prev.Namespaces)
 	}
-	for name := range b.dirty {
+	for name := range b.dirtyNamespaces {
 		objs := b.namespaces[name]
 		if objs == nil || objs.namespace == nil {
 			delete(next.Namespaces, name)
-			delete(b.dirty, name)
+			delete(b.dirtyNamespaces, name)
 			continue
 		}
 		n, err := b.compileWithVariants(objs, next.Namespaces[name])
@@ -291,18 +291,18 @@ func (b *builder) publish(index uint64) {
 		}
 		b.warnOfClashes(next.Namespaces[name], n)
 		next.Namespaces[name] = n
-		delete(b.dirty, name)
+		delete(b.dirtyNamespaces, name)
 	}
 
 	if routingChanged {
 		next.candidates = b.compileCandidates(next)
-		b.stored.changed = false
+		b.candidates.changed = false
 	}
 
 	b.table = next
 	if routingChanged {
 		b.gateway.swap(next)
-		b.bundles.Keep(bundlesInUse(next))
+		b.bundles.CloseAllExcept(bundlesInUse(next))
 		b.gateway.wakePrecompile()
 	} else {
 		b.gateway.table.Store(next) // only the index has advanced

@@ -30,7 +30,7 @@ func following(tb testing.TB, routes int) (*Gateway, *change.Writer) {
 func follow(tb testing.TB, store *changetest.Store) (*Gateway, *change.Writer) {
 	tb.Helper()
 	g := newGateway()
-	gatewaytest.Follow(tb, g.Load, store)
+	gatewaytest.Follow(tb, g.CompileStored, store)
 	return g, &change.Writer{Trusted: true, Store: store, Code: unchecked{g}}
 }
 
@@ -68,7 +68,7 @@ func TestDocumentsDoNotCompile(t *testing.T) {
 	g.Configure(Options{Logger: zap.NewNop(), Policies: policies})
 	before, kept := g.Table().Namespaces["default"], policies.kept.Load()
 	index := putDocument(t, w, 1)
-	if err := g.Live(t.Context(), index); err != nil {
+	if err := g.WaitUntilLive(t.Context(), index); err != nil {
 		t.Fatal(err)
 	}
 
@@ -162,7 +162,7 @@ func BenchmarkPutDocument(b *testing.B) {
 func TestWriteWhileClosing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, g := changetest.New(t), newGateway()
-		follower, err := g.Load(store.DB())
+		follower, err := g.CompileStored(store.DB())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -183,7 +183,7 @@ func TestWriteWhileClosing(t *testing.T) {
 		if err := <-written; err != nil {
 			t.Errorf("the write in flight: %v", err)
 		}
-		if _, err := g.CurrentTable(t.Context(), store.DB()); resource.CodeOf(err) != resource.NoLeader {
+		if _, err := g.AwaitCurrentTable(t.Context(), store.DB()); resource.CodeOf(err) != resource.NoLeader {
 			t.Errorf("the table for checking another change: got %v, want the code no_leader", err)
 		}
 	})

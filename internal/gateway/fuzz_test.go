@@ -38,7 +38,7 @@ func FuzzUpstreamPath(f *testing.F) {
 			if escaped != "/v1/x" && !strings.HasPrefix(escaped, "/v1/x/") {
 				t.Errorf("%q leads to %q", path, escaped)
 			}
-			if urlpath.HasDots(escaped) {
+			if urlpath.HasDotSegments(escaped) {
 				t.Errorf("%q leads to %q, which has dots", path, escaped)
 			}
 		}

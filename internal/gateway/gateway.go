@@ -47,16 +47,16 @@ type Options struct {
 	Env []string
 	// AllowedDomains limits the hosts that are served unless a site selects a namespace. Default: all.
 	AllowedDomains []resource.HostPattern
-	// NoDefault prevents requests for hosts that match no domain from going to the default namespace.
-	NoDefault bool
+	// NoDefaultNamespace prevents requests for hosts that match no domain from going to the default namespace.
+	NoDefaultNamespace bool
 	// Proxies, Scripted, Discover and Resolvers are as in [upstream.Options]. Scripted forwards the requests that
 	// scripts make; without it, they cannot call services.
-	Proxies   upstream.Proxies
-	Scripted  upstream.Forwarder
-	Discover  bool
-	Resolvers []string
-	// AllowedSocket checks the Unix sockets of a service before it is stored. It may be nil.
-	AllowedSocket func(path string) error
+	Proxies           upstream.Proxies
+	Scripted          upstream.Forwarder
+	DiscoverUpstreams bool
+	Resolvers         []string
+	// CheckSocket checks the Unix sockets of a service before it is stored. It may be nil.
+	CheckSocket func(path string) error
 	// Started is as in [upstream.Options].
 	Started <-chan struct{}
 	// Policies compiles the steps and conditions of resources. It may be nil.
@@ -66,12 +66,12 @@ type Options struct {
 	// Logger is the parent of the loggers of modules. Required.
 	Logger *zap.Logger
 
-	allowed *hosts.Index // AllowedDomains, or nil
+	allowedDomainIndex *hosts.Index // AllowedDomains, or nil
 }
 
 // LimitsOf returns the limits under which the hooks of a module run.
 func (o *Options) LimitsOf(m *resource.Module) js.Limits {
-	return o.MaxLimits.Apply(o.Limits, resource.LimitsOf(m))
+	return o.MaxLimits.ApplyModuleLimits(o.Limits, resource.LimitsOf(m))
 }
 
 // Hosts follows the domains, for their certificates.
@@ -89,17 +89,17 @@ type Gateway struct {
 	// Tail streams requests and script logs, and Traffic keeps statistics. Both are nil without [Gateway.Attach].
 	Tail    *tail.Hub
 	Traffic *traffic.Recorder
-	// Cache holds the values of dgate/storage, and may be nil. It is set before [Gateway.Load].
+	// Cache holds the values of dgate/storage, and may be nil. It is set before [Gateway.CompileStored].
 	Cache *storage.Cache
 	// NewReplayGateway returns a gateway whose scripts have no effect, for rehearsals. It is set before the first
 	// request.
 	NewReplayGateway func() *Gateway
 
-	hosts        Hosts // or nil
-	options      atomic.Pointer[Options]
-	table        atomic.Pointer[Table]
-	liveProgress progress // how far the table has followed the store
-	pools        upstream.Pools
+	domainObserver Hosts // or nil
+	options        atomic.Pointer[Options]
+	table          atomic.Pointer[Table]
+	liveProgress   progress // how far the table has followed the store
+	pools          upstream.Pools
 
 	precompileWakeup chan struct{} // signals a new table or new options to precompile
 	precompiled      progress      // changes after each pass over the modules
@@ -108,14 +108,14 @@ type Gateway struct {
 	rehearsing sync.Mutex
 	rehearsers map[string]*Rehearser // by the ID of their candidate
 
-	building    sync.Mutex // held while a table or a variant of a route is compiled; see [variants]
-	swapping    sync.Mutex // held while the table or the options change
-	unmatched   RouteStats
-	noNamespace RouteStats // the unmatched requests without a namespace
-	builds      telemetry.Durations
+	building       sync.Mutex // held while a table or a variant of a route is compiled; see [variants]
+	swapping       sync.Mutex // held while the table or the options change
+	unmatched      RouteStats
+	noNamespace    RouteStats // the unmatched requests without a namespace
+	buildDurations telemetry.Durations
 }
 
-// New returns a gateway that has no table until [Gateway.Load].
+// New returns a gateway that has no table until [Gateway.CompileStored].
 func New(engine js.Options, options Options) *Gateway {
 	g := &Gateway{Scripts: script.NewRuntime(engine), precompileWakeup: make(chan struct{}, 1)}
 	g.Configure(options)
@@ -133,8 +133,8 @@ func (g *Gateway) Attach(secrets upstream.Secrets, hub *tail.Hub, recorder *traf
 	g.pools.Secrets = secrets
 }
 
-// NotifyOfDomains keeps h informed about the domains. It must precede [Gateway.Load].
-func (g *Gateway) NotifyOfDomains(h Hosts) { g.hosts = h }
+// NotifyOfDomains keeps h informed about the domains. It must precede [Gateway.CompileStored].
+func (g *Gateway) NotifyOfDomains(h Hosts) { g.domainObserver = h }
 
 // Configure changes the settings, from the next request on.
 func (g *Gateway) Configure(options Options) {
@@ -147,22 +147,22 @@ func (g *Gateway) Configure(options Options) {
 		for i, p := range options.AllowedDomains {
 			patterns = append(patterns, hosts.Ranked{HostPattern: p, Rank: i}) // a lower rank wins
 		}
-		options.allowed = hosts.NewIndex(patterns)
+		options.allowedDomainIndex = hosts.NewIndex(patterns)
 	}
 
 	g.swapping.Lock()
 	defer g.swapping.Unlock()
 	g.pools.Configure(upstream.Options{
-		Proxies:   options.Proxies,
-		Scripted:  options.Scripted,
-		Discover:  options.Discover,
-		Resolvers: options.Resolvers,
-		Tags:      tagsHeader,
-		MaxBody:   cmp.Or(options.Limits.Body, js.DefaultBody),
-		Logger:    options.Logger,
-		Started:   options.Started,
+		Proxies:           options.Proxies,
+		InternalForwarder: options.Scripted,
+		Discover:          options.DiscoverUpstreams,
+		Resolvers:         options.Resolvers,
+		Tags:              tagsHeader,
+		MaxBody:           cmp.Or(options.Limits.Body, js.DefaultBody),
+		Logger:            options.Logger,
+		Started:           options.Started,
 	})
-	options.keepChains(g.table.Load())
+	options.retainChains(g.table.Load())
 	g.Scripts.Configure(script.Options{
 		Limits:    options.Limits,
 		MaxLimits: options.MaxLimits,
@@ -176,12 +176,12 @@ func (g *Gateway) Configure(options Options) {
 // Options returns the current settings, which must not be modified.
 func (g *Gateway) Options() *Options { return g.options.Load() }
 
-// Table returns the current table, or nil before [Gateway.Load].
+// Table returns the current table, or nil before [Gateway.CompileStored].
 func (g *Gateway) Table() *Table { return g.table.Load() }
 
-// Finish closes WebSockets, and waits for the background tasks of scripts until ctx ends. Call it after the last
+// Drain closes WebSockets, and waits for the background tasks of scripts until ctx ends. Call it after the last
 // request.
-func (g *Gateway) Finish(ctx context.Context) {
+func (g *Gateway) Drain(ctx context.Context) {
 	g.pools.CloseTunnels()
 	defer g.pools.Close()
 	if n := g.Scripts.Wait(ctx); n > 0 {

@@ -16,7 +16,7 @@ import (
 // gateway uses it. The store has no Raft log.
 func BenchmarkUpdateInstances(b *testing.B) {
 	g, w := following(b, 0)
-	g.Configure(Options{Logger: zap.NewNop(), Discover: true})
+	g.Configure(Options{Logger: zap.NewNop(), DiscoverUpstreams: true})
 	var changes []change.Change
 	for i := range 5000 {
 		pair := gatewaytest.ParseChanges(fmt.Sprintf("service s%d; route r%[1]d GET /r%[1]d >s%[1]d", i))

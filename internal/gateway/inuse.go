@@ -7,10 +7,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// InUse returns the set of resources that are in use: those involved in the routes and services for which this node's
-// statistics have requests, and the scheduled modules with their imports. Domains have no statistics, so a domain is in
-// use if its namespace is.
-func (g *Gateway) InUse(ctx context.Context) map[resource.Key]bool {
+// ResourcesInUse returns the set of resources that are in use: those involved in the routes and services for which this
+// node's statistics have requests, and the scheduled modules with their imports. Domains have no statistics, so a
+// domain is in use if its namespace is.
+func (g *Gateway) ResourcesInUse(ctx context.Context) map[resource.Key]bool {
 	table := g.Table()
 	used := map[resource.Key]bool{}
 	for _, series := range g.Traffic.SeriesKeys() {

@@ -22,16 +22,16 @@ type Match struct {
 	Routing router.Match
 
 	namespace *Namespace // nil if the request has none
-	splitTurn uint64     // selects the share of a traffic split; see [Match.DrawShare]
+	splitTurn uint64     // selects the share of a traffic split; see [Match.PickSplitShare]
 	port      int        // see [PortOf]
 }
 
-// ByPort replaces the name of a namespace, to select it among the domains that list the request's local port.
-const ByPort = "/port"
+// NamespaceByPort replaces the name of a namespace, to select it among the domains that list the request's local port.
+const NamespaceByPort = "/port"
 
-// PortOf returns the port whose domains apply to a request, which is 0 unless ns is [ByPort].
+// PortOf returns the port whose domains apply to a request, which is 0 unless ns is [NamespaceByPort].
 func PortOf(ns string, r *http.Request) int {
-	if ns != ByPort {
+	if ns != NamespaceByPort {
 		return 0
 	}
 	addr, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
@@ -42,13 +42,13 @@ func PortOf(ns string, r *http.Request) int {
 // *StatusError: 400 for a malformed host, 404 without a namespace, 403 if the host is not allowed, 421 for a TLS
 // request whose certificate existed only for a domain that is gone, or that of the router. With an error, the match
 // still has its namespace, if any. For a route that splits its traffic into shares, the match has the first until
-// [Match.DrawShare] is called.
+// [Match.PickSplitShare] is called.
 func (g *Gateway) MatchIn(t *Table, ns string, r *http.Request) (Match, error) {
-	return g.MatchWith(t, ns, r, g.options.Load())
+	return g.MatchWithEvaluator(t, ns, r, g.options.Load())
 }
 
-// MatchWith is MatchIn with another evaluator for the conditions of routes.
-func (g *Gateway) MatchWith(t *Table, ns string, r *http.Request, conditions router.Evaluator) (m Match, err error) {
+// MatchWithEvaluator is MatchIn with another evaluator for the conditions of routes.
+func (g *Gateway) MatchWithEvaluator(t *Table, ns string, r *http.Request, conditions router.Evaluator) (m Match, err error) {
 	if _, ok := resource.NormalizeHostHeader(r.Host); !ok {
 		return m, httpmsg.Errorf(http.StatusBadRequest, "malformed host %q", r.Host)
 	}
@@ -57,11 +57,11 @@ func (g *Gateway) MatchWith(t *Table, ns string, r *http.Request, conditions rou
 	// A host is misdirected if it has a certificate only because of a domain that no longer matches it. With by_port
 	// (a port other than 0) that cannot happen, because handshakes on such a port never get a cached certificate that
 	// the port's domains do not allow.
-	if m.port == 0 && r.TLS != nil && g.hosts != nil && g.hosts.Misdirected(resource.CanonicalHost(r.Host)) {
+	if m.port == 0 && r.TLS != nil && g.domainObserver != nil && g.domainObserver.Misdirected(resource.CanonicalHost(r.Host)) {
 		return m, httpmsg.Errorf(http.StatusMisdirectedRequest, "no domain needs certificates for %s any more", r.Host)
 	}
 
-	if ns != "" && ns != ByPort {
+	if ns != "" && ns != NamespaceByPort {
 		m.namespace = t.Namespaces[ns]
 		if m.namespace == nil {
 			return m, httpmsg.Errorf(http.StatusNotFound, "namespace not found: %s", ns)
@@ -69,12 +69,12 @@ func (g *Gateway) MatchWith(t *Table, ns string, r *http.Request, conditions rou
 	} else {
 		opts := g.options.Load()
 		host := resource.CanonicalHost(r.Host)
-		m.namespace = t.NamespaceOn(m.port, host, !opts.NoDefault)
+		m.namespace = t.NamespaceOn(m.port, host, !opts.NoDefaultNamespace)
 		if m.namespace == nil {
 			return m, httpmsg.Errorf(http.StatusNotFound, "no namespace for %s", r.Host)
 		}
-		if opts.allowed != nil {
-			if _, ok := opts.allowed.Find(host); !ok {
+		if opts.allowedDomainIndex != nil {
+			if _, ok := opts.allowedDomainIndex.Find(host); !ok {
 				return m, httpmsg.Errorf(http.StatusForbidden, "domain not allowed: %s", r.Host)
 			}
 		}
@@ -113,12 +113,12 @@ func (m Match) RunsScripts() bool { return m.Route.NeedsParams }
 
 // ModuleVersions names the modules of the route with their versions, as in "auth@42". It is empty if there are none.
 func (m Match) ModuleVersions() string {
-	if m.Route.Last == nil {
+	if m.Route.FinalModule == nil {
 		return ""
 	}
 
-	names := make([]string, len(m.Route.Last.Modules))
-	for i, module := range m.Route.Last.Modules {
+	names := make([]string, len(m.Route.FinalModule.Modules))
+	for i, module := range m.Route.FinalModule.Modules {
 		names[i] = fmt.Sprintf("%s@%d", module.Name, module.Version)
 	}
 	return strings.Join(names, ", ")

@@ -13,10 +13,10 @@ func (objs *namespaceObjects) modelServices(
 	route *resource.Route, holders []resource.PolicyHolder,
 ) (all []*resource.Service) {
 	for _, holder := range holders {
-		for _, ref := range resource.ServiceUses(holder) {
+		for _, ref := range resource.ServiceReferences(holder) {
 			s := objs.services[ref.Target.Name]
 			otherService := s != nil && s.Name != route.Service
-			if otherService && ref.IsModelEntry() && !slices.Contains(all, s) {
+			if otherService && ref.IsLLMModelEntry() && !slices.Contains(all, s) {
 				all = append(all, s)
 			}
 		}

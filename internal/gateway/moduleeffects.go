@@ -31,8 +31,8 @@ func (rt *Route) moduleEffects() map[string]router.Effects {
 
 // endsWith reports whether a module is the last thing that the route runs, for all its requests, and is no guard.
 func (rt *Route) endsWith(module *script.Step) bool {
-	if rt.Last != nil {
-		return module == rt.Last
+	if rt.FinalModule != nil {
+		return module == rt.FinalModule
 	}
 	last := len(rt.Chain.Steps) - 1
 	return rt.Chain.Scripts[last] == module && rt.Chain.Steps[last].When == "" && !rt.Chain.Steps[last].Guard
@@ -58,8 +58,8 @@ func (rt *Route) proxiesElsewhere(than *router.Route) bool {
 
 // usesOnlyService reports whether the route has a service, and no hook that could choose another upstream.
 func (rt *Route) usesOnlyService() bool {
-	keepsUpstream := rt.Last == nil ||
-		hasOnlyHooks(rt.Last.Bundle, "requestModifier", "responseModifier", "errorHandler")
+	keepsUpstream := rt.FinalModule == nil ||
+		hasOnlyHooks(rt.FinalModule.Bundle, "requestModifier", "responseModifier", "errorHandler")
 	return rt.Service != nil && keepsUpstream && !rt.ChoosesUpstream(context.Background())
 }
 

@@ -18,8 +18,8 @@ type Copier func(ctx context.Context, service string) (http.RoundTripper, error)
 
 type observersKey struct{}
 
-// Observe returns r with one more observer. It is for the steps of a chain.
-func Observe(r *http.Request, o Observer) *http.Request {
+// WithObserver returns r with one more observer. It is for the steps of a chain.
+func WithObserver(r *http.Request, o Observer) *http.Request {
 	others, _ := r.Context().Value(observersKey{}).([]Observer)
 	return r.WithContext(context.WithValue(r.Context(), observersKey{}, append(slices.Clip(others), o)))
 }

@@ -29,7 +29,7 @@ func TestStoredOptionsAreChecked(t *testing.T) {
 		t, w, change.Change{Object: module}, change.Change{Object: route("good", `{"level":"full"}`)},
 		change.Change{Object: route("bad", `{"level":"none"}`)},
 	)
-	if err := g.Live(t.Context(), index); err != nil {
+	if err := g.WaitUntilLive(t.Context(), index); err != nil {
 		t.Fatal(err)
 	}
 

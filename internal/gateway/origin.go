@@ -38,10 +38,10 @@ func (d *destination) Origin(w http.ResponseWriter, r *http.Request) http.RoundT
 
 	// The headers of the Worker's Response override those that earlier hooks have set. So drop the upstream's values of
 	// these headers, as the proxy would.
-	if decided := d.trace.Script.Decisions(); decided.Headers != nil {
-		o.request.Replaced = decided.Headers
-		o.request.Header = w.Header().Clone()
-		o.request.OnReplace = decided.OnReplace
+	if decided := d.trace.Script.Decisions(); decided.ReplacedHeaders != nil {
+		o.request.ReplacedHeaders = decided.ReplacedHeaders
+		o.request.ResponseHeader = w.Header().Clone()
+		o.request.OnHeaderReplaced = decided.OnHeaderReplaced
 	}
 
 	if m := d.match; m.Route.Resource.StripPath {
@@ -58,13 +58,13 @@ func (o *origin) RoundTrip(r *http.Request) (*http.Response, error) {
 	case r.URL.Path == o.path: // the client's path, so the route's rewriting applies
 	case hasPrefix && o.prefix != "": // a path below the stripped prefix loses that prefix too
 		req.Path = urlpath.Clean("/" + rest)
-		req.Slash = false
+		req.ForceTrailingSlash = false
 	default: // any other path is sent as it is
-		req.OwnPath = true
+		req.UseRequestPath = true
 	}
 
 	if r.Host != "" && r.Host != r.URL.Host { // the script has set the header
-		req.Host = r.Host
+		req.HostOverride = r.Host
 	}
 
 	// The X-Forwarded-* headers are derived from the client's connection, and replace those that the Worker has copied.

@@ -45,21 +45,21 @@ func (g *Gateway) Serve(
 ) (err error) {
 	route := m.Route
 	decisions := trace.Script.Decisions()
-	trace.Script.Admission.EndChecks()
+	trace.Script.Admission.MarkChecksPassed()
 
 	if m.Routing.Rejection != nil {
 		return m.Routing.Rejection
 	}
 
 	trace.Names = route.Names
-	if err := m.DeniedError(trace); err != nil {
+	if err := m.DenyByDefaultError(trace); err != nil {
 		return err
 	}
 
 	dest := destination{
-		gateway: g, match: m, trace: trace, fw: forwarder, steps: steps, traced: telemetry.Traced(r.Context()),
+		gateway: g, match: m, trace: trace, forwarder: forwarder, steps: steps, traced: telemetry.Traced(r.Context()),
 	}
-	if dest.traced && !decisions.PastLast { // otherwise, the first call has started the span
+	if dest.traced && !decisions.FinalModuleHasRun { // otherwise, the first call has started the span
 		ctx, span := telemetry.StartSpan(
 			r.Context(), "dgate.route", oteltrace.SpanKindInternal, route.Names.Attributes()...,
 		)
@@ -69,11 +69,11 @@ func (g *Gateway) Serve(
 
 	// If the route has a chain, that chain has dropped the client's values already, and its steps may have set new
 	// ones.
-	if route.Chain == nil && !decisions.PastLast {
+	if route.Chain == nil && !decisions.FinalModuleHasRun {
 		m.DropReservedHeaders(r.Header, nil) // nil: without steps, no header carries credentials
 	}
 
-	if route.Last == nil || decisions.PastLast {
+	if route.FinalModule == nil || decisions.FinalModuleHasRun {
 		return dest.Forward(w, r, nil) // nil: no hooks on the response
 	}
 
@@ -82,17 +82,17 @@ func (g *Gateway) Serve(
 	}
 	// The llm policy may run the module again, for another service, so undo this run's decisions afterwards.
 	defer trace.Script.RestoreDecisions(decisions)
-	return route.Last.ServeLast(w, r, m.HookInfo(clientIP, trace), &trace.Record, new(dest))
+	return route.FinalModule.ServeAsFinalModule(w, r, m.HookInfo(clientIP, trace), &trace.Record, new(dest))
 }
 
 // destination is where a request goes after the route's last module: to its service, or to one that a hook chooses.
 type destination struct {
-	gateway *Gateway
-	match   Match
-	trace   *Trace
-	fw      upstream.Forwarder
-	steps   ServiceSteps
-	traced  bool
+	gateway   *Gateway
+	match     Match
+	trace     *Trace
+	forwarder upstream.Forwarder
+	steps     ServiceSteps
+	traced    bool
 }
 
 // upstreamRequest describes what the service gets, after the steps and the hooks.
@@ -100,10 +100,10 @@ func (d *destination) upstreamRequest(r *http.Request) upstream.Request {
 	m := &d.match
 	decisions := d.trace.Script.Decisions()
 	req := m.UpstreamRequest()
-	req.Preferred = decisions.Preferred
+	req.PreferredAddresses = decisions.PreferredAddresses
 	req.ClientHost = r.Host
-	if decisions.OwnHost {
-		req.Host = r.Host
+	if decisions.HostSetByHook {
+		req.HostOverride = r.Host
 		req.ClientHost = decisions.ClientHost
 	}
 
@@ -112,16 +112,16 @@ func (d *destination) upstreamRequest(r *http.Request) upstream.Request {
 	if req.ForwardPrefix && !m.Route.Resource.OwnRedirects {
 		routes := m.namespace.Router
 		currentRoute := m.Route.Route
-		req.Elsewhere = func(host, path string) bool { return routes.LeadsElsewhere(currentRoute, host, path) }
+		req.LeadsToOtherRoute = func(host, path string) bool { return routes.LeadsElsewhere(currentRoute, host, path) }
 		req.ForeignRedirects = m.Route.Resource.ForeignRedirects
 	}
 
 	// The path of r is sent as it is if a hook has asked for that, or if a step has rewritten it.
 	stepsMayRewrite := m.Route.Chain != nil
-	req.OwnPath = decisions.OwnPath || (stepsMayRewrite && r.URL.EscapedPath() != m.Routing.Path)
+	req.UseRequestPath = decisions.OwnPath || (stepsMayRewrite && r.URL.EscapedPath() != m.Routing.Path)
 
 	req.Attempts = &d.trace.Attempts
-	req.Steps = &d.trace.Script
+	req.AttemptTimer = &d.trace.Script
 	req.Traced = d.traced
 	if t := d.gateway.table.Load(); t.Candidates() != nil {
 		req.Canary = canaryOf(r.Context())
@@ -138,7 +138,7 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 
 	req := d.upstreamRequest(r)
 	decisions := d.trace.Script.Decisions()
-	forwarder := d.fw
+	forwarder := d.forwarder
 	switch {
 	case req.Service != nil:
 	case decisions.URL != nil: // a hook has chosen a URL on a route without a service
@@ -148,10 +148,10 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 	}
 
 	// Response headers that hooks have already set take the place of the upstream's.
-	req.Replaced = decisions.Headers
-	if req.Replaced != nil {
-		req.Header = w.Header()
-		req.OnReplace = decisions.OnReplace
+	req.ReplacedHeaders = decisions.ReplacedHeaders
+	if req.ReplacedHeaders != nil {
+		req.ResponseHeader = w.Header()
+		req.OnHeaderReplaced = decisions.OnHeaderReplaced
 	}
 
 	exchange := d.gateway.pools.NewExchange(r.Context(), req)
@@ -161,11 +161,11 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 
 	if hooks != nil {
 		exchange.Hooks = hooks
-		exchange.Readable = hooks.Reads()
+		exchange.NeedsReadableBody = hooks.MayReadResponseBody()
 		// If the response is only partial, as for a range request, a hook that reads the body may have to request all
 		// of it.
-		if hooks.MayRepeat() {
-			hooks.RepeatWith(func(w http.ResponseWriter, r *http.Request) error {
+		if hooks.MayRepeatRequest() {
+			hooks.SetRepeatHandler(func(w http.ResponseWriter, r *http.Request) error {
 				return exchange.NewRepeat().Forward(w, r, forwarder)
 			})
 		}
@@ -176,7 +176,7 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 // Detour implements [script.Destination].
 func (d *destination) Detour(w http.ResponseWriter, r *http.Request) error {
 	state := &d.trace.Script
-	state.EditDecisions().PastLast = true
+	state.EditDecisions().FinalModuleHasRun = true
 	state.Admission.MarkGuardsUnknown()
 
 	m, err := d.match.WithService(r.Context(), state.Decisions().Service)
@@ -186,9 +186,10 @@ func (d *destination) Detour(w http.ResponseWriter, r *http.Request) error {
 	return d.steps.ServeService(m, w, r)
 }
 
-// DeniedError returns the 403 error of denyByDefault, unless a guard has accepted the request or the route needs none.
-func (m Match) DeniedError(trace *Trace) error {
-	if !trace.Script.Admission.Denied(m.Route.Admission()) {
+// DenyByDefaultError returns the 403 error of denyByDefault, unless a guard has accepted the request or the route needs
+// none.
+func (m Match) DenyByDefaultError(trace *Trace) error {
+	if !trace.Script.Admission.LacksRequiredGuard(m.Route.Admission()) {
 		return nil
 	}
 	return httpmsg.Errorf(
@@ -209,17 +210,17 @@ func (rt *Route) StrictGuards() bool { return rt.namespace != nil && rt.namespac
 // UpstreamRequest describes what the route sends to its service, unless steps or hooks change it.
 func (m Match) UpstreamRequest() upstream.Request {
 	req := upstream.Request{
-		Service:       m.Route.Service,
-		Route:         m.Route.header,
-		Dots:          m.Routing.Dots,
-		RouteHost:     m.Route.Resource.PreserveHost,
-		NamespaceHost: m.Route.namespace.PreserveHost,
+		Service:               m.Route.Service,
+		Route:                 m.Route.routeHeaderValue,
+		KeepDotSegments:       m.Routing.HasDotSegments,
+		RoutePreserveHost:     m.Route.Resource.PreserveHost,
+		NamespacePreserveHost: m.Route.namespace.PreserveHost,
 	}
 	if m.Route.Resource.ForwardPrefix {
 		req.ForwardPrefix = true
-		req.Stripped = m.Routing.StrippedPrefix()
+		req.StrippedPrefix = m.Routing.StrippedPrefix()
 	}
-	req.Path, req.Slash = m.Routing.UpstreamPath()
+	req.Path, req.ForceTrailingSlash = m.Routing.UpstreamPath()
 	return req
 }
 
@@ -237,7 +238,7 @@ func (m Match) HookInfo(clientIP string, trace *Trace) hook.Info {
 	info.Path = m.Routing.Path
 	info.ServicePath = cmp.Or(path, "/")
 	if m.Route.Resource.ForwardPrefix {
-		info.Stripped = m.Routing.StrippedPrefix()
+		info.StrippedPrefix = m.Routing.StrippedPrefix()
 	}
 
 	if m.namespace != nil {
@@ -253,7 +254,7 @@ func (m Match) HookInfo(clientIP string, trace *Trace) hook.Info {
 func (rt *Route) noResponderError(ctx context.Context) error {
 	problem := "has neither a service nor a module"
 	switch {
-	case rt.Last != nil:
+	case rt.FinalModule != nil:
 		problem = "has no service, and module " + rt.Names.Module + " has no requestHandler"
 	case rt.ChoosesUpstream(ctx):
 		problem = "has no service, and fetchUpstream has chosen none"

@@ -42,7 +42,7 @@ func TestPrecompile(t *testing.T) {
 		return goja.Null()
 	}}}}, Options{Logger: zap.NewNop(), Precompile: true, Limits: js.Limits{CPU: time.Hour, Timeout: time.Hour}})
 
-	gatewaytest.Follow(t, g.Load, store)
+	gatewaytest.Follow(t, g.CompileStored, store)
 	w.Code = unchecked{g}
 	finish := func() {
 		t.Helper()

@@ -70,12 +70,12 @@ func (p *progress) wait(ctx context.Context, index uint64) error {
 	}
 }
 
-// Live blocks until this node routes by index or a later revision, or ctx is done. It also returns the error of a table
-// that failed to compile, in which case the previous one still serves.
+// WaitUntilLive blocks until this node routes by index or a later revision, or ctx is done. It also returns the error
+// of a table that failed to compile, in which case the previous one still serves.
 //
-// A closing node still completes the writes in flight, but no longer compiles them. Live then returns nil at once,
-// because that node accepts no more requests that it could route by the older table.
-func (g *Gateway) Live(ctx context.Context, index uint64) error {
+// A closing node still completes the writes in flight, but no longer compiles them. WaitUntilLive then returns nil at
+// once, because that node accepts no more requests that it could route by the older table.
+func (g *Gateway) WaitUntilLive(ctx context.Context, index uint64) error {
 	err := g.liveProgress.wait(ctx, index)
 	if errors.Is(err, errClosing) {
 		return nil
@@ -83,15 +83,15 @@ func (g *Gateway) Live(ctx context.Context, index uint64) error {
 	return err
 }
 
-// Progress returns the revision of the store that was compiled last, and the error from compiling it.
-func (g *Gateway) Progress() (index uint64, problem error) {
+// LastCompileResult returns the revision of the store that was compiled last, and the error from compiling it.
+func (g *Gateway) LastCompileResult() (index uint64, problem error) {
 	g.liveProgress.mu.Lock()
 	defer g.liveProgress.mu.Unlock()
 	return g.liveProgress.index, g.liveProgress.problem
 }
 
-// CurrentTable returns the table once it has every routing change in db, or nil if none is loaded.
-func (g *Gateway) CurrentTable(ctx context.Context, db *state.DB) (*Table, error) {
+// AwaitCurrentTable returns the table once it has every routing change in db, or nil if none is loaded.
+func (g *Gateway) AwaitCurrentTable(ctx context.Context, db *state.DB) (*Table, error) {
 	table := g.table.Load()
 	if table == nil {
 		return nil, nil
@@ -105,7 +105,7 @@ func (g *Gateway) CurrentTable(ctx context.Context, db *state.DB) (*Table, error
 	// Find the last change that affects routing. If changes were missed, wait for any newer table.
 	var index uint64
 	if missed {
-		index = min(table.Index+1, db.Applied())
+		index = min(table.Index+1, db.AppliedIndex())
 	}
 	for _, c := range pending {
 		if slices.ContainsFunc(c.Keys, func(k resource.Key) bool { return IsRoutedKind(k.Kind) }) {

@@ -8,8 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// ScheduledReason is [script.SafeReason] for an error of [Gateway.RunScheduled].
-func (g *Gateway) ScheduledReason(key resource.Key, err error) string {
+// SafeScheduledReason is [script.SafeReason] for an error of [Gateway.RunScheduled].
+func (g *Gateway) SafeScheduledReason(key resource.Key, err error) string {
 	scriptErr, ok := errors.AsType[*js.Error](err)
 	if !ok {
 		return err.Error()

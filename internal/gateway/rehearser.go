@@ -43,8 +43,8 @@ func (g *Gateway) Rehearser(id string) *Rehearser {
 	return g.rehearsers[id]
 }
 
-// EndRehearsal releases the rehearser of a candidate.
-func (g *Gateway) EndRehearsal(id string) {
+// ReleaseRehearser releases the rehearser of a candidate.
+func (g *Gateway) ReleaseRehearser(id string) {
 	g.rehearsing.Lock()
 	r := g.rehearsers[id]
 	delete(g.rehearsers, id)
@@ -55,7 +55,7 @@ func (g *Gateway) EndRehearsal(id string) {
 
 	r.mu.Lock()
 	after := r.onEnd
-	r.bundles.Keep(nil) // closes all of them
+	r.bundles.CloseAllExcept(nil) // closes all of them
 	r.mu.Unlock()
 	for _, f := range after {
 		f()
@@ -117,8 +117,8 @@ func (r *Rehearser) replayRoute(route *Route) *Route {
 	if route.Service != nil {
 		copied.Service = route.Service.ForReplay()
 	}
-	if route.Last != nil {
-		copied.Last = route.Last.With(r.bundles)
+	if route.FinalModule != nil {
+		copied.FinalModule = route.FinalModule.WithBundles(r.bundles)
 	}
 
 	if route.Chain != nil {
@@ -127,10 +127,10 @@ func (r *Rehearser) replayRoute(route *Route) *Route {
 		chain.Authenticators = nil
 		for i, step := range chain.Scripts {
 			if step != nil { // nil for a step that is not a module
-				chain.Scripts[i] = step.With(r.bundles)
+				chain.Scripts[i] = step.WithBundles(r.bundles)
 			}
 			for _, authenticator := range route.Chain.Authenticators[i] {
-				chain.addAuthenticator(i, authenticator.With(r.bundles))
+				chain.addAuthenticator(i, authenticator.WithBundles(r.bundles))
 			}
 		}
 		copied.Chain = &chain
@@ -146,9 +146,9 @@ func (r *Rehearser) AwaitBackgroundTasks(ctx context.Context) bool {
 	return r.replay.Scripts.Wait(ctx) == 0
 }
 
-// SameCode reports whether two matches run the same modules.
-func (m Match) SameCode(other Match) bool {
-	sameLast := (m.Route.Last == nil) == (other.Route.Last == nil)
+// RunsSameModules reports whether two matches run the same modules.
+func (m Match) RunsSameModules(other Match) bool {
+	sameLast := (m.Route.FinalModule == nil) == (other.Route.FinalModule == nil)
 	return sameLast && slices.EqualFunc(m.Route.Scripts(), other.Route.Scripts(), func(a, b *script.Step) bool {
 		return a.Bundle == b.Bundle
 	})

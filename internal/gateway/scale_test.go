@@ -108,7 +108,7 @@ func BenchmarkScale(b *testing.B) {
 			store := l.store(b)
 			b.Run("load", func(b *testing.B) {
 				for b.Loop() {
-					if _, err := newGateway().Load(store.DB()); err != nil {
+					if _, err := newGateway().CompileStored(store.DB()); err != nil {
 						b.Fatal(err)
 					}
 				}

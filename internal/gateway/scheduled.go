@@ -25,7 +25,7 @@ func scheduledOf(objs *namespaceObjects, prev *Namespace, bundles script.Bundles
 			continue
 		}
 
-		modules := script.WithOthers(m, objs.modules)
+		modules := script.WithOtherModules(m, objs.modules)
 		if prev.scheduled[name] != nil && slices.Equal(prev.scheduled[name].modules, modules) {
 			all[name] = prev.scheduled[name]
 			continue
@@ -35,9 +35,9 @@ func scheduledOf(objs *namespaceObjects, prev *Namespace, bundles script.Bundles
 	return all
 }
 
-// Scheduled returns the modules with a schedule, by namespace and name, and a channel that is closed when they may
-// change.
-func (g *Gateway) Scheduled() ([]*resource.Module, <-chan struct{}) {
+// ScheduledModules returns the modules with a schedule, by namespace and name, and a channel that is closed when they
+// may change.
+func (g *Gateway) ScheduledModules() ([]*resource.Module, <-chan struct{}) {
 	g.liveProgress.mu.Lock()
 	changed := g.liveProgress.changed
 	g.liveProgress.mu.Unlock()

@@ -23,7 +23,7 @@ func (n *Namespace) compileSplit(
 	var routerRoutes []*router.Route
 	for i, share := range route.Shares() {
 		var compiled *Route
-		if before != nil && before.Resource == route && before.shares[i].upToDate(before.shares[i].Resource, n, objs) {
+		if before != nil && before.Resource == route && before.shares[i].isUpToDate(before.shares[i].Resource, n, objs) {
 			compiled = before.shares[i]
 		} else {
 			if compiled, err = n.compileRoute(share.Route, share, objs, bundles); err != nil {
@@ -43,10 +43,10 @@ func (n *Namespace) compileSplit(
 	return split, nil
 }
 
-// DrawShare moves a match of a split to the share whose turn it is. The requests of a route are numbered from 1, and
-// that number is the turn. If live is not nil, it is the same request's match in the live table. A candidate takes the
-// same turn, so that it differs only where the weights do.
-func (m *Match) DrawShare(r *http.Request, live *Match) {
+// PickSplitShare moves a match of a split to the share whose turn it is. The requests of a route are numbered from 1,
+// and that number is the turn. If live is not nil, it is the same request's match in the live table. A candidate takes
+// the same turn, so that it differs only where the weights do.
+func (m *Match) PickSplitShare(r *http.Request, live *Match) {
 	if m.Route == nil || m.Route.Share == nil {
 		return
 	}
@@ -55,9 +55,9 @@ func (m *Match) DrawShare(r *http.Request, live *Match) {
 	case live != nil && live.splitTurn != 0:
 		m.splitTurn = live.splitTurn
 	case router.IsPreflight(r): // a preflight takes no turn away from real requests
-		m.splitTurn = m.Route.stats.turns.Load() + 1
+		m.splitTurn = m.Route.stats.splitTurns.Load() + 1
 	default:
-		m.splitTurn = m.Route.stats.turns.Add(1)
+		m.splitTurn = m.Route.stats.splitTurns.Add(1)
 	}
 
 	// Each share owns an interval of the points from 0 to 100, as wide as its percentage. Subtract the intervals in

@@ -34,7 +34,7 @@ func TestSharesFollowTheirWeights(t *testing.T) {
 		recent, total := make([]float64, len(shares)), make([]float64, len(shares))
 		for i := range requests {
 			m := Match{Route: n.Routes["r"].shares[0], namespace: n}
-			m.DrawShare(r, nil)
+			m.PickSplitShare(r, nil)
 			drawn = append(drawn, m.Route.Share.Index)
 			recent[drawn[i]]++
 			total[drawn[i]]++

@@ -15,14 +15,14 @@ import (
 
 // RouteStats counts the requests of one route.
 type RouteStats struct {
-	// Took is how long requests took, until the end of the response.
-	Took telemetry.Durations
+	// Durations is how long requests took, until the end of the response.
+	Durations telemetry.Durations
 	// InFlight counts the requests that have not ended.
 	InFlight atomic.Int64
 
-	turns               atomic.Uint64 // see [Match.DrawShare]
+	splitTurns          atomic.Uint64 // see [Match.PickSplitShare]
 	responses, policies telemetry.Counters[Response]
-	labeled             telemetry.Counters[Series]
+	policyCounters      telemetry.Counters[Series]
 	meter               traffic.Meter
 	consumers           traffic.ConsumerMeter
 }
@@ -49,9 +49,9 @@ func (s *RouteStats) Add(counter, label string, n uint64) {
 	}
 
 	labelCount := 0
-	for series := range s.labeled.All {
+	for series := range s.policyCounters.All {
 		if series == (Series{counter, label}) {
-			s.labeled.CounterOf(series).Add(n)
+			s.policyCounters.CounterOf(series).Add(n)
 			return
 		}
 		if series.Counter == counter {
@@ -62,12 +62,12 @@ func (s *RouteStats) Add(counter, label string, n uint64) {
 	if labelCount >= maxLabels || !utf8.ValidString(label) {
 		label = "(other)"
 	}
-	s.labeled.CounterOf(Series{counter, label}).Add(n)
+	s.policyCounters.CounterOf(Series{counter, label}).Add(n)
 }
 
 // observe counts a request.
 func (s *RouteStats) observe(status int, took time.Duration) {
-	s.Took.Observe(took)
+	s.Durations.Observe(took)
 	s.responses.Increment(Response{Status: status})
 }
 
@@ -77,11 +77,11 @@ func (s *RouteStats) Responses() iter.Seq2[Response, uint64] { return s.response
 // PolicyResponses yields the number of responses that policies gave themselves, such as rejections.
 func (s *RouteStats) PolicyResponses() iter.Seq2[Response, uint64] { return s.policies.All }
 
-// Counters yields the values of the policies' counters.
-func (s *RouteStats) Counters() iter.Seq2[Series, uint64] { return s.labeled.All }
+// PolicyCounters yields the values of the policies' counters.
+func (s *RouteStats) PolicyCounters() iter.Seq2[Series, uint64] { return s.policyCounters.All }
 
-// Count counts a request of a route that has ended with status.
-func (g *Gateway) Count(m *Match, status int, took time.Duration) {
+// CountRouted counts a request of a route that has ended with status.
+func (g *Gateway) CountRouted(m *Match, status int, took time.Duration) {
 	s := m.Route.stats
 	s.observe(status, took)
 	key := traffic.Key{Kind: traffic.Route, Namespace: m.Route.Names.Namespace, Name: m.Route.Names.Route}
@@ -110,7 +110,7 @@ func (g *Gateway) CountUnmatched(m *Match, status int, took time.Duration) {
 	g.unmatched.observe(status, took)
 	s := &g.noNamespace
 	if m.namespace != nil {
-		s = m.namespace.unmatched
+		s = m.namespace.unmatchedStats
 	}
 	s.observe(status, took)
 	g.Traffic.Count(traffic.Key{Kind: traffic.Route, Namespace: m.Namespace()}, &s.meter, status, took)
@@ -151,5 +151,5 @@ func (g *Gateway) namespaces() map[string]*Namespace {
 	return nil
 }
 
-// Builds returns the durations of the compilations of tables.
-func (g *Gateway) Builds() *telemetry.Durations { return &g.builds }
+// BuildDurations returns the durations of the compilations of tables.
+func (g *Gateway) BuildDurations() *telemetry.Durations { return &g.buildDurations }

@@ -38,7 +38,7 @@ func BenchmarkScriptSteps(b *testing.B) {
 				Name: "r", Namespace: "default", Paths: []string{"/"}, Methods: []string{"GET"},
 				Use: json.RawMessage("[" + strings.Join(use, ",") + "]"),
 			}})
-			if err := g.Live(b.Context(), gatewaytest.Apply(b, w, changes...)); err != nil {
+			if err := g.WaitUntilLive(b.Context(), gatewaytest.Apply(b, w, changes...)); err != nil {
 				b.Fatal(err)
 			}
 

@@ -29,7 +29,7 @@ func (b *builder) notifyStorageCache(r *state.Reader) {
 		case tx.Canary.Action == candidate.Promoted:
 			cache.Promote(tx.Canary.ID, changedBy(tx))
 		case tx.Reverts != 0 || tx.Rollback:
-			cache.Undo(changedBy(tx), tableIndex)
+			cache.DropUndoneValues(changedBy(tx), tableIndex)
 		}
 	}
 }

@@ -17,10 +17,10 @@ func (g *Gateway) swap(next *Table) {
 	before := g.table.Load()
 	publish := func() {
 		options := g.options.Load()
-		options.keepChains(before, next)
+		options.retainChains(before, next)
 		next.supersede(before)
 		g.table.Store(next)
-		options.keepChains(next)
+		options.retainChains(next)
 	}
 
 	if next.hasServicesOf(before) {
@@ -46,7 +46,7 @@ func (t *Table) hasServicesOf(prev *Table) bool {
 }
 
 // retainChains compiles the chains of some tables, and releases all others.
-func (o *Options) keepChains(tables ...*Table) {
+func (o *Options) retainChains(tables ...*Table) {
 	if o.Policies == nil {
 		return
 	}

@@ -45,7 +45,7 @@ func (t *Table) namespacesWith(selected func(*candidate.Record) bool) iter.Seq[*
 			}
 		}
 		for _, cand := range t.Candidates() {
-			if !cand.Runs() || !selected(cand.Record) {
+			if !cand.GetsRequests() || !selected(cand.Record) {
 				continue
 			}
 			for name, n := range cand.table.Namespaces {
@@ -59,14 +59,14 @@ func (t *Table) namespacesWith(selected func(*candidate.Record) bool) iter.Seq[*
 
 // Namespace is one compiled namespace.
 type Namespace struct {
-	Resource   *resource.Namespace
-	Router     *router.Router
-	conditions []*Chain // of its routes
-	chains     []*Chain // of its routes and their shares
-	cors       *Chain   // its CORS steps if it has errors: json, or nil
-	Services   map[string]*upstream.Service
-	Routes     map[string]*Route // by name
-	unmatched  *RouteStats
+	Resource        *resource.Namespace
+	Router          *router.Router
+	routeConditions []*Chain // of its routes
+	chains          []*Chain // of its routes and their shares
+	cors            *Chain   // its CORS steps if it has errors: json, or nil
+	Services        map[string]*upstream.Service
+	Routes          map[string]*Route // by name
+	unmatchedStats  *RouteStats
 
 	scheduled map[string]*scheduled // by module
 	variants  *variants
@@ -79,20 +79,20 @@ type Namespace struct {
 // Route is a compiled route.
 type Route struct {
 	*router.Route
-	Names   telemetry.Names
-	Service *upstream.Service // nil if only modules respond
-	Last    *script.Step      // see [resource.Route.FinalModuleStep]; may be nil
-	Chain   *Chain            // nil without steps
-	When    *Chain            // the route's condition, or nil
-	Share   *resource.Share   // nil unless it is one part of a route that splits its traffic
+	Names       telemetry.Names
+	Service     *upstream.Service // nil if only modules respond
+	FinalModule *script.Step      // see [resource.Route.FinalModuleStep]; may be nil
+	Chain       *Chain            // nil without steps
+	When        *Chain            // the route's condition, or nil
+	Share       *resource.Share   // nil unless it is one part of a route that splits its traffic
 
-	shares    []*Route // the parts, if this route stands for a split; else nil
-	revision  uint64
-	namespace *resource.Namespace
-	header    []string // the value of X-DGate-Route
-	stats     *RouteStats
-	base      *Route     // the route of the table, if this is a copy for another service; see [variants]
-	rehearser *Rehearser // set in a copy for replays
+	shares           []*Route // the parts, if this route stands for a split; else nil
+	revision         uint64
+	namespace        *resource.Namespace
+	routeHeaderValue []string // the value of X-DGate-Route
+	stats            *RouteStats
+	base             *Route     // the route of the table, if this is a copy for another service; see [variants]
+	rehearser        *Rehearser // set in a copy for replays
 }
 
 // Scripts returns the modules of the route's steps, and its last one.
@@ -101,8 +101,8 @@ func (rt *Route) Scripts() []*script.Step {
 	for _, share := range rt.shares {
 		all = append(all, share.Scripts()...)
 	}
-	if rt.Last != nil {
-		all = append(all, rt.Last)
+	if rt.FinalModule != nil {
+		all = append(all, rt.FinalModule)
 	}
 	return all
 }
@@ -115,7 +115,7 @@ func (t *Table) NamespaceOf(host string, withDefault bool) *Namespace {
 	if d := t.Domains.Find(host); d != nil {
 		return t.Namespaces[d.Resource.Namespace]
 	}
-	return t.Namespaces[router.FallbackNamespace(t.Namespaces, t.Domains.Owners, t.Domains.PortOwners, withDefault)]
+	return t.Namespaces[router.FallbackNamespace(t.Namespaces, t.Domains.NamespacesWithDomains, t.Domains.NamespacesWithPorts, withDefault)]
 }
 
 // NamespaceOn is like [Table.NamespaceOf], among the domains that list a port, or for port 0 those that list none. A

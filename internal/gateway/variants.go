@@ -51,7 +51,7 @@ func (b *builder) compileWithVariants(objs *namespaceObjects, prev *Namespace) (
 	}
 
 	for _, variant := range prev.compiledVariants() {
-		if variant.base == n.Routes[variant.Names.Route] && variant.upToDate(variant.Resource, n, objs) {
+		if variant.base == n.Routes[variant.Names.Route] && variant.isUpToDate(variant.Resource, n, objs) {
 			n.variants.routes[variantKey{variant.Names.Route, variant.Names.Service}] = variant
 		}
 	}
@@ -105,7 +105,7 @@ func (n *Namespace) ensureVariant(base *Route, service string) (*Route, error) {
 	compiled.base = base
 	compiled.stats = base.stats
 	if compiled.Chain != nil {
-		compiled.Chain.OnDemand = true
+		compiled.Chain.CompilesOnDemand = true
 	}
 
 	v.mu.Lock()
@@ -118,7 +118,7 @@ func (n *Namespace) ensureVariant(base *Route, service string) (*Route, error) {
 // the steps of that service run. The error is a *StatusError.
 func (m Match) WithService(ctx context.Context, service string) (Match, error) {
 	from := m.Route
-	if _, err := m.namespace.useService(ctx, from.Names.Namespace, service); err != nil {
+	if _, err := m.namespace.lookUpAndRecordService(ctx, from.Names.Namespace, service); err != nil {
 		return m, httpmsg.Errorf(http.StatusServiceUnavailable, "%w", err)
 	}
 	if service == from.Names.Service { // keep this share, if several shares of a split have the service
@@ -139,9 +139,9 @@ func (m Match) WithService(ctx context.Context, service string) (Match, error) {
 	return m, nil
 }
 
-// UseServiceModules records for a candidate that a request enters the steps of a chosen service, and so uses their
+// RecordServiceModuleUse records for a candidate that a request enters the steps of a chosen service, and so uses their
 // modules. The original route does not list them.
-func (m Match) UseServiceModules(ctx context.Context) {
+func (m Match) RecordServiceModuleUse(ctx context.Context) {
 	if view := overlay.ViewOf(ctx); view != nil {
 		for _, module := range slices.Concat(m.Route.moduleLists()...) {
 			view.RecordUse(module.Key())
@@ -152,5 +152,5 @@ func (m Match) UseServiceModules(ctx context.Context) {
 // ChoosesUpstream reports whether a module of the route has fetchUpstream. It may compile them.
 func (rt *Route) ChoosesUpstream(ctx context.Context) bool {
 	chooses := func(s *script.Step) bool { return s != nil && s.Bundle.HasHook(ctx, hook.FetchUpstream) }
-	return chooses(rt.Last) || (rt.Chain != nil && slices.ContainsFunc(rt.Chain.Scripts, chooses))
+	return chooses(rt.FinalModule) || (rt.Chain != nil && slices.ContainsFunc(rt.Chain.Scripts, chooses))
 }

@@ -64,7 +64,7 @@ func addConfigNames(set nameSet) error {
 		return err
 	}
 
-	for id, structName := range s.modules {
+	for id, structName := range s.structsByModuleID {
 		set.add("json", id)
 		s.addJSONNames(set, id, structName)
 		if grammar := s.caddyfileGrammar(structName, "UnmarshalCaddyfile"); grammar != "" {
@@ -121,7 +121,7 @@ func (s *structDocs) addCaddyfileNames(set nameSet, path, grammar string) {
 
 // addResourceNames adds the resource kinds and their fields.
 func addResourceNames(set nameSet) {
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		set.add("resource", kind.Name)
 		for _, f := range kind.Fields {
 			set.add("resource", kind.Name+"."+f.Name, describeType(f.Type))

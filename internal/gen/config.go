@@ -32,8 +32,8 @@ func configPage() ([]byte, error) {
 
 	page := &configWriter{structDocs: docs, titles: map[string]string{}}
 	page.WriteString(configHead)
-	for _, id := range slices.Sorted(maps.Keys(docs.modules)) {
-		if structName := docs.modules[id]; len(docs.fields(structName)) > 0 {
+	for _, id := range slices.Sorted(maps.Keys(docs.structsByModuleID)) {
+		if structName := docs.structsByModuleID[id]; len(docs.fields(structName)) > 0 {
 			page.writeSection("`"+id+"`", structName)
 		}
 	}

@@ -60,7 +60,7 @@ func typeDeclarations() ([]byte, error) {
 // declareKinds writes an interface for each resource kind.
 func declareKinds(b *bytes.Buffer) {
 	b.WriteString("\ndeclare namespace DGate {\n")
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		fmt.Fprintf(b, "\t/** %s */\n\tinterface %s {\n", kind.Help, capitalize(kind.Name))
 		for _, f := range kind.Fields {
 			optionalMark := "?"

@@ -58,11 +58,11 @@ func TestEveryFieldIsExplained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.modules["dgate"] != "caddymodule.App" {
-		t.Errorf("the app is not among the modules: %v", s.modules)
+	if s.structsByModuleID["dgate"] != "caddymodule.App" {
+		t.Errorf("the app is not among the modules: %v", s.structsByModuleID)
 	}
 
-	names := slices.Collect(maps.Values(s.modules))
+	names := slices.Collect(maps.Values(s.structsByModuleID))
 	for i := 0; i < len(names); i++ {
 		for _, f := range s.fields(names[i]) {
 			if f.doc == "" {
@@ -74,7 +74,7 @@ func TestEveryFieldIsExplained(t *testing.T) {
 		}
 	}
 
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		for _, f := range kind.Fields {
 			if f.Help == "" {
 				t.Errorf("%s: the field %s has no help", kind.Name, f.Name)

@@ -27,7 +27,7 @@ Field names are the same in JSON, in resource files and in ` + "`dgate-cli`" + `
 func resourcesPage() ([]byte, error) {
 	var b bytes.Buffer
 	b.WriteString(resourcesHead)
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		fmt.Fprintf(
 			&b,
 			"| [%s](#%s) | %s | %s |\n",
@@ -38,7 +38,7 @@ func resourcesPage() ([]byte, error) {
 		)
 	}
 
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", kind.Name, kind.Help)
 		fmt.Fprintf(
 			&b, "CLI alias: `%s`. One %s is limited to %s of JSON.\n\n",

@@ -17,9 +17,9 @@ import (
 // structDocs holds the types of some packages, with their comments. They are keyed by qualified name, as in
 // "handlers.Limits".
 type structDocs struct {
-	types   map[string]*doc.Type
-	funcs   map[string]string // comments of functions, and of methods as "handlers.Limits.Set"
-	modules map[string]string // struct names, by Caddy module ID
+	types             map[string]*doc.Type
+	funcs             map[string]string // comments of functions, and of methods as "handlers.Limits.Set"
+	structsByModuleID map[string]string // struct names, by Caddy module ID
 }
 
 // field is one field of a struct, as JSON has it.
@@ -32,7 +32,7 @@ type field struct {
 
 // loadStructs reads the packages that match some patterns.
 func loadStructs(patterns ...string) (*structDocs, error) {
-	s := &structDocs{types: map[string]*doc.Type{}, funcs: map[string]string{}, modules: map[string]string{}}
+	s := &structDocs{types: map[string]*doc.Type{}, funcs: map[string]string{}, structsByModuleID: map[string]string{}}
 	for _, pattern := range patterns {
 		files, _ := filepath.Glob(filepath.Join(pattern, "*.go"))
 		if files == nil {
@@ -102,7 +102,7 @@ func (s *structDocs) recordModule(pkg string, decl ast.Decl) {
 		if kv, ok := n.(*ast.KeyValueExpr); ok {
 			if id, ok := kv.Value.(*ast.BasicLit); ok {
 				if name, err := strconv.Unquote(id.Value); err == nil {
-					s.modules[name] = typeName(pkg, method.Recv.List[0].Type)
+					s.structsByModuleID[name] = typeName(pkg, method.Recv.List[0].Type)
 				}
 			}
 		}

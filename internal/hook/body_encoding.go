@@ -17,7 +17,7 @@ var ErrCoding = fetch.ErrCoding
 // decompress decompresses raw according to the Content-Encoding values in encodings. It returns errBodyLimit if
 // removing any one of the codings yields more than limit bytes.
 func decompress(raw []byte, encodings []string, limit int64, bodies *js.Bodies) ([]byte, error) {
-	codings, err := fetch.Codings(encodings)
+	codings, err := fetch.ParseContentCodings(encodings)
 	if err != nil || len(raw) == 0 {
 		return raw, err
 	}
@@ -58,8 +58,9 @@ func (f *frame) runDecoder(run func(*js.Bodies) ([]byte, error)) (data []byte, e
 	f.vm.RunBlocking(func() {
 		data, err = run(bodies)
 		// Only a limited number of scripts may process large bodies at once, each holding a slot. vm.RunBlocking has
-		// released this script's slot. bodies.Add(0) reacquires one before the script resumes, without charging memory.
-		bodies.Add(0)
+		// released this script's slot. bodies.Reserve(0) reacquires one before the script resumes, without charging
+		// memory.
+		bodies.Reserve(0)
 	})
 	return data, err
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // ctxView is the object that every hook gets as its first argument. It is the request's state on one VM (a [frame]),
-// with the methods of a JavaScript object. Properties that scripts add are kept in ctxCustomProps.
+// with the methods of a JavaScript object. Properties that scripts add are kept in ctxBag.
 type ctxView frame
 
 var _ goja.DynamicObject = (*ctxView)(nil)
@@ -19,7 +19,7 @@ var _ goja.DynamicObject = (*ctxView)(nil)
 func (v *ctxView) Get(key string) goja.Value {
 	f := (*frame)(v)
 	if key != "waitUntil" || !f.isRunning() { // background work may still use ctx.waitUntil, but no other property
-		f.Check() // throws if the request is finished
+		f.CheckAccess() // throws if the request is finished
 	}
 
 	// Reading any property but the listed ones may reveal something about the client.
@@ -34,7 +34,7 @@ func (v *ctxView) Get(key string) goja.Value {
 	case "request":
 		return f.cache.requestFunction()
 	case "id":
-		return f.cache.str(f.scope.ID())
+		return f.cache.stringValue(f.scope.ID())
 	case "params":
 		return f.pathParams()
 	case "consumer":
@@ -60,7 +60,7 @@ func (v *ctxView) Get(key string) goja.Value {
 func (f *frame) noteClientDataRead() {
 	f.scope.readClientData = f.scope.readClientData || f.hook != RequestHandler
 	if f.hook == RequestModifier || f.hook == FetchUpstream {
-		f.scope.info.State.Examined = true // caches may then store only public responses
+		f.scope.info.State.ClientExamined = true // caches may then store only public responses
 	}
 }
 
@@ -71,7 +71,7 @@ func (s *Scope) MayHaveReadClientData() bool { return s.readClientData }
 // Set implements goja.DynamicObject. Unknown properties are kept for later hooks.
 func (v *ctxView) Set(key string, val goja.Value) bool {
 	f := (*frame)(v)
-	f.Check()
+	f.CheckAccess()
 	if isBuiltinProperty(key) || f.cache.ctx.Has(key) {
 		f.vm.ThrowType("ctx.%s is read-only", key)
 	}
@@ -81,7 +81,7 @@ func (v *ctxView) Set(key string, val goja.Value) bool {
 // Has implements goja.DynamicObject.
 func (v *ctxView) Has(key string) bool {
 	f := (*frame)(v)
-	f.Check()
+	f.CheckAccess()
 	return isBuiltinProperty(key) || f.cache.ctx.Has(key) || f.ctxBag.has(f, &f.scope.ensureExtras().ctx, key)
 }
 
@@ -141,7 +141,7 @@ func (f *frame) consumer() goja.Value {
 // Delete implements goja.DynamicObject.
 func (v *ctxView) Delete(key string) bool {
 	f := (*frame)(v)
-	f.Check()
+	f.CheckAccess()
 	return f.ctxBag.delete(f, &f.scope.ensureExtras().ctx, key)
 }
 
@@ -159,7 +159,7 @@ func (f *frame) ctxObject() *goja.Object {
 func (f *frame) pathParams() goja.Value {
 	obj := f.cache.rt.NewObject()
 	for _, p := range f.scope.info.Params {
-		_ = obj.Set(p.Name, f.cache.str(p.Value)) // cannot fail on a new plain object
+		_ = obj.Set(p.Name, f.cache.stringValue(p.Value)) // cannot fail on a new plain object
 	}
 	return obj
 }
@@ -207,7 +207,7 @@ var ctxMethods = map[string]method{
 		return goja.Null()
 	}},
 	"upstream": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
-		if f := c.currentFrame(); f.up != nil {
+		if f := c.currentFrame(); f.upstreamRes != nil {
 			return f.upstream()
 		}
 		return goja.Null()
@@ -226,7 +226,7 @@ var ctxMethods = map[string]method{
 		return readOnlyView(f, f.scope.info.Namespace, namespaceFields)
 	}},
 	"pathParam": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		return c.str(c.currentFrame().pathParam(call.Argument(0).String()))
+		return c.stringValue(c.currentFrame().pathParam(call.Argument(0).String()))
 	}},
 	"pathParams": {
 		Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value { return c.currentFrame().pathParams() },
@@ -236,7 +236,7 @@ var ctxMethods = map[string]method{
 		if !ok {
 			return goja.Null()
 		}
-		return c.str(v)
+		return c.stringValue(v)
 	}},
 
 	"waitUntil":              {Arity: 1, Call: waitUntil},
@@ -253,7 +253,7 @@ var ctxMethods = map[string]method{
 		f := c.currentFrame()
 		f.checkCanRespond("ctx.setHeader")
 		name := headers.Name(c.vm, "ctx.setHeader", call.Argument(0))
-		f.scope.w.Header()[name] = []string{headers.Value(c.vm, call.Argument(1))}
+		f.scope.w.Header()[name] = []string{headers.ToHeaderValue(c.vm, call.Argument(1))}
 		return goja.Undefined()
 	}},
 }

@@ -39,9 +39,9 @@ func (f *frame) beginHook(detachable bool) context.Context {
 
 	// These are copied for background work, which must not access the request.
 	f.cdnLoop = f.scope.r.Header["Cdn-Loop"]
-	f.forwardedRead = f.scope.info.State.forwardedRead
-	if f.scope.info.State.hostRead { // an earlier hook may have passed the host on
-		f.noteHostRead()
+	f.forwardedHeadersRead = f.scope.info.State.forwardedRead
+	if f.scope.info.State.hostWasRead { // an earlier hook may have passed the host on
+		f.markHostAsRead()
 	}
 
 	if !detachable {
@@ -126,7 +126,7 @@ func (bg *backgroundWork) continueInBackground(r *js.Run, err error) bool {
 		bg.f.Peer() // records who sent the request, while that is still accessible
 		bg.run = r
 		bg.f.scope.background = bg
-		bg.f.bufferUpload(err != nil)
+		bg.f.bufferUploadForBackground(err != nil)
 		return true
 	}
 

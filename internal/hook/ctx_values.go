@@ -55,7 +55,7 @@ func (c *vmCache) toStoredValue(key string, v goja.Value) storedValue {
 		return storedValue{v: v.Export()}
 	}
 
-	if data, ok := c.vm.Bytes(v); ok {
+	if data, ok := c.vm.BytesOf(v); ok {
 		if obj.ExportType() == reflect.TypeFor[goja.ArrayBuffer]() {
 			return storedValue{kind: storedBuffer, data: slices.Clone(data)}
 		}
@@ -94,7 +94,7 @@ func viewClass(view *goja.Object) string {
 }
 
 func (c *vmCache) toStoredJSON(v goja.Value) storedValue {
-	data, err := c.vm.WriteJSON(v)
+	data, err := c.vm.StringifyExactly(v)
 	c.vm.Must(err)
 	if data == nil {
 		return storedValue{v: goja.Undefined()}

@@ -26,9 +26,9 @@ type Hook struct {
 	// Lenient allows a module to export a non-function under the hook's name. This keeps modules working that used the
 	// name before the hook was introduced.
 	Lenient bool
-	// Explicit is true if the hook runs only where a policy asks for it, and must be a named export. Elsewhere, a
-	// function of this name is not a hook. Such hooks come last in [Hooks].
-	Explicit bool
+	// RunsOnlyByPolicy is true if the hook runs only where a policy asks for it, and must be a named export. Elsewhere,
+	// a function of this name is not a hook. Such hooks come last in [Hooks].
+	RunsOnlyByPolicy bool
 	// Params lists the names of the hook's parameters.
 	Params []string
 	// Doc is a one-sentence description for module authors.
@@ -63,7 +63,7 @@ var Hooks = [...]Hook{
 		Doc: "Runs on the module's cron schedule, on one node of the cluster.",
 	},
 	Authenticate: {
-		Name: "authenticate", Params: []string{"ctx"}, Explicit: true,
+		Name: "authenticate", Params: []string{"ctx"}, RunsOnlyByPolicy: true,
 		Doc: "Returns the user of the request, for the policy authenticate. Any other result rejects the request.",
 	},
 }
@@ -71,7 +71,7 @@ var Hooks = [...]Hook{
 // Names returns the names of the hooks in the order of [Hooks], without the explicit ones.
 func Names() (names []string) {
 	for _, h := range Hooks {
-		if !h.Explicit {
+		if !h.RunsOnlyByPolicy {
 			names = append(names, h.Name)
 		}
 	}
@@ -82,22 +82,22 @@ func Names() (names []string) {
 func WithHookNames(o js.Options) js.Options {
 	o.Hooks = nil
 	o.Aliases = map[string]string{}
-	o.Members = map[string]string{}
-	o.Data = []string{strictSchedule}
+	o.DefaultExportMethods = map[string]string{}
+	o.DataExports = []string{strictSchedule}
 
 	for _, h := range Hooks {
 		o.Hooks = append(o.Hooks, h.Name)
-		if h.Explicit {
-			o.Explicit = append(o.Explicit, h.Name)
+		if h.RunsOnlyByPolicy {
+			o.ExplicitHooks = append(o.ExplicitHooks, h.Name)
 		}
 		if h.Alias != "" {
 			o.Aliases[h.Name] = h.Alias
 		}
 		if h.Member != "" {
-			o.Members[h.Name] = h.Member
+			o.DefaultExportMethods[h.Name] = h.Member
 		}
 		if h.Lenient {
-			o.Lenient = append(o.Lenient, h.Name)
+			o.LenientHooks = append(o.LenientHooks, h.Name)
 		}
 	}
 	return o

@@ -30,12 +30,12 @@ func (s *Scope) Authenticate(vm *js.VM) (AuthResult, error) {
 	result := AuthResult{Rejection: ErrNoCredentials}
 	err := s.runHook(vm, Authenticate, func(f *frame, v goja.Value) (err error) {
 		// The hook has responded if it has returned a Response, written a header or set a status.
-		if err := f.respondWithResult(v); err != nil || s.headerWritten || s.status != 0 {
+		if err := f.respondIfResponse(v); err != nil || s.headerWritten || s.status != 0 {
 			return err
 		}
 		result, err = authResultOf(vm, v)
 		// A hook that names a user is a guard, so it must have awaited its work. See guardAcceptsTooEarly.
-		s.info.Guard = result.Claims != nil
+		s.info.IsGuard = result.Claims != nil
 		return err
 	})
 

@@ -29,7 +29,7 @@ func (t Target) Chosen() bool { return t.Service != "" || t.URL != nil || t.Pref
 // empty if the hook returns nothing, or responds to the request itself.
 func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 	err := s.runHook(vm, FetchUpstream, func(f *frame, result goja.Value) (err error) {
-		if err := f.respondWithResult(result); err != nil {
+		if err := f.respondIfResponse(result); err != nil {
 			return err
 		}
 		if responded := s.headerWritten || s.status != 0 || f.streaming != nil; responded || native.IsNullish(result) {

@@ -22,7 +22,7 @@ type targetListsKey struct{}
 
 // targetLists returns the latest list that a VM has asked for from each service, by the service's name.
 func targetLists(vm *js.VM) map[string]targetList {
-	return vm.Value(targetListsKey{}, func(*js.VM) any { return map[string]targetList{} }).(map[string]targetList)
+	return vm.CachedValue(targetListsKey{}, func(*js.VM) any { return map[string]targetList{} }).(map[string]targetList)
 }
 
 // sameSlice reports whether a and b are the same slice, without comparing their items.
@@ -78,9 +78,9 @@ func (f *frame) preferredAddresses(list *goja.Object) ([]string, error) {
 	return addresses, nil
 }
 
-// CheckPreferred returns an error for the first address in [Target.Preferred] that the service does not have. The error
-// does not quote it, because a URL may hold a password.
-func (s *Scope) CheckPreferred(addresses []string) error {
+// CheckPreferredAddresses returns an error for the first address in [Target.Preferred] that the service does not have.
+// The error does not quote it, because a URL may hold a password.
+func (s *Scope) CheckPreferredAddresses(addresses []string) error {
 	service := s.info.service().Name
 	if s.info.Services == nil || sameSlice(addresses, s.info.Services.Targets(s.r.Context(), service)) {
 		return nil

@@ -42,7 +42,7 @@ func balancer(tb testing.TB, n int, result string) func() {
 		if err != nil || len(target.Preferred) == 0 {
 			tb.Fatal(target, err)
 		}
-		pools.NewExchange(r.Context(), proxy.Request{Service: service, Preferred: target.Preferred})
+		pools.NewExchange(r.Context(), proxy.Request{Service: service, PreferredAddresses: target.Preferred})
 	}
 }
 

@@ -213,7 +213,7 @@ func TestRequestModifierAnswers(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if answered != tt.answered || s.Answered() != tt.answered {
+			if answered != tt.answered || s.HasStartedResponse() != tt.answered {
 				t.Errorf("answered: %v, want %v", answered, tt.answered)
 			}
 
@@ -303,8 +303,8 @@ func TestFetchUpstreamAnswers(t *testing.T) {
 	w := httptest.NewRecorder()
 	s := newScope(w, get())
 	u, err := s.FetchUpstream(borrow(t, pool))
-	if u.URL != nil || err != nil || !s.Answered() || w.Code != 403 {
-		t.Errorf("URL %v, error %v, answered %v, status %d", u, err, s.Answered(), w.Code)
+	if u.URL != nil || err != nil || !s.HasStartedResponse() || w.Code != 403 {
+		t.Errorf("URL %v, error %v, answered %v, status %d", u, err, s.HasStartedResponse(), w.Code)
 	}
 }
 

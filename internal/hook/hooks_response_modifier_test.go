@@ -564,7 +564,7 @@ func TestLateBody(t *testing.T) {
 				t.Errorf("done %v, wants body %v", run.Done(), run.WantsBody())
 			}
 
-			run.Deliver([]byte("body"))
+			run.DeliverBody([]byte("body"))
 			if err := run.Finish(); err != nil {
 				t.Fatal(err)
 			}

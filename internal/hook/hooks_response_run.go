@@ -10,12 +10,12 @@ import (
 )
 
 // ResponseModifierRun is a running responseModifier hook. It supports callers that receive a response's headers before
-// its body. They pass [Scope.StartResponseModifier] a response with a nil Body, call Deliver once the body has arrived
-// (unless the hook is already done), and then call Finish. All calls must be on one goroutine.
+// its body. They pass [Scope.StartResponseModifier] a response with a nil Body, call DeliverBody once the body has
+// arrived (unless the hook is already done), and then call Finish. All calls must be on one goroutine.
 type ResponseModifierRun struct {
-	f   *frame
-	up  *upstreamResponse
-	run *js.Run
+	frame       *frame
+	upstreamRes *upstreamResponse
+	run         *js.Run
 
 	delivered bool // the hook has been given the body
 }
@@ -28,22 +28,25 @@ func (s *Scope) StartResponseModifier(
 ) *ResponseModifierRun {
 	f := s.frameOn(vm)
 	up := newUpstreamResponse(resp, s.info.MaxBody, types)
-	up.partial = newPartialResponse(f, up, repeater)
+	up.partialResponse = newPartialResponse(f, up, repeater)
 
-	f.up = up
+	f.upstreamRes = up
 	f.hook = ResponseModifier
 	f.upstreamObj = nil
 	f.upstreamHeaders = nil
 
-	ctx := f.beginHook(s.info.Late)
-	return &ResponseModifierRun{f: f, up: up, run: vm.Start(ctx, ResponseModifier, f, f.ctxObject(), f.upstream())}
+	ctx := f.beginHook(s.info.MayUseWaitUntil)
+	return &ResponseModifierRun{frame: f, upstreamRes: up, run: vm.Start(ctx, ResponseModifier, f, f.ctxObject(), f.upstream())}
 }
 
-// Keep registers restore, which must add the response headers that did not come from the upstream. If the hook returns
-// a replacement Response, all headers are cleared, restore is called, and the Response's headers are then set on top.
-func (r *ResponseModifierRun) Keep(restore func(http.Header)) { r.up.restoreHeader = restore }
+// RestoreHeadersWith registers restore, which must add the response headers that did not come from the upstream. If the
+// hook returns a replacement Response, all headers are cleared, restore is called, and the Response's headers are then
+// set on top.
+func (r *ResponseModifierRun) RestoreHeadersWith(restore func(http.Header)) {
+	r.upstreamRes.restoreHeader = restore
+}
 
-// Wait runs the hook until it either settles or needs the response body from Deliver.
+// Wait runs the hook until it either settles or needs the response body from DeliverBody.
 func (r *ResponseModifierRun) Wait() { r.run.WaitUntil(r.WantsBody) }
 
 // Resume runs the hook as far as possible without blocking, and reports whether the hook has settled. A hook that has
@@ -53,16 +56,16 @@ func (r *ResponseModifierRun) Resume() bool { return r.run.Resume() }
 // Done reports whether the hook has settled.
 func (r *ResponseModifierRun) Done() bool { return r.run.Done() }
 
-// WantsBody reports whether the hook is waiting for Deliver.
-func (r *ResponseModifierRun) WantsBody() bool { return r.up.settleDelivery != nil }
+// WantsBody reports whether the hook is waiting for DeliverBody.
+func (r *ResponseModifierRun) WantsBody() bool { return r.upstreamRes.settleDelivery != nil }
 
 // BodyReplaced reports whether the hook has replaced the response body.
-func (r *ResponseModifierRun) BodyReplaced() bool { return r.up.replaced }
+func (r *ResponseModifierRun) BodyReplaced() bool { return r.upstreamRes.bodyReplaced }
 
-// Deliver passes the response body to the hook. The body must be as the upstream sent it, not decompressed.
-func (r *ResponseModifierRun) Deliver(body []byte) {
+// DeliverBody passes the response body to the hook. The body must be as the upstream sent it, not decompressed.
+func (r *ResponseModifierRun) DeliverBody(body []byte) {
 	var err error
-	if limit := r.up.limit; limit > 0 && int64(len(body)) > limit {
+	if limit := r.upstreamRes.limit; limit > 0 && int64(len(body)) > limit {
 		err = errBodyLimit
 	}
 	r.delivered = true
@@ -78,8 +81,8 @@ func (r *ResponseModifierRun) FailBodyReads(why error) {
 // completeBodyLoad completes the loading of the body with its bytes or an error, and wakes the hook if it waits for
 // that. It does nothing if the response has a body of its own to read from, or if that is already loaded.
 func (r *ResponseModifierRun) completeBodyLoad(body []byte, err error) {
-	up := r.up
-	if up.src != nil || up.tryLoad() {
+	up := r.upstreamRes
+	if up.originalBody != nil || up.loadIfArrived() {
 		return
 	}
 
@@ -99,29 +102,29 @@ func (r *ResponseModifierRun) completeBodyLoad(body []byte, err error) {
 
 // Abandon cancels the hook when there is no longer a response to modify. Call it instead of Finish.
 func (r *ResponseModifierRun) Abandon() {
-	r.up.partial.hookEnded()
-	_ = r.f.endHook(r.run, nil)
-	r.f.background.hookEnded()
-	r.f.up = nil
-	r.f.discardCustomProps()
+	r.upstreamRes.partialResponse.hookEnded()
+	_ = r.frame.endHook(r.run, nil)
+	r.frame.background.hookEnded()
+	r.frame.upstreamRes = nil
+	r.frame.discardCustomProps()
 }
 
 // Finish waits for the hook and prepares the response for sending. The response's Body stays nil if no body was
 // delivered and the hook did not replace it.
 func (r *ResponseModifierRun) Finish() error {
-	f := r.f
+	f := r.frame
 	returned, err := r.run.Wait()
 	// The hook may return a Response to replace the upstream's.
 	if _, isObject := returned.(*goja.Object); err == nil && isObject {
-		err = r.up.replaceWith(f, r.run, returned)
+		err = r.upstreamRes.replaceWith(f, r.run, returned)
 	}
 
 	// If a step has refused the request, the hook must not turn that into a success.
 	if err == nil && !f.scope.headerWritten {
-		err = f.refusal.checkStatus(r.up.resp.StatusCode)
+		err = f.refusal.checkStatus(r.upstreamRes.resp.StatusCode)
 	}
 	if err == nil {
-		r.up.warnOfMistakes(f, returned)
+		r.upstreamRes.warnOfMistakes(f, returned)
 	}
 
 	if err == nil && f.hasUnsavedCustomProps() {
@@ -129,22 +132,22 @@ func (r *ResponseModifierRun) Finish() error {
 	}
 	// If the client asked for only a part of the response, the hook may have seen the whole one. Decide which of the
 	// two the client gets.
-	if err == nil && r.up.partial != nil && !f.scope.headerWritten {
-		err = r.run.Do(func() error { f.vm.Must(r.up.partial.chooseWholeOrFirst()); return nil })
+	if err == nil && r.upstreamRes.partialResponse != nil && !f.scope.headerWritten {
+		err = r.run.Do(func() error { f.vm.Must(r.upstreamRes.partialResponse.chooseWholeOrFirst()); return nil })
 	}
 
-	r.up.partial.hookEnded()
+	r.upstreamRes.partialResponse.hookEnded()
 	err = f.endHook(r.run, err)
 	f.background.hookEnded()
-	f.up = nil
+	f.upstreamRes = nil
 	if r.WantsBody() {
 		r.FailBodyReads(errors.New("it was sent to the client when the hook ended: await it in the hook"))
 	}
 
 	if err == nil {
-		r.up.prepareForSending()
-		up := r.up
-		bodyUntouched := up.src == nil && !r.delivered && !up.replaced
+		r.upstreamRes.prepareForSending()
+		up := r.upstreamRes
+		bodyUntouched := up.originalBody == nil && !r.delivered && !up.bodyReplaced
 		if bodyUntouched && up.resp.Body != http.NoBody {
 			up.resp.Body = nil
 		}

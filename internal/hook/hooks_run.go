@@ -14,7 +14,7 @@ import (
 
 // RequestModifier runs the requestModifier hook. If the hook has responded, the upstream must not be called.
 func (s *Scope) RequestModifier(vm *js.VM) (responded bool, err error) {
-	if err := s.runHook(vm, RequestModifier, (*frame).respondWithResult); err != nil {
+	if err := s.runHook(vm, RequestModifier, (*frame).respondIfResponse); err != nil {
 		return s.headerWritten, err
 	}
 	return s.sendPendingStatus(0), nil
@@ -23,7 +23,7 @@ func (s *Scope) RequestModifier(vm *js.VM) (responded bool, err error) {
 // RequestHandler runs the requestHandler hook. If the hook writes nothing, the response has the status that it set,
 // or 204.
 func (s *Scope) RequestHandler(vm *js.VM) error {
-	handle := func(vm *js.VM) error { return s.runHook(vm, RequestHandler, (*frame).respondWithResult) }
+	handle := func(vm *js.VM) error { return s.runHook(vm, RequestHandler, (*frame).respondIfResponse) }
 	if vm.IsMemberHook(RequestHandler) { // the module is a Worker: its default export has a fetch method
 		handle = s.runWorker
 	}
@@ -41,7 +41,7 @@ func (s *Scope) ErrorHandler(vm *js.VM, cause error) (responded bool, err error)
 	if err := s.runHookWithArgs(
 		f,
 		ErrorHandler,
-		(*frame).respondWithResult,
+		(*frame).respondIfResponse,
 		f.ctxObject(),
 		f.causeValue(cause),
 	); err != nil {
@@ -73,8 +73,8 @@ func (s *Scope) runHook(vm *js.VM, hook int, onResult func(*frame, goja.Value) e
 // [frame.handleResult].
 func (s *Scope) runHookWithArgs(f *frame, hook int, onResult func(*frame, goja.Value) error, args ...goja.Value) error {
 	f.hook = hook
-	s.unflushed = false
-	ctx := f.beginHook(s.info.Late)
+	s.hasUnflushedWrites = false
+	ctx := f.beginHook(s.info.MayUseWaitUntil)
 	err := f.finishHook(f.vm.Start(ctx, hook, f, args...), onResult)
 	f.background.hookEnded()
 	return err
@@ -88,7 +88,7 @@ func (f *frame) finishHook(r *js.Run, onResult func(*frame, goja.Value) error) e
 		beforeWait = f.flush
 	}
 
-	result, err := r.WaitEach(beforeWait)
+	result, err := r.WaitWithCallback(beforeWait)
 	if err == nil {
 		err = f.handleResult(r, result, onResult)
 	}
@@ -135,7 +135,7 @@ func (f *frame) handleResult(r *js.Run, result goja.Value, onResult func(*frame,
 // guardAcceptsTooEarly reports whether a guard is about to accept a request without awaiting work that may be its
 // check.
 func (f *frame) guardAcceptsTooEarly() bool {
-	if !f.scope.info.Guard || !f.decidesAdmission() {
+	if !f.scope.info.IsGuard || !f.decidesAdmission() {
 		return false
 	}
 	rejected := f.scope.headerWritten || f.scope.status != 0
@@ -146,8 +146,8 @@ func (f *frame) guardAcceptsTooEarly() bool {
 // flush sends the hook's buffered output to the client. It is called only when the hook is about to wait: flushing
 // after every write would keep net/http from setting Content-Length on responses that are written all at once.
 func (f *frame) flush() {
-	if f.scope.unflushed {
-		f.scope.unflushed = false
+	if f.scope.hasUnflushedWrites {
+		f.scope.hasUnflushedWrites = false
 		_ = http.NewResponseController(f.scope.w).Flush() // flushing may be unsupported
 	}
 }
@@ -166,8 +166,8 @@ func (f *frame) endHook(r *js.Run, err error) error {
 		f.scope.markTruncatedIfOpen(err)
 	}
 	if scriptErr, ok := errors.AsType[*js.Error](err); ok {
-		f.scope.failed = scriptErr
-		f.scope.failedOn = f.vm
+		f.scope.lastHookErr = scriptErr
+		f.scope.lastHookErrVM = f.vm
 		f.discardCustomProps()
 		if !f.scope.headerWritten {
 			f.scope.status = 0 // discard the failed hook's status
@@ -202,7 +202,7 @@ func (f *frame) causeValue(cause error) goja.Value {
 	}
 
 	// A thrown value is valid only on its own VM.
-	if scriptErr.Value != nil && scriptErr == f.scope.failed && f.vm == f.scope.failedOn {
+	if scriptErr.Value != nil && scriptErr == f.scope.lastHookErr && f.vm == f.scope.lastHookErrVM {
 		return scriptErr.Value
 	}
 

@@ -27,7 +27,7 @@ func RunScheduled(
 		return nil, err
 	}
 
-	info.Late = true // the script may use ctx.waitUntil
+	info.MayUseWaitUntil = true // the script may use ctx.waitUntil
 	s := NewScope(httpwriter.Discard{}, r, info)
 	f := s.frameOn(vm)
 	f.hook = Scheduled
@@ -41,7 +41,7 @@ func RunScheduled(
 
 	// If the module exports strictSchedule = true, work that is canceled when the job ends becomes this error.
 	var canceledWorkErr error
-	if string(vm.Program().Data(strictSchedule)) == "true" {
+	if string(vm.Program().DataExportJSON(strictSchedule)) == "true" {
 		run.RequireFinished(&canceledWorkErr)
 	}
 	err = f.finishHook(run, nil) // the return value is ignored

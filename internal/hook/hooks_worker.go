@@ -17,7 +17,7 @@ import (
 func (s *Scope) runWorker(vm *js.VM) error {
 	f := s.frameOn(vm)
 	f.hook = RequestHandler
-	s.unflushed = false
+	s.hasUnflushedWrites = false
 	run := vm.StartWith(f.beginHook(true /* detachable */), RequestHandler, f, func() []goja.Value {
 		return []goja.Value{f.webRequest(), f.cache.environment(), f.ctxObject()}
 	})
@@ -29,17 +29,17 @@ func (s *Scope) runWorker(vm *js.VM) error {
 // webRequest builds the Request object for a Workers-style fetch method, including any changes by earlier hooks.
 func (f *frame) webRequest() *goja.Object {
 	r := f.scope.r
-	f.noteHostRead()
+	f.markHostAsRead()
 	init := fetch.RequestInit{
-		Method: httpmsg.Method(r),
-		URL:    absoluteURL(r),
-		Header: r.Header,
-		Host:   r.Host,
-		Size:   r.ContentLength,
-		Origin: f.origin,      // decides where a fetch of this request goes
-		Trace:  f.hostTrace(), // marks URLs that are made from the client's host
-		Client: f.scope.info.RemoteAddr,
-		Leaves: f.background.onDisconnect,
+		Method:       httpmsg.Method(r),
+		URL:          absoluteURL(r),
+		Header:       r.Header,
+		Host:         r.Host,
+		Size:         r.ContentLength,
+		Origin:       f.origin,      // decides where a fetch of this request goes
+		HostTrace:    f.hostTrace(), // marks URLs that are made from the client's host
+		ClientIP:     f.scope.info.RemoteAddr,
+		OnDisconnect: f.background.onDisconnect,
 	}
 
 	if httpmsg.IsWebSocketConnect(r) { // a WebSocket over HTTP/2 or HTTP/3
@@ -50,7 +50,7 @@ func (f *frame) webRequest() *goja.Object {
 
 		body := io.Reader(f.scope.upload)
 		// The script gets a compressed body decoded, so the headers that describe the compressed form are removed.
-		if codings, err := fetch.Codings(r.Header["Content-Encoding"]); err == nil && len(codings) > 0 {
+		if codings, err := fetch.ParseContentCodings(r.Header["Content-Encoding"]); err == nil && len(codings) > 0 {
 			body = fetch.Decode(body, codings...)
 			init.Size = -1 // unknown
 			init.Header = r.Header.Clone()
@@ -58,7 +58,7 @@ func (f *frame) webRequest() *goja.Object {
 			delete(init.Header, "Content-Length")
 		}
 		init.Body = clientBody{body}
-		init.TooLarge = bodyTooLargeError("request", f.scope.info.MaxBody)
+		init.TooLargeError = bodyTooLargeError("request", f.scope.info.MaxBody)
 	}
 	return fetch.NewRequest(f.vm, init)
 }
@@ -71,7 +71,7 @@ func (f *frame) handleWorkerResult(v goja.Value) error {
 	}
 
 	hadResponded := f.scope.headerWritten
-	if err := f.respondWithResult(v); err != nil {
+	if err := f.respondIfResponse(v); err != nil {
 		return err
 	}
 	if f.scope.headerWritten == hadResponded && f.streaming == nil {
@@ -91,7 +91,7 @@ func (c *vmCache) environment() goja.Value {
 		env = c.rt.NewObject()
 	}
 
-	secrets := c.vm.Value(secretsKey{}, func(vm *js.VM) any { return secret.Prototype(vm, c.hookTakesEnv) }).(*goja.Object)
+	secrets := c.vm.CachedValue(secretsKey{}, func(vm *js.VM) any { return secret.Prototype(vm, c.hookTakesEnv) }).(*goja.Object)
 	// SetPrototype fails if the script has frozen process.env. A copy is used then.
 	if env.Prototype() != secrets && env.SetPrototype(secrets) != nil {
 		frozen := env

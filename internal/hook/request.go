@@ -41,7 +41,7 @@ func (s sharedScope) IsRequest(v goja.Value) bool { return s.f.IsRequest(v) }
 // a script has added.
 func (v *requestView) Get(key string) goja.Value {
 	f := (*frame)(v)
-	f.Check()
+	f.CheckAccess()
 	r := f.scope.r
 
 	// A property that a script has added, which requestBag holds, takes precedence over some built-in ones. Without
@@ -56,13 +56,13 @@ func (v *requestView) Get(key string) goja.Value {
 	case "url":
 		return f.url()
 	case "method":
-		return f.cache.str(httpmsg.Method(r))
+		return f.cache.stringValue(httpmsg.Method(r))
 	case "path":
-		return f.cache.str(r.URL.Path)
+		return f.cache.stringValue(r.URL.Path)
 	case "query":
 		return f.query()
 	case "host":
-		return f.cache.str(v.Host())
+		return f.cache.stringValue(v.Host())
 	}
 
 	// Everything but the method and the URL may be specific to the client.
@@ -70,12 +70,12 @@ func (v *requestView) Get(key string) goja.Value {
 	switch key {
 	case "headers":
 		f.requestHeaders.Watcher = v
-		f.requestHeaders.Incoming = true
+		f.requestHeaders.IsFromClient = true
 		return f.requestHeaders.Open(f.vm, f, r.Header)
 	case "remoteAddress":
-		return f.cache.str(f.scope.info.RemoteAddr)
+		return f.cache.stringValue(f.scope.info.RemoteAddr)
 	case "proto":
-		return f.cache.str(r.Proto)
+		return f.cache.stringValue(r.Proto)
 	case "contentLength":
 		return f.cache.rt.ToValue(r.ContentLength)
 	case "tls":
@@ -96,7 +96,7 @@ func (v *requestView) Get(key string) goja.Value {
 // properties are kept for later hooks.
 func (v *requestView) Set(key string, val goja.Value) bool {
 	f := (*frame)(v)
-	f.Check()
+	f.CheckAccess()
 	s := f.scope
 	switch key {
 	case "method":
@@ -172,12 +172,12 @@ func (f *frame) setPath(path string) {
 			"assign the decoded path, without encodeURIComponent")
 	}
 
-	escaped := urlpath.Respell(u, path)
+	escaped := urlpath.EscapeKeepingSpelling(u, path)
 	if escaped != u.EscapedPath() {
 		if urlpath.GoesUp(escaped) {
 			f.vm.ThrowType("request.path: %q has a segment \"..\", which would allow path traversal", path)
 		}
-		urlpath.Set(u, escaped)
+		urlpath.SetEscaped(u, escaped)
 	}
 	f.scope.pathSet = true
 }
@@ -192,7 +192,7 @@ var requestKeys = []string{"method", "path", "headers", "query", "host", "remote
 // Has implements goja.DynamicObject.
 func (v *requestView) Has(key string) bool {
 	f := (*frame)(v)
-	f.Check()
+	f.CheckAccess()
 	if key == "url" || slices.Contains(requestKeys, key) {
 		return true
 	}
@@ -203,13 +203,13 @@ func (v *requestView) Has(key string) bool {
 // Delete implements goja.DynamicObject.
 func (v *requestView) Delete(key string) bool {
 	f := (*frame)(v)
-	f.Check()
+	f.CheckAccess()
 	return f.requestBag.delete(f, &f.scope.ensureExtras().request, key)
 }
 
 // Keys implements goja.DynamicObject.
 func (v *requestView) Keys() []string {
-	(*frame)(v).Check()
+	(*frame)(v).CheckAccess()
 	return requestKeys
 }
 
@@ -220,7 +220,7 @@ func (c *vmCache) requestFunction() goja.Value {
 		return c.callableRequest
 	}
 
-	fn := c.vm.Func("request", 0, func(goja.FunctionCall) goja.Value { return c.currentFrame().request() })
+	fn := c.vm.NewFunction("request", 0, func(goja.FunctionCall) goja.Value { return c.currentFrame().request() })
 	c.vm.Must(fn.SetPrototype(c.rt.ToValue(c.newRequestProxy(fn.Prototype())).(*goja.Object)))
 	c.callableRequest = fn
 	return fn

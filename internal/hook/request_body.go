@@ -101,7 +101,7 @@ func (b *requestBody) load(f *frame) {
 
 	upload.mu.Lock()
 	defer upload.mu.Unlock()
-	switch data, isComplete := upload.whole(); {
+	switch data, isComplete := upload.recordedBytes(); {
 	case f.hook == RequestHandler && !upload.readStarted.Load():
 		// readFromClient consumes the body and leaves a buffered copy in r.Body. The Workers-style Request object reads
 		// from upload, so point upload at that copy afterwards.
@@ -169,11 +169,11 @@ func (b *requestBody) readFromClient(f *frame) {
 	switch {
 	case b.err == nil:
 		// Forward the bytes as received, before they are decoded.
-		r.Body = replayBody{Reader: bytes.NewReader(b.data), Closer: src}
+		r.Body = readerWithCloser{Reader: bytes.NewReader(b.data), Closer: src}
 		b.decompress(f, r.Header, limit)
 	case errors.Is(b.err, errBodyLimit):
 		// Put back what was read, so that the request can still be proxied.
-		r.Body = replayBody{Reader: io.MultiReader(bytes.NewReader(b.data), src), Closer: src}
+		r.Body = readerWithCloser{Reader: io.MultiReader(bytes.NewReader(b.data), src), Closer: src}
 		b.data = nil
 		b.err = bodyTooLargeError("request", limit)
 	case ctx.Err() == nil: // the read has failed; after a cancellation, r.Body has been replaced above
@@ -209,7 +209,7 @@ func (b *requestBody) replace(r *http.Request, data []byte) {
 
 	r.Body = io.NopCloser(bytes.NewReader(data))
 	if old != nil && old != http.NoBody {
-		r.Body = replayBody{Reader: bytes.NewReader(data), Closer: old}
+		r.Body = readerWithCloser{Reader: bytes.NewReader(data), Closer: old}
 	}
 	r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(data)), nil }
 
@@ -224,8 +224,8 @@ func (b *requestBody) replace(r *http.Request, data []byte) {
 	}
 }
 
-// replayBody combines a reader with the closer of the original body.
-type replayBody struct {
+// readerWithCloser combines a reader with the closer of the original body.
+type readerWithCloser struct {
 	io.Reader
 	io.Closer
 }
@@ -267,7 +267,7 @@ func (f *frame) toArrayBuffer(data []byte) goja.Value {
 
 // bytesArg copies the bytes of a string or buffer, and throws for any other value.
 func (f *frame) bytesArg(methodName string, v goja.Value) []byte {
-	data, ok := f.vm.Bytes(v)
+	data, ok := f.vm.BytesOf(v)
 	if !ok {
 		f.vm.ThrowType(
 			"%s: invalid type %s, expected a string, an ArrayBuffer or a typed array (%s for other values)", methodName,
@@ -295,7 +295,7 @@ func (f *frame) stringify(methodName string, v goja.Value) []byte {
 	if native.IsPromise(v) {
 		f.vm.ThrowType("%s: the value is a Promise: is an await missing?", methodName)
 	}
-	data, err := f.vm.WriteJSON(v)
+	data, err := f.vm.StringifyExactly(v)
 	f.vm.Must(err)
 	if data == nil {
 		return []byte("null")

@@ -10,7 +10,7 @@ var _ headers.HostOwner = (*requestView)(nil)
 
 // Host returns request.host for a script to read.
 func (v *requestView) Host() string {
-	(*frame)(v).noteHostRead()
+	(*frame)(v).markHostAsRead()
 	return v.scope.r.Host
 }
 

@@ -14,11 +14,11 @@ import (
 // SetOwnHostTransport makes service the destination of a Worker's requests to its own host.
 func (s *Scope) SetOwnHostTransport(service http.RoundTripper) { s.ownHostTransport = service }
 
-// noteHostRead is called when a script may see the client's Host, which fetch must distrust from then on. A host that a
-// script has set is not the client's.
-func (f *frame) noteHostRead() {
+// markHostAsRead is called when a script may see the client's Host, which fetch must distrust from then on. A host that
+// a script has set is not the client's.
+func (f *frame) markHostAsRead() {
 	s := f.scope
-	s.info.State.hostRead = true
+	s.info.State.hostWasRead = true
 	// The origin tells fetch which host the client has named, and where a Worker's requests to it go.
 	if f.origin == nil && (!s.info.State.hostSet() || s.ownHostTransport != nil) {
 		f.origin = &fetch.Origin{
@@ -43,12 +43,12 @@ func (f *frame) URLTrace() *weburl.Trace { return f.origin.Trace() }
 
 // url returns request.url, with the changes that scripts have made so far.
 func (f *frame) url() goja.Value {
-	f.noteHostRead()
+	f.markHostAsRead()
 	u := absoluteURL(f.scope.r)
 	if q := f.scope.query; q != nil && q.dirty {
 		u.RawQuery = q.rawQuery()
 	}
-	return f.cache.str(f.hostTrace().Add(u.String()))
+	return f.cache.stringValue(f.hostTrace().Track(u.String()))
 }
 
 func absoluteURL(r *http.Request) *url.URL {

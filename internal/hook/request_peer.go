@@ -43,9 +43,9 @@ func forwardedSetOf(header string) forwardedSet {
 
 // NoteForwarded records that the script has read one of the request's X-Forwarded-* headers.
 func (f *frame) NoteForwarded(header string) {
-	f.forwardedRead |= forwardedSetOf(header)
+	f.forwardedHeadersRead |= forwardedSetOf(header)
 	if !f.background.onlyBackgroundRemains() { // the script may pass the value to a later hook
-		f.scope.info.State.forwardedRead |= f.forwardedRead
+		f.scope.info.State.forwardedRead |= f.forwardedHeadersRead
 	}
 }
 
@@ -55,7 +55,7 @@ func (s sharedScope) NoteForwarded(header string) { s.f.NoteForwarded(header) }
 // MayHaveCopied reports whether the script can know the client's value of an X-Forwarded-* header.
 func (f *frame) MayHaveCopied(header string) bool {
 	set := forwardedSetOf(header)
-	return set == 0 || f.forwardedRead&set != 0
+	return set == 0 || f.forwardedHeadersRead&set != 0
 }
 
 // MayHaveCopied always returns true, because it is unknown what the request that created the callback has read.

@@ -70,7 +70,7 @@ func (f *frame) parseQueryValue(v goja.Value) []queryParam {
 	}
 
 	var list []queryParam
-	native.Entries(f.vm, obj, func(name, v goja.Value) {
+	native.ForEachEntry(f.vm, obj, func(name, v goja.Value) {
 		for _, value := range f.cache.toStrings(v) {
 			list = append(list, queryParam{name: name.String(), value: value})
 		}
@@ -99,7 +99,7 @@ func (c *vmCache) toStrings(v goja.Value) []string {
 // Get implements goja.DynamicObject. It returns the method named key if there is one, and otherwise the first value of
 // the query parameter named key.
 func (v *queryView) Get(key string) goja.Value {
-	v.f.Check()
+	v.f.CheckAccess()
 	if fn := v.f.cache.query.Get(v.f.vm, v.f.cache, key); fn != nil {
 		return fn
 	}
@@ -111,12 +111,12 @@ func (v *queryView) Get(key string) goja.Value {
 	if !ok {
 		return nil
 	}
-	return v.f.cache.str(value)
+	return v.f.cache.stringValue(value)
 }
 
 // Set implements goja.DynamicObject: it sets a parameter.
 func (v *queryView) Set(key string, val goja.Value) bool {
-	v.f.Check()
+	v.f.CheckAccess()
 	if v.f.cache.query.Has(key) || native.IsObjectMember(key) {
 		v.f.vm.ThrowType("query.%s is a method; use query.set(%q, value)", key, key)
 	}
@@ -126,7 +126,7 @@ func (v *queryView) Set(key string, val goja.Value) bool {
 
 // Has implements goja.DynamicObject.
 func (v *queryView) Has(key string) bool {
-	v.f.Check()
+	v.f.CheckAccess()
 	if v.f.cache.query.Has(key) {
 		return true
 	}
@@ -136,14 +136,14 @@ func (v *queryView) Has(key string) bool {
 
 // Delete implements goja.DynamicObject.
 func (v *queryView) Delete(key string) bool {
-	v.f.Check()
+	v.f.CheckAccess()
 	v.params.delete(key)
 	return true
 }
 
 // Keys implements goja.DynamicObject.
 func (v *queryView) Keys() []string {
-	v.f.Check()
+	v.f.CheckAccess()
 	return v.params.names()
 }
 
@@ -163,7 +163,7 @@ func (c *vmCache) queryOf(this goja.Value) *queryView {
 	if !ok {
 		c.vm.ThrowType("this method must be called on a query, as in query.get(name)")
 	}
-	q.f.Check()
+	q.f.CheckAccess()
 	return q
 }
 
@@ -173,7 +173,7 @@ var queryMethods = map[string]method{
 		if !ok && c.vm.Program().StandardObjects() { // the module's objects follow the web standards
 			return goja.Null()
 		}
-		return c.str(value)
+		return c.stringValue(value)
 	}},
 	"getAll": {Arity: 1, Call: queryValues},
 	"values": {Arity: 1, Call: queryValues},
@@ -190,10 +190,10 @@ var queryMethods = map[string]method{
 		return c.rt.ToValue(ok)
 	}},
 	"encode": {Arity: 0, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		return c.str(c.queryOf(call.This).params.encode())
+		return c.stringValue(c.queryOf(call.This).params.encode())
 	}},
 	"toString": {Arity: 0, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		return c.str(c.queryOf(call.This).params.rawQuery())
+		return c.stringValue(c.queryOf(call.This).params.rawQuery())
 	}},
 	"keys": {Arity: 0, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		return native.Strings(c.vm, c.queryOf(call.This).params.names())
@@ -205,7 +205,7 @@ var queryMethods = map[string]method{
 		fn := native.RequireFunction(c.vm, "query.forEach", call.Argument(0))
 		for _, p := range append([]queryParam(nil), q.params.list...) { // a copy, because fn may change the query
 			if !p.malformed {
-				native.Invoke(fn, call.Argument(1), c.str(p.value), c.str(p.name), call.This)
+				native.Invoke(fn, call.Argument(1), c.stringValue(p.value), c.stringValue(p.name), call.This)
 			}
 		}
 		return goja.Undefined()
@@ -255,7 +255,7 @@ func queryJSON(c *vmCache, call goja.FunctionCall) goja.Value {
 		value, _ := p.get(name)
 		// Avoid obj.Set, which would treat a parameter named __proto__ as the prototype. DefineDataProperty cannot fail
 		// on a new plain object.
-		_ = obj.DefineDataProperty(name, c.str(value), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_TRUE)
+		_ = obj.DefineDataProperty(name, c.stringValue(value), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_TRUE)
 	}
 	return obj
 }

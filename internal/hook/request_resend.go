@@ -22,12 +22,12 @@ func (f *frame) AsRouted(path string, to http.RoundTripper) (string, http.RoundT
 	resend := Resend{Host: f.scope.r.Host, OwnHost: info.State.hostSet()}
 	if path == info.Path {
 		path = info.ServicePath
-		resend.Stripped = info.Stripped
+		resend.Stripped = info.StrippedPrefix
 	}
 
 	if service := info.service(); service != nil {
 		resend.Service = service.Name
-		resend.Preferred = info.State.Decisions().Preferred
+		resend.Preferred = info.State.Decisions().PreferredAddresses
 	}
 
 	if info.Services != nil {

@@ -80,12 +80,12 @@ func (u *upload) readFromClient(p []byte) int {
 
 	u.reading = false
 	u.changed.Broadcast()
-	if u.err != nil { // u.end was called during the read, so the server may have discarded bytes
+	if u.err != nil { // u.stopReading was called during the read, so the server may have discarded bytes
 		return 0
 	}
 
 	u.err = err
-	// Recording up to one byte too many lets [upload.whole] see that a body of unknown size is too large.
+	// Recording up to one byte too many lets [upload.recordedBytes] see that a body of unknown size is too large.
 	if max(u.size, int64(len(u.recorded))) <= maxCopiedBody {
 		u.recorded = append(u.recorded, p[:min(n, maxCopiedBody+1)]...)
 	}
@@ -98,9 +98,9 @@ func (u *upload) readFromClient(p []byte) int {
 	return n
 }
 
-// whole returns the bytes recorded so far. It also reports whether they are the complete body, which is never the case
-// for a body larger than maxCopiedBody. The caller holds u.mu.
-func (u *upload) whole() ([]byte, bool) {
+// recordedBytes returns the bytes recorded so far. It also reports whether they are the complete body, which is never
+// the case for a body larger than maxCopiedBody. The caller holds u.mu.
+func (u *upload) recordedBytes() ([]byte, bool) {
 	n := int64(len(u.recorded))
 	reachedEnd := n == u.size || (u.size < 0 && errors.Is(u.err, io.EOF))
 	return u.recorded, n <= maxCopiedBody && reachedEnd
@@ -136,7 +136,7 @@ func (u *upload) startBuffering(hookCtx context.Context, bodies *js.Bodies, limi
 			if more := u.readAhead.Len() - charged; more > 0 {
 				charged += more
 				u.mu.Unlock()
-				bodies.Add(more)
+				bodies.Reserve(more)
 				u.mu.Lock()
 			}
 		}
@@ -162,9 +162,9 @@ func (u *upload) awaitBuffered(untilPause bool) (paused bool) {
 	return false
 }
 
-// end stops reading from the client. Later calls to Read return the buffered bytes, followed by an error if the body is
-// incomplete.
-func (u *upload) end() {
+// stopReading stops reading from the client. Later calls to Read return the buffered bytes, followed by an error if the
+// body is incomplete.
+func (u *upload) stopReading() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.err == nil {
@@ -173,10 +173,10 @@ func (u *upload) end() {
 	u.changed.Broadcast()
 }
 
-// bufferUpload starts buffering the request body for the ctx.waitUntil work of a requestHandler. If the hook rejected
-// the request without reading the body, the body is buffered only if it is known to be small and the client is not
-// waiting for 100 Continue.
-func (f *frame) bufferUpload(failed bool) {
+// bufferUploadForBackground starts buffering the request body for the ctx.waitUntil work of a requestHandler. If the
+// hook rejected the request without reading the body, the body is buffered only if it is known to be small and the
+// client is not waiting for 100 Continue.
+func (f *frame) bufferUploadForBackground(failed bool) {
 	s := f.scope
 	u := s.upload
 	if f.hook != RequestHandler || !u.isPending() {

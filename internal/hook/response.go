@@ -32,7 +32,7 @@ func (f *frame) response() *goja.Object {
 // Get implements goja.DynamicObject.
 func (v *responseView) Get(key string) goja.Value {
 	f := (*frame)(v)
-	f.Check() // throws if the request is finished
+	f.CheckAccess() // throws if the request is finished
 	switch key {
 	case "headers":
 		if f.responseHeaders == nil {
@@ -70,7 +70,7 @@ func (s *Scope) AppendedHeaderValues(name string) []string { return s.addedHeade
 // Set implements goja.DynamicObject. statusCode and locals are special; unknown properties are kept for later hooks.
 func (v *responseView) Set(key string, val goja.Value) bool {
 	f := (*frame)(v)
-	f.Check() // throws if the request is finished
+	f.CheckAccess() // throws if the request is finished
 	switch key {
 	case "statusCode":
 		f.setStatus("response.statusCode", val)
@@ -95,7 +95,7 @@ var responseKeys = []string{"headers", "headersSent", "locals", "statusCode"}
 // Has implements goja.DynamicObject.
 func (v *responseView) Has(key string) bool {
 	f := (*frame)(v)
-	f.Check()
+	f.CheckAccess()
 	return slices.Contains(responseKeys, key) || f.cache.response.Has(key) ||
 		f.responseBag.has(f, &f.scope.ensureExtras().response, key)
 }
@@ -103,13 +103,13 @@ func (v *responseView) Has(key string) bool {
 // Delete implements goja.DynamicObject.
 func (v *responseView) Delete(key string) bool {
 	f := (*frame)(v)
-	f.Check()
+	f.CheckAccess()
 	return f.responseBag.delete(f, &f.scope.ensureExtras().response, key)
 }
 
 // Keys implements goja.DynamicObject.
 func (v *responseView) Keys() []string {
-	(*frame)(v).Check()
+	(*frame)(v).CheckAccess()
 	return responseKeys
 }
 
@@ -135,8 +135,8 @@ func (f *frame) setStatus(what string, v goja.Value) {
 func (f *frame) write(data []byte) {
 	s := f.scope
 	s.writeHeader(f.defaultStatus())
-	s.unflushed = true
-	s.responseOpen = true
+	s.hasUnflushedWrites = true
+	s.responseUnfinished = true
 	if len(data) == 0 {
 		return
 	}
@@ -161,7 +161,7 @@ func (f *frame) redirectTo(target string, status int) {
 	}
 
 	h := s.w.Header()
-	location := headers.Location(resolveRedirectTarget(s.r.URL.EscapedPath(), target))
+	location := headers.EscapeLocation(resolveRedirectTarget(s.r.URL.EscapedPath(), target))
 	h["Location"] = []string{location}
 
 	// Unless the script has set a Content-Type, a GET gets a short HTML body, and a HEAD gets its type.
@@ -173,10 +173,10 @@ func (f *frame) redirectTo(target string, status int) {
 
 	s.status = status
 	s.writeHeader(status)
-	s.unflushed = true
+	s.hasUnflushedWrites = true
 	if !hasContentType && s.r.Method == http.MethodGet {
 		f.write([]byte("<a href=\"" + html.EscapeString(location) + "\">" + http.StatusText(status) + "</a>.\n\n"))
-		s.responseOpen = false
+		s.responseUnfinished = false
 	}
 }
 
@@ -225,7 +225,7 @@ var responseMethods = map[string]method{
 	},
 	"end": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		response := sendBody(c, "response.end", call)
-		c.currentFrame().scope.responseOpen = false
+		c.currentFrame().scope.responseUnfinished = false
 		return response
 	}},
 	"json": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
@@ -236,12 +236,12 @@ var responseMethods = map[string]method{
 			f.scope.w.Header()["Content-Type"] = []string{"application/json"}
 		}
 		f.write(data)
-		f.scope.responseOpen = !isWholeBody
+		f.scope.responseUnfinished = !isWholeBody
 		return f.response()
 	}},
 	"location": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
-		f.scope.w.Header()["Location"] = []string{headers.Location(headers.Value(c.vm, call.Argument(0)))}
+		f.scope.w.Header()["Location"] = []string{headers.EscapeLocation(headers.ToHeaderValue(c.vm, call.Argument(0)))}
 		return f.response()
 	}},
 	"redirect": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
@@ -294,7 +294,7 @@ func sendBody(c *vmCache, what string, call goja.FunctionCall) goja.Value {
 	var data []byte
 	if v := call.Argument(0); len(call.Arguments) > 0 && !goja.IsUndefined(v) {
 		var ok bool
-		data, ok = f.vm.Bytes(v)
+		data, ok = f.vm.BytesOf(v)
 		if !ok {
 			f.vm.ThrowType(
 				"%s: invalid type %s, expected a string, an ArrayBuffer or a typed array (response.json for other values)",

@@ -18,11 +18,11 @@ var errUpgrade = errors.New(
 	"the response has the status 101, but the request is not a WebSocket handshake for this hook",
 )
 
-// respondWithResult handles v, the return value of a hook. If v is a Response, it becomes the response to the client.
+// respondIfResponse handles v, the return value of a hook. If v is a Response, it becomes the response to the client.
 // If the script generates the body as a stream, the body is sent before the hook ends. The response header is then held
 // back until the first chunk, so that the client still gets an error response if the script fails earlier. Any other
 // Response is saved in s.pendingResponse for SendPendingResponse to send.
-func (f *frame) respondWithResult(v goja.Value) error {
+func (f *frame) respondIfResponse(v goja.Value) error {
 	s := f.scope
 	answer, err := fetch.AnswerOf(s.r.Context(), v)
 	if answer == nil && err == nil { // v is not a Response
@@ -110,7 +110,7 @@ func (f *frame) checkNonResponseResult(v goja.Value) error {
 
 	switch {
 	case responded || returnedWriter || goja.IsUndefined(v):
-	case f.hook == RequestModifier && f.scope.info.Guard:
+	case f.hook == RequestModifier && f.scope.info.IsGuard:
 		return errors.New(
 			"a guard must return a Response to reject the request, or nothing to accept it; got " + native.TypeName(v),
 		)
@@ -203,7 +203,7 @@ func (up *upstreamResponse) replaceWith(f *frame, run *js.Run, v goja.Value) err
 	var bodyCollected goja.Value
 	err := run.Do(func() error {
 		var err error
-		answer, err = fetch.AnswerOf(f.scope.r.Context(), v, up.encoding...)
+		answer, err = fetch.AnswerOf(f.scope.r.Context(), v, up.contentEncoding...)
 		f.vm.Must(err)
 		if answer != nil && answer.Socket != nil {
 			f.vm.Throw(errUpgrade)
@@ -237,13 +237,13 @@ func (up *upstreamResponse) replaceWith(f *frame, run *js.Run, v goja.Value) err
 	}
 	mergeHeader(h, answer.Header)
 	up.setStatus(answer.Status)
-	up.replace(generated.Bytes())
+	up.replaceBody(generated.Bytes())
 	if coding := answer.Header["Content-Encoding"]; coding != nil { // restore the header, which replaceBody has removed
 		h["Content-Encoding"] = coding
 	}
 
 	// A body that the script has not generated, such as that of a fetched response, is streamed instead.
-	up.stream = answer.Body
+	up.replacementStream = answer.Body
 	if answer.Body != nil {
 		up.resp.ContentLength = answer.Size
 	}

@@ -43,12 +43,12 @@ func hooked(t *testing.T, name, code string) (w *httptest.ResponseRecorder, answ
 	switch name {
 	case "fetchUpstream":
 		_, err = s.FetchUpstream(vm)
-		answered = s.Answered()
+		answered = s.HasStartedResponse()
 	case "requestModifier":
 		answered, err = s.RequestModifier(vm)
 	case "requestHandler":
 		err = s.RequestHandler(vm)
-		answered = s.Answered()
+		answered = s.HasStartedResponse()
 	case "errorHandler":
 		answered, err = s.ErrorHandler(vm, io.EOF)
 	}

@@ -24,7 +24,7 @@ func (s *Scope) SendPendingResponse() error {
 		upload = nil
 	}
 	if upload != nil {
-		defer upload.end()
+		defer upload.stopReading()
 	}
 
 	if !s.headerWritten || (answer != nil && answer.IsInMemory()) {

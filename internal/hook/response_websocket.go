@@ -79,5 +79,5 @@ func (s *Scope) acceptWebSocket() (fromClient io.ReadCloser, toClient io.Writer,
 		return nil, nil, err
 	}
 	_ = buffered.Flush() // a write error resurfaces when tunnel copies to conn
-	return replayBody{buffered.Reader, conn}, conn, nil
+	return readerWithCloser{buffered.Reader, conn}, conn, nil
 }

@@ -30,17 +30,17 @@ type Scope struct {
 	query           *queryParams
 	addedHeaders    http.Header // see Added
 
-	headerWritten    bool // the response header has been written
-	responseOpen     bool // a script has written to the response without ending it
-	unflushed        bool // the running hook has written something that is not flushed
-	pathSet, hostSet bool
-	passThrough      bool // the Worker has called ctx.passThroughOnException
-	readClientData   bool // a hook may have read more than the method and URL
+	headerWritten      bool // the response header has been written
+	responseUnfinished bool // a script has written to the response without ending it
+	hasUnflushedWrites bool // the running hook has written something that is not flushed
+	pathSet, hostSet   bool
+	passThrough        bool // the Worker has called ctx.passThroughOnException
+	readClientData     bool // a hook may have read more than the method and URL
 
-	// failed is the most recent hook error. failedOn is the VM that threw it, the only one on which failed.Value is
-	// valid.
-	failed   *js.Error
-	failedOn *js.VM
+	// lastHookErr is the most recent hook error. lastHookErrVM is the VM that threw it, the only one on which
+	// failed.Value is valid.
+	lastHookErr   *js.Error
+	lastHookErrVM *js.VM
 
 	frame      *frame          // the current frame, or nil
 	first      frame           // the first frame, which saves an allocation
@@ -55,8 +55,8 @@ func NewScope(w http.ResponseWriter, r *http.Request, info Info) *Scope {
 	return &Scope{w: w, r: r, info: info}
 }
 
-// Answered reports whether a script has started the response.
-func (s *Scope) Answered() bool { return s.headerWritten }
+// HasStartedResponse reports whether a script has started the response.
+func (s *Scope) HasStartedResponse() bool { return s.headerWritten }
 
 // PathChanged reports whether a script has set request.path. If so, the route's pattern need not be stripped from the
 // path.
@@ -72,7 +72,7 @@ func (s *Scope) TruncationError() error { return s.truncatedBy }
 // markTruncatedIfOpen handles a hook's failure. If the script had started a response body without ending it,
 // markTruncatedIfOpen stores err in s.truncatedBy to mark the response as truncated.
 func (s *Scope) markTruncatedIfOpen(err error) {
-	unfinished := s.headerWritten && s.responseOpen
+	unfinished := s.headerWritten && s.responseUnfinished
 	if unfinished && s.r.Method != http.MethodHead && bodyAllowed(cmp.Or(s.status, http.StatusOK)) {
 		s.truncatedBy = err
 	}

@@ -8,26 +8,27 @@ type Decisions struct {
 	// Service replaces the route's service, and URL replaces the addresses of the service. fetchUpstream chooses them.
 	Service string
 	URL     *url.URL
-	// Preferred is as in [Target]. It is never modified.
-	Preferred []string
+	// PreferredAddresses is as in [Target]. It is never modified.
+	PreferredAddresses []string
 
-	// OwnHost is true if a hook has set request.host, which the upstream then gets regardless of preserveHost.
+	// HostSetByHook is true if a hook has set request.host, which the upstream then gets regardless of preserveHost.
 	// ClientHost is the value before that.
-	OwnHost    bool
-	ClientHost string
+	HostSetByHook bool
+	ClientHost    string
 
 	// OwnPath is true if the path is sent as it is, even if it equals the client's.
 	OwnPath bool
 
-	// Headers names the response headers that hooks have set, and that replace the upstream's. Copies of the request
-	// share the list, so it is never modified.
-	Headers []string
-	// OnReplace is called with the values of such a header that are kept and dropped. It may be nil, and may be called
-	// after the request has ended.
-	OnReplace func(name string, kept, dropped []string)
+	// ReplacedHeaders names the response headers that hooks have set, and that replace the upstream's. Copies of the
+	// request share the list, so it is never modified.
+	ReplacedHeaders []string
+	// OnHeaderReplaced is called with the values of such a header that are kept and dropped. It may be nil, and may be
+	// called after the request has ended.
+	OnHeaderReplaced func(name string, kept, dropped []string)
 
-	// PastLast is true if the route's last module has run, and has sent the request to the steps of another service.
-	PastLast bool
+	// FinalModuleHasRun is true if the route's last module has run, and has sent the request to the steps of another
+	// service.
+	FinalModuleHasRun bool
 }
 
 // Decisions returns a copy of the request's decisions.

@@ -25,15 +25,15 @@ type frame struct {
 
 	hook       int               // the index in Hooks of the running or last hook
 	cdnLoop    []string          // see Loops
-	origin     *fetch.Origin     // see noteHostRead
+	origin     *fetch.Origin     // see markHostAsRead
 	peer       *fetch.Peer       // see Peer
 	background *backgroundWork   // the hook's background work, or nil
 	streaming  *streamedResponse // the response that the script is still streaming, or nil
 	refusal    *refusal          // nil unless the request has been refused
-	// up is the upstream response while responseModifier runs, and nil otherwise.
-	up *upstreamResponse
+	// upstreamRes is the upstream response while responseModifier runs, and nil otherwise.
+	upstreamRes *upstreamResponse
 
-	forwardedRead forwardedSet // a copy of the State's, which background work must not access
+	forwardedHeadersRead forwardedSet // a copy of the State's, which background work must not access
 
 	// The JavaScript objects, nil until first use.
 	ctxObj, requestObj, responseObj, upstreamObj, queryObj *goja.Object
@@ -123,7 +123,7 @@ func (f *frame) Shared() any { return sharedScope{f} }
 func (s sharedScope) Namespace() string { return s.f.Namespace() }
 
 // Table returns the index of the routing table that serves the request, for dgate/storage.
-func (f *frame) Table() uint64 { return f.scope.info.State.Table }
+func (f *frame) Table() uint64 { return f.scope.info.State.TableIndex }
 
 // Table delegates to the frame of the running hook.
 func (s sharedScope) Table() uint64 { return s.f.Table() }
@@ -131,9 +131,9 @@ func (s sharedScope) Table() uint64 { return s.f.Table() }
 // Loops returns the CDN-Loop header of the running hook's request.
 func (s sharedScope) Loops() []string { return s.f.cdnLoop }
 
-// Check implements [headers.AccessChecker]. It throws unless f is its VM's current frame and the request is still
+// CheckAccess implements [headers.AccessChecker]. It throws unless f is its VM's current frame and the request is still
 // available.
-func (f *frame) Check() {
+func (f *frame) CheckAccess() {
 	if !f.isRunning() || f.background.onlyBackgroundRemains() {
 		f.vm.ThrowType("request is finished")
 	}
@@ -210,7 +210,7 @@ func (b *bag) save(f *frame, saved *[]byte) {
 		return
 	}
 
-	data, err := f.vm.WriteJSON(obj)
+	data, err := f.vm.StringifyExactly(obj)
 	if err != nil {
 		f.vm.Logger().Warn(
 			"properties that a script added to ctx, request or response were dropped: they are not JSON-serializable",

@@ -18,18 +18,19 @@ type Info struct {
 	Params []urlpath.Param
 	// Path is the escaped path that the route has matched, and ServicePath is what stripPath or rewrite make of it.
 	Path, ServicePath string
-	// Stripped is what stripPath has removed from Path, if the route has forwardPrefix.
-	Stripped string
+	// StrippedPrefix is what stripPath has removed from Path, if the route has forwardPrefix.
+	StrippedPrefix string
 	// Options is the JSON object behind ctx.options, or nil.
 	Options json.RawMessage
 	// State is shared by the request's scripts. It may be nil if only one script runs.
 	State *State
 	// MaxBody is how many bytes of a body a script may buffer. Zero means no limit.
 	MaxBody int64
-	// Late is true if the scripts may use ctx.waitUntil. Otherwise their background work ends with the request.
-	Late bool
-	// Guard is true for a step with guard: true.
-	Guard bool
+	// MayUseWaitUntil is true if the scripts may use ctx.waitUntil. Otherwise their background work ends with the
+	// request.
+	MayUseWaitUntil bool
+	// IsGuard is true for a step with guard: true.
+	IsGuard bool
 	// ServesRefused is true for a step with servesRefused: true.
 	ServesRefused bool
 	// Record can keep the response out of the caches that the request has passed. It is nil for a step, because no
@@ -100,7 +101,7 @@ func routeFields(r *resource.Route) []field {
 		{"when", r.When},
 		{"service", r.Service},
 		{"modules", r.Modules},
-		{"preserveHost", r.PreserveHost == resource.On},
+		{"preserveHost", r.PreserveHost == resource.ToggleOn},
 		{"stripPath", r.StripPath},
 		{"rewrite", r.Rewrite},
 		{"tags", r.Tags},

@@ -17,25 +17,25 @@ type State struct {
 	// Identity backs ctx.claims and ctx.consumer.
 	Identity identity.Identity
 
-	// Failure is the first error from a hook, or nil. It stays set even if another hook then responds.
-	Failure error
+	// FirstHookError is the first error from a hook, or nil. It stays set even if another hook then responds.
+	FirstHookError error
 
-	// Table is the index of the routing table that serves the request, or 0 outside a route.
-	Table uint64
+	// TableIndex is the index of the routing table that serves the request, or 0 outside a route.
+	TableIndex uint64
 
-	// Examined is true once a hook, a step or the site has examined the client without naming a user. The upstream may
-	// then know more about the client than Identity says, so a cache stores only public responses.
-	Examined bool
+	// ClientExamined is true once a hook, a step or the site has examined the client without naming a user. The
+	// upstream may then know more about the client than Identity says, so a cache stores only public responses.
+	ClientExamined bool
 
 	// Admission decides whether the request may be served.
 	Admission admission.State
 
-	hostRead      bool         // a script of the request may have read its host
+	hostWasRead   bool         // a script of the request may have read its host
 	forwardedRead forwardedSet // the X-Forwarded-* headers that its scripts have read
 
-	// Watched is true if a client of /dgate/tail is watching the request. Only then are steps recorded.
-	Watched bool
-	steps   *stepList
+	// IsTailed is true if a client of /dgate/tail is watching the request. Only then are steps recorded.
+	IsTailed bool
+	steps    *stepList
 
 	writtenHeaders *nameList // see WroteHeader
 
@@ -54,9 +54,9 @@ type stepList struct {
 }
 
 // Step records a processing step, such as a hook call, with the time elapsed since began. It does nothing
-// unless s.Watched is true.
+// unless s.IsTailed is true.
 func (s *State) Step(began time.Time, kind, name string) {
-	if s != nil && s.Watched {
+	if s != nil && s.IsTailed {
 		step := tail.Step{Name: kind + " " + name, Took: time.Since(began)}
 		s.steps = &stepList{step: step, earlier: s.steps}
 	}
@@ -110,8 +110,8 @@ func (s *State) BackgroundWaiter() (wait func() (failed bool)) {
 	return s.extras.background
 }
 
-// AddBackground adds the work of one hook to [State.BackgroundWaiter].
-func (s *State) AddBackground(wait func() (failed bool)) {
+// AddBackgroundWaiter adds the work of one hook to [State.BackgroundWaiter].
+func (s *State) AddBackgroundWaiter(wait func() (failed bool)) {
 	earlier := s.BackgroundWaiter()
 	s.ensureExtras().background = func() bool { return wait() || (earlier != nil && earlier()) }
 }

@@ -28,16 +28,16 @@ func (f *frame) upstream() *goja.Object {
 
 // mustUpstream returns the upstream response, and throws outside responseModifier.
 func (f *frame) mustUpstream() *upstreamResponse {
-	if f.up == nil {
+	if f.upstreamRes == nil {
 		f.vm.ThrowType("ctx.upstream() is only available in responseModifier")
 	}
-	return f.up
+	return f.upstreamRes
 }
 
 // Get implements goja.DynamicObject. It returns a property of the upstream's response, or else a method.
 func (v *upstreamView) Get(key string) goja.Value {
 	f := (*frame)(v)
-	f.Check() // throws if the request is finished
+	f.CheckAccess() // throws if the request is finished
 	up := f.mustUpstream()
 	resp := up.resp
 	c := f.cache
@@ -48,8 +48,8 @@ func (v *upstreamView) Get(key string) goja.Value {
 			f.upstreamHeaders = new(headers.View)
 			// A response to HEAD, or to a request with a range or a condition, is partial. Reading a header that it
 			// lacks may repeat the request.
-			if up.partial != nil {
-				f.upstreamHeaders.Watcher = up.partial
+			if up.partialResponse != nil {
+				f.upstreamHeaders.Watcher = up.partialResponse
 			}
 		}
 		return f.upstreamHeaders.Open(f.vm, f, resp.Header)
@@ -66,18 +66,18 @@ func (v *upstreamView) Get(key string) goja.Value {
 	case "url", "redirected":
 		js.WarnOnce(f.vm, "upstream has no url or redirected: read ctx.request().url, or the header Location")
 	case "statusText":
-		return c.str(resp.Status)
+		return c.stringValue(resp.Status)
 	case "trailer":
 		if resp.Trailer == nil {
 			resp.Trailer = make(http.Header)
 		}
 		return new(headers.View).Open(f.vm, f, resp.Trailer)
 	case "protocol":
-		return c.str(resp.Proto)
+		return c.stringValue(resp.Proto)
 	case "uncompressed":
 		return c.rt.ToValue(resp.Uncompressed)
 	case "contentLength":
-		up.partial.fetchMissingHeaders()
+		up.partialResponse.fetchMissingHeaders()
 		return c.rt.ToValue(resp.ContentLength)
 	case "transferEncoding":
 		return native.Strings(c.vm, resp.TransferEncoding)
@@ -90,7 +90,7 @@ func (v *upstreamView) Get(key string) goja.Value {
 // Set implements goja.DynamicObject.
 func (v *upstreamView) Set(key string, val goja.Value) bool {
 	f := (*frame)(v)
-	f.Check()
+	f.CheckAccess()
 	up := f.mustUpstream()
 
 	switch {
@@ -113,7 +113,7 @@ var upstreamKeys = []string{
 // Has implements goja.DynamicObject.
 func (v *upstreamView) Has(key string) bool {
 	f := (*frame)(v)
-	f.Check()
+	f.CheckAccess()
 	return slices.Contains(upstreamKeys, key) || key == "body" || key == "ok" || f.cache.upstream.Has(key)
 }
 
@@ -122,7 +122,7 @@ func (v *upstreamView) Delete(key string) bool { return !v.Has(key) }
 
 // Keys implements goja.DynamicObject.
 func (v *upstreamView) Keys() []string {
-	(*frame)(v).Check()
+	(*frame)(v).CheckAccess()
 	return upstreamKeys
 }
 
@@ -133,9 +133,9 @@ func (up *upstreamResponse) setStatus(status int) {
 
 // redirect turns the response into a redirect without a body.
 func (up *upstreamResponse) redirect(f *frame, target string, status int) {
-	up.resp.Header["Location"] = []string{headers.Location(target)}
+	up.resp.Header["Location"] = []string{headers.EscapeLocation(target)}
 	up.setStatus(status)
-	up.replace(nil)
+	up.replaceBody(nil)
 }
 
 // parseUpstreamJSON reads an empty body, as with status 204 or 304, as {}, so that hooks need no special case.
@@ -172,17 +172,17 @@ var upstreamMethods = withFetchBodyMethods(map[string]method{
 	"status": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
 		f.mustUpstream().statusReads.noteCall()
-		f.up.setStatus(f.statusArg("upstream.status", call.Argument(0)))
+		f.upstreamRes.setStatus(f.statusArg("upstream.status", call.Argument(0)))
 		return f.upstream()
 	}},
 	"redirect": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
 		status := http.StatusTemporaryRedirect
-		if s := f.mustUpstream().resp.StatusCode; f.up.wasSetByScript(s) && s >= 300 && s <= 399 {
+		if s := f.mustUpstream().resp.StatusCode; f.upstreamRes.wasSetByScript(s) && s >= 300 && s <= 399 {
 			status = s
 		}
 		target := redirectArgs(f, "upstream.redirect", call, &status)
-		f.up.redirect(f, target, status)
+		f.upstreamRes.redirect(f, target, status)
 		return goja.Undefined()
 	}},
 	"redirectPermanent": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {

@@ -18,28 +18,28 @@ import (
 // Reading does not consume the body: the client still receives it.
 type upstreamResponse struct {
 	resp *http.Response
-	// originalBody is nil if the body will be passed to [ResponseModifierRun.Deliver] instead.
-	src io.ReadCloser
+	// originalBody is nil if the body will be passed to [ResponseModifierRun.DeliverBody] instead.
+	originalBody io.ReadCloser
 	// originalStatus and encoding hold the values from the upstream's original response.
 	originalStatus  int
-	encoding        []string // Content-Encoding
+	contentEncoding []string // Content-Encoding
 	originalHeaders bodyHeaders
-	restoreHeader   func(http.Header) // see ResponseModifierRun.Keep; may be nil
+	restoreHeader   func(http.Header) // see ResponseModifierRun.RestoreHeadersWith; may be nil
 	limit           int64
 
-	types       BodyTypes
-	contentType string           // the type of the whole body, or "" if it is unknown
-	partial     *partialResponse // nil if the response is whole
+	types           BodyTypes
+	contentType     string           // the type of the whole body, or "" if it is unknown
+	partialResponse *partialResponse // nil if the response is whole
 
 	load           *bodyLoad    // the result of reading originalBody; nil until a script needs the body
-	waiters        []func()     // called on the VM's event loop once the body is loaded
+	bodyWaiters    []func()     // called on the VM's event loop once the body is loaded
 	settleDelivery func(func()) // resumes the hook that is waiting for Deliver
 	decoded        []byte
 	isDecoded      bool // decoded is valid
 
-	written  []byte        // the script's replacement body
-	stream   io.ReadCloser // the body of a returned Response, if it can be read without the VM
-	replaced bool          // the script has replaced the body
+	replacementBody   []byte        // the script's replacement body
+	replacementStream io.ReadCloser // the body of a returned Response, if it can be read without the VM
+	bodyReplaced      bool          // the script has replaced the body
 
 	statusReads statusReads
 }
@@ -54,13 +54,13 @@ type bodyLoad struct {
 func newUpstreamResponse(resp *http.Response, limit int64, types BodyTypes) *upstreamResponse {
 	return &upstreamResponse{
 		resp:            resp,
-		src:             resp.Body,
+		originalBody:    resp.Body,
 		limit:           limit,
 		types:           types,
 		contentType:     resp.Header.Get("Content-Type"),
 		originalStatus:  resp.StatusCode,
 		originalHeaders: bodyHeadersOf(resp.Header),
-		encoding:        resp.Header["Content-Encoding"],
+		contentEncoding: resp.Header["Content-Encoding"],
 	}
 }
 
@@ -77,20 +77,20 @@ func (b *brokenBodyError) Unwrap() []error { return []error{ErrUpstreamBody, b.e
 // wasSetByScript reports whether status differs from the one that the upstream sent, which means that a script set it.
 func (up *upstreamResponse) wasSetByScript(status int) bool { return status != up.originalStatus }
 
-// tryLoad reports whether up.content can be called without waiting for the body. If the whole body has arrived but has
-// not been read yet, it reads it.
-func (up *upstreamResponse) tryLoad() bool {
-	if up.replaced || !bodyAllowed(up.originalStatus) {
+// loadIfArrived reports whether up.content can be called without waiting for the body. If the whole body has arrived
+// but has not been read yet, it reads it.
+func (up *upstreamResponse) loadIfArrived() bool {
+	if up.bodyReplaced || !bodyAllowed(up.originalStatus) {
 		return true
 	}
 
 	if up.load == nil {
-		body, ok := up.src.(httpmsg.ArrivalReporter)
+		body, ok := up.originalBody.(httpmsg.ArrivalReporter)
 		if !ok || !body.Arrived() {
 			return false
 		}
 		l := &bodyLoad{done: make(chan struct{})}
-		l.read(up.src, up.resp.ContentLength, up.limit)
+		l.read(up.originalBody, up.resp.ContentLength, up.limit)
 		up.load = l
 	}
 
@@ -108,7 +108,7 @@ func (up *upstreamResponse) startLoad(f *frame, finished func()) {
 	up.load = l
 	size := up.resp.ContentLength
 	limit := up.limit
-	src := f.vm.BodiesFor(size).Reader(up.src)
+	src := f.vm.BodiesFor(size).Reader(up.originalBody)
 	go func() {
 		l.read(src, size, limit)
 		finished()
@@ -124,12 +124,12 @@ func (l *bodyLoad) read(src io.Reader, size, limit int64) {
 // response's type. A script always reads the whole body, so a partial response, such as a 206, gets the status and
 // headers of the whole one.
 func (up *upstreamResponse) beforeRead(f *frame) {
-	if up.replaced {
+	if up.bodyReplaced {
 		return
 	}
 
-	if up.types.Declared != nil { // checking them needs the Content-Type of the whole response
-		up.partial.fetchMissingHeaders() // does nothing if up.partial is nil
+	if up.types.DeclaredPatterns != nil { // checking them needs the Content-Type of the whole response
+		up.partialResponse.fetchMissingHeaders() // does nothing if up.partialResponse is nil
 	}
 	if !up.types.allows(up.contentType) {
 		err := f.cache.rt.NewTypeError(
@@ -140,8 +140,8 @@ func (up *upstreamResponse) beforeRead(f *frame) {
 		panic(err)
 	}
 
-	if up.partial != nil {
-		up.partial.showAsWhole()
+	if up.partialResponse != nil {
+		up.partialResponse.showAsWhole()
 	}
 }
 
@@ -163,20 +163,20 @@ func (up *upstreamResponse) readAsync(f *frame, convert func([]byte) (goja.Value
 		reject(f.vm.Error(err))
 	}
 
-	if up.tryLoad() {
+	if up.loadIfArrived() {
 		complete()
 		return promise
 	}
 
-	up.waiters = append(up.waiters, complete)
-	if up.load != nil && len(up.waiters) > 1 {
+	up.bodyWaiters = append(up.bodyWaiters, complete)
+	if up.load != nil && len(up.bodyWaiters) > 1 {
 		return promise // an earlier call has already arranged to wake all waiters
 	}
 
 	// Pending keeps the script's call alive until settle is called. settle runs a function on the VM's event loop.
 	settle := f.vm.Pending()
 	switch {
-	case up.src == nil: // the body will come through ResponseModifierRun.Deliver
+	case up.originalBody == nil: // the body will come through ResponseModifierRun.DeliverBody
 		up.load = &bodyLoad{done: make(chan struct{})}
 		up.settleDelivery = settle
 	case up.load == nil:
@@ -193,8 +193,8 @@ func (up *upstreamResponse) readAsync(f *frame, convert func([]byte) (goja.Value
 
 // wakeWaiters completes the promises that wait for the body.
 func (up *upstreamResponse) wakeWaiters() {
-	waiters := up.waiters
-	up.waiters = nil
+	waiters := up.bodyWaiters
+	up.bodyWaiters = nil
 	for _, complete := range waiters {
 		complete()
 	}
@@ -204,8 +204,8 @@ func (up *upstreamResponse) wakeWaiters() {
 // the decoded body. It throws on failure.
 func (up *upstreamResponse) readSync(f *frame) []byte {
 	up.beforeRead(f)
-	if !up.tryLoad() {
-		if up.src == nil {
+	if !up.loadIfArrived() {
+		if up.originalBody == nil {
 			f.vm.ThrowType("the body has not arrived yet: use await upstream.readBody()")
 		}
 		if up.load == nil {
@@ -233,8 +233,8 @@ func (up *upstreamResponse) readSync(f *frame) []byte {
 // must be loaded.
 func (up *upstreamResponse) content(f *frame) ([]byte, error) {
 	switch {
-	case up.replaced:
-		return up.written, nil
+	case up.bodyReplaced:
+		return up.replacementBody, nil
 	// In particular, the upgraded connection of a 101 is never read.
 	case !bodyAllowed(up.originalStatus) && up.load == nil:
 		return nil, nil
@@ -252,14 +252,14 @@ func (up *upstreamResponse) decodeBody(f *frame, raw []byte) (_ []byte, err erro
 		return up.decoded, nil
 	}
 
-	if up.partial != nil {
-		raw, err = up.partial.wholeBody(raw)
+	if up.partialResponse != nil {
+		raw, err = up.partialResponse.wholeBody(raw)
 		if err != nil {
 			return nil, err
 		}
 	}
 
-	data, err := f.decompressResponse(raw, up.encoding, up.limit)
+	data, err := f.decompressResponse(raw, up.contentEncoding, up.limit)
 	switch {
 	case errors.Is(err, errBodyLimit):
 		return nil, bodyTooLargeError("upstream", up.limit)
@@ -274,17 +274,17 @@ func (up *upstreamResponse) decodeBody(f *frame, raw []byte) (_ []byte, err erro
 
 // write replaces the body for a script, and keeps the other headers of the whole response.
 func (up *upstreamResponse) write(data []byte) {
-	up.partial.fetchMissingHeaders()
-	up.replace(data)
+	up.partialResponse.fetchMissingHeaders()
+	up.replaceBody(data)
 }
 
-// replace makes data the response body, and updates the headers. If the final status allows no body, prepareForSending
-// discards data.
-func (up *upstreamResponse) replace(data []byte) {
+// replaceBody makes data the response body, and updates the headers. If the final status allows no body,
+// prepareForSending discards data.
+func (up *upstreamResponse) replaceBody(data []byte) {
 	resp := up.resp
-	up.written = data
-	up.replaced = true
-	if up.isDecoded && up.partial == nil {
+	up.replacementBody = data
+	up.bodyReplaced = true
+	if up.isDecoded && up.partialResponse == nil {
 		// The original is freed, so that a slow client does not keep both bodies in memory.
 		up.load.raw = nil
 		up.decoded = nil
@@ -306,11 +306,11 @@ func (up *upstreamResponse) prepareForSending() {
 	resp := up.resp
 	isHead := resp.Request != nil && resp.Request.Method == http.MethodHead
 	if !bodyAllowed(up.originalStatus) && !bodyAllowed(resp.StatusCode) {
-		up.replaced = false // there is no body to replace
+		up.bodyReplaced = false // there is no body to replace
 	}
 
-	if up.replaced {
-		if isHead && up.load != nil && up.partial == nil {
+	if up.bodyReplaced {
+		if isHead && up.load != nil && up.partialResponse == nil {
 			// The script read the empty body of a HEAD response, so its replacement may differ in length from the one
 			// that it would produce for a GET. Omit Content-Length rather than send a wrong value.
 			resp.ContentLength = -1
@@ -331,37 +331,37 @@ func (up *upstreamResponse) prepareForSending() {
 	switch {
 	case wasUpgrade && resp.StatusCode == http.StatusSwitchingProtocols:
 		// The upgraded connection stays the body.
-	case bodyless && bodyAllowed(up.originalStatus), wasUpgrade && !up.replaced:
+	case bodyless && bodyAllowed(up.originalStatus), wasUpgrade && !up.bodyReplaced:
 		// The script has changed the status, so the original body no longer fits.
 		up.closeOriginal()
 		resp.Body = http.NoBody
 		resp.ContentLength = 0
 		resp.TransferEncoding = nil
 		resp.Header.Del("Content-Length")
-	case up.replaced:
+	case up.bodyReplaced:
 		up.closeOriginal()
 		switch {
-		case up.stream != nil && (bodyless || isHead):
-			_ = up.stream.Close() // the body is discarded
+		case up.replacementStream != nil && (bodyless || isHead):
+			_ = up.replacementStream.Close() // the body is discarded
 			resp.Body = http.NoBody
-		case up.stream != nil:
-			resp.Body = up.stream
-		case bodyless || isHead || len(up.written) == 0:
+		case up.replacementStream != nil:
+			resp.Body = up.replacementStream
+		case bodyless || isHead || len(up.replacementBody) == 0:
 			resp.Body = http.NoBody
 		default:
-			resp.Body = io.NopCloser(bytes.NewReader(up.written))
+			resp.Body = io.NopCloser(bytes.NewReader(up.replacementBody))
 		}
-	case up.load != nil && up.src != nil: // the script has read the body, or is still reading it
-		resp.Body = &loadedBody{load: up.load, src: up.src}
-	case up.load != nil: // the body came through ResponseModifierRun.Deliver
+	case up.load != nil && up.originalBody != nil: // the script has read the body, or is still reading it
+		resp.Body = &loadedBody{load: up.load, src: up.originalBody}
+	case up.load != nil: // the body came through ResponseModifierRun.DeliverBody
 		resp.Body = io.NopCloser(bytes.NewReader(up.load.raw))
 	}
 }
 
 // closeOriginal closes the original body.
 func (up *upstreamResponse) closeOriginal() {
-	if up.src != nil {
-		_ = up.src.Close() // the body is discarded
+	if up.originalBody != nil {
+		_ = up.originalBody.Close() // the body is discarded
 	}
 }
 

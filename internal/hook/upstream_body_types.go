@@ -12,8 +12,8 @@ import (
 
 // BodyTypes says which response bodies a module reads. Its zero value allows all, but expects none.
 type BodyTypes struct {
-	// Declared holds the patterns of the module's export `bodies`. It is nil without that export.
-	Declared []string
+	// DeclaredPatterns holds the patterns of the module's export `bodies`. It is nil without that export.
+	DeclaredPatterns []string
 	// Mentioned is true if the source of a module without that export suggests that it uses bodies.
 	Mentioned bool
 }
@@ -33,20 +33,20 @@ func ParseBodyTypes(export []byte) (BodyTypes, error) {
 		}
 		patterns[i] = strings.ToLower(pattern)
 	}
-	return BodyTypes{Declared: patterns}, nil
+	return BodyTypes{DeclaredPatterns: patterns}, nil
 }
 
 // ReadsNone reports whether the module has declared that it reads no body.
-func (b BodyTypes) ReadsNone() bool { return b.Declared != nil && len(b.Declared) == 0 }
+func (b BodyTypes) ReadsNone() bool { return b.DeclaredPatterns != nil && len(b.DeclaredPatterns) == 0 }
 
 // allows reports whether the module may read a body with this Content-Type. A body without one may be of any type.
 func (b BodyTypes) allows(contentType string) bool {
-	if b.Declared == nil || contentType == "" {
+	if b.DeclaredPatterns == nil || contentType == "" {
 		return !b.ReadsNone()
 	}
 
 	name := mediaType(contentType)
-	return slices.ContainsFunc(b.Declared, func(pattern string) bool {
+	return slices.ContainsFunc(b.DeclaredPatterns, func(pattern string) bool {
 		matched, _ := path.Match(pattern, name) // ParseBodyTypes has checked the pattern
 		return matched
 	})
@@ -55,7 +55,7 @@ func (b BodyTypes) allows(contentType string) bool {
 // needsWholeResponse reports whether the module must be shown the whole of a response with this Content-Type, which may
 // be "".
 func (b BodyTypes) needsWholeResponse(contentType string) bool {
-	return b.Mentioned || (b.Declared != nil && b.allows(contentType))
+	return b.Mentioned || (b.DeclaredPatterns != nil && b.allows(contentType))
 }
 
 // mediaType returns a Content-Type without its parameters.

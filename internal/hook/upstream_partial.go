@@ -19,20 +19,20 @@ import (
 // missing. If the hook leaves the body and the status alone, the client gets the upstream's first response, with the
 // hook's changes to the headers.
 type partialResponse struct {
-	f        *frame
-	up       *upstreamResponse
-	repeater *Repeater
+	frame       *frame
+	upstreamRes *upstreamResponse
+	repeater    *Repeater
 
 	first             http.Response // the upstream's first response as it came, with a copy of the header
-	ranged            bool          // first has content, which is unsafe to send if the hook could not check it
+	isRange           bool          // first has content, which is unsafe to send if the hook could not check it
 	headersIncomplete bool          // first's headers do not describe the whole body, as with a 304
 	offset            int64         // the start of a single range, or -1
 	size              int64         // the size of the whole body, or -1
 
 	shownAsWhole     bool              // the hook sees the status and length of the whole response
 	headersRequested bool              // the headers that first lacks have been requested
-	edited           map[string]bool   // the headers that the hook has set or deleted
-	adopted          http.Header       // the headers taken from repeated requests
+	editedHeaders    map[string]bool   // the headers that the hook has set or deleted
+	adoptedHeaders   http.Header       // the headers taken from repeated requests
 	whole            *repeatedResponse // the response to the repeated GET, or nil
 	err              error             // why the repeated GET has failed
 	ended            bool              // the hook has returned, so the request can no longer be repeated
@@ -57,16 +57,16 @@ func newPartialResponse(f *frame, up *upstreamResponse, repeater *Repeater) *par
 	}
 
 	p := &partialResponse{
-		f:                 f,
-		up:                up,
+		frame:             f,
+		upstreamRes:       up,
 		repeater:          repeater,
 		first:             *up.resp,
-		ranged:            ranged,
+		isRange:           ranged,
 		headersIncomplete: headersIncomplete,
 		offset:            -1,
 		size:              -1,
-		edited:            map[string]bool{},
-		adopted:           http.Header{},
+		editedHeaders:     map[string]bool{},
+		adoptedHeaders:    http.Header{},
 	}
 	p.first.Header = h.Clone()
 
@@ -93,7 +93,7 @@ func (p *partialResponse) showAsWhole() {
 		return
 	}
 	p.shownAsWhole = true
-	if resp := p.up.resp; p.ranged || p.headersIncomplete {
+	if resp := p.upstreamRes.resp; p.isRange || p.headersIncomplete {
 		p.showStatus(http.StatusOK)
 		resp.ContentLength = p.size
 		setLength(resp.Header, p.size)
@@ -103,14 +103,14 @@ func (p *partialResponse) showAsWhole() {
 
 // showStatus changes the status that counts as the upstream's. One that the hook has set stays.
 func (p *partialResponse) showStatus(status int) {
-	if !p.up.wasSetByScript(p.up.resp.StatusCode) {
-		p.up.setStatus(status)
+	if !p.upstreamRes.wasSetByScript(p.upstreamRes.resp.StatusCode) {
+		p.upstreamRes.setStatus(status)
 	}
-	p.up.originalStatus = status
+	p.upstreamRes.originalStatus = status
 }
 
 // BeforeWrite implements headers.Watcher.
-func (p *partialResponse) BeforeWrite(name string) { p.edited[name] = true }
+func (p *partialResponse) BeforeWrite(name string) { p.editedHeaders[name] = true }
 
 // BeforeRead implements headers.Watcher.
 func (p *partialResponse) BeforeRead() { p.fetchMissingHeaders() }
@@ -120,12 +120,12 @@ func (p *partialResponse) fetchMissingHeaders() {
 	if p == nil || !p.shownAsWhole || !p.headersIncomplete {
 		return
 	}
-	if p.headersRequested || p.ended || p.up.replaced {
+	if p.headersRequested || p.ended || p.upstreamRes.bodyReplaced {
 		return
 	}
 
 	p.headersRequested = true
-	res, err := p.repeater.send(p.f.vm, http.MethodHead, p.up.limit)
+	res, err := p.repeater.send(p.frame.vm, http.MethodHead, p.upstreamRes.limit)
 	if err == nil && res.status == http.StatusOK && res.header.Get("Content-Type") != "" {
 		p.adoptHeaders(res.header)
 		return
@@ -143,12 +143,12 @@ func (p *partialResponse) fetchWhole() {
 		return
 	}
 
-	res, err := p.repeater.send(p.f.vm, http.MethodGet, p.up.limit)
+	res, err := p.repeater.send(p.frame.vm, http.MethodGet, p.upstreamRes.limit)
 	switch {
 	case err != nil:
 		p.err = repeatError(err)
 		// The hook has been shown a 200, so it would take an error page for the content.
-	case p.up.originalStatus == http.StatusOK && res.status != http.StatusOK:
+	case p.upstreamRes.originalStatus == http.StatusOK && res.status != http.StatusOK:
 		p.err = repeatError(fmt.Errorf("got status %d", res.status))
 	default:
 		p.whole = res
@@ -160,15 +160,15 @@ func (p *partialResponse) fetchWhole() {
 
 // adoptHeaders shows the hook the headers of the whole response, without undoing its changes.
 func (p *partialResponse) adoptHeaders(whole http.Header) {
-	up := p.up
+	up := p.upstreamRes
 	h := up.resp.Header
 	p.size = httpmsg.ContentLength(whole)
 	up.resp.ContentLength = p.size
 	up.contentType = whole.Get("Content-Type")
-	up.encoding = whole["Content-Encoding"]
+	up.contentEncoding = whole["Content-Encoding"]
 
 	for _, name := range contentHeaders {
-		if !p.edited[name] {
+		if !p.editedHeaders[name] {
 			copyField(h, whole, name)
 		}
 	}
@@ -176,9 +176,9 @@ func (p *partialResponse) adoptHeaders(whole http.Header) {
 	// Other headers are only added. They are remembered, so that restoreFirstResponse can remove them.
 	for name, values := range whole {
 		perHop := name == "Via" || slices.Contains(FramingHeaders[:], name)
-		if h[name] == nil && !p.edited[name] && !perHop {
+		if h[name] == nil && !p.editedHeaders[name] && !perHop {
 			h[name] = values
-			p.adopted[name] = values
+			p.adoptedHeaders[name] = values
 		}
 	}
 
@@ -196,7 +196,7 @@ func (p *partialResponse) wholeBody(firstBody []byte) ([]byte, error) {
 	if p.offset == 0 && !p.headersIncomplete && int64(len(firstBody)) == p.size { // the range covers everything
 		return firstBody, nil
 	}
-	if limit := p.up.limit; limit > 0 && p.size > limit {
+	if limit := p.upstreamRes.limit; limit > 0 && p.size > limit {
 		return nil, bodyTooLargeError("upstream", limit)
 	}
 
@@ -205,21 +205,21 @@ func (p *partialResponse) wholeBody(firstBody []byte) ([]byte, error) {
 	case p.err != nil:
 		return nil, p.err
 	case p.whole.body.exceeded:
-		return nil, bodyTooLargeError("upstream", p.up.limit)
+		return nil, bodyTooLargeError("upstream", p.upstreamRes.limit)
 	}
 	return p.whole.body.data, nil
 }
 
 // chooseWholeOrFirst decides whether the client gets the whole body or the first response, after the hook has returned.
 func (p *partialResponse) chooseWholeOrFirst() error {
-	up := p.up
-	if !p.shownAsWhole || up.replaced {
+	up := p.upstreamRes
+	if !p.shownAsWhole || up.bodyReplaced {
 		return nil
 	}
 
 	// Work in ctx.waitUntil is waiting for the body, so fetch it while the request can still be repeated. That work
 	// gets any error.
-	if len(up.waiters) > 0 && up.src != nil {
+	if len(up.bodyWaiters) > 0 && up.originalBody != nil {
 		_, _ = p.wholeBody(nil)
 	}
 
@@ -228,12 +228,12 @@ func (p *partialResponse) chooseWholeOrFirst() error {
 	switch {
 	case statusChanged && bodyless: // there is no body to send
 	case statusChanged, p.mayDifferFromWhole(): // the client gets the whole body
-		data, err := up.decodeBody(p.f, nil)
+		data, err := up.decodeBody(p.frame, nil)
 		if err != nil {
 			return err
 		}
-		up.replace(data)
-	case p.ranged && p.err != nil: // even if the hook has caught the error
+		up.replaceBody(data)
+	case p.isRange && p.err != nil: // even if the hook has caught the error
 		return p.err
 	default:
 		p.restoreFirstResponse()
@@ -247,20 +247,20 @@ func (p *partialResponse) hookEnded() {
 		return
 	}
 	p.ended = true
-	if p.up.replaced { // so that a slow client does not keep both bodies in memory
+	if p.upstreamRes.bodyReplaced { // so that a slow client does not keep both bodies in memory
 		p.whole = nil
-		p.up.decoded = nil
+		p.upstreamRes.decoded = nil
 	}
 }
 
 // mayDifferFromWhole reports whether the hook has read the whole body, and the first response may not be a part of
 // that. The first response must then not be sent, because the hook has not checked it.
 func (p *partialResponse) mayDifferFromWhole() bool {
-	up := p.up
+	up := p.upstreamRes
 	switch {
 	case p.whole == nil || !up.isDecoded:
 		return false
-	case !p.ranged:
+	case !p.isRange:
 		return !p.headersIncomplete && p.whole.status != p.first.StatusCode
 	}
 
@@ -272,26 +272,26 @@ func (p *partialResponse) mayDifferFromWhole() bool {
 
 // restoreFirstResponse undoes showAsWhole and adoptHeaders, but keeps the hook's own changes to the headers.
 func (p *partialResponse) restoreFirstResponse() {
-	resp := p.up.resp
+	resp := p.upstreamRes.resp
 	h := resp.Header
 	resp.StatusCode = p.first.StatusCode
 	resp.Status = p.first.Status
 	resp.ContentLength = p.first.ContentLength
-	p.up.originalStatus = resp.StatusCode
+	p.upstreamRes.originalStatus = resp.StatusCode
 
-	for name, values := range p.adopted {
-		if !p.edited[name] && slices.Equal(h[name], values) {
+	for name, values := range p.adoptedHeaders {
+		if !p.editedHeaders[name] && slices.Equal(h[name], values) {
 			delete(h, name)
 		}
 	}
 
 	isErrorPage := p.headersIncomplete && resp.StatusCode >= http.StatusBadRequest
-	isMultipart := p.ranged && p.first.Header["Content-Range"] == nil
+	isMultipart := p.isRange && p.first.Header["Content-Range"] == nil
 	// The hook's Content-Type is meant for the content, and not for an error page or a multipart envelope.
 	notContent := isErrorPage || isMultipart
 	headersAdopted := p.headersRequested || p.whole != nil
 	for _, name := range contentHeaders {
-		if notContent || (headersAdopted && !p.edited[name]) {
+		if notContent || (headersAdopted && !p.editedHeaders[name]) {
 			copyField(h, p.first.Header, name)
 		}
 	}

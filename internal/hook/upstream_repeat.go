@@ -86,7 +86,7 @@ func (rp *Repeater) send(vm *js.VM, method string, limit int64) (_ *repeatedResp
 
 	w.Flush()
 	res.status = w.Status
-	res.header = w.Sent
+	res.header = w.SentHeader
 	for _, name := range rp.omit {
 		delete(res.header, name)
 	}
@@ -129,7 +129,7 @@ func (b *limitedBuffer) Write(p []byte) (int, error) {
 		return 0, errBodyLimit
 	}
 
-	b.budget.Add(len(p))
+	b.budget.Reserve(len(p))
 	b.data = append(b.data, p...)
 	return len(p), nil
 }

@@ -35,7 +35,7 @@ type vmCacheKey struct{}
 // callbacks pending on the VM. Those callbacks may hold methods from the old cache, which would act on the new request
 // if the cache were reused.
 func cacheOf(vm *js.VM) *vmCache {
-	latest := vm.Value(vmCacheKey{}, func(vm *js.VM) any { return new(newVMCache(vm)) }).(**vmCache)
+	latest := vm.CachedValue(vmCacheKey{}, func(vm *js.VM) any { return new(newVMCache(vm)) }).(**vmCache)
 	if old := *latest; old.leftovers != js.CallsWithLeftoverWork(vm) {
 		*latest = newVMCache(vm)
 		(*latest).warnedUnusedResult = old.warnedUnusedResult
@@ -83,8 +83,8 @@ func (c *vmCache) currentFrame() *frame {
 	return f
 }
 
-// str returns a JavaScript string. The empty string is cached.
-func (c *vmCache) str(s string) goja.Value {
+// stringValue returns a JavaScript string. The empty string is cached.
+func (c *vmCache) stringValue(s string) goja.Value {
 	if s == "" {
 		return c.empty
 	}

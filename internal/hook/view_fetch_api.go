@@ -37,7 +37,7 @@ func withFetchBodyMethods(
 
 	add("json", "writeJson", parse)
 	add("text", "writeBody", func(c *vmCache, data []byte) (goja.Value, error) {
-		return c.str(native.DecodeUTF8(bytes.TrimPrefix(data, []byte("\ufeff")))), nil // without a byte order mark
+		return c.stringValue(native.DecodeUTF8(bytes.TrimPrefix(data, []byte("\ufeff")))), nil // without a byte order mark
 	})
 	add("arrayBuffer", "writeBody", func(c *vmCache, data []byte) (goja.Value, error) {
 		return c.vm.ArrayBuffer(bytes.Clone(data)), nil
@@ -79,7 +79,7 @@ func (up *upstreamResponse) warnOfMistakes(f *frame, v goja.Value) {
 	obj, _ := v.(*goja.Object)
 	meantAsBody := (obj != nil && obj != f.upstreamObj) || (goja.IsString(v) && v.ToBoolean())
 	meantAsStatus := goja.IsNumber(v) && v.ToBoolean() && !up.wasSetByScript(up.resp.StatusCode)
-	if !up.replaced && (meantAsBody || meantAsStatus) {
+	if !up.bodyReplaced && (meantAsBody || meantAsStatus) {
 		js.WarnOnce(f.vm, "responseModifier returned a value that is not a Response, so the upstream's response "+
 			"was sent: call upstream.writeJson(…) or upstream.writeBody(…), or return a Response")
 	}

@@ -35,7 +35,7 @@ func (r *record) find(key string) *field {
 
 // Get implements goja.DynamicObject. It returns a field as a JavaScript value, or else one of [recordMethods], or nil.
 func (r *record) Get(key string) goja.Value {
-	r.f.Check() // throws if the request is finished
+	r.f.CheckAccess() // throws if the request is finished
 	found := r.find(key)
 	if found == nil {
 		if key == "targets" && r.find("urls") == nil { // only a service, which has "urls", has targets
@@ -46,7 +46,7 @@ func (r *record) Get(key string) goja.Value {
 
 	switch v := found.value.(type) {
 	case string:
-		return r.f.cache.str(v)
+		return r.f.cache.stringValue(v)
 	case []string:
 		return native.Strings(r.f.vm, v)
 	case []int:

@@ -109,7 +109,7 @@ func BenchmarkNewVM(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		e.watchdog.remove(&vm.slot)
+		e.watchdog.remove(&vm.watchdogSlot)
 	}
 }
 
@@ -349,7 +349,7 @@ func BenchmarkCompile(b *testing.B) {
 			b.SetBytes(int64(len(code)))
 			b.ReportAllocs()
 			for b.Loop() {
-				if err := compiler.Precheck(ts(code)); err != nil {
+				if err := compiler.CheckSizeAndNesting(ts(code)); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -371,7 +371,7 @@ func BenchmarkWatchdog(b *testing.B) {
 	vm := newTestVM(b, newTestEngine(), Limits{}, `export const requestHandler = () => {}`)
 	b.ReportAllocs()
 	for b.Loop() {
-		vm.slot.enterScript()
-		vm.slot.leaveScript()
+		vm.watchdogSlot.enterScript()
+		vm.watchdogSlot.leaveScript()
 	}
 }

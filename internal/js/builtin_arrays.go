@@ -29,15 +29,15 @@ func (vm *VM) checkedLength(what string, length goja.Value) int64 {
 
 // join implements Array.prototype.join with a bounded result. A cyclic reference yields "".
 func (vm *VM) join(o *goja.Object, length, separator goja.Value) goja.Value {
-	if slices.Contains(vm.joining, o) {
+	if slices.Contains(vm.arraysBeingJoined, o) {
 		return vm.rt.ToValue("")
 	}
-	if len(vm.joining) >= vm.limits.Stack {
+	if len(vm.arraysBeingJoined) >= vm.limits.Stack {
 		vm.Throw(&RangeError{"join: arrays are nested too deeply"})
 	}
 
-	vm.joining = append(vm.joining, o)
-	defer func() { vm.joining = vm.joining[:len(vm.joining)-1] }()
+	vm.arraysBeingJoined = append(vm.arraysBeingJoined, o)
+	defer func() { vm.arraysBeingJoined = vm.arraysBeingJoined[:len(vm.arraysBeingJoined)-1] }()
 
 	n := vm.checkedLength("join", length)
 	sep := vm.rt.ToValue(",").(goja.String)
@@ -60,8 +60,8 @@ func (vm *VM) join(o *goja.Object, length, separator goja.Value) goja.Value {
 			size += s.Length()
 		}
 
-		if size > maxString {
-			vm.Throw(tooLong("join", maxString))
+		if size > maxStringLength {
+			vm.Throw(tooLong("join", maxStringLength))
 		}
 	}
 	return b.String()
@@ -111,8 +111,8 @@ func (vm *VM) checkConcat(name string, call *goja.FunctionCall) {
 		}
 	}
 
-	if codeUnits > 2*maxString {
-		vm.Throw(tooLong(name, 2*maxString))
+	if codeUnits > 2*maxStringLength {
+		vm.Throw(tooLong(name, 2*maxStringLength))
 	}
 	vm.checkElementCount(name, elements)
 }

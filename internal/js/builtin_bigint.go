@@ -117,7 +117,7 @@ func (vm *VM) newPow() func(goja.FunctionCall) goja.Value {
 func newBigInt(vm *VM) goja.Value {
 	original := vm.builtin("BigInt")
 	convert := jsval.NativeFunc(original)
-	fn := vm.Func("BigInt", 1, func(call goja.FunctionCall) goja.Value {
+	fn := vm.NewFunction("BigInt", 1, func(call goja.FunctionCall) goja.Value {
 		v := vm.toPrimitive(call.Argument(0))
 		if s, ok := v.(goja.String); ok {
 			return vm.parseBigInt(s)
@@ -130,7 +130,7 @@ func newBigInt(vm *VM) goja.Value {
 	_ = fn.DefineDataProperty("prototype", proto, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
 	_ = proto.DefineDataProperty("constructor", fn, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 
-	_ = vm.localizeNumbers("BigInt")
+	_ = vm.replaceToLocaleString("BigInt")
 	_ = vm.defineMethod(fn, "asUintN", 2, func(call goja.FunctionCall) goja.Value {
 		return vm.truncateBigInt(call, false /* signed */)
 	})

@@ -23,7 +23,7 @@ func newBuffer(name string) func(*VM) goja.Value {
 // limitedBufferConstructor returns the named buffer constructor, wrapped so that it refuses excessive sizes.
 func (vm *VM) limitedBufferConstructor(name string) goja.Value {
 	elementSize := 1.0
-	vm.limitTransfer()
+	vm.limitArrayBufferTransfer()
 	if strings.HasPrefix(name, "Big") {
 		vm.rt.Get("BigInt") // initializes the lazy global, whose methods the elements can reach
 	}
@@ -38,7 +38,7 @@ func (vm *VM) limitedBufferConstructor(name string) goja.Value {
 		if elementCount*elementSize > float64(vm.limits.Heap) {
 			vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d bytes", name, vm.limits.Heap)})
 		}
-		if elementCount > shortIteration {
+		if elementCount > maxUninterruptedElements {
 			vm.makeArrayIteratorsInterruptible()
 		}
 		if elementCount > maxElements {
@@ -47,16 +47,16 @@ func (vm *VM) limitedBufferConstructor(name string) goja.Value {
 	})
 }
 
-// transferLimitedKey is the [VM.Value] key that records that limitArrayBufferTransfer has run.
+// transferLimitedKey is the [VM.CachedValue] key that records that limitArrayBufferTransfer has run.
 type transferLimitedKey struct{}
 
 // limitArrayBufferTransfer bounds the size of the ArrayBuffer that transfer and transferToFixedLength create. Only its
 // first call on a VM does anything.
-func (vm *VM) limitTransfer() {
-	vm.Value(transferLimitedKey{}, func(*VM) any {
+func (vm *VM) limitArrayBufferTransfer() {
+	vm.CachedValue(transferLimitedKey{}, func(*VM) any {
 		proto := vm.builtin("ArrayBuffer").Get("prototype").(*goja.Object)
 		for _, name := range [...]string{"transfer", "transferToFixedLength"} {
-			_ = vm.addCheck(proto, name, func(name string, call *goja.FunctionCall) {
+			_ = vm.addCheckToMethod(proto, name, func(name string, call *goja.FunctionCall) {
 				if goja.IsUndefined(call.Argument(0)) {
 					return
 				}
@@ -89,9 +89,9 @@ func (vm *VM) limitTypedArrayMethods(constructor *goja.Object) {
 	getLength := jsval.NativeFunc(descriptor.(*goja.Object).Get("get"))
 
 	_ = vm.limitJoin(sharedProto, func(o *goja.Object) goja.Value { return getLength(goja.FunctionCall{This: o}) })
-	_ = vm.addCheck(sharedProto, "sort", vm.keepSortStable)
-	_ = vm.addCheck(sharedProto, "toSorted", vm.keepSortStable)
-	_ = vm.addCheck(constructor.Prototype(), "from", func(_ string, call *goja.FunctionCall) {
+	_ = vm.addCheckToMethod(sharedProto, "sort", vm.keepSortStable)
+	_ = vm.addCheckToMethod(sharedProto, "toSorted", vm.keepSortStable)
+	_ = vm.addCheckToMethod(constructor.Prototype(), "from", func(_ string, call *goja.FunctionCall) {
 		if s, ok := call.Argument(0).(goja.String); ok { // goja cannot create a typed array from a primitive string
 			call.Arguments = append([]goja.Value{s.ToObject(vm.rt)}, call.Arguments[1:]...)
 		}
@@ -129,7 +129,7 @@ func (vm *VM) checkedConstructor(name string, check func(*goja.ConstructorCall))
 
 	const writable, configurable = goja.FLAG_TRUE, goja.FLAG_TRUE
 	if wrapper.GetSymbol(goja.SymSpecies) == nil { // typed arrays inherit Symbol.species
-		getter := vm.Func("get [Symbol.species]", 0, func(call goja.FunctionCall) goja.Value { return call.This })
+		getter := vm.NewFunction("get [Symbol.species]", 0, func(call goja.FunctionCall) goja.Value { return call.This })
 		_ = wrapper.DefineAccessorPropertySymbol(goja.SymSpecies, getter, nil, configurable, enumerable)
 	}
 
@@ -148,7 +148,7 @@ func (vm *VM) requestedElements(v goja.Value) float64 {
 	if length := obj.Get("length"); length != nil {
 		return length.ToFloat()
 	}
-	if size := obj.Get("byteLength"); size != nil && size.ToFloat() > shortIteration {
+	if size := obj.Get("byteLength"); size != nil && size.ToFloat() > maxUninterruptedElements {
 		vm.makeArrayIteratorsInterruptible()
 	}
 	return 0

@@ -40,13 +40,13 @@ func newReflect(vm *VM) goja.Value {
 		vm.checkReceiver(call.Argument(0), call.Argument(1))
 		vm.checkArguments(call.Argument(2))
 	})
-	_ = vm.addCheck(obj, "setPrototypeOf", func(_ string, call *goja.FunctionCall) {
+	_ = vm.addCheckToMethod(obj, "setPrototypeOf", func(_ string, call *goja.FunctionCall) {
 		vm.checkPrototype(call.Argument(0), call.Argument(1))
 	})
-	_ = vm.addCheck(obj, "ownKeys", vm.revealAll)
-	_ = vm.addCheck(obj, "getOwnPropertyDescriptor", vm.revealOne)
+	_ = vm.addCheckToMethod(obj, "ownKeys", vm.revealAll)
+	_ = vm.addCheckToMethod(obj, "getOwnPropertyDescriptor", vm.revealOne)
 	_ = vm.skipLazyBuiltins(obj, "getPrototypeOf")
-	_ = vm.addCheck(obj, "construct", func(_ string, call *goja.FunctionCall) { vm.checkArguments(call.Argument(1)) })
+	_ = vm.addCheckToMethod(obj, "construct", func(_ string, call *goja.FunctionCall) { vm.checkArguments(call.Argument(1)) })
 	return obj
 }
 
@@ -89,7 +89,7 @@ func (vm *VM) rejectProxyPrototypeCycles() error {
 	describe := jsval.NativeFunc(object.Get("getOwnPropertyDescriptor"))
 	accessor := describe(goja.FunctionCall{Arguments: []goja.Value{proto, vm.rt.ToValue("__proto__")}}).(*goja.Object)
 
-	if err := vm.addCheck(accessor, "set", func(_ string, call *goja.FunctionCall) {
+	if err := vm.addCheckToMethod(accessor, "set", func(_ string, call *goja.FunctionCall) {
 		vm.checkPrototype(call.This, call.Argument(0))
 	}); err != nil {
 		return err

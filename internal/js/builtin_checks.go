@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	// maxString is the maximum length, in UTF-16 code units, of a string that one call of a built-in produces. It also
-	// limits the input of built-ins that expand a string.
-	maxString = 16 << 20
-	// maxNormalized is the maximum length of a string to normalize. Unicode normalization takes a microsecond per
+	// maxStringLength is the maximum length, in UTF-16 code units, of a string that one call of a built-in produces. It
+	// also limits the input of built-ins that expand a string.
+	maxStringLength = 16 << 20
+	// maxNormalizedLength is the maximum length of a string to normalize. Unicode normalization takes a microsecond per
 	// character.
-	maxNormalized = 1 << 20
-	// maxArray is the maximum number of elements that one call of a built-in may process. watchSlot.arrayLimit raises
-	// it for large bodies.
-	maxArray = 5_000_000
+	maxNormalizedLength = 1 << 20
+	// maxArrayLength is the maximum number of elements that one call of a built-in may process. watchSlot.arrayLimit
+	// raises it for large bodies.
+	maxArrayLength = 5_000_000
 )
 
 // RangeError is an error that Throw turns into a JavaScript RangeError.
@@ -30,9 +30,9 @@ func tooLong(what string, n int) error {
 	return &RangeError{fmt.Sprintf("%s: result is longer than %d", what, n)}
 }
 
-// addCheck wraps the named method of o so that the check function runs first. The check function may throw or modify
-// the arguments.
-func (vm *VM) addCheck(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
+// addCheckToMethod wraps the named method of o so that the check function runs first. The check function may throw or
+// modify the arguments.
+func (vm *VM) addCheckToMethod(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
 	fn := o.Get(name).(*goja.Object)
 	return vm.defineChecked(o, name, int(fn.Get("length").ToInteger()), jsval.NativeFunc(fn), check)
 }
@@ -51,9 +51,9 @@ func (vm *VM) defineChecked(
 	})
 }
 
-// limitRecursion is like [VM.addCheck], but also limits recursion through the method. goja's own stack limit counts
-// only JavaScript frames. All wrapped methods share one depth counter, so indirect recursion is covered too. check may
-// be nil.
+// limitRecursion is like [VM.addCheckToMethod], but also limits recursion through the method. goja's own stack limit
+// counts only JavaScript frames. All wrapped methods share one depth counter, so indirect recursion is covered too.
+// check may be nil.
 func (vm *VM) limitRecursion(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
 	fn := o.Get(name).(*goja.Object)
 	original := jsval.NativeFunc(fn)
@@ -97,12 +97,12 @@ func (vm *VM) checkLengthProperty(what string, v goja.Value) {
 
 // checkElementCount throws if n elements are too many for one call of a built-in.
 func (vm *VM) checkElementCount(what string, n float64) {
-	if limit := vm.slot.arrayLimit(); n > float64(limit) {
+	if limit := vm.watchdogSlot.arrayLimit(); n > float64(limit) {
 		vm.Throw(&RangeError{fmt.Sprintf("%s: more than %d elements", what, limit)})
 	}
 }
 
 // defineMethod defines a method with the property attributes of a built-in.
 func (vm *VM) defineMethod(o *goja.Object, name string, arity int, fn func(goja.FunctionCall) goja.Value) error {
-	return o.DefineDataProperty(name, vm.Func(name, arity, fn), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
+	return o.DefineDataProperty(name, vm.NewFunction(name, arity, fn), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 }

@@ -27,7 +27,7 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 			}
 		}
 
-		parse := vm.Func("parse", 1, func(call goja.FunctionCall) goja.Value {
+		parse := vm.NewFunction("parse", 1, func(call goja.FunctionCall) goja.Value {
 			return vm.rt.ToValue(parseDate(vm.toString(call.Argument(0)).String(), zone))
 		})
 

@@ -215,11 +215,11 @@ func (vm *VM) collator(call goja.FunctionCall) goja.Value {
 
 	c := collate.New(language.Make(locale.String()), options...)
 	const name, arity = "", 2
-	return vm.Func(name, arity, func(call goja.FunctionCall) goja.Value {
+	return vm.NewFunction(name, arity, func(call goja.FunctionCall) goja.Value {
 		a := vm.toString(call.Argument(0))
 		b := vm.toString(call.Argument(1))
-		vm.checkLength("compare", a, maxNormalized)
-		vm.checkLength("compare", b, maxNormalized)
+		vm.checkLength("compare", a, maxNormalizedLength)
+		vm.checkLength("compare", b, maxNormalizedLength)
 		return vm.rt.ToValue(c.CompareString(prepare(a.String()), prepare(b.String())))
 	})
 }

@@ -14,9 +14,9 @@ import (
 // VM.stopIfInterrupted. The wrapper is therefore installed only after a script creates an iterator that yields many
 // elements from little memory.
 
-// shortIteration is the maximum number of elements that a built-in may read from an iterator without checking for an
-// interrupt.
-const shortIteration = 1 << 16
+// maxUninterruptedElements is the maximum number of elements that a built-in may read from an iterator without checking
+// for an interrupt.
+const maxUninterruptedElements = 1 << 16
 
 // makeIteratorInterruptible makes the iterator's next method check for interrupts. It changes the prototype, so it
 // affects all iterators of the same class.
@@ -27,15 +27,16 @@ func (vm *VM) makeIteratorInterruptible(iterator goja.Value) {
 	}
 
 	proto := obj.Prototype()
-	vm.Value(interruptibleIteratorKey{proto}, func(*VM) any {
+	vm.CachedValue(interruptibleIteratorKey{proto}, func(*VM) any {
 		if !isFunction(proto.Get("next")) {
 			return nil
 		}
-		return vm.addCheck(proto, "next", func(string, *goja.FunctionCall) { vm.stopIfInterrupted() })
+		return vm.addCheckToMethod(proto, "next", func(string, *goja.FunctionCall) { vm.stopIfInterrupted() })
 	})
 }
 
-// interruptibleIteratorKey is the [VM.Value] key that records that makeIteratorInterruptible has changed a prototype.
+// interruptibleIteratorKey is the [VM.CachedValue] key that records that makeIteratorInterruptible has changed a
+// prototype.
 type interruptibleIteratorKey struct{ proto *goja.Object }
 
 // makeArrayIteratorsInterruptible makes iteration over arrays, array-like objects and typed arrays interruptible.
@@ -51,7 +52,7 @@ func (vm *VM) makeArrayIteratorsInterruptible() {
 // reads elements.
 func (vm *VM) checkKeys(_ string, call *goja.FunctionCall) {
 	obj, ok := call.This.(*goja.Object)
-	if !ok || !isPlainArray(obj) || obj.Get("length").ToInteger() > shortIteration {
+	if !ok || !isPlainArray(obj) || obj.Get("length").ToInteger() > maxUninterruptedElements {
 		vm.makeArrayIteratorsInterruptible()
 	}
 }
@@ -65,10 +66,10 @@ func isPlainArray(obj *goja.Object) bool {
 // interruptLongStringIteration makes string iterators interruptible once a script iterates over a long string.
 func (vm *VM) interruptLongStringIteration(proto *goja.Object) error {
 	original := jsval.NativeFunc(proto.GetSymbol(goja.SymIterator))
-	fn := vm.Func("[Symbol.iterator]", 0, func(call goja.FunctionCall) goja.Value {
+	fn := vm.NewFunction("[Symbol.iterator]", 0, func(call goja.FunctionCall) goja.Value {
 		s := vm.coerceThis(&call)
 		iterator := original(call)
-		if s.Length() > shortIteration {
+		if s.Length() > maxUninterruptedElements {
 			vm.makeIteratorInterruptible(iterator)
 		}
 		return iterator

@@ -25,8 +25,8 @@ type hiddenMethod struct {
 	arity    int
 }
 
-// deferLimits removes the listed built-ins from o until they are first accessed.
-func (vm *VM) deferLimits(o *goja.Object, list []builtinLimit) error {
+// installLimitsLazily removes the listed built-ins from o until they are first accessed.
+func (vm *VM) installLimitsLazily(o *goja.Object, list []builtinLimit) error {
 	lazy := &lazyBuiltins{vm: vm, owner: o, hidden: make([]hiddenMethod, len(list))}
 	for i := range list {
 		limit := &list[i]
@@ -124,8 +124,8 @@ func (vm *VM) revealAll(name string, call *goja.FunctionCall) {
 	vm.defineLazyProperties(call.Argument(0), nil)
 }
 
-// wrapHasOwnProperty makes Object.prototype.hasOwnProperty see lazy properties. It avoids VM.addCheck, whose wrapper
-// allocates, because scripts call hasOwnProperty very often.
+// wrapHasOwnProperty makes Object.prototype.hasOwnProperty see lazy properties. It avoids VM.addCheckToMethod, whose
+// wrapper allocates, because scripts call hasOwnProperty very often.
 func (vm *VM) wrapHasOwnProperty(proto *goja.Object) error {
 	original := jsval.NativeFunc(proto.Get("hasOwnProperty"))
 	return vm.defineMethod(proto, "hasOwnProperty", 1, func(call goja.FunctionCall) goja.Value {
@@ -134,8 +134,8 @@ func (vm *VM) wrapHasOwnProperty(proto *goja.Object) error {
 	})
 }
 
-// skipLazyBuiltins wraps getPrototypeOf so that scripts never see the lazyBuiltins objects that [VM.deferLimits]
-// inserts into prototype chains.
+// skipLazyBuiltins wraps getPrototypeOf so that scripts never see the lazyBuiltins objects that
+// [VM.installLimitsLazily] inserts into prototype chains.
 func (vm *VM) skipLazyBuiltins(o *goja.Object, name string) error {
 	original := jsval.NativeFunc(o.Get(name))
 	return vm.defineMethod(o, name, 1, func(call goja.FunctionCall) goja.Value {

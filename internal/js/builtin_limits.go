@@ -23,7 +23,7 @@ func withCheck(check func(vm *VM, name string, call *goja.FunctionCall), names .
 	limits := make([]builtinLimit, len(names))
 	for i, name := range names {
 		limits[i] = builtinLimit{name, func(vm *VM, o *goja.Object, name string) error {
-			return vm.addCheck(o, name, func(name string, call *goja.FunctionCall) { check(vm, name, call) })
+			return vm.addCheckToMethod(o, name, func(name string, call *goja.FunctionCall) { check(vm, name, call) })
 		}}
 	}
 	return limits
@@ -100,7 +100,7 @@ var builtinLimits = map[string][]builtinLimit{
 	"Function.prototype": {
 		{"call", func(vm *VM, o *goja.Object, name string) error { return vm.limitRecursion(o, name, vm.checkCall) }},
 		{"apply", func(vm *VM, o *goja.Object, name string) error { return vm.limitRecursion(o, name, vm.checkApply) }},
-		{"bind", func(vm *VM, o *goja.Object, name string) error { return vm.addCheck(o, name, vm.checkCall) }},
+		{"bind", func(vm *VM, o *goja.Object, name string) error { return vm.addCheckToMethod(o, name, vm.checkCall) }},
 	},
 	"Error.prototype": {depthLimited("toString")},
 	"Object": slices.Concat(
@@ -140,22 +140,22 @@ func (vm *VM) installBuiltinLimits() error {
 	errorProto, _ := vm.builtin("Error").Get("prototype").(*goja.Object)
 
 	errs := []error{
-		vm.deferLimits(stringProto, builtinLimits["String.prototype"]),
-		vm.deferLimits(arrayProto, builtinLimits["Array.prototype"]),
+		vm.installLimitsLazily(stringProto, builtinLimits["String.prototype"]),
+		vm.installLimitsLazily(arrayProto, builtinLimits["Array.prototype"]),
 		// Any function has Function.prototype as its prototype; vm.flat is an arbitrary one.
-		vm.deferLimits(vm.rt.ToValue(vm.flat).(*goja.Object).Prototype(), builtinLimits["Function.prototype"]),
-		vm.deferLimits(errorProto, builtinLimits["Error.prototype"]),
+		vm.installLimitsLazily(vm.rt.ToValue(vm.flat).(*goja.Object).Prototype(), builtinLimits["Function.prototype"]),
+		vm.installLimitsLazily(errorProto, builtinLimits["Error.prototype"]),
 		// This limit cannot be installed lazily, which would need to replace the immutable prototype of
 		// Object.prototype.
 		vm.limitRecursion(objectProto, "toLocaleString", nil),
 		vm.wrapHasOwnProperty(objectProto),
 		vm.addLegacyAccessors(objectProto),
 		vm.interruptLongStringIteration(stringProto),
-		vm.localizeNumbers("Number"),
+		vm.replaceToLocaleString("Number"),
 	}
 
 	for _, class := range [...]string{"Array", "Object", "String"} {
-		errs = append(errs, vm.deferLimits(vm.builtin(class), builtinLimits[class]))
+		errs = append(errs, vm.installLimitsLazily(vm.builtin(class), builtinLimits[class]))
 	}
 
 	if vm.prog.UsesBigInt {

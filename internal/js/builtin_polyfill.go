@@ -35,15 +35,15 @@ func (vm *VM) runPolyfill(file string, host goja.Value) goja.Value {
 	return jsval.Must(fn(goja.Undefined(), host))
 }
 
-// polyfill is the name of a JavaScript file that returns an object of methods. It also serves as the [VM.Value] key
-// under which that object is cached.
+// polyfill is the name of a JavaScript file that returns an object of methods. It also serves as the [VM.CachedValue]
+// key under which that object is cached.
 type polyfill string
 
 // method returns a native function that forwards to the polyfill's method named key. The polyfill is loaded on the
 // first call.
 func (p polyfill) method(vm *VM, key string) func(goja.FunctionCall) goja.Value {
 	return func(call goja.FunctionCall) goja.Value {
-		methods := vm.Value(p, func(vm *VM) any { return vm.runPolyfill(string(p), goja.Undefined()) }).(*goja.Object)
+		methods := vm.CachedValue(p, func(vm *VM) any { return vm.runPolyfill(string(p), goja.Undefined()) }).(*goja.Object)
 		return jsval.NativeFunc(methods.Get(key))(call)
 	}
 }
@@ -97,9 +97,9 @@ func (vm *VM) addLegacyAccessors(proto *goja.Object) error {
 	)
 }
 
-// localizeNumbers replaces the toLocaleString method of Number or BigInt with a version based on Intl. goja's version
-// wrongly treats the locale argument as a radix.
-func (vm *VM) localizeNumbers(class string) error {
+// replaceToLocaleString replaces the toLocaleString method of Number or BigInt with a version based on Intl. goja's
+// version wrongly treats the locale argument as a radix.
+func (vm *VM) replaceToLocaleString(class string) error {
 	return vm.defineMethod(
 		vm.builtin(class).Get("prototype").(*goja.Object), "toLocaleString", 0, localePolyfill.method(vm, class),
 	)

@@ -20,7 +20,7 @@ func (vm *VM) installMatching() error {
 	proto := vm.regexPrototype()
 	limitedExec := vm.limitMatch(jsval.NativeFunc(proto.Get("exec")))
 	exec := func(call goja.FunctionCall) goja.Value {
-		m := vm.matcherOf(call.This)
+		m := vm.translatedMatcherOf(call.This)
 		if m == nil { // the pattern was not translated for goja
 			return limitedExec(call)
 		}
@@ -33,7 +33,7 @@ func (vm *VM) installMatching() error {
 		vm.addIndicesAndGroupNames(m, call.Argument(0), found)
 		return found
 	}
-	execFn := vm.Func("exec", 1, exec)
+	execFn := vm.NewFunction("exec", 1, exec)
 
 	// The shortcuts are only correct if the script has overridden nothing that split and replace would call.
 	asUnmodified := func(v goja.Value) (*goja.Object, bool) {
@@ -42,9 +42,9 @@ func (vm *VM) installMatching() error {
 	}
 
 	genericSplit := jsval.NativeFunc(proto.GetSymbol(goja.SymSplit))
-	split := vm.Func("[Symbol.split]", 2, func(call goja.FunctionCall) goja.Value {
+	split := vm.NewFunction("[Symbol.split]", 2, func(call goja.FunctionCall) goja.Value {
 		re, ok := asUnmodified(call.This)
-		if !ok || proto.Get("constructor") != vm.regex {
+		if !ok || proto.Get("constructor") != vm.regexpConstructor {
 			return genericSplit(call)
 		}
 		if parts := vm.splitDirectly(re, call); parts != nil {
@@ -54,7 +54,7 @@ func (vm *VM) installMatching() error {
 	})
 
 	genericReplace := jsval.NativeFunc(proto.GetSymbol(goja.SymReplace))
-	replace := vm.Func("[Symbol.replace]", 2, func(call goja.FunctionCall) goja.Value {
+	replace := vm.NewFunction("[Symbol.replace]", 2, func(call goja.FunctionCall) goja.Value {
 		if re, ok := asUnmodified(call.This); ok {
 			if text := vm.replaceDirectly(re, call); text != nil {
 				return text
@@ -139,8 +139,8 @@ func nextIndex(s goja.String, i int, unicode bool) int {
 // maxPattern is the maximum length, in bytes, of a pattern that is compiled from a string at run time.
 const maxPattern = 64 << 10
 
-// checkPattern throws if a pattern is too long or too deeply nested to compile safely.
-func (vm *VM) checkPattern(v goja.Value) {
+// throwIfPatternTooComplex throws if a pattern is too long or too deeply nested to compile safely.
+func (vm *VM) throwIfPatternTooComplex(v goja.Value) {
 	s := v.String()
 	if len(s) > maxPattern {
 		vm.Throw(&RangeError{"RegExp: the pattern is too long"})
@@ -155,11 +155,11 @@ func newRegExp(vm *VM) goja.Value { return vm.installRegExpLimits() }
 // installRegExpLimits returns a RegExp constructor that checks patterns before compiling them. Its first call creates
 // the constructor and limits matching. That is deferred, because goja's RegExp built-ins take 15 KiB per VM.
 func (vm *VM) installRegExpLimits() *goja.Object {
-	if vm.regex == nil {
-		vm.regex = vm.checkedConstructor("RegExp", vm.translatePattern)
-		escapeErr := vm.addCheck(vm.regex, "escape", func(name string, call *goja.FunctionCall) {
+	if vm.regexpConstructor == nil {
+		vm.regexpConstructor = vm.checkedConstructor("RegExp", vm.translatePattern)
+		escapeErr := vm.addCheckToMethod(vm.regexpConstructor, "escape", func(name string, call *goja.FunctionCall) {
 			s, _ := call.Argument(0).(goja.String)
-			vm.checkLength(name, s, maxString)
+			vm.checkLength(name, s, maxStringLength)
 		})
 
 		if err := errors.Join(escapeErr, vm.installMatching()); err != nil {
@@ -169,7 +169,7 @@ func (vm *VM) installRegExpLimits() *goja.Object {
 			vm.installOriginalGetters()
 		}
 	}
-	return vm.regex
+	return vm.regexpConstructor
 }
 
 func (vm *VM) regexPrototype() *goja.Object {

@@ -21,7 +21,7 @@ import (
 
 // directRegexes caches compiled patterns for all VMs of a program, because goja does not expose its own.
 type directRegexes struct {
-	compiled sync.Map // *regexp2.Regexp by regex.Written
+	compiled sync.Map // *regexp2.Regexp by regex.OriginalPattern
 	count    atomic.Int32
 }
 
@@ -39,7 +39,7 @@ var directFlags = map[rune]regexp2.RegexOptions{
 }
 
 // get returns the compiled pattern, or nil if it cannot be matched directly or does not fit into the cache.
-func (d *directRegexes) get(pattern regex.Written) *regexp2.Regexp {
+func (d *directRegexes) get(pattern regex.OriginalPattern) *regexp2.Regexp {
 	if rx, ok := d.compiled.Load(pattern); ok {
 		return rx.(*regexp2.Regexp)
 	}
@@ -56,7 +56,7 @@ func (d *directRegexes) get(pattern regex.Written) *regexp2.Regexp {
 }
 
 // compileDirect compiles a pattern for regexp2. It returns nil if the pattern must be left to goja.
-func compileDirect(pattern regex.Written) *regexp2.Regexp {
+func compileDirect(pattern regex.OriginalPattern) *regexp2.Regexp {
 	if unsupportedSyntax.MatchString(pattern.Source) {
 		return nil
 	}
@@ -78,7 +78,7 @@ func compileDirect(pattern regex.Written) *regexp2.Regexp {
 type capture struct{ start, end int }
 
 // textIn returns the text of the group in s, or undefined if the group did not match.
-func (c capture) in(s goja.String) goja.Value {
+func (c capture) textIn(s goja.String) goja.Value {
 	if c.start < 0 {
 		return goja.Undefined()
 	}
@@ -95,7 +95,7 @@ type directMatches struct {
 // findDirectly returns the first match of re in s, or every match if findAll is true or re is global. It returns nil if
 // the search must be left to goja.
 func (vm *VM) findDirectly(re *goja.Object, s goja.String, findAll bool) *directMatches {
-	if vm.matcherOf(re) != nil { // a translated pattern needs the wrapped exec
+	if vm.translatedMatcherOf(re) != nil { // a translated pattern needs the wrapped exec
 		return nil
 	}
 
@@ -107,11 +107,11 @@ func (vm *VM) findDirectly(re *goja.Object, s goja.String, findAll bool) *direct
 
 	textUnits := codeUnits(s)
 	// regexp2 would see a surrogate pair as two characters.
-	if pattern.Has('u') && slices.ContainsFunc(textUnits, utf16.IsSurrogate) {
+	if pattern.HasFlag('u') && slices.ContainsFunc(textUnits, utf16.IsSurrogate) {
 		return nil
 	}
 
-	found := &directMatches{perMatch: 1, global: pattern.Has('g')}
+	found := &directMatches{perMatch: 1, global: pattern.HasFlag('g')}
 	const startAt = 0
 	err := rx.FindRunesMatches(textUnits, startAt, func(m regexp2.MatchView) bool {
 		found.add(m)
@@ -184,7 +184,7 @@ func (vm *VM) splitDirectly(re *goja.Object, call goja.FunctionCall) goja.Value 
 		parts = append(parts, s.Substring(partStart, match[0].start))
 		partStart = match[0].end
 		for _, group := range match[1:] {
-			parts = append(parts, group.in(s))
+			parts = append(parts, group.textIn(s))
 		}
 	}
 
@@ -222,14 +222,14 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 		copied = match[0].end
 
 		if isTemplate {
-			vm.substitute(&b, template, s, match)
+			vm.writeReplacement(&b, template, s, match)
 			continue
 		}
 
 		// A replacer function gets the match, its groups, its offset and the whole string.
 		args := make([]goja.Value, 0, len(match)+2)
 		for _, group := range match {
-			args = append(args, group.in(s))
+			args = append(args, group.textIn(s))
 		}
 		args = append(args, vm.rt.ToValue(match[0].start), s)
 		b.WriteString(vm.toString(jsval.Must(replacer(goja.Undefined(), args...))))
@@ -240,7 +240,7 @@ func (vm *VM) replaceDirectly(re *goja.Object, call goja.FunctionCall) goja.Valu
 }
 
 // writeReplacement writes template to b, with references such as $1 replaced by the parts of s that match describes.
-func (vm *VM) substitute(b *goja.StringBuilder, template, s goja.String, match []capture) {
+func (vm *VM) writeReplacement(b *goja.StringBuilder, template, s goja.String, match []capture) {
 	copied := 0
 	n := template.Length()
 	for i := 0; i+1 < n; i++ {

@@ -37,7 +37,7 @@ func init() {
 // that timed out is therefore retried until the attempts have used a quarter of matchLimit in CPU time.
 func (vm *VM) limitMatch(exec func(goja.FunctionCall) goja.Value) func(goja.FunctionCall) goja.Value {
 	return func(call goja.FunctionCall) goja.Value {
-		cpuAtStart := vm.slot.cpuUsed()
+		cpuAtStart := vm.watchdogSlot.cpuUsed()
 		for {
 			v, err := tryMatch(exec, call)
 			switch {
@@ -46,7 +46,7 @@ func (vm *VM) limitMatch(exec func(goja.FunctionCall) goja.Value) func(goja.Func
 				return v
 			case err == regexp2.ErrBacktrackingStackLimit: //nolint:errorlint // tryMatch does not wrap
 				vm.stopForMatchLimit("the backtracking limit")
-			case vm.slot.cpuUsed()-cpuAtStart >= matchLimit/4:
+			case vm.watchdogSlot.cpuUsed()-cpuAtStart >= matchLimit/4:
 				vm.stopForMatchLimit(matchTimeLimit())
 			}
 			vm.stopIfInterrupted()
@@ -59,7 +59,7 @@ func matchTimeLimit() string { return "the time limit of " + matchLimit.String()
 
 // stopForMatchLimit stops the script because a match exceeded the named limit.
 func (vm *VM) stopForMatchLimit(limit string) {
-	if vm.slot.interrupt(CPU) {
+	if vm.watchdogSlot.interrupt(CPU) {
 		vm.exceededMatchLimit = limit
 	}
 	vm.stopIfInterrupted()

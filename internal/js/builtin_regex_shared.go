@@ -56,7 +56,7 @@ func (s *sharedRegexes) literal(source, flags string) *goja.Program {
 // pattern is not compiled again.
 func (vm *VM) useSharedRegex(call *goja.ConstructorCall, source, flags string) {
 	// Share only in top-level code, during which vm.hooks is still nil, and not for subclasses.
-	if vm.hooks != nil || (call.NewTarget != nil && call.NewTarget != vm.regex) {
+	if vm.hooks != nil || (call.NewTarget != nil && call.NewTarget != vm.regexpConstructor) {
 		return
 	}
 	if p := vm.prog.regexes.literal(source, flags); p != nil {

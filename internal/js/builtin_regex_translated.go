@@ -34,7 +34,7 @@ const maxMatchers = 100
 func (vm *VM) translatePattern(call *goja.ConstructorCall) {
 	pattern := call.Argument(0)
 	flags := call.Argument(1)
-	var written regex.Written
+	var written regex.OriginalPattern
 	source := "" // the pattern that goja would compile without translation
 	if obj, ok := pattern.(*goja.Object); ok {
 		if !isRegExp(obj) || goja.IsUndefined(flags) {
@@ -42,7 +42,7 @@ func (vm *VM) translatePattern(call *goja.ConstructorCall) {
 		}
 		written, source = vm.originalPattern(obj)
 	} else if !goja.IsUndefined(pattern) {
-		vm.checkPattern(pattern)
+		vm.throwIfPatternTooComplex(pattern)
 		written.Source = vm.patternText(pattern)
 		source = written.Source
 	}
@@ -68,7 +68,7 @@ func (vm *VM) translatePattern(call *goja.ConstructorCall) {
 
 // warnAboutPattern logs the warning, if any, for a pattern that was built at run time. It logs at most once per
 // program. The pattern may contain a secret, so the log shows its position instead of its text.
-func (vm *VM) warnAboutPattern(w regex.Written) {
+func (vm *VM) warnAboutPattern(w regex.OriginalPattern) {
 	if vm.prog.regexes.warned.Load() || vm.prog.inTrialRun {
 		return
 	}
@@ -103,16 +103,16 @@ func isRegExp(obj *goja.Object) bool {
 }
 
 // originalPattern returns the original form of a regular expression, and the source that goja compiled.
-func (vm *VM) originalPattern(obj *goja.Object) (w regex.Written, source string) {
+func (vm *VM) originalPattern(obj *goja.Object) (w regex.OriginalPattern, source string) {
 	if vm.translation != nil {
 		source = vm.translation.source(goja.FunctionCall{This: obj}).String()
-		if w, ok := regex.Original(source); ok {
+		if w, ok := regex.RecoverOriginal(source); ok {
 			return w, source
 		}
 	} else {
 		source = obj.Get("source").String()
 	}
-	return regex.Written{Source: source, Flags: obj.Get("flags").String()}, source
+	return regex.OriginalPattern{Source: source, Flags: obj.Get("flags").String()}, source
 }
 
 // installOriginalGetters makes the RegExp.prototype getters report the original source and flags instead of the
@@ -127,16 +127,16 @@ func (vm *VM) installOriginalGetters() {
 	describe := jsval.NativeFunc(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
 	// overrideGetter makes a getter call get for translated expressions. It returns goja's getter, or one that yields
 	// false if goja has none.
-	overrideGetter := func(name string, get func(regex.Written) goja.Value) func(goja.FunctionCall) goja.Value {
+	overrideGetter := func(name string, get func(regex.OriginalPattern) goja.Value) func(goja.FunctionCall) goja.Value {
 		original := func(goja.FunctionCall) goja.Value { return vm.rt.ToValue(false) }
 		descriptor := describe(goja.FunctionCall{Arguments: []goja.Value{proto, vm.rt.ToValue(name)}})
 		if d, ok := descriptor.(*goja.Object); ok {
 			original = jsval.NativeFunc(d.Get("get"))
 		}
 
-		fn := vm.Func("get "+name, 0, func(call goja.FunctionCall) goja.Value {
+		fn := vm.NewFunction("get "+name, 0, func(call goja.FunctionCall) goja.Value {
 			if obj, ok := call.This.(*goja.Object); ok && isRegExp(obj) {
-				if w, ok := regex.Original(vm.translation.source(call).String()); ok {
+				if w, ok := regex.RecoverOriginal(vm.translation.source(call).String()); ok {
 					return get(w)
 				}
 			}
@@ -146,21 +146,21 @@ func (vm *VM) installOriginalGetters() {
 		return original
 	}
 
-	vm.translation.source = overrideGetter("source", func(w regex.Written) goja.Value {
+	vm.translation.source = overrideGetter("source", func(w regex.OriginalPattern) goja.Value {
 		return vm.rt.ToValue(w.Escaped())
 	})
-	overrideGetter("flags", func(w regex.Written) goja.Value {
+	overrideGetter("flags", func(w regex.OriginalPattern) goja.Value {
 		flags := []byte(w.Flags)
 		slices.Sort(flags)
 		return vm.rt.ToValue(string(flags))
 	})
-	overrideGetter("hasIndices", func(w regex.Written) goja.Value { return vm.rt.ToValue(w.Has('d')) })
-	overrideGetter("unicodeSets", func(w regex.Written) goja.Value { return vm.rt.ToValue(w.Has('v')) })
+	overrideGetter("hasIndices", func(w regex.OriginalPattern) goja.Value { return vm.rt.ToValue(w.HasFlag('d')) })
+	overrideGetter("unicodeSets", func(w regex.OriginalPattern) goja.Value { return vm.rt.ToValue(w.HasFlag('v')) })
 }
 
-// matcherOf returns the cached regexMatcher for re, creating it if necessary. It returns nil unless re is a RegExp
-// whose pattern [regex.Translate] has rewritten.
-func (vm *VM) matcherOf(re goja.Value) *regexMatcher {
+// translatedMatcherOf returns the cached regexMatcher for re, creating it if necessary. It returns nil unless re is a
+// RegExp whose pattern [regex.Translate] has rewritten.
+func (vm *VM) translatedMatcherOf(re goja.Value) *regexMatcher {
 	obj, ok := re.(*goja.Object)
 	if vm.translation == nil || !ok || !isRegExp(obj) {
 		return nil
@@ -201,13 +201,13 @@ func (vm *VM) addIndicesAndGroupNames(m *regexMatcher, text, found goja.Value) {
 
 // newRegexMatcher returns the regexMatcher for source, or nil if [regex.Translate] has not rewritten source.
 func newRegexMatcher(source string) *regexMatcher {
-	w, ok := regex.Original(source)
+	w, ok := regex.RecoverOriginal(source)
 	if !ok {
 		return nil
 	}
 
-	m := &regexMatcher{unicode: w.Has('u') || w.Has('v'), linear: regex.CompileLinear(w)}
-	if w.Has('d') {
+	m := &regexMatcher{unicode: w.HasFlag('u') || w.HasFlag('v'), linear: regex.CompileLinear(w)}
+	if w.HasFlag('d') {
 		_, flags, _ := regex.Translate(w)
 		m.Matcher, _ = regex.NewMatcher(source, flags) // goja has already compiled this pattern, so it is valid
 	}

@@ -25,7 +25,7 @@ func (vm *VM) checkConcatenation(call goja.FunctionCall) goja.Value {
 // checkStringFitsHeap stops the script if s is longer than the heap limit.
 func (vm *VM) checkStringFitsHeap(s goja.String) {
 	if float64(s.Length()) > float64(vm.limits.Heap) {
-		vm.slot.interrupt(Heap)
+		vm.watchdogSlot.interrupt(Heap)
 		vm.stopIfInterrupted()
 	}
 }
@@ -95,8 +95,8 @@ func (vm *VM) repeat(call goja.FunctionCall) goja.Value {
 	if count == 0 || s.Length() == 0 {
 		return vm.rt.ToValue("")
 	}
-	if count*float64(s.Length()) > maxString {
-		vm.Throw(tooLong("repeat", maxString))
+	if count*float64(s.Length()) > maxStringLength {
+		vm.Throw(tooLong("repeat", maxStringLength))
 	}
 	return vm.repeated(s, int(count))
 }
@@ -130,8 +130,8 @@ func (vm *VM) pad(method string, call goja.FunctionCall, atStart bool) goja.Valu
 		return s
 	}
 
-	if length > maxString {
-		vm.Throw(tooLong(method, maxString))
+	if length > maxStringLength {
+		vm.Throw(tooLong(method, maxStringLength))
 	}
 
 	n := int(length) - s.Length()
@@ -152,10 +152,10 @@ func (vm *VM) limitReplace(proto *goja.Object, name string) error {
 
 		s := vm.thisString(name, call)
 		if jsval.IsObject(call.Argument(1)) {
-			vm.checkLength(name, s, maxArray) // goja collects all matches before it calls the replacer function
+			vm.checkLength(name, s, maxArrayLength) // goja collects all matches before it calls the replacer function
 		}
-		if vm.maxReplacedLength(name, original, s, call) > maxString {
-			vm.Throw(tooLong(name, maxString))
+		if vm.maxReplacedLength(name, original, s, call) > maxStringLength {
+			vm.Throw(tooLong(name, maxStringLength))
 		}
 		return jsval.Must(original(s, call.Arguments...))
 	})
@@ -183,7 +183,7 @@ func (vm *VM) maxReplacedLength(name string, replace goja.Callable, s goja.Strin
 	length := float64(s.Length())
 	// perMatch is the length of one replacement, excluding capture groups.
 	perMatch := float64(replacement.Length()) + float64(contextRefs)*length
-	if (length+1)*(perMatch+groupRefs*length)+length <= maxString {
+	if (length+1)*(perMatch+groupRefs*length)+length <= maxStringLength {
 		return 0 // within the limit even if every position matches
 	}
 
@@ -199,8 +199,8 @@ func (vm *VM) maxReplacedLength(name string, replace goja.Callable, s goja.Strin
 		return length + float64(matches)*(perMatch+(groupRefs-1)*float64(text.Length()))
 	}
 
-	vm.checkLength(name, s, maxArray)
-	if (length+1)*perMatch+(groupRefs+1)*length <= maxString && vm.capturesWithinMatch(pattern) {
+	vm.checkLength(name, s, maxArrayLength)
+	if (length+1)*perMatch+(groupRefs+1)*length <= maxStringLength && vm.capturesWithinMatch(pattern) {
 		return 0 // matches do not overlap, so each reference to a group adds the text at most once
 	}
 
@@ -245,7 +245,7 @@ func (vm *VM) checkLength(name string, s goja.String, limit int) {
 
 // checkNormalized throws if the receiver of a string method is too long for Unicode normalization.
 func (vm *VM) checkNormalized(name string, call *goja.FunctionCall) {
-	vm.checkLength(name, vm.coerceThis(call), maxNormalized)
+	vm.checkLength(name, vm.coerceThis(call), maxNormalizedLength)
 }
 
 // checkSearch applies size limits to the string methods that take a regular expression or a pattern string. It may
@@ -255,17 +255,17 @@ func (vm *VM) checkSearch(name string, call *goja.FunctionCall) {
 		return
 	}
 
-	vm.checkLength(name, vm.coerceThis(call), maxArray) // there may be a match for every character
+	vm.checkLength(name, vm.coerceThis(call), maxArrayLength) // there may be a match for every character
 	if pattern := call.Argument(0); !goja.IsUndefined(pattern) && !jsval.IsObject(pattern) {
-		vm.checkPattern(pattern)
+		vm.throwIfPatternTooComplex(pattern)
 		// A pattern that goja cannot run as written must go through this VM's RegExp constructor, which translates it.
-		if regex.NeedsTranslation(regex.Written{Source: vm.patternText(pattern)}) {
+		if regex.NeedsTranslation(regex.OriginalPattern{Source: vm.patternText(pattern)}) {
 			flags := ""
 			if name == "matchAll" {
 				flags = "g"
 			}
 
-			re, err := vm.rt.New(vm.regex, pattern, vm.rt.ToValue(flags))
+			re, err := vm.rt.New(vm.regexpConstructor, pattern, vm.rt.ToValue(flags))
 			if err != nil {
 				panic(err)
 			}
@@ -282,25 +282,25 @@ func (vm *VM) checkSplit(name string, call *goja.FunctionCall) {
 	}
 
 	s := vm.coerceThis(call)
-	if s == nil || s.Length() <= maxArray { // too short to have too many parts
+	if s == nil || s.Length() <= maxArrayLength { // too short to have too many parts
 		return
 	}
 
 	separator := call.Argument(0)
 	if jsval.IsObject(separator) {
-		vm.checkLength(name, s, maxArray) // a pattern's matches cannot be counted in advance
+		vm.checkLength(name, s, maxArrayLength) // a pattern's matches cannot be counted in advance
 	}
 
 	if limit := call.Argument(1); !goja.IsUndefined(limit) {
 		limit = limit.ToNumber() // only once, because valueOf may return a different number each time
 		call.Arguments = []goja.Value{separator, limit}
-		if n := limit.ToInteger(); n >= 0 && n <= maxArray {
+		if n := limit.ToInteger(); n >= 0 && n <= maxArrayLength {
 			return
 		}
 	}
 
-	if !goja.IsUndefined(separator) && strings.Count(s.String(), separator.String()) > maxArray {
-		vm.Throw(&RangeError{fmt.Sprintf("split: more than %d parts", maxArray)})
+	if !goja.IsUndefined(separator) && strings.Count(s.String(), separator.String()) > maxArrayLength {
+		vm.Throw(&RangeError{fmt.Sprintf("split: more than %d parts", maxArrayLength)})
 	}
 }
 
@@ -311,7 +311,7 @@ func (vm *VM) checkStringArguments(name string, call *goja.FunctionCall) {
 		if obj, ok := v.(*goja.Object); ok && obj.ClassName() == "String" {
 			v = vm.toString(obj)
 		}
-		if s, ok := v.(goja.String); ok && s.Length() > maxArray {
+		if s, ok := v.(goja.String); ok && s.Length() > maxArrayLength {
 			vm.Throw(&RangeError{name + ": the string is too long"})
 		}
 	}
@@ -322,9 +322,9 @@ func (vm *VM) checkStringArguments(name string, call *goja.FunctionCall) {
 func newEncode(name string) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
 		original := jsval.NativeFunc(vm.builtin(name))
-		return vm.Func(name, 1, func(call goja.FunctionCall) goja.Value {
+		return vm.NewFunction(name, 1, func(call goja.FunctionCall) goja.Value {
 			text := vm.toString(call.Argument(0))
-			if text.Length() > maxString {
+			if text.Length() > maxStringLength {
 				vm.Throw(&RangeError{name + ": the string is too long"})
 			}
 			return original(goja.FunctionCall{Arguments: []goja.Value{text}})

@@ -39,7 +39,7 @@ type Program struct {
 	hookMask       uint32            // bit i is set if hook i is defined
 	memberMask     uint32            // as in VM
 	warnings       lint.Findings     // warnings about how the module defines its hooks
-	data           map[string][]byte // JSON of the exports that Options.Data names
+	data           map[string][]byte // JSON of the exports that Options.DataExports names
 	unsetVariables []unsetVariable   // the variables that the run did not find in process.env
 
 	// All VMs of the program share these.
@@ -48,15 +48,16 @@ type Program struct {
 	warned               *sync.Map  // the messages that WarnOnce has logged
 }
 
-// Has reports whether the program defines the hook at the given index of Options.Hooks.
-func (p *Program) Has(hook int) bool { return p.hookMask&(1<<hook) != 0 }
+// HasHook reports whether the program defines the hook at the given index of Options.Hooks.
+func (p *Program) HasHook(hook int) bool { return p.hookMask&(1<<hook) != 0 }
 
-// IsMemberHook reports whether the given hook is a method of the default export that is listed in Options.Members.
+// IsMemberHook reports whether the given hook is a method of the default export that is listed in
+// Options.DefaultExportMethods.
 func (p *Program) IsMemberHook(hook int) bool { return p.memberMask&(1<<hook) != 0 }
 
-// Data returns the JSON encoding of an export named by Options.Data, or nil if the export is missing or is a function.
-// A value that cannot be serialized yields null.
-func (p *Program) Data(name string) []byte { return p.data[name] }
+// DataExportJSON returns the JSON encoding of an export named by Options.DataExports, or nil if the export is missing
+// or is a function. A value that cannot be serialized yields null.
+func (p *Program) DataExportJSON(name string) []byte { return p.data[name] }
 
 // Imports reports whether the entry module imports the named module, directly or indirectly.
 func (p *Program) Imports(module string) bool { return p.Imported[module] }
@@ -94,7 +95,7 @@ func (e *Engine) CheckWithSecrets(
 	}
 
 	vm, err := e.runTrial(ctx, p, lim, src)
-	if vm != nil && vm.abandonedWork {
+	if vm != nil && vm.leftWorkPending {
 		warnings.Add(lint.TopLevelWork, "", warnAbandonedWork)
 	}
 	// The module imports no other module, so Compile can reuse this program.
@@ -104,7 +105,7 @@ func (e *Engine) CheckWithSecrets(
 
 	// A failure after using a stub might not happen with the real module.
 	scriptErr, ok := errors.AsType[*Error](err)
-	usedStub := ok && p.Stubbed && scriptErr.usedStub
+	usedStub := ok && p.HasStubs && scriptErr.causedByStubImport
 	if usedStub && scriptErr.Kind != Cancelled {
 		err = nil
 	}
@@ -178,10 +179,10 @@ func (e *Engine) runTrial(ctx context.Context, p *Program, lim Limits, entry Sou
 		return nil, err
 	}
 
-	e.watchdog.remove(&vm.slot) // the VM runs no more scripts
+	e.watchdog.remove(&vm.watchdogSlot) // the VM runs no more scripts
 	p.inTrialRun = false
 	p.data = vm.data
-	p.memberMask = vm.memberMask
+	p.memberMask = vm.defaultExportMask
 	for i, fn := range vm.hooks {
 		if fn != nil {
 			p.hookMask |= 1 << i

@@ -77,7 +77,7 @@ func (e *Engine) compileCached(sources []Source, stubMissing bool) (*compiler.Sc
 	}
 
 	options := e.compilerOptions
-	options.StubMissing = stubMissing
+	options.StubMissingImports = stubMissing
 	script, err := compiler.Compile(sources, options)
 	if err != nil {
 		return nil, err

@@ -272,7 +272,7 @@ func TestBytes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got, ok := vm.Bytes(v)
+			got, ok := vm.BytesOf(v)
 			if string(got) != tt.want || ok != tt.ok {
 				t.Errorf("got %q, %v, want %q, %v", got, ok, tt.want, tt.ok)
 			}
@@ -280,7 +280,7 @@ func TestBytes(t *testing.T) {
 	}
 
 	b := []byte("abc")
-	if got, ok := vm.Bytes(vm.ArrayBuffer(b)); !ok || &got[0] != &b[0] {
+	if got, ok := vm.BytesOf(vm.ArrayBuffer(b)); !ok || &got[0] != &b[0] {
 		t.Error("bytes were copied")
 	}
 }

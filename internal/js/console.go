@@ -100,8 +100,8 @@ var consoleNames = []string{
 // newConsoleMethod returns a function that creates the named method of console.
 func newConsoleMethod(name string) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
-		return vm.Func(name, 0, func(call goja.FunctionCall) goja.Value {
-			c := vm.Value(consoleKey{}, func(vm *VM) any { return &console{vm: vm} }).(*console)
+		return vm.NewFunction(name, 0, func(call goja.FunctionCall) goja.Value {
+			c := vm.CachedValue(consoleKey{}, func(vm *VM) any { return &console{vm: vm} }).(*console)
 			if c.call != vm.callNumber {
 				*c = console{vm: vm, call: vm.callNumber}
 			}

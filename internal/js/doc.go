@@ -41,8 +41,8 @@
 // Both goja.Parse and esbuild would open the file that a sourceMappingURL comment names; neither is allowed to. goja's
 // job queue is lost when an interrupt or a stack overflow unwinds an async function. goja throws a catchable RangeError
 // when a regular expression match exceeds a limit; builtin_regex_limit.go stops the script instead. The parsers are
-// recursive and some take quadratic time, so [compiler.Precheck] checks a source before it is parsed. A native function
-// costs 0.75 KiB per VM, so globals are created on first use.
+// recursive and some take quadratic time, so [compiler.CheckSizeAndNesting] checks a source before it is parsed. A
+// native function costs 0.75 KiB per VM, so globals are created on first use.
 //
 // # What this package does not do
 //

@@ -19,8 +19,8 @@ import (
 type Module struct {
 	Name    string
 	Exports []Export
-	// Refused, if not empty, is the reason that scripts cannot import the module in this engine.
-	Refused string
+	// UnavailableReason, if not empty, is the reason that scripts cannot import the module in this engine.
+	UnavailableReason string
 	// HasSecret is set by the module that provides secrets. It reports whether the running call can read a secret of
 	// that name, so that the engine can warn if top-level code has looked for it in process.env.
 	HasSecret func(vm *VM, name string) bool
@@ -43,18 +43,18 @@ type Options struct {
 	Hooks []string
 	// Aliases map names in Hooks to alternative names. An alias is used only if the hook itself is absent.
 	Aliases map[string]string
-	// Members maps a hook name to a method of the default export that can serve as that hook, such as fetch in "export
-	// default { fetch }". The method is used only if the module defines neither the hook nor its alias. See
-	// [VM.IsMemberHook].
-	Members map[string]string
-	// Lenient lists the hooks that are ignored if their value is not a function. For other hooks, such a value is an
-	// error.
-	Lenient []string
-	// Explicit lists the hooks that count only as a named export that is a function. They have no effect on how other
-	// hooks are found, so modules that use such a name for something else work as if it were not a hook.
-	Explicit []string
-	// Data names the exports of the entry module that hold data instead of a hook; see Program.Data.
-	Data []string
+	// DefaultExportMethods maps a hook name to a method of the default export that can serve as that hook, such as
+	// fetch in "export default { fetch }". The method is used only if the module defines neither the hook nor its
+	// alias. See [VM.IsMemberHook].
+	DefaultExportMethods map[string]string
+	// LenientHooks lists the hooks that are ignored if their value is not a function. For other hooks, such a value is
+	// an error.
+	LenientHooks []string
+	// ExplicitHooks lists the hooks that count only as a named export that is a function. They have no effect on how
+	// other hooks are found, so modules that use such a name for something else work as if it were not a hook.
+	ExplicitHooks []string
+	// DataExports names the exports of the entry module that hold data instead of a hook; see Program.DataExportJSON.
+	DataExports []string
 	// CheckData returns warnings about those exports. It may be nil.
 	CheckData func(*Program) lint.Findings
 	// Modules are the host modules.
@@ -64,26 +64,26 @@ type Options struct {
 	// Env returns process.env; if nil, process.env is empty. It is called once per VM, with the context of the call
 	// that first uses process.
 	Env func(context.Context) map[string]string
-	// Failed, if not nil, is called once for each failed call, load or compilation. hook is empty unless a hook call
+	// OnFailure, if not nil, is called once for each failed call, load or compilation. hook is empty unless a hook call
 	// failed. It must not block.
-	Failed func(hook string, kind Kind)
-	// Replays is true if the engine replays requests for a rehearsal. Scripts then get a fixed clock and repeatable
-	// random numbers; see [VM.Now] and [VM.Random].
-	Replays bool
+	OnFailure func(hook string, kind Kind)
+	// IsForReplay is true if the engine replays requests for a rehearsal. Scripts then get a fixed clock and repeatable
+	// random numbers; see [VM.Now] and [VM.RandomReader].
+	IsForReplay bool
 }
 
 // Engine compiles modules and runs them. There is one per process. An Engine needs no closing: its watchdog ends by
 // itself when no script is running.
 type Engine struct {
-	hooks        []hookName
-	data         []string
-	checkData    func(*Program) lint.Findings
-	modules      map[string]*Module
-	globals      map[string]*Export
-	env          func(context.Context) map[string]string
-	countFailure func(hook string, kind Kind)
-	hasSecret    func(*VM, string) bool // see Module.HasSecret
-	replays      bool
+	hooks           []hookName
+	dataExportNames []string
+	checkData       func(*Program) lint.Findings
+	modules         map[string]*Module
+	globals         map[string]*Export
+	env             func(context.Context) map[string]string
+	countFailure    func(hook string, kind Kind)
+	hasSecret       func(*VM, string) bool // see Module.HasSecret
+	replays         bool
 
 	compilerOptions compiler.Options
 
@@ -94,8 +94,8 @@ type Engine struct {
 	programs *weakCache[Program]
 	scripts  *weakCache[compiler.Script]
 
-	vms     atomic.Int64 // number of live VMs
-	vmMax   atomic.Int64 // limit on vms: four times the largest Limits.VMs of any pool
+	liveVMs atomic.Int64 // number of live VMs
+	maxVMs  atomic.Int64 // limit on vms: four times the largest Limits.VMs of any pool
 	lentVMs atomic.Int64 // sum of routeLoans.lent over all pools: VMs that callers hold or are about to get
 
 	budgets     sync.Map            // maps a capacity and a body limit to their *budget
@@ -118,11 +118,11 @@ const maxPrograms = 256
 
 // hookName is a hook's name and its alternatives.
 type hookName struct {
-	name     string
-	aliases  []string
-	member   string
-	lenient  bool
-	explicit bool // see Options.Explicit
+	name                string
+	aliases             []string
+	defaultExportMethod string
+	lenient             bool
+	explicit            bool // see Options.ExplicitHooks
 }
 
 // NewEngine returns an engine. It panics if there are more than 32 hooks.
@@ -132,18 +132,18 @@ func NewEngine(options Options) *Engine {
 	}
 
 	e := &Engine{
-		data:         options.Data,
-		checkData:    options.CheckData,
-		modules:      make(map[string]*Module, len(options.Modules)),
-		globals:      make(map[string]*Export, len(options.Globals)+len(builtinGlobals)),
-		env:          options.Env,
-		countFailure: options.Failed,
-		replays:      options.Replays,
-		bodyPermits:  semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
-		compilations: otter.Must(&otter.Options[[32]byte, *Program]{}),
+		dataExportNames: options.DataExports,
+		checkData:       options.CheckData,
+		modules:         make(map[string]*Module, len(options.Modules)),
+		globals:         make(map[string]*Export, len(options.Globals)+len(builtinGlobals)),
+		env:             options.Env,
+		countFailure:    options.OnFailure,
+		replays:         options.IsForReplay,
+		bodyPermits:     semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
+		compilations:    otter.Must(&otter.Options[[32]byte, *Program]{}),
 	}
 
-	e.compilerOptions = compiler.Options{Data: options.Data, Host: map[string]compiler.HostModule{}}
+	e.compilerOptions = compiler.Options{DataExports: options.DataExports, HostModules: map[string]compiler.HostModule{}}
 	e.compilerOptions.HasGlobal = func(name string) bool {
 		return e.globals[name] != nil || slices.Contains(gojaGlobalNames(), name)
 	}
@@ -155,16 +155,16 @@ func NewEngine(options Options) *Engine {
 	}
 
 	for _, name := range options.Hooks {
-		h := hookName{name: name, member: options.Members[name], lenient: slices.Contains(options.Lenient, name)}
+		h := hookName{name: name, defaultExportMethod: options.DefaultExportMethods[name], lenient: slices.Contains(options.LenientHooks, name)}
 		if alias, ok := options.Aliases[name]; ok {
 			h.aliases = []string{alias}
 		}
-		h.explicit = slices.Contains(options.Explicit, name)
+		h.explicit = slices.Contains(options.ExplicitHooks, name)
 		e.hooks = append(e.hooks, h)
 
 		if h.explicit {
 			// The compiler only has to keep the export, as it does for data.
-			e.compilerOptions.Data = append(slices.Clip(e.compilerOptions.Data), name)
+			e.compilerOptions.DataExports = append(slices.Clip(e.compilerOptions.DataExports), name)
 			continue
 		}
 		e.compilerOptions.Hooks = append(e.compilerOptions.Hooks, name)
@@ -172,12 +172,12 @@ func NewEngine(options Options) *Engine {
 	}
 
 	for i, m := range options.Modules {
-		host := compiler.HostModule{Unavailable: m.Refused}
+		host := compiler.HostModule{UnavailableReason: m.UnavailableReason}
 		for _, export := range m.Exports {
 			host.Exports = append(host.Exports, export.Name)
 		}
 		e.modules[m.Name] = &options.Modules[i]
-		e.compilerOptions.Host[m.Name] = host
+		e.compilerOptions.HostModules[m.Name] = host
 		if m.HasSecret != nil {
 			e.hasSecret = m.HasSecret
 		}

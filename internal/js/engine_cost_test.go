@@ -49,7 +49,7 @@ func TestIdleVMIsSmall(t *testing.T) {
 func TestAbsentHookAllocatesNothing(t *testing.T) {
 	p := compiled(t, newTestEngine(), Limits{}, ts(`export const requestHandler = () => {}`))
 	if n := testing.AllocsPerRun(100, func() {
-		if p.Has(1) {
+		if p.HasHook(1) {
 			t.Error("has a hook that it does not have")
 		}
 	}); n > 0 {

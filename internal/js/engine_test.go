@@ -21,18 +21,18 @@ var testHooks = []string{"requestHandler", "requestModifier", "fetchUpstream"}
 // newTestEngine returns an engine with the test hooks and a host module "dgate/test".
 func newTestEngine() *Engine {
 	return NewEngine(Options{
-		Hooks:   testHooks,
-		Aliases: map[string]string{"fetchUpstream": "fetchUpstreamUrl"},
-		Members: map[string]string{"requestHandler": "fetch"},
+		Hooks:                testHooks,
+		Aliases:              map[string]string{"fetchUpstream": "fetchUpstreamUrl"},
+		DefaultExportMethods: map[string]string{"requestHandler": "fetch"},
 		Modules: []Module{{Name: "dgate/test", Exports: []Export{
 			{"answer", func(vm *VM) goja.Value { return vm.Runtime().ToValue(42) }},
 			{"twice", func(vm *VM) goja.Value {
-				return vm.Func("twice", 1, func(c goja.FunctionCall) goja.Value {
+				return vm.NewFunction("twice", 1, func(c goja.FunctionCall) goja.Value {
 					return vm.Runtime().ToValue(2 * c.Argument(0).ToInteger())
 				})
 			}},
 			{"later", func(vm *VM) goja.Value {
-				return vm.Func("later", 1, func(c goja.FunctionCall) goja.Value {
+				return vm.NewFunction("later", 1, func(c goja.FunctionCall) goja.Value {
 					text := c.Argument(0).String()
 					return Async(vm, func(context.Context) (string, error) {
 						if text == "fail" {
@@ -43,13 +43,13 @@ func newTestEngine() *Engine {
 				})
 			}},
 			{"panics", func(vm *VM) goja.Value {
-				return vm.Func("panics", 0, func(goja.FunctionCall) goja.Value { panic("oh no") })
+				return vm.NewFunction("panics", 0, func(goja.FunctionCall) goja.Value { panic("oh no") })
 			}},
 			{"throws", func(vm *VM) goja.Value {
-				return vm.Func("throws", 0, func(goja.FunctionCall) goja.Value { vm.Throw(errLater); return nil })
+				return vm.NewFunction("throws", 0, func(goja.FunctionCall) goja.Value { vm.Throw(errLater); return nil })
 			}},
 			{"never", func(vm *VM) goja.Value {
-				return vm.Func("never", 0, func(goja.FunctionCall) goja.Value {
+				return vm.NewFunction("never", 0, func(goja.FunctionCall) goja.Value {
 					return Async(vm, func(ctx context.Context) (int, error) { <-ctx.Done(); return 0, ctx.Err() },
 						func(vm *VM, n int) goja.Value { return vm.Runtime().ToValue(n) })
 				})

@@ -14,30 +14,30 @@ type Kind uint8
 // Failure kinds. Syntax, Import, TooLarge and NotFunction are detected before any hook runs. Busy is not the script's
 // fault.
 const (
-	Syntax       Kind = iota + 1 // the source does not parse, or uses unsupported syntax
-	Import                       // an import cannot be resolved
-	Throw                        // an uncaught exception
-	Reject                       // the promise that a hook returned was rejected
-	CPU                          // exceeded Limits.CPU
-	Timeout                      // took longer than Limits.Timeout
-	Heap                         // made the heap grow by more than Limits.Heap
-	Stack                        // calls nested deeper than Limits.Stack
-	NeverSettles                 // awaits a promise that can no longer settle
-	Panic                        // Go code panicked
-	Busy                         // no VM or not enough memory was free in time
-	Cancelled                    // the caller's context ended
-	TooLarge                     // the source is larger or nests deeper than allowed
-	NotFunction                  // the export with a hook's name is not a function
-	Body                         // tried to buffer a body larger than Limits.Body
-	Refused                      // tried to connect to a forbidden address
-	Unfinished                   // ended with an operation pending; see Run.RequireFinished
+	Syntax           Kind = iota + 1 // the source does not parse, or uses unsupported syntax
+	Import                           // an import cannot be resolved
+	Throw                            // an uncaught exception
+	Reject                           // the promise that a hook returned was rejected
+	CPU                              // exceeded Limits.CPU
+	Timeout                          // took longer than Limits.Timeout
+	Heap                             // made the heap grow by more than Limits.Heap
+	Stack                            // calls nested deeper than Limits.Stack
+	NeverSettles                     // awaits a promise that can no longer settle
+	Panic                            // Go code panicked
+	Busy                             // no VM or not enough memory was free in time
+	Cancelled                        // the caller's context ended
+	TooLarge                         // the source is larger or nests deeper than allowed
+	NotFunction                      // the export with a hook's name is not a function
+	Body                             // tried to buffer a body larger than Limits.Body
+	ForbiddenAddress                 // tried to connect to a forbidden address
+	Unfinished                       // ended with an operation pending; see Run.RequireFinished
 )
 
 var kindNames = [...]string{
 	Syntax: "syntax", Import: "import", Throw: "throw", Reject: "reject", CPU: "cpu", Timeout: "timeout",
 	Heap: "heap", Stack: "stack", NeverSettles: "never_settles", Panic: "panic", Busy: "busy",
 	Cancelled: "cancelled", TooLarge: "too_large", NotFunction: "not_function",
-	Body: "body", Refused: "refused", Unfinished: "unfinished",
+	Body: "body", ForbiddenAddress: "refused", Unfinished: "unfinished",
 }
 
 // String returns a snake_case name, suitable for a metric label.
@@ -69,7 +69,7 @@ type Error struct {
 	// Err is the cause, if it is a Go error.
 	Err error
 
-	usedStub bool // the script used a placeholder for an unresolved import, so Engine.Check ignores this error
+	causedByStubImport bool // the script used a placeholder for an unresolved import, so Engine.Check ignores this error
 }
 
 // Error returns position, hook and message: "auth.ts:3:7: requestHandler: TypeError: x is not a function".

@@ -71,12 +71,12 @@ func (vm *VM) convertError(err error, kind Kind) *Error {
 	case errors.As(err, &interrupted):
 		// Only leaveScript reveals why the watchdog has interrupted the script. The caller expects the script to count
 		// as running, so enterScript follows.
-		interruptKind := vm.slot.leaveScript()
-		vm.slot.enterScript()
+		interruptKind := vm.watchdogSlot.leaveScript()
+		vm.watchdogSlot.enterScript()
 		return vm.interruptError(interruptKind, interrupted.Stack())
 	case errors.As(err, &builtinInterrupted):
-		interruptKind := vm.slot.leaveScript()
-		vm.slot.enterScript()
+		interruptKind := vm.watchdogSlot.leaveScript()
+		vm.watchdogSlot.enterScript()
 		return vm.interruptError(interruptKind, builtinInterrupted.stack)
 	case errors.As(err, &overflow):
 		vm.unusable = true
@@ -103,20 +103,20 @@ func (vm *VM) interruptError(kind Kind, stack []goja.StackFrame) *Error {
 	e := &Error{Kind: kind}
 	switch kind {
 	case CPU:
-		e.Message = fmt.Sprintf("exceeded the CPU limit of %s", vm.slot.cpu)
-		if vm.slot.cpuLimit() > vm.slot.cpu {
-			e.Message += fmt.Sprintf(", raised to %s for a large body or a stream", vm.slot.cpuLimit())
+		e.Message = fmt.Sprintf("exceeded the CPU limit of %s", vm.watchdogSlot.baseCPULimit)
+		if vm.watchdogSlot.cpuLimit() > vm.watchdogSlot.baseCPULimit {
+			e.Message += fmt.Sprintf(", raised to %s for a large body or a stream", vm.watchdogSlot.cpuLimit())
 		}
 		if vm.exceededMatchLimit != "" {
 			e.Message = "a regular expression match exceeded " + vm.exceededMatchLimit
 		}
 	case Heap:
 		e.Message = fmt.Sprintf("exceeded the heap limit of %d MiB", vm.limits.Heap>>20)
-		if vm.slot.heapLimit() > vm.slot.heap {
-			e.Message += fmt.Sprintf(", raised to %d MiB for a large body", vm.slot.heapLimit()>>20)
+		if vm.watchdogSlot.heapLimit() > vm.watchdogSlot.heap {
+			e.Message += fmt.Sprintf(", raised to %d MiB for a large body", vm.watchdogSlot.heapLimit()>>20)
 		}
 	case Busy: // the process is short of memory
-		growth := vm.slot.growth
+		growth := vm.watchdogSlot.heapGrowth
 		e.Message = fmt.Sprintf(
 			"stopped under memory pressure: the heap grew by %d MiB, at least %d MiB of it while this script ran",
 			(growth.peak-growth.base)>>20,
@@ -198,7 +198,7 @@ func (r *Run) TakeUnhandledRejections() []*Error {
 	}
 
 	// Describing the reason of a rejection can run JavaScript, so the watchdog must enforce the limits.
-	vm.slot.enterScript()
+	vm.watchdogSlot.enterScript()
 	var rejections []*Error
 	const maxReturned = 10
 	for _, p := range vm.rejected[:min(len(vm.rejected), maxReturned)] {
@@ -210,7 +210,7 @@ func (r *Run) TakeUnhandledRejections() []*Error {
 
 	clear(vm.rejected)
 	vm.rejected = vm.rejected[:0]
-	if interruptKind := vm.slot.leaveScript(); interruptKind != 0 { // reading a reason exceeded a limit
+	if interruptKind := vm.watchdogSlot.leaveScript(); interruptKind != 0 { // reading a reason exceeded a limit
 		vm.unusable = true
 	}
 	return rejections

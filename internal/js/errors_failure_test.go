@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// tally collects what Options.Failed is told.
+// tally collects what Options.OnFailure is told.
 type tally struct {
 	mu    sync.Mutex
 	lines []string
@@ -54,8 +54,8 @@ func TestFailed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := new(tally)
 			e := NewEngine(Options{
-				Hooks: testHooks, Failed: f.failed, Globals: []Global{{"limited", func(vm *VM) goja.Value {
-					return vm.Func("limited", 0, func(goja.FunctionCall) goja.Value {
+				Hooks: testHooks, OnFailure: f.failed, Globals: []Global{{"limited", func(vm *VM) goja.Value {
+					return vm.NewFunction("limited", 0, func(goja.FunctionCall) goja.Value {
 						vm.Throw(fmt.Errorf("the request's %w", &LimitError{Body, "body is too large"}))
 						return nil
 					})
@@ -86,7 +86,7 @@ func TestFailed(t *testing.T) {
 // TestFailedGet has calls that get no VM reported, and counts VMs.
 func TestFailedGet(t *testing.T) {
 	f := new(tally)
-	e := NewEngine(Options{Hooks: testHooks, Failed: f.failed})
+	e := NewEngine(Options{Hooks: testHooks, OnFailure: f.failed})
 	lim := Limits{VMs: 1}
 	pool := e.NewPool(compiled(t, e, lim, ts(`export const requestHandler = () => 1`)), lim, nil)
 	defer pool.Close()

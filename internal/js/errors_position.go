@@ -178,9 +178,9 @@ func (vm *VM) setErrorPosition(e *Error, frames []goja.StackFrame) {
 // goCauseOf returns the record of the Go error from which [VM.Error] created v during this call, or nil.
 func (vm *VM) goCauseOf(v goja.Value) *goCause {
 	if obj, ok := v.(*goja.Object); ok {
-		for i := range vm.causes {
-			if vm.causes[i].obj == obj {
-				return &vm.causes[i]
+		for i := range vm.goCauses {
+			if vm.goCauses[i].obj == obj {
+				return &vm.goCauses[i]
 			}
 		}
 	}
@@ -206,13 +206,14 @@ type goCause struct {
 	caller []goja.StackFrame // call site of an asynchronous failure; may be nil
 }
 
-// maxCauses is the maximum length of VM.causes. Further error objects in the same call lose the link to their Go error.
+// maxCauses is the maximum length of VM.goCauses. Further error objects in the same call lose the link to their Go
+// error.
 const maxCauses = 32
 
 // rememberCause records that the JavaScript error obj was created from err, so that the call's error can wrap err if
 // the script does not catch obj. The record is dropped when the call ends.
 func (vm *VM) rememberCause(obj *goja.Object, err error) {
-	if len(vm.causes) < maxCauses && vm.active {
-		vm.causes = append(vm.causes, goCause{obj: obj, err: err})
+	if len(vm.goCauses) < maxCauses && vm.inCall {
+		vm.goCauses = append(vm.goCauses, goCause{obj: obj, err: err})
 	}
 }

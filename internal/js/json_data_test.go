@@ -26,12 +26,12 @@ func readWriteEngine(text string, out *[]byte) *Engine {
 	data := []byte(text)
 	return NewEngine(Options{Hooks: testHooks, Globals: []Global{
 		{"read", func(vm *VM) goja.Value {
-			return vm.Func("read", 0, func(goja.FunctionCall) goja.Value { return must(vm.ParseJSON(data)) })
+			return vm.NewFunction("read", 0, func(goja.FunctionCall) goja.Value { return must(vm.ParseJSON(data)) })
 		}},
 		{"write", func(vm *VM) goja.Value {
-			return vm.Func("write", 1, func(call goja.FunctionCall) goja.Value {
+			return vm.NewFunction("write", 1, func(call goja.FunctionCall) goja.Value {
 				var err error
-				*out, err = vm.WriteJSON(call.Argument(0))
+				*out, err = vm.StringifyExactly(call.Argument(0))
 				vm.Must(err)
 				return goja.Undefined()
 			})
@@ -122,7 +122,7 @@ func TestDigitsLiveAsLongAsTheirNumber(t *testing.T) {
 			}
 		}
 
-		if data, err := vm.WriteJSON(kept); err != nil || string(data) != "9007199254740993" {
+		if data, err := vm.StringifyExactly(kept); err != nil || string(data) != "9007199254740993" {
 			t.Errorf("got %s, %v", data, err)
 		}
 		return kept
@@ -162,7 +162,7 @@ func TestNumberConversions(t *testing.T) {
 			t.Fatalf("%v is written as %s", want, got)
 		}
 
-		if got, _ := vm.WriteJSON(must(vm.ParseJSON([]byte(literal)))); string(got) != literal {
+		if got, _ := vm.StringifyExactly(must(vm.ParseJSON([]byte(literal)))); string(got) != literal {
 			t.Fatalf("%s passes as %s", literal, got)
 		}
 	}
@@ -322,7 +322,7 @@ func TestLazyValuesDoNotReferToTheData(t *testing.T) {
 	data := []byte(text)
 	v := must(vm.ParseJSON(data))
 	clear(data)
-	if got, err := vm.WriteJSON(v); err != nil || string(got) != text {
+	if got, err := vm.StringifyExactly(v); err != nil || string(got) != text {
 		t.Errorf("got %.100q, %v", got, err)
 	}
 }

@@ -23,6 +23,6 @@ func NewJSONTestVM(t *testing.T, globals ...Global) func() (vm *VM, done func())
 // ParseLazyFrom is ParseJSON with another size from which values are lazy.
 func (vm *VM) ParseLazyFrom(text string, size int) (goja.Value, error) {
 	c := vm.codec()
-	c.LazyFrom, c.RecordFrom = size, size/8
+	c.MinLazySize, c.MinRecordSize = size, size/8
 	return c.Parse([]byte(text), size%2 == 0)
 }

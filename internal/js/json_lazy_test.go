@@ -109,7 +109,7 @@ func newStepper(t *rapid.T, vm *js.VM, text string, lazyFrom int) stepper {
 	}
 
 	write := func(call goja.FunctionCall) goja.Value {
-		data, err := vm.WriteJSON(call.Argument(0))
+		data, err := vm.StringifyExactly(call.Argument(0))
 		vm.Must(err)
 		return rt.ToValue(string(data))
 	}

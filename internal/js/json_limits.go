@@ -15,18 +15,18 @@ type jsonHost struct {
 	*VM
 
 	resetAt int64 // watchSlot.stretchNumber when granted was last reset; it changes whenever the script waits
-	granted int64 // bytes of JSON that Grant has counted since that reset
+	granted int64 // bytes of JSON that MayExempt has counted since that reset
 }
 
-// Grant reports whether processing size bytes of JSON is exempt from the CPU limit. It draws on a finite allowance, so
-// that a script that processes JSON in an endless loop is stopped.
-func (h *jsonHost) Grant(size int) bool {
+// MayExempt reports whether processing size bytes of JSON is exempt from the CPU limit. It draws on a finite allowance,
+// so that a script that processes JSON in an endless loop is stopped.
+func (h *jsonHost) MayExempt(size int) bool {
 	if size < jsjson.MinGrant {
 		return false
 	}
 
-	if h.resetAt != h.slot.stretchNumber {
-		h.resetAt = h.slot.stretchNumber
+	if h.resetAt != h.watchdogSlot.stretchNumber {
+		h.resetAt = h.watchdogSlot.stretchNumber
 		h.granted = 0
 	}
 
@@ -36,11 +36,11 @@ func (h *jsonHost) Grant(size int) bool {
 
 // SetExempt starts or ends a period that does not count against the CPU limit, and returns the previous setting.
 func (h *jsonHost) SetExempt(exempt bool) (was bool) {
-	was = h.slot.exempt
-	if was != exempt && h.slot.isInScript() {
-		h.slot.leaveScript()
-		h.slot.exempt = exempt
-		h.slot.resumeScript()
+	was = h.watchdogSlot.exempt
+	if was != exempt && h.watchdogSlot.isInScript() {
+		h.watchdogSlot.leaveScript()
+		h.watchdogSlot.exempt = exempt
+		h.watchdogSlot.resumeScript()
 	}
 	return was
 }
@@ -53,13 +53,13 @@ func (h *jsonHost) CheckOutput(size int) {
 	}
 }
 
-// AllowProxies installs the check for prototype cycles that proxies need, and reports whether that succeeded.
-func (h *jsonHost) AllowProxies() bool {
+// PrepareForProxies installs the check for prototype cycles that proxies need, and reports whether that succeeded.
+func (h *jsonHost) PrepareForProxies() bool {
 	return h.runRecovering(func() { h.Must(h.rejectProxyPrototypeCycles()) }) == nil
 }
 
-func (h *jsonHost) Checkpoint()                               { h.stopIfInterrupted() }
-func (h *jsonHost) FieldRead()                                { h.slot.lazyFieldsRead.Add(1) }
+func (h *jsonHost) StopIfInterrupted()                        { h.stopIfInterrupted() }
+func (h *jsonHost) NoteFieldRead()                            { h.watchdogSlot.lazyFieldsRead.Add(1) }
 func (h *jsonHost) CheckLength(what string, array goja.Value) { h.checkLengthProperty(what, array) }
 func (h *jsonHost) Builtin(name string) *goja.Object          { return h.builtin(name) }
 func (h *jsonHost) ThrowRange(message string)                 { h.Throw(&RangeError{message}) }

@@ -101,7 +101,7 @@ func recordComparison(tb testing.TB) func(t *testing.T, seed uint64, plan []byte
 		"globalThis.steps = "+recordSteps+"; export const requestHandler = () => {}")
 	lowered, original := vm.rt.Get("steps"), must(vm.rt.RunString(`"use strict";`+recordSteps))
 	write := vm.rt.ToValue(func(call goja.FunctionCall) goja.Value {
-		data, err := vm.WriteJSON(call.Argument(0))
+		data, err := vm.StringifyExactly(call.Argument(0))
 		vm.Must(err)
 		return vm.rt.ToValue(string(data))
 	})
@@ -111,7 +111,7 @@ func recordComparison(tb testing.TB) func(t *testing.T, seed uint64, plan []byte
 		text := "[" + randomItem(r, 4) + "," + randomItem(r, 1) + "]"
 		run := func(steps goja.Value, lazyFrom int) string {
 			fn, _ := goja.AssertFunction(steps)
-			vm.codec().LazyFrom, vm.codec().RecordFrom = lazyFrom, 16
+			vm.codec().MinLazySize, vm.codec().MinRecordSize = lazyFrom, 16
 			list := must(vm.ParseBody([]byte(text)))
 			return must(fn(nil, list, vm.rt.ToValue(plan[:min(len(plan), 48)]), write)).String()
 		}
@@ -159,7 +159,7 @@ func TestCopiesOfRecordsStayUnparsed(t *testing.T) {
 	} {
 		vm, change := compiledChange(t, "b => [b.items[0]].map("+code+")[0]")
 		item := must(change(nil, must(vm.ParseJSON([]byte(pageOf(1000))))))
-		if !jsjson.IsLazy(item.(*goja.Object)) || vm.slot.lazyFieldsRead.Load() > 1 {
+		if !jsjson.IsLazy(item.(*goja.Object)) || vm.watchdogSlot.lazyFieldsRead.Load() > 1 {
 			t.Errorf("%s has parsed the item", code)
 		}
 	}
@@ -186,9 +186,9 @@ func TestReadingRecordsRaisesCPULimit(t *testing.T) {
 	list := must(vm.ParseBody([]byte("[" + strings.Repeat(item+",", 99) + item + "]")))
 	read, _ := goja.AssertFunction(must(vm.rt.RunString(`(list, n) => { while (n--) list[n % 100].id }`)))
 	for reads, want := range map[int]int{1: 1, fieldsPerCPU: 2, 2 * maxFields: 4} {
-		vm.slot.begin(t.Context())
+		vm.watchdogSlot.begin(t.Context())
 		must(read(nil, list, vm.rt.ToValue(reads)))
-		if got := int(vm.slot.cpuLimit() / vm.slot.cpu); got != want {
+		if got := int(vm.watchdogSlot.cpuLimit() / vm.watchdogSlot.baseCPULimit); got != want {
 			t.Errorf("after %d reads, the limit is %d times cpu, want %d", reads, got, want)
 		}
 	}

@@ -35,7 +35,7 @@ const (
 func (s *watchSlot) cpuLimit() time.Duration {
 	extra := s.bufferedBytes.Load()/bytesPerCPU + min(s.chunks.Load(), maxChunks)/chunksPerCPU
 	extra += min(s.lazyFieldsRead.Load(), maxFields) / fieldsPerCPU
-	return max(s.cpu, s.cpu*time.Duration(1+extra)) // max guards against overflow
+	return max(s.baseCPULimit, s.baseCPULimit*time.Duration(1+extra)) // max guards against overflow
 }
 
 // heapLimit returns the limit on heap growth, including the allowance for large bodies.
@@ -57,7 +57,7 @@ func (s *watchSlot) heapLimit() uint64 {
 
 // arrayLimit returns the maximum number of elements that one call of a built-in may process. The limit grows with the
 // buffered bodies, because JSON can encode an array element in two bytes.
-func (s *watchSlot) arrayLimit() int64 { return max(maxArray, s.bufferedBytes.Load()/2) }
+func (s *watchSlot) arrayLimit() int64 { return max(maxArrayLength, s.bufferedBytes.Load()/2) }
 
 // spareHeap returns the heap size below which the process has memory to spare. This is half of Go's memory limit, which
 // Caddy derives from the container or the machine. It returns 0 if no memory limit is set.
@@ -85,14 +85,14 @@ func CountBody(vm *VM, size int) {
 	}
 }
 
-// ChunkReceived resets the CPU time charged to the script after a stream has read size bytes. Normally that time is
-// reset whenever the script waits, but it never waits if data arrives faster than it is processed. ChunkReceived must
-// be called on the event loop.
-func ChunkReceived(vm *VM, size int) {
-	vm.slot.resetCPUTime()
-	vm.slot.chunks.Store(int64(size / bytesPerChunk))
-	vm.slot.streamed += size
+// ResetCPUTimeForChunk resets the CPU time charged to the script after a stream has read size bytes. Normally that time
+// is reset whenever the script waits, but it never waits if data arrives faster than it is processed.
+// ResetCPUTimeForChunk must be called on the event loop.
+func ResetCPUTimeForChunk(vm *VM, size int) {
+	vm.watchdogSlot.resetCPUTime()
+	vm.watchdogSlot.chunks.Store(int64(size / bytesPerChunk))
+	vm.watchdogSlot.streamed += size
 }
 
 // ChunkTransformed raises the CPU limit for a chunk that passes through a TransformStream.
-func ChunkTransformed(vm *VM) { vm.slot.chunks.Add(1) }
+func ChunkTransformed(vm *VM) { vm.watchdogSlot.chunks.Add(1) }

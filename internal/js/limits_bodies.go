@@ -74,8 +74,8 @@ type Bodies struct {
 	failCall context.CancelCauseFunc
 	maxWait  time.Duration
 
-	size  atomic.Int64 // total bytes buffered so far
-	grown atomic.Bool  // whether a large body has grown since VM.prepareToProcessBodies last ran
+	size     atomic.Int64 // total bytes buffered so far
+	hasGrown atomic.Bool  // whether a large body has grown since VM.prepareToProcessBodies last ran
 
 	lock               *semaphore.Weighted // guards the fields below; stays held while Add waits for the budget
 	reserved           int64
@@ -93,7 +93,7 @@ func (vm *VM) Bodies() *Bodies {
 			failCall: vm.cancel,
 			maxWait:  min(maxQueueWait, vm.limits.Timeout/3),
 		}
-		if !vm.active {
+		if !vm.inCall {
 			return b // outside a call, ctx is canceled, so b reserves nothing
 		}
 		vm.bodies = b
@@ -105,7 +105,7 @@ func (vm *VM) Bodies() *Bodies {
 // small body, which needs no reservation. [Bodies.Reader] accepts a nil receiver.
 func (vm *VM) BodiesFor(size int64) *Bodies {
 	if size >= 0 && size <= smallBody {
-		vm.slot.raiseLimitsForBody(size)
+		vm.watchdogSlot.raiseLimitsForBody(size)
 		return nil
 	}
 	return vm.Bodies()
@@ -115,7 +115,7 @@ func (vm *VM) BodiesFor(size int64) *Bodies {
 // called on the VM's goroutine, and may block.
 func (vm *VM) CountBufferedBytes(n int) {
 	b := vm.Bodies()
-	vm.RunBlocking(func() { b.Add(n) })
+	vm.RunBlocking(func() { b.Reserve(n) })
 }
 
 // Reader returns a reader that calls Add for everything it reads.
@@ -134,22 +134,22 @@ type bufferedReader struct {
 // Read implements [io.Reader].
 func (r *bufferedReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
-	r.bodies.Add(n)
+	r.bodies.Reserve(n)
 	if r.bodies.ctx.Err() != nil && contextKind(r.bodies.ctx) == Busy {
 		err = context.Cause(r.bodies.ctx)
 	}
 	return n, err
 }
 
-// Add counts n more buffered bytes, and reserves memory for them until the call ends. It waits if the budget is
+// Reserve counts n more buffered bytes, and reserves memory for them until the call ends. It waits if the budget is
 // exhausted. If the wait times out, the call fails with a [Busy] error, which the script cannot catch.
-func (b *Bodies) Add(n int) {
+func (b *Bodies) Reserve(n int) {
 	// One call never reserves more than a full reservation.
 	size := min(b.size.Add(int64(n)), max(b.budget.fullReservation, smallBody))
 	if size <= smallBody {
 		return
 	}
-	b.grown.Store(true)
+	b.hasGrown.Store(true)
 
 	if b.lock.Acquire(b.ctx, 1) != nil {
 		return // the call has ended
@@ -224,30 +224,30 @@ func (vm *VM) prepareToProcessBodies() bool {
 		return true
 	}
 
-	vm.slot.raiseLimitsForBody(min(b.size.Load(), b.budget.fullReservation))
-	if !b.grown.Swap(false) {
+	vm.watchdogSlot.raiseLimitsForBody(min(b.size.Load(), b.budget.fullReservation))
+	if !b.hasGrown.Swap(false) {
 		return true
 	}
 
-	vm.slot.leaveScript() // the wait below is not the script's CPU time
+	vm.watchdogSlot.leaveScript() // the wait below is not the script's CPU time
 	b.returnUnusedReservation()
-	vm.slot.growth.chargeBodies(uint64(b.size.Load()))
+	vm.watchdogSlot.heapGrowth.chargeBodies(uint64(b.size.Load()))
 	// The call holds a permit while vm.permitTimer is set.
 	if vm.permitTimer == nil && b.ctx.Err() == nil && b.acquireOrFailCall(vm.engine.bodyPermits, 1, errNoPermit) {
 		permits := vm.engine.bodyPermits
 		vm.permitTimer = time.AfterFunc(maxPermitTime, func() { permits.Release(1) })
 	}
 
-	vm.slot.enterScript()
+	vm.watchdogSlot.enterScript()
 	if b.ctx.Err() != nil {
-		vm.slot.interrupt(contextKind(b.ctx))
+		vm.watchdogSlot.interrupt(contextKind(b.ctx))
 		return false
 	}
 	return true
 }
 
-// releasePermit releases the call's permit to process a large body, if it holds one.
-func (vm *VM) releasePermit() {
+// releaseBodyPermit releases the call's permit to process a large body, if it holds one.
+func (vm *VM) releaseBodyPermit() {
 	if vm.permitTimer != nil && vm.permitTimer.Stop() { // otherwise the timer has released the permit
 		vm.engine.bodyPermits.Release(1)
 	}

@@ -34,7 +34,7 @@ func (b *slowBody) Read(p []byte) (int, error) {
 func bodyEngine(fn func(*VM)) *Engine {
 	global := func(name string, call func(vm *VM, n int) goja.Value) Global {
 		return Global{name, func(vm *VM) goja.Value {
-			return vm.Func(name, 1, func(c goja.FunctionCall) goja.Value {
+			return vm.NewFunction(name, 1, func(c goja.FunctionCall) goja.Value {
 				return call(vm, int(c.Argument(0).ToInteger()))
 			})
 		}}
@@ -184,7 +184,7 @@ func TestBudgetTimesOut(t *testing.T) {
 func TestAllowanceForBodies(t *testing.T) {
 	var cpu time.Duration
 	var heap uint64
-	compute := func(vm *VM) { cpu, heap = vm.slot.cpuLimit(), vm.slot.heapLimit() }
+	compute := func(vm *VM) { cpu, heap = vm.watchdogSlot.cpuLimit(), vm.watchdogSlot.heapLimit() }
 	const code = `export async function requestHandler(size, times) { while (times--) await read(size); compute() }`
 
 	withBodies(t, Limits{}, code, compute, func(t *testing.T, _ *Engine, call func(...int) error) {
@@ -219,10 +219,10 @@ func TestAllowanceForStreams(t *testing.T) {
 			for range chunks {
 				ChunkTransformed(vm)
 			}
-			got[i] = vm.slot.cpuLimit() / time.Hour
+			got[i] = vm.watchdogSlot.cpuLimit() / time.Hour
 		}
-		ChunkReceived(vm, 32<<10)
-		got[2] = vm.slot.cpuLimit() / time.Hour
+		ResetCPUTimeForChunk(vm, 32<<10)
+		got[2] = vm.watchdogSlot.cpuLimit() / time.Hour
 	}
 
 	withBodies(t, Limits{}, `export function requestHandler() { compute() }`, compute, func(

@@ -53,9 +53,9 @@ func (w *watchdog) timeSchedulerRound() {
 //     shows how much it really ran.
 //   - The clocks of a suspended machine may not show the suspension, so no tick charges more than one slice.
 func (w *watchdog) estimateScriptCPU(now clocks, scripts int) time.Duration {
-	elapsed := now.wall - w.last.wall
-	cpu := now.cpu - w.last.cpu
-	w.last = now
+	elapsed := now.wall - w.lastTick.wall
+	cpu := now.cpu - w.lastTick.cpu
+	w.lastTick = now
 
 	runnable := max(now.runnable, scripts, 1)
 	onProcessor := elapsed

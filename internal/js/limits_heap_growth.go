@@ -33,9 +33,10 @@ func (g *heapGrowth) observe(heap heapSize, suspects int) {
 	g.largestStep = min(g.largestStep, g.charged)
 }
 
-// resetCharge resets the heap growth charged to the call, so that only growth after the given reading counts against
-// its limit. The total growth (g.peak - g.base), from which [heapGrowth.checkLimit] detects memory pressure, is kept.
-func (g *heapGrowth) resetCharge(heap heapSize) {
+// resetChargedGrowth resets the heap growth charged to the call, so that only growth after the given reading counts
+// against its limit. The total growth (g.peak - g.base), from which [heapGrowth.checkLimit] detects memory pressure, is
+// kept.
+func (g *heapGrowth) resetChargedGrowth(heap heapSize) {
 	g.observe(heap, 0) // 0: charge nothing to the call
 	g.charged = 0
 	g.largestStep = 0

@@ -30,7 +30,7 @@ func newCrowded(calls int) *crowded {
 // tick grows the heap, and lets the watchdog look.
 func (c *crowded) tick(grow uint64, wanted int) {
 	c.heap += grow
-	now := c.dog.last
+	now := c.dog.lastTick
 	now.wall, now.cpu, now.runnable, now.processors = now.wall+tick, now.cpu+tick, wanted, 2
 	c.dog.inspectScripts(now, heapSize{objects: c.heap, baseline: c.heap})
 }

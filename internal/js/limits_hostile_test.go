@@ -208,7 +208,7 @@ func TestTopLevel(t *testing.T) {
 func TestCancelInterrupts(t *testing.T) {
 	e := newTestEngine()
 	vm := newTestVM(t, e, Limits{}, `export function requestHandler() { for (;;); }`)
-	vm.slot.cpu = time.Minute
+	vm.watchdogSlot.baseCPULimit = time.Minute
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
 	defer cancel()
 	run := vm.Start(ctx, 0, nil)
@@ -221,7 +221,7 @@ func TestCancelInterrupts(t *testing.T) {
 // TestBlocking does not count Go work as computing.
 func TestBlocking(t *testing.T) {
 	e := NewEngine(Options{Hooks: testHooks, Globals: []Global{{"block", func(vm *VM) goja.Value {
-		return vm.Func("block", 0, func(goja.FunctionCall) goja.Value {
+		return vm.NewFunction("block", 0, func(goja.FunctionCall) goja.Value {
 			done := make(chan struct{})
 			time.AfterFunc(200*time.Millisecond, func() { close(done) })
 			vm.RunBlocking(func() { <-done })

@@ -33,7 +33,7 @@ type watchdog struct {
 	slots     []*watchSlot
 	timer     *time.Timer
 	idle      time.Duration // time since a script was last seen
-	last      clocks        // clock readings at the last tick
+	lastTick  clocks        // clock readings at the last tick
 	sliceLeft time.Duration // part of the Go scheduler's time slice that is not yet charged to scripts
 	heap      heapReader
 }
@@ -75,7 +75,7 @@ func (w *watchdog) start() {
 	}
 
 	w.idle = 0
-	w.last = w.readClocks()
+	w.lastTick = w.readClocks()
 	w.readHeap()
 	w.running.Store(true) // set last: once wake sees true, its callers use the heap reading
 

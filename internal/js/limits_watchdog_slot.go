@@ -29,7 +29,7 @@ type watchSlot struct {
 	// The VM's goroutine sets these fields only while no script is running.
 	stretchNumber int64           // sequence number of the latest stretch
 	ctx           context.Context // context of the call; may be nil
-	cpu           time.Duration   // CPU limit of one stretch
+	baseCPULimit  time.Duration   // CPU limit of one stretch
 	timeout       time.Duration   // limit of the call, in wall time
 	heap          uint64          // limit on heap growth, in bytes
 	exempt        bool            // whether Go work that is exempt from the CPU limit is running
@@ -39,7 +39,7 @@ type watchSlot struct {
 	chunks          atomic.Int64 // number of stream chunks processed in this stretch
 	lazyFieldsRead  atomic.Int64 // reads of fields of lazily parsed JSON
 	streamed        int          // bytes that the streams of the call have received
-	growth          heapGrowth
+	heapGrowth      heapGrowth
 	heapReadAtEntry bool // whether enterScript read the heap size at the start of the current stretch
 }
 
@@ -56,7 +56,7 @@ func (s *watchSlot) begin(ctx context.Context) {
 	s.watchdog.wake()
 	s.ctx = ctx
 	s.timing = callTiming{}
-	s.growth = newGrowth(s.watchdog.baseline.Load())
+	s.heapGrowth = newGrowth(s.watchdog.baseline.Load())
 	s.bufferedBytes.Store(0)
 	s.lazyFieldsRead.Store(0)
 	s.streamed = 0
@@ -74,9 +74,9 @@ func (s *watchSlot) enterScript() {
 	}
 
 	s.watchdog.wake()
-	s.heapReadAtEntry = s.watchdog.heapObjectBytes.Load() > s.growth.base
+	s.heapReadAtEntry = s.watchdog.heapObjectBytes.Load() > s.heapGrowth.base
 	if s.heapReadAtEntry {
-		s.growth.observe(readHeapSize(), 0) // 0: growth before the stretch is not charged
+		s.heapGrowth.observe(readHeapSize(), 0) // 0: growth before the stretch is not charged
 	}
 	s.resumeScript()
 }
@@ -88,8 +88,8 @@ func (s *watchSlot) checkHeap() (interruptKind Kind) {
 		return 0
 	}
 
-	s.growth.observe(readHeapSize(), max(int(s.watchdog.parallel.Load()), 1))
-	s.interruptKind = s.growth.checkLimit(s.heapLimit())
+	s.heapGrowth.observe(readHeapSize(), max(int(s.watchdog.parallel.Load()), 1))
+	s.interruptKind = s.heapGrowth.checkLimit(s.heapLimit())
 	if s.interruptKind != 0 {
 		s.interruptVM(s.interruptKind)
 	}
@@ -175,14 +175,14 @@ func (s *watchSlot) inspect(stretch int64, cpuUsed time.Duration, heap heapSize,
 
 	timing := &s.timing
 	if timing.firstSeen == 0 {
-		timing.firstSeen = s.watchdog.last.wall
+		timing.firstSeen = s.watchdog.lastTick.wall
 	}
 
 	if timing.stretch != stretch && !s.heapReadAtEntry {
 		suspects = 0 // do not charge the script: the heap may have grown before it started or resumed
 	}
-	if s.interruptKind == 0 { // after an interrupt, the VM reads s.growth for the error message
-		s.growth.observe(heap, suspects)
+	if s.interruptKind == 0 { // after an interrupt, the VM reads s.heapGrowth for the error message
+		s.heapGrowth.observe(heap, suspects)
 	}
 
 	// The first tick of a stretch only starts its count.
@@ -209,10 +209,10 @@ func (s *watchSlot) checkLimits() Kind {
 	switch {
 	case s.timing.spent > s.cpuLimit():
 		return CPU
-	case s.watchdog.last.wall-s.timing.firstSeen > s.timeout:
+	case s.watchdog.lastTick.wall-s.timing.firstSeen > s.timeout:
 		return Timeout
 	case s.ctx != nil && s.ctx.Err() != nil:
 		return contextKind(s.ctx)
 	}
-	return s.growth.checkLimit(s.heapLimit())
+	return s.heapGrowth.checkLimit(s.heapLimit())
 }

@@ -25,7 +25,7 @@ type watched struct {
 }
 
 func newWatched(cpu time.Duration) *watched {
-	w := &watched{watchSlot: watchSlot{watchdog: newWatchdog(), cpu: cpu, timeout: time.Hour, heap: 1 << 40}}
+	w := &watched{watchSlot: watchSlot{watchdog: newWatchdog(), baseCPULimit: cpu, timeout: time.Hour, heap: 1 << 40}}
 	w.interruptVM = func(k Kind) { w.kind = k }
 	w.watchdog.running.Store(true)
 	w.watchdog.slots = []*watchSlot{&w.watchSlot}
@@ -33,7 +33,7 @@ func newWatched(cpu time.Duration) *watched {
 }
 
 func (w *watched) tick(m moment) {
-	now := w.watchdog.last
+	now := w.watchdog.lastTick
 	now.wall += m.passed
 	now.cpu += m.cpu
 	now.runnable, now.processors = m.wanted, 2

@@ -25,9 +25,9 @@ const (
 // Pool holds the VMs of one program. It reuses the most recently returned VM first, so that surplus VMs stay idle and
 // are discarded after a minute. A Pool has no VMs until the first Get. See [VM] for the life of a VM.
 type Pool struct {
-	// Lost, if not nil, is called for work that a successful call has not awaited. It gets the work's exception, or
-	// nil if the work was canceled. Set it before the first Get.
-	Lost func(*Error)
+	// OnUnawaitedWork, if not nil, is called for work that a successful call has not awaited. It gets the work's
+	// exception, or nil if the work was canceled. Set it before the first Get.
+	OnUnawaitedWork func(*Error)
 
 	engine      *Engine
 	prog        *Program
@@ -36,15 +36,15 @@ type Pool struct {
 	maxCreating int
 	warned      sync.Map // the warnings that have been logged
 
-	mu           sync.Mutex
-	idle         []*VM                  // VMs that are not borrowed, least recently used first
-	count        int                    // number of VMs, both idle and borrowed
-	creating     int                    // VMs whose top level is running
-	waiting      waitQueue              // callers that wait for a returned VM or for their turn to create one
-	loansByRoute map[string]*routeLoans // borrowed VMs, counted by route
-	trimmer      *time.Timer
-	listed       bool // whether the pool is in Engine.pools
-	closed       bool
+	mu               sync.Mutex
+	idle             []*VM                  // VMs that are not borrowed, least recently used first
+	count            int                    // number of VMs, both idle and borrowed
+	creating         int                    // VMs whose top level is running
+	waiting          waitQueue              // callers that wait for a returned VM or for their turn to create one
+	loansByRoute     map[string]*routeLoans // borrowed VMs, counted by route
+	trimmer          *time.Timer
+	isListedInEngine bool // whether the pool is in Engine.pools
+	closed           bool
 }
 
 // NewPool returns a pool of VMs that run p under lim. Console output goes to log, or is discarded if log is nil.
@@ -53,8 +53,8 @@ func (e *Engine) NewPool(p *Program, lim Limits, log *zap.Logger) *Pool {
 
 	// Raise the engine's limit to four times that of the pool, unless it is already as high.
 	for limit := int64(lim.VMs) * 4; ; {
-		old := e.vmMax.Load()
-		if limit <= old || e.vmMax.CompareAndSwap(old, limit) {
+		old := e.maxVMs.Load()
+		if limit <= old || e.maxVMs.CompareAndSwap(old, limit) {
 			break
 		}
 	}
@@ -110,7 +110,7 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 		return p.create(ctx, loans)
 	}
 
-	vm.loans = loans
+	vm.borrowerLoans = loans
 	if !retireUnlessConditionsHold(ctx, vm) || !runOverdueTimers(ctx, vm) {
 		// The call that returned false has marked the VM as not reusable, so Put discards it. Try again with another.
 		p.Put(vm)
@@ -141,7 +141,7 @@ func retireUnlessConditionsHold(ctx context.Context, vm *VM) bool {
 // create creates a VM, and then lets the next waiting caller create one. The caller must already be counted in
 // p.creating.
 func (p *Pool) create(ctx context.Context, loans *routeLoans) (*VM, error) {
-	p.engine.makeRoomForVM(p)
+	p.engine.countVMAndMakeRoom(p)
 	vm, err := p.engine.newVM(ctx, p.prog, p.limits, p.log)
 
 	p.mu.Lock()
@@ -151,14 +151,14 @@ func (p *Pool) create(ctx context.Context, loans *routeLoans) (*VM, error) {
 	}
 
 	if err != nil {
-		p.engine.vms.Add(-1) // it was counted in advance
+		p.engine.liveVMs.Add(-1) // it was counted in advance
 		p.endLoan(loans)
 		return nil, err
 	}
 
 	p.count++
-	vm.loans = loans
-	vm.onLost = p.Lost
+	vm.borrowerLoans = loans
+	vm.onLost = p.OnUnawaitedWork
 	vm.warned = &p.warned
 	return vm, nil
 }
@@ -207,7 +207,7 @@ func (p *Pool) await(ctx context.Context, q *waitQueue, limit time.Duration) (*V
 	return nil, err
 }
 
-// reportFailure adds the module name to an error of Get, and reports the failure to Options.Failed.
+// reportFailure adds the module name to an error of Get, and reports the failure to Options.OnFailure.
 func (p *Pool) reportFailure(e *Error) error {
 	e.Module = p.prog.entry
 	p.engine.countFailure("", e.Kind)
@@ -217,19 +217,19 @@ func (p *Pool) reportFailure(e *Error) error {
 // Put returns a VM from Get to the pool, ending its call if necessary. The VM is discarded if it cannot run again, has
 // unfinished work, has reached its maximum number of calls, or the pool is closed.
 func (p *Pool) Put(vm *VM) {
-	if vm.active {
+	if vm.inCall {
 		vm.run.End()
 	}
 
-	if vm.warning != "" {
-		if _, logged := p.warned.LoadOrStore(vm.warning, true); !logged {
-			vm.log.Warn(vm.warning)
+	if vm.pendingWarning != "" {
+		if _, logged := p.warned.LoadOrStore(vm.pendingWarning, true); !logged {
+			vm.log.Warn(vm.pendingWarning)
 		}
-		vm.warning = ""
+		vm.pendingWarning = ""
 	}
 
-	loans := vm.loans
-	mustDiscard := !vm.reusable() || vm.uses >= poolUses
+	loans := vm.borrowerLoans
+	mustDiscard := !vm.reusable() || vm.endedCalls >= poolUses
 	if mustDiscard {
 		p.engine.discard(vm)
 	}
@@ -239,7 +239,7 @@ func (p *Pool) Put(vm *VM) {
 	switch {
 	case mustDiscard:
 		p.count--
-		p.engine.vms.Add(-1)
+		p.engine.liveVMs.Add(-1)
 	case p.waiting.handToOldest(vm): // a waiting caller has taken the VM
 	case p.closed:
 		p.idle = append(p.idle, vm)
@@ -257,8 +257,8 @@ func (p *Pool) Put(vm *VM) {
 // discard releases a VM that will not run again. If the script was interrupted for any reason, discard may also force a
 // garbage collection. A script that allocates in a loop can leave garbage of several times the size of the live heap.
 func (e *Engine) discard(vm *VM) {
-	e.watchdog.remove(&vm.slot)
-	if vm.slot.interruptKind != 0 || vm.runawayTimers > 0 {
+	e.watchdog.remove(&vm.watchdogSlot)
+	if vm.watchdogSlot.interruptKind != 0 || vm.runawayTimers > 0 {
 		vm.releaseMemory()
 		if e.garbage.collect(vm.limits.Heap / 4) {
 			e.watchdog.refreshHeap()
@@ -296,8 +296,8 @@ func (p *Pool) discardLongIdle() {
 // discardOldestIdle discards the n least recently used idle VMs. p.mu must be held.
 func (p *Pool) discardOldestIdle(n int) {
 	for _, vm := range p.idle[:n] {
-		p.engine.watchdog.remove(&vm.slot)
-		p.engine.vms.Add(-1)
+		p.engine.watchdog.remove(&vm.watchdogSlot)
+		p.engine.liveVMs.Add(-1)
 	}
 	p.count -= n
 	p.idle = slices.Delete(p.idle, 0, n)

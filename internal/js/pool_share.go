@@ -26,7 +26,7 @@ func (p *Pool) loansOf(route string) *routeLoans {
 // After that, its VM count must be below both Limits.VMs and the engine's remaining capacity. The second condition
 // keeps some VMs available even when several routes are overloaded. p.mu must be held.
 func (p *Pool) tryAddLoan(s *routeLoans) bool {
-	remaining := p.engine.vmMax.Load() - p.engine.lentVMs.Load()
+	remaining := p.engine.maxVMs.Load() - p.engine.lentVMs.Load()
 	if s.lent > 0 && (s.lent >= p.limits.VMs || int64(s.lent) >= remaining) {
 		return false
 	}
@@ -46,24 +46,24 @@ func (p *Pool) endLoan(s *routeLoans) {
 	}
 }
 
-// makeRoomForVM counts a VM that p is about to create, and adds p to the engine's list of pools. If the count then
+// countVMAndMakeRoom counts a VM that p is about to create, and adds p to the engine's list of pools. If the count then
 // exceeds the engine's limit, it discards idle VMs from any pool.
-func (e *Engine) makeRoomForVM(p *Pool) {
+func (e *Engine) countVMAndMakeRoom(p *Pool) {
 	p.mu.Lock()
 	e.poolsMu.Lock()
-	if !p.listed && !p.closed {
-		p.listed = true
+	if !p.isListedInEngine && !p.closed {
+		p.isListedInEngine = true
 		e.pools = append(e.pools, p)
 	}
 	var poolsToShrink []*Pool
-	if e.vms.Add(1) > e.vmMax.Load() {
+	if e.liveVMs.Add(1) > e.maxVMs.Load() {
 		poolsToShrink = slices.Clone(e.pools)
 	}
 	e.poolsMu.Unlock()
 	p.mu.Unlock()
 
 	for _, other := range poolsToShrink {
-		excess := e.vms.Load() - e.vmMax.Load()
+		excess := e.liveVMs.Load() - e.maxVMs.Load()
 		if excess <= 0 {
 			return
 		}
@@ -83,7 +83,7 @@ func (e *Engine) removePool(p *Pool) {
 }
 
 // VMs returns how many VMs the engine has, in all pools.
-func (e *Engine) VMs() int { return int(e.vms.Load()) }
+func (e *Engine) VMs() int { return int(e.liveVMs.Load()) }
 
 // Idle returns the number of idle VMs in all pools.
 func (e *Engine) Idle() (idle int) {

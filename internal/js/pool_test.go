@@ -233,7 +233,7 @@ func TestPoolReplacesVMs(t *testing.T) {
 	pool := e.NewPool(compiled(t, e, Limits{}, ts(`export const requestHandler = () => 1`)), Limits{}, nil)
 	defer pool.Close()
 	vm, _ := pool.Get(t.Context())
-	vm.uses = poolUses
+	vm.endedCalls = poolUses
 	pool.Put(vm)
 	if next, _ := pool.Get(t.Context()); next == vm {
 		t.Error("a VM past its uses was kept")
@@ -242,7 +242,7 @@ func TestPoolReplacesVMs(t *testing.T) {
 	vm, _ = pool.Get(t.Context())
 	vm.Start(t.Context(), 0, "scope") // not ended by its caller
 	pool.Put(vm)
-	if vm.active || vm.Scope() != nil {
+	if vm.inCall || vm.Scope() != nil {
 		t.Error("the call was not ended")
 	}
 }

@@ -61,15 +61,15 @@ func (vm *VM) missingHookError(hook int) *Error {
 
 // beginCall marks the VM as active and initializes its per-call state. It runs no JavaScript.
 func (vm *VM) beginCall(ctx context.Context, hook string, scope any) *Run {
-	if vm.active {
+	if vm.inCall {
 		panic("js: Start before the End of the previous call")
 	}
 
 	vm.ctx = ctx
 	vm.scope = scope
-	vm.active = true
+	vm.inCall = true
 	vm.callNumber++
-	vm.slot.begin(ctx)
+	vm.watchdogSlot.begin(ctx)
 	vm.run = Run{vm: vm, hook: hook}
 	return &vm.run
 }
@@ -84,7 +84,7 @@ func (r *Run) start(fn goja.Callable, args []goja.Value) *Run {
 		return r.fail(vm.contextError(vm.ctx))
 	}
 
-	vm.slot.enterScript()
+	vm.watchdogSlot.enterScript()
 	r.callHook(fn, args)
 	r.leaveScript()
 	return r
@@ -137,15 +137,15 @@ func (vm *VM) invoke(fn goja.Callable, args []goja.Value) (v goja.Value, err err
 // the last JavaScript had returned.
 func (r *Run) leaveScript() {
 	vm := r.vm
-	interruptKind := vm.slot.leaveScript()
+	interruptKind := vm.watchdogSlot.leaveScript()
 	if interruptKind == 0 && !r.done { // a finished call needs no heap check: its memory is about to be freed
-		interruptKind = vm.slot.checkHeap()
+		interruptKind = vm.watchdogSlot.checkHeap()
 	}
 
 	if interruptKind != 0 && !vm.unusable {
 		r.fail(vm.interruptError(interruptKind, nil))
 	}
-	vm.releasePermit()
+	vm.releaseBodyPermit()
 }
 
 // recordResult records the hook's return value.
@@ -191,7 +191,7 @@ func (r *Run) runLoop() {
 		// The script has sent part of a response, which resets its CPU time as a wait does.
 		if vm.cpuResetPending {
 			vm.cpuResetPending = false
-			vm.slot.resetCPUTime()
+			vm.watchdogSlot.resetCPUTime()
 		}
 		if vm.loop.runNext(vm) {
 			r.recoverFromOldTimer()
@@ -225,11 +225,11 @@ func (r *Run) Resume() bool {
 	}
 
 	// Only a real wait resets the script's CPU time.
-	vm.slot.ctx = vm.callCtx //nolint:fatcontext // it replaces the context, and derives none
+	vm.watchdogSlot.ctx = vm.callCtx //nolint:fatcontext // it replaces the context, and derives none
 	if r.waited {
-		vm.slot.enterScript()
+		vm.watchdogSlot.enterScript()
 	} else {
-		vm.slot.resumeScript()
+		vm.watchdogSlot.resumeScript()
 	}
 	r.waited = false
 
@@ -239,10 +239,10 @@ func (r *Run) Resume() bool {
 }
 
 // Wait runs the call until it settles, times out or is canceled, and returns its result. The error is an *Error.
-func (r *Run) Wait() (goja.Value, error) { return r.WaitEach(nil) }
+func (r *Run) Wait() (goja.Value, error) { return r.WaitWithCallback(nil) }
 
-// WaitEach is like Wait, but calls the given function each time it is about to block. The function may be nil.
-func (r *Run) WaitEach(beforeBlocking func()) (goja.Value, error) {
+// WaitWithCallback is like Wait, but calls the given function each time it is about to block. The function may be nil.
+func (r *Run) WaitWithCallback(beforeBlocking func()) (goja.Value, error) {
 	for !r.Resume() {
 		if beforeBlocking != nil {
 			beforeBlocking()
@@ -262,7 +262,7 @@ func (r *Run) WaitEach(beforeBlocking func()) (goja.Value, error) {
 // run_leftover.go.
 func (r *Run) End() {
 	vm := r.vm
-	if !vm.active {
+	if !vm.inCall {
 		return
 	}
 
@@ -271,14 +271,14 @@ func (r *Run) End() {
 	if r.unfinishedErr != nil && r.err == nil && vm.loop.hasUnfinishedWork() {
 		*r.unfinishedErr = r.fail(&Error{Kind: Unfinished, Message: failUnfinished}).err
 	}
-	if r.err != nil && !r.err.usedStub {
+	if r.err != nil && !r.err.causedByStubImport {
 		vm.engine.countFailure(r.hook, r.err.Kind)
 	}
 
 	r.handleUnfinishedWork()
-	vm.active = false
+	vm.inCall = false
 	vm.scope = nil
-	vm.token = nil
+	vm.callToken = nil
 
 	for _, e := range r.TakeUnhandledRejections() {
 		vm.reportUnawaitedWork(e)
@@ -299,7 +299,7 @@ func (r *Run) End() {
 	vm.cancel = nil
 	vm.deadline = nil
 	vm.ctx = nil
-	vm.slot.ctx = nil
+	vm.watchdogSlot.ctx = nil
 	vm.bodies = nil
 	vm.cpuResetPending = false
 	vm.loop.reset()
@@ -311,13 +311,13 @@ func (r *Run) End() {
 	if vm.heldWeakRefs != nil {
 		vm.releaseWeakRefs()
 	}
-	if len(vm.causes) > 0 {
-		clear(vm.causes)
-		vm.causes = vm.causes[:0]
+	if len(vm.goCauses) > 0 {
+		clear(vm.goCauses)
+		vm.goCauses = vm.goCauses[:0]
 	}
 
 	r.value = nil
 	r.promise = nil
 	r.done = true
-	vm.uses++
+	vm.endedCalls++
 }

@@ -116,22 +116,22 @@ func (vm *VM) wrapSettle(settle func(any) error) func(goja.Value) {
 // RunBlocking calls fn, a slow Go function, on this goroutine without charging its time to the CPU limit. fn must not
 // use the VM. It should return when VM.Context is done.
 func (vm *VM) RunBlocking(fn func()) {
-	if !vm.slot.isInScript() { // not called by a script
+	if !vm.watchdogSlot.isInScript() { // not called by a script
 		fn()
 		return
 	}
 
-	if vm.slot.leaveScript() == 0 { // not interrupted
-		vm.slot.checkHeap()
+	if vm.watchdogSlot.leaveScript() == 0 { // not interrupted
+		vm.watchdogSlot.checkHeap()
 	}
-	vm.releasePermit()
+	vm.releaseBodyPermit()
 
-	ticksBefore := vm.slot.watchdog.ticks.Load()
+	ticksBefore := vm.watchdogSlot.watchdog.ticks.Load()
 	defer func() {
-		if vm.slot.watchdog.ticks.Load()-ticksBefore > 1 {
-			vm.slot.enterScript() // fn blocked for more than one watchdog tick, so reset the script's CPU time
+		if vm.watchdogSlot.watchdog.ticks.Load()-ticksBefore > 1 {
+			vm.watchdogSlot.enterScript() // fn blocked for more than one watchdog tick, so reset the script's CPU time
 		} else {
-			vm.slot.resumeScript()
+			vm.watchdogSlot.resumeScript()
 		}
 		vm.prepareToProcessBodies()
 	}()
@@ -147,11 +147,11 @@ const minWork = 32 << 10
 // context still apply. Unlike with RunBlocking, fn may use the VM and may throw. Use Async for work that takes more
 // than a few microseconds per KiB.
 func (vm *VM) RunOutsideCPULimit(size int, fn func()) {
-	if size < minWork || vm.slot.exempt || !vm.slot.isInScript() {
+	if size < minWork || vm.watchdogSlot.exempt || !vm.watchdogSlot.isInScript() {
 		fn()
 		return
 	}
-	vm.slot.runExempt(fn)
+	vm.watchdogSlot.runExempt(fn)
 }
 
 // runRecovering calls fn and converts an exception or panic to an error.
@@ -252,7 +252,7 @@ func (vm *VM) Must(err error) {
 func (vm *VM) ThrowType(format string, args ...any) {
 	err := Errorf(format, args...)
 	obj := vm.rt.NewTypeError("%s", err.Error())
-	if len(vm.causes) < maxCauses/2 { // leave room for the causes that decide how a run has failed
+	if len(vm.goCauses) < maxCauses/2 { // leave room for the causes that decide how a run has failed
 		vm.rememberCause(obj, err)
 	}
 	panic(obj)

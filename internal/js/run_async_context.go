@@ -110,14 +110,14 @@ func (t *asyncTracker) Grab() any {
 
 	// A timer of an earlier call is registering this reaction. Return a token that matches no call, so that the
 	// reaction does not run as part of the current call.
-	if t.inEarlierCall && t.loop.timers.keptTimerHasRun {
+	if t.inEarlierCall && t.loop.timers.earlierCallTimerHasRun {
 		return &callToken{}
 	}
 
-	if t.token == nil || t.token.call != t.callNumber || t.token.context != value {
-		t.token = &callToken{call: t.callNumber, context: value}
+	if t.callToken == nil || t.callToken.call != t.callNumber || t.callToken.context != value {
+		t.callToken = &callToken{call: t.callNumber, context: value}
 	}
-	return t.token
+	return t.callToken
 }
 
 // Resumed is called before a reaction runs. It sets t.inEarlierCall if an earlier call registered the reaction.

@@ -15,7 +15,7 @@ func workEngine() *Engine {
 	return NewEngine(Options{Hooks: testHooks, Globals: []Global{
 		{"text", func(vm *VM) goja.Value { return vm.Runtime().ToValue(text) }},
 		{"readJson", func(vm *VM) goja.Value {
-			return vm.Func("readJson", 0, func(goja.FunctionCall) goja.Value {
+			return vm.NewFunction("readJson", 0, func(goja.FunctionCall) goja.Value {
 				return must(vm.ParseJSON([]byte(text)))
 			})
 		}},

@@ -11,7 +11,7 @@ func (r *Run) Do(fn func() error) error {
 		return errors.New("js: the VM has been interrupted and cannot run any more")
 	}
 
-	vm.slot.enterScript()
+	vm.watchdogSlot.enterScript()
 	var err error
 	if caught := vm.runRecovering(func() { err = fn() }); caught != nil {
 		e := vm.convertError(caught, Throw)

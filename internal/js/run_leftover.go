@@ -64,7 +64,7 @@ func DiscardAfterUse(vm *VM) { vm.mustNotReuse = true }
 
 // CallsWithLeftoverWork returns the number of calls on vm that ended with pending timers or promise callbacks. Such
 // code may run during a later call.
-func CallsWithLeftoverWork(vm *VM) int { return vm.leftovers }
+func CallsWithLeftoverWork(vm *VM) int { return vm.callsWithLeftovers }
 
 // HasUnawaitedWork reports whether the running call has a pending operation or an unhandled rejection.
 func HasUnawaitedWork(vm *VM) bool { return vm.loop.hasUnfinishedWork() || len(vm.rejected) > 0 }
@@ -79,8 +79,8 @@ type Unread interface {
 	Buffer(limit int64, deadline time.Time) (int64, error)
 }
 
-// TrackUnread registers b to be buffered if it is still open when the call ends.
-func TrackUnread(vm *VM, b Unread) {
+// BufferIfUnreadAtEnd registers b to be buffered if it is still open when the call ends.
+func BufferIfUnreadAtEnd(vm *VM, b Unread) {
 	if _, shared := vm.scope.(SharedScope); shared {
 		vm.unread = append(slices.DeleteFunc(vm.unread, func(b Unread) bool { return !b.Open() }), b)
 	}
@@ -97,7 +97,7 @@ func (vm *VM) bufferUnread() {
 			room -= n
 			if err != nil {
 				vm.mustNotReuse = true
-				vm.warning = warnUnread
+				vm.pendingWarning = warnUnread
 			}
 		}
 	}
@@ -110,7 +110,7 @@ func (vm *VM) bufferUnread() {
 func (r *Run) recoverFromOldTimer() {
 	vm := r.vm
 	timers := &vm.loop.timers
-	earlierTimerFailed := vm.inEarlierCall && timers.keptTimerHasRun && r.err != nil
+	earlierTimerFailed := vm.inEarlierCall && timers.earlierCallTimerHasRun && r.err != nil
 	if !earlierTimerFailed || vm.runawayTimers == maxRunaways {
 		return
 	}
@@ -119,30 +119,30 @@ func (r *Run) recoverFromOldTimer() {
 	}
 
 	vm.log.Error("a timer that outlived its hook was stopped", zap.Error(r.err))
-	vm.slot.leaveScript()
-	vm.slot.growth.resetCharge(readHeapSize())
+	vm.watchdogSlot.leaveScript()
+	vm.watchdogSlot.heapGrowth.resetChargedGrowth(readHeapSize())
 	vm.rt.ClearInterrupt()
 	vm.interrupted.Store(false)
 
 	// Undo what the interrupt has recorded.
-	vm.slot.interruptKind = 0
+	vm.watchdogSlot.interruptKind = 0
 	vm.exceededMatchLimit = ""
 	vm.unusable = false
 	vm.inEarlierCall = false
 
 	vm.mustNotReuse = true
-	vm.warning = warnTimerIO
+	vm.pendingWarning = warnTimerIO
 	r.err = nil
 	r.done = false
 
 	vm.runawayTimers++
 	if vm.runawayTimers == maxRunaways {
-		timers.kept = nil
+		timers.ofEarlierCalls = nil
 	}
-	vm.slot.enterScript()
+	vm.watchdogSlot.enterScript()
 }
 
-// reportUnawaitedWork calls [Pool.Lost], unless the call has failed, which its caller reports.
+// reportUnawaitedWork calls [Pool.OnUnawaitedWork], unless the call has failed, which its caller reports.
 func (vm *VM) reportUnawaitedWork(cause *Error) {
 	if vm.onLost != nil && vm.run.err == nil {
 		vm.onLost(cause)
@@ -156,7 +156,7 @@ func (r *Run) handleUnfinishedWork() {
 	loop := &vm.loop
 	timers := &vm.loop.timers
 	switch {
-	case vm.loans == nil:
+	case vm.borrowerLoans == nil:
 		// No route has borrowed the VM yet, so this call ran the top-level code. Keep the VM, because that code would
 		// leave the same unfinished work on a replacement.
 	case vm.unusable, !r.done, vm.callCtx != nil && vm.callCtx.Err() != nil: // the call was cut short
@@ -164,7 +164,7 @@ func (r *Run) handleUnfinishedWork() {
 	case loop.hasUnfinishedWork():
 		vm.mustNotReuse = true
 		if r.err == nil {
-			vm.warning = warnCanceled
+			vm.pendingWarning = warnCanceled
 			vm.reportUnawaitedWork(nil) // nil: canceled, rather than thrown
 		}
 	}
@@ -172,12 +172,12 @@ func (r *Run) handleUnfinishedWork() {
 	if vm.unread != nil {
 		vm.bufferUnread()
 	}
-	if vm.pendingReactions > 0 || len(timers.ofCall) > 0 || len(timers.kept) > 0 {
+	if vm.pendingReactions > 0 || len(timers.ofCurrentCall) > 0 || len(timers.ofEarlierCalls) > 0 {
 		vm.pendingReactions = 0
-		vm.leftovers++
+		vm.callsWithLeftovers++
 	}
 
-	if len(timers.ofCall) == 0 {
+	if len(timers.ofCurrentCall) == 0 {
 		return
 	}
 	if _, mayKeepTimers := vm.scope.(SharedScope); !mayKeepTimers || vm.mustNotReuse {
@@ -190,20 +190,20 @@ func (r *Run) handleUnfinishedWork() {
 	if vm.bodies != nil {
 		bodyBytes = vm.bodies.size.Load()
 	}
-	for _, timer := range slices.Backward(timers.ofCall) {
+	for _, timer := range slices.Backward(timers.ofCurrentCall) {
 		if !timer.endsWithCall {
 			timer.context = nil
 			timer.fromEarlierCall = true
 			timer.heldBytes += bodyBytes
 			bodyBytes = 0
-			timers.kept.insert(timer)
-			vm.warning = warnTimer
+			timers.ofEarlierCalls.insert(timer)
+			vm.pendingWarning = warnTimer
 		}
 	}
 
-	if timers.kept.exceedsLimits(vm.limits.Body) {
+	if timers.ofEarlierCalls.exceedsLimits(vm.limits.Body) {
 		vm.mustNotReuse = true
-		vm.warning = warnTimers
+		vm.pendingWarning = warnTimers
 	}
 }
 
@@ -225,7 +225,7 @@ func (q timerQueue) exceedsLimits(maxHeld int64) bool {
 // a separate call, so that a failing timer does not fail a request.
 func runOverdueTimers(ctx context.Context, vm *VM) bool {
 	timers := &vm.loop.timers
-	if !timers.kept.hasDue() {
+	if !timers.ofEarlierCalls.hasDue() {
 		return true
 	}
 
@@ -234,8 +234,8 @@ func runOverdueTimers(ctx context.Context, vm *VM) bool {
 	// The body of the call is this Go function instead of a hook. It takes no arguments.
 	r.start(func(goja.Value, ...goja.Value) (goja.Value, error) {
 		now := time.Now()
-		for len(timers.kept) > 0 && !timers.kept[0].due.After(now) && vm.reusable() {
-			timers.fire(vm, &timers.kept)
+		for len(timers.ofEarlierCalls) > 0 && !timers.ofEarlierCalls[0].due.After(now) && vm.reusable() {
+			timers.fire(vm, &timers.ofEarlierCalls)
 		}
 		return goja.Undefined(), nil
 	}, nil)
@@ -243,7 +243,7 @@ func runOverdueTimers(ctx context.Context, vm *VM) bool {
 	failed := !vm.reusable() || vm.loop.hasUnfinishedWork()
 	r.End()
 	if failed {
-		vm.warning = warnTimerIO
+		vm.pendingWarning = warnTimerIO
 	}
 	return vm.reusable()
 }

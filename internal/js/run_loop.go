@@ -35,7 +35,7 @@ type completion func()
 // settle exactly once, from any goroutine. fn then runs on the event loop, where it may use the VM. If the call ends
 // first, fn is dropped and the VM is not reused. Pending panics outside a call.
 func (vm *VM) Pending() (settle func(fn func())) {
-	if !vm.active {
+	if !vm.inCall {
 		panic("js: Pending outside of a call")
 	}
 
@@ -106,18 +106,18 @@ func (vm *VM) addAbandonableOperation() (settle func(fn func()), abandon func() 
 // [Subscribe].
 func (l *loop) hasUnfinishedWork() bool { return l.pending > l.abandoned }
 
-// nextTimers returns the queue that holds the next timer to run: timers.ofCall for the current call, or
+// nextTimers returns the queue that holds the next timer to run: timers.ofCurrentCall for the current call, or
 // timers.ofEarlierCalls. The latter is skipped while the current call has an asynchronous operation pending. At other
 // times its timers must run, because the call may be awaiting a promise that one of them resolves.
 func (l *loop) nextTimers() *timerQueue {
 	t := &l.timers
-	if len(t.kept) == 0 || l.hasUnfinishedWork() {
-		return &t.ofCall
+	if len(t.ofEarlierCalls) == 0 || l.hasUnfinishedWork() {
+		return &t.ofCurrentCall
 	}
-	if earlierCallIsFirst := len(t.ofCall) == 0 || !t.kept[0].due.After(t.ofCall[0].due); earlierCallIsFirst {
-		return &t.kept
+	if earlierCallIsFirst := len(t.ofCurrentCall) == 0 || !t.ofEarlierCalls[0].due.After(t.ofCurrentCall[0].due); earlierCallIsFirst {
+		return &t.ofEarlierCalls
 	}
-	return &t.ofCall
+	return &t.ofCurrentCall
 }
 
 // runNext runs one completion or timer that is ready, and reports whether there was one.
@@ -143,9 +143,9 @@ func (l *loop) runNext(vm *VM) bool {
 	if !q.hasDue() {
 		return false
 	}
-	if q == &l.timers.kept { // do not charge the CPU time of an earlier call's timer to this call
-		vm.slot.resetCPUTime()
-		defer vm.slot.resetCPUTime()
+	if q == &l.timers.ofEarlierCalls { // do not charge the CPU time of an earlier call's timer to this call
+		vm.watchdogSlot.resetCPUTime()
+		defer vm.watchdogSlot.resetCPUTime()
 	}
 	l.timers.fire(vm, q)
 	return true
@@ -242,7 +242,7 @@ func (r *Run) Await(v goja.Value) (goja.Value, error) {
 
 	// [Run.End] normally counts the failure in r.err. Count it here, because it is about to be cleared. An error that
 	// comes from the stub of an unresolved import does not count.
-	if r.err != nil && !r.err.usedStub {
+	if r.err != nil && !r.err.causedByStubImport {
 		vm.engine.countFailure(r.hook, r.err.Kind)
 	}
 
@@ -252,7 +252,7 @@ func (r *Run) Await(v goja.Value) (goja.Value, error) {
 	r.err = nil
 	r.done = false
 
-	vm.slot.enterScript()
+	vm.watchdogSlot.enterScript()
 	r.continueLoop()
 	r.leaveScript()
 	return r.Wait()

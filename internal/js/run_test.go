@@ -59,7 +59,7 @@ func TestResume(t *testing.T) {
 	var settle func(func())
 	var resolve func(goja.Value)
 	e := NewEngine(Options{Hooks: testHooks, Globals: []Global{{"outside", func(vm *VM) goja.Value {
-		return vm.Func("outside", 0, func(goja.FunctionCall) goja.Value {
+		return vm.NewFunction("outside", 0, func(goja.FunctionCall) goja.Value {
 			var p goja.Value
 			p, resolve, _ = vm.NewPromise()
 			settle = vm.Pending()
@@ -189,7 +189,7 @@ func TestTimers(t *testing.T) {
 func TestForeignContinuation(t *testing.T) {
 	var scopes []any
 	e := NewEngine(Options{Hooks: testHooks, Globals: []Global{{"scope", func(vm *VM) goja.Value {
-		return vm.Func("scope", 0, func(goja.FunctionCall) goja.Value {
+		return vm.NewFunction("scope", 0, func(goja.FunctionCall) goja.Value {
 			scopes = append(scopes, vm.Scope(), vm.CallNumber())
 			return goja.Undefined()
 		})
@@ -328,7 +328,7 @@ func TestTimerException(t *testing.T) {
 func TestAsync(t *testing.T) {
 	t.Run("panic in work", func(t *testing.T) {
 		e := NewEngine(Options{Hooks: testHooks, Globals: []Global{{"f", func(vm *VM) goja.Value {
-			return vm.Func("f", 0, func(goja.FunctionCall) goja.Value {
+			return vm.NewFunction("f", 0, func(goja.FunctionCall) goja.Value {
 				return Async(vm, func(context.Context) (int, error) { panic("in work") }, nil)
 			})
 		}}}})
@@ -341,7 +341,7 @@ func TestAsync(t *testing.T) {
 
 	t.Run("exception in convert", func(t *testing.T) {
 		e := NewEngine(Options{Hooks: testHooks, Globals: []Global{{"f", func(vm *VM) goja.Value {
-			return vm.Func("f", 0, func(goja.FunctionCall) goja.Value {
+			return vm.NewFunction("f", 0, func(goja.FunctionCall) goja.Value {
 				return Async(vm, func(context.Context) (int, error) { return 1, nil }, func(vm *VM, n int) goja.Value {
 					vm.ThrowType("bad %d", n)
 					return nil

@@ -29,11 +29,11 @@ type timerQueue []timer
 
 // timers holds the pending timers of a VM.
 type timers struct {
-	ofCall          timerQueue // set during the running call
-	kept            timerQueue // left by earlier calls
-	keptTimerHasRun bool       // whether a timer of an earlier call has run during this call
-	lastID          int64
-	clock           *time.Timer // shared by all timers; created on first use
+	ofCurrentCall          timerQueue // set during the running call
+	ofEarlierCalls         timerQueue // left by earlier calls
+	earlierCallTimerHasRun bool       // whether a timer of an earlier call has run during this call
+	lastID                 int64
+	clock                  *time.Timer // shared by all timers; created on first use
 }
 
 // maxTimers is how many timers a call may have at a time.
@@ -41,18 +41,18 @@ const maxTimers = 10000
 
 // add sets a timer for the running script, and returns its ID.
 func (t *timers) add(vm *VM, entry timer) int64 {
-	if !vm.active {
+	if !vm.inCall {
 		return 0
 	}
-	if len(t.ofCall) >= maxTimers {
+	if len(t.ofCurrentCall) >= maxTimers {
 		vm.Throw(errTooManyTimers)
 	}
 
 	t.lastID++
 	entry.id = t.lastID
 	entry.context = vm.AsyncContext()
-	entry.fromEarlierCall = vm.inEarlierCall && t.keptTimerHasRun
-	t.ofCall.insert(entry)
+	entry.fromEarlierCall = vm.inEarlierCall && t.earlierCallTimerHasRun
+	t.ofCurrentCall.insert(entry)
 	return entry.id
 }
 
@@ -64,7 +64,7 @@ func (q *timerQueue) insert(e timer) {
 }
 
 func (t *timers) clear(id int64) {
-	for _, q := range [...]*timerQueue{&t.ofCall, &t.kept} {
+	for _, q := range [...]*timerQueue{&t.ofCurrentCall, &t.ofEarlierCalls} {
 		if i := slices.IndexFunc(*q, func(e timer) bool { return e.id == id }); i >= 0 {
 			*q = slices.Delete(*q, i, i+1)
 			return
@@ -88,13 +88,13 @@ func (t *timers) fire(vm *VM, q *timerQueue) {
 
 	vm.SetAsyncContext(entry.context)
 	vm.inEarlierCall = entry.fromEarlierCall
-	t.keptTimerHasRun = t.keptTimerHasRun || entry.fromEarlierCall
+	t.earlierCallTimerHasRun = t.earlierCallTimerHasRun || entry.fromEarlierCall
 	_, err := vm.invoke(entry.fn, entry.args)
 	if err != nil {
 		vm.handleUncaught(err, "uncaught exception in a timer")
 		if entry.fromEarlierCall {
 			vm.mustNotReuse = true
-			vm.warning = warnTimerIO
+			vm.pendingWarning = warnTimerIO
 		}
 	}
 
@@ -119,12 +119,12 @@ func (t *timers) arm(due time.Time) <-chan time.Time {
 	return t.clock.C
 }
 
-// reset drops the timers of a call that has ended. Those in t.kept remain.
+// reset drops the timers of a call that has ended. Those in t.ofEarlierCalls remain.
 func (t *timers) reset() {
-	t.keptTimerHasRun = false
-	if len(t.ofCall) > 0 {
-		clear(t.ofCall)
-		t.ofCall = t.ofCall[:0]
+	t.earlierCallTimerHasRun = false
+	if len(t.ofCurrentCall) > 0 {
+		clear(t.ofCurrentCall)
+		t.ofCurrentCall = t.ofCurrentCall[:0]
 	}
 	if t.clock != nil {
 		t.clock.Stop()
@@ -159,7 +159,7 @@ func (vm *VM) runCompletion(fn func()) {
 // function takes a delay in milliseconds as its second argument.
 func newTimer(name string, hasDelay, repeat bool) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
-		return vm.Func(name, 1, func(call goja.FunctionCall) goja.Value {
+		return vm.NewFunction(name, 1, func(call goja.FunctionCall) goja.Value {
 			fn, ok := goja.AssertFunction(call.Argument(0))
 			if !ok {
 				vm.ThrowType("%s: the callback must be a function", name)
@@ -201,7 +201,7 @@ func SetCallTimeout(vm *VM, fn goja.Callable, delay goja.Value) {
 
 func newClearTimer(name string) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
-		return vm.Func(name, 1, func(call goja.FunctionCall) goja.Value {
+		return vm.NewFunction(name, 1, func(call goja.FunctionCall) goja.Value {
 			if v := call.Argument(0); goja.IsNumber(v) {
 				vm.loop.timers.clear(v.ToInteger())
 			}

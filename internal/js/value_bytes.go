@@ -10,9 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
-// Bytes returns the bytes of a string (as UTF-8), an ArrayBuffer, a typed array or a DataView, and false for any other
-// value. Buffer contents are not copied: the caller must not modify them or retain them beyond the call.
-func (vm *VM) Bytes(v goja.Value) ([]byte, bool) {
+// BytesOf returns the bytes of a string (as UTF-8), an ArrayBuffer, a typed array or a DataView, and false for any
+// other value. Buffer contents are not copied: the caller must not modify them or retain them beyond the call.
+func (vm *VM) BytesOf(v goja.Value) ([]byte, bool) {
 	if s, ok := v.(goja.String); ok {
 		return utf8Bytes(s), true
 	}
@@ -21,7 +21,7 @@ func (vm *VM) Bytes(v goja.Value) ([]byte, bool) {
 	if !ok {
 		return nil, false
 	}
-	if isBuffer(obj) {
+	if isArrayBuffer(obj) {
 		return bufferBytes(obj)
 	}
 	if obj.ClassName() == "String" { // a String object, as from new String("a")
@@ -30,7 +30,7 @@ func (vm *VM) Bytes(v goja.Value) ([]byte, bool) {
 
 	// A typed array or a DataView is a part of its buffer.
 	buffer, ok := obj.Get("buffer").(*goja.Object)
-	if !ok || !isBuffer(buffer) {
+	if !ok || !isArrayBuffer(buffer) {
 		return nil, false
 	}
 	data, ok := bufferBytes(buffer)
@@ -72,7 +72,7 @@ func utf8Bytes(s goja.String) []byte {
 }
 
 // isArrayBuffer reports whether obj is an ArrayBuffer. ClassName cannot tell, because goja returns "Object".
-func isBuffer(obj *goja.Object) bool { return obj.ExportType() == jsval.ArrayBufferType }
+func isArrayBuffer(obj *goja.Object) bool { return obj.ExportType() == jsval.ArrayBufferType }
 
 func bufferBytes(obj *goja.Object) ([]byte, bool) {
 	b, ok := obj.Export().(goja.ArrayBuffer)
@@ -85,6 +85,6 @@ func bufferBytes(obj *goja.Object) ([]byte, bool) {
 // ArrayBuffer returns an ArrayBuffer backed by b. The script takes ownership of b, which is not copied.
 func (vm *VM) ArrayBuffer(b []byte) goja.Value {
 	vm.rt.Get("ArrayBuffer") // the lookup installs the size-limited constructor
-	vm.limitTransfer()
+	vm.limitArrayBufferTransfer()
 	return vm.rt.ToValue(vm.rt.NewArrayBuffer(b))
 }

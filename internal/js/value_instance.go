@@ -21,7 +21,7 @@ type instance struct {
 	addedNames map[string]bool // string keys of the added properties, which shadow the Go data
 }
 
-// instanceTraps is the [VM.Value] key of the proxy traps that all instances on a VM share.
+// instanceTraps is the [VM.CachedValue] key of the proxy traps that all instances on a VM share.
 type instanceTraps struct{}
 
 // NewInstance returns an object that exposes the properties of data. Scripts can add more properties. A new property is
@@ -31,7 +31,7 @@ func (vm *VM) NewInstance(data goja.DynamicObject, proto *goja.Object) *goja.Obj
 	target := vm.rt.NewDynamicObject(i)
 	vm.Must(target.SetPrototype(proto))
 
-	traps := vm.Value(instanceTraps{}, newInstanceTraps).(*goja.ProxyTrapConfig)
+	traps := vm.CachedValue(instanceTraps{}, newInstanceTraps).(*goja.ProxyTrapConfig)
 	i.proxy = vm.rt.ToValue(vm.rt.NewProxy(target, traps)).(*goja.Object)
 	return i.proxy
 }

@@ -85,7 +85,7 @@ func (vm *VM) hostExport(call goja.FunctionCall) goja.Value {
 		vm.ThrowType("module %q not found", name)
 	}
 
-	cache := vm.Value(hostModules{}, func(*VM) any { return map[string]*goja.Object{} }).(map[string]*goja.Object)
+	cache := vm.CachedValue(hostModules{}, func(*VM) any { return map[string]*goja.Object{} }).(map[string]*goja.Object)
 	obj := cache[name]
 	if obj == nil {
 		obj = vm.NewLazyObject(m.Exports)

@@ -77,25 +77,25 @@ type VM struct {
 	prog   *Program
 	limits Limits
 	log    *zap.Logger
-	onLost func(*Error) // see [Pool.Lost]
+	onLost func(*Error) // see [Pool.OnUnawaitedWork]
 	warned *sync.Map    // Pool.warned; nil outside a pool
 
-	slot       watchSlot
-	loop       loop
-	run        Run
-	memberMask uint32 // bit i is set if hook i was found under a name from Options.Members
+	watchdogSlot      watchSlot
+	loop              loop
+	run               Run
+	defaultExportMask uint32 // bit i is set if hook i was found under a name from Options.DefaultExportMethods
 
 	ctx           context.Context // the context passed to Start
 	scope         any
 	callNumber    uint64 // sequence number of the latest call
-	active        bool   // a call has begun and not ended
+	inCall        bool   // a call has begun and not ended
 	inEarlierCall bool   // whether a timer or promise callback of an earlier call is running
-	token         *callToken
+	callToken     *callToken
 
-	pendingReactions int      // promise reactions of this call that have not run
-	leftovers        int      // calls that ended with pending timers or promise callbacks
-	runawayTimers    int      // timers of earlier calls that exceeded a limit; see Run.recoverFromOldTimer
-	unread           []Unread // bodies to buffer when the call ends; see TrackUnread
+	pendingReactions   int      // promise reactions of this call that have not run
+	callsWithLeftovers int      // calls that ended with pending timers or promise callbacks
+	runawayTimers      int      // timers of earlier calls that exceeded a limit; see Run.recoverFromOldTimer
+	unread             []Unread // bodies to buffer when the call ends; see BufferIfUnreadAtEnd
 
 	callCtx         context.Context // ctx with Limits.Timeout applied; nil until VM.Context creates it
 	cancel          context.CancelCauseFunc
@@ -103,7 +103,7 @@ type VM struct {
 	cpuResetPending bool        // whether the script has sent part of a response since its CPU limit restarted
 	bodies          *Bodies     // nil until the call buffers a body that may be large
 	permitTimer     *time.Timer // expires the permit to process a large body (see prepareToProcessBodies); may be nil
-	loans           *routeLoans // VM count of the route that has borrowed this VM
+	borrowerLoans   *routeLoans // VM count of the route that has borrowed this VM
 
 	// These belong to the limits on built-ins.
 	nativeDepth        int         // nesting depth of the built-ins that limitRecursion wraps
@@ -112,15 +112,15 @@ type VM struct {
 	interrupted        atomic.Bool // set by an interrupt; read by stopIfInterrupted
 
 	// These are results of the top-level code.
-	data          map[string][]byte // set by a program's first run; see Program.Data
-	abandonedWork bool              // the top-level code ended with timers or operations pending
+	data            map[string][]byte // set by a program's first run; see Program.DataExportJSON
+	leftWorkPending bool              // the top-level code ended with timers or operations pending
 
 	// The pool decides by these whether to keep the VM.
-	uses         int // number of calls that have ended
-	idleSince    time.Time
-	unusable     bool   // interrupted, overflowed or panicked: must not run again
-	mustNotReuse bool   // a call left work unfinished, so the pool must discard the VM
-	warning      string // a warning about unfinished work, which the pool logs
+	endedCalls     int // number of calls that have ended
+	idleSince      time.Time
+	unusable       bool   // interrupted, overflowed or panicked: must not run again
+	mustNotReuse   bool   // a call left work unfinished, so the pool must discard the VM
+	pendingWarning string // a warning about unfinished work, which the pool logs
 
 	reuseConditions []func(context.Context) bool // see ReuseWhile
 	unsetVariables  []unsetVariable              // nil once warnAboutSecretsInEnv has run
@@ -128,21 +128,21 @@ type VM struct {
 
 // scriptMemory groups the VM fields that refer to the goja runtime. These fields keep all of the script's memory alive.
 type scriptMemory struct {
-	rt              *goja.Runtime
-	hooks           []goja.Callable // indexed like Options.Hooks; nil for hooks that the module lacks
-	values          map[any]any
-	originalGlobals *goja.Object      // goja's own global object
-	regex           *goja.Object      // the RegExp constructor; nil until regular expressions are used
-	translation     *translationState // nil until a regular expression is translated
-	lazyBuiltins    []*lazyBuiltins   // one per object with limited built-ins
-	heldWeakRefs    []*weakRef        // WeakRefs whose targets must stay alive until the call ends
-	joining         []*goja.Object    // arrays that are being joined
-	json            *jsjson.Codec     // nil until JSON is parsed or written
-	causes          []goCause         // Go errors that this call has converted to JavaScript errors
-	rejected        []*goja.Promise   // promises of this call that were rejected without a handler
-	asyncContext    *asyncContext     // nil until SetAsyncContext sets a value
-	recorder        *unsetRecorder    // nil unless the top level is running and has used process
-	args            [4]goja.Value
+	rt                *goja.Runtime
+	hooks             []goja.Callable // indexed like Options.Hooks; nil for hooks that the module lacks
+	values            map[any]any
+	originalGlobals   *goja.Object      // goja's own global object
+	regexpConstructor *goja.Object      // the RegExp constructor; nil until regular expressions are used
+	translation       *translationState // nil until a regular expression is translated
+	lazyBuiltins      []*lazyBuiltins   // one per object with limited built-ins
+	heldWeakRefs      []*weakRef        // WeakRefs whose targets must stay alive until the call ends
+	arraysBeingJoined []*goja.Object    // arrays that are being joined
+	json              *jsjson.Codec     // nil until JSON is parsed or written
+	goCauses          []goCause         // Go errors that this call has converted to JavaScript errors
+	rejected          []*goja.Promise   // promises of this call that were rejected without a handler
+	asyncContext      *asyncContext     // nil until SetAsyncContext sets a value
+	recorder          *unsetRecorder    // nil unless the top level is running and has used process
+	args              [4]goja.Value
 }
 
 // Runtime returns the goja runtime. While a script is running, its RunString and RunScript panic as eval does, because
@@ -156,9 +156,9 @@ func (vm *VM) Program() *Program { return vm.prog }
 // Limits returns the limits of the VM's pool, with defaults filled in.
 func (vm *VM) Limits() Limits { return vm.limits }
 
-// IsMemberHook reports whether the given hook is a method of the default export that is listed in Options.Members. Such
-// a method may have a different signature than the regular hook.
-func (vm *VM) IsMemberHook(hook int) bool { return vm.memberMask&(1<<hook) != 0 }
+// IsMemberHook reports whether the given hook is a method of the default export that is listed in
+// Options.DefaultExportMethods. Such a method may have a different signature than the regular hook.
+func (vm *VM) IsMemberHook(hook int) bool { return vm.defaultExportMask&(1<<hook) != 0 }
 
 // Logger returns the logger that receives this VM's console output.
 func (vm *VM) Logger() *zap.Logger { return vm.log }
@@ -209,7 +209,7 @@ func (vm *VM) Scope() any {
 // and while a callback from an earlier call runs. A host object can store the number to detect use after its call has
 // ended.
 func (vm *VM) CallNumber() uint64 {
-	if !vm.active || vm.inEarlierCall {
+	if !vm.inCall || vm.inEarlierCall {
 		return 0
 	}
 	return vm.callNumber
@@ -218,7 +218,7 @@ func (vm *VM) CallNumber() uint64 {
 // Context returns the context of the running call. It is canceled when the call ends or times out, or the caller's
 // context is done. Outside a call, it returns a canceled context.
 func (vm *VM) Context() context.Context {
-	if !vm.active {
+	if !vm.inCall {
 		return canceledContext
 	}
 	if vm.callCtx == nil {
@@ -232,7 +232,7 @@ func (vm *VM) Context() context.Context {
 
 // ContextValue returns a value of the running call's context, or nil. It is cheaper than [VM.Context].
 func (vm *VM) ContextValue(key any) any {
-	if !vm.active {
+	if !vm.inCall {
 		return nil
 	}
 	return vm.ctx.Value(key)
@@ -245,17 +245,17 @@ func (vm *VM) RestartTimeLimits(yielded bool) {
 	if vm.deadline != nil {
 		vm.deadline.Reset(vm.limits.Timeout)
 	}
-	if !vm.slot.isInScript() {
+	if !vm.watchdogSlot.isInScript() {
 		return
 	}
 
-	vm.slot.leaveScript()
-	vm.slot.timing.firstSeen = 0 // restarts the watchdog's timeout too
+	vm.watchdogSlot.leaveScript()
+	vm.watchdogSlot.timing.firstSeen = 0 // restarts the watchdog's timeout too
 	vm.cpuResetPending = !yielded
 	if yielded {
-		vm.slot.enterScript()
+		vm.watchdogSlot.enterScript()
 	} else {
-		vm.slot.resumeScript()
+		vm.watchdogSlot.resumeScript()
 	}
 }
 
@@ -266,9 +266,9 @@ var canceledContext = func() context.Context {
 	return ctx
 }()
 
-// Value returns the value stored under key on this VM, creating it on first use. Host packages store prototypes, method
-// objects and interned keys here. As with context.WithValue, keys should have a private type.
-func (vm *VM) Value(key any, create func(*VM) any) any {
+// CachedValue returns the value stored under key on this VM, creating it on first use. Host packages store prototypes,
+// method objects and interned keys here. As with context.WithValue, keys should have a private type.
+func (vm *VM) CachedValue(key any, create func(*VM) any) any {
 	if v, ok := vm.values[key]; ok {
 		return v
 	}
@@ -281,8 +281,8 @@ func (vm *VM) Value(key any, create func(*VM) any) any {
 	return v
 }
 
-// Func returns a native function. Each costs 0.75 KiB, so create it on demand and once per VM; see Value.
-func (vm *VM) Func(name string, arity int, fn func(goja.FunctionCall) goja.Value) *goja.Object {
+// NewFunction returns a native function. Each costs 0.75 KiB, so create it on demand and once per VM; see Value.
+func (vm *VM) NewFunction(name string, arity int, fn func(goja.FunctionCall) goja.Value) *goja.Object {
 	f := vm.rt.ToValue(fn).(*goja.Object)
 	_ = f.DefineDataProperty("name", vm.rt.ToValue(name), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 	if arity > 0 {

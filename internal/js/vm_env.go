@@ -40,7 +40,7 @@ type unsetRecorder struct {
 }
 
 // isRunningTopLevel reports whether the top level is running, which is a VM's first call.
-func (vm *VM) isRunningTopLevel() bool { return vm.callNumber == 1 && vm.active }
+func (vm *VM) isRunningTopLevel() bool { return vm.callNumber == 1 && vm.inCall }
 
 // recordUnsetEnvReads records the names that are not found in env, until the top level ends.
 func (vm *VM) recordUnsetEnvReads(env *goja.Object) {

@@ -182,7 +182,7 @@ func newProcess(vm *VM) goja.Value {
 }
 
 func newQueueMicrotask(vm *VM) goja.Value {
-	return vm.Func("queueMicrotask", 1, func(call goja.FunctionCall) goja.Value {
+	return vm.NewFunction("queueMicrotask", 1, func(call goja.FunctionCall) goja.Value {
 		fn, ok := goja.AssertFunction(call.Argument(0))
 		if !ok {
 			vm.ThrowType("queueMicrotask: the callback must be a function")

@@ -100,7 +100,7 @@ func TestHookMask(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			p := compiled(t, newTestEngine(), Limits{}, ts(tt.code))
-			got := []bool{p.Has(0), p.Has(1), p.Has(2)}
+			got := []bool{p.HasHook(0), p.HasHook(1), p.HasHook(2)}
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Errorf("hooks (-want +got):\n%s", diff)
 			}

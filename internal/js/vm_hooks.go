@@ -11,8 +11,8 @@ import (
 )
 
 // extractHooks returns the module's hook functions. It looks for each hook first among the exports, then among the
-// unexported declarations, and finally under the method name in Options.Members. A null value counts as missing. Any
-// other value that is not a function is an error.
+// unexported declarations, and finally under the method name in Options.DefaultExportMethods. A null value counts as
+// missing. Any other value that is not a function is an error.
 //
 // A method of the default export is bound to that export. For other hooks, "this" is undefined.
 func (b *bundleObject) extractHooks() ([]goja.Callable, *Error) {
@@ -57,7 +57,7 @@ func (b *bundleObject) findHook(i int, h hookName) (goja.Callable, *Error) {
 		if b.workerMethod(h) != nil && !b.usedStub() {
 			b.warnAmbiguousHook(
 				"", "%s is the hook, so the gateway does not call %s of the default export; rename %[1]s if it should",
-				name, h.member,
+				name, h.defaultExportMethod,
 			)
 		}
 
@@ -69,8 +69,8 @@ func (b *bundleObject) findHook(i int, h hookName) (goja.Callable, *Error) {
 	}
 
 	if v := b.workerMethod(h); v != nil {
-		b.vm.memberMask |= 1 << i
-		return b.toHookFunction(h.member, v, b.defaultExport())
+		b.vm.defaultExportMask |= 1 << i
+		return b.toHookFunction(h.defaultExportMethod, v, b.defaultExport())
 	}
 	return nil, nil
 }
@@ -91,7 +91,7 @@ func (b *bundleObject) toHookFunction(name string, v goja.Value, this *goja.Obje
 // findExport returns the exported value with the given name, or nil. The value may be a named export, a member of the
 // default export, or a default-exported function of that name. For a member, the second result is the default export.
 func (b *bundleObject) findExport(name string) (v goja.Value, this *goja.Object) {
-	if v := presentProperty(objectAt(b.obj, "exported"), name); v != nil && !b.vm.prog.Unexported[name].Bundled {
+	if v := presentProperty(objectAt(b.obj, "exported"), name); v != nil && !b.vm.prog.Unexported[name].ExportedByBundler {
 		return v, nil
 	}
 	if def := b.defaultExport(); def != nil {
@@ -111,7 +111,7 @@ func (b *bundleObject) findExport(name string) (v goja.Value, this *goja.Object)
 func (b *bundleObject) warnIfWorkerHelper(name string) bool {
 	declaration, isHelper := b.vm.prog.Helpers[name]
 	for _, h := range b.vm.engine.hooks {
-		// A hook in Options.Lenient, such as "scheduled", remains a hook even if the Worker also calls it itself.
+		// A hook in Options.LenientHooks, such as "scheduled", remains a hook even if the Worker also calls it itself.
 		isHelper = isHelper && !(h.name == name && h.lenient)
 	}
 	isHelper = isHelper && b.isWorker()
@@ -119,7 +119,7 @@ func (b *bundleObject) warnIfWorkerHelper(name string) bool {
 	// Some other object literal may also define a method of this name. That literal might be the default export, and
 	// its method the real hook. In that case, treat the member as a helper only if the default export is a class
 	// instance, which cannot be that literal.
-	if isHelper && declaration.InLiteral {
+	if isHelper && declaration.AlsoInOtherLiteral {
 		proto := b.defaultExport().Prototype()
 		isHelper = proto != nil && proto.Prototype() != nil // that of a literal is Object.prototype, which has none
 	}
@@ -141,7 +141,7 @@ func (b *bundleObject) warnIfWorkerHelper(name string) bool {
 func (b *bundleObject) findUnexported(name string) goja.Value {
 	decl := b.vm.prog.Unexported[name]
 	from := "declared"
-	if decl.Bundled {
+	if decl.ExportedByBundler {
 		from = "exported"
 	}
 	v := presentProperty(objectAt(b.obj, from), name)
@@ -151,14 +151,14 @@ func (b *bundleObject) findUnexported(name string) goja.Value {
 
 	_, isFunc := goja.AssertFunction(v)
 	switch exportsHook := b.exportsHook(); {
-	case decl.Foreign:
-		if isFunc && !decl.Used {
+	case decl.InOtherFile:
+		if isFunc && !decl.UsedByOtherCode {
 			b.warnAmbiguousHook(
 				"", "%s is not a hook, because another file declares it; to run it, export it from this module", name,
 			)
 		}
 		return nil
-	case exportsHook && (decl.Used || !isFunc): // probably a helper with a hook's name
+	case exportsHook && (decl.UsedByOtherCode || !isFunc): // probably a helper with a hook's name
 		if isFunc && decl.Position != "" {
 			b.warnAmbiguousHook(
 				decl.Position,
@@ -182,18 +182,18 @@ func (b *bundleObject) exportsHook() bool {
 	})
 }
 
-// isWorker reports whether the default export has a method that Options.Members lists, as a Cloudflare Worker has
-// fetch.
+// isWorker reports whether the default export has a method that Options.DefaultExportMethods lists, as a Cloudflare
+// Worker has fetch.
 func (b *bundleObject) isWorker() bool {
 	return slices.ContainsFunc(b.vm.engine.hooks, func(h hookName) bool { return b.workerMethod(h) != nil })
 }
 
-// workerMethod returns the default export's property that Options.Members names for the hook h, or nil.
+// workerMethod returns the default export's property that Options.DefaultExportMethods names for the hook h, or nil.
 func (b *bundleObject) workerMethod(h hookName) goja.Value {
-	if h.member == "" {
+	if h.defaultExportMethod == "" {
 		return nil
 	}
-	return presentProperty(b.defaultExport(), h.member)
+	return presentProperty(b.defaultExport(), h.defaultExportMethod)
 }
 
 // warnAmbiguousHook adds a message to [Program.Warnings], without duplicates. It does nothing once the program has been

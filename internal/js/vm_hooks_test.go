@@ -150,20 +150,20 @@ export const install = () => { globalThis.requestHandler = () => {} }`
 					}),
 				},
 			} {
-				e := NewEngine(Options{Hooks: names, Members: map[string]string{"requestHandler": "fetch"}})
+				e := NewEngine(Options{Hooks: names, DefaultExportMethods: map[string]string{"requestHandler": "fetch"}})
 				p := compiled(t, e, unhurried, sources...)
 				vm, err := e.newVM(t.Context(), p, unhurried.withDefaults(), nil)
 				if err != nil {
 					t.Fatal(err)
 				}
 
-				e.watchdog.remove(&vm.slot)
+				e.watchdog.remove(&vm.watchdogSlot)
 				var hooks []string
 				for i, hook := range names {
 					if vm.IsMemberHook(i) {
 						hook = "fetch"
 					}
-					if p.Has(i) {
+					if p.HasHook(i) {
 						hooks = append(hooks, hook)
 					}
 				}

@@ -21,20 +21,20 @@ func (e *Engine) newVM(ctx context.Context, p *Program, lim Limits, log *zap.Log
 	}
 
 	vm := &VM{scriptMemory: scriptMemory{rt: goja.New()}, engine: e, prog: p, limits: lim, log: log}
-	vm.slot.timeout = lim.Timeout
-	vm.slot.heap = lim.Heap
-	vm.slot.interruptVM = func(k Kind) {
+	vm.watchdogSlot.timeout = lim.Timeout
+	vm.watchdogSlot.heap = lim.Heap
+	vm.watchdogSlot.interruptVM = func(k Kind) {
 		vm.interrupted.Store(true)
 		vm.rt.Interrupt(k)
 	}
-	e.watchdog.add(&vm.slot)
+	e.watchdog.add(&vm.watchdogSlot)
 
-	vm.slot.cpu = max(lim.CPU, loadCPU)
+	vm.watchdogSlot.baseCPULimit = max(lim.CPU, loadCPU)
 	if err := vm.load(ctx); err != nil {
 		e.discard(vm)
 		return nil, err
 	}
-	vm.slot.cpu = lim.CPU
+	vm.watchdogSlot.baseCPULimit = lim.CPU
 	return vm, nil
 }
 
@@ -66,7 +66,7 @@ func (vm *VM) load(ctx context.Context) error {
 
 	if r.err == nil && vm.prog.inTrialRun {
 		vm.data = map[string][]byte{}
-		for _, name := range vm.engine.data {
+		for _, name := range vm.engine.dataExportNames {
 			if r.err == nil {
 				vm.data[name] = bundle.serializeData(r, name)
 			}
@@ -74,13 +74,13 @@ func (vm *VM) load(ctx context.Context) error {
 	}
 
 	if r.err == nil {
-		vm.abandonedWork = vm.loop.hasAnythingToWaitFor()
-		if vm.abandonedWork {
+		vm.leftWorkPending = vm.loop.hasAnythingToWaitFor()
+		if vm.leftWorkPending {
 			vm.log.Warn(warnAbandonedWork, zap.String("module", vm.prog.entry))
 		}
 		return nil
 	}
-	r.err.usedStub = bundle.usedStub()
+	r.err.causedByStubImport = bundle.usedStub()
 	return r.err
 }
 
@@ -101,7 +101,7 @@ func (vm *VM) prepare() error {
 func (vm *VM) refuseParsing() parser.Option {
 	t := reflect.TypeFor[parser.Option]()
 	return reflect.MakeFunc(t, func([]reflect.Value) []reflect.Value {
-		if !vm.slot.isInScript() {
+		if !vm.watchdogSlot.isInScript() {
 			return nil // Go code may parse while no script is running
 		}
 		panic(
@@ -140,24 +140,24 @@ func (b *bundleObject) run() (goja.Value, error) {
 			return nil, err
 		}
 	}
-	if vm.prog.UsesShift {
+	if vm.prog.NeedsShiftCheck {
 		if err := b.obj.Set("shift", vm.checkShiftOperand); err != nil {
 			return nil, err
 		}
 	}
-	if vm.prog.UsesObjects {
+	if vm.prog.NeedsObjectCopiers {
 		for name, fn := range vm.codec().Copiers() {
-			_ = b.obj.Set(name, vm.Func(name, 0, fn))
+			_ = b.obj.Set(name, vm.NewFunction(name, 0, fn))
 		}
 	}
-	if vm.prog.UsesPow {
+	if vm.prog.NeedsPowCheck {
 		if err := b.obj.Set("pow", vm.newPow()); err != nil {
 			return nil, err
 		}
 	}
 
-	if vm.prog.UsesConcat {
-		template := vm.Func("template literal", 0, vm.joinTemplate)
+	if vm.prog.NeedsConcatCheck {
+		template := vm.NewFunction("template literal", 0, vm.joinTemplate)
 		return bundle(goja.Undefined(), b.obj, vm.rt.ToValue(vm.checkConcatenation), template)
 	}
 	return bundle(goja.Undefined(), b.obj)
@@ -173,8 +173,8 @@ func (b *bundleObject) usedStub() bool {
 	return v != nil && v.ToBoolean()
 }
 
-// serializeData serializes an export that [Program.Data] returns. This may run the script's toJSON methods, which can
-// cause r to fail.
+// serializeData serializes an export that [Program.DataExportJSON] returns. This may run the script's toJSON methods,
+// which can cause r to fail.
 func (b *bundleObject) serializeData(r *Run, name string) (data []byte) {
 	_ = r.Do(func() error {
 		v, _ := b.findExport(name)

@@ -14,10 +14,10 @@ import (
 // module. That code runs only when a replay needs a new VM, so letting it consume the run's random numbers would make
 // replays of the same request differ.
 func (vm *VM) replay() *rehearsal.Run {
-	if !vm.engine.replays || !vm.active || vm.scope == nil {
+	if !vm.engine.replays || !vm.inCall || vm.scope == nil {
 		return nil
 	}
-	return rehearsal.Of(vm.ctx)
+	return rehearsal.RunOf(vm.ctx)
 }
 
 // Replaying reports whether the call is replayed by a rehearsal, and so has a fixed clock and repeatable random
@@ -28,14 +28,14 @@ func (vm *VM) Replaying() bool { return vm.replay() != nil }
 // request.
 func (vm *VM) Now() time.Time {
 	if run := vm.replay(); run != nil {
-		return run.Start.Time
+		return run.StartState.Time
 	}
 	return clock.Now()
 }
 
-// Random returns a source of random bytes that never fails. All replays of a request get the same bytes for a given
-// purpose.
-func (vm *VM) Random(purpose string) io.Reader {
+// RandomReader returns a source of random bytes that never fails. All replays of a request get the same bytes for a
+// given purpose.
+func (vm *VM) RandomReader(purpose string) io.Reader {
 	if run := vm.replay(); run != nil {
 		return run.Random(purpose)
 	}
@@ -51,7 +51,7 @@ func (vm *VM) setTimeAndRandSources() {
 	vm.rt.SetTimeSource(vm.Now)
 	vm.rt.SetRandSource(func() float64 {
 		var b [8]byte
-		_, _ = vm.Random("Math.random").Read(b[:]) // it never fails
+		_, _ = vm.RandomReader("Math.random").Read(b[:]) // it never fails
 		// Use 53 random bits, the precision of a float64, for a number in [0, 1).
 		return float64(binary.LittleEndian.Uint64(b[:])>>11) / (1 << 53)
 	})

@@ -34,17 +34,17 @@ func (l *loader) bundleModules() {
 	for _, src := range l.payloadFiles {
 		m := src.module
 		file := npm.File{
-			Path:  src.path,
-			Code:  m.Payload,
-			Limit: resource.MaxModuleSize,
-			Watch: l.reader.Watch,
-			Cache: l.reader.Bundles,
+			Path:          src.path,
+			Code:          m.Payload,
+			MaxBundleSize: resource.MaxModuleSize,
+			Watch:         l.reader.OnDependency,
+			Cache:         l.reader.Bundles,
 		}
 
 		// If nothing in these files uses the module, its routes are elsewhere, and "./name" may be any stored module.
 		if lists, used := importable[m.Key()]; used || m.Imports != nil {
 			// Module tells the bundler which imports name stored modules, and so are not files to bundle.
-			file.Module = func(path string) bool {
+			file.IsDGateModule = func(path string) bool {
 				name, isSibling := strings.CutPrefix(trimScriptExtension(path), "./")
 				isOtherModule := func(listed string) bool {
 					return listed != m.Name && trimScriptExtension(listed) == name
@@ -99,13 +99,13 @@ func (r Resource) findBundledSource(sourceName, message string) string {
 	}
 
 	// An error in the source begins like "module shop/auth: payload: lib/jwt.ts".
-	errorPrefix := resource.ProblemOf(r.Key(), resource.CodeProblem("payload", sourceName))
+	errorPrefix := resource.PrefixWithKey(r.Key(), resource.CodeProblem("payload", sourceName))
 	if !strings.Contains(message, errorPrefix) {
 		return ""
 	}
 
 	// The source map at the end of a bundle lists the names of its sources.
-	_, sourceMap := sourcemap.Split(module.Payload)
+	_, sourceMap := sourcemap.SplitInline(module.Payload)
 	if sourceMap == nil || !slices.Contains(sourceMap.Sources, sourceName) {
 		return ""
 	}

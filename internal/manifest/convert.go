@@ -124,14 +124,14 @@ func jsonKey(key *yaml.Node) (string, error) {
 	if key.Kind != yaml.ScalarNode {
 		return "", errorAtNode(key, "a key must be a string%s", bracesHint(key))
 	}
-	if key.Tag == jsonTag {
+	if key.Tag == rawJSONTag {
 		data, err := scalarJSON(key)
 		return string(data), err
 	}
 	if key.Style&yaml.TaggedStyle != 0 && key.ShortTag() != "!!str" {
 		return "", errorAtNode(key, "a key cannot have a YAML tag; a string that begins with ! needs quotes")
 	}
-	return string(jsonOf(key.Value)), nil
+	return string(mustMarshalJSON(key.Value)), nil
 }
 
 // describeKey returns a key for an error message, or "this" if it is too long.
@@ -249,21 +249,21 @@ func checkTag(node *yaml.Node, known ...string) error {
 func (c *converter) fieldToJSON(f *resource.Field, node *yaml.Node) (json.RawMessage, error) {
 	switch value := resolveAlias(node); {
 	case f.Type == "strings" && value.Kind == yaml.SequenceNode:
-		return c.sequenceToJSON(value, c.textOrVariable)
+		return c.sequenceToJSON(value, c.stringOrVariableToJSON)
 	case acceptsSecretPlaceholders(f):
 		return c.stringToJSON(value)
 	case f.Type == "strings", f.Type == "string":
-		return c.textOrVariable(value)
+		return c.stringOrVariableToJSON(value)
 	case f.Type == "int" && value.Kind == yaml.ScalarNode:
-		if number := zeroFraction.ReplaceAllString(value.Value, ""); isNumber(number) { // also "3" and 3.0
+		if number := zeroFraction.ReplaceAllString(value.Value, ""); isJSONNumber(number) { // also "3" and 3.0
 			return json.RawMessage(number), nil
 		}
 	case f.Type == "bool" && value.Kind == yaml.ScalarNode:
 		if boolean, ok := yamlBooleans[strings.ToLower(value.Value)]; ok {
-			return jsonOf(boolean), nil
+			return mustMarshalJSON(boolean), nil
 		}
 	case f.Type == "bytes" && value.ShortTag() == "!!binary":
-		return jsonOf(withoutSpace(value.Value)), nil
+		return mustMarshalJSON(withoutSpace(value.Value)), nil
 	}
 	return c.toJSON(node)
 }
@@ -280,7 +280,7 @@ func (c *converter) stringToJSON(node *yaml.Node) (json.RawMessage, error) {
 	case node.Kind == yaml.MappingNode && node.Style&yaml.FlowStyle != 0:
 		return nil, errorAtNode(node, "a string was expected%s", bracesHint(node))
 	case node.Kind == yaml.ScalarNode && isPlainScalar(node) && node.Tag != "!!null":
-		return jsonOf(node.Value), nil
+		return mustMarshalJSON(node.Value), nil
 	}
 	return c.toJSON(node)
 }

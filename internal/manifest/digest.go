@@ -26,7 +26,7 @@ func Digest(patterns []string, bundles *npm.Cache) string {
 		bundles.Digests = true
 	}
 
-	files, err := Reader{MaxSize: MaxExport, Bundles: bundles, SeveralProjects: true}.Read(patterns)
+	files, err := Reader{MaxSize: MaxExportSize, Bundles: bundles, AllowSeveralProjects: true}.Read(patterns)
 	resources := files.Resources
 	if err != nil || (len(resources) == 0 && len(files.Projects) == 0) {
 		return ""
@@ -61,7 +61,7 @@ func Digest(patterns []string, bundles *npm.Cache) string {
 		}
 		item, _ := json.Marshal([]string{obj.Key().Kind, string(data)}) // strings always encode
 		h.Write(item)
-		h.Write(obj.undecoded) // fields with variables, which could not be decoded
+		h.Write(obj.undecodedFields) // fields with variables, which could not be decoded
 
 		// Add the modification time of each file that a placeholder {file.PATH} names.
 		for _, match := range placeholderPattern.FindAllStringSubmatch(string(data), -1) {

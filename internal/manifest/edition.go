@@ -19,14 +19,14 @@ const editionKey = "edition"
 var editions = map[string]map[string][]member{
 	"2027": {
 		"namespace": {
-			{"denyByDefault", jsonOf(true)},
-			{"strictPaths", jsonOf(true)},
-			{"strictGuards", jsonOf(true)},
-			{"preserveHost", jsonOf(true)},
-			{"errors", jsonOf(resource.ErrorsJSON)},
+			{"denyByDefault", mustMarshalJSON(true)},
+			{"strictPaths", mustMarshalJSON(true)},
+			{"strictGuards", mustMarshalJSON(true)},
+			{"preserveHost", mustMarshalJSON(true)},
+			{"errors", mustMarshalJSON(resource.ErrorsJSON)},
 		},
-		"service": {{"requestTimeout", jsonOf("15m")}, {"retries", jsonOf(1)}},
-		"module":  {{"edition", jsonOf(resource.Edition2027)}},
+		"service": {{"requestTimeout", mustMarshalJSON("15m")}, {"retries", mustMarshalJSON(1)}},
+		"module":  {{"edition", mustMarshalJSON(resource.Edition2027)}},
 	},
 }
 
@@ -79,7 +79,7 @@ func (e edition) addDefaults(kind *resource.Kind, fields []member) []member {
 // on a namespace that another project lists without them.
 func (l *loader) checkEditions() {
 	l.warnOfMixedEditions()
-	if l.reader.Env == nil { // without Env, settings that come from variables are unknown
+	if l.reader.LookupEnv == nil { // without LookupEnv, settings that come from variables are unknown
 		return
 	}
 
@@ -170,7 +170,7 @@ func (rs Resources) RequiredNamespaces() (all required.Namespaces) {
 		name := r.Key().Namespace
 		if _, found := indexByName[name]; !found {
 			indexByName[name] = len(all)
-			all = append(all, required.Namespace{Name: name, Place: r.editionPlace(), Routes: map[string]bool{}})
+			all = append(all, required.Namespace{Name: name, Place: r.editionPlace(), ListedRoutes: map[string]bool{}})
 		}
 		if n := &all[indexByName[name]]; !slices.Contains(n.Projects, r.Metadata().Project) {
 			n.Projects = append(n.Projects, r.Metadata().Project)
@@ -181,7 +181,7 @@ func (rs Resources) RequiredNamespaces() (all required.Namespaces) {
 	for _, r := range rs {
 		i, found := indexByName[r.Key().Namespace]
 		if found && r.Key().Kind == "route" && slices.Contains(all[i].Projects, r.Metadata().Project) {
-			all[i].Routes[r.Key().Name] = true
+			all[i].ListedRoutes[r.Key().Name] = true
 		}
 	}
 	return all

@@ -58,7 +58,7 @@ edition: 2
 title: of another program
 `)
 
-	files, err := Reader{Env: environment}.Read([]string{dir})
+	files, err := Reader{LookupEnv: environment}.Read([]string{dir})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +88,7 @@ func TestEditionMistakes(t *testing.T) {
 		"project: a\nedition: 2027" + list + "-- b.yaml --\nproject: b\nnamespaces: [{}]": "default lacks {deny",
 	} {
 		dir := unpack(t, "-- a.yaml --\n"+text)
-		_, err := Reader{Env: environment, SeveralProjects: true}.Read([]string{dir})
+		_, err := Reader{LookupEnv: environment, AllowSeveralProjects: true}.Read([]string{dir})
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: want %q, got %v", text, want, err)
 		}

@@ -81,16 +81,16 @@ func (l *loader) expandToken(f *resource.Field, token json.RawMessage, isConditi
 		text, err := l.resolvePlaceholder(f, "env", name)
 		switch {
 		case isCondition:
-			return jsonOf(text), err
+			return mustMarshalJSON(text), err
 		case f.Name == useField, f.Name == "split":
 			// In a step, a value that is a JSON object or array stays a string, which a module may parse.
 			return typedScalar(text), err
 		case !l.allowsVariable(name):
 			return token, err
 		case json.Valid([]byte(text)):
-			return jsonOf(json.RawMessage(text)), err
+			return mustMarshalJSON(json.RawMessage(text)), err
 		}
-		return jsonOf(text), err
+		return mustMarshalJSON(text), err
 	}
 
 	var text string
@@ -108,16 +108,16 @@ func (l *loader) expandToken(f *resource.Field, token json.RawMessage, isConditi
 	if expanded == text {
 		return token, err
 	}
-	return jsonOf(expanded), err
+	return mustMarshalJSON(expanded), err
 }
 
 // typedScalar returns a value as a number, a boolean or a string, whichever it looks like. The syntax is valid in JSON
 // and in CEL.
 func typedScalar(value string) json.RawMessage {
-	if isNumber(value) || value == "true" || value == "false" {
+	if isJSONNumber(value) || value == "true" || value == "false" {
 		return json.RawMessage(value)
 	}
-	return jsonOf(value)
+	return mustMarshalJSON(value)
 }
 
 // conditionToken matches a CEL string, or a variable outside of one.

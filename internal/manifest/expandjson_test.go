@@ -20,8 +20,8 @@ func TestVariablesInSteps(t *testing.T) {
 		`{ip: {allow: "{env.UNSET}"}}`:                                  "use: the environment variable UNSET is not set",
 	} {
 		files, err := Reader{
-			Env:    func(name string) (string, bool) { return env[name], env[name] != "" },
-			Listed: []string{"N", "ON", "TEXT", "UNSET"},
+			LookupEnv:            func(name string) (string, bool) { return env[name], env[name] != "" },
+			UnrestrictedEnvNames: []string{"N", "ON", "TEXT", "UNSET"},
 			Stdin: strings.NewReader(
 				"routes: [{name: r, paths: [/], methods: [GET], service: s, use: [" + step + "]}]",
 			),

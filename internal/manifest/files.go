@@ -98,10 +98,10 @@ func filesInDirectory(dir string) ([]inputFile, error) {
 // kindKeyPattern finds what may be a list of resources in a text that cannot be parsed.
 var kindKeyPattern = regexp.MustCompile(`(?m)(^|[{,\s])["']?(` + strings.Join(kindPlurals(), "|") + `)["']?\s*:`)
 
-// isForeignFile reports whether a file belongs to another program, as tsconfig.json does. trees are its YAML documents.
-// A foreign file has content, but none of its keys is a resource kind. A key that seems to be a misspelled kind counts
-// as a kind if it holds a list of mappings.
-func isForeignFile(trees []*yaml.Node) bool {
+// hasOnlyForeignKeys reports whether a file belongs to another program, as tsconfig.json does. trees are its YAML
+// documents. A foreign file has content, but none of its keys is a resource kind. A key that seems to be a misspelled
+// kind counts as a kind if it holds a list of mappings.
+func hasOnlyForeignKeys(trees []*yaml.Node) bool {
 	hasContent := false
 	for _, tree := range trees {
 		if tree.Kind != yaml.MappingNode {
@@ -124,7 +124,7 @@ func isForeignFile(trees []*yaml.Node) bool {
 			isListOfMappings := value.Kind == yaml.SequenceNode && len(value.Content) > 0 &&
 				resolveAlias(value.Content[0]).Kind == yaml.MappingNode
 			openAPIKey := openAPI && (key == "servers" || key == "security") // they resemble services and secrets
-			if isListOfMappings && !openAPIKey && resource.Nearest(key, kindPlurals()) != "" {
+			if isListOfMappings && !openAPIKey && resource.ClosestMatch(key, kindPlurals()) != "" {
 				return false
 			}
 		}

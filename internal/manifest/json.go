@@ -41,15 +41,15 @@ func encodeObject(members []member) json.RawMessage {
 		if i > 0 {
 			out = append(out, ',')
 		}
-		out = append(out, jsonOf(m.name)...)
+		out = append(out, mustMarshalJSON(m.name)...)
 		out = append(out, ':')
 		out = append(out, m.value...)
 	}
 	return append(out, '}')
 }
 
-// jsonOf encodes a value that cannot fail to encode, without the escapes that only matter inside HTML.
-func jsonOf(value any) json.RawMessage {
+// mustMarshalJSON encodes a value that cannot fail to encode, without the escapes that only matter inside HTML.
+func mustMarshalJSON(value any) json.RawMessage {
 	data, err := resource.MarshalUnescaped(value)
 	if err != nil {
 		panic(err) // it is a string, a number or bytes

@@ -35,16 +35,16 @@ type loader struct {
 	templates  []resource.Template
 
 	// These collect the results of all files.
-	resources    Resources
-	seen         map[resource.Key]string // where each resource was listed first
-	kinds        map[string]bool         // see [Files.Kinds]
-	payloadFiles []payloadFile           // the modules among resources that have a payloadFile
-	skipped      []string                // see [Files.Passed]
-	foreign      map[string]bool         // the files of other programs
-	missing      []string                // placeholders without a value
-	project      declarations
-	errs         []*Error
-	warnings     lint.Findings
+	resources                Resources
+	firstPlaceByKey          map[resource.Key]string // where each resource was listed first
+	kinds                    map[string]bool         // see [Files.ListedKinds]
+	payloadFiles             []payloadFile           // the modules among resources that have a payloadFile
+	skipped                  []string                // see [Files.SkippedFiles]
+	nonResourceFiles         map[string]bool         // the files of other programs
+	placeholdersWithoutValue []string                // placeholders without a value
+	project                  declarations
+	errs                     []*Error
+	warnings                 lint.Findings
 
 	// moved records what has got its namespace from the reader: anything, a route, or a resource that restricts access.
 	moved struct{ anything, routes, guarded bool }
@@ -86,13 +86,13 @@ func (l *loader) loadFile(f inputFile) {
 	}
 
 	documents, err := parse(data)
-	belongsToOtherProgram := isForeignFile(documents) ||
+	belongsToOtherProgram := hasOnlyForeignKeys(documents) ||
 		(foreignFileName.MatchString(filepath.Base(f.name)) && !hasOnlyLists(documents))
 	if err != nil { // the file cannot be parsed, so judge by its text
 		belongsToOtherProgram = !kindKeyPattern.Match(data)
 	}
 	if f.fromDirectory && belongsToOtherProgram {
-		l.foreign[f.name] = true
+		l.nonResourceFiles[f.name] = true
 		if !slices.Contains(toolFiles[:], filepath.Base(f.name)) {
 			l.skipped = append(l.skipped, f.name)
 		}
@@ -158,7 +158,7 @@ func (l *loader) loadDocument(node *yaml.Node) {
 		case !ok || key.Value != kind.Plural: // only a kind's plural name is a key
 			l.recordErrorAt(
 				key.Line, "%q is not a kind of resource%s", key.Value,
-				resource.Hint(key.Value, "the kinds are", kindPlurals()),
+				resource.SuggestionSuffix(key.Value, "the kinds are", kindPlurals()),
 			)
 			continue
 		case isNull(list): // an empty list
@@ -208,19 +208,19 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 	}
 
 	fields = l.edition.addDefaults(kind, fields)
-	// Without Env, variables stay unexpanded. The fields that have them may not decode, so they are set aside.
+	// Without LookupEnv, variables stay unexpanded. The fields that have them may not decode, so they are set aside.
 	var undecoded []byte
-	if l.reader.Env == nil {
+	if l.reader.LookupEnv == nil {
 		fields, undecoded = withoutVariables(kind, fields)
 	}
 
-	obj, err := resource.Decode(kind, encodeObject(fields), resource.InFile)
+	obj, err := resource.Decode(kind, encodeObject(fields), resource.StrictInFile)
 	if err == nil {
 		if m, ok := obj.(*resource.Module); ok && payload.path != "" {
 			m.Payload = payload.code
 		}
 		l.assignNamespace(kind, obj, fields)
-		if l.reader.Env != nil {
+		if l.reader.LookupEnv != nil {
 			err = obj.Validate()
 		}
 	}
@@ -234,21 +234,21 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 	}
 
 	place := fmt.Sprintf("%s:%d", l.file, node.Line)
-	mayShare := l.reader.SeveralProjects && kind.Name == "namespace" // see [loader.shareNamespaces]
-	if first, ok := l.seen[obj.Key()]; ok && !mayShare {
+	mayShare := l.reader.AllowSeveralProjects && kind.Name == "namespace" // see [loader.dedupeSharedNamespaces]
+	if first, ok := l.firstPlaceByKey[obj.Key()]; ok && !mayShare {
 		l.recordErrorAt(node.Line, "%s is already defined at %s", obj.Key(), first)
 		return
 	}
 
-	l.seen[obj.Key()] = place
+	l.firstPlaceByKey[obj.Key()] = place
 	l.resources = append(l.resources, Resource{
-		Object:    obj,
-		Place:     place,
-		File:      payload.path,
-		Templates: l.templates,
-		itemIndex: l.itemCount,
-		undecoded: undecoded,
-		edition:   l.edition,
+		Object:          obj,
+		Place:           place,
+		File:            payload.path,
+		Templates:       l.templates,
+		itemIndex:       l.itemCount,
+		undecodedFields: undecoded,
+		edition:         l.edition,
 	})
 
 	l.warnings = append(l.warnings, l.unexpanded.Unique().AttributedTo(obj.Key())...)
@@ -279,7 +279,7 @@ func (l *loader) readPayloadFile(
 			l.recordErrorAt(lineOfKey(node, keyName), "%s: %s and %s are given; one is enough", kind.Name, f.Name, keyName)
 			return nil, src, false
 		}
-		if l.reader.uploaded {
+		if l.reader.isUpload {
 			l.recordErrorAt(lineOfKey(node, keyName), "%s: %s: %w", kind.Name, keyName, errUploaded)
 			return nil, src, false
 		}
@@ -287,8 +287,8 @@ func (l *loader) readPayloadFile(
 		if !filepath.IsAbs(path) {
 			path = filepath.Join(l.dir, path)
 		}
-		if l.reader.Watch != nil {
-			l.reader.Watch(path)
+		if l.reader.OnDependency != nil {
+			l.reader.OnDependency(path)
 		}
 		data, err := readText(path, kind.MaxBody)
 		if err != nil {
@@ -299,7 +299,7 @@ func (l *loader) readPayloadFile(
 		src = payloadFile{path: path, code: data, field: keyName, file: l.file, line: lineOfKey(node, keyName)}
 		// The field gets only the first byte. loadResource sets the whole code, which is slow to pass through JSON.
 		m.name = f.Name
-		m.value = jsonOf(data[:min(len(data), 1)])
+		m.value = mustMarshalJSON(data[:min(len(data), 1)])
 	}
 	return fields, src, true
 }
@@ -377,13 +377,13 @@ func readAll(name string, from io.Reader, limit int64) ([]byte, error) {
 	if int64(len(data)) > limit {
 		return nil, fmt.Errorf("%s is larger than %d bytes", name, limit)
 	}
-	return text.Decode(data)
+	return text.DecodeToUTF8(data)
 }
 
 // kindPlurals returns the plural names of all kinds, which are the top-level keys of a resource file.
 func kindPlurals() []string {
-	names := make([]string, len(resource.All))
-	for i, k := range resource.All {
+	names := make([]string, len(resource.AllKinds))
+	for i, k := range resource.AllKinds {
 		names[i] = k.Plural
 	}
 	return names

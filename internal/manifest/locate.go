@@ -12,9 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// Locate adds places in the files to an error about storing the resources, in front of their keys. Equal errors of
+// AddPlacesTo adds places in the files to an error about storing the resources, in front of their keys. Equal errors of
 // several resources share one place.
-func (rs Resources) Locate(err error) error {
+func (rs Resources) AddPlacesTo(err error) error {
 	switch resource.CodeOf(err) {
 	case resource.BadRequest, resource.ValidationFailed, resource.NotFound, resource.Conflict, resource.InUse,
 		resource.PreconditionFailed, resource.TooLarge:
@@ -78,7 +78,7 @@ func (rs Resources) missingReferenceHint(key, problem string) string {
 		}
 	}
 
-	if near := resource.Nearest(missingName, names); near != "" {
+	if near := resource.ClosestMatch(missingName, names); near != "" {
 		return "; did you mean " + near + "?"
 	}
 	return ""
@@ -110,8 +110,8 @@ func (l *locatedError) Error() string { return l.text }
 
 func (l *locatedError) Unwrap() error { return l.cause }
 
-// SplitErrors splits an error of [Reader.Read] or [Resources.Locate] into the individual errors. It returns any other
-// error as a list of one.
+// SplitErrors splits an error of [Reader.Read] or [Resources.AddPlacesTo] into the individual errors. It returns any
+// other error as a list of one.
 func SplitErrors(err error) []error {
 	if located, ok := errors.AsType[*locatedError](err); ok && len(located.parts) > 0 {
 		return located.parts
@@ -146,7 +146,7 @@ func (p Places) InCode(text string) (file string, line, column int) {
 		key := r.Key()
 		hasName := r.File != "" && (key.Name == name || key.Name == strings.TrimSuffix(name, path.Ext(name)))
 		// Modules in several namespaces can have the name, so prefer one whose key is in the text.
-		if hasName && (file == "" || strings.Contains(text, resource.ProblemOf(key, ""))) {
+		if hasName && (file == "" || strings.Contains(text, resource.PrefixWithKey(key, ""))) {
 			file = r.File
 		}
 		// The name may instead be that of a file which was bundled into the module.
@@ -185,7 +185,7 @@ func (p Places) OfNamedResource(text string) (file string, line int) {
 func (p Places) OfFinding(f lint.Finding) (file string, line, column int) {
 	if problem, ok := strings.CutPrefix(f.Message, "module "+f.Resource.Name+": "); ok {
 		// Pass it in the form of an error, whose key distinguishes modules of different namespaces.
-		asError := resource.ProblemOf(resource.Key(f.Resource), resource.CodeProblem("payload", problem))
+		asError := resource.PrefixWithKey(resource.Key(f.Resource), resource.CodeProblem("payload", problem))
 		file, line, column = p.InCode(asError)
 		if file != "" {
 			return file, line, column

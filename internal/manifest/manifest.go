@@ -49,33 +49,34 @@ import (
 // MaxFile is the maximum size of one resource file, in bytes.
 const MaxFile = 64 << 20
 
-// MaxExport is the maximum size for commands that apply resources in batches, and so can take any export.
-const MaxExport = 4 << 30
+// MaxExportSize is the maximum size for commands that apply resources in batches, and so can take any export.
+const MaxExportSize = 4 << 30
 
 // Stdin is the name of the standard input among files.
 const Stdin = "-"
 
-// Load is a shorthand for [Reader.Read] that returns only the resources. env is [Reader.Env].
+// Load is a shorthand for [Reader.Read] that returns only the resources. env is [Reader.LookupEnv].
 func Load(patterns []string, env func(name string) (value string, ok bool)) (Resources, error) {
-	files, err := Reader{Env: env}.Read(patterns)
+	files, err := Reader{LookupEnv: env}.Read(patterns)
 	return files.Resources, err
 }
 
 // Reader reads resource files. The zero value is ready to use.
 type Reader struct {
-	// Env looks up the variables in {env.NAME}. One that is not set is an error. Without Env, placeholders stay as they
-	// are, and resources are not validated.
-	Env func(name string) (value string, ok bool)
-	// Listed are the variables that any field may use. Others are allowed only in secrets, keys and certificates.
-	Listed []string
-	// WithoutSecrets accepts variables and files that are missing or empty in secrets, keys, tokens and certificates.
-	// The resources are then good for validation only: see [Files.Missing].
-	WithoutSecrets bool
-	// NeedsCertificates exempts certificates from that, because a plan would show their removal.
-	NeedsCertificates bool
+	// LookupEnv looks up the variables in {env.NAME}. One that is not set is an error. Without LookupEnv, placeholders
+	// stay as they are, and resources are not validated.
+	LookupEnv func(name string) (value string, ok bool)
+	// UnrestrictedEnvNames are the variables that any field may use. Others are allowed only in secrets, keys and
+	// certificates.
+	UnrestrictedEnvNames []string
+	// AllowMissingSecrets accepts variables and files that are missing or empty in secrets, keys, tokens and
+	// certificates. The resources are then good for validation only: see [Files.UnresolvedPlaceholders].
+	AllowMissingSecrets bool
+	// RequireCertificates exempts certificates from that, because a plan would show their removal.
+	RequireCertificates bool
 
-	// SeveralProjects allows files to declare different projects: see [Files.Projects].
-	SeveralProjects bool
+	// AllowSeveralProjects allows files to declare different projects: see [Files.Projects].
+	AllowSeveralProjects bool
 	// MaxSize bounds each file, in bytes. Default: [MaxFile].
 	MaxSize int64
 	// Namespace is the namespace of resources that name none, and the name of a namespace that has none. Default:
@@ -88,13 +89,13 @@ type Reader struct {
 	// it. Default: "stdin", in the working directory.
 	StdinFile string
 
-	// Watch is called with each file that a resource names, and with each path that a bundle depends on, also if
+	// OnDependency is called with each file that a resource names, and with each path that a bundle depends on, also if
 	// reading fails. Calls may be concurrent. Optional.
-	Watch func(path string)
-	// Bundles caches bundled modules. Optional, and not for use with Watch.
+	OnDependency func(path string)
+	// Bundles caches bundled modules. Optional, and not for use with OnDependency.
 	Bundles *npm.Cache
 
-	uploaded bool // see [ReadUpload]
+	isUpload bool // see [ReadUpload]
 }
 
 // Files is the result of reading resource files.
@@ -105,24 +106,25 @@ type Files struct {
 	Projects map[string][]string
 	// Resources are in dependency order.
 	Resources Resources
-	// Kinds are the names of the kinds that the files have a list of, even an empty one.
-	Kinds map[string]bool
+	// ListedKinds are the names of the kinds that the files have a list of, even an empty one.
+	ListedKinds map[string]bool
 
-	// Unmatched are the patterns with wildcards that match no file.
-	Unmatched []string
-	// Passed are the files in directories that were skipped because they list no resources. It omits the usual files of
-	// npm and TypeScript.
-	Passed []string
-	// Missing are the placeholders that [Reader.WithoutSecrets] has accepted, sorted. Their secrets and private keys
-	// are [resource.Redacted], their certificates are left out, and their keys and tokens have made-up values.
-	Missing []string
-	// Incomplete is set if one of the patterns yields no resource file, as when a volume is not mounted.
-	Incomplete bool
+	// UnmatchedPatterns are the patterns with wildcards that match no file.
+	UnmatchedPatterns []string
+	// SkippedFiles are the files in directories that were skipped because they list no resources. It omits the usual
+	// files of npm and TypeScript.
+	SkippedFiles []string
+	// UnresolvedPlaceholders are the placeholders that [Reader.AllowMissingSecrets] has accepted, sorted. Their secrets
+	// and private keys are [resource.Redacted], their certificates are left out, and their keys and tokens have made-up
+	// values.
+	UnresolvedPlaceholders []string
+	// MayBeIncomplete is set if one of the patterns yields no resource file, as when a volume is not mounted.
+	MayBeIncomplete bool
 	// Warnings are about what only the files show, so a server cannot report it.
 	Warnings lint.Findings
 
-	routesWrittenFor *Resource // see [Files.CheckGuards]
-	guarded          bool      // whether a moved resource restricts access
+	routesWrittenFor        *Resource // see [Files.CheckNoGuardsLost]
+	movesRestrictedResource bool      // whether a moved resource restricts access
 }
 
 // Read reads the files that the glob patterns match, in the order of their names. A pattern without wildcards must name
@@ -134,7 +136,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 		return Files{}, err
 	}
 
-	l := &loader{reader: r, seen: map[resource.Key]string{}, kinds: map[string]bool{}, foreign: map[string]bool{}}
+	l := &loader{reader: r, firstPlaceByKey: map[resource.Key]string{}, kinds: map[string]bool{}, nonResourceFiles: map[string]bool{}}
 	for _, file := range files {
 		l.loadFile(file)
 	}
@@ -142,7 +144,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 	l.bundleModules()
 	projects := l.assignProjects()
 	l.markRequirements()
-	l.shareNamespaces()
+	l.dedupeSharedNamespaces()
 	l.checkEditions()
 	if err := errors.Join(groupErrors(l.errs, func(e *Error) string { return e.Err.Error() })...); err != nil {
 		return Files{}, err
@@ -150,31 +152,31 @@ func (r Reader) Read(patterns []string) (Files, error) {
 
 	// Sort the resources into dependency order, which is the order of the kinds.
 	kindRank := func(r Resource) int {
-		return slices.IndexFunc(resource.All, func(k *resource.Kind) bool { return k.Name == r.Key().Kind })
+		return slices.IndexFunc(resource.AllKinds, func(k *resource.Kind) bool { return k.Name == r.Key().Kind })
 	}
 	slices.SortStableFunc(l.resources, func(a, b Resource) int { return kindRank(a) - kindRank(b) })
-	slices.Sort(l.missing)
+	slices.Sort(l.placeholdersWithoutValue)
 
 	lacksResourceFiles := func(pattern string) bool {
 		found, _ := matchPattern(pattern) // expandPatterns has already returned any error
-		return !slices.ContainsFunc(found, func(f inputFile) bool { return !l.foreign[f.name] })
+		return !slices.ContainsFunc(found, func(f inputFile) bool { return !l.nonResourceFiles[f.name] })
 	}
 	incomplete := slices.ContainsFunc(patterns, lacksResourceFiles)
 
 	// Reader.Namespace may have moved resources away from the namespace that the files were written for.
-	routesWrittenFor := l.warnOfLeftBehind()
+	routesWrittenFor := l.warnOfSettingsLeftBehind()
 	return Files{
-		Project:          soleProject(l.project.declared),
-		Projects:         projects,
-		Resources:        l.resources,
-		Kinds:            l.kinds,
-		Unmatched:        unmatched,
-		Passed:           l.skipped,
-		Missing:          slices.Compact(l.missing),
-		Incomplete:       incomplete,
-		Warnings:         l.warnings.LimitPerRule(),
-		routesWrittenFor: routesWrittenFor,
-		guarded:          l.moved.guarded,
+		Project:                 soleProject(l.project.declared),
+		Projects:                projects,
+		Resources:               l.resources,
+		ListedKinds:             l.kinds,
+		UnmatchedPatterns:       unmatched,
+		SkippedFiles:            l.skipped,
+		UnresolvedPlaceholders:  slices.Compact(l.placeholdersWithoutValue),
+		MayBeIncomplete:         incomplete,
+		Warnings:                l.warnings.LimitPerRule(),
+		routesWrittenFor:        routesWrittenFor,
+		movesRestrictedResource: l.moved.guarded,
 	}, nil
 }
 
@@ -188,7 +190,7 @@ type Resource struct {
 	Templates []resource.Template
 
 	itemIndex         int     // its position among the resources of its file, from 0
-	undecoded         []byte  // the fields that need [Reader.Env], if there is none
+	undecodedFields   []byte  // the fields that need [Reader.LookupEnv], if there is none
 	edition           edition // of its file
 	requiresNamespace bool    // see [Resources.RequiredNamespaces]
 }
@@ -204,6 +206,6 @@ var errUploaded = errors.New("an uploaded file cannot refer to files or environm
 func ReadUpload(name string, content []byte, namespace string) (Files, error) {
 	return Reader{
 		Stdin: bytes.NewReader(content), StdinFile: name, Namespace: namespace,
-		Env: func(string) (string, bool) { return "", false }, uploaded: true,
+		LookupEnv: func(string) (string, bool) { return "", false }, isUpload: true,
 	}.Read([]string{Stdin})
 }

@@ -169,7 +169,7 @@ secrets:
 		value, ok := map[string]string{"HOST": "a.example.com", "TEXT": "${KEY}"}[name]
 		return value, ok
 	}
-	files, err := Reader{Env: env, Listed: []string{"HOST"}}.Read([]string{dir + "/f.yaml"})
+	files, err := Reader{LookupEnv: env, UnrestrictedEnvNames: []string{"HOST"}}.Read([]string{dir + "/f.yaml"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -390,7 +390,7 @@ func TestRead(t *testing.T) {
 		"-- d/b.yml --\nroutes: []\n-- d/a.json --\n{\"services\":[{\"name\":\"s\",\"urls\":[\"http://a\"]}]}\n-- d/sub/c.yaml --\nx\n-- d/B.YAML --\nmodules: []\n-- d/.hidden.yaml --\nx: [\n-- d/tsconfig.json --\n{\"include\": [\"*.ts\"], // all\n}\n-- d/data.json --\n{\"a\":[1]}\n-- d/package.json --\n{\"module\":\"x.js\",\"workspaces\":[\"a\"]}\n-- d/m.ts --\nx\n-- a[1].yaml --\nsecrets:\n-- empty/m.ts --\nx\n-- typo/f.yaml --\nsevices: [{name: s}]\n-- broken/f.yaml --\nroutes: []\n services: []\n",
 	)
 
-	r := Reader{Env: environment, Namespace: "n", Stdin: strings.NewReader("namespaces: [{name: n}]\n")}
+	r := Reader{LookupEnv: environment, Namespace: "n", Stdin: strings.NewReader("namespaces: [{name: n}]\n")}
 	files, err := r.Read([]string{dir + "/d", Stdin, dir + "/a[1].yaml", dir + "/no*.yaml"})
 	if err != nil {
 		t.Fatal(err)
@@ -403,16 +403,16 @@ func TestRead(t *testing.T) {
 	if diff := cmp.Diff([]string{"stdin:1 namespace n", "/d/a.json:1 service n/s"}, got); diff != "" {
 		t.Errorf("resources (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff([]string{dir + "/no*.yaml"}, files.Unmatched); diff != "" {
+	if diff := cmp.Diff([]string{dir + "/no*.yaml"}, files.UnmatchedPatterns); diff != "" {
 		t.Errorf("unmatched (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff(
-		map[string]bool{"route": true, "service": true, "namespace": true, "secret": true, "module": true}, files.Kinds,
+		map[string]bool{"route": true, "service": true, "namespace": true, "secret": true, "module": true}, files.ListedKinds,
 	); diff != "" {
 		t.Errorf("kinds (-want +got):\n%s", diff)
 	}
 
-	if diff := cmp.Diff([]string{dir + "/d/data.json"}, files.Passed); diff != "" {
+	if diff := cmp.Diff([]string{dir + "/d/data.json"}, files.SkippedFiles); diff != "" {
 		t.Errorf("passed over (-want +got):\n%s", diff)
 	}
 	for pattern, want := range map[string]string{

@@ -30,16 +30,16 @@ func (l *loader) assignNamespace(kind *resource.Kind, obj resource.Object, field
 	obj.SetKey(key)
 }
 
-// warnOfLeftBehind warns about the listed namespaces whose settings do not follow their resources to
+// warnOfSettingsLeftBehind warns about the listed namespaces whose settings do not follow their resources to
 // [Reader.Namespace], which the flag -n selects. It returns the namespace that the routes were written for, or nil if
 // there is none, or if the files describe the selected namespace too.
-func (l *loader) warnOfLeftBehind() (writtenFor *Resource) {
+func (l *loader) warnOfSettingsLeftBehind() (writtenFor *Resource) {
 	selected := l.reader.Namespace
 	if selected == "" || selected == resource.DefaultNamespace || !l.moved.anything {
 		return nil
 	}
 
-	_, filesDescribeSelected := l.seen[resource.Key{Kind: "namespace", Name: selected}]
+	_, filesDescribeSelected := l.firstPlaceByKey[resource.Key{Kind: "namespace", Name: selected}]
 	undescribedRoutes := l.moved.routes && !filesDescribeSelected
 
 	inUse := map[string]bool{}
@@ -71,9 +71,9 @@ func (l *loader) warnOfLeftBehind() (writtenFor *Resource) {
 	return writtenFor
 }
 
-// CheckGuards fails if [Reader.Namespace] moves routes out of a namespace whose guards their destination lacks.
+// CheckNoGuardsLost fails if [Reader.Namespace] moves routes out of a namespace whose guards their destination lacks.
 // destination returns the namespace that they move to, and is called only if the files do not list it.
-func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) error {
+func (f Files) CheckNoGuardsLost(destination func() (*resource.Namespace, error)) error {
 	if f.routesWrittenFor == nil {
 		return nil
 	}
@@ -85,7 +85,7 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 	})
 	// Settings such as strictPaths keep requests from avoiding a guard, so losing them matters only if there is a guard
 	// to avoid: one on a moved resource, or a conditional one of the namespace.
-	if f.guarded || hasConditional {
+	if f.movesRestrictedResource || hasConditional {
 		lostGuards = append(guardSettingsOf(from), lostGuards...)
 	}
 	if len(lostGuards) == 0 {

@@ -31,10 +31,10 @@ func (l *loader) expandPlaceholders(kind *resource.Kind, node *yaml.Node, fields
 		fields = withoutMember(fields, literalKey)
 	}
 
-	if l.reader.Env == nil { // placeholders are not to be expanded
+	if l.reader.LookupEnv == nil { // placeholders are not to be expanded
 		return fields, true
 	}
-	if kind.Credential && !literal {
+	if kind.IsCredential && !literal {
 		l.notePlainCredentials(kind, node, fields)
 	}
 
@@ -49,17 +49,17 @@ func (l *loader) expandPlaceholders(kind *resource.Kind, node *yaml.Node, fields
 			continue
 		}
 
-		missingBefore := len(l.missing)
+		missingBefore := len(l.placeholdersWithoutValue)
 		value, err := l.expandField(f, fields[i].value)
 		if err != nil {
 			l.recordErrorAt(lineOfKey(node, fields[i].name), "%s: %s: %w", kind.Name, f.Name, err)
 			ok = false
 		}
-		if len(l.missing) > missingBefore {
+		if len(l.placeholdersWithoutValue) > missingBefore {
 			withoutValue = append(withoutValue, f)
 		}
 
-		l.recordTemplate(f, fields[i].value, value)
+		l.recordUnexpandedValue(f, fields[i].value, value)
 		fields[i].value = value
 	}
 	return replaceMissingValues(kind, fields, withoutValue), ok
@@ -84,7 +84,7 @@ func replaceMissingValues(kind *resource.Kind, fields []member, withoutValue []*
 	for _, f := range withoutValue {
 		switch {
 		case f.Secret && memberOf(fields, f.Name) != nil:
-			fields = withMember(fields, member{name: f.Name, value: jsonOf(resource.Redacted)})
+			fields = withMember(fields, member{name: f.Name, value: mustMarshalJSON(resource.Redacted)})
 		case f.Name == "cert" && memberOf(fields, "key") != nil: // without a key it is an error either way
 			fields = withoutMember(withoutMember(fields, "cert"), "key")
 		}
@@ -96,7 +96,7 @@ func replaceMissingValues(kind *resource.Kind, fields []member, withoutValue []*
 // reject.
 func (l *loader) expandField(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
 	switch {
-	case !acceptsSecretPlaceholders(f) && !variableStart.Match(value):
+	case !acceptsSecretPlaceholders(f) && !envPlaceholderStart.Match(value):
 		return value, nil
 	case f.Type == "json":
 		// Use a copy that is not marked as large or secret, because anyone who reads resources sees steps and data.
@@ -118,14 +118,14 @@ var (
 	variablePattern    = regexp.MustCompile(`\{(env)\.([^{}]*)\}`)
 )
 
-// variableStart matches JSON that may contain a variable, also as the key of an object: see [stepToken].
-var variableStart = regexp.MustCompile(`\{"?env\.`)
+// envPlaceholderStart matches JSON that may contain a variable, also as the key of an object: see [stepToken].
+var envPlaceholderStart = regexp.MustCompile(`\{"?env\.`)
 
 // foreignPlaceholder matches the placeholders of other programs: the shell and Docker, a Caddyfile, Caddy, and Helm.
 var foreignPlaceholder = regexp.MustCompile(`\$\{\w+\}|\{\$\w+(:[^{}]*)?\}|^\{[a-z_]+\.[^{}\s]+\}$|^\{\{.*\}\}$`)
 
 // expandString replaces the placeholders in one string of the field f. It returns the first error. With
-// [Reader.WithoutSecrets], a secret's placeholder without a value gets a made-up one, and is noted in
+// [Reader.AllowMissingSecrets], a secret's placeholder without a value gets a made-up one, and is noted in
 // l.placeholdersWithoutValue.
 func (l *loader) expandString(f *resource.Field, text string) (string, error) {
 	pattern := variablePattern
@@ -144,11 +144,11 @@ func (l *loader) expandString(f *resource.Field, text string) (string, error) {
 		source, name := parts[1], parts[2]
 		value, err := l.resolvePlaceholder(f, source, name)
 
-		neededCertificate := f.Name == "cert" && l.reader.NeedsCertificates
-		optional := f.Quiet && l.reader.WithoutSecrets && !neededCertificate
+		neededCertificate := f.Name == "cert" && l.reader.RequireCertificates
+		optional := f.Quiet && l.reader.AllowMissingSecrets && !neededCertificate
 		hasNoValue := errors.Is(err, errUnset) || errors.Is(err, errEmpty) || errors.Is(err, fs.ErrNotExist)
 		if optional && hasNoValue {
-			l.missing = append(l.missing, placeholder)
+			l.placeholdersWithoutValue = append(l.placeholdersWithoutValue, placeholder)
 			return standInValue(err)
 		}
 
@@ -193,22 +193,22 @@ func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (str
 	// In free text, a variable that the operator has not allowed stays as it is written, instead of being an error. An
 	// upload is a file that was sent to the admin API, and can read no variables or files.
 	isData := f.Type == "json" && f.Name != useField
-	isFreeText := isData || (!l.reader.uploaded && (f.Name == "tags" || f.Name == useField))
+	isFreeText := isData || (!l.reader.isUpload && (f.Name == "tags" || f.Name == useField))
 	bareName, isList := strings.CutSuffix(name, listSuffix) // as in {env.ORIGINS...}
 
 	switch {
 	case isFreeText && !isList && !l.allowsVariable(name):
-		l.noteUnexpanded(f, name)
+		l.warnOfUnexpandedVariable(f, name)
 		return "{env." + name + "}", nil
-	case l.reader.uploaded:
+	case l.reader.isUpload:
 		return "", fmt.Errorf("{%s.%s}: %w", source, name, errUploaded)
 	case source == "file":
 		subject := "the file " + name
 		if !filepath.IsAbs(name) {
 			name = filepath.Join(l.dir, name)
 		}
-		if l.reader.Watch != nil {
-			l.reader.Watch(name)
+		if l.reader.OnDependency != nil {
+			l.reader.OnDependency(name)
 		}
 
 		data, err := readText(name, resource.MaxSecretSize+2) // leaves room for a final \r\n
@@ -225,7 +225,7 @@ func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (str
 		return "", fmt.Errorf("{env.%s} is a list, but a single value is needed here; write {env.%s}", name, bareName)
 	default:
 		var set bool
-		value, set = l.reader.Env(name)
+		value, set = l.reader.LookupEnv(name)
 		if !set {
 			return "", &VariableError{Name: name, Err: errUnset}
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 func readString(r Reader, file string) (Files, error) {
-	r.Env, r.Stdin = environment, strings.NewReader(file)
+	r.LookupEnv, r.Stdin = environment, strings.NewReader(file)
 	return r.Read([]string{Stdin})
 }
 
@@ -29,7 +29,7 @@ func TestVariableError(t *testing.T) {
 		`routes: [{name: r, paths: [/], use: [{ip: {allow: "{env.NOT_SET}"}}]}]`: true,
 		`secrets: [{name: s, data: "{file.` + emptyFile + `}"}]`:                 false,
 	} {
-		_, err := readString(Reader{Listed: []string{"NOT_SET"}}, file)
+		_, err := readString(Reader{UnrestrictedEnvNames: []string{"NOT_SET"}}, file)
 
 		if _, got := errors.AsType[*VariableError](err); err == nil || got != want {
 			t.Errorf("%s: %v is a VariableError: %t, want %t", file, err, got, want)
@@ -40,7 +40,7 @@ func TestVariableError(t *testing.T) {
 func TestLiteral(t *testing.T) {
 	const secret = `secrets: [{name: s, data: "{env.API_KEY}", tags: ["{env.API_KEY}"], literal: %s}]`
 	for literal, tag := range map[string]string{"true": "{env.API_KEY}", "yes": "{env.API_KEY}", "false": "hunter2"} {
-		files, err := readString(Reader{Listed: []string{"API_KEY"}}, strings.Replace(secret, "%s", literal, 1))
+		files, err := readString(Reader{UnrestrictedEnvNames: []string{"API_KEY"}}, strings.Replace(secret, "%s", literal, 1))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -63,12 +63,12 @@ keys: [{name: a, consumer: c, value: "{env.A}"}, {name: b, consumer: c, value: "
 tokens: [{name: t, role: read, value: "{env.UNSET}"}]
 domains:
   - {name: both, patterns: [a.test], key: "{file.none/key}", cert: "{file.none/cert}"}
-  - {name: key, patterns: [a.test], key: "{file.none/key}", cert: ` + string(jsonOf(cert)) + "}\n"
+  - {name: key, patterns: [a.test], key: "{file.none/key}", cert: ` + string(mustMarshalJSON(cert)) + "}\n"
 	if _, err := readString(Reader{}, file); err == nil {
 		t.Error("missing values are accepted by default")
 	}
 
-	files, err := readString(Reader{WithoutSecrets: true}, file)
+	files, err := readString(Reader{AllowMissingSecrets: true}, file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ domains:
 	}
 
 	want := []string{"{env.A}", "{env.EMPTY}", "{env.UNSET}", "{file.none/b}", "{file.none/cert}", "{file.none/key}"}
-	if diff := cmp.Diff(want, files.Missing); diff != "" {
+	if diff := cmp.Diff(want, files.UnresolvedPlaceholders); diff != "" {
 		t.Errorf("missing (-want +got):\n%s", diff)
 	}
 	for file, want := range map[string]string{
@@ -104,7 +104,7 @@ domains:
 		`secrets: [{name: s, data: "${UNSET}"}]`:                       "unsupported placeholder",
 	} {
 		if _, err := readString(
-			Reader{WithoutSecrets: true, Listed: []string{"HOST"}}, file,
+			Reader{AllowMissingSecrets: true, UnrestrictedEnvNames: []string{"HOST"}}, file,
 		); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", file, err, want)
 		}

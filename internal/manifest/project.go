@@ -43,7 +43,7 @@ func (l *loader) declareProject(line int, value *yaml.Node) {
 	}
 
 	for _, d := range l.project.declared {
-		mayDiffer := l.reader.SeveralProjects && d.file != l.file
+		mayDiffer := l.reader.AllowSeveralProjects && d.file != l.file
 		if d.id == id || mayDiffer {
 			continue
 		}
@@ -151,8 +151,8 @@ func soleProject(all []declaration) string {
 // dedupeSharedNamespaces keeps only the first entry of a namespace that several projects list with the same settings,
 // and records an error for other repetitions. An entry of the Linux package's project gives way to any other, because a
 // node may skip that project.
-func (l *loader) shareNamespaces() {
-	if l.reader.Env == nil { // without it, resources are not validated, and so cannot be compared
+func (l *loader) dedupeSharedNamespaces() {
+	if l.reader.LookupEnv == nil { // without it, resources are not validated, and so cannot be compared
 		return
 	}
 
@@ -201,7 +201,7 @@ func hasOnlyDeclarations(tree *yaml.Node) bool {
 		key := pair[0].Value
 		value := resolveAlias(pair[1])
 		isProject := key == projectKey && isNonNullScalar(value)
-		isEdition := key == editionKey && isNumber(value.Value)
+		isEdition := key == editionKey && isJSONNumber(value.Value)
 		if !isProject && !isEdition {
 			return false
 		}

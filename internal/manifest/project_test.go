@@ -21,7 +21,7 @@ func readProject(t *testing.T, namespace string, texts ...string) (manifest.File
 		}
 	}
 	env := func(string) (string, bool) { return "a-value-that-is-long-enough", true }
-	return manifest.Reader{Env: env, Namespace: namespace}.Read([]string{dir})
+	return manifest.Reader{LookupEnv: env, Namespace: namespace}.Read([]string{dir})
 }
 
 func TestProjectDeclaration(t *testing.T) {

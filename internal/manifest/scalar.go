@@ -12,9 +12,9 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// jsonTag is the tag of a scalar whose text is JSON. It is for strings that JSON can write and YAML cannot: those with
-// an unpaired surrogate, which scripts produce when they cut an emoji in two.
-const jsonTag = "!json"
+// rawJSONTag is the tag of a scalar whose text is JSON. It is for strings that JSON can write and YAML cannot: those
+// with an unpaired surrogate, which scripts produce when they cut an emoji in two.
+const rawJSONTag = "!json"
 
 // isPlainScalar reports whether a scalar has neither quotes nor a tag, so that YAML infers its type.
 func isPlainScalar(node *yaml.Node) bool { return node.Style == 0 && node.Tag != "!" }
@@ -42,14 +42,14 @@ func scalarJSON(node *yaml.Node) (json.RawMessage, error) {
 			return number, nil
 		}
 	}
-	return jsonOf(node.Value), nil
+	return mustMarshalJSON(node.Value), nil
 }
 
 // taggedScalarJSON converts a scalar with an explicit tag.
 func taggedScalarJSON(node *yaml.Node, tag string) (json.RawMessage, error) {
 	switch tag {
 	case "!!str", "!!timestamp", "!":
-		return jsonOf(node.Value), nil
+		return mustMarshalJSON(node.Value), nil
 	case "!!null":
 		return json.RawMessage("null"), nil
 	case "!!bool":
@@ -70,10 +70,10 @@ func taggedScalarJSON(node *yaml.Node, tag string) (json.RawMessage, error) {
 		if !utf8.Valid(data) {
 			return nil, errorAtNode(node, "the tag !!binary has no JSON equivalent; remove it to get a base64 string")
 		}
-		return jsonOf(string(data)), nil
-	case jsonTag:
+		return mustMarshalJSON(string(data)), nil
+	case rawJSONTag:
 		if !json.Valid([]byte(node.Value)) {
-			return nil, errorAtNode(node, "a value with the tag %s must be JSON", jsonTag)
+			return nil, errorAtNode(node, "a value with the tag %s must be JSON", rawJSONTag)
 		}
 		return json.RawMessage(node.Value), nil
 	}
@@ -104,7 +104,7 @@ func jsonNumber(text string) json.RawMessage {
 		return nil
 	}
 
-	if isNumber(text) {
+	if isJSONNumber(text) {
 		return json.RawMessage(text)
 	}
 	if prefixedInteger.MatchString(text) {
@@ -133,13 +133,13 @@ func jsonNumber(text string) json.RawMessage {
 	if fraction == "" {
 		dot = ""
 	}
-	if number := sign + whole + dot + fraction + exponent; isNumber(number) {
+	if number := sign + whole + dot + fraction + exponent; isJSONNumber(number) {
 		return json.RawMessage(number)
 	}
 	return nil
 }
 
-// isNumber reports whether text is a valid JSON number.
-func isNumber(text string) bool {
+// isJSONNumber reports whether text is a valid JSON number.
+func isJSONNumber(text string) bool {
 	return text != "" && (text[0] == '-' || (text[0] >= '0' && text[0] <= '9')) && json.Valid([]byte(text))
 }

@@ -32,7 +32,7 @@ routes: []
 `)
 
 	files, err := Reader{}.Read([]string{dir})
-	if err != nil || len(files.Resources) != 1 || len(files.Passed) != 5 {
+	if err != nil || len(files.Resources) != 1 || len(files.SkippedFiles) != 5 {
 		t.Errorf("got %+v, %v", files, err)
 	}
 	if _, err := (Reader{}).Read([]string{dir + "/compose.yaml"}); err == nil {

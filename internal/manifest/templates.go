@@ -19,9 +19,9 @@ var (
 	urlTail = regexp.MustCompile(`://[^/?"]*([/?][^"]+)`)
 )
 
-// recordTemplate records a field as it is written in the file, if its variables may have put a credential into it.
-// Plans then show that instead of the expanded value. Only URLs and fields of the type json are recorded.
-func (l *loader) recordTemplate(f *resource.Field, written, expanded json.RawMessage) {
+// recordUnexpandedValue records a field as it is written in the file, if its variables may have put a credential into
+// it. Plans then show that instead of the expanded value. Only URLs and fields of the type json are recorded.
+func (l *loader) recordUnexpandedValue(f *resource.Field, written, expanded json.RawMessage) {
 	switch {
 	case bytes.Equal(written, expanded):
 		return
@@ -38,7 +38,7 @@ func (l *loader) recordTemplate(f *resource.Field, written, expanded json.RawMes
 	// Values that cannot be credentials are shown, and other variables keep their names.
 	value := variableUse.ReplaceAllFunc(written, func(use []byte) []byte {
 		name := string(variableUse.ReplaceAll(use, []byte("$1$2")))
-		text, _ := l.reader.Env(name)
+		text, _ := l.reader.LookupEnv(name)
 		if !l.allowsVariable(name) || !plainValue.MatchString(text) {
 			text = "{env." + name + "}"
 		}

@@ -28,19 +28,19 @@ func variableName(value []byte) string {
 	return ""
 }
 
-// textOrVariable is like [converter.stringToJSON], but also accepts a variable without quotes.
-func (c *converter) textOrVariable(node *yaml.Node) (json.RawMessage, error) {
+// stringOrVariableToJSON is like [converter.stringToJSON], but also accepts a variable without quotes.
+func (c *converter) stringOrVariableToJSON(node *yaml.Node) (json.RawMessage, error) {
 	if resolveAlias(node).Kind == yaml.MappingNode {
 		if data, err := c.toJSON(node); err == nil && variableName(data) != "" {
-			return jsonOf("{env." + variableName(data) + "}"), nil
+			return mustMarshalJSON("{env." + variableName(data) + "}"), nil
 		}
 	}
 	return c.stringToJSON(node)
 }
 
-// allowsVariable reports whether a variable is one of [Reader.Listed].
+// allowsVariable reports whether a variable is one of [Reader.UnrestrictedEnvNames].
 func (l *loader) allowsVariable(name string) bool {
-	return slices.Contains(l.reader.Listed, strings.TrimSuffix(name, listSuffix))
+	return slices.Contains(l.reader.UnrestrictedEnvNames, strings.TrimSuffix(name, listSuffix))
 }
 
 // expandScalar expands a field with one value, and reads the result as if it were written in the file.
@@ -60,10 +60,10 @@ func (l *loader) expandScalar(f *resource.Field, value json.RawMessage) (json.Ra
 // expandList expands a field with a list. A variable may stand for the whole list.
 func (l *loader) expandList(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
 	if name := strings.TrimSuffix(variableName(value), listSuffix); name != "" {
-		if !l.allowsVariable(name) && !l.reader.uploaded {
+		if !l.allowsVariable(name) && !l.reader.isUpload {
 			return nil, errNotAllowed(name)
 		}
-		value = jsonOf("{env." + name + listSuffix + "}")
+		value = mustMarshalJSON("{env." + name + listSuffix + "}")
 	}
 	return l.expandJSON(f, value)
 }
@@ -95,7 +95,7 @@ func (l *loader) listVariableItems(f *resource.Field, name string, typed bool) (
 		case typed:
 			items = append(items, typedScalar(item))
 		default:
-			items = append(items, jsonOf(item))
+			items = append(items, mustMarshalJSON(item))
 		}
 	}
 	return bytes.Join(items, []byte(",")), nil
@@ -108,13 +108,14 @@ func errNotAllowed(name string) error {
 	)
 }
 
-// noteUnexpanded records a warning that a variable in free text is not expanded. The server reports those in steps.
-func (l *loader) noteUnexpanded(f *resource.Field, name string) {
+// warnOfUnexpandedVariable records a warning that a variable in free text is not expanded. The server reports those in
+// steps.
+func (l *loader) warnOfUnexpandedVariable(f *resource.Field, name string) {
 	if f.Name == useField {
 		return
 	}
 	reason := errNotAllowed(name)
-	if l.reader.uploaded {
+	if l.reader.isUpload {
 		reason = fmt.Errorf("{env.%s} is not expanded: %w", name, errUploaded)
 	}
 	l.unexpanded.Add(lint.VariableAsText, f.Name, "%s: %v", f.Name, reason)
@@ -130,7 +131,7 @@ func withoutVariables(kind *resource.Kind, fields []member) (_ []member, removed
 		}
 
 		isListOfStrings := f.Type == "strings" && m.value[0] == '['
-		if isListOfStrings || !variableStart.Match(m.value) {
+		if isListOfStrings || !envPlaceholderStart.Match(m.value) {
 			return false
 		}
 		removed = append(removed, encodeObject([]member{m})...)

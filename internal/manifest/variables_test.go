@@ -21,8 +21,8 @@ func readWithVariables(namespace, text string) (Files, error) {
 	listed := slices.Collect(maps.Keys(env))
 	env["HIDDEN"] = "hunter2"
 	return Reader{
-		Env:    func(name string) (string, bool) { return env[name], env[name] != "" },
-		Listed: listed, Namespace: namespace, Stdin: strings.NewReader(text),
+		LookupEnv:            func(name string) (string, bool) { return env[name], env[name] != "" },
+		UnrestrictedEnvNames: listed, Namespace: namespace, Stdin: strings.NewReader(text),
 	}.Read([]string{Stdin})
 }
 
@@ -106,7 +106,7 @@ func TestVariableThatStaysText(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	files, err = readString(Reader{Listed: []string{"HIDDEN"}}, export.String())
+	files, err = readString(Reader{UnrestrictedEnvNames: []string{"HIDDEN"}}, export.String())
 	expect(files, err, 0)
 }
 
@@ -144,7 +144,7 @@ func TestGuardsOfMovedRoutes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = files.CheckGuards(func() (*resource.Namespace, error) {
+		err = files.CheckNoGuardsLost(func() (*resource.Namespace, error) {
 			return &resource.Namespace{Name: "staging", Use: []byte(c.storedSteps)}, nil
 		})
 		refusedRightly := (err == nil) == (c.lost == "") && strings.Contains(fmt.Sprint(err), c.lost)
@@ -178,7 +178,7 @@ routes: [{name: r, paths: [/*], service: s, public: true, use: [%s]}, %s]
 			t.Fatal(err)
 		}
 
-		err = files.CheckGuards(func() (*resource.Namespace, error) {
+		err = files.CheckNoGuardsLost(func() (*resource.Namespace, error) {
 			return &resource.Namespace{Name: "staging", Use: []byte(`[{"ip":{}}]`)}, nil
 		})
 		_, lost, _ := strings.Cut(fmt.Sprint(err), "namespace default: ")

@@ -41,7 +41,7 @@ type Writer struct {
 func (w Writer) Write(out io.Writer, objs []resource.Object) error {
 	var body bytes.Buffer
 	enc := w.Encoder(&body)
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		for _, obj := range objs {
 			if obj.Key().Kind != kind.Name {
 				continue
@@ -56,7 +56,7 @@ func (w Writer) Write(out io.Writer, objs []resource.Object) error {
 	}
 
 	// The header comes first, but depends on the resources.
-	_, err := io.Copy(out, io.MultiReader(strings.NewReader(enc.Header()), &body))
+	_, err := io.Copy(out, io.MultiReader(strings.NewReader(enc.LeadingComment()), &body))
 	return err
 }
 
@@ -75,12 +75,12 @@ func (w Writer) Encoder(out io.Writer) *Encoder {
 	return &Encoder{writer: w, out: out, files: map[string]bool{}}
 }
 
-// Encode writes a resource. Kinds must come in the order of [resource.All].
+// Encode writes a resource. Kinds must come in the order of [resource.AllKinds].
 func (e *Encoder) Encode(obj resource.Object) (err error) {
 	kind := resource.MustKind(obj.Key().Kind)
 	previousKind := e.kind
 	if kind != previousKind {
-		if slices.Index(resource.All, kind) < slices.Index(resource.All, previousKind) {
+		if slices.Index(resource.AllKinds, kind) < slices.Index(resource.AllKinds, previousKind) {
 			return fmt.Errorf("%s cannot follow the list of %s", obj.Key(), previousKind.Plural)
 		}
 		if e.defaults, err = fieldValues(kind.New()); err != nil {
@@ -124,7 +124,7 @@ func (e *Encoder) withProject(beginning []byte) ([]byte, error) {
 		return fmt.Appendf(nil, "{\n  %q: %q,%s", projectKey, e.writer.Project, beginning[len("{"):]), nil
 	}
 
-	tree, err := YAMLFromJSON(encodeObject([]member{{name: projectKey, value: jsonOf(e.writer.Project)}}))
+	tree, err := YAMLFromJSON(encodeObject([]member{{name: projectKey, value: mustMarshalJSON(e.writer.Project)}}))
 	if err != nil {
 		return nil, err
 	}
@@ -175,8 +175,8 @@ func (e *Encoder) Close() (err error) {
 	return err
 }
 
-// Header returns the comment that belongs before the resources encoded so far, or "".
-func (e *Encoder) Header() string {
+// LeadingComment returns the comment that belongs before the resources encoded so far, or "".
+func (e *Encoder) LeadingComment() string {
 	if e.writer.JSON || !e.redacted {
 		return ""
 	}
@@ -201,7 +201,7 @@ func (e *Encoder) fieldsToWrite(kind *resource.Kind, obj resource.Object) ([]mem
 	for _, f := range kind.Fields {
 		m := member{name: f.Name, value: values[f.Name]}
 		// An explicit false of a toggle differs from no value, although both have the same JSON.
-		isAlwaysWritten := f.Required || slices.Contains(keyFields, f.Name) || f.Value(obj) == resource.Off
+		isAlwaysWritten := f.Required || slices.Contains(keyFields, f.Name) || f.Value(obj) == resource.ToggleOff
 		if m.value == nil || (!isAlwaysWritten && bytes.Equal(m.value, e.defaults[f.Name])) {
 			continue
 		}
@@ -216,7 +216,7 @@ func (e *Encoder) fieldsToWrite(kind *resource.Kind, obj resource.Object) ([]mem
 		case f.Type == "bytes" && e.writer.File != nil:
 			err = e.moveToFile(&m, kind, obj)
 		case takesPlaceholders(&f) && !acceptsSecretPlaceholders(&f):
-			needsLiteral = needsLiteral || variableStart.Match(m.value)
+			needsLiteral = needsLiteral || envPlaceholderStart.Match(m.value)
 		}
 		if err != nil {
 			return nil, err
@@ -226,7 +226,7 @@ func (e *Encoder) fieldsToWrite(kind *resource.Kind, obj resource.Object) ([]mem
 
 	// The member "literal: true" turns off the placeholders of a resource.
 	if needsLiteral {
-		fields = append(fields, member{name: literalKey, value: jsonOf(true)})
+		fields = append(fields, member{name: literalKey, value: mustMarshalJSON(true)})
 	}
 	return fields, nil
 }
@@ -245,7 +245,7 @@ func fieldValues(obj resource.Object) (values map[string]json.RawMessage, err er
 func formatDuration(m *member) error {
 	var d time.Duration
 	err := json.Unmarshal(m.value, &d)
-	m.value = jsonOf(d.String())
+	m.value = mustMarshalJSON(d.String())
 	return err
 }
 
@@ -261,8 +261,8 @@ func (e *Encoder) moveToFile(m *member, kind *resource.Kind, obj resource.Object
 		return err
 	}
 
-	if decoded, err := text.Decode(content); err != nil || !bytes.Equal(decoded, content) {
-		return nil // text.Decode would change it when the file is read
+	if decoded, err := text.DecodeToUTF8(content); err != nil || !bytes.Equal(decoded, content) {
+		return nil // text.DecodeToUTF8 would change it when the file is read
 	}
 
 	name := path.Join(append([]string{kind.Plural}, kind.KeyValues(obj.Key())...)...) + fileExtension(obj)
@@ -276,7 +276,7 @@ func (e *Encoder) moveToFile(m *member, kind *resource.Kind, obj resource.Object
 
 	e.files[strings.ToLower(name)] = true
 	m.name += fileSuffix
-	m.value = jsonOf(name)
+	m.value = mustMarshalJSON(name)
 	return e.writer.File(name, content)
 }
 

@@ -80,7 +80,7 @@ func encoded(t *testing.T, rs Resources) (all []string) {
 
 // TestWrite: what is written is read as what it was.
 func TestWrite(t *testing.T) {
-	files, err := Reader{Env: environment}.Read([]string{unpack(t, some) + "/f.yaml"})
+	files, err := Reader{LookupEnv: environment}.Read([]string{unpack(t, some) + "/f.yaml"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func TestWrite(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			again, err := Reader{Env: environment}.Read([]string{dir})
+			again, err := Reader{LookupEnv: environment}.Read([]string{dir})
 			if err != nil {
 				t.Fatalf("%v\n%s", err, &out)
 			}

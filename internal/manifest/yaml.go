@@ -69,7 +69,7 @@ func (b *nodeBuilder) nextNode() (*yaml.Node, error) {
 	case json.Number:
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!float", Value: v.String(), Line: line}, nil
 	case bool:
-		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!bool", Value: string(jsonOf(v)), Line: line}, nil
+		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!bool", Value: string(mustMarshalJSON(v)), Line: line}, nil
 	case nil:
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null", Value: "null", Line: line}, nil
 	}
@@ -82,7 +82,7 @@ func (b *nodeBuilder) nextNode() (*yaml.Node, error) {
 	if strings.ContainsRune(text, utf8.RuneError) && bytes.Contains(bytes.ToLower(literal), []byte(`\ud`)) {
 		return &yaml.Node{
 			Kind:  yaml.ScalarNode,
-			Tag:   jsonTag,
+			Tag:   rawJSONTag,
 			Value: string(literal),
 			Style: yaml.TaggedStyle | yaml.SingleQuotedStyle,
 			Line:  line,

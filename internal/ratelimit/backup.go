@@ -9,7 +9,7 @@ func (l *Limiter) Backup(add func(record []byte) error) error {
 		return add(append(binary.AppendUvarint(record, uint64(len(message))), message...))
 	}
 
-	if err := l.encodeSnapshot(kindSnapshot, allNodes, (*counter).isDurable, addMessage); err != nil {
+	if err := l.encodeSnapshot(kindSnapshot, allProcesses, (*counter).isDurable, addMessage); err != nil {
 		return err
 	}
 	return l.totals.encode(addMessage, allParts())

@@ -58,7 +58,7 @@ func BenchmarkQuotas(b *testing.B) {
 	for i := range names {
 		names[i] = "client" + strconv.Itoa(i)
 	}
-	before, l, claim := heap(), New(), Claim{Rule: calendar.Rule(MaxLimit), Cost: 1, Pool: Users}
+	before, l, claim := heap(), New(), Claim{Rule: calendar.Rule(MaxLimit), Cost: 1, Pool: UserPool}
 	for _, name := range names {
 		claim.Key = keyOf(name)
 		l.Decide(&claim)
@@ -118,7 +118,7 @@ func BenchmarkMessages(b *testing.B) {
 			rule, size := NewRule(100, 0, time.Minute), 0
 			for b.Loop() {
 				l := New()
-				l.sharing.Store(true)
+				l.hasPeers.Store(true)
 				for range times {
 					l.epoch = l.epoch.Add(-time.Minute / windowParts) // time passes
 					for _, name := range names {

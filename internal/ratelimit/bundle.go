@@ -9,14 +9,14 @@ import (
 // bundler packs several messages for another node into one, a bundle, if all nodes can read those. Without bundles,
 // each process that has ever counted would cost a round trip.
 type bundler struct {
-	level   int    // the cluster's feature level: what all its nodes support
-	size    int    // the size at which a bundle is sent
-	pending []byte // the bundle that is being filled
-	send    func(message []byte) error
+	level      int    // the cluster's feature level: what all its nodes support
+	targetSize int    // the size at which a bundle is sent
+	pending    []byte // the bundle that is being filled
+	send       func(message []byte) error
 }
 
 func (l *Limiter) newBundler(cluster Cluster, send func(message []byte) error) *bundler {
-	return &bundler{level: cluster.Level(), size: maxMessage, pending: newMessage(kindBundle, l.processID), send: send}
+	return &bundler{level: cluster.Level(), targetSize: maxMessage, pending: newMessage(kindBundle, l.processID), send: send}
 }
 
 // add appends a message to the pending bundle, and sends that if it is full. A message that some nodes could not read
@@ -29,14 +29,15 @@ func (b *bundler) add(message []byte) error {
 	}
 
 	b.pending = append(binary.AppendUvarint(b.pending, uint64(len(message))), message...)
-	if len(b.pending) < b.size {
+	if len(b.pending) < b.targetSize {
 		return nil
 	}
-	return b.finish(nil)
+	return b.flushUnlessFailed(nil)
 }
 
-// finish sends the pending bundle, unless adding to it has failed with err. The bundler can then be used again.
-func (b *bundler) finish(err error) error {
+// flushUnlessFailed sends the pending bundle, unless adding to it has failed with err. The bundler can then be used
+// again.
+func (b *bundler) flushUnlessFailed(err error) error {
 	if err != nil || len(b.pending) == headerSize {
 		return err
 	}

@@ -14,8 +14,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
-// IsPeriod reports whether a window is the name of a calendar period.
-func IsPeriod(window string) bool { return slices.Contains([]string{"day", "week", "month"}, window) }
+// IsCalendarPeriod reports whether a window is the name of a calendar period.
+func IsCalendarPeriod(window string) bool {
+	return slices.Contains([]string{"day", "week", "month"}, window)
+}
 
 // Calendar divides time into days, weeks from Monday, or months.
 type Calendar struct {
@@ -37,8 +39,8 @@ var (
 	zoneName  = regexp.MustCompile(`^[A-Z][\w+-]*(/[A-Z][\w+-]*)*$`)
 )
 
-// LoadCalendar returns the calendar of a unit that [IsPeriod] accepts, in an IANA time zone. The default is UTC. The
-// error continues a sentence that begins with the name of the zone's option.
+// LoadCalendar returns the calendar of a unit that [IsCalendarPeriod] accepts, in an IANA time zone. The default is
+// UTC. The error continues a sentence that begins with the name of the zone's option.
 func LoadCalendar(unit, zone string) (*Calendar, error) {
 	key := [2]string{unit, zone}
 	if c, ok := calendars.Load(key); ok {

@@ -47,7 +47,7 @@ func TestCalendar(t *testing.T) {
 					t.Error("no request passes in the next period")
 				}
 				time.Sleep(33 * 24 * time.Hour)
-				if left := restarted(t, l).Stats()[Keys].Counters; left != 0 {
+				if left := restarted(t, l).Stats()[KeyPool].Counters; left != 0 {
 					t.Errorf("%d counters outlive their periods", left)
 				}
 			})

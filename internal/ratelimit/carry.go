@@ -3,14 +3,14 @@ package ratelimit
 // Releases up to 0.4.0 keep no totals, so their counts are copied from the counters of limits. Those have a part for
 // each start of a node, like totals. Any node can therefore copy the parts of older nodes, as often as it likes.
 
-// The ID of a node that keeps totals begins with totalsMark. Older nodes relay and save counts under the IDs of the
-// nodes that counted them, so the mark reaches wherever the counts do.
+// The ID of a node that keeps totals begins with keepsTotalsMark. Older nodes relay and save counts under the IDs of
+// the nodes that counted them, so the mark reaches wherever the counts do.
 const (
-	totalsMark   = 0xb111e
-	randomIDBits = 44
+	keepsTotalsMark = 0xb111e
+	randomIDBits    = 44
 )
 
-func keepsTotals(node uint64) bool { return node>>randomIDBits == totalsMark }
+func keepsTotals(node uint64) bool { return node>>randomIDBits == keepsTotalsMark }
 
 // CarryIfDue runs carry if counts of an older release have arrived since the last run. It waits for a run in progress.
 func (l *Limiter) CarryIfDue(carry func()) {
@@ -37,7 +37,7 @@ func (l *Limiter) CarryModel(e Entry, month Period) {
 // carry copies the counts of older nodes from the counter of key to the total of e. amounts says what a count stands
 // for.
 func (l *Limiter) carry(e Entry, p Period, key Key, amounts func(count int64) Amounts) {
-	key = key.withDate(p.date)
+	key = key.withDate(p.endDate)
 	s := l.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,7 +46,7 @@ func (l *Limiter) carry(e Entry, p Period, key Key, amounts func(count int64) Am
 		return
 	}
 
-	dst := totalKey{e.Namespace, e.Account, e.Item, p.date}
+	dst := totalKey{e.Namespace, e.Account, e.Item, p.endDate}
 	partTerms := terms{0, &allowance{e.Plan, e.Limit, e.Calendar}} // the plan and limit, without a time
 	for _, other := range c.others {
 		if !keepsTotals(other.node) && other.sum > 0 {

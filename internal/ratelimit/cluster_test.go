@@ -49,7 +49,7 @@ type view struct {
 func (view) Level() int { return levelSums }
 
 func (l *Limiter) everything(tell func(message []byte) error) error {
-	return l.encodeCountsOf(allNodes, tell)
+	return l.encodeCountsOf(allProcesses, tell)
 }
 
 func (v view) Others() (names []string) {

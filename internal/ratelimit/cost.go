@@ -14,8 +14,8 @@ const (
 // Million is the scale of a [Cost]. Counters, totals and JSON have it in millionths of the currency, as an integer.
 const Million = 1_000_000
 
-// Format returns an amount of requests, [Tokens] or [Cost] for a table. A cost is in units of the currency.
-func Format[N int | int64](count string, n N) string {
+// FormatAmount returns an amount of requests, [Tokens] or [Cost] for a table. A cost is in units of the currency.
+func FormatAmount[N int | int64](count string, n N) string {
 	if count == Cost {
 		return fmt.Sprintf("%d.%06d", n/Million, n%Million)
 	}

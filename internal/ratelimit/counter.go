@@ -18,11 +18,11 @@ type counter struct {
 	refillInterval int64 // how long it takes to refill the bucket by one token
 	fullAt         int64 // when the bucket will be full again
 	resetAt        int64 // when it was last reset, or 0
-	own            tally
+	ownTally       tally
 	others         []otherTally
 
-	unsent           int64 // what this node has counted, less refunds, since its last update to the others
-	queued           bool  // whether it is in [shard.unsentKeys]
+	unsentCount      int64 // what this node has counted, less refunds, since its last update to the others
+	isQueued         bool  // whether it is in [shard.unsentKeys]
 	unsentInSnapshot bool  // whether a snapshot has included some of unsent
 	refunded         bool  // whether other nodes may know of a count that was refunded
 	pool             Pool
@@ -46,8 +46,8 @@ func (o *otherTally) countIn(part int64) uint64 {
 	return min(o.sum-min(o.sum, filled), math.MaxUint32)
 }
 
-// expand returns the tally in the form that messages have.
-func (o *otherTally) expand() tally {
+// toTally returns the tally in the form that messages have.
+func (o *otherTally) toTally() tally {
 	t := tally{total: o.total}
 	for part := range int64(keptParts) {
 		t.add(part, o.countIn(part))
@@ -61,7 +61,7 @@ const maxDebtWindows = 16
 func (c *counter) window() int64 { return c.partLength * windowParts }
 
 // isDurable reports whether the counter is saved to the file.
-func (c *counter) isDurable() bool { return c.window() >= int64(MinQuota) }
+func (c *counter) isDurable() bool { return c.window() >= int64(MinQuotaWindow) }
 
 // partAt returns the number of the part that a time falls into. For a calendar period, it is always the same.
 func (c *counter) partAt(at int64) int64 {
@@ -71,15 +71,15 @@ func (c *counter) partAt(at int64) int64 {
 	return at / c.partLength
 }
 
-// advance moves the window to now, and forgets the parts that have left it.
-func (c *counter) advance(now int64) {
+// advanceWindowTo moves the window to now, and forgets the parts that have left it.
+func (c *counter) advanceWindowTo(now int64) {
 	part := c.partAt(now)
 	from := max(c.currentPart, part-keptParts)
 	c.currentPart = max(c.currentPart, part)
 
 	for from < part {
 		from++
-		c.own.drop(from)
+		c.ownTally.drop(from)
 		for i := range c.others {
 			other := &c.others[i]
 			other.sum -= other.countIn(from)
@@ -90,7 +90,7 @@ func (c *counter) advance(now int64) {
 
 // used returns the count of all nodes in the window.
 func (c *counter) used() uint64 {
-	sum := c.own.sum
+	sum := c.ownTally.sum
 	for i := range c.others {
 		sum += c.others[i].sum
 	}
@@ -99,7 +99,7 @@ func (c *counter) used() uint64 {
 
 // usedInPart returns the count of all nodes in one part.
 func (c *counter) usedInPart(part int64) uint64 {
-	sum := uint64(*c.own.slot(part))
+	sum := uint64(*c.ownTally.countOfPart(part))
 	for i := range c.others {
 		sum += c.others[i].countIn(part)
 	}
@@ -112,7 +112,7 @@ func (c *counter) timeUntilAtMost(n uint64, also *tally, now int64) int64 {
 	part := c.currentPart - keptParts
 	for remaining > n && part < c.currentPart {
 		part++
-		remaining -= c.usedInPart(part) + uint64(*also.slot(part))
+		remaining -= c.usedInPart(part) + uint64(*also.countOfPart(part))
 	}
 	return max((part+keptParts)*c.partLength-now, 0)
 }
@@ -139,8 +139,8 @@ func (c *counter) isIdle(now int64) bool {
 	if c.expires != 0 { // a calendar period
 		return now >= c.expires && now >= c.expires+int64(c.retention(now))
 	}
-	c.advance(now)
-	return c.used() == 0 && c.fullAt <= now && !c.queued && !c.remembersReset(now)
+	c.advanceWindowTo(now)
+	return c.used() == 0 && c.fullAt <= now && !c.isQueued && !c.remembersReset(now)
 }
 
 // decide admits or rejects a claim, and counts its cost if the claim's mode says so. A claim must fit both into the
@@ -152,10 +152,10 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 	rule := &claim.Rule
 	cost := uint64(claim.Cost)
 	// Only sliding windows have a token bucket.
-	usesBucket := c.expires == 0 && (claim.Mode == Count || claim.Mode == Peek)
-	c.advance(now)
+	usesBucket := c.expires == 0 && (claim.Mode == ModeCount || claim.Mode == ModePeek)
+	c.advanceWindowTo(now)
 
-	if claim.Mode == Charge {
+	if claim.Mode == ModeCharge {
 		// The cost has been rounded up by Excess millionths, so deduct one whenever the rounding adds up to a whole
 		// unit.
 		c.roundingExcess += claim.Excess
@@ -163,38 +163,38 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 			c.roundingExcess -= Million
 			cost--
 		}
-		return c.charge(cost, rule.pace)
+		return c.charge(cost, rule.refillInterval)
 	}
 
 	switch {
-	case claim.Mode == Counted:
+	case claim.Mode == ModePeekCounted:
 		cost = 0 // an earlier step has counted the request
-	case claim.Mode == Below:
+	case claim.Mode == ModePeekBelow:
 		cost = 1 // it passes while anything is left
-	case rule.pace < c.refillInterval:
+	case rule.refillInterval < c.refillInterval:
 		// A faster refill applies at once. A slower one applies only when a request is admitted below, so that earlier
 		// requests keep theirs.
-		c.setRefillInterval(rule.pace, now)
+		c.setRefillInterval(rule.refillInterval, now)
 	}
 
 	used := c.used() + also.sum
 	// The bucket has enough tokens if it would be full within the time that it takes to refill burst - cost of them.
-	withinBurst := !usesBucket || (cost <= rule.burst && c.fullAt-now <= int64(rule.burst-cost)*rule.pace)
+	withinBurst := !usesBucket || (cost <= rule.burst && c.fullAt-now <= int64(rule.burst-cost)*rule.refillInterval)
 	decision.Pass = used+cost <= rule.limit && withinBurst
-	if decision.Pass && claim.Mode == Count {
-		c.own.total += cost
-		c.own.add(c.currentPart, cost)
+	if decision.Pass && claim.Mode == ModeCount {
+		c.ownTally.total += cost
+		c.ownTally.add(c.currentPart, cost)
 		used += cost
 		decision.Receipt = Receipt{key: c.key, part: c.currentPart, resetAt: c.resetAt, cost: uint32(cost)}
 		if usesBucket {
-			c.setRefillInterval(rule.pace, now)
+			c.setRefillInterval(rule.refillInterval, now)
 			c.takeFromBucket(int64(cost), maxDebtWindows, now)
 		}
 	}
 
 	left := rule.limit - min(used, rule.limit)
 	if usesBucket && c.fullAt > now {
-		missingTokens := uint64((c.fullAt - now + rule.pace - 1) / rule.pace) // rounded up
+		missingTokens := uint64((c.fullAt - now + rule.refillInterval - 1) / rule.refillInterval) // rounded up
 		left = min(left, rule.burst-min(missingTokens, rule.burst))
 	}
 	decision.Used = int64(used)
@@ -214,7 +214,7 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 		decision.More = time.Duration(c.timeUntilAtMost(rule.limit-wantedRoom, also, now))
 	}
 	if usesBucket && wantedRoom <= rule.burst {
-		decision.More = max(decision.More, time.Duration(c.fullAt-now-int64(rule.burst-wantedRoom)*rule.pace))
+		decision.More = max(decision.More, time.Duration(c.fullAt-now-int64(rule.burst-wantedRoom)*rule.refillInterval))
 	}
 	return decision
 }
@@ -222,12 +222,12 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 // charge counts a cost without a decision. A calendar period continues in its unused parts when one is full.
 func (c *counter) charge(cost uint64, pace int64) Decision {
 	part := c.currentPart
-	for c.expires != 0 && part > 0 && uint64(*c.own.slot(part))+cost > math.MaxUint32 {
+	for c.expires != 0 && part > 0 && uint64(*c.ownTally.countOfPart(part))+cost > math.MaxUint32 {
 		part--
 	}
 
-	c.own.total += cost
-	c.own.add(part, cost)
+	c.ownTally.total += cost
+	c.ownTally.add(part, cost)
 	c.refillInterval = pace
 	//nolint:gosec // at most MaxLimit
 	return Decision{Pass: true, Receipt: Receipt{key: c.key, part: part, resetAt: c.resetAt, cost: uint32(cost)}}
@@ -236,22 +236,22 @@ func (c *counter) charge(cost uint64, pace int64) Decision {
 // refund takes back the count of a receipt, and reports whether it was still in the window. It does nothing if the
 // counter has been reset since.
 func (c *counter) refund(r Receipt, now int64) bool {
-	c.advance(now)
+	c.advanceWindowTo(now)
 	inWindow := r.part >= c.currentPart-windowParts && r.part <= c.currentPart
-	if r.resetAt != c.resetAt || !inWindow || *c.own.slot(r.part) < r.cost {
+	if r.resetAt != c.resetAt || !inWindow || *c.ownTally.countOfPart(r.part) < r.cost {
 		return false
 	}
 
-	*c.own.slot(r.part) -= r.cost
-	c.own.sum -= uint64(r.cost)
+	*c.ownTally.countOfPart(r.part) -= r.cost
+	c.ownTally.sum -= uint64(r.cost)
 	c.takeFromBucket(-int64(r.cost), maxDebtWindows, now)
 
 	// Other nodes ignore a message unless its total is higher than the last. So the total may shrink only if no other
 	// node has seen the count. Otherwise it must grow, so that they accept the lower counts of the parts.
-	if c.unsent >= int64(r.cost) && !c.unsentInSnapshot {
-		c.own.total -= uint64(r.cost) // earlier releases take any growth for new requests
+	if c.unsentCount >= int64(r.cost) && !c.unsentInSnapshot {
+		c.ownTally.total -= uint64(r.cost) // earlier releases take any growth for new requests
 	} else {
-		c.own.total++
+		c.ownTally.total++
 		c.refunded = true
 	}
 	return true
@@ -260,7 +260,7 @@ func (c *counter) refund(r Receipt, now int64) bool {
 // mergeRemote merges an entry of another node's message, which has the header from. That node's parts of the window may
 // begin up to skew parts before ours, so its counts are made that much younger, and none is forgotten too early.
 func (c *counter) mergeRemote(from *header, entry *counterEntry, writtenAt, skew, now int64) {
-	c.advance(now)
+	c.advanceWindowTo(now)
 	if !c.mergeReset(entry.resetAt, now) {
 		return // the entry is from before the last reset
 	}
@@ -302,8 +302,8 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, writtenAt, skew
 
 	// Adopt the other node's refill interval if it is faster, or if this node has admitted nothing since its last
 	// update.
-	if entry.pace < c.refillInterval || c.unsent <= 0 {
-		c.setRefillInterval(entry.pace, now)
+	if entry.refillInterval < c.refillInterval || c.unsentCount <= 0 {
+		c.setRefillInterval(entry.refillInterval, now)
 	}
 
 	// Only recent requests are taken from the bucket. It may have been refilled since older ones, or they may have been
@@ -333,19 +333,19 @@ type tally struct {
 	inPart [keptParts]uint32 // a ring, indexed by the number of a part
 }
 
-// slot returns the address of a part's count.
-func (t *tally) slot(part int64) *uint32 { return &t.inPart[part%keptParts] }
+// countOfPart returns the address of a part's count.
+func (t *tally) countOfPart(part int64) *uint32 { return &t.inPart[part%keptParts] }
 
 // add adds n to a part, as far as its count can hold it.
 func (t *tally) add(part int64, n uint64) {
-	count := t.slot(part)
+	count := t.countOfPart(part)
 	n = min(n, math.MaxUint32-uint64(*count))
 	*count += uint32(n) //nolint:gosec // bounded above
 	t.sum += n
 }
 
 func (t *tally) drop(part int64) {
-	count := t.slot(part)
+	count := t.countOfPart(part)
 	t.sum -= uint64(*count)
 	*count = 0
 }

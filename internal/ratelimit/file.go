@@ -135,14 +135,14 @@ func (k *persister) save() {
 	if err != nil {
 		k.logger().Warn(
 			"failed to save rate limit counters; a restart would reset them", zap.Error(err),
-			event.StateOf("rate limit file"),
+			event.TaskStateField("rate limit file"),
 		)
 		return
 	}
 
 	k.savedVersion = version
 	if failedBefore {
-		k.logger().Info("rate limit counters are saved again", event.StateOf("rate limit file"))
+		k.logger().Info("rate limit counters are saved again", event.TaskStateField("rate limit file"))
 	}
 }
 
@@ -164,11 +164,11 @@ func (l *Limiter) changeVersion() (sum uint64) {
 		sum += s.changes
 		s.mu.Unlock()
 	}
-	return sum + l.totals.changes.Load()
+	return sum + l.totals.changeCount.Load()
 }
 
 func (l *Limiter) saveAll(path string) (err error) {
-	if l.totals.changes.Load() > 0 {
+	if l.totals.changeCount.Load() > 0 {
 		err = l.saveTotals(path + totalsSuffix)
 	}
 	return errors.Join(err, l.saveCounters(path))
@@ -196,7 +196,7 @@ func (l *Limiter) writeFile(path string, k kind, selected func(*counter) bool) e
 	return atomicfile.Stream(path, atomicfile.Options{}, func(f *os.File) error {
 		w := bufio.NewWriter(f)         // Flush returns the first error
 		_, _ = w.Write(make([]byte, 8)) // room for the time, which is written last
-		_ = l.encodeSnapshot(k, allNodes, selected, func(message []byte) error {
+		_ = l.encodeSnapshot(k, allProcesses, selected, func(message []byte) error {
 			_, _ = w.Write(binary.AppendUvarint(nil, uint64(len(message))))
 			_, err := w.Write(message)
 			return err
@@ -210,7 +210,7 @@ func (l *Limiter) writeFile(path string, k kind, selected func(*counter) bool) e
 	})
 }
 
-var errFile = errors.New("it is damaged")
+var errDamagedFile = errors.New("it is damaged")
 
 // mergeFile merges the contents of a file. A window is counted in numbered parts, which keep the numbers that they had
 // when the file was saved, so that a restart does not make a request count for longer. If the clock has been set back
@@ -219,20 +219,20 @@ func (l *Limiter) mergeFile(saved []byte) error {
 	m := reader{rest: saved}
 	head := m.bytes(8)
 	if m.failed {
-		return errFile
+		return errDamagedFile
 	}
 
 	savedAt := max(int64(binary.LittleEndian.Uint64(head)), 0) //nolint:gosec // any time will do
 	for len(m.rest) > 0 {
 		message := m.bytes(int(m.numberAtMost(1 << 30))) //nolint:gosec // bounded
 		if m.failed {
-			return errFile
+			return errDamagedFile
 		}
 
 		const noSkew = 0 // the parts were numbered by this node's clock
-		header, err := l.readMessage(message, savedAt, noSkew)
+		header, err := l.mergeMessage(message, savedAt, noSkew)
 		if err != nil {
-			return errFile
+			return errDamagedFile
 		}
 		if header.kind == kindLegacy {
 			l.upgrade.loadedLegacy.Store(true) // the file is from an older release

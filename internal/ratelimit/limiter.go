@@ -30,7 +30,7 @@ type Limiter struct {
 	processID uint64    // identifies this start of the node
 	epoch     time.Time // the origin of now: long before any window, and the same after a restart
 	shards    [shardCount]shard
-	sharing   atomic.Bool   // whether there are other nodes to send counts to
+	hasPeers  atomic.Bool   // whether there are other nodes to send counts to
 	saveNow   chan struct{} // has a value if the file should be saved now
 	upgrade   upgrade
 	models    modelNames
@@ -54,7 +54,7 @@ var Process = New() //nolint:gochecknoglobals // see above
 func New() *Limiter {
 	now := time.Now()
 	return &Limiter{
-		processID: totalsMark<<randomIDBits | rand.Uint64N(1<<randomIDBits), //nolint:gosec // it only has to be new
+		processID: keepsTotalsMark<<randomIDBits | rand.Uint64N(1<<randomIDBits), //nolint:gosec // it only has to be new
 		totals:    totals{seed: maphash.MakeSeed()},
 		epoch:     now.Add(-time.Duration(now.UnixNano()) - 3*MaxWindow),
 		saveNow:   make(chan struct{}, 1),
@@ -67,7 +67,7 @@ func (l *Limiter) now() int64 { return int64(time.Since(l.epoch) + clock.Ahead()
 
 // Forget forgets all that was counted here, as if the limiter were new.
 func (l *Limiter) Forget() {
-	l.totals.eachShard(func(s *totalShard) { s.all, s.unsent = nil, nil })
+	l.totals.eachShard(func(s *totalShard) { s.totalsByKey, s.unsent = nil, nil })
 	l.totals.userTotals.Store(0)
 	for i := range l.shards {
 		s := &l.shards[i]
@@ -102,7 +102,7 @@ func (l *Limiter) Decide(claim *Claim) Decision {
 	defer s.mu.Unlock()
 
 	// A claim that counts nothing must not create a counter.
-	if claim.Mode != Count && claim.Mode != Charge && s.counters[key] == nil {
+	if claim.Mode != ModeCount && claim.Mode != ModeCharge && s.counters[key] == nil {
 		return newCounter(key, claim.Rule.partLength, expires, now).decide(claim, &otherKeysCounts, periodLeft, now)
 	}
 
@@ -120,7 +120,7 @@ func (l *Limiter) addCounts(to *tally, key Key, now int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c := s.counters[key]; c != nil {
-		c.advance(now)
+		c.advanceWindowTo(now)
 		for part := range int64(keptParts) {
 			to.add(part, c.usedInPart(part))
 		}
@@ -143,12 +143,12 @@ func (l *Limiter) markChanged(s *shard, c *counter, delta int64) {
 		s.changes++
 	}
 
-	if !l.sharing.Load() {
+	if !l.hasPeers.Load() {
 		return
 	}
-	c.unsent += delta
-	if !c.queued {
-		c.queued = true
+	c.unsentCount += delta
+	if !c.isQueued {
+		c.isQueued = true
 		s.unsentKeys = append(s.unsentKeys, c.key)
 	}
 }

@@ -29,8 +29,9 @@ const (
 // maxMessage is the approximate maximum size of a message.
 const maxMessage = 1 << 20
 
-// maxPiece is the approximate size of the messages that a snapshot is made of, and so the minimum size of its bundles.
-const maxPiece = 32 << 10
+// snapshotMessageSize is the approximate size of the messages that a snapshot is made of, and so the minimum size of
+// its bundles.
+const snapshotMessageSize = 32 << 10
 
 // maxBuffered is about how many bytes of unfinished messages a snapshot holds, with one message for each process.
 const maxBuffered = 8 * maxMessage
@@ -61,28 +62,28 @@ func (c *counter) appendTally(message []byte, t *tally) []byte {
 
 	// The counts of the window's parts follow, the newest first. The oldest are left out if they are empty.
 	partCount := int64(keptParts)
-	for partCount > 0 && *t.slot(c.currentPart - partCount + 1) == 0 {
+	for partCount > 0 && *t.countOfPart(c.currentPart - partCount + 1) == 0 {
 		partCount--
 	}
 	message = append(message, byte(partCount))
 	for age := range partCount {
-		message = binary.AppendUvarint(message, uint64(*t.slot(c.currentPart - age)))
+		message = binary.AppendUvarint(message, uint64(*t.countOfPart(c.currentPart - age)))
 	}
 
 	if kind(message[0]) == kindLegacy {
 		return message
 	}
-	message = append(message, byte(min(c.pool, Short))) // older nodes know no later pool
+	message = append(message, byte(min(c.pool, ShortWindowPool))) // older nodes know no later pool
 	message = binary.AppendUvarint(message, uint64(c.expires))
 	message = binary.AppendUvarint(message, uint64(c.resetAt))
-	return binary.AppendVarint(message, c.unsent)
+	return binary.AppendVarint(message, c.unsentCount)
 }
 
 var errMessage = errors.New("cannot decode a rate limit message from another node; it may run a newer version")
 
-// readMessage merges a message that was written at the time at, and returns its header. Counters divide their window
+// mergeMessage merges a message that was written at the time at, and returns its header. Counters divide their window
 // into parts, and the sender's parts may begin up to skew parts before this node's.
-func (l *Limiter) readMessage(message []byte, at, skew int64) (from header, err error) {
+func (l *Limiter) mergeMessage(message []byte, at, skew int64) (from header, err error) {
 	if len(message) < headerSize || kind(message[0]) < kindLegacy || kind(message[0]) > kindTotalSums {
 		return from, errMessage
 	}
@@ -90,7 +91,7 @@ func (l *Limiter) readMessage(message []byte, at, skew int64) (from header, err 
 	from = header{kind: kind(message[0]), node: binary.LittleEndian.Uint64(message[1:])}
 	if from.kind == kindBundle || from.kind == kindFarewell { // a farewell is like an empty bundle
 		return from, unbundle(message, func(inner []byte) error {
-			_, err := l.readMessage(inner, at, skew)
+			_, err := l.mergeMessage(inner, at, skew)
 			return err
 		})
 	}
@@ -103,9 +104,9 @@ func (l *Limiter) readMessage(message []byte, at, skew int64) (from header, err 
 				l.mergeRemote(&from, &entry, at, skew)
 			}
 		case from.kind == kindTotalParts:
-			l.readTotal(&r, from.node)
+			l.mergeTotalEntry(&r, from.node)
 		case from.kind == kindTotalSums:
-			l.readSums(&r)
+			l.mergeSumEntries(&r)
 		default: // kindPositions or kindModels
 			key, p := readPosition(&r)
 			if r.failed {
@@ -127,12 +128,12 @@ func (l *Limiter) readMessage(message []byte, at, skew int64) (from header, err 
 
 // counterEntry is a decoded entry of a message: the counts of one node for one key. See [counter] for the fields.
 type counterEntry struct {
-	key                      Key
-	partLength, pace         int64
-	total                    uint64
-	countByAge               [keptParts]uint32 // the newest part first
-	pool                     Pool
-	expires, resetAt, unsent int64
+	key                        Key
+	partLength, refillInterval int64
+	total                      uint64
+	countByAge                 [keptParts]uint32 // the newest part first
+	pool                       Pool
+	expires, resetAt, unsent   int64
 }
 
 // maxTime bounds the times in messages, so that sums do not overflow.
@@ -144,19 +145,19 @@ const maxTime = 1 << 62
 func readCounterEntry(m *reader, k kind) (entry counterEntry) {
 	copy(entry.key[:], m.bytes(len(entry.key)))
 	entry.partLength = int64(m.numberAtMost(uint64(MaxWindow)/windowParts + 1))
-	entry.pace = int64(m.numberAtMost(uint64(entry.partLength) * windowParts))
+	entry.refillInterval = int64(m.numberAtMost(uint64(entry.partLength) * windowParts))
 	entry.total = m.numberAtMost(1 << 63)
 	for age := range m.numberAtMost(keptParts) {
 		entry.countByAge[age] = uint32(m.numberAtMost(1<<32 - 1))
 	}
 
-	m.failed = m.failed || entry.partLength < int64(MinWindow)/windowParts || entry.pace == 0
+	m.failed = m.failed || entry.partLength < int64(MinWindow)/windowParts || entry.refillInterval == 0
 	if k == kindLegacy {
-		entry.pool = Users // it has no pool, and may be a paid quota
+		entry.pool = UserPool // it has no pool, and may be a paid quota
 		return entry
 	}
 
-	entry.pool = Pool(m.numberAtMost(uint64(Short)))
+	entry.pool = Pool(m.numberAtMost(uint64(ShortWindowPool)))
 	entry.expires = int64(m.numberAtMost(maxTime))
 	entry.resetAt = int64(m.numberAtMost(maxTime))
 	zigzag := m.numberAtMost(maxTime) // the encoding of binary.AppendVarint

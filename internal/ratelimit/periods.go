@@ -12,7 +12,7 @@ type Period struct {
 	Start time.Time `json:"start"`
 	End   time.Time `json:"end"`
 
-	date int64
+	endDate int64
 }
 
 // Period returns the period of a time, or the one before it.
@@ -21,12 +21,12 @@ func (c *Calendar) Period(at time.Time, previous bool) Period {
 	if previous {
 		p = c.periodAt(p.start - 1)
 	}
-	return Period{Start: time.Unix(p.start, 0).In(c.zone), End: time.Unix(p.end, 0).In(c.zone), date: p.date}
+	return Period{Start: time.Unix(p.start, 0).In(c.zone), End: time.Unix(p.end, 0).In(c.zone), endDate: p.date}
 }
 
 // Used returns the count of all nodes for a key in the current or the previous period.
 func (l *Limiter) Used(key Key, p Period) int64 {
-	key = key.withDate(p.date)
+	key = key.withDate(p.endDate)
 	s := l.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -41,7 +41,7 @@ func (l *Limiter) Used(key Key, p Period) int64 {
 func (c *counter) retention(now int64) time.Duration {
 	const day = 24 * time.Hour
 	switch date := clock.Now().Add(time.Duration(c.expires-now) - lastZoneDelay).Round(day).UTC(); {
-	case c.pool != Users:
+	case c.pool != UserPool:
 		return 0
 	case date.Day() == 1:
 		return MaxWindow

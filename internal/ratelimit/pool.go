@@ -8,13 +8,13 @@ import (
 // Pool is a class of counters with its own capacity. A new counter evicts only counters of its pool.
 type Pool uint8
 
-// The pools. All but Short are for windows of at least [MinQuota].
+// The pools. All but ShortWindowPool are for windows of at least [MinQuotaWindow].
 const (
-	Keys      Pool = iota // by a value of the request, or a key of a module or plugin
-	Users                 // by an authenticated user, or one for all clients
-	Addresses             // by IP address
-	Short                 // all shorter windows
-	ownerPool             // not limits, but the records of [Limiter.AddOwner]
+	KeyPool         Pool = iota // by a value of the request, or a key of a module or plugin
+	UserPool                    // by an authenticated user, or one for all clients
+	AddressPool                 // by IP address
+	ShortWindowPool             // all shorter windows
+	ownerPool                   // not limits, but the records of [Limiter.AddOwner]
 	poolCount
 )
 
@@ -110,8 +110,8 @@ func (l *lruList) unlink(c *counter) {
 // owners have their own pools, whatever pool says.
 func (s *shard) findOrCreateCounter(key Key, partLength, expires int64, pool Pool, now int64) *counter {
 	switch window := partLength * windowParts; {
-	case window < int64(MinQuota):
-		pool = Short
+	case window < int64(MinQuotaWindow):
+		pool = ShortWindowPool
 	case window == int64(ownerWindow):
 		pool = ownerPool
 	}
@@ -128,7 +128,7 @@ func (s *shard) findOrCreateCounter(key Key, partLength, expires int64, pool Poo
 			s.counters = map[Key]*counter{}
 		}
 		c = newCounter(key, partLength, expires, now)
-		c.own.total = s.highestRemovedTotal
+		c.ownTally.total = s.highestRemovedTotal
 		s.counters[key] = c
 		s.makeRoom(pool, now)
 	} else {
@@ -177,7 +177,7 @@ func (s *shard) makeRoom(pool Pool, now int64) {
 }
 
 func (s *shard) remove(c *counter) {
-	s.highestRemovedTotal = max(s.highestRemovedTotal, c.own.total)
+	s.highestRemovedTotal = max(s.highestRemovedTotal, c.ownTally.total)
 	s.pools[c.pool].unlink(c)
 	delete(s.counters, c.key)
 }

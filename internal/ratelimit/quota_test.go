@@ -25,7 +25,7 @@ func restarted(t *testing.T, l *Limiter) *Limiter {
 
 func sharing() *Limiter {
 	l := New()
-	l.sharing.Store(true)
+	l.hasPeers.Store(true)
 	return l
 }
 
@@ -46,7 +46,7 @@ func sendSnapshot(t *testing.T, from, to *Limiter) {
 }
 
 func peek(l *Limiter, q Claim) Decision {
-	q.Mode, q.Cost = Peek, 1
+	q.Mode, q.Cost = ModePeek, 1
 	return l.Decide(&q)
 }
 
@@ -68,28 +68,28 @@ func TestPools(t *testing.T) {
 			}
 		}
 
-		fill(quotas, MaxWindow, Users)
-		fill(crowd, time.Minute, Users)
-		fill(crowd, MaxWindow, Addresses)
-		fill(crowd, MaxWindow, Keys)
+		fill(quotas, MaxWindow, UserPool)
+		fill(crowd, time.Minute, UserPool)
+		fill(crowd, MaxWindow, AddressPool)
+		fill(crowd, MaxWindow, KeyPool)
 		for _, s := range l.Stats() {
 			//nolint:gosec // positive
-			if want := uint64(crowd - s.Pool.capacity()); s.Pool != Users && s.Evictions != want {
+			if want := uint64(crowd - s.Pool.capacity()); s.Pool != UserPool && s.Evictions != want {
 				t.Errorf("%+v, want %d evictions", s, want)
 			}
 		}
 
 		for range 5 { // finished counters make room in the same pool
-			fill(quotas, time.Hour, Users)
+			fill(quotas, time.Hour, UserPool)
 			time.Sleep(2 * time.Hour)
 		}
 		for i := range quotas {
-			if peek(l, Claim{Key: inShard(i), Rule: NewRule(1, 0, MaxWindow), Pool: Users}).Pass {
+			if peek(l, Claim{Key: inShard(i), Rule: NewRule(1, 0, MaxWindow), Pool: UserPool}).Pass {
 				t.Fatalf("quota %d was evicted", i)
 			}
 		}
 
-		if s := restarted(t, l).Stats()[Users]; s.Counters != quotas || l.Stats()[Users].Evictions != 0 {
+		if s := restarted(t, l).Stats()[UserPool]; s.Counters != quotas || l.Stats()[UserPool].Evictions != 0 {
 			t.Errorf("after a restart: %+v", s)
 		}
 	})

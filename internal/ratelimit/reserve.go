@@ -26,8 +26,8 @@ type Refusal struct {
 }
 
 // Reserve sets the Cost of each claim aside in its counter, if the count and the reservations of each are below its
-// limit. The claims have the mode [Below]. The caller charges the actual cost, and then calls release once. If any
-// claim is refused, nothing is reserved.
+// limit. The claims have the mode [ModePeekBelow]. The caller charges the actual cost, and then calls release once. If
+// any claim is refused, nothing is reserved.
 func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
 	rs := &l.reservations
 	rs.mu.Lock()

@@ -24,8 +24,8 @@ func (l *Limiter) Reset(claim *Claim) {
 func (c *counter) clear(resetAt int64) {
 	c.resetAt = resetAt
 	c.fullAt = 0
-	c.unsent = 0
-	c.own = tally{total: c.own.total}
+	c.unsentCount = 0
+	c.ownTally = tally{total: c.ownTally.total}
 	c.others = nil
 }
 

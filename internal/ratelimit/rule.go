@@ -7,20 +7,20 @@ import (
 
 // Rule says how much may pass in a window.
 type Rule struct {
-	limit, burst     uint64 // the burst is at most the limit
-	partLength, pace int64  // the length of a part of the window, and the time to refill one token
-	calendar         *Calendar
+	limit, burst               uint64 // the burst is at most the limit
+	partLength, refillInterval int64  // the length of a part of the window, and the time to refill one token
+	calendar                   *Calendar
 }
 
 // Bounds of rules.
 const (
 	MaxLimit = 1_000_000_000
-	// MaxBudget is the largest limit of a calendar period whose counter only gets claims of the mode [Charge].
+	// MaxBudget is the largest limit of a calendar period whose counter only gets claims of the mode [ModeCharge].
 	MaxBudget = min(50_000_000_000, math.MaxInt)
 	MinWindow = time.Second
 	MaxWindow = 31 * 24 * time.Hour
-	// MinQuota is the shortest window whose counts survive a restart.
-	MinQuota = time.Hour
+	// MinQuotaWindow is the shortest window whose counts survive a restart.
+	MinQuotaWindow = time.Hour
 )
 
 // NewRule lets limit requests pass in any window, and if burst is not 0 at most that many of them at once. The
@@ -31,8 +31,8 @@ func NewRule(limit, burst int, window time.Duration) Rule {
 	}
 	return Rule{
 		limit: uint64(limit), burst: uint64(burst), //nolint:gosec // not negative
-		partLength: (int64(window) + windowParts - 1) / windowParts,
-		pace:       int64(window) / int64(limit),
+		partLength:     (int64(window) + windowParts - 1) / windowParts,
+		refillInterval: int64(window) / int64(limit),
 	}
 }
 
@@ -48,10 +48,10 @@ type Claim struct {
 	Rule Rule
 	// Cost is the amount, from 1 to [MaxLimit].
 	Cost int
-	// Excess is by how many millionths the Cost of a [Charge] was rounded up. The counter deducts it from later
+	// Excess is by how many millionths the Cost of a [ModeCharge] was rounded up. The counter deducts it from later
 	// charges, so that rounding errors do not add up.
 	Excess uint32
-	// Pool holds the counter, if its window is at least [MinQuota].
+	// Pool holds the counter, if its window is at least [MinQuotaWindow].
 	Pool Pool
 	Mode Mode
 }
@@ -61,11 +61,11 @@ type Mode uint8
 
 // The modes.
 const (
-	Count   Mode = iota // count the cost if it is within the limit
-	Peek                // only decide
-	Counted             // only decide, by the window alone, about a cost that an earlier claim has counted
-	Below               // only decide, by the window alone, whether the count is below the limit
-	Charge              // count the cost, also beyond the limit
+	ModeCount       Mode = iota // count the cost if it is within the limit
+	ModePeek                    // only decide
+	ModePeekCounted             // only decide, by the window alone, about a cost that an earlier claim has counted
+	ModePeekBelow               // only decide, by the window alone, whether the count is below the limit
+	ModeCharge                  // count the cost, also beyond the limit
 )
 
 // Never is the wait of a cost that exceeds the limit or the burst.

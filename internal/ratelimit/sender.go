@@ -74,7 +74,7 @@ func (s sender) send(message []byte) error {
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeout(s.ctx, sendTimeout*time.Duration(1+len(message)/slowBytes))
+	ctx, cancel := context.WithTimeout(s.ctx, sendTimeout*time.Duration(1+len(message)/bytesPerSendTimeout))
 	defer cancel()
 	err := s.cluster.Tell(ctx, s.name, message)
 
@@ -116,7 +116,7 @@ func (s sender) sendUpdates() {
 		for _, message := range waiting {
 			_ = bundler.add(message) // only the callback can fail
 		}
-		_ = bundler.finish(nil)
+		_ = bundler.flushUnlessFailed(nil)
 
 		if sends.Wait() != nil {
 			for len(s.updates) > 0 { // by now they are too old for the token buckets
@@ -139,7 +139,7 @@ func (s sender) sendSnapshots() {
 		case <-s.needsSnapshot:
 			greeting := newMessage(kindLegacy, s.limiter.processID) // only a header, which every release can read
 			if err = s.send(greeting); err == nil {
-				err = s.sendSnapshot(allNodes)
+				err = s.sendSnapshot(allProcesses)
 			}
 		case node := <-s.relays:
 			err = s.sendSnapshot(node)
@@ -161,7 +161,7 @@ const bundleTime = 400 * time.Millisecond
 // errNewProcess ends a snapshot early, because [Limiter.Hear] has asked for another.
 var errNewProcess = errors.New("the receiver has started since the snapshot began")
 
-// sendSnapshot sends the counts of the process with the ID node, or those of all processes for [allNodes]. It fails
+// sendSnapshot sends the counts of the process with the ID node, or those of all processes for [allProcesses]. It fails
 // with errNewProcess if the receiver restarts meanwhile.
 func (s sender) sendSnapshot(node uint64) error {
 	receiver := s.processID.Load()
@@ -170,7 +170,7 @@ func (s sender) sendSnapshot(node uint64) error {
 	}
 
 	b := s.limiter.newBundler(s.cluster, nil) // its send function is set below, because it refers to b
-	b.size = maxPiece
+	b.targetSize = snapshotMessageSize
 	b.send = func(message []byte) error {
 		if s.processID.Load() != receiver {
 			return errNewProcess
@@ -180,8 +180,8 @@ func (s sender) sendSnapshot(node uint64) error {
 		began := time.Now()
 		err := s.send(message)
 		bytesInBundleTime := float64(len(message)) * bundleTime.Seconds() / time.Since(began).Seconds()
-		b.size = int(min(max(bytesInBundleTime, maxPiece), maxMessage))
+		b.targetSize = int(min(max(bytesInBundleTime, snapshotMessageSize), maxMessage))
 		return err
 	}
-	return b.finish(s.limiter.encodeCountsOf(node, b.add))
+	return b.flushUnlessFailed(s.limiter.encodeCountsOf(node, b.add))
 }

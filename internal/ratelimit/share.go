@@ -15,9 +15,9 @@ const (
 	// retryDelay is how long to wait after a snapshot could not be sent.
 	retryDelay = time.Second
 
-	// sendTimeout is how long a short message may take. It gets as long again for each slowBytes.
-	sendTimeout = 2 * time.Second
-	slowBytes   = 256 << 10
+	// sendTimeout is how long a short message may take. It gets as long again for each bytesPerSendTimeout.
+	sendTimeout         = 2 * time.Second
+	bytesPerSendTimeout = 256 << 10
 
 	// maxWaiting is how many updates or relays wait for a slow node. Then it is sent everything instead.
 	maxWaiting = 32
@@ -52,7 +52,7 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 		}
 
 		names := cluster.Others()
-		l.sharing.Store(len(names) > 0)
+		l.hasPeers.Store(len(names) > 0)
 		for name, added := range l.syncPeers(names) {
 			s := sender{peer: added, limiter: l, cluster: cluster, name: name}
 			sending.Go(s.sendUpdates)
@@ -68,7 +68,7 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 		}
 	}
 
-	l.sharing.Store(false)
+	l.hasPeers.Store(false)
 	l.syncPeers(nil)
 	sending.Wait()
 }
@@ -141,7 +141,7 @@ func (l *Limiter) Hear(from string, message []byte) error {
 	// The message counts as written just now. Windows are counted in parts, and the sender's may begin one part before
 	// ours.
 	const writtenAt, skewParts = math.MaxInt64, 1
-	msgHeader, err := l.readMessage(message, writtenAt, skewParts)
+	msgHeader, err := l.mergeMessage(message, writtenAt, skewParts)
 	if err != nil {
 		return err
 	}
@@ -184,14 +184,14 @@ func (l *Limiter) encodeChanges(emit func(message []byte)) {
 		s := &l.shards[i]
 		s.mu.Lock()
 		for _, key := range s.unsentKeys {
-			if c := s.counters[key]; c != nil && c.queued {
-				c.advance(l.now())
+			if c := s.counters[key]; c != nil && c.isQueued {
+				c.advanceWindowTo(l.now())
 				if messageKind != kindLegacy || c.fitsLegacy() {
-					message = c.appendTally(message, &c.own)
+					message = c.appendTally(message, &c.ownTally)
 				}
-				c.queued = false
+				c.isQueued = false
 				c.unsentInSnapshot = false
-				c.unsent = 0
+				c.unsentCount = 0
 			}
 		}
 		s.unsentKeys = s.unsentKeys[:0]

@@ -2,15 +2,15 @@ package ratelimit
 
 import "slices"
 
-// allNodes selects the counts of every process, in place of the ID of one.
-const allNodes = 0
+// allProcesses selects the counts of every process, in place of the ID of one.
+const allProcesses = 0
 
 // encodeCountsOf encodes the counters and totals of a process, as far as the other nodes can read them.
 func (l *Limiter) encodeCountsOf(node uint64, emit func(message []byte) error) error {
 	if err := l.encodeCountersOf(node, emit); err != nil || l.Mixed() {
 		return err
 	}
-	return l.totals.encode(emit, partsOf(node))
+	return l.totals.encode(emit, partsOfProcess(node))
 }
 
 // encodeCountersOf encodes the counters of a process, in the format that the other nodes can read.
@@ -31,8 +31,8 @@ func (c *counter) isSettled(now int64) bool {
 }
 
 // encodeSnapshot passes to emit messages of the kind k with the counts that one process has in the selected counters.
-// source is the ID of that process, or [allNodes]. It also drops idle counters. Unless k is kindLegacy, it first emits
-// the positions of limits (see upgrade.go) and the names of models.
+// source is the ID of that process, or [allProcesses]. It also drops idle counters. Unless k is kindLegacy, it first
+// emits the positions of limits (see upgrade.go) and the names of models.
 func (l *Limiter) encodeSnapshot(
 	k kind,
 	source uint64,
@@ -47,7 +47,7 @@ func (l *Limiter) encodeSnapshot(
 		}
 	}
 
-	wanted := func(node uint64) bool { return source == allNodes || source == node }
+	wanted := func(node uint64) bool { return source == allProcesses || source == node }
 	messages := map[uint64][]byte{} // by the process that has counted
 	add := func(node uint64, c *counter, t tally) {
 		if messages[node] == nil {
@@ -61,15 +61,15 @@ func (l *Limiter) encodeSnapshot(
 			if !selected(c) {
 				return
 			}
-			counted := c.own.sum > 0 || c.refunded                  // other nodes may still have a refunded count
+			counted := c.ownTally.sum > 0 || c.refunded             // other nodes may still have a refunded count
 			if (counted && wanted(l.processID)) || c.resetAt != 0 { // any process may have made the reset
 				// Note whether this snapshot includes counts that are also queued to be sent on their own.
-				c.unsentInSnapshot = c.queued
-				add(l.processID, c, c.own)
+				c.unsentInSnapshot = c.isQueued
+				add(l.processID, c, c.ownTally)
 			}
 			for j := range c.others {
 				if other := &c.others[j]; other.sum > 0 && wanted(other.node) {
-					add(other.node, c, other.expand())
+					add(other.node, c, other.toTally())
 				}
 			}
 		})
@@ -80,7 +80,7 @@ func (l *Limiter) encodeSnapshot(
 			buffered += len(message)
 		}
 		for node, message := range messages {
-			if len(message) >= maxPiece || buffered >= maxBuffered || i == shardCount-1 {
+			if len(message) >= snapshotMessageSize || buffered >= maxBuffered || i == shardCount-1 {
 				if err := emit(message); err != nil {
 					return err
 				}

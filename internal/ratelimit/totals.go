@@ -49,14 +49,14 @@ type Entry struct {
 // Amounts are the counts of a total. A quota has Used, and a model the others.
 type Amounts struct{ Used, Input, Cached, CacheWrite, Output, Estimated int64 }
 
-// fields lists the counts in the order in which they are stored.
-func (a *Amounts) fields() [6]*int64 {
+// countFields lists the counts in the order in which they are stored.
+func (a *Amounts) countFields() [6]*int64 {
 	return [...]*int64{&a.Used, &a.Input, &a.Cached, &a.CacheWrite, &a.Output, &a.Estimated}
 }
 
 func (a *Amounts) add(more Amounts) {
-	from := more.fields()
-	for i, n := range a.fields() {
+	from := more.countFields()
+	for i, n := range a.countFields() {
 		*n += *from[i]
 	}
 }
@@ -87,13 +87,13 @@ const (
 
 // totals holds all totals of a limiter.
 type totals struct {
-	seed       maphash.Seed
-	shards     [totalShards]totalShard
-	userTotals atomic.Int64  // how many totals have a User
-	changes    atomic.Uint64 // see [Limiter.changeVersion]
+	seed        maphash.Seed
+	shards      [totalShards]totalShard
+	userTotals  atomic.Int64  // how many totals have a User
+	changeCount atomic.Uint64 // see [Limiter.changeVersion]
 
-	maySeal atomic.Bool  // whether all nodes read sealed sums: see totalsseal.go
-	sealAt  atomic.Int64 // when to seal next, in Unix seconds
+	maySeal    atomic.Bool  // whether all nodes read sealed sums: see totalsseal.go
+	nextSealAt atomic.Int64 // when to seal next, in Unix seconds
 
 	// See [Limiter.CarryIfDue].
 	carryDue atomic.Bool
@@ -102,10 +102,10 @@ type totals struct {
 
 // totalShard has the totals of some accounts.
 type totalShard struct {
-	mu     sync.Mutex
-	all    map[totalKey]*total
-	unsent map[partRef]totalKey // the parts that this node has added to since its last update
-	swept  time.Time            // when expired totals were last dropped
+	mu          sync.Mutex
+	totalsByKey map[totalKey]*total
+	unsent      map[partRef]totalKey // the parts that this node has added to since its last update
+	swept       time.Time            // when expired totals were last dropped
 }
 
 type totalKey struct {
@@ -130,7 +130,7 @@ type partRef struct {
 
 // terms describe a part in reports, once its period has ended, or its consumer or limit no longer exists.
 type terms struct {
-	at int64 // in Unix nanoseconds; the latest terms win
+	setAt int64 // in Unix nanoseconds; the latest terms win
 	*allowance
 }
 
@@ -176,7 +176,7 @@ func (p *totalPart) shouldTakeTermsOf(incoming *totalPart) bool {
 	if own := incoming.hasOwnPlan(); p.allowance != nil && own != p.hasOwnPlan() {
 		return own
 	}
-	return incoming.at >= p.at
+	return incoming.setAt >= p.setAt
 }
 
 // findOrAddPart finds or adds a part. The caller must give a new one its terms.
@@ -192,7 +192,7 @@ func (t *total) findOrAddPart(id uint64) *totalPart {
 func (t *total) setTerms(part *totalPart, at int64, a allowance) bool {
 	before := part.terms
 	same := func(p totalPart) bool { return p.allowance != nil && *p.allowance == a }
-	part.at = at
+	part.setAt = at
 	if same(*part) {
 		return part.terms != before
 	}
@@ -251,11 +251,11 @@ func (t *totals) lockAndDropExpired(s *totalShard, now time.Time) {
 	}
 
 	s.swept = now
-	for key := range s.all {
+	for key := range s.totalsByKey {
 		if !key.isExpired(now) {
 			continue
 		}
-		delete(s.all, key)
+		delete(s.totalsByKey, key)
 		if key.User != "" {
 			t.userTotals.Add(-1)
 		}
@@ -274,15 +274,15 @@ func (t *totals) eachShard(f func(*totalShard)) {
 
 // create adds an empty total to a locked shard.
 func (t *totals) create(s *totalShard, key totalKey) *total {
-	if s.all == nil {
-		s.all = map[totalKey]*total{}
+	if s.totalsByKey == nil {
+		s.totalsByKey = map[totalKey]*total{}
 		s.unsent = map[partRef]totalKey{}
 	}
 	if key.User != "" {
 		t.userTotals.Add(1)
 	}
-	s.all[key] = new(total)
-	return s.all[key]
+	s.totalsByKey[key] = new(total)
+	return s.totalsByKey[key]
 }
 
 // merge merges a part of a total that was counted on another node or before a restart. It keeps the higher of each
@@ -292,26 +292,26 @@ func (t *totals) merge(key totalKey, incoming totalPart) {
 	now := clock.Now()
 	// Sealing sums up the parts of old totals. Postpone it, because more parts of this old total may follow.
 	if key.isPastNextPeriod(now) {
-		t.sealAt.Store(now.Add(sealDelay).Unix())
+		t.nextSealAt.Store(now.Add(sealDelay).Unix())
 	}
 
 	t.lockAndDropExpired(s, now)
 	defer s.mu.Unlock()
-	stored := s.all[key]
+	stored := s.totalsByKey[key]
 	if stored == nil {
 		stored = t.create(s, key)
 	}
 
 	part := stored.findOrAddPart(incoming.id)
-	if part.shouldTakeTermsOf(&incoming) && stored.setTerms(part, incoming.at, *incoming.allowance) {
-		t.changes.Add(1)
+	if part.shouldTakeTermsOf(&incoming) && stored.setTerms(part, incoming.setAt, *incoming.allowance) {
+		t.changeCount.Add(1)
 	}
 
-	incomingAmounts := incoming.fields()
-	for i, amount := range part.fields() {
+	incomingAmounts := incoming.countFields()
+	for i, amount := range part.countFields() {
 		if *incomingAmounts[i] > *amount {
 			*amount = *incomingAmounts[i]
-			t.changes.Add(1)
+			t.changeCount.Add(1)
 		}
 	}
 }
@@ -331,7 +331,7 @@ func (l *Limiter) AddTotal(e Entry, more Amounts) {
 	s := t.shard(e.Account)
 	t.lockAndDropExpired(s, now)
 
-	stored := s.all[key]
+	stored := s.totalsByKey[key]
 	if stored == nil {
 		// Beyond maxUserTotals, new users are billed together.
 		overflow := Account{User: otherUsers}
@@ -349,8 +349,8 @@ func (l *Limiter) AddTotal(e Entry, more Amounts) {
 	part := stored.findOrAddPart(l.processID ^ planMask(e.Plan))
 	stored.setTerms(part, now.UnixNano(), allowance{plan: e.Plan, limit: e.Limit, calendar: e.Calendar})
 	part.add(more)
-	t.changes.Add(1)
-	if l.sharing.Load() {
+	t.changeCount.Add(1)
+	if l.hasPeers.Load() {
 		s.unsent[partRef{total: stored, id: part.id}] = key
 	}
 }

@@ -77,7 +77,7 @@ func TestTotalsAreBounded(t *testing.T) {
 func TestTotalsAreShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, other, want := New(), New(), map[string]int64{}
-		l.sharing.Store(true)
+		l.hasPeers.Store(true)
 		updates := l.syncPeers([]string{"other"})["other"].updates
 		for i := range 6000 {
 			user := fmt.Sprintf("%0200d", i)
@@ -106,7 +106,7 @@ func TestCarryAcrossReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, older, current := New(), New(), New()
 		older.processID = 1
-		claim := Claim{Key: NewKey("q"), Rule: Months().Rule(100), Cost: 5, Pool: Users}
+		claim := Claim{Key: NewKey("q"), Rule: Months().Rule(100), Cost: 5, Pool: UserPool}
 		use := func(node *Limiter, want int64) {
 			node.Decide(&claim)
 			if err := node.everything(func(message []byte) error { return l.Hear("node", message) }); err != nil {

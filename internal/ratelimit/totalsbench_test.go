@@ -27,7 +27,7 @@ func BenchmarkTotalsOfStarts(b *testing.B) {
 			process := New()
 			for row := range 1000 {
 				name := "customer-" + strconv.Itoa(row)
-				process.Decide(&Claim{Key: NewKey(name), Rule: Months().Rule(100_000), Cost: 200, Pool: Users})
+				process.Decide(&Claim{Key: NewKey(name), Rule: Months().Rule(100_000), Cost: 200, Pool: UserPool})
 				process.AddTotal(Entry{
 					Namespace: "default", Account: Account{Consumer: name},
 					Item: Item{Quota: "monthly", Window: "month", Count: "requests"},

@@ -41,13 +41,13 @@ func (l *Limiter) loadTotals(path string, logger func() *zap.Logger) error {
 	err := scanTotals(path, func([]byte) error { return nil })
 	if err == nil {
 		err = scanTotals(path, func(message []byte) error {
-			if _, err := l.readMessage(message, 0, 0); err != nil { // the time and skew matter only to counters
-				return errFile
+			if _, err := l.mergeMessage(message, 0, 0); err != nil { // the time and skew matter only to counters
+				return errDamagedFile
 			}
 			return nil
 		})
 	}
-	l.totals.sealAt.Store(0) // no more parts follow, so sealing is due at once
+	l.totals.nextSealAt.Store(0) // no more parts follow, so sealing is due at once
 
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		return nil

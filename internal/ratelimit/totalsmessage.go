@@ -45,7 +45,7 @@ func (e *totalsEncoder) add(key totalKey, part *totalPart) {
 	message := appendPart(before, key, part)
 	e.size += len(message) - len(before)
 	e.pending[part.id] = message
-	if len(message) >= maxPiece {
+	if len(message) >= snapshotMessageSize {
 		e.full = append(e.full, message)
 		delete(e.pending, part.id)
 	}
@@ -65,25 +65,25 @@ func appendPart(message []byte, key totalKey, part *totalPart) []byte {
 	for _, text := range key.stringFields(&part.plan, &zone) {
 		message = append(binary.AppendUvarint(message, uint64(len(*text))), *text...)
 	}
-	for _, n := range [...]int64{key.date, part.at, int64(part.limit)} {
+	for _, n := range [...]int64{key.date, part.setAt, int64(part.limit)} {
 		message = binary.AppendUvarint(message, uint64(n))
 	}
-	for _, n := range part.fields() {
+	for _, n := range part.countFields() {
 		message = binary.AppendUvarint(message, uint64(*n))
 	}
 	return message
 }
 
-// readTotal decodes and merges one entry of a message.
-func (l *Limiter) readTotal(m *reader, id uint64) {
+// mergeTotalEntry decodes and merges one entry of a message.
+func (l *Limiter) mergeTotalEntry(m *reader, id uint64) {
 	if key, part := readPart(m); !m.failed && !key.isExpired(clock.Now()) {
 		part.id = id
 		l.totals.merge(key, part)
 	}
 }
 
-// readSums decodes and merges all entries of a message of the kind kindTotalSums.
-func (l *Limiter) readSums(m *reader) {
+// mergeSumEntries decodes and merges all entries of a message of the kind kindTotalSums.
+func (l *Limiter) mergeSumEntries(m *reader) {
 	key, first := readPart(m)
 	sums := []totalPart{first}
 	for len(m.rest) > 0 && !m.failed {
@@ -104,12 +104,12 @@ func readPart(m *reader) (key totalKey, part totalPart) {
 	}
 
 	key.date = int64(m.numberAtMost(maxTime))
-	part.at = int64(m.numberAtMost(maxTime))
+	part.setAt = int64(m.numberAtMost(maxTime))
 	part.limit = int(m.numberAtMost(MaxBudget))
-	for _, n := range part.fields() {
+	for _, n := range part.countFields() {
 		*n = int64(m.numberAtMost(1 << 62))
 	}
-	m.failed = m.failed || !IsPeriod(key.Window)
+	m.failed = m.failed || !IsCalendarPeriod(key.Window)
 	if m.failed {
 		return key, part
 	}
@@ -126,7 +126,7 @@ type picker func(*totalShard, *totalsEncoder)
 // partsWhere picks the selected parts. The sums of a total are selected together, as a part of no process.
 func partsWhere(selected func(*totalKey, *totalPart) bool) picker {
 	return func(s *totalShard, e *totalsEncoder) {
-		for key, stored := range s.all {
+		for key, stored := range s.totalsByKey {
 			t := *stored
 			if e.maySeal && key.isPastNextPeriod(e.now) {
 				t.seal() // otherwise, nodes would keep returning the parts to those that have dropped them
@@ -143,12 +143,12 @@ func partsWhere(selected func(*totalKey, *totalPart) bool) picker {
 	}
 }
 
-// partsOf picks the parts of one process, or of [allNodes].
-func partsOf(node uint64) picker {
-	return partsWhere(func(_ *totalKey, p *totalPart) bool { return node == allNodes || p.node() == node })
+// partsOfProcess picks the parts of one process, or of [allProcesses].
+func partsOfProcess(node uint64) picker {
+	return partsWhere(func(_ *totalKey, p *totalPart) bool { return node == allProcesses || p.node() == node })
 }
 
-func allParts() picker { return partsOf(allNodes) }
+func allParts() picker { return partsOfProcess(allProcesses) }
 
 // unsentParts picks the parts that this node has added to since the last time.
 func unsentParts(s *totalShard, e *totalsEncoder) {
@@ -189,7 +189,7 @@ func (t *totals) encode(emit func(message []byte) error, pick picker) error {
 func (l *Limiter) SendTotals(ctx context.Context, cluster Cluster, to, namespace string, span Span) error {
 	now := clock.Now()
 	b := l.newBundler(cluster, func(message []byte) error { return cluster.Tell(ctx, to, message) })
-	return b.finish(l.totals.encode(b.add, partsWhere(func(key *totalKey, _ *totalPart) bool {
+	return b.flushUnlessFailed(l.totals.encode(b.add, partsWhere(func(key *totalKey, _ *totalPart) bool {
 		return key.namespace == namespace && span.needsTotal(key, now)
 	})))
 }

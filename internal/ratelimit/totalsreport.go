@@ -33,7 +33,7 @@ func ParseSpan(text string, now time.Time) (Span, error) {
 		return Span{}, errors.New("period must be current or previous, or a month such as 2026-12")
 	case month.Sub(now) > firstZone:
 		return Span{}, fmt.Errorf("period %s has not begun: name this month or an earlier one", text)
-	case monthExpired(s.date(), now):
+	case monthExpired(s.endDate(), now):
 		return Span{}, fmt.Errorf("period %s is no longer kept: name one of the last %d months", text, keptMonths)
 	default:
 		return s, nil
@@ -43,8 +43,8 @@ func ParseSpan(text string, now time.Time) (Span, error) {
 // IsCurrent reports whether s is the zero value.
 func (s Span) IsCurrent() bool { return !s.Previous && s.Month.IsZero() }
 
-// date returns the first date after s.Month, as in [period].
-func (s Span) date() int64 { return s.Month.AddDate(0, 1, 0).Unix() }
+// endDate returns the first date after s.Month, as in [period].
+func (s Span) endDate() int64 { return s.Month.AddDate(0, 1, 0).Unix() }
 
 // periodIn returns the selected period of a calendar, or the zero value if there is none.
 func (s Span) periodIn(c *Calendar, now time.Time) Period {
@@ -60,7 +60,7 @@ func (s Span) periodIn(c *Calendar, now time.Time) Period {
 
 // needsTotal reports whether a total can be in the report, or reveal a gap in it.
 func (s Span) needsTotal(key *totalKey, now time.Time) bool {
-	return !key.isPastNextPeriod(now) || (key.date == s.date() && !key.isExpired(now))
+	return !key.isPastNextPeriod(now) || (key.date == s.endDate() && !key.isExpired(now))
 }
 
 // Totals lists the usage totals of a namespace in the periods that span selects, in no order. gaps are the reasons why
@@ -70,7 +70,7 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 	hasUsers := false // whether a monthly total belongs to a user who is not a consumer
 	wasSealedEarly := false
 	l.totals.eachShard(func(s *totalShard) {
-		for key, t := range s.all {
+		for key, t := range s.totalsByKey {
 			if key.namespace != namespace || !span.needsTotal(&key, now) {
 				continue
 			}
@@ -81,7 +81,7 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 			if _, known := periods[newestPart.calendar]; !known {
 				periods[newestPart.calendar] = span.periodIn(newestPart.calendar, now)
 			}
-			if p := periods[newestPart.calendar]; p.date == key.date {
+			if p := periods[newestPart.calendar]; p.endDate == key.date {
 				entry := Entry{
 					Namespace: namespace, Account: key.Account, Item: key.Item,
 					Plan: newestPart.plan, Limit: newestPart.limit, Calendar: newestPart.calendar,
@@ -104,7 +104,7 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 	return all, gaps
 }
 
-func byTime(a, b totalPart) int { return cmp.Compare(a.at, b.at) }
+func byTime(a, b totalPart) int { return cmp.Compare(a.setAt, b.setAt) }
 
 // sum adds up all parts, and those of each plan.
 func (t *total) sum() (all Amounts, plans []PlanUsage) {
@@ -146,11 +146,11 @@ func (s Span) gaps(periods map[*Calendar]Period, hasUsers bool, now time.Time) (
 	if len(months) == 0 && len(periods) > 0 {
 		gaps = append(gaps, "a month has no rows for daily and weekly quotas: use the period current or previous")
 	}
-	latestEnd = cmp.Or(latestEnd, time.Unix(s.date(), 0))
+	latestEnd = cmp.Or(latestEnd, time.Unix(s.endDate(), 0))
 	if latestEnd.After(now) {
 		gaps = append(gaps, "the month is still open: repeat the report after "+latestEnd.UTC().Format(time.RFC3339))
 	}
-	if month := (totalKey{Item: Item{Window: "month"}, date: s.date()}); hasUsers && month.isPastNextPeriod(now) {
+	if month := (totalKey{Item: Item{Window: "month"}, date: s.endDate()}); hasUsers && month.isPastNextPeriod(now) {
 		gaps = append(gaps, "only consumers are listed: the totals of users are dropped after the following month")
 	}
 	return gaps

@@ -29,7 +29,7 @@ func TestPlansSurviveOlderRelay(t *testing.T) {
 		billPlan(l, "tier2", 1)
 
 		relayed := func(s *totalShard, e *totalsEncoder) {
-			for key, sum := range s.all {
+			for key, sum := range s.totalsByKey {
 				for _, part := range append(slices.Clone(sum.parts), totalPart{older.processID, terms{}, Amounts{Used: 7}}) {
 					part.terms = slices.MaxFunc(sum.parts, byTime).terms
 					e.add(key, &part)

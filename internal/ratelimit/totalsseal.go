@@ -25,26 +25,26 @@ const sealDelay = 5 * time.Minute
 // sealIfDue seals the totals of old months, once an hour: it replaces their parts with one sum for each plan.
 func (t *totals) sealIfDue() {
 	now := clock.Now()
-	due := t.sealAt.Load()
+	due := t.nextSealAt.Load()
 	if !t.maySeal.Load() || now.Unix() < due {
 		return
 	}
 
 	t.eachShard(func(s *totalShard) {
-		if t.sealAt.Load() != due { // parts of an old month have begun to arrive, which postpones sealing
+		if t.nextSealAt.Load() != due { // parts of an old month have begun to arrive, which postpones sealing
 			return
 		}
 
 		// Parts of an old month can be unsent only if the clock has jumped.
 		maps.DeleteFunc(s.unsent, func(_ partRef, key totalKey) bool { return key.isPastNextPeriod(now) })
-		for key, stored := range s.all {
+		for key, stored := range s.totalsByKey {
 			if stored.parts != nil && key.isPastNextPeriod(now) {
 				stored.seal()
-				t.changes.Add(1)
+				t.changeCount.Add(1)
 			}
 		}
 	})
-	t.sealAt.CompareAndSwap(due, now.Add(time.Hour).Unix())
+	t.nextSealAt.CompareAndSwap(due, now.Add(time.Hour).Unix())
 }
 
 // seal drops the parts, and keeps what reports need of them.
@@ -74,14 +74,14 @@ func (t *totals) mergeSums(key totalKey, incoming []totalPart) {
 	t.lockAndDropExpired(s, clock.Now())
 	defer s.mu.Unlock()
 
-	stored := s.all[key]
+	stored := s.totalsByKey[key]
 	if stored == nil {
 		stored = t.create(s, key)
 	}
 	stored.sealedElsewhere = true
 	if countsMoreThan(incoming, stored.reportedParts()) {
 		stored.sums = incoming
-		t.changes.Add(1)
+		t.changeCount.Add(1)
 	}
 }
 
@@ -91,7 +91,7 @@ func countsMoreThan(a, b []totalPart) bool { return b == nil || sumOfAmounts(a) 
 // sumOfAmounts returns the sum of all amounts of the parts. It serves only to compare versions of a total.
 func sumOfAmounts(parts []totalPart) (sum int64) {
 	for i := range parts {
-		for _, n := range parts[i].fields() {
+		for _, n := range parts[i].countFields() {
 			sum += *n
 		}
 	}
@@ -107,7 +107,7 @@ func sumByPlan(parts []totalPart) (sums []totalPart) {
 			sums = append(sums, totalPart{terms: part.terms})
 		}
 		sums[i].add(part.Amounts)
-		if part.at >= sums[i].at {
+		if part.setAt >= sums[i].setAt {
 			sums[i].terms = part.terms
 		}
 	}

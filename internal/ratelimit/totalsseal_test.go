@@ -40,7 +40,7 @@ func wantReports(t *testing.T, l *Limiter, want map[string]string) {
 
 func oldParts(l *Limiter) (n int) {
 	l.totals.eachShard(func(s *totalShard) {
-		for key, sum := range s.all {
+		for key, sum := range s.totalsByKey {
 			if key.isPastNextPeriod(time.Now()) {
 				n += len(sum.parts)
 			}
@@ -84,7 +84,7 @@ func TestSealingChangesNoReport(t *testing.T) {
 					e := quotaEntry(Account{Consumer: strconv.Itoa(random.IntN(3))}, Months())
 					e.Plan, e.Limit = strconv.Itoa(random.IntN(3)), random.IntN(100)
 					var more Amounts
-					*more.fields()[random.IntN(6)] = 1 + random.Int64N(100)
+					*more.countFields()[random.IntN(6)] = 1 + random.Int64N(100)
 					nodes[random.IntN(3)].AddTotal(e, more)
 					reference.AddTotal(e, more)
 				}
@@ -161,7 +161,7 @@ func TestSealingWithPlansOfOlderRelease(t *testing.T) {
 		want := monthlyReports(l)
 
 		l.totals.eachShard(func(s *totalShard) {
-			for key, sum := range s.all {
+			for key, sum := range s.totalsByKey {
 				for _, part := range sum.parts {
 					part.terms = slices.MaxFunc(sum.parts, byTime).terms
 					older.totals.merge(key, part)
@@ -209,7 +209,7 @@ func TestSealingKeepsLargeCosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, e := sealingLimiter(), quotaEntry(Account{Consumer: "ada"}, Months())
 		e.Count, e.Limit = Cost, 50_000*Million
-		claim := Claim{Key: NewKey("ada"), Rule: Months().Rule(1000), Cost: 900*Million + 1, Pool: Users, Mode: Charge}
+		claim := Claim{Key: NewKey("ada"), Rule: Months().Rule(1000), Cost: 900*Million + 1, Pool: UserPool, Mode: ModeCharge}
 		restart := func() {
 			next := sealingLimiter()
 			if err := l.Backup(next.Restore); err != nil {
@@ -226,7 +226,7 @@ func TestSealingKeepsLargeCosts(t *testing.T) {
 		}
 
 		want, month := 33*int64(claim.Cost), Span{Month: time.Now().UTC()}
-		claim.Mode = Below
+		claim.Mode = ModePeekBelow
 		if got := l.Decide(&claim).Used; got != want {
 			t.Errorf("the budget has counted %d, want %d", got, want)
 		}
@@ -249,7 +249,7 @@ func TestUnsealedMonthsAreCompact(t *testing.T) {
 		process := New()
 		for row := range rows {
 			name := strconv.Itoa(row)
-			process.Decide(&Claim{Key: NewKey(name), Rule: Months().Rule(100), Cost: 1, Pool: Users})
+			process.Decide(&Claim{Key: NewKey(name), Rule: Months().Rule(100), Cost: 1, Pool: UserPool})
 			process.AddTotal(quotaEntry(Account{Consumer: name}, Months()), Amounts{Used: 1})
 		}
 		process.Backup(l.Restore)
@@ -268,7 +268,7 @@ func TestSnapshotOmitsSettledCounters(t *testing.T) {
 		l, older, month := sealingLimiter(), New(), Months().Period(time.Now(), false)
 		older.processID = 1
 		for name, process := range map[string]*Limiter{"ada": New(), "bob": older} {
-			process.Decide(&Claim{Key: NewKey(name), Rule: Months().Rule(100), Cost: 1, Pool: Users})
+			process.Decide(&Claim{Key: NewKey(name), Rule: Months().Rule(100), Cost: 1, Pool: UserPool})
 			process.Backup(l.Restore)
 		}
 

@@ -54,8 +54,8 @@ func (u ModelUsage) chargeClaims(namespace, consumer string) (all []Claim) {
 			all = append(all, Claim{
 				Key:  usageKey(namespace, consumer, u.Model, kind),
 				Rule: Months().Rule(MaxLimit),
-				Pool: Users,
-				Mode: Charge,
+				Pool: UserPool,
+				Mode: ModeCharge,
 				Cost: int(counts[i]),
 			})
 		}

@@ -22,23 +22,23 @@ func TestCharge(t *testing.T) {
 			return l.Decide(&claim)
 		}
 
-		decide(Charge, 99)
-		if d := decide(Below, 0); !d.Pass || d.Left != 1 {
+		decide(ModeCharge, 99)
+		if d := decide(ModePeekBelow, 0); !d.Pass || d.Left != 1 {
 			t.Errorf("below the limit: %+v", d)
 		}
-		decide(Charge, 1)
-		if d := decide(Below, 0); d.Pass {
+		decide(ModeCharge, 1)
+		if d := decide(ModePeekBelow, 0); d.Pass {
 			t.Errorf("at the limit: %+v", d)
 		}
 
-		decide(Charge, 5000)
-		d := decide(Below, 0)
+		decide(ModeCharge, 5000)
+		d := decide(ModePeekBelow, 0)
 		if d.Pass || d.Used != 5100 || d.More > time.Minute+time.Minute/windowParts {
 			t.Errorf("beyond the limit: %+v", d)
 		}
 
 		time.Sleep(d.More) // virtual time
-		if d := decide(Below, 0); !d.Pass || d.Left != 100 {
+		if d := decide(ModePeekBelow, 0); !d.Pass || d.Left != 100 {
 			t.Errorf("after the wait: %+v", d)
 		}
 	})
@@ -103,7 +103,7 @@ func TestPreviousPeriod(t *testing.T) {
 				l.Keep(path, zap.NewNop)
 			}
 
-			l.Decide(&Claim{Key: key, Rule: calendar.Rule(9), Cost: 7, Pool: Users})
+			l.Decide(&Claim{Key: key, Rule: calendar.Rule(9), Cost: 7, Pool: UserPool})
 			l.AddUsage("a", "ada", ModelUsage{"m", 3, 2, 1})
 			next := calendar.Period(calendar.Period(time.Now(), false).End, false)
 			for _, at := range []time.Time{next.Start, next.End.Add(-time.Second)} {
@@ -120,7 +120,7 @@ func TestPreviousPeriod(t *testing.T) {
 			}
 
 			restartAt(next.End.Add(3 * MaxWindow))
-			if l.Stats()[Users].Counters+len(l.Models("a")) != 0 {
+			if l.Stats()[UserPool].Counters+len(l.Models("a")) != 0 {
 				t.Errorf("months later, there are %v and %v", l.Stats(), l.Models("a"))
 			}
 		})

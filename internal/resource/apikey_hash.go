@@ -13,14 +13,14 @@ const (
 	maxKeyLength = 4 << 10
 )
 
-// NewKeyText generates the plaintext of a key or token. It includes the name, so that whoever finds it in a log or a
-// repository knows which one has leaked.
-func NewKeyText(name string) string {
+// GenerateKeyText generates the plaintext of a key or token. It includes the name, so that whoever finds it in a log or
+// a repository knows which one has leaked.
+func GenerateKeyText(name string) string {
 	return keyPrefix + name + "_" + strings.ToLower(rand.Text()+rand.Text())
 }
 
-// IsKeyText reports whether text looks like a result of [NewKeyText].
-func IsKeyText(text string) bool { return strings.HasPrefix(text, keyPrefix) }
+// LooksLikeKeyText reports whether text looks like a result of [GenerateKeyText].
+func LooksLikeKeyText(text string) bool { return strings.HasPrefix(text, keyPrefix) }
 
 // keyPrefix starts every generated key and token.
 const keyPrefix = "dgate_"

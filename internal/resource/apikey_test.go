@@ -62,7 +62,7 @@ func TestAPIKey(t *testing.T) {
 		})
 	}
 
-	if a, b := NewKeyText("x"), NewKeyText("x"); a == b || !strings.HasPrefix(a, "dgate_x_") {
+	if a, b := GenerateKeyText("x"), GenerateKeyText("x"); a == b || !strings.HasPrefix(a, "dgate_x_") {
 		t.Errorf("%s and %s", a, b)
 	}
 }
@@ -74,8 +74,8 @@ func TestTime(t *testing.T) {
 		`2030-12-31T00:00:00-01:00`: false,
 	} {
 		var at Time
-		if err := at.UnmarshalJSON([]byte(`"` + text + `"`)); err != nil || at.Passed(now) != passed {
-			t.Errorf("%q: %v, passed %t", text, err, at.Passed(now))
+		if err := at.UnmarshalJSON([]byte(`"` + text + `"`)); err != nil || at.HasPassed(now) != passed {
+			t.Errorf("%q: %v, passed %t", text, err, at.HasPassed(now))
 		}
 	}
 }

@@ -14,7 +14,7 @@ var collectionKind = Kind{
 		"create": {"users schema@=users.schema.json", `users schema:='{"type":"object"}' visibility=public`},
 		"set":    {"users schema@=users.schema.json"},
 	},
-	InTestRuns: true,
+	AlwaysCopiedToTestRuns: true,
 }
 
 // The visibilities of collections.

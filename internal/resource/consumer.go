@@ -13,7 +13,7 @@ var consumerKind = Kind{
 		"create": {`ada plan=gold data:='{"customer":42}'`},
 		"set":    {"ada plan=free", "ada suspended=true"},
 	},
-	Stage: StageBulk, InTestRuns: true,
+	Stage: StageBulk, AlwaysCopiedToTestRuns: true,
 }
 
 // maxConsumerData bounds the data of a consumer, in bytes of compact JSON. Nodes keep it in memory.

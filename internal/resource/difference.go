@@ -165,7 +165,7 @@ func memberDifferences(path string, before, after json.RawMessage, depth int) (d
 		memberPath := path + memberSelector(name)
 		// The policy "headers" can set a credential, so its options are compared in a way that masks credentials.
 		if name == "headers" && depth == stepDepth {
-			diffs = append(diffs, valueDetails(memberPath, []string{name}, oldMembers[name], newMembers[name])...)
+			diffs = append(diffs, maskedValueDifferences(memberPath, []string{name}, oldMembers[name], newMembers[name])...)
 			continue
 		}
 		diffs = append(diffs, memberDifferences(memberPath, oldMembers[name], newMembers[name], depth-1)...)
@@ -196,9 +196,9 @@ func codeDifference(before, after []byte) string {
 
 // unbundle returns the source that a payload was built from, and its script. Without an embedded source they are equal.
 func unbundle(payload []byte) (source, script []byte) {
-	script, m := sourcemap.Split(payload)
+	script, m := sourcemap.SplitInline(payload)
 	if m != nil {
-		if text, ok := m.Embedded(); ok {
+		if text, ok := m.OnlyEmbeddedSource(); ok {
 			return []byte(text), script
 		}
 	}

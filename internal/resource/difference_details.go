@@ -39,7 +39,7 @@ func DetailedDifferences(before, after Object) ([]Difference, error) {
 
 // fieldDetails compares two different values of a JSON field, and limits the number of differences.
 func fieldDetails(name string, before, after json.RawMessage) []Difference {
-	diffs := valueDetails(name, []string{name}, before, after)
+	diffs := maskedValueDifferences(name, []string{name}, before, after)
 	if diffs == nil { // only the order of members has changed
 		return []Difference{{Field: name}}
 	}
@@ -52,9 +52,9 @@ func fieldDetails(name string, before, after json.RawMessage) []Difference {
 	return diffs
 }
 
-// valueDetails compares objects by member, and lists of objects by item. shownPath is the path of the values as users
-// see it, and memberNames are the names in that path, which decide what is masked.
-func valueDetails(shownPath string, memberNames []string, before, after json.RawMessage) (diffs []Difference) {
+// maskedValueDifferences compares objects by member, and lists of objects by item. shownPath is the path of the values
+// as users see it, and memberNames are the names in that path, which decide what is masked.
+func maskedValueDifferences(shownPath string, memberNames []string, before, after json.RawMessage) (diffs []Difference) {
 	before = orNull(before)
 	after = orNull(after)
 	if bytes.Equal(before, after) {
@@ -67,12 +67,12 @@ func valueDetails(shownPath string, memberNames []string, before, after json.Raw
 		names := maps.Clone(oldMembers)
 		maps.Copy(names, newMembers)
 		for _, name := range sortedKeys(names) {
-			label := shownPath + memberSelector(maskText(name))
+			label := shownPath + memberSelector(maskCredentialsIn(name))
 			if isCredentialPath(memberNames) { // the member names themselves may be keys
 				label = shownPath + memberSelector(Redacted)
 			}
 			childNames := append(slices.Clip(memberNames), name)
-			diffs = append(diffs, valueDetails(label, childNames, oldMembers[name], newMembers[name])...)
+			diffs = append(diffs, maskedValueDifferences(label, childNames, oldMembers[name], newMembers[name])...)
 		}
 		return diffs
 	}
@@ -81,7 +81,7 @@ func valueDetails(shownPath string, memberNames []string, before, after json.Raw
 	newItems, isList := objectList(after)
 	if wasList && isList {
 		eachChangedItem(oldItems, newItems, func(i int, a, b json.RawMessage) {
-			diffs = append(diffs, valueDetails(indexPath(shownPath, i), memberNames, a, b)...)
+			diffs = append(diffs, maskedValueDifferences(indexPath(shownPath, i), memberNames, a, b)...)
 		})
 		if diffs != nil {
 			return diffs

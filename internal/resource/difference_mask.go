@@ -81,7 +81,7 @@ func maskValue(path []string, value any) any {
 	case map[string]any:
 		masked := make(map[string]any, len(value))
 		for _, name := range sortedKeys(value) {
-			masked[maskText(name)] = maskValue(append(slices.Clip(path), name), value[name])
+			masked[maskCredentialsIn(name)] = maskValue(append(slices.Clip(path), name), value[name])
 		}
 		return masked
 	case []any:
@@ -90,15 +90,15 @@ func maskValue(path []string, value any) any {
 		}
 	case string:
 		if slices.Contains(path, "caddy") { // the value is Caddyfile text
-			return maskDirectives(maskText(value))
+			return maskDirectives(maskCredentialsIn(value))
 		}
-		return maskText(value)
+		return maskCredentialsIn(value)
 	}
 	return value
 }
 
-// maskText replaces the parts of any text that look like a credential.
-func maskText(text string) string {
+// maskCredentialsIn replaces the parts of any text that look like a credential.
+func maskCredentialsIn(text string) string {
 	text = credentialForm.ReplaceAllString(text, "${1}"+Redacted)
 	text = urlUserInfo.ReplaceAllString(text, "://"+Redacted+"@")
 

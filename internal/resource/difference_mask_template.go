@@ -74,7 +74,7 @@ func (t Template) writtenValueAt(field string) (shownPath string, memberNames []
 		var next gjson.Result
 		var nextPath, nextName string
 		for key, item := range value.ForEach {
-			itemPath := shownPath + memberSelector(maskText(key.Str))
+			itemPath := shownPath + memberSelector(maskCredentialsIn(key.Str))
 			structuralText := key.Str // a member's name, or a list item that is a string
 			if value.IsArray() {
 				itemPath = indexPath(shownPath, int(key.Int()))

@@ -1,7 +1,7 @@
 // Package resource defines what DGate stores: the kinds of resources, their fields, and the rules that each resource
 // must satisfy on its own.
 //
-// [All] is the only list of kinds. Admin routes, CLI nouns, replicated commands, resource files
+// [AllKinds] is the only list of kinds. Admin routes, CLI nouns, replicated commands, resource files
 // and documentation range over it, so a new kind is one file here and one entry in that list.
 //
 // The package looks at one resource at a time. Whether a reference exists, or a route collides

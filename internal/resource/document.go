@@ -19,7 +19,7 @@ var documentKind = Kind{
 		"list":   {"collection=users --limit 20 --offset 40"},
 		"get":    {"alice collection=users"},
 	},
-	Stage: StageLast, InTestRuns: true,
+	Stage: StageLast, AlwaysCopiedToTestRuns: true,
 }
 
 // MaxDocumentSize bounds the data of a document, in bytes of compact JSON.

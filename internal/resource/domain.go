@@ -8,14 +8,14 @@ import (
 )
 
 var domainKind = Kind{
-	Name:    "domain",
-	Plural:  "domains",
-	Aliases: []string{"dom"},
-	Scope:   InNamespace,
-	Routed:  true,
-	MaxBody: defaultMaxBody,
-	Help:    "Host names that belong to a namespace, and their TLS certificates.",
-	New:     func() Object { return &Domain{TLS: TLSAuto} },
+	Name:           "domain",
+	Plural:         "domains",
+	Aliases:        []string{"dom"},
+	Scope:          InNamespace,
+	AffectsRouting: true,
+	MaxBody:        defaultMaxBody,
+	Help:           "Host names that belong to a namespace, and their TLS certificates.",
+	New:            func() Object { return &Domain{TLS: TLSAuto} },
 	Examples: map[string][]string{
 		"create": {
 			"shop 'patterns=shop.example.com,*.shop.example.com'",

@@ -258,8 +258,8 @@ func listCertificateNames(cert *x509.Certificate) string {
 	return truncateMessage(strings.Join(all, ", "))
 }
 
-// Leaf parses the first certificate of the chain. It returns nil if there is none, or if it is invalid.
-func (d *Domain) Leaf() *x509.Certificate {
+// ParseLeafCertificate parses the first certificate of the chain. It returns nil if there is none, or if it is invalid.
+func (d *Domain) ParseLeafCertificate() *x509.Certificate {
 	block, _ := pem.Decode([]byte(d.Cert))
 	if block == nil {
 		return nil
@@ -296,8 +296,8 @@ func (d *Domain) Keeps(before Object) error {
 		return nil
 	}
 
-	oldLeaf := old.Leaf()
-	newLeaf := d.Leaf()
+	oldLeaf := old.ParseLeafCertificate()
+	newLeaf := d.ParseLeafCertificate()
 	if oldLeaf == nil || newLeaf == nil {
 		return nil // an invalid certificate is reported elsewhere
 	}
@@ -311,8 +311,8 @@ func (d *Domain) Keeps(before Object) error {
 // maxRenewalWindow is the longest time before its expiry at which a certificate is due for replacement.
 const maxRenewalWindow = 30 * 24 * time.Hour
 
-// EndsSoon reports whether it is time to replace a certificate: less than a third of its lifetime is left, and at most
-// 30 days. Automatic renewal would have replaced it by then.
-func EndsSoon(cert *x509.Certificate, now time.Time) bool {
+// ExpiresSoon reports whether it is time to replace a certificate: less than a third of its lifetime is left, and at
+// most 30 days. Automatic renewal would have replaced it by then.
+func ExpiresSoon(cert *x509.Certificate, now time.Time) bool {
 	return cert.NotAfter.Sub(now) < min(maxRenewalWindow, cert.NotAfter.Sub(cert.NotBefore)/3)
 }

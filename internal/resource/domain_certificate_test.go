@@ -19,7 +19,7 @@ func TestEndsSoon(t *testing.T) {
 		time.Hour: 40 * time.Minute,
 	} {
 		cert := &x509.Certificate{NotBefore: made, NotAfter: made.Add(life)}
-		if resource.EndsSoon(cert, made.Add(last)) || !resource.EndsSoon(cert, made.Add(last+time.Second)) {
+		if resource.ExpiresSoon(cert, made.Add(last)) || !resource.ExpiresSoon(cert, made.Add(last+time.Second)) {
 			t.Errorf("of a certificate for %v, that is wrong at %v", life, last)
 		}
 	}

@@ -57,8 +57,8 @@ var nestedNameHints = sync.OnceValue(func() map[string][2]string {
 	return hints
 })
 
-// FieldHint is like [Hint], for the fields of a resource. It also recognizes synonyms, and names that belong inside a
-// field.
+// FieldHint is like [SuggestionSuffix], for the fields of a resource. It also recognizes synonyms, and names that
+// belong inside a field.
 func FieldHint(name, listIntro string, fields []string) string {
 	folded := foldName(name)
 	matches := func(other string) bool { return foldName(other) == folded }
@@ -77,7 +77,7 @@ func FieldHint(name, listIntro string, fields []string) string {
 			return hint
 		}
 	}
-	return Hint(name, listIntro, fields)
+	return SuggestionSuffix(name, listIntro, fields)
 }
 
 // unknownFieldHint returns the end of the message about an unknown field of a kind.
@@ -85,7 +85,7 @@ func unknownFieldHint(kind *Kind, name string, mode Mode) string {
 	var names []string
 	for _, f := range kind.Fields {
 		names = append(names, f.Name)
-		if mode == InFile && f.Type == "bytes" && name != f.Name+"File" {
+		if mode == StrictInFile && f.Type == "bytes" && name != f.Name+"File" {
 			names = append(names, f.Name+"File")
 		}
 	}

@@ -2,10 +2,10 @@ package resource
 
 import "strings"
 
-// Hint returns the end of an error message about an unknown word. It names the candidate that was probably meant, or
-// else lists all candidates after listIntro, such as "the kinds are".
-func Hint(word, listIntro string, candidates []string) string {
-	if best := Nearest(word, candidates); best != "" {
+// SuggestionSuffix returns the end of an error message about an unknown word. It names the candidate that was probably
+// meant, or else lists all candidates after listIntro, such as "the kinds are".
+func SuggestionSuffix(word, listIntro string, candidates []string) string {
+	if best := ClosestMatch(word, candidates); best != "" {
 		return "; did you mean " + best + "?"
 	}
 	if len(candidates) == 0 {
@@ -14,8 +14,8 @@ func Hint(word, listIntro string, candidates []string) string {
 	return "; " + listIntro + " " + strings.Join(candidates, ", ")
 }
 
-// Nearest returns the candidate that differs least from word, or "" if none is close enough to have been meant.
-func Nearest(word string, candidates []string) string {
+// ClosestMatch returns the candidate that differs least from word, or "" if none is close enough to have been meant.
+func ClosestMatch(word string, candidates []string) string {
 	if len(word) > MaxNameLength {
 		return ""
 	}

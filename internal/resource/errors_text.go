@@ -41,8 +41,8 @@ func IsStillLinkedBy(message string, kind *Kind) bool {
 	return strings.HasSuffix(message, " "+kind.Plural+linkedSuffix)
 }
 
-// ProblemOf attributes a problem to one of several resources.
-func ProblemOf(key Key, problem string) string {
+// PrefixWithKey attributes a problem to one of several resources.
+func PrefixWithKey(key Key, problem string) string {
 	return key.String() + keySeparator + problem
 }
 
@@ -66,8 +66,8 @@ type KeyedProblem struct {
 	Rest string
 }
 
-// SplitProblems reverses [JoinProblems] and [ProblemOf] for the resources that isKey accepts. prefix is the text before
-// the first of them.
+// SplitProblems reverses [JoinProblems] and [PrefixWithKey] for the resources that isKey accepts. prefix is the text
+// before the first of them.
 func SplitProblems(message string, isKey func(string) bool) (prefix string, problems []KeyedProblem) {
 	for i, part := range strings.Split(message, problemSeparator) {
 		textBeforeKey, key, text := findKey(part, isKey)

@@ -35,8 +35,8 @@ func (k *Kind) FieldSchema(field string) map[string]any {
 	return shapes[k.Name+"."+field].schema
 }
 
-// errorAt returns a list with one error, for the value at a path.
-func errorAt(at, format string, args ...any) []error {
+// errorListAt returns a list with one error, for the value at a path.
+func errorListAt(at, format string, args ...any) []error {
 	return []error{Invalid(at, "", format, args...)}
 }
 
@@ -51,7 +51,7 @@ func objectShape(members map[string]shape) shape {
 	return shape{schema: schema, check: func(at string, v any) []error {
 		m, ok := v.(map[string]any)
 		if !ok {
-			return errorAt(at, "must be an object")
+			return errorListAt(at, "must be an object")
 		}
 
 		var errs []error
@@ -60,7 +60,7 @@ func objectShape(members map[string]shape) shape {
 			if check := members[name].check; check != nil {
 				errs = append(errs, check(path, m[name])...)
 			} else {
-				hint := Hint(name, "available:", sortedKeys(members))
+				hint := SuggestionSuffix(name, "available:", sortedKeys(members))
 				errs = append(errs, Invalid(path, "", "is not a field of %s%s", at, hint))
 			}
 		}
@@ -82,16 +82,16 @@ func taggedUnionShape(tag string, variants map[string]shape) shape {
 	return shape{schema: schema, check: func(at string, v any) []error {
 		m, ok := v.(map[string]any)
 		if !ok {
-			return errorAt(at, "must be an object")
+			return errorListAt(at, "must be an object")
 		}
 
 		variantName, hasTag := m[tag].(string)
 		variant := variants[variantName]
 		if variant.check == nil { // the tag is missing or unknown
 			if !hasTag {
-				return errorAt(at+"."+tag, "is required; available: %s", strings.Join(sortedKeys(variants), ", "))
+				return errorListAt(at+"."+tag, "is required; available: %s", strings.Join(sortedKeys(variants), ", "))
 			}
-			hint := Hint(variantName, "available:", sortedKeys(variants))
+			hint := SuggestionSuffix(variantName, "available:", sortedKeys(variants))
 			return []error{Invalid(at+"."+tag, variantName, "is not supported here%s", hint)}
 		}
 
@@ -112,7 +112,7 @@ func listShape(item shape) shape {
 	return shape{schema: schema, check: func(at string, v any) []error {
 		values, ok := v.([]any)
 		if !ok {
-			return errorAt(at, "must be a list")
+			return errorListAt(at, "must be a list")
 		}
 
 		var errs []error
@@ -130,13 +130,13 @@ func mapShape(nameProblem func(string) string, value shape) shape {
 	return shape{schema: schema, check: func(at string, v any) []error {
 		m, ok := v.(map[string]any)
 		if !ok {
-			return errorAt(at, "must be an object")
+			return errorListAt(at, "must be an object")
 		}
 
 		var errs []error
 		for _, key := range sortedKeys(m) {
 			if problem := nameProblem(key); problem != "" {
-				errs = append(errs, errorAt(at+memberSelector(key), "%s", problem)...)
+				errs = append(errs, errorListAt(at+memberSelector(key), "%s", problem)...)
 				continue
 			}
 			errs = append(errs, value.check(at+memberSelector(key), m[key])...)
@@ -150,7 +150,7 @@ func stringShape(problemOf func(string) string) shape {
 	return shape{schema: jsonSchema{"type": "string"}, check: func(at string, v any) []error {
 		s, ok := v.(string)
 		if !ok {
-			return errorAt(at, "must be a string")
+			return errorListAt(at, "must be a string")
 		}
 		if problem := problemOf(s); problem != "" {
 			return []error{Invalid(at, s, "%s", problem)}
@@ -173,7 +173,7 @@ func enumShape(choices ...string) shape {
 
 func checkBoolean(at string, v any) []error {
 	if _, ok := v.(bool); !ok {
-		return errorAt(at, "must be true or false")
+		return errorListAt(at, "must be true or false")
 	}
 	return nil
 }
@@ -185,7 +185,7 @@ func intRangeShape(low, high int64) shape {
 		number, ok := v.(json.Number)
 		n, err := strconv.ParseInt(number.String(), 10, 64)
 		if !ok || err != nil {
-			return errorAt(at, "must be an integer")
+			return errorListAt(at, "must be an integer")
 		}
 		if n < low || n > high {
 			return []error{Invalid(at, number.String(), "must be from %d to %d", low, high)}
@@ -196,7 +196,7 @@ func intRangeShape(low, high int64) shape {
 
 // durationShape returns the shape of a duration of at least low: a string such as "5s", or a number of nanoseconds. It
 // also accepts 0, which stands for the default.
-func span(low time.Duration) shape {
+func durationShape(low time.Duration) shape {
 	schema := jsonSchema{"type": []string{"string", "integer"}}
 	return shape{schema: schema, check: func(at string, v any) []error {
 		var d time.Duration
@@ -210,7 +210,7 @@ func span(low time.Duration) shape {
 		case string:
 			d, err = time.ParseDuration(v) //nolint:forbidigo // the stored form, see respellDurations
 		default:
-			return errorAt(at, "must be %s", typeDescriptions["duration"])
+			return errorListAt(at, "must be %s", typeDescriptions["duration"])
 		}
 
 		if err != nil {

@@ -38,8 +38,8 @@ func ParseTime(text string) (t Time, err error) {
 	return t, errors.New("must be " + typeDescriptions["time"])
 }
 
-// Passed reports whether the time is set, and is not after now.
-func (t Time) Passed(now time.Time) bool { return !t.IsZero() && !now.Before(t.Time) }
+// HasPassed reports whether the time is set, and is not after now.
+func (t Time) HasPassed(now time.Time) bool { return !t.IsZero() && !now.Before(t.Time) }
 
 // Duration is a time span that is written as integer nanoseconds and read from those or from a
 // string such as "50ms" or "1d".

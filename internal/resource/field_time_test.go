@@ -11,7 +11,7 @@ import (
 
 func TestEveryDurationFieldTakesDays(t *testing.T) {
 	count := 0
-	for _, kind := range All {
+	for _, kind := range AllKinds {
 		for _, f := range kind.Fields {
 			if f.Type != "duration" {
 				continue

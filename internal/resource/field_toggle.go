@@ -9,15 +9,16 @@ import (
 // Toggle is a boolean field for which false differs from no value, because it overrides the field of another resource.
 type Toggle uint8
 
-// The values of a [Toggle]. Unset is zero, so cmp.Or finds the nearest setting.
+// The values of a [Toggle]. ToggleUnset is zero, so cmp.Or finds the nearest setting.
 const (
-	Unset Toggle = iota
-	Off
-	On
+	ToggleUnset Toggle = iota
+	ToggleOff
+	ToggleOn
 )
 
-// MarshalJSON implements [json.Marshaler]. Unless its field is omitted, Unset is written as false; see [HostMarker].
-func (t Toggle) MarshalJSON() ([]byte, error) { return strconv.AppendBool(nil, t == On), nil }
+// MarshalJSON implements [json.Marshaler]. Unless its field is omitted, ToggleUnset is written as false; see
+// [PreserveHostMarker].
+func (t Toggle) MarshalJSON() ([]byte, error) { return strconv.AppendBool(nil, t == ToggleOn), nil }
 
 // UnmarshalJSON implements [json.Unmarshaler].
 func (t *Toggle) UnmarshalJSON(data []byte) error {
@@ -28,11 +29,11 @@ func (t *Toggle) UnmarshalJSON(data []byte) error {
 
 	switch {
 	case on == nil:
-		*t = Unset
+		*t = ToggleUnset
 	case *on:
-		*t = On
+		*t = ToggleOn
 	default:
-		*t = Off
+		*t = ToggleOff
 	}
 	return nil
 }
@@ -40,7 +41,7 @@ func (t *Toggle) UnmarshalJSON(data []byte) error {
 // Value returns the value of the field in obj. It is nil for an unset [Toggle].
 func (f *Field) Value(obj Object) any {
 	value := reflect.ValueOf(obj).Elem().FieldByIndex(f.index).Interface()
-	if value == Unset {
+	if value == ToggleUnset {
 		return nil
 	}
 	return value

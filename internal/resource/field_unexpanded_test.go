@@ -14,7 +14,7 @@ func TestUnexpandedCredentials(t *testing.T) {
 		"{ENV:ADMIN_TOKEN}", "{vault://env/token}", "@admin-token.txt", "$s3_secret_access_key", "@/run/secrets/token",
 	} {
 		for _, obj := range []Object{
-			&Token{Name: "t", Role: RoleAdmin, Namespaces: []string{Everywhere}, Value: value},
+			&Token{Name: "t", Role: RoleAdmin, Namespaces: []string{AllNamespaces}, Value: value},
 			&APIKey{Name: "k", Namespace: "n", Consumer: "c", Value: value},
 		} {
 			// The second validation sees only the hash.
@@ -31,7 +31,7 @@ func TestUnexpandedCredentials(t *testing.T) {
 	}
 
 	for _, value := range []string{
-		NewKeyText("k"), "$Xk3_vQ9zLm2Rt8Wp", "@Xk3.vQ9zLm2Rt8Wp", "$2a$10$abcdefghijk", `{"env":{"a":"bcdef"}}`,
+		GenerateKeyText("k"), "$Xk3_vQ9zLm2Rt8Wp", "@Xk3.vQ9zLm2Rt8Wp", "$2a$10$abcdefghijk", `{"env":{"a":"bcdef"}}`,
 		"{3F2504E0-4F89-41D3-9A0C-0305E82C3301}",
 	} {
 		if IsUnexpandedReference(value) {

@@ -101,7 +101,7 @@ func (c *canonicalizer) copyObject() {
 		c.copyValue()
 		m.to = len(c.out)
 
-		if replaced := members.add(c.out, m); replaced {
+		if replaced := members.addOrReplace(c.out, m); replaced {
 			hasDuplicate = true
 		}
 	}
@@ -201,7 +201,7 @@ const maxLinearSearch = 16
 
 // addOrReplace appends a member, whose offsets refer to text. If its key is already there, it replaces that member and
 // returns true.
-func (ms *memberSet) add(text []byte, m memberSpan) (replaced bool) {
+func (ms *memberSet) addOrReplace(text []byte, m memberSpan) (replaced bool) {
 	name := text[m.from:m.nameEnd]
 	i, found := ms.indexByName[string(name)]
 	if ms.indexByName == nil {

@@ -22,8 +22,8 @@ const (
 	Lenient Mode = iota
 	// Strict refuses unknown fields and names the nearest known one.
 	Strict
-	// InFile is Strict for resource files. Its hints include payloadFile.
-	InFile
+	// StrictInFile is Strict for resource files. Its hints include payloadFile.
+	StrictInFile
 )
 
 // Decode reads a resource of a kind from JSON. It reports every field that has the wrong type and, in Strict mode,
@@ -47,7 +47,7 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 	for _, m := range members {
 		field := kind.findField(m.name, mode)
 		switch {
-		case m.name == "project" && mode == InFile && isHandWritten:
+		case m.name == "project" && mode == StrictInFile && isHandWritten:
 			errs = append(errs, Invalid(m.name, "", "belongs at the top level of the file, beside the lists"))
 			continue
 		case field == nil && mode != Lenient && !isMetadataField(m.name):
@@ -294,7 +294,7 @@ func (k *Kind) FieldByName(name string) (*Field, bool) {
 // isMetadataField reports whether name is a field that responses add. Input may have it, so that a response can be sent
 // back.
 func isMetadataField(name string) bool {
-	return slices.Contains([]string{"project", "createdAt", "updatedAt", "version", HostMarker}, name)
+	return slices.Contains([]string{"project", "createdAt", "updatedAt", "version", PreserveHostMarker}, name)
 }
 
 // aliasNote ends the message for a repeated field, by naming its first spelling if that was different.

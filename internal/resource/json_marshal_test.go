@@ -99,7 +99,7 @@ func TestSecretFields(t *testing.T) {
 	}
 
 	with := []string{"domain", "secret", "key", "token"}
-	for _, kind := range All {
+	for _, kind := range AllKinds {
 		if has := len(SecretFields(kind.New())) > 0; has != slices.Contains(with, kind.Name) {
 			t.Errorf("a %s has secret fields: %t", kind.Name, has)
 		}

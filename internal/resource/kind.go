@@ -51,10 +51,11 @@ type Kind struct {
 
 	// Scope says where the name of a resource must be unique.
 	Scope Scope
-	// Routed is set for the kinds from which the gateway builds its routing table.
-	Routed bool
-	// Credential is set for kinds that grant access. A revoked resource of such a kind must not come back by accident.
-	Credential bool
+	// AffectsRouting is set for the kinds from which the gateway builds its routing table.
+	AffectsRouting bool
+	// IsCredential is set for kinds that grant access. A revoked resource of such a kind must not come back by
+	// accident.
+	IsCredential bool
 	// Level is the feature level that introduced the kind, or 0 if every version knows it. Feature levels number the
 	// releases' features, and one can be used once all nodes of the cluster support it.
 	Level int
@@ -71,8 +72,8 @@ type Kind struct {
 
 	// Stage says when resources of this kind are sent, in a change that is split into batches.
 	Stage Stage
-	// InTestRuns kinds are copied into the test run of a module even if its routes do not refer to them.
-	InTestRuns bool
+	// AlwaysCopiedToTestRuns kinds are copied into the test run of a module even if its routes do not refer to them.
+	AlwaysCopiedToTestRuns bool
 
 	// New makes an empty object with the defaults filled in.
 	New func() Object
@@ -184,7 +185,7 @@ type Field struct {
 	Choices []string
 
 	// IsToggle marks a bool for which false differs from no value.
-	Toggle bool
+	IsToggle bool
 	// Quiet fields are never repeated in an error, because they are large or secret.
 	Quiet bool
 	// Secret fields are quiet, encrypted at rest, and shown as [Redacted] in responses.
@@ -195,16 +196,16 @@ type Field struct {
 	index []int // of the struct field, for [reflect.Value.FieldByIndex]
 }
 
-// All lists the kinds in dependency order: a kind comes after those that it refers to, except for the modules that
+// AllKinds lists the kinds in dependency order: a kind comes after those that it refers to, except for the modules that
 // namespaces and services list in `use`.
-var All = newKinds(
+var AllKinds = newKinds(
 	namespaceKind, serviceKind, moduleKind, routeKind, domainKind, collectionKind, documentKind, secretKind,
 	consumerKind, apiKeyKind, tokenKind,
 )
 
 // KindByName finds a kind by its name, plural or alias.
 func KindByName(name string) (*Kind, bool) {
-	for _, k := range All {
+	for _, k := range AllKinds {
 		if name == k.Name || name == k.Plural || slices.Contains(k.Aliases, name) {
 			return k, true
 		}
@@ -223,7 +224,7 @@ func MustKind(name string) *Kind {
 
 // KindNames returns the names of all kinds.
 func KindNames() (names []string) {
-	for _, k := range All {
+	for _, k := range AllKinds {
 		names = append(names, k.Name)
 	}
 	return names
@@ -273,7 +274,7 @@ func fieldsFromStructTags(t reflect.Type) []Field {
 			index: structField.Index,
 		}
 		f.Aliases = legacyAliases(name, f.Type)
-		f.Toggle = structField.Type == reflect.TypeFor[Toggle]()
+		f.IsToggle = structField.Type == reflect.TypeFor[Toggle]()
 		for opt := range strings.SplitSeq(structField.Tag.Get("dgate"), ",") {
 			switch key, value, _ := strings.Cut(opt, "="); key {
 			case "": // the struct field has no options

@@ -8,7 +8,7 @@ import (
 )
 
 func TestKeyOfEveryKind(t *testing.T) {
-	for _, k := range All {
+	for _, k := range AllKinds {
 		var values []string
 		for _, f := range k.KeyFields() {
 			if _, ok := k.FieldByName(f); !ok {

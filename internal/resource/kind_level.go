@@ -97,7 +97,7 @@ func (k *Kind) levelOfStep(step Step) int {
 	if step.NeverGuards {
 		level = max(level, levelNeverGuards)
 	}
-	if step.hasServesField {
+	if step.hasServesRefusedField {
 		level = max(level, levelServesRefused)
 	}
 	if step.hasOriginField || step.hasPublicField {

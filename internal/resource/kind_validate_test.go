@@ -347,7 +347,7 @@ func FuzzDecode(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, kind := range All {
+		for _, kind := range AllKinds {
 			obj, err := Decode(kind, data, Lenient)
 			if strict, refused := Decode(kind, data, Strict); refused == nil &&
 				(err != nil || !reflect.DeepEqual(strict, obj)) {

@@ -10,7 +10,7 @@ import (
 )
 
 var moduleKind = Kind{
-	Name: "module", Plural: "modules", Aliases: []string{"mod"}, Scope: InNamespace, Routed: true, MaxBody: 6 << 20,
+	Name: "module", Plural: "modules", Aliases: []string{"mod"}, Scope: InNamespace, AffectsRouting: true, MaxBody: 6 << 20,
 	Help: "TypeScript or JavaScript that routes run.",
 	New:  func() Object { return &Module{Type: TypeScript} },
 	Examples: map[string][]string{
@@ -106,7 +106,7 @@ func (m *Module) Validate() error {
 
 func (m *Module) checkImports() (errs []error) {
 	if len(m.Imports) > MaxModules {
-		return errorAt("imports", "must not be more than %d", MaxModules)
+		return errorListAt("imports", "must not be more than %d", MaxModules)
 	}
 	for i, name := range m.Imports {
 		if name == m.Name {

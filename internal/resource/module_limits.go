@@ -32,7 +32,7 @@ func (m *Module) normalizeLimits() []error {
 
 	var members map[string]any
 	if json.Unmarshal(m.Limits, &members) != nil {
-		return errorAt("limits", `must be an object such as {"cpu": "1s", "timeout": "2m"}`)
+		return errorListAt("limits", `must be an object such as {"cpu": "1s", "timeout": "2m"}`)
 	}
 	if len(members) == 0 {
 		m.Limits = nil

@@ -6,14 +6,14 @@ import (
 )
 
 var namespaceKind = Kind{
-	Name:    "namespace",
-	Plural:  "namespaces",
-	Aliases: []string{"ns"},
-	Scope:   Global,
-	Routed:  true,
-	MaxBody: defaultMaxBody,
-	Help:    "A scope for resource names; each request is routed within one namespace.",
-	New:     func() Object { return new(Namespace) },
+	Name:           "namespace",
+	Plural:         "namespaces",
+	Aliases:        []string{"ns"},
+	Scope:          Global,
+	AffectsRouting: true,
+	MaxBody:        defaultMaxBody,
+	Help:           "A scope for resource names; each request is routed within one namespace.",
+	New:            func() Object { return new(Namespace) },
 	Examples: map[string][]string{
 		"create": {"shop tags=eu"},
 		"set":    {"shop tags=eu,us"},
@@ -57,4 +57,4 @@ func (n *Namespace) Validate() error {
 
 // References implements [Object]. A namespace and the modules in its list `use` refer to each other, so one change
 // must create or delete them together, or the list is edited separately.
-func (n *Namespace) References() []Reference { return ModuleUses(n) }
+func (n *Namespace) References() []Reference { return ModuleReferences(n) }

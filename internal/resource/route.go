@@ -11,7 +11,7 @@ import (
 )
 
 var routeKind = Kind{
-	Name: "route", Plural: "routes", Aliases: []string{"rt"}, Scope: InNamespace, Routed: true, MaxBody: defaultMaxBody,
+	Name: "route", Plural: "routes", Aliases: []string{"rt"}, Scope: InNamespace, AffectsRouting: true, MaxBody: defaultMaxBody,
 	Help: "Hosts, paths and methods to match, the service to proxy to, and the modules to run.",
 	New:  func() Object { return new(Route) },
 	Examples: map[string][]string{
@@ -141,14 +141,14 @@ func (r *Route) checkPaths() []error {
 func (r *Route) checkWhen() (errs []error) {
 	switch {
 	case len(r.When) > MaxWhen:
-		return errorAt("when", "must not be longer than %d bytes", MaxWhen)
+		return errorListAt("when", "must not be longer than %d bytes", MaxWhen)
 	case r.When != "" && strings.TrimSpace(r.When) == "":
-		return errorAt("when", "must be an expression, such as header({'X-Beta': '1'})")
+		return errorListAt("when", "must be an expression, such as header({'X-Beta': '1'})")
 	}
 
 	for _, name := range withoutDuplicates(PathParams(r.When)) {
-		if path := r.PathWithout(name); path != "" {
-			errs = append(errs, errorAt(
+		if path := r.FirstPathWithoutParam(name); path != "" {
+			errs = append(errs, errorListAt(
 				"when", "must not use {path.%s}, because path %s has no parameter {%[1]s}", name, path,
 			)...)
 		}
@@ -156,8 +156,8 @@ func (r *Route) checkWhen() (errs []error) {
 	return errs
 }
 
-// PathWithout returns the first of the route's patterns that lacks a parameter, or "" if all have it.
-func (r *Route) PathWithout(param string) string {
+// FirstPathWithoutParam returns the first of the route's patterns that lacks a parameter, or "" if all have it.
+func (r *Route) FirstPathWithoutParam(param string) string {
 	for _, path := range r.Paths {
 		if !slices.Contains(patternParams(path), param) {
 			return path
@@ -179,7 +179,7 @@ func (r *Route) References() []Reference {
 			Field: indexPath("modules", i), Target: Key{Kind: "module", Namespace: r.Namespace, Name: m},
 		})
 	}
-	return slices.Concat(refs, r.splitReferences(), ModuleUses(r), ServiceUses(r))
+	return slices.Concat(refs, r.splitReferences(), ModuleReferences(r), ServiceReferences(r))
 }
 
 // Claims implements [Object]: each combination of host, method, pattern and condition belongs to one route of the

@@ -2,8 +2,8 @@ package resource
 
 import "strings"
 
-// MaxHostPaths limits the product of a route's hosts and patterns, because each pair is indexed.
-const MaxHostPaths = 2048
+// MaxHostPathPairs limits the product of a route's hosts and patterns, because each pair is indexed.
+const MaxHostPathPairs = 2048
 
 // normalizeHosts removes repeated hosts, and validates the others.
 func (r *Route) normalizeHosts() (errs []error) {
@@ -11,8 +11,8 @@ func (r *Route) normalizeHosts() (errs []error) {
 	if len(r.Hosts) == 0 {
 		r.Hosts = nil
 	}
-	if len(r.Hosts)*max(len(r.Paths), 1) > MaxHostPaths {
-		return errorAt("hosts", "must not make more than %d combinations with paths; split the route", MaxHostPaths)
+	if len(r.Hosts)*max(len(r.Paths), 1) > MaxHostPathPairs {
+		return errorListAt("hosts", "must not make more than %d combinations with paths; split the route", MaxHostPathPairs)
 	}
 
 	seen := map[string]string{} // each host as it is written, by its canonical form

@@ -68,8 +68,8 @@ func (r *Route) AnyMethod() bool {
 	return (len(r.Methods) == 1 && r.Methods[0] == "*") || r.Methods == nil
 }
 
-// Answers reports whether the route matches a method.
-func (r *Route) Answers(method string) bool {
+// MatchesMethod reports whether the route matches a method.
+func (r *Route) MatchesMethod(method string) bool {
 	return r.AnyMethod() || slices.Contains(r.Methods, method)
 }
 
@@ -93,7 +93,7 @@ func (r *Route) toStored() any {
 
 	// Only an explicit preserveHost: false needs the marker, to differ from no value. So a route with true keeps the
 	// bytes that earlier releases stored.
-	marked := markedRoute{Route: r, Set: r.PreserveHost == Off}
+	marked := markedRoute{Route: r, Set: r.PreserveHost == ToggleOff}
 	if len(usualMethods) == len(r.Methods) {
 		return marked
 	}
@@ -103,8 +103,8 @@ func (r *Route) toStored() any {
 // fromStored implements [storageConverter].
 func (r *Route) fromStored(data []byte) error {
 	// Without the marker, a stored false means that the field is not set.
-	if r.PreserveHost == Off && !gjson.GetBytes(data, HostMarker).Bool() {
-		r.PreserveHost = Unset
+	if r.PreserveHost == ToggleOff && !gjson.GetBytes(data, PreserveHostMarker).Bool() {
+		r.PreserveHost = ToggleUnset
 	}
 
 	if !bytes.Contains(data, []byte(`"allMethods"`)) {

@@ -40,8 +40,9 @@ func patternProblem(pattern string) (problem string) {
 type Pattern struct {
 	// Text is in the normal form of package urlpath, except for the names and regular expressions of parameters.
 	Text string
-	// Fixed is set if the pattern has neither parameters nor a wildcard, so that Text is the only path that it matches.
-	Fixed bool
+	// IsLiteral is set if the pattern has neither parameters nor a wildcard, so that Text is the only path that it
+	// matches.
+	IsLiteral bool
 	// Respelled is set if normalization has changed the pattern.
 	Respelled bool
 
@@ -55,7 +56,7 @@ func (p Pattern) Equivalent(other Pattern) bool { return p.shape == other.shape 
 func ParsePattern(pattern string) Pattern {
 	if !strings.ContainsAny(pattern, "{*") {
 		text := urlpath.Normalize(pattern)
-		return Pattern{Text: text, Fixed: true, Respelled: text != pattern, shape: fixedShapeEscaper.Replace(text)}
+		return Pattern{Text: text, IsLiteral: true, Respelled: text != pattern, shape: fixedShapeEscaper.Replace(text)}
 	}
 	// Without escapes, there is nothing to normalize.
 	if strings.IndexByte(pattern, '%') < 0 {
@@ -73,7 +74,7 @@ func ParsePattern(pattern string) Pattern {
 		b.WriteString(variableEscaper.Replace(urlpath.Normalize(rest[:end])))
 		rest = rest[end:]
 
-		end = VariableLen(rest)
+		end = LeadingParamLen(rest)
 		b.WriteString(rest[:end])
 		rest = rest[end:]
 	}
@@ -88,8 +89,8 @@ var (
 	fixedShapeEscaper = strings.NewReplacer("{", "{{", "*", "{*")
 )
 
-// VariableLen returns the length of the parameter or wildcard at the start of part, which is the rest of a pattern.
-func VariableLen(part string) int {
+// LeadingParamLen returns the length of the parameter or wildcard at the start of part, which is the rest of a pattern.
+func LeadingParamLen(part string) int {
 	depth := 0
 	for i := range len(part) {
 		switch part[i] {

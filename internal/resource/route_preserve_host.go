@@ -4,16 +4,16 @@ import (
 	"slices"
 )
 
-// HostMarker names the JSON member that says that a route sets preserveHost, instead of inheriting it.
+// PreserveHostMarker names the JSON member that says that a route sets preserveHost, instead of inheriting it.
 //
 // Up to 0.4.0, a route without the field has "preserveHost": false in the store, in responses, and in the requests of
 // dgate-cli apply. These forms are kept, so their false counts only together with the marker. What a user writes needs
 // no marker; it is recognized by its lack of a version.
 //
 // The marker needs no feature level, because a route has nothing to inherit until all nodes know it.
-const HostMarker = "preserveHostSet"
+const PreserveHostMarker = "preserveHostSet"
 
-// markedRoute is the JSON of a route together with [HostMarker].
+// markedRoute is the JSON of a route together with [PreserveHostMarker].
 type markedRoute struct {
 	*Route
 	Set bool `json:"preserveHostSet,omitempty"`
@@ -21,13 +21,13 @@ type markedRoute struct {
 
 // toResponse returns the JSON form of the route for a response. It marks true as well as false, so that a client can
 // change the value to false and send the route back.
-func (r *Route) toResponse() any { return markedRoute{Route: r, Set: r.PreserveHost != Unset} }
+func (r *Route) toResponse() any { return markedRoute{Route: r, Set: r.PreserveHost != ToggleUnset} }
 
 // fromResponse corrects a route that was decoded from the members of a response: false without the marker means unset.
 func (r *Route) fromResponse(members []member) {
-	isMarker := func(m member) bool { return m.name == HostMarker && string(m.value) == "true" }
-	if r.PreserveHost == Off && !slices.ContainsFunc(members, isMarker) {
-		r.PreserveHost = Unset
+	isMarker := func(m member) bool { return m.name == PreserveHostMarker && string(m.value) == "true" }
+	if r.PreserveHost == ToggleOff && !slices.ContainsFunc(members, isMarker) {
+		r.PreserveHost = ToggleUnset
 	}
 }
 

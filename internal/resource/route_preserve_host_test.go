@@ -6,7 +6,7 @@ func TestStoredPreserveHost(t *testing.T) {
 	const released = `{"name":"r","paths":["/"],"methods":["*"],"preserveHost":false,"stripPath":false,"namespace":"a"}`
 	kind := MustKind("route")
 	for _, method := range []string{"*", "PURGE"} {
-		for _, want := range []Toggle{Unset, Off, On} {
+		for _, want := range []Toggle{ToggleUnset, ToggleOff, ToggleOn} {
 			route := &Route{
 				Name:         "r",
 				Namespace:    "a",
@@ -16,7 +16,7 @@ func TestStoredPreserveHost(t *testing.T) {
 			}
 
 			data, _ := Encode(route)
-			if want == Unset && method == "*" && string(data) != released {
+			if want == ToggleUnset && method == "*" && string(data) != released {
 				t.Errorf("stored %s, want %s", data, released)
 			}
 			got, err := DecodeStored(kind, data)

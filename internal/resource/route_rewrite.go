@@ -24,7 +24,7 @@ func ParseRewrite(template string) (rw Rewrite, err error) {
 		return rw, errors.New("must begin with a slash")
 	case len(template) > maxPatternLength:
 		return rw, fmt.Errorf("must not be longer than %d bytes", maxPatternLength)
-	case urlpath.HasDots(template):
+	case urlpath.HasDotSegments(template):
 		return rw, errors.New("must not have dot segments")
 	}
 
@@ -82,10 +82,10 @@ func (r *Route) checkRewrite() (errs []error) {
 	}
 
 	if r.StripPath {
-		errs = errorAt("rewrite", "cannot be combined with stripPath; /{*} keeps only what the wildcard matched")
+		errs = errorListAt("rewrite", "cannot be combined with stripPath; /{*} keeps only what the wildcard matched")
 	}
 	if !r.HasUpstream() {
-		errs = append(errs, errorAt(
+		errs = append(errs, errorListAt(
 			"rewrite", "needs a service, because it changes only the path that is sent upstream",
 		)...)
 	}
@@ -95,7 +95,7 @@ func (r *Route) checkRewrite() (errs []error) {
 		return append(errs, Invalid("rewrite", r.Rewrite, "%s", err))
 	}
 	for _, name := range withoutDuplicates(rw.Params) {
-		if path := r.PathWithout(name); path != "" {
+		if path := r.FirstPathWithoutParam(name); path != "" {
 			errs = append(errs, Invalid(
 				"rewrite", r.Rewrite, "must not use {%s}, which path %s does not have", name, path,
 			))
@@ -111,7 +111,7 @@ func patternParams(pattern string) (names []string) {
 		if start < 0 {
 			return names
 		}
-		end := start + VariableLen(pattern[start:])
+		end := start + LeadingParamLen(pattern[start:])
 		name, _, _ := strings.Cut(strings.Trim(pattern[start:end], "{}"), ":")
 		names = append(names, name)
 		pattern = pattern[end:]

@@ -108,14 +108,14 @@ func (r *Route) normalizeSplit() []error {
 	decoder.UseNumber()
 	switch {
 	case decoder.Decode(&decoded) != nil:
-		return errorAt("split", `must be a list such as [{"service": "a", "weight": 9}, {"service": "b", "weight": 1}]`)
+		return errorListAt("split", `must be a list such as [{"service": "a", "weight": 9}, {"service": "b", "weight": 1}]`)
 	case len(decoded) == 0:
 		r.Split = nil
 		return nil
 	case len(decoded) > maxSplitEntries:
-		return errorAt("split", "must not have more than %d entries", maxSplitEntries)
+		return errorListAt("split", "must not have more than %d entries", maxSplitEntries)
 	case r.Service != "":
-		return errorAt("split", "cannot be combined with service: remove that, and list %s in split", r.Service)
+		return errorListAt("split", "cannot be combined with service: remove that, and list %s in split", r.Service)
 	}
 
 	// The shape checks the structure and the types of the JSON, and the loop below what the entries say.
@@ -129,12 +129,12 @@ func (r *Route) normalizeSplit() []error {
 		entryPath := indexPath("split", i)
 		totalWeight += entry.Weight
 		if decoded[i].(map[string]any)["weight"] == nil { // a missing weight and 0 differ only in the JSON
-			errs = append(errs, errorAt(entryPath+".weight", "is required")...)
+			errs = append(errs, errorListAt(entryPath+".weight", "is required")...)
 		}
 		errs = append(errs, entry.check(entryPath)...)
 	}
 	if errs == nil && totalWeight == 0 {
-		return errorAt("split", "needs a weight above 0")
+		return errorListAt("split", "needs a weight above 0")
 	}
 	return errs
 }
@@ -146,11 +146,11 @@ func (e splitEntry) check(at string) (errs []error) {
 		steps, errs = parseSteps(at+".use", e.Use)
 	}
 	if i := slices.IndexFunc(steps, func(s Step) bool { return s.Origin }); i >= 0 {
-		errs = append(errs, errorAt(indexPath(at+".use", i)+".origin", "is only for the route's own use")...)
+		errs = append(errs, errorListAt(indexPath(at+".use", i)+".origin", "is only for the route's own use")...)
 	}
 
 	if e.Service == "" && len(steps) == 0 {
-		return append(errs, errorAt(at+".service", "is required, unless a step in the entry's use responds")...)
+		return append(errs, errorListAt(at+".service", "is required, unless a step in the entry's use responds")...)
 	}
 	if err := checkName(at+".service", e.Service); err != nil && e.Service != "" {
 		errs = append(errs, err)

@@ -20,7 +20,7 @@ func testRoute(t *testing.T, fields string) *Route {
 func TestRouteFields(t *testing.T) {
 	const forms = "must be a name such as example.com or a wildcard such as *.example.com"
 	var many []string
-	for i := range MaxHostPaths/2 + 1 {
+	for i := range MaxHostPathPairs/2 + 1 {
 		many = append(many, fmt.Sprintf(`"h%d"`, i))
 	}
 

@@ -8,7 +8,7 @@ import (
 )
 
 var secretKind = Kind{
-	Name: "secret", Plural: "secrets", Aliases: []string{"sec"}, Scope: InNamespace, Credential: true,
+	Name: "secret", Plural: "secrets", Aliases: []string{"sec"}, Scope: InNamespace, IsCredential: true,
 	MaxBody: defaultMaxBody,
 	Help:    "An encrypted value that only modules, policies and services in its namespace can use.",
 	New:     func() Object { return new(Secret) },
@@ -16,7 +16,7 @@ var secretKind = Kind{
 		"create": {"api-key data@=key.txt", "api-key data@=- < key.txt"},
 		"set":    {"api-key data@=key.txt"},
 	},
-	Stage: StageFirst, InTestRuns: true,
+	Stage: StageFirst, AlwaysCopiedToTestRuns: true,
 }
 
 // MaxSecretSize bounds the data of a secret, in bytes.

@@ -10,19 +10,19 @@ import (
 )
 
 var serviceKind = Kind{
-	Name:    "service",
-	Plural:  "services",
-	Aliases: []string{"svc"},
-	Scope:   InNamespace,
-	Routed:  true,
-	MaxBody: defaultMaxBody,
-	Help:    "One or more upstream URLs that routes proxy to.",
-	New:     func() Object { return &Service{Retries: 3} },
+	Name:           "service",
+	Plural:         "services",
+	Aliases:        []string{"svc"},
+	Scope:          InNamespace,
+	AffectsRouting: true,
+	MaxBody:        defaultMaxBody,
+	Help:           "One or more upstream URLs that routes proxy to.",
+	New:            func() Object { return &Service{Retries: 3} },
 	Examples: map[string][]string{
 		"create": {"users urls=http://10.0.0.1:8080,http://10.0.0.2:8080 retryTimeout=50ms"},
 		"set":    {"users retries=5 requestTimeout=10s", "users retryOn=429,503 totalTimeout=20s"},
 	},
-	InTestRuns: true,
+	AlwaysCopiedToTestRuns: true,
 }
 
 // MaxURLs is how many upstreams one service may have.
@@ -128,7 +128,7 @@ func (s *Service) normalizeRetryOn() (errs []error) {
 
 // References implements [Object].
 func (s *Service) References() []Reference {
-	return append([]Reference{namespaceRef(s.Namespace)}, ModuleUses(s)...)
+	return append([]Reference{namespaceRef(s.Namespace)}, ModuleReferences(s)...)
 }
 
 // urlProblem returns what is wrong with an upstream URL, or "".

@@ -37,11 +37,11 @@ func (s *Service) checkAltNames() (errs []error) {
 	case len(s.SubjectAltNames) > maxAltNames:
 		return []error{Invalid(field, "", "must not be more than %d", maxAltNames)}
 	case s.TLSSkipVerify:
-		errs = errorAt(field, "cannot be verified with tlsSkipVerify: remove one of the two")
+		errs = errorListAt(field, "cannot be verified with tlsSkipVerify: remove one of the two")
 	case proxy.Transport.TLS.SkipVerify:
-		errs = errorAt(field, "cannot be verified with proxy.transport.tls.insecure_skip_verify: remove one of the two")
+		errs = errorListAt(field, "cannot be verified with proxy.transport.tls.insecure_skip_verify: remove one of the two")
 	case slices.ContainsFunc(s.URLs, func(u string) bool { return !usesTLS(u) }):
-		errs = errorAt(field, "need TLS: all urls must begin with https or wss")
+		errs = errorListAt(field, "need TLS: all urls must begin with https or wss")
 	}
 
 	for i, name := range s.SubjectAltNames {

@@ -99,7 +99,7 @@ func (s *Service) secretUses() (uses []SecretUse) {
 	if c := CredentialOf(s); c.Secret != "" {
 		uses = append(uses, SecretUse{
 			Field: "credential.secret", Secret: Key{Kind: "secret", Namespace: s.Namespace, Name: c.Secret},
-			Problem: func(value string) string {
+			DescribeValueProblem: func(value string) string {
 				if _, err := c.HeaderValue(value); err != nil {
 					return fmt.Sprintf(unusable, err)
 				}
@@ -111,7 +111,7 @@ func (s *Service) secretUses() (uses []SecretUse) {
 	if s.ClientCertificate != "" {
 		uses = append(uses, SecretUse{
 			Field: "clientCertificate", Secret: Key{Kind: "secret", Namespace: s.Namespace, Name: s.ClientCertificate},
-			Problem: func(value string) string {
+			DescribeValueProblem: func(value string) string {
 				cert, err := ParseClientCertificate(value)
 				if err != nil {
 					return fmt.Sprintf(unusable, err)
@@ -132,9 +132,9 @@ func (s *Service) checkAuth() (errs []error) {
 	switch {
 	case s.ClientCertificate == "":
 	case checkName("", s.ClientCertificate) != nil:
-		errs = errorAt("clientCertificate", secretNameProblem)
+		errs = errorListAt("clientCertificate", secretNameProblem)
 	case !slices.ContainsFunc(s.URLs, usesTLS):
-		errs = errorAt("clientCertificate", "has no effect: none of urls begins with https or wss")
+		errs = errorListAt("clientCertificate", "has no effect: none of urls begins with https or wss")
 	}
 
 	jsonErrs := normalizeOptionalJSON("credential", &s.Credential, maxCredentialSize)
@@ -143,11 +143,11 @@ func (s *Service) checkAuth() (errs []error) {
 	}
 	var members map[string]any
 	if json.Unmarshal(s.Credential, &members) != nil {
-		return append(errs, errorAt("credential", `must be an object such as {"secret": "orders-key"}`)...)
+		return append(errs, errorListAt("credential", `must be an object such as {"secret": "orders-key"}`)...)
 	}
 
 	if _, ok := members["secret"]; !ok {
-		errs = append(errs, errorAt("credential.secret", "is required")...)
+		errs = append(errs, errorListAt("credential.secret", "is required")...)
 	}
 	return append(errs, credentialShape().check("credential", members)...)
 }
@@ -159,7 +159,7 @@ func credentialShape() shape {
 		"header": stringShape(credentialHeaderProblem),
 		"secret": {schema: jsonSchema{"type": "string"}, check: func(at string, v any) []error {
 			if name, _ := v.(string); checkName("", name) != nil {
-				return errorAt(at, secretNameProblem)
+				return errorListAt(at, secretNameProblem)
 			}
 			return nil
 		}},

@@ -57,7 +57,7 @@ func (s *Service) checkIdentityHeaders() []error {
 
 	var members map[string]any
 	if json.Unmarshal(s.IdentityHeaders, &members) != nil {
-		return errorAt(at, `must be an object such as {"X-User": "sub"}`)
+		return errorListAt(at, `must be an object such as {"X-User": "sub"}`)
 	}
 	if len(members) == 0 {
 		s.IdentityHeaders = nil
@@ -73,12 +73,12 @@ func (s *Service) checkIdentityHeaders() []error {
 		header := textproto.CanonicalMIMEHeaderKey(name)
 		field := at + memberSelector(name)
 		if other := fieldByHeader[header]; other != "" {
-			errs = append(errs, errorAt(field, "is also set by %s: remove one", other)...)
+			errs = append(errs, errorListAt(field, "is also set by %s: remove one", other)...)
 		}
 
 		claim, _ := members[name].(string)
 		if hasXPrefix(claim) && !hasXPrefix(name) {
-			errs = append(errs, errorAt(field, "has the header and the claim swapped: write %s: %s", claim, name)...)
+			errs = append(errs, errorListAt(field, "has the header and the claim swapped: write %s: %s", claim, name)...)
 		}
 		fieldByHeader[header] = field
 	}
@@ -101,7 +101,7 @@ func identityHeadersShape() shape {
 		}
 		errs := claimWithJoin.check(at, v)
 		if errs == nil && len(members) < 2 {
-			return errorAt(at, `needs both claim and join, as in {"claim": "groups", "join": ","}`)
+			return errorListAt(at, `needs both claim and join, as in {"claim": "groups", "join": ","}`)
 		}
 		return errs
 	}})

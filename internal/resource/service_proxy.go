@@ -36,7 +36,7 @@ func (s *Service) normalizeProxy() []error {
 	dec.UseNumber()
 	var decoded any
 	if err := dec.Decode(&decoded); err != nil {
-		return errorAt("proxy", "must be JSON: %s", err)
+		return errorListAt("proxy", "must be JSON: %s", err)
 	}
 	if errs := proxyShape.check("proxy", decoded); len(errs) > 0 {
 		return errs
@@ -120,11 +120,13 @@ func (s *Service) checkProxyCombinations(proxy map[string]any) (errs []error) {
 	return errs
 }
 
-// SharedCookie is Caddy's default name for the cookie of sticky sessions. Up to 0.4.0, all services used it.
-const SharedCookie = "lb"
+// SharedStickyCookie is Caddy's default name for the cookie of sticky sessions. Up to 0.4.0, all services used it.
+const SharedStickyCookie = "lb"
 
-// StickyCookie returns the name of the service's cookie, for a selection policy that sets none.
-func (s *Service) StickyCookie() string { return SharedCookie + "_" + s.Namespace + "_" + s.Name }
+// DefaultStickyCookie returns the name of the service's cookie, for a selection policy that sets none.
+func (s *Service) DefaultStickyCookie() string {
+	return SharedStickyCookie + "_" + s.Namespace + "_" + s.Name
+}
 
 // activeCheckScheme returns proxy.health_checks.active.scheme, or "".
 func (s *Service) activeCheckScheme() string {
@@ -149,8 +151,8 @@ var proxyShape = objectShape(map[string]shape{
 	"load_balancing": objectShape(map[string]shape{
 		"selection_policy": selectionPolicyShape(),
 		"retries":          intRangeShape(0, MaxRetries),
-		"try_duration":     span(0),
-		"try_interval":     span(time.Millisecond),
+		"try_duration":     durationShape(0),
+		"try_interval":     durationShape(time.Millisecond),
 	}),
 	"health_checks": objectShape(map[string]shape{
 		"active": objectShape(map[string]shape{
@@ -161,8 +163,8 @@ var proxyShape = objectShape(map[string]shape{
 			"headers":          headerValuesShape,
 			"body":             stringShape(literalProblem),
 			"follow_redirects": booleanShape,
-			"interval":         span(minInterval),
-			"timeout":          span(0),
+			"interval":         durationShape(minInterval),
+			"timeout":          durationShape(0),
 			"passes":           intRangeShape(0, math.MaxInt32),
 			"fails":            intRangeShape(0, math.MaxInt32),
 			"max_size":         intRangeShape(0, maxBuffer),
@@ -170,11 +172,11 @@ var proxyShape = objectShape(map[string]shape{
 			"expect_body":      stringShape(regexpProblem),
 		}),
 		"passive": objectShape(map[string]shape{
-			"fail_duration":           span(0),
+			"fail_duration":           durationShape(0),
 			"max_fails":               intRangeShape(0, math.MaxInt32),
 			"unhealthy_request_count": intRangeShape(0, math.MaxInt32),
 			"unhealthy_status":        listShape(statusCodeShape),
-			"unhealthy_latency":       span(0),
+			"unhealthy_latency":       durationShape(0),
 		}),
 	}),
 	"transport": taggedUnionShape("protocol", map[string]shape{"http": objectShape(map[string]shape{
@@ -183,29 +185,29 @@ var proxyShape = objectShape(map[string]shape{
 				"trusted_ca_certs": listShape(stringShape(literalProblem)),
 			})}),
 			"insecure_skip_verify": booleanShape,
-			"handshake_timeout":    span(0),
+			"handshake_timeout":    durationShape(0),
 			"server_name":          stringShape(literalProblem),
 			"renegotiation":        enumShape("never", "once", "freely"),
 			"curves":               listShape(stringShape(literalProblem)),
 		}),
 		"keep_alive": objectShape(map[string]shape{
 			"enabled":                 booleanShape,
-			"probe_interval":          span(math.MinInt64),
+			"probe_interval":          durationShape(math.MinInt64),
 			"max_idle_conns":          intRangeShape(0, math.MaxInt32),
 			"max_idle_conns_per_host": intRangeShape(-1, math.MaxInt32),
-			"idle_timeout":            span(0),
+			"idle_timeout":            durationShape(0),
 		}),
 		"compression":              booleanShape,
 		"max_conns_per_host":       intRangeShape(0, math.MaxInt32),
-		"dial_timeout":             span(0),
-		"dial_fallback_delay":      span(math.MinInt64),
-		"response_header_timeout":  span(0),
-		"expect_continue_timeout":  span(0),
+		"dial_timeout":             durationShape(0),
+		"dial_fallback_delay":      durationShape(math.MinInt64),
+		"response_header_timeout":  durationShape(0),
+		"expect_continue_timeout":  durationShape(0),
 		"max_response_header_size": intRangeShape(0, maxBuffer),
 		"write_buffer_size":        intRangeShape(0, 1<<20),
 		"read_buffer_size":         intRangeShape(0, 1<<20),
-		"read_timeout":             span(0),
-		"write_timeout":            span(0),
+		"read_timeout":             durationShape(0),
+		"write_timeout":            durationShape(0),
 		"versions":                 listShape(enumShape("1.1", "2", "h2c")),
 		"resolver": objectShape(
 			map[string]shape{"addresses": listShape(stringShape(ipAddressProblem))},
@@ -229,12 +231,12 @@ var proxyShape = objectShape(map[string]shape{
 			),
 		}),
 	}),
-	"flush_interval":     span(math.MinInt64),
+	"flush_interval":     durationShape(math.MinInt64),
 	"request_buffers":    intRangeShape(0, maxBuffer),
 	"response_buffers":   intRangeShape(0, maxBuffer),
-	"stream_timeout":     span(0),
+	"stream_timeout":     durationShape(0),
 	"stream_buffer_size": intRangeShape(0, 1<<20),
-	"stream_close_delay": span(0),
+	"stream_close_delay": durationShape(0),
 })
 
 // selectionPolicyShape returns the shape (the JSON Schema and the validator) of a load balancing policy, some of which
@@ -263,7 +265,7 @@ func selectionPolicyShape() shape {
 			map[string]shape{"field": stringShape(httpTokenProblem), "fallback": fallback},
 		),
 		"cookie": objectShape(map[string]shape{
-			"name": stringShape(httpTokenProblem), "max_age": span(0), "fallback": fallback,
+			"name": stringShape(httpTokenProblem), "max_age": durationShape(0), "fallback": fallback,
 		}),
 	})
 }

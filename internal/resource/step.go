@@ -45,10 +45,10 @@ type Step struct {
 	ServesRefused bool
 
 	// These record that a member is present, even as false, which an older release cannot read either.
-	hasServesField bool
-	hasOriginField bool
-	hasPublicField bool
-	hasGuardField  bool
+	hasServesRefusedField bool
+	hasOriginField        bool
+	hasPublicField        bool
+	hasGuardField         bool
 
 	derived *derivedFromStep // nil unless the step comes from [PolicyHolder.Steps]
 }
@@ -101,8 +101,9 @@ type SecretUse struct {
 	Field  string // the path of the option
 	Step   Step
 	Secret Key
-	// Problem is nil for a policy. It says what is wrong with a value, after "the secret …", or returns "".
-	Problem func(value string) string
+	// DescribeValueProblem is nil for a policy. It says what is wrong with a value, after "the secret …", or returns
+	// "".
+	DescribeValueProblem func(value string) string
 }
 
 // SecretUses lists the secrets that a resource and its policies need. That includes the policies that are listed as
@@ -147,9 +148,9 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 	return uses
 }
 
-// ServiceUses lists the services that the policies of a resource name in an option `service`, or in the lists of an
-// option `models`.
-func ServiceUses(holder PolicyHolder) (refs []Reference) {
+// ServiceReferences lists the services that the policies of a resource name in an option `service`, or in the lists of
+// an option `models`.
+func ServiceReferences(holder PolicyHolder) (refs []Reference) {
 	for at, step := range ListedSteps(holder) {
 		if step.Policy == "" || !bytes.Contains(step.Options, []byte(`"service"`)) { // a quick test before decoding
 			continue
@@ -256,10 +257,10 @@ func normalizeUse(use *json.RawMessage) []error {
 func parseSteps(at string, use json.RawMessage) (steps []Step, errs []error) {
 	var list []json.RawMessage
 	if json.Unmarshal(use, &list) != nil {
-		return nil, errorAt(at, `must be a list of policies, such as [{"cors": {"origins": ["https://example.com"]}}]`)
+		return nil, errorListAt(at, `must be a list of policies, such as [{"cors": {"origins": ["https://example.com"]}}]`)
 	}
 	if len(list) > MaxSteps {
-		return nil, errorAt(at, "must not be more than %d", MaxSteps)
+		return nil, errorListAt(at, "must not be more than %d", MaxSteps)
 	}
 
 	for i, data := range list {
@@ -275,12 +276,12 @@ func parseSteps(at string, use json.RawMessage) (steps []Step, errs []error) {
 func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(data, &members) != nil || members == nil {
-		return step, errorAt(at, `must be an object that names a policy, such as {"cors": {}}`)
+		return step, errorListAt(at, `must be an object that names a policy, such as {"cors": {}}`)
 	}
 
 	if when, ok := members["when"]; ok {
 		if json.Unmarshal(when, &step.When) != nil || step.When == "" {
-			return step, errorAt(at+".when", "must be an expression, such as method('POST')")
+			return step, errorListAt(at+".when", "must be an expression, such as method('POST')")
 		}
 		delete(members, "when")
 	}
@@ -297,7 +298,7 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 
 	if public, ok := members["public"]; ok && len(members) > 1 {
 		if json.Unmarshal(public, &step.Public) != nil {
-			return step, errorAt(at+".public", "must be true or false")
+			return step, errorListAt(at+".public", "must be true or false")
 		}
 		step.hasPublicField = true
 		delete(members, "public")
@@ -308,7 +309,7 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		return step, errs
 	}
 	if _, ok := members["servesRefused"]; ok && len(members) > 1 {
-		return step, errorAt(at+".servesRefused", "is only for a module: set it on the step that has the errorHandler")
+		return step, errorListAt(at+".servesRefused", "is only for a module: set it on the step that has the errorHandler")
 	}
 
 	names := sortedKeys(members)
@@ -317,7 +318,7 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		if len(names) > 1 {
 			found = strings.Join(names, " and ")
 		}
-		return step, errorAt(
+		return step, errorListAt(
 			at,
 			"must name one policy, not %s; use one list item per policy, and indent its options below its name",
 			found,
@@ -339,9 +340,9 @@ func (step *Step) readGuard(at string, value json.RawMessage, isModule bool) []e
 	step.NeverGuards = string(value) == `"never"`
 	switch {
 	case step.NeverGuards && !isModule:
-		return errorAt(at, "can be never only for a module")
+		return errorListAt(at, "can be never only for a module")
 	case !step.NeverGuards && json.Unmarshal(value, &step.Guard) != nil:
-		return errorAt(at, "must be true or false, or never for a module")
+		return errorListAt(at, "must be true or false, or never for a module")
 	}
 	return nil
 }
@@ -350,7 +351,7 @@ func (step *Step) readGuard(at string, value json.RawMessage, isModule bool) []e
 // not removed, and module is the value of the member of that name.
 func (step *Step) readModule(at string, module json.RawMessage, members map[string]json.RawMessage) (errs []error) {
 	if json.Unmarshal(module, &step.Module) != nil {
-		return errorAt(at+".module", "must be the name of a module")
+		return errorListAt(at+".module", "must be the name of a module")
 	}
 	if err := checkName(at+".module", step.Module); err != nil {
 		errs = append(errs, err)
@@ -359,19 +360,19 @@ func (step *Step) readModule(at string, module json.RawMessage, members map[stri
 	if origin, ok := members["origin"]; ok {
 		step.hasOriginField = true
 		if json.Unmarshal(origin, &step.Origin) != nil {
-			errs = append(errs, errorAt(at+".origin", "must be true or false")...)
+			errs = append(errs, errorListAt(at+".origin", "must be true or false")...)
 		}
 	}
 	if serves, ok := members["servesRefused"]; ok {
-		step.hasServesField = true
+		step.hasServesRefusedField = true
 		if json.Unmarshal(serves, &step.ServesRefused) != nil {
-			errs = append(errs, errorAt(at+".servesRefused", "must be true or false")...)
+			errs = append(errs, errorListAt(at+".servesRefused", "must be true or false")...)
 		}
 	}
 
 	for _, name := range sortedKeys(members) {
 		if !slices.Contains([]string{"module", "options", "origin", "servesRefused"}, name) {
-			errs = append(errs, errorAt(
+			errs = append(errs, errorListAt(
 				at+memberSelector(name),
 				"cannot be combined with module; only options, when, guard, public, origin and servesRefused can",
 			)...)
@@ -390,7 +391,7 @@ func stepOptions(at string, data json.RawMessage) (json.RawMessage, []error) {
 		return json.RawMessage("{}"), nil
 	}
 	if !bytes.HasPrefix(data, []byte("{")) {
-		return nil, errorAt(at, "must be an object with options")
+		return nil, errorListAt(at, "must be an object with options")
 	}
 	return data, nil
 }

@@ -17,8 +17,8 @@ type StepModule struct {
 	Options json.RawMessage
 	// Path leads from the step to the object with the members module and options, as in ".auth.any[1].authenticate".
 	Path string
-	// Authenticates is true if the step calls the hook authenticate, and no other.
-	Authenticates bool
+	// IsAuthenticator is true if the step calls the hook authenticate, and no other.
+	IsAuthenticator bool
 }
 
 // Modules returns the modules that a step runs, in order: its own module, that of the policy authenticate, or those of
@@ -46,7 +46,7 @@ func (s Step) authenticateModule(path string) []StepModule {
 	var given struct{ Module, Options json.RawMessage }
 	_ = json.Unmarshal(s.Options, &given)
 
-	m := StepModule{Path: path + "." + s.Policy, Authenticates: true}
+	m := StepModule{Path: path + "." + s.Policy, IsAuthenticator: true}
 	if json.Unmarshal(given.Module, &m.Name) != nil {
 		m.Name = string(given.Module) // policies accept a number as a string
 	}
@@ -84,8 +84,8 @@ func ListedSteps(holder PolicyHolder) iter.Seq2[string, Step] {
 	}
 }
 
-// ModuleUses lists the modules that the steps of a resource run.
-func ModuleUses(holder PolicyHolder) (refs []Reference) {
+// ModuleReferences lists the modules that the steps of a resource run.
+func ModuleReferences(holder PolicyHolder) (refs []Reference) {
 	for stepField, step := range ListedSteps(holder) {
 		for _, m := range step.Modules() {
 			target := Key{
@@ -141,7 +141,7 @@ func checkOrigin(use json.RawMessage, route *Route) (errs []error) {
 		default:
 			continue
 		}
-		errs = append(errs, errorAt(indexPath("use", i)+".origin", "%s", problem)...)
+		errs = append(errs, errorListAt(indexPath("use", i)+".origin", "%s", problem)...)
 	}
 	return errs
 }
@@ -174,9 +174,9 @@ func (r *Route) EntryModules() (names []string) {
 	return names
 }
 
-// WithImports returns the named modules, followed by those that they list in imports, directly or indirectly. find
-// returns nil for a module that does not exist. Then missing is its name.
-func WithImports(names []string, find func(name string) *Module) (modules []*Module, missing string) {
+// ModulesWithImports returns the named modules, followed by those that they list in imports, directly or indirectly.
+// find returns nil for a module that does not exist. Then missing is its name.
+func ModulesWithImports(names []string, find func(name string) *Module) (modules []*Module, missing string) {
 	names = slices.Clone(names)
 	seen := map[string]bool{}
 	// names grows during the loop, so that imports are followed transitively.

@@ -7,9 +7,9 @@ import (
 )
 
 var tokenKind = Kind{
-	Name: "token", Plural: "tokens", Scope: Global, Credential: true, Level: 7, MaxBody: defaultMaxBody,
+	Name: "token", Plural: "tokens", Scope: Global, IsCredential: true, Level: 7, MaxBody: defaultMaxBody,
 	Help: "A bearer token for the admin API, with a role (RBAC). Only its hash is stored.",
-	New:  func() Object { return &Token{Namespaces: []string{Everywhere}} },
+	New:  func() Object { return &Token{Namespaces: []string{AllNamespaces}} },
 	Examples: map[string][]string{
 		"create": {"ci role=write namespaces=shop expiresAt=2030-12-31", "ada role=admin"},
 		"set":    {"ci expiresAt=2030-12-31"},
@@ -32,8 +32,8 @@ const RoleKeys = "keys"
 // levelKeysRole introduced [RoleKeys].
 const levelKeysRole = 17
 
-// Everywhere stands for all namespaces.
-const Everywhere = "*"
+// AllNamespaces stands for all namespaces.
+const AllNamespaces = "*"
 
 // Token is a token of the admin API. Its fields are described by their help tags.
 type Token struct {
@@ -80,15 +80,15 @@ func (t *Token) CheckRights() (errs []error) {
 	case t.CoversAllNamespaces():
 		return errs
 	case len(t.Namespaces) == 0:
-		return append(errs, Invalid("namespaces", "", "must name a namespace, or %s for all", Everywhere))
+		return append(errs, Invalid("namespaces", "", "must name a namespace, or %s for all", AllNamespaces))
 	case t.Role == RoleAdmin:
 		return append(errs, Invalid(
-			"namespaces", "", "must be %s for the admin role, which is cluster-wide", Everywhere,
+			"namespaces", "", "must be %s for the admin role, which is cluster-wide", AllNamespaces,
 		))
 	}
 
 	for i, name := range t.Namespaces {
-		if name == Everywhere {
+		if name == AllNamespaces {
 			errs = append(errs, Invalid(
 				indexPath("namespaces", i), name, "means all namespaces and cannot be combined with others",
 			))
@@ -100,7 +100,9 @@ func (t *Token) CheckRights() (errs []error) {
 }
 
 // CoversAllNamespaces reports whether the token is for all namespaces.
-func (t *Token) CoversAllNamespaces() bool { return slices.Equal(t.Namespaces, []string{Everywhere}) }
+func (t *Token) CoversAllNamespaces() bool {
+	return slices.Equal(t.Namespaces, []string{AllNamespaces})
+}
 
 // References implements [Object]. A token refers to its namespaces, so that it cannot outlive one and then apply to a
 // new namespace of the same name.

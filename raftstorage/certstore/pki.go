@@ -48,7 +48,7 @@ func isCAKey(name string) bool {
 
 // lockMissingCA is called when Load does not find name. If name is a CA certificate or key, it acquires the CA's lock
 // and looks again; created is true if another node has created the file meanwhile. If name is a certificate and is
-// still missing, Caddy will now create the CA, so the lock stays held until [authorities.releaseIfComplete].
+// still missing, Caddy will now create the CA, so the lock stays held until [authorities.unlockIfCAComplete].
 func (s *Storage) lockMissingCA(ctx context.Context, name string) (created bool, err error) {
 	dir, ok := authorityOf(name)
 	partOfCA := ok && (isCACertificate(name) || isCAKey(name))
@@ -101,8 +101,8 @@ func (a *authorities) hold(dir string, lock *raftstorage.Lock) {
 	})
 }
 
-// releaseIfComplete releases a CA's lock if name is the intermediate key, the last CA file that Caddy writes.
-func (a *authorities) releaseIfComplete(name string) {
+// unlockIfCAComplete releases a CA's lock if name is the intermediate key, the last CA file that Caddy writes.
+func (a *authorities) unlockIfCAComplete(name string) {
 	dir, ok := authorityOf(name)
 	if !ok || path.Base(name) != "intermediate.key" {
 		return

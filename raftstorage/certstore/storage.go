@@ -133,7 +133,7 @@ func (s *Storage) store(ctx context.Context, name string, value []byte) error {
 		return fmt.Errorf("store %s: %w", name, err)
 	}
 
-	s.authorities.releaseIfComplete(name)
+	s.authorities.unlockIfCAComplete(name)
 	return nil
 }
 
@@ -253,7 +253,7 @@ func (s *Storage) nextDeleteBatch(ctx context.Context, name string) (ops []state
 			return err
 		}
 		const namespace, offset = "", 0
-		for rec, err := range r.Page(ctx, state.File, namespace, name+"/", offset) {
+		for rec, err := range r.ListFromOffset(ctx, state.File, namespace, name+"/", offset) {
 			if err != nil {
 				return err
 			}

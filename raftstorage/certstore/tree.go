@@ -34,7 +34,7 @@ func (s *Storage) Exists(_ context.Context, key string) bool {
 func (s *Storage) hasChildren(name string) (found bool) {
 	_ = s.view(func(r *state.Reader) error { // the next operation reports any error
 		// The arguments mean no namespace and no offset. The first record is enough.
-		for _, err := range r.Page(context.Background(), state.File, "", dirPrefix(name), 0) { // no namespace and no offset
+		for _, err := range r.ListFromOffset(context.Background(), state.File, "", dirPrefix(name), 0) { // no namespace and no offset
 			found = err == nil
 			break
 		}
@@ -94,7 +94,7 @@ func listBelow(ctx context.Context, r *state.Reader, prefix string, recursive bo
 		return keys, nil
 	}
 
-	for rec, err := range r.Page(ctx, state.File, "", prefix, 0) {
+	for rec, err := range r.ListFromOffset(ctx, state.File, "", prefix, 0) {
 		if err == nil {
 			err = ctx.Err()
 		}
@@ -140,7 +140,7 @@ func (s *Storage) Stat(_ context.Context, key string) (certmagic.KeyInfo, error)
 		}
 
 		// There is no such value, so name can only be a directory.
-		for rec, err := range r.Page(context.Background(), state.File, "", dirPrefix(name), 0) {
+		for rec, err := range r.ListFromOffset(context.Background(), state.File, "", dirPrefix(name), 0) {
 			if err != nil {
 				return err
 			}

@@ -42,7 +42,7 @@ func newClient(p *Port) *client {
 	c.http = &http.Transport{
 		Protocols:       onlyHTTP2(),
 		HTTP2:           http2Config(p.options.StallTimeout),
-		IdleConnTimeout: clientIdle,
+		IdleConnTimeout: clientIdleTimeout,
 		// Bodies are small or already compressed.
 		DisableCompression:     true,
 		MaxResponseHeaderBytes: maxHeader,

@@ -20,7 +20,7 @@ type conn struct {
 	peer              verifiedPeer
 	protocol          string
 	raftLayer         *streamLayer // nil for RPC connections
-	limitedIP         netip.Addr   // the address that counts toward MaxPerIP, or zero
+	ipCountedForLimit netip.Addr   // the address that counts toward MaxPerIP, or zero
 	handshaking       bool         // counted in port.handshakes; guarded by port.mu
 	countedAsAccepted bool         // counted in port.accepted; guarded by port.mu
 	established       bool         // the handshake is done, so peer is set; guarded by port.mu

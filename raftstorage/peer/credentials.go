@@ -51,7 +51,7 @@ func wallClock() time.Time { return time.Now().Round(0) }
 // swap the old and new secrets, and finally remove the old secret. The last step also closes the connections of peers
 // that know only the old secret.
 func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
-	if err := c.checkNames(); err != nil {
+	if err := c.checkClusterNameAndServerID(); err != nil {
 		return err
 	}
 	if current == nil {
@@ -87,7 +87,7 @@ func (c *Credentials) UseSecrets(current *Secret, previous ...*Secret) error {
 		issuedAt = c.issuedAt
 	}
 	if !sameSigner || !maps.Equal(c.trust.roots, newTrust.roots) {
-		defer c.notifyPorts(newTrust) // runs after the assignments below, while c.mu is still held
+		defer c.dropUntrustedPeers(newTrust) // runs after the assignments below, while c.mu is still held
 	}
 
 	c.trust = newTrust
@@ -122,13 +122,13 @@ func (c *Credentials) stillTrusts(v verifiedPeer) bool {
 
 // dropUntrustedPeers makes each port disconnect, in the background, the peers that t does not trust. The caller holds
 // c.mu.
-func (c *Credentials) notifyPorts(t *trust) {
+func (c *Credentials) dropUntrustedPeers(t *trust) {
 	for p := range c.ports {
 		p.startGoroutine(func() { p.dropUntrustedConns(t) })
 	}
 }
 
-func (c *Credentials) checkNames() error {
+func (c *Credentials) checkClusterNameAndServerID() error {
 	if err := CheckName(c.cluster); err != nil {
 		return err
 	}
@@ -185,7 +185,7 @@ func (c *Credentials) tlsConfig(
 		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return leaf, nil },
 		GetClientCertificate:   func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return leaf, nil },
 		VerifyConnection: func(state tls.ConnectionState) error {
-			identity, err := t.identify(state, peerUsage, c.now())
+			identity, err := t.authenticatePeer(state, peerUsage, c.now())
 			*peer = identity
 			return err
 		},

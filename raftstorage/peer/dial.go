@@ -26,7 +26,7 @@ func (p *Port) connect(ctx context.Context, address, protocol string, raftLayer 
 
 	c := &conn{port: p, protocol: protocol, raftLayer: raftLayer}
 	// The peer's certificate must be valid for a server. The handshake stores the peer's identity in c.peer.
-	config, err := p.cred.tlsConfig(asServer, []string{protocol}, &c.peer)
+	config, err := p.credentials.tlsConfig(usageServerAuth, []string{protocol}, &c.peer)
 	if err != nil {
 		return nil, err
 	}
@@ -48,14 +48,14 @@ func (p *Port) connect(ctx context.Context, address, protocol string, raftLayer 
 
 	if err := c.clientHandshake(ctx, tlsConn); err != nil {
 		c.Close() //nolint:errcheck // already failing
-		return nil, classifyOutbound(err)
+		return nil, explainOutboundError(err)
 	}
 
 	// The credentials may have changed during the handshake, so check the peer again.
 	p.mu.Lock()
 	c.established = true
 	p.mu.Unlock()
-	if !p.cred.stillTrusts(c.peer) {
+	if !p.credentials.stillTrusts(c.peer) {
 		c.Close() //nolint:errcheck // already failing
 		return nil, untrustedError()
 	}

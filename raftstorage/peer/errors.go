@@ -63,8 +63,8 @@ func untrustedError() error {
 func (r *refusal) Error() string { return r.text }
 func (r *refusal) Unwrap() error { return r.err }
 
-// classifyInbound converts the error of an inbound handshake to a reason and an explanation for the log.
-func classifyInbound(err error) *refusal {
+// explainInboundError converts the error of an inbound handshake to a reason and an explanation for the log.
+func explainInboundError(err error) *refusal {
 	if r, ok := errors.AsType[*refusal](err); ok {
 		return r
 	}
@@ -103,9 +103,9 @@ func classifyInbound(err error) *refusal {
 	return &refusal{reason: reasonOther, text: text, err: err}
 }
 
-// classifyOutbound adds the likely cause to the error of an outbound handshake. It returns unrecognized errors
+// explainOutboundError adds the likely cause to the error of an outbound handshake. It returns unrecognized errors
 // unchanged.
-func classifyOutbound(err error) error {
+func explainOutboundError(err error) error {
 	if r, ok := errors.AsType[*refusal](err); ok {
 		return r
 	}

@@ -49,7 +49,7 @@ type fileStamp struct {
 // secrets to files interrupts a running cluster, because nodes that have switched cannot communicate with those that
 // have not.
 func (c *Credentials) UseFiles(f Files) error {
-	if err := c.checkNames(); err != nil {
+	if err := c.checkClusterNameAndServerID(); err != nil {
 		return err
 	}
 
@@ -64,7 +64,7 @@ func (c *Credentials) UseFiles(f Files) error {
 	defer c.mu.Unlock()
 	// If other peers are trusted now, the connections of those that no longer are must be closed.
 	if c.trust == nil || c.trust.requiredName != newTrust.requiredName || !maps.Equal(c.trust.roots, newTrust.roots) {
-		defer c.notifyPorts(newTrust) // runs after the assignments below, while c.mu is still held
+		defer c.dropUntrustedPeers(newTrust) // runs after the assignments below, while c.mu is still held
 	}
 
 	c.trust = newTrust
@@ -114,7 +114,7 @@ func (c *Credentials) reloadFiles(now time.Time) {
 	c.leaf = leaf
 	c.files.stamps = stamps
 	if rootsChanged {
-		c.notifyPorts(newTrust)
+		c.dropUntrustedPeers(newTrust)
 	}
 }
 
@@ -177,7 +177,7 @@ func readPEM(path string) ([]*pem.Block, error) {
 		return nil, err
 	}
 
-	data, err = text.Decode(data)
+	data, err = text.DecodeToUTF8(data)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -219,8 +219,8 @@ func (f Files) load(cluster string, now time.Time) (*trust, *tls.Certificate, er
 		state.PeerCertificates = append(state.PeerCertificates, parsed)
 	}
 
-	for _, usage := range [...]x509.ExtKeyUsage{asServer, asClient} {
-		if _, err := t.identify(state, usage, now); err != nil {
+	for _, usage := range [...]x509.ExtKeyUsage{usageServerAuth, usageClientAuth} {
+		if _, err := t.authenticatePeer(state, usage, now); err != nil {
 			return nil, nil, fmt.Errorf(
 				"certificate %s, with the CA %s: other nodes would reject it: %w", f.Cert, f.CA, err,
 			)

@@ -78,7 +78,7 @@ func (p *pki) files(t *testing.T, dir string, l leaf) Files {
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: l.usages,
 	}
 	if l.usages == nil {
-		template.ExtKeyUsage = []x509.ExtKeyUsage{asServer, asClient}
+		template.ExtKeyUsage = []x509.ExtKeyUsage{usageServerAuth, usageClientAuth}
 	}
 	if l.dns != "" {
 		template.DNSNames = []string{l.dns}
@@ -298,9 +298,9 @@ func TestFilesErrors(t *testing.T) {
 		},
 		"expired": {leaf: leaf{past: true}, err: "its certificate expired 1m0s ago"},
 		"for servers only": {
-			leaf: leaf{usages: []x509.ExtKeyUsage{asServer}}, err: "server authentication and client authentication",
+			leaf: leaf{usages: []x509.ExtKeyUsage{usageServerAuth}}, err: "server authentication and client authentication",
 		},
-		"for clients only": {leaf: leaf{usages: []x509.ExtKeyUsage{asClient}}, err: "incompatible key usage"},
+		"for clients only": {leaf: leaf{usages: []x509.ExtKeyUsage{usageClientAuth}}, err: "incompatible key usage"},
 		"without the name": {
 			change: func(f *Files) { f.VerifyName = "x.example" }, err: `not for the name "x.example"`,
 		},

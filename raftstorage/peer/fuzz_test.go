@@ -83,9 +83,9 @@ func FuzzIdentify(f *testing.F) {
 			t.Skip()
 		}
 
-		id, err := trust.identify(
+		id, err := trust.authenticatePeer(
 			tls.ConnectionState{NegotiatedProtocol: RaftProtocol, PeerCertificates: []*x509.Certificate{cert}},
-			asClient,
+			usageClientAuth,
 			time.Now(),
 		)
 		if err == nil {

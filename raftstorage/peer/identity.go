@@ -49,8 +49,8 @@ type trust struct {
 
 // The key usages required of the server and client sides of a connection.
 const (
-	asServer = x509.ExtKeyUsageServerAuth
-	asClient = x509.ExtKeyUsageClientAuth
+	usageServerAuth = x509.ExtKeyUsageServerAuth
+	usageClientAuth = x509.ExtKeyUsageClientAuth
 )
 
 // verifiedPeer is an authenticated peer.
@@ -66,9 +66,9 @@ func (t *trust) stillTrusts(v verifiedPeer) bool {
 	return slices.ContainsFunc(v.roots, func(root string) bool { return t.roots[root] }) && t.checkName(v.leaf) == nil
 }
 
-// identify authenticates the peer of a handshake. usage is asServer if this node dialed the peer, and otherwise
-// asClient.
-func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now time.Time) (verifiedPeer, error) {
+// authenticatePeer authenticates the peer of a handshake. usage is usageServerAuth if this node dialed the peer, and
+// otherwise usageClientAuth.
+func (t *trust) authenticatePeer(state tls.ConnectionState, usage x509.ExtKeyUsage, now time.Time) (verifiedPeer, error) {
 	if state.NegotiatedProtocol != RaftProtocol && state.NegotiatedProtocol != RPCProtocol {
 		return verifiedPeer{}, &refusal{
 			reason: reasonProtocol, text: "it speaks none of the protocols " + RaftProtocol + " and " + RPCProtocol,
@@ -143,7 +143,7 @@ func allowsServerAndClient(cert *x509.Certificate) bool {
 		return slices.Contains(cert.ExtKeyUsage, usage) || slices.Contains(cert.ExtKeyUsage, x509.ExtKeyUsageAny)
 	}
 	unrestricted := len(cert.ExtKeyUsage) == 0 && len(cert.UnknownExtKeyUsage) == 0
-	return unrestricted || (has(asServer) && has(asClient))
+	return unrestricted || (has(usageServerAuth) && has(usageClientAuth))
 }
 
 // checkName checks a custom PKI's certificate against VerifyName.

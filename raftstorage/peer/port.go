@@ -77,7 +77,7 @@ const (
 
 // Port is a node's cluster port.
 type Port struct {
-	cred         *Credentials
+	credentials  *Credentials
 	options      Options
 	listener     net.Listener
 	server       *server
@@ -99,7 +99,7 @@ type Port struct {
 
 // Listen opens the port. The credentials may change while it is open.
 func Listen(address string, cred *Credentials, o Options) (*Port, error) {
-	if err := cred.checkNames(); err != nil {
+	if err := cred.checkClusterNameAndServerID(); err != nil {
 		return nil, fmt.Errorf("cluster port: %w", err)
 	}
 
@@ -112,7 +112,7 @@ func Listen(address string, cred *Credentials, o Options) (*Port, error) {
 	}
 
 	p := &Port{
-		cred: cred, options: o.withDefaults(), listener: listener,
+		credentials: cred, options: o.withDefaults(), listener: listener,
 		ctx: ctx, cancel: cancel,
 		conns: map[*conn]struct{}{}, perIP: map[netip.Addr]int{}, accepted: map[string]int{},
 	}
@@ -152,7 +152,7 @@ func (p *Port) Close() error {
 	raftLayer := p.raftLayer
 	p.mu.Unlock()
 
-	p.cred.setPortInUse(p, false)
+	p.credentials.setPortInUse(p, false)
 	p.cancel()
 	err := p.listener.Close()
 	if raftLayer != nil {
@@ -239,7 +239,7 @@ func (p *Port) admitForHandshake(raw net.Conn) (*conn, error) {
 	c := &conn{port: p, raw: raw, Conn: raw}
 	if from, err := netip.ParseAddrPort(raw.RemoteAddr().String()); err == nil {
 		if ip := from.Addr().Unmap(); !ip.IsLoopback() || p.options.countsLoopback {
-			c.limitedIP = ip
+			c.ipCountedForLimit = ip
 		}
 	}
 
@@ -252,15 +252,15 @@ func (p *Port) admitForHandshake(raw net.Conn) (*conn, error) {
 		return nil, &refusal{
 			reason: reasonLimit, text: fmt.Sprintf("%d other handshakes are in progress", p.handshakes),
 		}
-	case c.limitedIP.IsValid() && p.perIP[c.limitedIP] >= p.options.MaxPerIP:
+	case c.ipCountedForLimit.IsValid() && p.perIP[c.ipCountedForLimit] >= p.options.MaxPerIP:
 		return nil, &refusal{
 			reason: reasonLimit, text: fmt.Sprintf("it has %d connections already", p.options.MaxPerIP),
 		}
 	}
 
 	p.handshakes++
-	if c.limitedIP.IsValid() {
-		p.perIP[c.limitedIP]++
+	if c.ipCountedForLimit.IsValid() {
+		p.perIP[c.ipCountedForLimit]++
 	}
 	c.handshaking = true
 	p.conns[c] = struct{}{}
@@ -283,7 +283,7 @@ func (p *Port) handleInbound(c *conn) {
 // connection to raft or the RPC server.
 func (p *Port) serverHandshake(c *conn) error {
 	// The peer's certificate must allow client authentication. The handshake stores the peer's identity in c.peer.
-	config, err := p.cred.tlsConfig(asClient, []string{RaftProtocol, RPCProtocol}, &c.peer)
+	config, err := p.credentials.tlsConfig(usageClientAuth, []string{RaftProtocol, RPCProtocol}, &c.peer)
 	if err != nil {
 		return &refusal{reason: reasonOther, text: "this node is not in a cluster yet: " + err.Error(), err: err}
 	}
@@ -292,31 +292,31 @@ func (p *Port) serverHandshake(c *conn) error {
 	defer cancel()
 	tlsConn := tls.Server(c.raw, config)
 	if err := tlsConn.HandshakeContext(ctx); err != nil {
-		return classifyInbound(err)
+		return explainInboundError(err)
 	}
 
 	c.Conn = tlsConn
 	c.protocol = tlsConn.ConnectionState().NegotiatedProtocol
 	deadline, _ := ctx.Deadline()
 	if err := c.SetDeadline(deadline); err != nil {
-		return classifyInbound(err)
+		return explainInboundError(err)
 	}
 
 	// The status byte is sent after a rejection too, so that the client learns the reason.
 	status, deliver, err := p.registerAccepted(c)
 	if _, writeErr := c.Write([]byte{byte(status)}); writeErr != nil && err == nil {
-		return classifyInbound(writeErr)
+		return explainInboundError(writeErr)
 	}
 	if err != nil {
 		return err
 	}
 
 	// The credentials may have changed during the handshake, so check the peer again.
-	if !p.cred.stillTrusts(c.peer) {
+	if !p.credentials.stillTrusts(c.peer) {
 		return untrustedError()
 	}
 	if err := c.SetDeadline(time.Time{}); err != nil {
-		return classifyInbound(err)
+		return explainInboundError(err)
 	}
 
 	if !deliver(c) {
@@ -396,10 +396,10 @@ func (p *Port) untrack(c *conn) {
 	if c.countedAsAccepted {
 		p.accepted[c.protocol]--
 	}
-	if c.limitedIP.IsValid() {
-		p.perIP[c.limitedIP]--
-		if p.perIP[c.limitedIP] == 0 {
-			delete(p.perIP, c.limitedIP)
+	if c.ipCountedForLimit.IsValid() {
+		p.perIP[c.ipCountedForLimit]--
+		if p.perIP[c.ipCountedForLimit] == 0 {
+			delete(p.perIP, c.ipCountedForLimit)
 		}
 	}
 }

@@ -14,15 +14,15 @@ import (
 // Per-connection HTTP/2 limits. Pings detect a dead peer within five seconds. streamWindow is smaller than connWindow,
 // so that a stalled snapshot stream cannot use up the connection's flow-control window and block the other streams.
 const (
-	maxStreams   = 1000
-	maxHeader    = 64 << 10
-	maxFrame     = 256 << 10
-	streamWindow = 1 << 20
-	connWindow   = 4<<20 - 1 // the maximum that net/http accepts
-	pingAfter    = 3 * time.Second
-	pingTimeout  = 2 * time.Second
-	serverIdle   = 5 * time.Minute
-	clientIdle   = 2 * time.Minute // below serverIdle, so that the server never closes a connection as a request starts
+	maxStreams        = 1000
+	maxHeader         = 64 << 10
+	maxFrame          = 256 << 10
+	streamWindow      = 1 << 20
+	connWindow        = 4<<20 - 1 // the maximum that net/http accepts
+	pingAfter         = 3 * time.Second
+	pingTimeout       = 2 * time.Second
+	serverIdleTimeout = 5 * time.Minute
+	clientIdleTimeout = 2 * time.Minute // below serverIdleTimeout, so that the server never closes a connection as a request starts
 )
 
 func http2Config(stall time.Duration) *http.HTTP2Config {
@@ -62,7 +62,7 @@ func newServer(p *Port) *server {
 	s.http = &http.Server{
 		Handler:           s,
 		ReadHeaderTimeout: p.options.HandshakeTimeout, // limits the wait for a connection's first bytes
-		IdleTimeout:       serverIdle,
+		IdleTimeout:       serverIdleTimeout,
 		MaxHeaderBytes:    maxHeader,
 		Protocols:         onlyHTTP2(),
 		HTTP2:             http2Config(p.options.StallTimeout),

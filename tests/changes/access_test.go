@@ -102,7 +102,7 @@ func everythingOf(g *fixture.Gateway, namespace string) map[string]string {
 			URL: g.Site + "/x", Header: http.Header{"Host": {namespace + ".example"}},
 		}).Body,
 	}
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		all[kind.Name] = g.Do(harness.Request{
 			URL: g.Admin + "/dgate/api/v1/" + kind.Name + "?collection=x&namespace=" + namespace,
 		}).Body
@@ -164,7 +164,7 @@ func (a *attempts) content(path string) string {
 	case strings.HasSuffix(path, "/apply"), strings.HasSuffix(path, "/compare"), strings.HasSuffix(path, "/candidate"):
 		var ops []string
 		for range 1 + a.random.IntN(3) {
-			kind := resource.All[a.random.IntN(len(resource.All))]
+			kind := resource.AllKinds[a.random.IntN(len(resource.AllKinds))]
 			op := `"put":` + a.object(kind)
 			if a.random.IntN(3) == 0 {
 				op = `"delete":` + a.key(kind)
@@ -174,7 +174,7 @@ func (a *attempts) content(path string) string {
 		return `{"operations":[` + strings.Join(ops, ",") + `]}`
 
 	case strings.HasSuffix(path, "/rollback"):
-		kind := resource.All[a.random.IntN(len(resource.All))]
+		kind := resource.AllKinds[a.random.IntN(len(resource.AllKinds))]
 		return `{"kind":"` + kind.Name + `","key":` + a.key(kind) + `}`
 	case strings.HasSuffix(path, "/explain"):
 		request, _ := json.Marshal(map[string]string{

@@ -190,7 +190,7 @@ func TestOpenAPI(t *testing.T) {
 	}
 
 	title := func(kind *resource.Kind) string { return strings.ToUpper(kind.Name[:1]) + kind.Name[1:] }
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		put, keys := "put"+title(kind), kind.KeyFields()
 		bodies[kind.Name] = fmt.Sprintf(`{%q:"x"%s}`, keys[len(keys)-1], bodies[kind.Name])
 		a.callAll(bodies[kind.Name], put, put, put+"ByQuery", put+"ByBody")
@@ -236,7 +236,7 @@ func TestOpenAPI(t *testing.T) {
 	a.callAll("", "resetConsumerUsage", "takeSnapshot", "postRaftSnapshot")
 	backup := a.call("getBackup", "")
 
-	for _, kind := range slices.Backward(resource.All) {
+	for _, kind := range slices.Backward(resource.AllKinds) {
 		for suffix, body := range map[string]string{"": "", "ByQuery": "", "s": "", "ByBody": `{"name":"x"}`} {
 			if id := "delete" + title(kind) + suffix; a.endpoints[id][0] != "" {
 				a.call("put"+title(kind), bodies[kind.Name])

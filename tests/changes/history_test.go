@@ -89,7 +89,7 @@ func TestRevertsUnderLoad(t *testing.T) {
 func contents(g *fixture.Gateway) map[string]any {
 	g.T.Helper()
 	all := map[string]any{}
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		if kind.Scope == resource.InCollection {
 			continue
 		}

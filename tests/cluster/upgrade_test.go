@@ -58,15 +58,15 @@ var leveledFeatures = []feature{
 		`{"use": [{"validate": {"body": {"nullable": true}, "openapi": true}}]}`,
 		`"openapi":true`,
 	},
-	{state.LevelTokens, "/api/v1/namespace/models", `{"use": [{"llm": {}}]}`, `"llm":`},
+	{state.LevelLLMTokens, "/api/v1/namespace/models", `{"use": [{"llm": {}}]}`, `"llm":`},
 	{
-		state.LevelTokens,
+		state.LevelLLMTokens,
 		"/api/v1/namespace/counted",
 		`{"use": [{"rate-limit": {"limit": 1, "window": "1h", "count": "requests"}}]}`,
 		`"count":"requests"`,
 	},
 	{
-		state.LevelTokens,
+		state.LevelLLMTokens,
 		"/api/v1/namespace/mcp",
 		`{"use": [{"jwt": {"issuer": "https://id.test", "secret": "k", "resource": "https://a.test/mcp"}}]}`,
 		`"resource":`,

@@ -31,10 +31,10 @@ func init() {
 	})
 
 	for name, traits := range map[string]policyinfo.Traits{
-		"blocklist": {Guard: policyinfo.PartialGuard, KeepsRequest: true},
+		"blocklist": {Guard: policyinfo.PartialGuard, NeverRewritesRequest: true},
 		"opaque":    {MayReachUpstream: true},
-		"check":     {Guard: policyinfo.NoGuard, KeepsRequest: true},
-		"copy":      {Guard: policyinfo.NoGuard, KeepsRequest: true, NeverRejects: true, NeedsAdmission: true},
+		"check":     {Guard: policyinfo.NoGuard, NeverRewritesRequest: true},
+		"copy":      {Guard: policyinfo.NoGuard, NeverRewritesRequest: true, NeverRejects: true, NeedsAdmission: true},
 	} {
 		policyinfo.Register(policyinfo.Entry{
 			Policy: policyinfo.Policy{Name: name}, Traits: func(json.RawMessage) policyinfo.Traits { return traits },
@@ -46,20 +46,20 @@ func init() {
 			Policy: policyinfo.Policy{Name: name}, Traits: func(options json.RawMessage) policyinfo.Traits {
 				if name == "compress" || name == "rewrite" || bytes.Contains(options, []byte("optional")) {
 					return policyinfo.Traits{
-						Guard:        policyinfo.NoGuard,
-						Identifies:   name == "login",
-						NeverRejects: name != "login",
-						KeepsRequest: name != "rewrite",
-						RewritesPath: name == "rewrite",
+						Guard:                policyinfo.NoGuard,
+						IdentifiesClients:    name == "login",
+						NeverRejects:         name != "login",
+						NeverRewritesRequest: name != "rewrite",
+						RewritesPath:         name == "rewrite",
 					}
 				}
 
 				return policyinfo.Traits{
-					Guard:        policyinfo.KnownGuard,
-					Admits:       true,
-					Identifies:   name == "login",
-					KeepsRequest: true,
-					Access:       policyinfo.Access{Allow: []string{"allow"}},
+					Guard:                policyinfo.KnownGuard,
+					AdmitsAsGuard:        true,
+					IdentifiesClients:    name == "login",
+					NeverRewritesRequest: true,
+					Access:               policyinfo.Access{Allow: []string{"allow"}},
 				}
 			},
 		})

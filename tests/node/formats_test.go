@@ -66,7 +66,7 @@ func (s *stored) dir() string { return filepath.Join(s.Dir, "data", "caddy") }
 func (s *stored) answers() map[string]any {
 	s.t.Helper()
 	urls := map[string]string{"hello": s.Site + "/hello", "history": s.Admin + "/dgate/history"}
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		if kind.Scope != resource.InCollection {
 			urls[kind.Name] = s.Admin + "/dgate/api/v1/" + kind.Name + "?namespace=*"
 		}

@@ -111,7 +111,7 @@ func newEngine(t *testing.T) *js.Engine {
 	}
 
 	services := newMocks(t)
-	client := fetch.New(fetch.Options{Network: services})
+	client := fetch.New(fetch.Options{FakeNetwork: services})
 	t.Cleanup(client.Close)
 	deps := host.Deps{Fetch: client, Cache: storage.New()}
 	env := func(context.Context) map[string]string { return map[string]string{"MOCKS": services.URL} }
@@ -161,7 +161,7 @@ func run(t *testing.T, engine *js.Engine, file string) (pair [2]any, err error) 
 		t.Fatal(err)
 	}
 
-	bundle, ok, err := npm.File{Path: file, Code: code, Limit: resource.MaxModuleSize}.Bundle()
+	bundle, ok, err := npm.File{Path: file, Code: code, MaxBundleSize: resource.MaxModuleSize}.Bundle()
 	if err != nil {
 		return pair, err
 	}

@@ -47,7 +47,7 @@ func newConsoleWriter(t *testing.T) consoleWriter {
 				"type":     f.Type,
 				"required": f.Required,
 				"secret":   f.Secret,
-				"toggle":   f.Toggle,
+				"toggle":   f.IsToggle,
 			}
 			if f.Default != "" {
 				one["default"] = f.Default

@@ -222,7 +222,7 @@ func (c *crossing) candidate(t *testing.T) {
 
 func (c *crossing) revert(t *testing.T) {
 	revert := []string{"revert", "--yes"}
-	if c.kind.Credential {
+	if c.kind.IsCredential {
 		revert = append(revert, "--credentials=restore")
 	}
 	c.change(t)

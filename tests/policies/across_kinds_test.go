@@ -283,7 +283,7 @@ func TestAcrossKinds(t *testing.T) {
 	table := newGrid("kind", append(columns, "files", "backup")...)
 	var all []*crossing
 
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		of, ok := crossedKinds[kind.Name]
 		if !ok {
 			t.Fatalf("add the kind %s to crossedKinds, with a value for each field", kind.Name)

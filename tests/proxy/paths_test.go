@@ -134,7 +134,7 @@ func randomTarget(r *rand.Rand, first string) string {
 
 	for {
 		target := "/" + first + "/" + text(12, "/////")
-		if urlpath.HasDots(target) || urlpath.HasHiddenDots(target) {
+		if urlpath.HasDotSegments(target) || urlpath.HasHiddenDots(target) {
 			continue
 		}
 		if r.IntN(2) == 0 {

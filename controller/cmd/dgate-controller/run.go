@@ -81,7 +81,7 @@ func parseOptions(flags *pflag.FlagSet, args []string) (opts reconcile.Options, 
 		return opts, err
 	}
 
-	if err := yaml.UnmarshalStrict([]byte(*serviceJSON), &opts.Service); err != nil {
+	if err := yaml.UnmarshalStrict([]byte(*serviceJSON), &opts.ServiceSettings); err != nil {
 		return opts, fmt.Errorf("--service: %w", err)
 	}
 
@@ -121,7 +121,7 @@ func serveProbes(ctx context.Context, controller *reconcile.Controller) error {
 		const name = "dgate_controller_last_sync_timestamp_seconds"
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4")
 		fmt.Fprintf(w, "# HELP %s When this replica last found all nodes up to date.\n", name)
-		fmt.Fprintf(w, "# TYPE %s gauge\n%[1]s %d\n", name, controller.LastSync()) //nolint:gosec // it is a number
+		fmt.Fprintf(w, "# TYPE %s gauge\n%[1]s %d\n", name, controller.LastSyncUnix()) //nolint:gosec // it is a number
 	})
 
 	server := &http.Server{Addr: probeAddress, Handler: mux, ReadHeaderTimeout: 10 * time.Second}

@@ -37,9 +37,9 @@ var errNoNodes = errors.New("no DGate node is ready")
 
 // Client calls the admin API of any ready node.
 type Client struct {
-	nodes    func() []string
-	http     http.Client
-	lastNode atomic.Value // the address of the node that responded most recently
+	readyNodes func() []string
+	http       http.Client
+	lastNode   atomic.Value // the address of the node that responded most recently
 
 	mu     sync.Mutex
 	tokens []string // the most recently accepted one comes first
@@ -48,7 +48,7 @@ type Client struct {
 // NewClient returns a client for the nodes whose admin addresses the function returns, as a new slice each time.
 func NewClient(token string, nodes func() []string) *Client {
 	dialer := net.Dialer{Timeout: 2 * time.Second}
-	return &Client{tokens: []string{token}, nodes: nodes, http: http.Client{Transport: &http.Transport{
+	return &Client{tokens: []string{token}, readyNodes: nodes, http: http.Client{Transport: &http.Transport{
 		DialContext: dialer.DialContext, MaxIdleConnsPerHost: concurrency, IdleConnTimeout: time.Minute,
 	}}}
 }
@@ -112,7 +112,7 @@ func (c *Client) call(ctx context.Context, method, path string, body, result any
 	}
 
 	// The node that responded most recently comes first, and the others follow in random order.
-	nodes := c.nodes()
+	nodes := c.readyNodes()
 	last, _ := c.lastNode.Load().(string)
 	rand.Shuffle(len(nodes), reflect.Swapper(nodes)) //nolint:gosec // it only varies which nodes a retry asks
 	if i := slices.Index(nodes, last); i > 0 {
@@ -204,7 +204,7 @@ func (c *Client) sendWithToken(ctx context.Context, token, method, url string, p
 
 // awaitAllNodes waits until every ready node serves the changes up to an index.
 func (c *Client) awaitAllNodes(ctx context.Context, index string) error {
-	nodes := c.nodes()
+	nodes := c.readyNodes()
 	if len(nodes) == 0 {
 		return errNoNodes
 	}

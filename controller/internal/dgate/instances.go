@@ -36,7 +36,7 @@ type listKey struct{ Namespace, Name string }
 // instanceList is one of DGate's lists of instances, with the backend whose endpoints it holds.
 type instanceList struct {
 	listKey
-	idleAudits int // how many audits (periodic full checks) have run since a translation last needed it
+	auditsSinceNeeded int // how many audits (periodic full checks) have run since a translation last needed it
 
 	mu        sync.Mutex // held during a write, so that an older one cannot overtake it
 	backend   translate.Backend
@@ -86,20 +86,20 @@ func (in *Instances) write(ctx context.Context, l *instanceList) error {
 	return err
 }
 
-// writeNeededLists writes the lists that the Gateways need. It must run before their routes are stored, whose first
-// requests would otherwise get 503.
-func (in *Instances) writeNeededLists(ctx context.Context, gateways []*translate.Gateway) error {
+// writeNeededAddressLists writes the lists that the Gateways need. It must run before their routes are stored, whose
+// first requests would otherwise get 503.
+func (in *Instances) writeNeededAddressLists(ctx context.Context, gateways []*translate.Gateway) error {
 	var outdated []*instanceList
 	for _, g := range gateways {
 		for name, backend := range g.Backends {
 			key := listKey{Namespace: g.Namespace, Name: name}
 			l := in.lists[key]
 			if l == nil {
-				l = &instanceList{listKey: key, inSync: true} // compareWithStored has not seen it, so it is empty
+				l = &instanceList{listKey: key, inSync: true} // markOutdatedLists has not seen it, so it is empty
 				in.lists[key] = l
 			}
 
-			l.idleAudits = 0
+			l.auditsSinceNeeded = 0
 			if in.setBackend(l, backend) {
 				outdated = append(outdated, l)
 			}
@@ -131,9 +131,10 @@ func (in *Instances) setBackend(l *instanceList, backend translate.Backend) bool
 	return true
 }
 
-// compareWithStored fetches the stored lists, and marks those that differ from what was written, so that the next call
-// of writeNeededLists repairs them. It also starts to track the lists that an earlier run of the controller has stored.
-func (in *Instances) compareWithStored(ctx context.Context) error {
+// markOutdatedLists fetches the stored lists, and marks those that differ from what was written, so that the next call
+// of writeNeededAddressLists repairs them. It also starts to track the lists that an earlier run of the controller has
+// stored.
+func (in *Instances) markOutdatedLists(ctx context.Context) error {
 	var storedLists []struct {
 		listKey
 		Addresses []string
@@ -169,8 +170,8 @@ func (in *Instances) compareWithStored(ctx context.Context) error {
 func (in *Instances) collectGarbage(ctx context.Context) error {
 	var unused []*instanceList
 	for _, l := range in.lists {
-		l.idleAudits++
-		if l.idleAudits > 1 {
+		l.auditsSinceNeeded++
+		if l.auditsSinceNeeded > 1 {
 			in.setBackend(l, translate.Backend{}) // a list without a backend has no addresses
 			unused = append(unused, l)
 		}
@@ -178,7 +179,7 @@ func (in *Instances) collectGarbage(ctx context.Context) error {
 
 	err := in.writeAll(ctx, unused)
 	if err == nil {
-		maps.DeleteFunc(in.lists, func(_ listKey, l *instanceList) bool { return l.idleAudits > 1 })
+		maps.DeleteFunc(in.lists, func(_ listKey, l *instanceList) bool { return l.auditsSinceNeeded > 1 })
 	}
 	return err
 }

@@ -22,11 +22,11 @@ var kinds = []string{"route", "domain", "service", "module", "secret", "namespac
 
 // project is what the controller has stored in the namespace of one Gateway.
 type project struct {
-	client    *Client
-	namespace string
-	members   map[translate.Key]*member
-	// unconfirmed has the objects whose changes not every node is known to serve.
-	unconfirmed map[object.Ref]bool
+	client          *Client
+	namespace       string
+	storedResources map[translate.Key]*member
+	// unconfirmedObjects has the objects whose changes not every node is known to serve.
+	unconfirmedObjects map[object.Ref]bool
 	// unconfirmedIndex is the index of the last write, until every node has confirmed it. It is "" afterwards.
 	unconfirmedIndex string
 	warnings         []Warning
@@ -36,10 +36,10 @@ type project struct {
 type member struct {
 	version uint64
 	// digest is zero unless the controller has written this version itself.
-	digest translate.Digest
-	source object.Ref // the Kubernetes object that it was translated from
-	filler bool       // it only responds with 404 or 500, in place of a real route
-	wanted bool       // whether the latest translation has it
+	digest   translate.Digest
+	source   object.Ref // the Kubernetes object that it was translated from
+	isFiller bool       // it only responds with 404 or 500, in place of a real route
+	wanted   bool       // whether the latest translation has it
 	// payload is set only for [translate.LastValidModule], the module that records a Gateway's last valid Middleware.
 	payload []byte
 	// inUse is set if something outside the project prevents its deletion.
@@ -105,10 +105,10 @@ func (p *project) readMembers(ctx context.Context, namespace storedResource) err
 			key := translate.Key{Kind: kind, Name: stored.Name}
 			m := &member{version: stored.Version}
 			// If nobody has changed the resource since, what is known about it still holds.
-			if known := p.members[key]; known != nil && known.version == stored.Version {
+			if known := p.storedResources[key]; known != nil && known.version == stored.Version {
 				m.digest = known.digest
 				m.source = known.source
-				m.filler = known.filler
+				m.isFiller = known.isFiller
 			}
 			if key == lastValidModuleKey() {
 				m.payload = stored.Payload
@@ -116,7 +116,7 @@ func (p *project) readMembers(ctx context.Context, namespace storedResource) err
 			members[key] = m
 		}
 	}
-	p.members = members
+	p.storedResources = members
 	return nil
 }
 
@@ -124,12 +124,12 @@ func (p *project) readMembers(ctx context.Context, namespace storedResource) err
 // objects whose changes are unconfirmed. It deletes only routes and domains, which decide where requests go, and leaves
 // other unused members to [project.collectGarbage].
 func (p *project) markAndDiff(resources []*translate.Resource) (ops []operation) {
-	for _, m := range p.members {
+	for _, m := range p.storedResources {
 		m.wanted = false
 	}
 
 	for _, r := range resources {
-		m := p.members[r.Key]
+		m := p.storedResources[r.Key]
 		if m != nil {
 			m.wanted = true
 			if m.digest == r.Digest {
@@ -140,20 +140,20 @@ func (p *project) markAndDiff(resources []*translate.Resource) (ops []operation)
 		// A zero digest means that the stored content is unknown, as after a restart. Most such resources turn out to
 		// be unchanged, so their objects keep the condition Programmed meanwhile.
 		if m == nil || m.digest != (translate.Digest{}) {
-			p.unconfirmed[r.Source] = true
+			p.unconfirmedObjects[r.Source] = true
 		}
 	}
 
-	for key, m := range p.members {
+	for key, m := range p.storedResources {
 		if !m.wanted && (key.Kind == "route" || key.Kind == "domain") {
 			ops = append(ops, p.deleteOperation(key))
-			p.unconfirmed[m.source] = true
+			p.unconfirmedObjects[m.source] = true
 		}
 	}
 	return ops
 }
 
-// apply stores the resources. If DGate rejects some, it also returns the reasons, by [translate.Resource.Cause].
+// apply stores the resources. If DGate rejects some, it also returns the reasons, by [translate.Resource.RejectionKey].
 func (p *project) apply(ctx context.Context, resources []*translate.Resource) (map[translate.Digest]string, error) {
 	for _, batch := range splitTransactions(p.markAndDiff(resources)) {
 		if err := p.commit(ctx, batch); err != nil {
@@ -196,7 +196,7 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 	p.unconfirmedIndex = response.index
 	// A filler has a step that responds with 404 or 500. DGate mistakes that step for a guard, and warns when the
 	// filler is replaced. Drop those warnings.
-	wasFiller := func(key translate.Key) bool { return p.members[key] != nil && p.members[key].filler }
+	wasFiller := func(key translate.Key) bool { return p.storedResources[key] != nil && p.storedResources[key].isFiller }
 	namespaceWasFiller := wasFiller(translate.Key{Kind: "namespace", Name: p.namespace})
 	response.Findings = slices.DeleteFunc(response.Findings, func(f finding) bool {
 		return f.Rule == "guard-removed" && (namespaceWasFiller || wasFiller(f.Resource))
@@ -206,29 +206,29 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 	for i, result := range applied.Results {
 		resource := ops[i].resource
 		if resource == nil {
-			delete(p.members, ops[i].key)
+			delete(p.storedResources, ops[i].key)
 			continue
 		}
-		p.members[resource.Key] = &member{
-			version: result.Version,
-			digest:  resource.Digest,
-			source:  resource.Source,
-			filler:  resource.Filler,
-			wanted:  true,
+		p.storedResources[resource.Key] = &member{
+			version:  result.Version,
+			digest:   resource.Digest,
+			source:   resource.Source,
+			isFiller: resource.IsFiller,
+			wanted:   true,
 		}
 
 		var record storedResource
 		if resource.Key == lastValidModuleKey() && json.Unmarshal(resource.Body, &record) == nil {
-			p.members[resource.Key].payload = record.Payload
+			p.storedResources[resource.Key].payload = record.Payload
 		}
 		if result.Action != "unchanged" {
-			p.unconfirmed[resource.Source] = true
+			p.unconfirmedObjects[resource.Source] = true
 		}
 	}
 
 	// A warning is passed on to the Kubernetes object that the resource was translated from, if there is one.
 	for _, finding := range response.Findings {
-		if m := p.members[finding.Resource]; m != nil && m.source.Kind != "" && !m.filler {
+		if m := p.storedResources[finding.Resource]; m != nil && m.source.Kind != "" && !m.isFiller {
 			message := finding.messageForManifests() + " [" + finding.Rule + "]"
 			p.warnings = append(p.warnings, Warning{Object: m.source, Message: message})
 		}
@@ -256,7 +256,7 @@ func (f finding) messageForManifests() string {
 // changes.
 func (p *project) collectGarbage(ctx context.Context) error {
 	var ops []operation
-	for key, m := range p.members {
+	for key, m := range p.storedResources {
 		if !m.wanted && !m.inUse {
 			ops = append(ops, p.deleteOperation(key))
 		}
@@ -275,7 +275,7 @@ func (p *project) collectGarbage(ctx context.Context) error {
 	slices.SortFunc(ops, func(a, b operation) int { return slices.Index(kinds, a.Kind) - slices.Index(kinds, b.Kind) })
 	for _, op := range ops {
 		if err := p.commit(ctx, []operation{op}); asRejection(err) != nil {
-			p.members[op.key].inUse = true
+			p.storedResources[op.key].inUse = true
 		} else if err != nil {
 			return err
 		}

@@ -16,7 +16,7 @@ import (
 var operationField = regexp.MustCompile(`^operations\[(\d+)]\.put\.?(.*)`)
 
 // findRejectedResources finds the resources for which DGate has rejected a transaction with err. It returns the
-// reasons, keyed by [translate.Resource.Cause], a digest that identifies what a resource was translated from.
+// reasons, keyed by [translate.Resource.RejectionKey], a digest that identifies what a resource was translated from.
 func (p *project) findRejectedResources(ctx context.Context, ops []operation, err error) map[translate.Digest]string {
 	failure := asRejection(err)
 	if failure == nil {
@@ -27,7 +27,7 @@ func (p *project) findRejectedResources(ctx context.Context, ops []operation, er
 	for _, field := range slices.Backward(failure.Fields) { // backward, so that a resource's first error wins
 		if parts := operationField.FindStringSubmatch(field.Field); parts != nil {
 			if i, _ := strconv.Atoi(parts[1]); i < len(ops) && ops[i].resource != nil { // a deletion has no resource
-				reasons[ops[i].resource.Cause] = parts[2] + ": " + field.Problem
+				reasons[ops[i].resource.RejectionKey] = parts[2] + ": " + field.Problem
 			}
 		}
 	}
@@ -51,7 +51,7 @@ func (p *project) bisect(ctx context.Context, ops []operation) map[translate.Dig
 		// would replace, because the old version of a route may not agree with a changed module.
 		for _, op := range ops[len(prefix):] {
 			isDeletion := op.resource == nil
-			if isDeletion || (op.Kind == "route" && p.members[op.key] != nil) {
+			if isDeletion || (op.Kind == "route" && p.storedResources[op.key] != nil) {
 				prefix = append(prefix, p.deleteOperation(op.key))
 			}
 		}
@@ -65,7 +65,7 @@ func (p *project) bisect(ctx context.Context, ops []operation) map[translate.Dig
 	})
 
 	if failure := asRejection(lastDryRunErr); failure != nil && ops[culprit].resource != nil {
-		return map[translate.Digest]string{ops[culprit].resource.Cause: failure.Message}
+		return map[translate.Digest]string{ops[culprit].resource.RejectionKey: failure.Message}
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ type Syncer struct {
 	client    *Client
 	instances *Instances
 	projects  map[string]*project         // by namespace
-	rejected  map[translate.Digest]string // DGate's reasons, by [translate.Resource.Cause]
+	rejected  map[translate.Digest]string // DGate's reasons, by [translate.Resource.RejectionKey]
 	// readIndex is the index at the last read. It is empty if a failed write has left the stored state uncertain.
 	readIndex string
 	// polledIndex is the index when [Syncer.BackupWasRestored] last checked the history.
@@ -38,10 +38,10 @@ type Outcome struct {
 // Pending describes a Gateway that is not up to date.
 type Pending struct {
 	Err error
-	// Stored is set if the cluster has committed the resources, and only some nodes lack them.
-	Stored bool
-	// Objects are those whose resources are known to differ.
-	Objects map[object.Ref]bool
+	// Committed is set if the cluster has committed the resources, and only some nodes lack them.
+	Committed bool
+	// ChangedObjects are those whose resources are known to differ.
+	ChangedObjects map[object.Ref]bool
 }
 
 // Warning is one of DGate's findings about a change that it has accepted.
@@ -71,11 +71,11 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, isAudit bool) Out
 	}
 
 	in.Rejected = s.rejected
-	in.LastValid = map[string][]byte{}
+	in.LastValidMiddleware = map[string][]byte{}
 	// Each Gateway's last valid Middleware is recorded in a stored module, so that it outlives the controller.
 	for namespace, p := range s.projects {
-		if record := p.members[lastValidModuleKey()]; record != nil {
-			in.LastValid[namespace] = record.payload
+		if record := p.storedResources[lastValidModuleKey()]; record != nil {
+			in.LastValidMiddleware[namespace] = record.payload
 		}
 	}
 
@@ -93,7 +93,7 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, isAudit bool) Out
 			failures[g.Namespace] = out.Err
 			if out.Err == nil {
 				failures[g.Namespace] = s.apply(ctx, g)
-			} else if p := s.projects[g.Namespace]; p != nil && len(p.members) > 0 {
+			} else if p := s.projects[g.Namespace]; p != nil && len(p.storedResources) > 0 {
 				p.markAndDiff(g.Resources) // only to mark the objects with changes as unconfirmed
 			}
 		}
@@ -122,18 +122,18 @@ func (s *Syncer) prepare(ctx context.Context, gateways []*translate.Gateway) err
 
 	// A list of instances can be stored only in a namespace that exists.
 	for _, g := range gateways {
-		if p := s.project(g.Namespace); len(p.members) == 0 {
+		if p := s.project(g.Namespace); len(p.storedResources) == 0 {
 			if err := p.commit(ctx, []operation{p.putOperation(translate.EmptyNamespace(g.Namespace))}); err != nil {
 				return err
 			}
 		}
 	}
-	return s.instances.writeNeededLists(ctx, gateways)
+	return s.instances.writeNeededAddressLists(ctx, gateways)
 }
 
 // removeGateway deletes the resources of a deleted Gateway. Its namespace stays while it has consumers or other data.
 func (s *Syncer) removeGateway(ctx context.Context, p *project) error {
-	if len(p.members) == 0 {
+	if len(p.storedResources) == 0 {
 		delete(s.projects, p.namespace)
 		return nil
 	}
@@ -144,7 +144,7 @@ func (s *Syncer) removeGateway(ctx context.Context, p *project) error {
 		return err
 	}
 
-	p.members[namespace.Key].wanted = false
+	p.storedResources[namespace.Key].wanted = false
 	p.warnings = nil
 	return p.collectGarbage(ctx)
 }
@@ -177,11 +177,11 @@ func (s *Syncer) confirmAndCleanUp(ctx context.Context, out *Outcome, failures m
 
 		if err != nil {
 			out.Pending[g.Ref] = Pending{
-				Err: err, Stored: failures[g.Namespace] == nil, Objects: maps.Clone(p.unconfirmed),
+				Err: err, Committed: failures[g.Namespace] == nil, ChangedObjects: maps.Clone(p.unconfirmedObjects),
 			}
 		} else {
 			p.unconfirmedIndex = ""
-			p.unconfirmed = map[object.Ref]bool{}
+			p.unconfirmedObjects = map[object.Ref]bool{}
 			if err = p.collectGarbage(ctx); err != nil {
 				s.readIndex = "" // the stored state is uncertain now
 			}
@@ -198,7 +198,7 @@ func (s *Syncer) project(namespace string) *project {
 	if s.projects[namespace] == nil {
 		s.projects[namespace] = &project{
 			client: s.client, namespace: namespace,
-			members: map[translate.Key]*member{}, unconfirmed: map[object.Ref]bool{},
+			storedResources: map[translate.Key]*member{}, unconfirmedObjects: map[object.Ref]bool{},
 		}
 	}
 	return s.projects[namespace]
@@ -225,7 +225,7 @@ func (s *Syncer) readStoredState(ctx context.Context) error {
 		}
 	}
 
-	if err = s.instances.compareWithStored(ctx); err == nil {
+	if err = s.instances.markOutdatedLists(ctx); err == nil {
 		s.readIndex = response.index
 	}
 	return err

@@ -44,7 +44,7 @@ func TestAddressesOfIngress(t *testing.T) {
 	type addresses = []networkingv1.IngressLoadBalancerIngress
 	var (
 		loadBalancer = exposure{addresses: []string{"198.51.100.1"}}
-		nodePort     = exposure{addresses: []string{"10.96.0.7"}, internal: true}
+		nodePort     = exposure{addresses: []string{"10.96.0.7"}, hasOnlyInternalAddresses: true}
 		previous     = addresses{{IP: "203.0.113.9"}}
 	)
 

@@ -133,8 +133,8 @@ func serviceOf(slice object.Object) object.Ref {
 	return object.Ref{Kind: "Service", Namespace: slice.GetNamespace(), Name: name}
 }
 
-// synced reports whether the caches are complete. Acting earlier would delete the routes that they lack.
-func (c *cluster) synced() bool {
+// cachesSynced reports whether the caches are complete. Acting earlier would delete the routes that they lack.
+func (c *cluster) cachesSynced() bool {
 	for kind, informer := range c.informers {
 		isMissing := kind == "ListenerSet" && c.lacksListenerSets.Load()
 		if !informer.HasSynced() && !isMissing {

@@ -18,7 +18,7 @@ const eventInterval = 30 * time.Minute
 type eventWriter struct {
 	objects  object.Set
 	recorder record.EventRecorder
-	sent     map[event]time.Time
+	sentAt   map[event]time.Time
 }
 
 type event struct {
@@ -29,8 +29,8 @@ type event struct {
 // publish records an event for each problem of an outcome, unless it has done so within eventInterval. It forgets the
 // problems that are gone.
 func (w *eventWriter) publish(outcome dgate.Outcome) {
-	lastSent := w.sent
-	w.sent = map[event]time.Time{}
+	lastSent := w.sentAt
+	w.sentAt = map[event]time.Time{}
 	send := func(ref object.Ref, reason string, messages ...string) {
 		for _, message := range messages {
 			obj := w.objects.Get(ref)
@@ -39,9 +39,9 @@ func (w *eventWriter) publish(outcome dgate.Outcome) {
 			}
 			e := event{object: obj.GetUID(), message: message}
 			// The time is carried over, so that only problems that still exist are remembered.
-			w.sent[e] = lastSent[e]
+			w.sentAt[e] = lastSent[e]
 			if time.Since(lastSent[e]) >= eventInterval {
-				w.sent[e] = time.Now()
+				w.sentAt[e] = time.Now()
 				w.recorder.Event(obj, corev1.EventTypeWarning, reason, truncateMessage(message))
 			}
 		}

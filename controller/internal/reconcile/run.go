@@ -46,11 +46,11 @@ type Options struct {
 	AdminService object.Ref
 	AdminToken   string
 	// AdminSecret names a Secret in the namespace of AdminService. Its key admin-token has later values of AdminToken.
-	AdminSecret string
-	SparePorts  int
-	ServiceType corev1.ServiceType
-	Service     ServiceSettings
-	Log         *slog.Logger
+	AdminSecret     string
+	SparePorts      int
+	ServiceType     corev1.ServiceType
+	ServiceSettings ServiceSettings
+	Log             *slog.Logger
 }
 
 // Controller is one replica. All replicas keep their caches current, so that any can take over at once.
@@ -90,10 +90,10 @@ func New(config *rest.Config, options Options) (*Controller, error) {
 }
 
 // Ready reports whether the replica has read all objects.
-func (c *Controller) Ready() bool { return c.cluster.synced() }
+func (c *Controller) Ready() bool { return c.cluster.cachesSynced() }
 
-// LastSync returns the Unix time at which this replica has last found all nodes up to date, or 0.
-func (c *Controller) LastSync() int64 { return c.lastSync.Load() }
+// LastSyncUnix returns the Unix time at which this replica has last found all nodes up to date, or 0.
+func (c *Controller) LastSyncUnix() int64 { return c.lastSync.Load() }
 
 // updateTokenFromSecret is called for each changed object. If the object is the admin Secret, it passes the rotated
 // token to the client, because the pod's environment still has the token from the time when the pod started.
@@ -116,7 +116,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	for _, informer := range c.cluster.informers {
 		go informer.RunWithContext(ctx)
 	}
-	cache.WaitForCacheSync(ctx.Done(), c.cluster.synced)
+	cache.WaitForCacheSync(ctx.Done(), c.cluster.cachesSynced)
 
 	broadcaster := record.NewBroadcaster(record.WithContext(ctx))
 	broadcaster.StartRecordingToSink(&coreclient.EventSinkImpl{Interface: c.events})

@@ -52,11 +52,12 @@ type appliedService struct {
 // exposure is how clients reach a Gateway.
 type exposure struct {
 	addresses []string
-	// internal is set if clients use the addresses of the machines instead, so DNS records must not point to addresses.
-	internal bool
-	// reason and message say why clients cannot reach the Gateway, for its condition Programmed. They are empty if
-	// clients can.
-	reason, message string
+	// hasOnlyInternalAddresses is set if clients use the addresses of the machines instead, so DNS records must not
+	// point to addresses.
+	hasOnlyInternalAddresses bool
+	// unreachableReason and message say why clients cannot reach the Gateway, for its condition Programmed. They are
+	// empty if clients can.
+	unreachableReason, unreachableMessage string
 }
 
 func newServices(c *Controller) *services {
@@ -108,12 +109,12 @@ func (s *services) sync(ctx context.Context, outcome dgate.Outcome) (map[object.
 		// The Service is applied only once DGate has stored the Gateway's resources. Until then, a newly assigned port
 		// of the nodes may still lead to the Gateway that had it before.
 		pending, isPending := outcome.Pending[g.Ref]
-		isStored := !isPending || pending.Stored
-		if isStored && !g.Unaddressable {
+		isStored := !isPending || pending.Committed
+		if isStored && !g.HasUnsupportedAddressType {
 			service, err = s.apply(ctx, ref, g, service)
 		}
 
-		exposures[g.Ref] = exposureOf(ref, service, g.Address, err)
+		exposures[g.Ref] = exposureOf(ref, service, g.RequestedAddress, err)
 		// An invalid Service is not returned as an error, because only an edit of the Gateway helps, and not a retry.
 		if !apierrors.IsInvalid(err) {
 			errs = append(errs, err)
@@ -186,14 +187,14 @@ func (s *services) serviceFor(g *translate.Gateway, name string, adminService *c
 				{APIVersion: "v1", Kind: "Service", Name: adminService.Name, UID: adminService.UID},
 			},
 		},
-		Spec: s.Service.ServiceSpec,
+		Spec: s.ServiceSettings.ServiceSpec,
 	}
 
 	service.Spec.Type = s.ServiceType
 	service.Spec.Selector = adminService.Spec.Selector
 	service.Spec.Ports = nil
 
-	maps.Copy(service.Annotations, s.Service.Annotations)
+	maps.Copy(service.Annotations, s.ServiceSettings.Annotations)
 	if infrastructure := g.Object.Spec.Infrastructure; infrastructure != nil {
 		for key, value := range infrastructure.Labels {
 			service.Labels[string(key)] = string(value)
@@ -203,7 +204,7 @@ func (s *services) serviceFor(g *translate.Gateway, name string, adminService *c
 		}
 	}
 
-	service.Labels[gatewayv1.GatewayNameLabelKey] = translate.Shorten(g.Ref.Name, validation.LabelValueMaxLength)
+	service.Labels[gatewayv1.GatewayNameLabelKey] = translate.ShortenName(g.Ref.Name, validation.LabelValueMaxLength)
 	service.Labels[object.Group+"/gateway-namespace"] = g.Ref.Namespace
 	service.Annotations[namespaceAnnotation] = g.Namespace // the Gateway's namespace in DGate, not in Kubernetes
 
@@ -214,7 +215,7 @@ func (s *services) serviceFor(g *translate.Gateway, name string, adminService *c
 	if s.ServiceType == corev1.ServiceTypeLoadBalancer {
 		// The address does not go into externalIPs, with which a Gateway could intercept the cluster's traffic to any
 		// address.
-		service.Spec.LoadBalancerIP = g.Address
+		service.Spec.LoadBalancerIP = g.RequestedAddress
 	}
 
 	for _, port := range g.Ports {
@@ -232,7 +233,7 @@ func (s *services) serviceFor(g *translate.Gateway, name string, adminService *c
 // nodePort returns a fixed node port, or 0. Only one Service can have it, so it goes to the chart's own Gateway.
 func (s *services) nodePort(g *translate.Gateway, number int32) int32 {
 	isChartGateway := g.Ref.Key()+"-admin" == s.AdminService.Key()
-	for _, port := range s.Service.Ports {
+	for _, port := range s.ServiceSettings.Ports {
 		if isChartGateway && port.Port == number {
 			return port.NodePort
 		}
@@ -245,7 +246,7 @@ func (s *services) nodePort(g *translate.Gateway, number int32) int32 {
 func exposureOf(ref object.Ref, service *corev1.Service, requested string, err error) (e exposure) {
 	if service != nil && service.Spec.Type != corev1.ServiceTypeLoadBalancer {
 		e.addresses = service.Spec.ClusterIPs
-		e.internal = service.Spec.Type == corev1.ServiceTypeNodePort
+		e.hasOnlyInternalAddresses = service.Spec.Type == corev1.ServiceTypeNodePort
 	} else if service != nil {
 		for _, ingress := range service.Status.LoadBalancer.Ingress {
 			e.addresses = append(e.addresses, cmp.Or(ingress.IP, ingress.Hostname))
@@ -254,14 +255,14 @@ func exposureOf(ref object.Ref, service *corev1.Service, requested string, err e
 
 	switch {
 	case err != nil:
-		e.reason = "NoResources"
-		e.message = fmt.Sprintf("cannot apply %s: %v", ref, err)
+		e.unreachableReason = "NoResources"
+		e.unreachableMessage = fmt.Sprintf("cannot apply %s: %v", ref, err)
 	case requested != "" && !slices.Contains(e.addresses, requested):
-		e.reason = "AddressNotUsable"
-		e.message = fmt.Sprintf("no load balancer has given %s to %s", requested, ref)
+		e.unreachableReason = "AddressNotUsable"
+		e.unreachableMessage = fmt.Sprintf("no load balancer has given %s to %s", requested, ref)
 	case e.addresses == nil:
-		e.reason = "AddressNotAssigned"
-		e.message = fmt.Sprintf(
+		e.unreachableReason = "AddressNotAssigned"
+		e.unreachableMessage = fmt.Sprintf(
 			"%s waits for a load balancer; without one, set the chart's controller.serviceType",
 			ref,
 		)

@@ -46,7 +46,7 @@ func TestWhenGatewayGetsService(t *testing.T) {
 			}},
 		}})
 
-		s, pending := newServices(controller), map[object.Ref]dgate.Pending{{Kind: "Gateway"}: {Stored: c.stored}}
+		s, pending := newServices(controller), map[object.Ref]dgate.Pending{{Kind: "Gateway"}: {Committed: c.stored}}
 		_, err = s.sync(t.Context(), dgate.Outcome{Result: result, Pending: pending})
 		if err != nil || (len(s.applied) == 1) != c.want {
 			t.Errorf("%+v: got %d Services, and the error %v", c, len(s.applied), err)

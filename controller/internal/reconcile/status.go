@@ -125,7 +125,7 @@ func (b statusBuilder) isPending(gateway object.Ref, programmed *metav1.Conditio
 	pending, ok := b.pending[gateway]
 	wasProgrammed := programmed != nil && programmed.Status == metav1.ConditionTrue &&
 		programmed.ObservedGeneration == b.Generation
-	changed := b.ref == gateway || pending.Objects[b.ref]
+	changed := b.ref == gateway || pending.ChangedObjects[b.ref]
 	return ok && (changed || !wasProgrammed)
 }
 
@@ -152,8 +152,8 @@ func (b statusBuilder) gatewayStatus(current gatewayv1.GatewayStatus) (next gate
 	_, isPending := b.pending[b.ref]
 	for i, c := range wanted {
 		isProgrammed := c.Type == "Programmed" && c.True && !isPending
-		if isProgrammed && reachability.reason != "" {
-			wanted[i] = translate.Condition{Type: c.Type, Reason: reachability.reason, Message: reachability.message}
+		if isProgrammed && reachability.unreachableReason != "" {
+			wanted[i] = translate.Condition{Type: c.Type, Reason: reachability.unreachableReason, Message: reachability.unreachableMessage}
 		}
 	}
 
@@ -271,7 +271,7 @@ func (b statusBuilder) ingressStatus(current networkingv1.IngressStatus) network
 	}
 
 	addresses := b.Addresses
-	if exposed := b.exposures[gateway]; addresses == nil && !exposed.internal {
+	if exposed := b.exposures[gateway]; addresses == nil && !exposed.hasOnlyInternalAddresses {
 		addresses = exposed.addresses
 	}
 

@@ -73,7 +73,7 @@ func TestProgrammedWaitsOnlyForOwnChanges(t *testing.T) {
 		r := reportOn(c.reported)
 		route.Generation = c.generation
 		if c.pending {
-			pending := dgate.Pending{Err: errors.New("lag"), Objects: map[object.Ref]bool{routeRef: c.ownChange}}
+			pending := dgate.Pending{Err: errors.New("lag"), ChangedObjects: map[object.Ref]bool{routeRef: c.ownChange}}
 			r.pending = map[object.Ref]dgate.Pending{gatewayRef: pending}
 		}
 		got := update(r, route)[0].Conditions[0]

@@ -61,7 +61,7 @@ func (c Command) Run(paths ...string) (err error) {
 func render(objects object.Map, class string, out, warnings io.Writer) error {
 	result := translate.Translate(translate.Input{
 		Objects: objects, Controller: addImplicitObjects(objects, class),
-		SparePorts: translate.MaxSparePorts, Offline: true,
+		SparePorts: translate.MaxSparePorts, WithoutSecrets: true,
 	})
 	if len(result.Gateways) == 0 {
 		return fmt.Errorf("the manifests have no Gateway of the class %s: add it, or pass --class", class)

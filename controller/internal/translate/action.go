@@ -24,13 +24,13 @@ type action struct {
 	route   object.Ref // the object that has the rule
 	scopes  []scope
 
-	rewrite     *gatewayv1.HTTPPathModifier
-	redirect    fields // the step that redirects, if any
-	backends    []object.Ref
-	needs       []*Resource // the resources that the route refers to
-	revision    string      // changes with the settings, modules and secrets that the action depends on
-	middlewares []string    // the names of the Middleware objects that the rule uses
-	filler      bool        // it only responds with an error, in place of a real route
+	pathRewrite     *gatewayv1.HTTPPathModifier
+	redirect        fields // the step that redirects, if any
+	backends        []object.Ref
+	neededResources []*Resource // the resources that the route refers to
+	revision        string      // changes with the settings, modules and secrets that the action depends on
+	middlewareNames []string    // the names of the Middleware objects that the rule uses
+	isFiller        bool        // it only responds with an error, in place of a real route
 	// An invalid action cannot be used. With an unresolved backend, only that backend's share of requests gets 500.
 	invalid, unresolved *problem
 	// badReference is set if the action is invalid because of another object, such as a Middleware.
@@ -46,7 +46,7 @@ type share struct {
 
 // errorAction returns an action that only responds with a status. It reveals nothing, so it needs no guard.
 func errorAction(status int) *action {
-	return &action{Use: []fields{errorStep(status)}, Public: true, filler: true}
+	return &action{Use: []fields{errorStep(status)}, Public: true, isFiller: true}
 }
 
 // newAction translates the filters and backends of a rule of the object from. scopes are the hosts and ports on which
@@ -79,7 +79,7 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 	case len(weighted) == 1:
 		a.Service = weighted[0].Service
 		a.Use = append(a.Use, weighted[0].Use...)
-	case a.middlewares == nil || len(r.BackendRefs) > 0:
+	case a.middlewareNames == nil || len(r.BackendRefs) > 0:
 		// No backend takes requests. That is an error, unless the rule lists none and leaves the response to a
 		// Middleware.
 		a.Use = append(a.Use, errorStep(http.StatusInternalServerError))
@@ -87,22 +87,22 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 
 	// A rule without a Middleware is declared public if it serves ACME challenges, or if it reaches no backend, and so
 	// is only a redirect or an error.
-	hasMiddleware := a.middlewares != nil
+	hasMiddleware := a.middlewareNames != nil
 	if forwardsNothing := a.Service == "" && a.Split == nil; forwardsNothing {
-		a.rewrite = nil
+		a.pathRewrite = nil
 		a.Public = a.Public || !hasMiddleware
-		a.filler = !hasMiddleware && a.redirect == nil
+		a.isFiller = !hasMiddleware && a.redirect == nil
 	}
 	a.Public = a.Public || (!hasMiddleware && servesACMEChallenge(r.Matches))
 
 	// If DGate has rejected a resource that the route needs, the action is invalid.
-	rejected := g.earlierRejection(a.needs...)
+	rejected := g.earlierRejection(a.neededResources...)
 	a.invalidate(rejected)
 	a.badReference = cmp.Or(a.badReference, rejected.withReason(invalidMiddleware))
 	return a
 }
 
-const challengePath = "/.well-known/acme-challenge/"
+const acmeChallengePath = "/.well-known/acme-challenge/"
 
 // servesACMEChallenge reports whether a rule serves only ACME's HTTP challenges, which RFC 8555 requires to be public.
 // cert-manager creates such rules without a Middleware, and its renewals would fail under the safe defaults.
@@ -112,7 +112,7 @@ func servesACMEChallenge(matches []gatewayv1.HTTPRouteMatch) bool {
 	}
 	path := matches[0].Path
 	isLiteral := stringOr(path.Type, "") != "RegularExpression"
-	return isLiteral && strings.HasPrefix(stringOr(path.Value, ""), challengePath)
+	return isLiteral && strings.HasPrefix(stringOr(path.Value, ""), acmeChallengePath)
 }
 
 // invalidate makes the action invalid, unless p is nil. The first problem is kept.
@@ -134,7 +134,7 @@ func (a *action) weightedBackends(refs []gatewayv1.HTTPBackendRef, ruleForwardin
 			backend.Use = append(backend.Use, errorStep(http.StatusInternalServerError))
 		} else {
 			// resolveService has just appended the DGate service, whose Source is the Kubernetes Service.
-			a.backends = append(a.backends, a.needs[len(a.needs)-1].Source)
+			a.backends = append(a.backends, a.neededResources[len(a.neededResources)-1].Source)
 		}
 
 		if backend.Weight > 0 {
@@ -152,6 +152,6 @@ func (a *action) resolveService(ref gatewayv1.BackendObjectReference, f forwardi
 		a.unresolved = cmp.Or(a.unresolved, unresolved)
 		return ""
 	}
-	a.needs = append(a.needs, needs...)
+	a.neededResources = append(a.neededResources, needs...)
 	return needs[len(needs)-1].Name
 }

@@ -25,7 +25,7 @@ func (t *translation) setClassAddresses(ingress *networkingv1.Ingress, class *ne
 		}
 
 		if !isHostName(address) {
-			status := t.statusOf("Ingress", ingress)
+			status := t.ensureStatus("Ingress", ingress)
 			status.KeepsAddresses = true // leave the addresses that the Ingress already publishes
 			status.addWarning(
 				"the annotation %s of IngressClass %s has %q: list IP addresses or lower-case host names, without a port",
@@ -39,7 +39,7 @@ func (t *translation) setClassAddresses(ingress *networkingv1.Ingress, class *ne
 	}
 
 	if addresses != nil {
-		t.statusOf("Ingress", ingress).Addresses = addresses
+		t.ensureStatus("Ingress", ingress).Addresses = addresses
 	}
 }
 

@@ -35,7 +35,7 @@ var harmlessAnnotations = []string{
 // allAddresses is the source range that cert-manager gives the Ingresses that solve its challenges.
 const allAddresses = "0.0.0.0/0,::/0"
 
-func isHarmless(name string) bool {
+func isHarmlessAnnotation(name string) bool {
 	// Kubernetes reserves names without a prefix for users.
 	return !strings.Contains(name, "/") || listsAnnotation(harmlessAnnotations, name)
 }
@@ -46,7 +46,7 @@ func checkAnnotations(ingress, class object.Object) *problem {
 	foreign := slices.DeleteFunc(slices.Collect(maps.Keys(annotations)), func(name string) bool {
 		admitsAll := strings.HasSuffix(name, "list-source-range") && annotations[name] == allAddresses
 		declared := declaresIgnored(ingress, name) || declaresIgnored(class, name)
-		return isHarmless(name) || admitsAll || declared
+		return isHarmlessAnnotation(name) || admitsAll || declared
 	})
 	return rejectAnnotations(foreign)
 }

@@ -13,23 +13,23 @@ func rankByLength(text string) string {
 	return fmt.Sprintf("%s%04d", rankExact, max(9999-len(text), 0))
 }
 
-// startCondition returns the condition that replaces an invalid case-insensitive expression: a test of its literal
+// prefixCondition returns the condition that replaces an invalid case-insensitive expression: a test of its literal
 // start. Other matches need none, because their pattern already has their literal start.
-func (m *match) startCondition() string {
-	if m.anyCaseStart == "" {
+func (m *match) prefixCondition() string {
+	if m.caseInsensitivePrefix == "" {
 		return ""
 	}
-	return fmt.Sprintf("path_regexp(%q)", "(?i)^"+literalBraces.Replace(regexp.QuoteMeta(m.anyCaseStart)))
+	return fmt.Sprintf("path_regexp(%q)", "(?i)^"+literalBraces.Replace(regexp.QuoteMeta(m.caseInsensitivePrefix)))
 }
 
-// addCopiesForOtherCases makes case-insensitive path expressions take effect in every letter case. It works on drafts,
+// copyDraftsForOtherCases makes case-insensitive path expressions take effect in every letter case. It works on drafts,
 // which are routes whose precedence is not settled yet.
 //
 // The expression (?i)/admin.* has the pattern /admin*. DGate's patterns are case-sensitive, so a request for /ADMIN
 // misses that pattern and matches a shorter one, such as /*. The expression's draft is therefore copied to each shorter
 // pattern, where it ranks ahead of the pattern's own rules.
-func (g *gateway) addCopiesForOtherCases() {
-	if !slices.ContainsFunc(g.drafts, func(c *routeDraft) bool { return c.anyCaseStart != "" }) {
+func (g *gateway) copyDraftsForOtherCases() {
+	if !slices.ContainsFunc(g.drafts, func(c *routeDraft) bool { return c.caseInsensitivePrefix != "" }) {
 		return
 	}
 
@@ -41,10 +41,10 @@ func (g *gateway) addCopiesForOtherCases() {
 	}
 
 	for _, draft := range g.drafts {
-		if draft.anyCaseStart == "" {
+		if draft.caseInsensitivePrefix == "" {
 			continue
 		}
-		lowerPrefix := strings.ToLower(literalPattern(draft.anyCaseStart))
+		lowerPrefix := strings.ToLower(literalPattern(draft.caseInsensitivePrefix))
 		shorterPatterns := []string{"/*"}
 		for _, host := range draft.hosts {
 			for _, pattern := range patternsByHost[host] {

@@ -18,8 +18,8 @@ type attachment struct {
 // ruleSummary sums up the rules of a route.
 type ruleSummary struct {
 	anyValid bool
-	// anyWaiting is set if a rule is invalid because of another object, such as a missing Secret.
-	anyWaiting bool
+	// anyBadReference is set if a rule is invalid because of another object, such as a missing Secret.
+	anyBadReference bool
 	// The first problem of each kind.
 	invalid, unresolved *problem
 }
@@ -36,7 +36,7 @@ func (g *gateway) addRoute(r *route) {
 	var attachments []attachment
 	var listeners []*listener
 	for _, parent := range r.parents {
-		if g.parents[parentOf(r.ref.Namespace, parent)] != g {
+		if g.gatewaysByParent[parentOf(r.ref.Namespace, parent)] != g {
 			continue // a parent of another Gateway
 		}
 		a := g.attach(r, parent)
@@ -47,11 +47,11 @@ func (g *gateway) addRoute(r *route) {
 	}
 
 	for _, l := range listeners {
-		l.attached++
+		l.attachedRoutes++
 	}
 
-	status := g.statusOf(r.ref.Kind, r.object)
-	summary := ruleSummary{invalid: r.unserved}
+	status := g.ensureStatus(r.ref.Kind, r.object)
+	summary := ruleSummary{invalid: r.pathlessProblem}
 	// Only an Ingress has several groups of rules, each for its own hosts.
 	for _, group := range r.ruleGroups {
 		scopes := g.resolveScopes(r, group, listeners)
@@ -126,12 +126,12 @@ func (g *gateway) resolveScopes(r *route, group ruleGroup, listeners []*listener
 			portsByHost[host] |= g.portSetOf(l.port)
 
 			// An Ingress is skipped, because it lists the hosts that get certificates itself.
-			if !l.automatic || r.ref.Kind == "Ingress" || host == "" {
+			if !l.obtainsCertificates || r.ref.Kind == "Ingress" || host == "" {
 				continue
 			}
 			certProblem := g.assignCertificate(r.ref, hostOnPort{host, l.port}, nil) // nil: an automatic one
 			if certProblem != nil && l.TLS.CertificateRefs == nil {
-				g.statusOf(r.ref.Kind, r.object).addWarning("%s", certProblem.message)
+				g.ensureStatus(r.ref.Kind, r.object).addWarning("%s", certProblem.message)
 			}
 		}
 	}
@@ -158,7 +158,7 @@ func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) [
 	whyNotProgrammed := whyNotAccepted
 	// With keepServing, a route stays accepted while it waits for another object, because ExternalDNS deletes the
 	// records of a route that is not accepted.
-	if summary.anyWaiting && g.settings.KeepServing {
+	if summary.anyBadReference && g.settings.KeepServing {
 		whyNotAccepted = a.refused
 	}
 

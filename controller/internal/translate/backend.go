@@ -92,8 +92,8 @@ type forwarding struct {
 	// the fields below.
 	protocol               string
 	connectTimeout, cookie string
-	// firstForwardedFor keeps only the first address of X-Forwarded-For.
-	firstForwardedFor bool
+	// keepsOnlyFirstForwardedFor keeps only the first address of X-Forwarded-For.
+	keepsOnlyFirstForwardedFor bool
 }
 
 // serviceBody is the JSON of a DGate service.
@@ -159,7 +159,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, rule forwa
 		PortName:     port.Name,
 		targetPort:   port.TargetPort.IntVal,
 		isOnlyPort:   len(service.Spec.Ports) == 1,
-		instanceList: Shorten(NamespacePrefix+name, maxNameLength),
+		instanceList: ShortenName(NamespacePrefix+name, maxNameLength),
 	}
 	if families := service.Spec.IPFamilies; len(families) > 0 {
 		backend.family = families[0]
@@ -190,8 +190,8 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, rule forwa
 	switch tlsSettings, invalid := g.backendTLSFor(service, port.Name); {
 	case invalid != nil:
 		return nil, invalid
-	case tlsSettings != nil && g.badClientCertificate != nil:
-		return nil, g.badClientCertificate.withPlace(g.Ref.String()).withReason("UnsupportedValue")
+	case tlsSettings != nil && g.clientCertificateProblem != nil:
+		return nil, g.clientCertificateProblem.withPlace(g.Ref.String()).withReason("UnsupportedValue")
 	case tlsSettings != nil: // a BackendTLSPolicy applies
 		scheme = "https"
 		body.SubjectAltNames = tlsSettings.altNames
@@ -250,7 +250,7 @@ func (g *gateway) findPort(
 		return nil, nil, problemf("BackendNotFound", "%s does not exist", ref)
 	}
 	isExternal := service.Spec.Type == corev1.ServiceTypeExternalName
-	if isExternal && !g.trusts(ref.Namespace) {
+	if isExternal && !g.trustsNamespace(ref.Namespace) {
 		// The external name could be the DNS name of a Service in another namespace, which would need a ReferenceGrant.
 		return nil, nil, problemf(
 			"InvalidKind",
@@ -279,7 +279,7 @@ func (g *gateway) findPort(
 
 // proxyHeaders returns the header operations of Caddy's reverse proxy for f, or nil if there are none.
 func proxyHeaders(f forwarding) fields {
-	if f.headers == nil && !f.firstForwardedFor {
+	if f.headers == nil && !f.keepsOnlyFirstForwardedFor {
 		return nil
 	}
 
@@ -294,7 +294,7 @@ func proxyHeaders(f forwarding) fields {
 	}
 
 	request := fields{"set": set, "delete": remove}
-	if f.firstForwardedFor {
+	if f.keepsOnlyFirstForwardedFor {
 		request["replace"] = fields{"X-Forwarded-For": []fields{{"search_regexp": ",.*", "replace": ""}}}
 	}
 	return fields{"request": request}

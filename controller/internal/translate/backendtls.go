@@ -72,7 +72,7 @@ func (g *gateway) backendTLSFor(service *corev1.Service, port string) (*backendT
 // writePolicyStatus records the status of a policy for this Gateway. ignored says why the policy does not apply to a
 // target, or is nil. Only such a problem replaces a status that was already written.
 func (g *gateway) writePolicyStatus(policy *gatewayv1.BackendTLSPolicy, ignored *problem) {
-	status := g.statusOf("BackendTLSPolicy", policy)
+	status := g.ensureStatus("BackendTLSPolicy", policy)
 	i := slices.IndexFunc(status.Parents, func(p ParentStatus) bool { return p.Gateway == g.Ref })
 	if i < 0 {
 		i = len(status.Parents)

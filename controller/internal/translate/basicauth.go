@@ -35,14 +35,14 @@ func (n *nginxIngress) basicAuthStep(a *action) fields {
 	g := n.gateway
 	if g.basicAuthModule == nil {
 		body := fields{"payload": basicAuthModule, "moduleType": "javascript"}
-		g.basicAuthModule = g.namedResource("module", "basic-auth", g.Ref, body)
+		g.basicAuthModule = g.buildResource("module", "basic-auth", g.Ref, body)
 	}
 	options := fields{"realm": n.nginxValues["auth-realm"]}
 
 	secret, secretProblem := n.usersSecret(a.route)
 	if secretProblem == nil {
 		options["secret"] = secret.Name
-		a.needs = append(a.needs, secret, g.basicAuthModule)
+		a.neededResources = append(a.neededResources, secret, g.basicAuthModule)
 	} else {
 		secretProblem = secretProblem.withPlace(nginxPrefix + "auth-secret")
 		a.invalidate(secretProblem)
@@ -66,7 +66,7 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 
 	secretType := cmp.Or(n.nginxValues["auth-secret-type"], "auth-file")
 	userLines := offlineSecret // a placeholder that names no user
-	if !g.Offline {            // without a cluster, as in the command render, there are no Secrets
+	if !g.WithoutSecrets {     // without a cluster, as in the command render, there are no Secrets
 		lines, unreadable := readUsers(getObject[*corev1.Secret](g.translation, ref), ref, secretType)
 		if unreadable != nil {
 			return nil, unreadable
@@ -77,14 +77,14 @@ func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
 			return nil, unsupportedf("%s has no usable user: %s", ref, strings.Join(warnings, "; "))
 		}
 		for _, warning := range warnings {
-			g.statusOf("Ingress", n.Ingress).addWarning("%s: %s", ref, warning)
+			g.ensureStatus("Ingress", n.Ingress).addWarning("%s: %s", ref, warning)
 		}
 		userLines = strings.Join(usable, "\n")
 	}
 
 	// The name cannot clash with that of a Middleware's secret, which has no dot before its first underscore.
 	name := fmt.Sprintf("%s.%s_%s", secretType, ref.Namespace, ref.Name)
-	return g.namedResource("secret", name, ref, fields{"data": userLines}), nil
+	return g.buildResource("secret", name, ref, fields{"data": userLines}), nil
 }
 
 // readUsers returns the lines "user:hash" of a Secret, which may be nil. secretType is auth-map for a key per user, or

@@ -49,7 +49,7 @@ func (t *translation) readKeyPair(
 	if stringOr(to.Group, "") != "" || ref.Kind != "Secret" {
 		return nil, problemf(reason, "%s must be a Secret of the core group", to.Name)
 	}
-	if denied := t.checkReferenceGrant(from, ref); denied != nil || t.Offline {
+	if denied := t.checkReferenceGrant(from, ref); denied != nil || t.WithoutSecrets {
 		return nil, denied
 	}
 
@@ -84,13 +84,13 @@ func (g *gateway) prepareTLS(l *listener) {
 		return
 	}
 
-	l.automatic = config.Options[automaticOption] != ""
-	if l.automatic && isExactHost(l.host) {
+	l.obtainsCertificates = config.Options[automaticOption] != ""
+	if l.obtainsCertificates && isExactHost(l.host) {
 		g.assignCertificate(l.owner, hostOnPort{l.host, l.port}, nil) // nil: an automatic one
 	}
 
 	// A certificate that is missing, or not issued yet, must not take down the hosts of the others.
-	hasCertificate := l.automatic
+	hasCertificate := l.obtainsCertificates
 	for i, ref := range config.CertificateRefs {
 		pair, certProblem := g.readKeyPair(l.owner, ref, "InvalidCertificateRef")
 		if pair != nil && !pair.isValidFor(l.host) {
@@ -171,14 +171,14 @@ func (g *gateway) listenerDomain(l *listener, index int, pair *keyPair) *Resourc
 	body["defaultCert"] = index == 0 && (l.host == "" || isStandIn)
 
 	if isExactHost(l.host) {
-		g.certified[hostOnPort{l.host, l.port}] = certificateSource{owner: l.owner, secret: pair.secret}
+		g.certificateSources[hostOnPort{l.host, l.port}] = certificateSource{owner: l.owner, secret: pair.secret}
 	}
 
 	name := fmt.Sprintf("listener-%s-%d", l.Name, index)
 	if l.owner != g.Ref {
 		name = l.owner.Namespace + "_" + l.owner.Name + "_" + name
 	}
-	return g.namedResource("domain", name, l.owner, body)
+	return g.buildResource("domain", name, l.owner, body)
 }
 
 // domainBody returns a domain with a certificate. Without a pair, DGate obtains one at the first handshake.
@@ -201,7 +201,7 @@ func (g *gateway) assignCertificate(owner object.Ref, target hostOnPort, pair *k
 		source.secret = pair.secret
 	}
 
-	if earlier, ok := g.certified[target]; ok {
+	if earlier, ok := g.certificateSources[target]; ok {
 		if pair == nil || earlier.secret == source.secret {
 			return nil
 		}
@@ -224,12 +224,12 @@ func (g *gateway) assignCertificate(owner object.Ref, target hostOnPort, pair *k
 	if pair != nil {
 		name = "ingress-" + name // DGate prefers it to an automatic one
 	}
-	domain := g.namedResource("domain", name, owner, domainBody(target, pair))
+	domain := g.buildResource("domain", name, owner, domainBody(target, pair))
 	if rejected := g.earlierRejection(domain); rejected != nil {
 		return rejected
 	}
 
-	g.certified[target] = source
+	g.certificateSources[target] = source
 	g.domains = append(g.domains, domain)
 	return nil
 }
@@ -252,12 +252,12 @@ func (g *gateway) prepareClientCertificate() {
 	pair, invalid := g.readKeyPair(g.Ref, *config.Backend.ClientCertificateRef, reason)
 	if pair != nil {
 		body := fields{"data": pair.cert + "\n" + pair.key}
-		g.clientCertificate = g.namedResource("secret", "client-certificate", g.Ref, body)
+		g.clientCertificate = g.buildResource("secret", "client-certificate", g.Ref, body)
 		invalid = g.earlierRejection(g.clientCertificate).withReason(reason)
 		// DGate would notice a wrong key only once a service uses it.
 		if _, err := tls.X509KeyPair([]byte(pair.cert), []byte(pair.key)); err != nil {
 			invalid = problemf(reason, "%s: %v", pair.secret, err)
 		}
 	}
-	g.badClientCertificate = invalid.withPlace(place)
+	g.clientCertificateProblem = invalid.withPlace(place)
 }

@@ -13,16 +13,16 @@ import (
 type routeDraft struct {
 	match
 	scope
-	route     *route
-	ruleIndex int
-	action    *action
-	body      []byte   // the action as JSON
-	cause     Digest   // identifies it in DGate's rejections; see [Resource.Cause]
-	fault     *problem // why it only responds with 500
+	route        *route
+	ruleIndex    int
+	action       *action
+	actionJSON   []byte   // the action as JSON
+	rejectionKey Digest   // identifies it in DGate's rejections; see [Resource.RejectionKey]
+	fault        *problem // why it only responds with 500
 
 	// The results of the comparison:
-	lost      []cell // where other drafts take all its requests
-	contested bool   // whether its name must decide between it and another draft
+	lostCells        []cell // where other drafts take all its requests
+	needsOrderedName bool   // whether its name must decide between it and another draft
 }
 
 // addRule adds drafts for group.rules[index]: one for each of its matches in each scope. An invalid or rejected match
@@ -35,12 +35,12 @@ func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, 
 	}
 
 	for _, m := range rule.allMatches() {
-		m.when = allOf(group.when, m.when)
+		m.condition = allOf(group.hostCondition, m.condition)
 		// The rank orders the matches with the same host and pattern. The last resort, which is an Ingress's default
 		// backend, comes after all other rules.
-		if rule.lastResort {
+		if rule.isLastResort {
 			m.rank = rankLastResort
-			m.anyCaseStart = ""
+			m.caseInsensitivePrefix = ""
 		}
 
 		invalid := cmp.Or(r.invalid, cmp.Or(ruleAction.invalid, m.invalid).withPlace(rule.place))
@@ -52,7 +52,7 @@ func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, 
 			} else if reason := g.addDraftUnlessRejected(draft); reason != "" {
 				rejected = ruleAction.explainRejection(reason).withPlace(rule.place)
 				g.addErrorDraft(draft, rejected)
-				if ruleAction.middlewares != nil {
+				if ruleAction.middlewareNames != nil {
 					ruleAction.badReference = ruleAction.explainRejection(reason).withReason(invalidMiddleware)
 				}
 			}
@@ -67,7 +67,7 @@ func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, 
 		ruleAction.unresolved.withPlace(rule.place),
 		ruleAction.badReference.withPlace(rule.place),
 	)
-	summary.anyWaiting = summary.anyWaiting || ruleAction.badReference != nil
+	summary.anyBadReference = summary.anyBadReference || ruleAction.badReference != nil
 }
 
 // allMatches returns the matches of a rule. A rule without any matches all requests.
@@ -86,19 +86,19 @@ func (r rule) allMatches() (all []match) {
 
 // addDraftUnlessRejected adds a draft, unless DGate has rejected it before. In that case, it returns DGate's reason.
 func (g *gateway) addDraftUnlessRejected(draft routeDraft) (reason string) {
-	draft.body = encode(draft.action)
+	draft.actionJSON = encode(draft.action)
 	rewrite := ""
-	if draft.action.rewrite != nil {
-		rewrite = rewriteFor("*", draft.action.rewrite) // any pattern will do: the result only goes into the digest
+	if draft.action.pathRewrite != nil {
+		rewrite = rewriteFor("*", draft.action.pathRewrite) // any pattern will do: the result only goes into the digest
 	}
 
 	// The digest covers all that could change DGate's verdict, so that an edited rule is tried again.
-	draft.cause = digestOf(
-		g.Namespace, draft.route.ref.String(), strings.Join(draft.hosts, " "), strings.Join(draft.patterns, " "), draft.when,
-		string(draft.body), rewrite, draft.action.revision,
+	draft.rejectionKey = digestOf(
+		g.Namespace, draft.route.ref.String(), strings.Join(draft.hosts, " "), strings.Join(draft.patterns, " "), draft.condition,
+		string(draft.actionJSON), rewrite, draft.action.revision,
 	)
 
-	reason = g.Rejected[draft.cause]
+	reason = g.Rejected[draft.rejectionKey]
 	if reason == "" {
 		g.drafts = append(g.drafts, &draft)
 	}
@@ -110,7 +110,7 @@ func (g *gateway) addDraftUnlessRejected(draft routeDraft) (reason string) {
 func (g *gateway) addErrorDraft(draft routeDraft, fault *problem) {
 	draft.fault = fault
 	draft.action = errorAction(http.StatusInternalServerError)
-	if draft.invalid != nil && !draft.keepsRank {
+	if draft.invalid != nil && !draft.keepsRankIfInvalid {
 		draft.rank = rankWidened // below the valid routes for the same path
 	}
 	if g.addDraftUnlessRejected(draft) == "" {
@@ -121,10 +121,10 @@ func (g *gateway) addErrorDraft(draft routeDraft, fault *problem) {
 	// patterns. Try each pattern on its own.
 	for _, pattern := range draft.patterns {
 		draft.match = match{
-			patterns:     []string{pattern},
-			rank:         rankWidened,
-			anyCaseStart: draft.anyCaseStart,
-			when:         draft.startCondition(),
+			patterns:              []string{pattern},
+			rank:                  rankWidened,
+			caseInsensitivePrefix: draft.caseInsensitivePrefix,
+			condition:             draft.prefixCondition(),
 		}
 		g.addDraftUnlessRejected(draft)
 	}
@@ -134,8 +134,8 @@ func (g *gateway) addErrorDraft(draft routeDraft, fault *problem) {
 // written.
 func (a *action) explainRejection(reason string) *problem {
 	reason = rewordForManifests(reason)
-	if a.middlewares != nil {
-		reason += " (with the steps of Middleware " + strings.Join(a.middlewares, ", ") + ")"
+	if a.middlewareNames != nil {
+		reason += " (with the steps of Middleware " + strings.Join(a.middlewareNames, ", ") + ")"
 	} else if a.gateway.settings.SafeDefaults && !a.Public {
 		reason += " (guards and public: true go in a Middleware)"
 	}

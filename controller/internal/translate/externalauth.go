@@ -71,13 +71,13 @@ func (a *action) authSteps(call authCall, serverResources []*Resource) []fields 
 	g := a.gateway
 	if g.authModule == nil {
 		body := fields{"payload": authModule, "moduleType": "javascript"}
-		g.authModule = g.namedResource("module", "external-auth", g.Ref, body)
+		g.authModule = g.buildResource("module", "external-auth", g.Ref, body)
 	}
 
 	if len(serverResources) > 0 {
 		call.Service = serverResources[len(serverResources)-1].Name
 	}
-	a.needs = append(a.needs, serverResources...)
-	a.needs = append(a.needs, g.authModule)
+	a.neededResources = append(a.neededResources, serverResources...)
+	a.neededResources = append(a.neededResources, g.authModule)
 	return []fields{{"module": g.authModule.Name, "options": call, "guard": true}}
 }

@@ -12,8 +12,8 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 )
 
-// proxyOwnHeaders are set by the proxy after all steps have run, so only a service can change them.
-var proxyOwnHeaders = []string{"Host", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"}
+// headersSetByProxy are set by the proxy after all steps have run, so only a service can change them.
+var headersSetByProxy = []string{"Host", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"}
 
 // translateFilters returns the steps for the filters of a rule or of a backend. backendPlace is the backend's place in
 // messages, such as "backendRefs[0].", or "" for a rule.
@@ -49,7 +49,7 @@ func (a *action) translateFilter(filter gatewayv1.HTTPRouteFilter, isBackendFilt
 		if host := filter.URLRewrite.Hostname; host != nil {
 			fwd.headers = append(fwd.headers, gatewayv1.HTTPHeader{Name: "Host", Value: string(*host)})
 		}
-		a.rewrite = cmp.Or(filter.URLRewrite.Path, a.rewrite)
+		a.pathRewrite = cmp.Or(filter.URLRewrite.Path, a.pathRewrite)
 		return nil, nil
 	case filter.RequestRedirect != nil:
 		a.redirect = fields{"redirect": a.redirectOptions(filter.RequestRedirect)}
@@ -85,22 +85,22 @@ func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, isBackendF
 
 	bound := a.gateway.boundMiddleware(middlewareObject)
 	a.Public = a.Public || middlewareObject.Spec.Public
-	a.needs = append(a.needs, bound.needs...)
+	a.neededResources = append(a.neededResources, bound.neededResources...)
 	a.revision += bound.revision // a string that changes whenever a dependency does
 	if len(bound.steps) > 0 {
-		a.middlewares = append(a.middlewares, middlewareObject.Name)
+		a.middlewareNames = append(a.middlewareNames, middlewareObject.Name)
 	}
 	return bound.steps, bound.invalid
 }
 
-// takeProxyHeaders moves the filter's edits of [proxyOwnHeaders] to f, and returns a filter with the other edits.
+// takeProxyHeaders moves the filter's edits of [headersSetByProxy] to f, and returns a filter with the other edits.
 // invalid is set if one of the edits is not supported.
 func (f *forwarding) takeProxyHeaders(
 	filter *gatewayv1.HTTPHeaderFilter,
 ) (_ *gatewayv1.HTTPHeaderFilter, invalid *problem) {
 	moveIfProxyOwn := func(h gatewayv1.HTTPHeader) bool {
 		name := http.CanonicalHeaderKey(string(h.Name))
-		if !slices.Contains(proxyOwnHeaders, name) {
+		if !slices.Contains(headersSetByProxy, name) {
 			return false
 		}
 		if strings.ContainsAny(h.Value, "{}") { // Caddy would expand a placeholder
@@ -118,7 +118,7 @@ func (f *forwarding) takeProxyHeaders(
 	})
 
 	for _, h := range rest.Add {
-		if slices.Contains(proxyOwnHeaders, http.CanonicalHeaderKey(string(h.Name))) {
+		if slices.Contains(headersSetByProxy, http.CanonicalHeaderKey(string(h.Name))) {
 			invalid = unsupportedf("the gateway already sends %s: use set instead of add", h.Name)
 		}
 	}

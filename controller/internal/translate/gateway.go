@@ -27,19 +27,19 @@ type gateway struct {
 	// settingsRevision changes when the Gateway's settings may make DGate accept or reject other routes than before.
 	settingsRevision string
 
-	clientCertificate    *Resource
-	badClientCertificate *problem
+	clientCertificate        *Resource
+	clientCertificateProblem *problem
 
-	added           map[Key]bool
-	middlewares     map[object.Ref]*middleware
-	plainServices   map[backendUse][]*Resource
-	identityHeaders map[object.Ref][]string // the headers that guards set, by Service
-	nginxHosts      map[string]*nginxHost
-	authModule      *Resource
-	basicAuthModule *Resource
-	drafts          []*routeDraft
-	domains         []*Resource
-	certified       map[hostOnPort]certificateSource
+	added              map[Key]bool
+	middlewares        map[object.Ref]*middleware
+	plainServices      map[backendUse][]*Resource
+	identityHeaders    map[object.Ref][]string // the headers that guards set, by Service
+	nginxHosts         map[string]*nginxHost
+	authModule         *Resource
+	basicAuthModule    *Resource
+	drafts             []*routeDraft
+	domains            []*Resource
+	certificateSources map[hostOnPort]certificateSource
 }
 
 func (t *translation) newGateway(o *gatewayv1.Gateway) *gateway {
@@ -47,14 +47,14 @@ func (t *translation) newGateway(o *gatewayv1.Gateway) *gateway {
 		translation: t,
 		Gateway: Gateway{
 			Ref: object.RefOf("Gateway", o), Object: o, Backends: map[string]Backend{},
-			Namespace: Shorten(NamespacePrefix+o.Namespace+"."+o.Name, maxNameLength),
+			Namespace: ShortenName(NamespacePrefix+o.Namespace+"."+o.Name, maxNameLength),
 		},
-		added:           map[Key]bool{},
-		middlewares:     map[object.Ref]*middleware{},
-		plainServices:   map[backendUse][]*Resource{},
-		identityHeaders: map[object.Ref][]string{},
-		nginxHosts:      map[string]*nginxHost{},
-		certified:       map[hostOnPort]certificateSource{},
+		added:              map[Key]bool{},
+		middlewares:        map[object.Ref]*middleware{},
+		plainServices:      map[backendUse][]*Resource{},
+		identityHeaders:    map[object.Ref][]string{},
+		nginxHosts:         map[string]*nginxHost{},
+		certificateSources: map[hostOnPort]certificateSource{},
 	}
 
 	for i := range o.Spec.Listeners {
@@ -63,7 +63,7 @@ func (t *translation) newGateway(o *gatewayv1.Gateway) *gateway {
 	return g
 }
 
-func (g *gateway) status() *Status { return g.statusOf("Gateway", g.Object) }
+func (g *gateway) status() *Status { return g.ensureStatus("Gateway", g.Object) }
 
 // outlivesClass reports whether a Gateway without a GatewayClass has been ours, and if so, warns about it. Such a
 // Gateway stays, because replacing the class would otherwise delete all load balancers. A finalizer would work too, but
@@ -94,7 +94,7 @@ func (g *gateway) prepare() {
 // finish adds the routes and domains, and writes the Gateway's status.
 func (g *gateway) finish() *Gateway {
 	g.protectIdentityHeaders()
-	g.addCopiesForOtherCases()
+	g.copyDraftsForOtherCases()
 	g.addNotFoundDrafts()
 	g.addWinningRoutes()
 
@@ -103,7 +103,7 @@ func (g *gateway) finish() *Gateway {
 	// On each of its ports, the Gateway's namespace gets the requests for all hosts.
 	for _, port := range g.Ports {
 		body := fields{"patterns": []string{"*"}, "tls": "off", "ports": []int32{port.Target}}
-		g.addResources(g.namedResource("domain", fmt.Sprint("port-", port.Number), g.Ref, body))
+		g.addResources(g.buildResource("domain", fmt.Sprint("port-", port.Number), g.Ref, body))
 	}
 
 	g.writeStatus()
@@ -122,7 +122,7 @@ func (g *gateway) writeStatus() {
 		firstRefused = cmp.Or(firstRefused, l.refused.withPlace(l.place()).withReason("ListenersNotValid"))
 		firstUnresolved = cmp.Or(
 			firstUnresolved,
-			cmp.Or(l.badCertificate, l.badKinds).withPlace(l.place()).withReason("ListenersNotResolved"),
+			cmp.Or(l.badCertificate, l.badRouteKinds).withPlace(l.place()).withReason("ListenersNotResolved"),
 		)
 	}
 
@@ -134,7 +134,7 @@ func (g *gateway) writeStatus() {
 	}
 
 	badAddressType, unusableAddress := g.chooseAddress()
-	g.Unaddressable = badAddressType != nil
+	g.HasUnsupportedAddressType = badAddressType != nil
 	accepted := newCondition("Accepted", g.closedBecause, badAddressType, whyNoneAccepted)
 	// With some valid listeners, the Gateway is accepted, but its condition names the problem of the others.
 	if accepted.True && firstRefused != nil {
@@ -145,15 +145,16 @@ func (g *gateway) writeStatus() {
 	status.Conditions = []Condition{
 		accepted,
 		newCondition("Programmed", cmp.Or(g.closedBecause, badAddressType, whyNoneServes).withReason("Invalid"), unusableAddress),
-		newCondition("ResolvedRefs", g.badParameters, g.badClientCertificate, firstUnresolved),
+		newCondition("ResolvedRefs", g.badParameters, g.clientCertificateProblem, firstUnresolved),
 	}
 	for _, set := range g.listenerSets {
 		g.writeListenerSetStatus(set, accepted.True)
 	}
 }
 
-// chooseAddress sets g.Address, the address to ask the load balancer for. A Service can ask for only one. badType
-// reports an address whose type is not IPAddress, and unusable one that is malformed or comes after the chosen one.
+// chooseAddress sets g.RequestedAddress, the address to ask the load balancer for. A Service can ask for only one.
+// badType reports an address whose type is not IPAddress, and unusable one that is malformed or comes after the chosen
+// one.
 func (g *gateway) chooseAddress() (badType, unusable *problem) {
 	for i, address := range g.Object.Spec.Addresses {
 		parsed, err := netip.ParseAddr(address.Value)
@@ -163,10 +164,10 @@ func (g *gateway) chooseAddress() (badType, unusable *problem) {
 		case address.Value == "": // asks for any address
 		case err != nil:
 			unusable = problemf("AddressNotUsable", "addresses[%d].value must be an IP address", i)
-		case g.Address != "":
+		case g.RequestedAddress != "":
 			unusable = problemf("AddressNotUsable", "a Gateway can ask for only one address: remove addresses[%d]", i)
 		default:
-			g.Address = parsed.String()
+			g.RequestedAddress = parsed.String()
 		}
 	}
 	return badType, unusable

@@ -74,8 +74,8 @@ func (g *gateway) recordIdentityHeaders(a *action) {
 	}
 
 	for _, name := range use.identity {
-		isKept := slices.Contains(nonIdentityHeaders, name) || slices.Contains(proxyOwnHeaders, name)
-		if isKept || !placeholderName.MatchString(name) { // only plain header names are handled
+		isKept := slices.Contains(nonIdentityHeaders, name) || slices.Contains(headersSetByProxy, name)
+		if isKept || !placeholderSafeName.MatchString(name) { // only plain header names are handled
 			continue
 		}
 		for _, service := range a.backends {
@@ -94,9 +94,9 @@ func (g *gateway) protectIdentityHeaders() {
 		case g.settings.SafeDefaults:
 			protected := *draft.action
 			protected.Use = append([]fields{{"headers": fields{"request_remove": names}}}, protected.Use...)
-			draft.body = encode(protected)
+			draft.actionJSON = encode(protected)
 		default:
-			g.statusOf(draft.route.ref.Kind, draft.route.object).addWarning(
+			g.ensureStatus(draft.route.ref.Kind, draft.route.object).addWarning(
 				"clients can send %s on %s, although a guard of another rule sets it for the same Service: %s",
 				strings.Join(names, ", "), draft.patterns[0], IdentityRemedy,
 			)

@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/controller/internal/object"
 )
 
-// defaultBackend is the place, in messages, of the rule for an Ingress's default backend.
-const defaultBackend = "defaultBackend"
+// defaultBackendPlace is the place, in messages, of the rule for an Ingress's default backend.
+const defaultBackendPlace = "defaultBackend"
 
 // ingresses converts the Ingresses of this controller's IngressClasses to routes. Each route attaches to the Gateway
 // that the parameters of its class name.
@@ -39,9 +39,9 @@ func (t *translation) ingresses() (routes []*route) {
 		if p := class.Spec.Parameters; p != nil && stringOr(p.APIGroup, "") == gatewayv1.GroupName {
 			parent = object.Ref{Kind: p.Kind, Namespace: stringOr(p.Namespace, ""), Name: p.Name}
 		}
-		g := t.parents[parent]
+		g := t.gatewaysByParent[parent]
 		if g == nil {
-			t.statusOf("Ingress", ingress).Conditions = []Condition{newCondition("Accepted", problemf(
+			t.ensureStatus("Ingress", ingress).Conditions = []Condition{newCondition("Accepted", problemf(
 				"NoMatchingParent",
 				"the parameters of IngressClass %s must name a Gateway of this controller",
 				class.Name,
@@ -92,7 +92,7 @@ func (t *translation) ingressRuleGroups(ingress *networkingv1.Ingress) (groups [
 			group.hostnames = []gatewayv1.Hostname{gatewayv1.Hostname(ingressRule.Host)}
 		}
 		if strings.HasPrefix(ingressRule.Host, "*") { // in an Ingress, * stands for exactly one label
-			group.when = fmt.Sprintf(
+			group.hostCondition = fmt.Sprintf(
 				"{host}.matches('^[^.]+([.][^.]+){%d}[.]?$')",
 				strings.Count(ingressRule.Host, "."),
 			)
@@ -108,8 +108,8 @@ func (t *translation) ingressRuleGroups(ingress *networkingv1.Ingress) (groups [
 		}
 		// The default backend covers only the hosts of its own Ingress, which leaves those of other teams alone.
 		if backend := ingress.Spec.DefaultBackend; backend != nil {
-			r := t.ingressRule(ingress, defaultBackend, networkingv1.HTTPIngressPath{Backend: *backend})
-			r.lastResort = true
+			r := t.ingressRule(ingress, defaultBackendPlace, networkingv1.HTTPIngressPath{Backend: *backend})
+			r.isLastResort = true
 			group.rules = append(group.rules, r)
 		}
 		groups = append(groups, group)
@@ -176,7 +176,7 @@ func (r *rule) setIngressPath(pathType, value string) {
 		// For a path such as /api/* or /api(.*), the part before the wildcard is a plain prefix.
 		if plainPrefix := strings.TrimRight(value, "(.*)"); !strings.ContainsAny(plainPrefix, patternChars) {
 			value = plainPrefix
-			r.lastResort = true // a valid rule for the same prefix keeps its requests
+			r.isLastResort = true // a valid rule for the same prefix keeps its requests
 		}
 		path = pathMatch(gatewayv1.PathMatchRegularExpression, value+".*")
 	}
@@ -192,7 +192,7 @@ func (g *gateway) addIngressCertificates(r *route, listeners []*listener) {
 	for i, entry := range r.tls {
 		warn := func(p *problem) {
 			if p != nil {
-				g.statusOf(r.ref.Kind, r.object).addWarning("tls[%d]: %s", i, p.message)
+				g.ensureStatus(r.ref.Kind, r.object).addWarning("tls[%d]: %s", i, p.message)
 			}
 		}
 
@@ -244,7 +244,7 @@ func (g *gateway) assignCertificateOnListeners(
 ) (failed *problem) {
 	found := false
 	for _, l := range listeners {
-		canHaveCertificate := l.port.Protocol == "HTTPS" && l.isUsable() && (l.automatic || pair != nil)
+		canHaveCertificate := l.port.Protocol == "HTTPS" && l.isUsable() && (l.obtainsCertificates || pair != nil)
 		if canHaveCertificate && hostCovers(l.host, host) && g.isMostSpecificFor(l, host) {
 			found = true
 			failed = cmp.Or(failed, g.assignCertificate(owner, hostOnPort{host, l.port}, pair))

@@ -20,17 +20,17 @@ import (
 // listener is a listener of a Gateway or of a ListenerSet, with the results of its translation.
 type listener struct {
 	*gatewayv1.Listener
-	owner     object.Ref // the Gateway or a ListenerSet
-	host      string     // "" for all hosts
-	port      Port       // zero if none could be assigned
-	kinds     []string
-	automatic bool  // whether DGate obtains its certificates
-	attached  int32 // the number of attached routes
+	owner               object.Ref // the Gateway or a ListenerSet
+	host                string     // "" for all hosts
+	port                Port       // zero if none could be assigned
+	allowedKinds        []string
+	obtainsCertificates bool  // whether DGate obtains its certificates
+	attachedRoutes      int32 // the number of attached routes
 
 	// With one of these problems, it serves no routes.
 	refused, noCertificate *problem
 	// These problems concern only one of its certificates or route kinds.
-	badCertificate, badKinds *problem
+	badCertificate, badRouteKinds *problem
 }
 
 var routeKinds = []string{"HTTPRoute", "GRPCRoute"}
@@ -51,14 +51,14 @@ func newListener(owner object.Ref, spec *gatewayv1.Listener, siblings []gatewayv
 
 	requested := ptr.Deref(l.AllowedRoutes, gatewayv1.AllowedRoutes{}).Kinds
 	if len(requested) == 0 {
-		l.kinds = routeKinds
+		l.allowedKinds = routeKinds
 	}
 	for i, kind := range requested {
 		isGatewayAPIGroup := stringOr(kind.Group, gatewayv1.GroupName) == gatewayv1.GroupName
 		if isGatewayAPIGroup && slices.Contains(routeKinds, string(kind.Kind)) {
-			l.kinds = appendUnique(l.kinds, string(kind.Kind))
+			l.allowedKinds = appendUnique(l.allowedKinds, string(kind.Kind))
 		} else {
-			l.badKinds = problemf("InvalidRouteKinds", "allowedRoutes.kinds[%d] must be HTTPRoute or GRPCRoute", i)
+			l.badRouteKinds = problemf("InvalidRouteKinds", "allowedRoutes.kinds[%d] must be HTTPRoute or GRPCRoute", i)
 		}
 	}
 	return l
@@ -84,7 +84,7 @@ func (l *listener) status(gatewayProblem *problem) ListenerStatus {
 
 	conditions := []Condition{
 		newCondition("Accepted", refused),
-		newCondition("ResolvedRefs", badCertificate, l.badKinds.withPlace(l.place())),
+		newCondition("ResolvedRefs", badCertificate, l.badRouteKinds.withPlace(l.place())),
 		newCondition("Programmed", notServedReason),
 	}
 	if hasConflict {
@@ -92,7 +92,7 @@ func (l *listener) status(gatewayProblem *problem) ListenerStatus {
 			Type: "Conflicted", True: true, Reason: refused.reason, Message: refused.message,
 		})
 	}
-	return ListenerStatus{Name: string(l.Name), Kinds: l.kinds, AttachedRoutes: l.attached, Conditions: conditions}
+	return ListenerStatus{Name: string(l.Name), Kinds: l.allowedKinds, AttachedRoutes: l.attachedRoutes, Conditions: conditions}
 }
 
 // admits reports whether a listener allows routes of a kind and namespace. An Ingress counts as an HTTPRoute.
@@ -100,7 +100,7 @@ func (g *gateway) admits(l *listener, route object.Ref) bool {
 	if route.Kind == "Ingress" {
 		route.Kind = "HTTPRoute"
 	}
-	if !slices.Contains(l.kinds, route.Kind) {
+	if !slices.Contains(l.allowedKinds, route.Kind) {
 		return false
 	}
 

@@ -17,7 +17,7 @@ func (t *translation) attachListenerSets() {
 		parent := parentOf(set.Namespace, gatewayv1.ParentReference{
 			Group: to.Group, Kind: to.Kind, Namespace: to.Namespace, Name: to.Name,
 		})
-		if g := t.parents[parent]; g != nil && parent == g.Ref {
+		if g := t.gatewaysByParent[parent]; g != nil && parent == g.Ref {
 			g.attachSet(set)
 		}
 	}
@@ -26,8 +26,8 @@ func (t *translation) attachListenerSets() {
 // attachSet adds the listeners of a ListenerSet, if the Gateway allows its namespace.
 func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 	ref := object.RefOf("ListenerSet", set)
-	status := g.statusOf("ListenerSet", set)
-	g.parents[ref] = g
+	status := g.ensureStatus("ListenerSet", set)
+	g.gatewaysByParent[ref] = g
 	status.Gateway = g.Ref
 
 	namespaces := ptr.Deref(g.Object.Spec.AllowedListeners, gatewayv1.AllowedListeners{}).Namespaces

@@ -14,17 +14,17 @@ import (
 
 // match selects requests in DGate's terms.
 type match struct {
-	patterns []string
-	when     string
+	patterns  []string
+	condition string
 	// rank orders the matches that share a host and a pattern: the lowest wins. DGate orders hosts and patterns as the
 	// Gateway API does.
 	rank string
 	// caseInsensitivePrefix is the literal start of a case-insensitive expression for the path.
-	anyCaseStart string
+	caseInsensitivePrefix string
 	// invalid is set if a part could not be translated. The match is then wider than it was meant to be.
 	invalid *problem
-	// keepsRank is set if an invalid match must not leave its requests to the valid ones below it.
-	keepsRank bool
+	// keepsRankIfInvalid is set if an invalid match must not leave its requests to the valid ones below it.
+	keepsRankIfInvalid bool
 }
 
 // The first character of a rank.
@@ -42,14 +42,14 @@ var (
 	literalPath = strings.NewReplacer("*", "%2A", "{", "%7B", "}", "%7D")
 	// literalBraces respells the braces that [regexp.QuoteMeta] has escaped, because a condition may not contain any.
 	literalBraces = strings.NewReplacer(`\{`, `\x7b`, `\}`, `\x7d`)
-	// placeholderName matches the names of headers and parameters that fit into a placeholder.
-	placeholderName = regexp.MustCompile(`^[\w.-]+$`)
-	// literalStart matches the plain text at the start of a regular expression, which need not be valid.
-	literalStart = regexp.MustCompile(`^[\w/~-]*`)
+	// placeholderSafeName matches the names of headers and parameters that fit into a placeholder.
+	placeholderSafeName = regexp.MustCompile(`^[\w.-]+$`)
+	// literalPrefixPattern matches the plain text at the start of a regular expression, which need not be valid.
+	literalPrefixPattern = regexp.MustCompile(`^[\w/~-]*`)
 )
 
 // newMatch translates a match of an HTTPRoute. Everything that the path patterns cannot express becomes a term of the
-// condition m.when.
+// condition m.condition.
 func newMatch(spec gatewayv1.HTTPRouteMatch) match {
 	var m match
 	var terms, headerNames, paramNames []string
@@ -78,7 +78,7 @@ func newMatch(spec gatewayv1.HTTPRouteMatch) match {
 	}
 
 	slices.Sort(terms)
-	m.when = allOf(terms...)
+	m.condition = allOf(terms...)
 
 	// The rank has four characters, and the lowest rank wins. setPath has set the first. Next, a match with a method
 	// wins, then one with more headers, then one with more parameters. The counts are therefore subtracted from 'z'.
@@ -101,14 +101,14 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 			withoutFlag = strings.TrimPrefix(withoutFlag, "^")
 		}
 
-		// Find the literal text with which all matching paths begin. literalStart estimates it for an invalid
+		// Find the literal text with which all matching paths begin. literalPrefixPattern estimates it for an invalid
 		// expression.
-		literalPrefix := literalStart.FindString(withoutFlag)
+		literalPrefix := literalPrefixPattern.FindString(withoutFlag)
 		if compiled, err := regexp.Compile(withoutFlag); err == nil {
 			literalPrefix, _ = compiled.LiteralPrefix()
 		}
 		if ignoresCase && len(literalPrefix) > len("/") {
-			m.anyCaseStart = literalPrefix
+			m.caseInsensitivePrefix = literalPrefix
 		}
 
 		// The expression competes with path prefixes as if it were its literal start.
@@ -116,7 +116,7 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 		m.patterns = []string{"/" + literalPattern(strings.TrimPrefix(literalPrefix, "/")) + "*"}
 
 		// expressionTerm returns "" for an invalid expression, and then only the literal start is tested.
-		return cmp.Or(m.expressionTerm("path_regexp(", kind, value), m.startCondition())
+		return cmp.Or(m.expressionTerm("path_regexp(", kind, value), m.prefixCondition())
 	default:
 		if kind != "PathPrefix" {
 			m.invalid = unsupportedf("path.type must be PathPrefix, Exact or RegularExpression")
@@ -143,7 +143,7 @@ func literalPattern(path string) string {
 // headerTerm returns the condition for a header. kind is Exact or RegularExpression.
 func (m *match) headerTerm(name, kind, value string) string {
 	// Go keeps Host apart from the other headers, so only the matcher sees it.
-	if isPlainValue(kind, value) && placeholderName.MatchString(name) && name != "host" {
+	if isPlainValue(kind, value) && placeholderSafeName.MatchString(name) && name != "host" {
 		return fmt.Sprintf("{header.%s} == %q", name, value)
 	}
 	return m.expressionTerm(fmt.Sprintf("header_regexp(%q, ", name), kind, value)
@@ -151,7 +151,7 @@ func (m *match) headerTerm(name, kind, value string) string {
 
 // queryTerm returns the condition for a query parameter. If DGate cannot express it, the match becomes invalid.
 func (m *match) queryTerm(name, kind, value string) string {
-	switch fitsPlaceholder := placeholderName.MatchString(name); {
+	switch fitsPlaceholder := placeholderSafeName.MatchString(name); {
 	case fitsPlaceholder && isPlainValue(kind, value):
 		return fmt.Sprintf("{query.%s} == %q", name, value)
 	case fitsPlaceholder:

@@ -36,11 +36,11 @@ const offlineSecret = "this-stand-in-is-not-the-value-of-the-secret-and-must-nev
 // middleware is a Middleware, bound to one Gateway. The routes of all Kubernetes namespaces share the Gateway's DGate
 // namespace, so each name in a step is replaced by one that begins with the Middleware's own namespace.
 type middleware struct {
-	gateway *gateway
-	ref     object.Ref
-	steps   []fields
-	needs   []*Resource
-	edition int
+	gateway         *gateway
+	ref             object.Ref
+	steps           []fields
+	neededResources []*Resource
+	edition         int
 	// sources has the code of its modules by their names. An entry of lastValidSources replaces the ConfigMap's code.
 	sources, lastValidSources map[string]string
 	// revision changes with the modules and secrets. See [revisionTags].
@@ -123,7 +123,7 @@ func (m *middleware) bindStep(step fields) *problem {
 	}
 
 	policy := policyNames[0]
-	if !slices.Contains(confinedPolicies, policy) && !m.gateway.trusts(m.ref.Namespace) {
+	if !slices.Contains(confinedPolicies, policy) && !m.gateway.trustsNamespace(m.ref.Namespace) {
 		return unsupportedf(
 			"%s needs %s in gateway.trustedNamespaces of the Gateway's Middleware; other namespaces can use %s",
 			policy, m.ref.Namespace, strings.Join(confinedPolicies, ", "),
@@ -238,9 +238,9 @@ func (m *middleware) bindModule(stepOrOptions fields) *problem {
 		body["moduleType"] = "javascript"
 	}
 
-	module := m.gateway.namedResource("module", moduleName, ref, body)
+	module := m.gateway.buildResource("module", moduleName, ref, body)
 	stepOrOptions["module"] = module.Name
-	m.needs = append(m.needs, module)
+	m.neededResources = append(m.neededResources, module)
 	m.revision += module.Digest.shortHex()
 	options, _ := stepOrOptions["options"].(fields)
 	return m.bindSecret(options).withPlace("options")
@@ -258,7 +258,7 @@ func (m *middleware) bindSecret(options fields) *problem {
 	}
 
 	value := offlineSecret
-	if !m.gateway.Offline {
+	if !m.gateway.WithoutSecrets {
 		secret := getObject[*corev1.Secret](m.gateway.translation, ref)
 		if secret == nil || len(secret.Data[key]) == 0 {
 			return unsupportedf("secret: there is no %s with the key %s", ref, key)
@@ -271,8 +271,8 @@ func (m *middleware) bindSecret(options fields) *problem {
 		m.revision += secret.ResourceVersion
 	}
 
-	secret := m.gateway.namedResource("secret", secretName, ref, fields{"data": value})
+	secret := m.gateway.buildResource("secret", secretName, ref, fields{"data": value})
 	options["secret"] = secret.Name
-	m.needs = append(m.needs, secret)
+	m.neededResources = append(m.neededResources, secret)
 	return nil
 }

@@ -24,13 +24,13 @@ type nginxIngress struct {
 
 // nginxHost is what the Ingresses of a host have in common, because ingress-nginx merges them into one server block.
 type nginxHost struct {
-	name  string
-	tls   bool
-	regex bool // all its paths are case-insensitive expressions
-	paths []*nginxPath
+	name      string
+	hasTLS    bool
+	usesRegex bool // all its paths are case-insensitive expressions
+	paths     []*nginxPath
 
 	// unsupportedGuard is set while an Ingress is refused for an annotation that guards the whole host.
-	lostGuard *problem
+	unsupportedGuard *problem
 }
 
 // nginxPath is a path or the default backend of an Ingress.
@@ -51,7 +51,7 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 	n.nginxValues = annotations.values
 	r.invalid = cmp.Or(annotations.problem(), checkForwardedFor(class))
 	for _, name := range annotations.unknown {
-		g.statusOf("Ingress", n.Ingress).addWarning("the annotation %s is ignored, as it was by ingress-nginx", name)
+		g.ensureStatus("Ingress", n.Ingress).addWarning("the annotation %s is ignored, as it was by ingress-nginx", name)
 	}
 
 	listeners := g.attach(r, r.parents[0]).listeners
@@ -65,8 +65,8 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 		}
 
 		n.hosts = append(n.hosts, host)
-		if guardAnnotation := annotations.lostHostGuard(); guardAnnotation != "" && host.lostGuard == nil {
-			host.lostGuard = unsupportedf(
+		if guardAnnotation := annotations.refusedHostGuard(); guardAnnotation != "" && host.unsupportedGuard == nil {
+			host.unsupportedGuard = unsupportedf(
 				"requests get 500, because %s guards the whole host with %s, which DGate does not implement: "+
 					"protect each Ingress of the host in another way, and then remove or ignore that annotation",
 				r.ref, guardAnnotation,
@@ -74,7 +74,7 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 		}
 
 		for _, entry := range n.Spec.TLS {
-			host.tls = host.tls || len(tlsHosts(entry, group)) > 0
+			host.hasTLS = host.hasTLS || len(tlsHosts(entry, group)) > 0
 		}
 		for i := range group.rules {
 			p := &nginxPath{
@@ -83,7 +83,7 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 			p.Path = cmp.Or(p.Path, "/")
 			group.rules[i].nginx = p
 			host.paths = append(host.paths, p)
-			host.regex = host.regex || p.isExpression()
+			host.usesRegex = host.usesRegex || p.isExpression()
 		}
 	}
 	return n
@@ -107,7 +107,7 @@ func (p *nginxPath) isExpression() bool {
 
 // applyAnnotations gives the rules the matches of ingress-nginx, and adds the redirects that annotations ask for.
 func (n *nginxIngress) applyAnnotations() {
-	n.route.unserved = n.checkPathless()
+	n.route.pathlessProblem = n.checkPathless()
 
 	for i, group := range n.route.ruleGroups {
 		for j := range group.rules {
@@ -116,7 +116,7 @@ func (n *nginxIngress) applyAnnotations() {
 			// If DGate does not implement an annotation that guards the whole host, all rules of the host respond with
 			// 500, except those that renew certificates.
 			if !servesACMEChallenge(r.Matches) {
-				r.invalid = cmp.Or(n.hosts[i].lostGuard, r.invalid)
+				r.invalid = cmp.Or(n.hosts[i].unsupportedGuard, r.invalid)
 			}
 		}
 		if n.route.invalid != nil {
@@ -138,7 +138,7 @@ func (n *nginxIngress) applyAnnotations() {
 			n.gateway.nginxHosts[otherHost] == nil {
 			step := fields{"redirect": fields{"host": host.name, "status": http.StatusPermanentRedirect}}
 			r := n.redirectRule("from-to-www-redirect", &nginxHost{}, gatewayv1.PathMatchPathPrefix, step)
-			r.lastResort = true
+			r.isLastResort = true
 			hostnames := []gatewayv1.Hostname{gatewayv1.Hostname(otherHost)}
 			n.route.ruleGroups = append(n.route.ruleGroups, ruleGroup{hostnames: hostnames, rules: []rule{r}})
 		}
@@ -171,7 +171,7 @@ func (n *nginxIngress) warnOfPathlessHosts() {
 
 	for _, s := range n.route.ruleGroups {
 		if len(s.rules) == 0 {
-			status := n.gateway.statusOf("Ingress", n.Ingress)
+			status := n.gateway.ensureStatus("Ingress", n.Ingress)
 			status.addWarning("its redirect has no effect on %s without a path: add the path /", s.hostnames)
 		}
 	}
@@ -190,7 +190,7 @@ func (n *nginxIngress) matchLikeNginx(r *rule) {
 	if p.redirect != nil {
 		r.BackendRefs = nil // it often names a Service that does not exist
 	}
-	if r.place == defaultBackend || p.Backend.Service == nil {
+	if r.place == defaultBackendPlace || p.Backend.Service == nil {
 		return
 	}
 
@@ -198,10 +198,10 @@ func (n *nginxIngress) matchLikeNginx(r *rule) {
 	r.invalid = nil
 	// An Ingress with the annotation canary is refused, but must leave the requests to the Ingress that has the same
 	// paths.
-	r.lastResort = n.Annotations[nginxPrefix+"canary"] == "true"
+	r.isLastResort = n.Annotations[nginxPrefix+"canary"] == "true"
 	pathType := stringOr(p.PathType, "Prefix")
 	switch {
-	case p.host.regex:
+	case p.host.usesRegex:
 		r.matches = []match{p.expressionMatch(p.Path)}
 		if pathType == "Prefix" && !p.isExpression() && !strings.HasSuffix(p.Path, "/") {
 			r.matches = append(r.matches, p.expressionMatch(p.Path+"/")) // it is longer, and so ranks higher
@@ -213,7 +213,7 @@ func (n *nginxIngress) matchLikeNginx(r *rule) {
 		}
 		r.matches = []match{m}
 		if strings.ContainsAny(p.Path, "*([|$") {
-			status := n.gateway.statusOf("Ingress", n.Ingress)
+			status := n.gateway.ensureStatus("Ingress", n.Ingress)
 			status.addWarning("the path %s is literal without %suse-regex", p.Path, nginxPrefix)
 		}
 	}
@@ -232,9 +232,9 @@ func (p *nginxPath) expressionMatch(path string) match {
 	// The Ingress may have a guard, which a rule with a shorter path may lack, and it is unknown which requests the
 	// invalid expression means. So the invalid rule takes all requests that it could match, at its usual rank.
 	if invalid != nil {
-		m = prefixExpression(certainStart(path))
+		m = prefixExpression(requiredPrefix(path))
 		m.invalid = invalid
-		m.keepsRank = true
+		m.keepsRankIfInvalid = true
 	}
 
 	position := 0 // among the host's paths of the same length, in reverse alphabetical order
@@ -256,9 +256,9 @@ func prefixExpression(expression string) match {
 	return newMatch(gatewayv1.HTTPRouteMatch{Path: pathMatch(gatewayv1.PathMatchRegularExpression, "(?i)"+expression)})
 }
 
-// certainStart returns the literal start of an expression, without a last character that is optional.
-func certainStart(expression string) string {
-	start := literalStart.FindString(expression)
+// requiredPrefix returns the literal start of an expression, without a last character that is optional.
+func requiredPrefix(expression string) string {
+	start := literalPrefixPattern.FindString(expression)
 	rest := expression[len(start):]
 	if start != "" && strings.IndexAny(rest, "?*{") == 0 {
 		return start[:len(start)-1]

@@ -105,9 +105,9 @@ var nginxTable = []valueSyntax{
 	},
 }
 
-// unimplemented has the other annotations of ingress-nginx. That project is retired, so no more will be added. The last
-// line has those that only its releases before 1.12 read.
-var unimplemented = []string{
+// unimplementedAnnotations has the other annotations of ingress-nginx. That project is retired, so no more will be
+// added. The last line has those that only its releases before 1.12 read.
+var unimplementedAnnotations = []string{
 	"affinity-canary-behavior", "auth-keepalive-share-vars", "auth-proxy-set-headers", "auth-snippet",
 	"auth-tls-error-page", "auth-tls-match-cn", "auth-tls-pass-certificate-to-upstream", "auth-tls-secret",
 	"auth-tls-verify-client", "auth-tls-verify-depth", "canary-by-cookie", "canary-by-header",

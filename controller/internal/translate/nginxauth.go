@@ -77,7 +77,7 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	g := p.ingress.gateway
 	hosts := splitList(p.ingress.class.Annotations[authHostsAnnotation])
 	isListed := slices.Contains(hosts, target.Host) || slices.Contains(hosts, target.Hostname())
-	mayReachAnywhere := isListed || g.trusts(from.Namespace)
+	mayReachAnywhere := isListed || g.trustsNamespace(from.Namespace)
 
 	settings := forwarding{
 		protocol: strings.ToUpper(target.Scheme),
@@ -101,7 +101,7 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	case mayReachAnywhere:
 		origin := target.Scheme + "://" + target.Host
 		body := serviceBody{URLs: []string{origin}, Retries: 1, HideDGateHeaders: true}
-		return []*Resource{g.namedResource("service", "auth-"+digestOf(origin).longHex(), g.Ref, body)}, nil
+		return []*Resource{g.buildResource("service", "auth-"+digestOf(origin).longHex(), g.Ref, body)}, nil
 	default:
 		return nil, problemf(
 			"RefNotPermitted",

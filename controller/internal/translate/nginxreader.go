@@ -61,11 +61,11 @@ func readNginxAnnotations(ingress, class object.Object) *nginxAnnotations {
 	for _, name := range slices.Sorted(maps.Keys(r.annotations)) {
 		domain, shortName, _ := strings.Cut(name, "/")
 		switch {
-		case isHarmless(name), slices.Contains(r.ignored, name): // skipped
+		case isHarmlessAnnotation(name), slices.Contains(r.ignored, name): // skipped
 		case domain+"/" == nginxPrefix:
-			r.readCurrent(name, shortName)
+			r.readWithNginxPrefix(name, shortName)
 		case domain+"/" == olderNginxPrefix:
-			r.readOlder(name, shortName)
+			r.readWithOlderPrefix(name, shortName)
 		case domain == object.Group, foreignGuard.MatchString(name):
 			r.refuse(name)
 		}
@@ -75,13 +75,13 @@ func readNginxAnnotations(ingress, class object.Object) *nginxAnnotations {
 	return r
 }
 
-// readCurrent reads an annotation with the prefix of ingress-nginx.
-func (r *nginxAnnotations) readCurrent(name, shortName string) {
+// readWithNginxPrefix reads an annotation with the prefix of ingress-nginx.
+func (r *nginxAnnotations) readWithNginxPrefix(name, shortName string) {
 	switch syntax := syntaxOf(shortName); {
 	case syntax != nil:
 		r.readValue(name, shortName, syntax)
 	case shortName == "auth-snippet" && strings.TrimSpace(r.annotations[name]) == authentikSnippet: // ignored
-	case slices.Contains(unimplemented, shortName):
+	case slices.Contains(unimplementedAnnotations, shortName):
 		r.refuse(name)
 	case !listsAnnotation(r.ignored, name):
 		r.unknown = append(r.unknown, name)
@@ -91,7 +91,7 @@ func (r *nginxAnnotations) readCurrent(name, shortName string) {
 // readWithOlderPrefix reads an annotation with the prefix ingress.kubernetes.io/. By default, ingress-nginx ignores
 // these, so Helm charts still carry values that would break their application if they took effect. But an annotation
 // that keeps clients out is never dropped, because the flag --annotations-prefix may have selected that prefix.
-func (r *nginxAnnotations) readOlder(name, shortName string) {
+func (r *nginxAnnotations) readWithOlderPrefix(name, shortName string) {
 	syntax := syntaxOf(shortName)
 	_, hasNewer := r.annotations[nginxPrefix+shortName]
 
@@ -159,8 +159,8 @@ func (r *nginxAnnotations) problem() *problem {
 	return unsupportedf("%s", strings.Join(messages, "; "))
 }
 
-// lostHostGuard returns a refused annotation that has guarded all Ingresses of the host, or "".
-func (r *nginxAnnotations) lostHostGuard() string {
+// refusedHostGuard returns a refused annotation that has guarded all Ingresses of the host, or "".
+func (r *nginxAnnotations) refusedHostGuard() string {
 	for _, name := range r.refused {
 		value := strings.TrimSpace(r.annotations[name])
 		if guardOfHost.MatchString(name) && value != "" && value != "off" {

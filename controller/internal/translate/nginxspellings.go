@@ -10,10 +10,10 @@ import (
 // to another Service. DGate matches a path as it was sent, and rejects another spelling only if that would avoid a step
 // of the path's owner. So such a path gets a step of its own, which does nothing.
 
-// otherSpellingSteps returns such a step for this path and for each wider one around it that needs one. Without the
-// steps of the wider ones, a request could be rejected because one of its spellings belongs to them.
-func (p *nginxPath) otherSpellingSteps() (steps []fields) {
-	if p.host.regex { // expressions see the path as nginx does
+// stepsRejectingOtherSpellings returns such a step for this path and for each wider one around it that needs one.
+// Without the steps of the wider ones, a request could be rejected because one of its spellings belongs to them.
+func (p *nginxPath) stepsRejectingOtherSpellings() (steps []fields) {
+	if p.host.usesRegex { // expressions see the path as nginx does
 		return nil
 	}
 

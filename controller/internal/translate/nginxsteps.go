@@ -33,7 +33,7 @@ func caddyStep(format string, args ...any) fields {
 // servesChallenge is true for a rule that serves ACME challenges, which gets no login.
 func (p *nginxPath) stepsBefore(a *action, servesChallenge bool) []fields {
 	values := p.ingress.nginxValues
-	steps := append(forwardedSteps(), p.otherSpellingSteps()...)
+	steps := append(forwardedSteps(), p.stepsRejectingOtherSpellings()...)
 	if p.redirect != nil { // a path that only redirects needs no other steps
 		return steps
 	}
@@ -42,10 +42,10 @@ func (p *nginxPath) stepsBefore(a *action, servesChallenge bool) []fields {
 		steps = append(steps, caddyStep("request_header X-Forwarded-For {client_ip}"))
 	}
 
-	if values.boolOr("force-ssl-redirect", false) || (p.host.tls && values.boolOr("ssl-redirect", true)) {
+	if values.boolOr("force-ssl-redirect", false) || (p.host.hasTLS && values.boolOr("ssl-redirect", true)) {
 		steps = slices.Insert(steps, 0, fields{
 			"redirect": fields{"scheme": "https", "status": http.StatusPermanentRedirect},
-			"when":     "!" + overHTTPS + " && !path('" + challengePath + "*')",
+			"when":     "!" + overHTTPS + " && !path('" + acmeChallengePath + "*')",
 		})
 	}
 
@@ -194,7 +194,7 @@ func (p *nginxPath) cookieStep() fields {
 	values := p.ingress.nginxValues
 	// The cookie is limited to the rule's path, unless that path is a regular expression.
 	path := "/"
-	if literalStart.FindString(p.Path) == p.Path {
+	if literalPrefixPattern.FindString(p.Path) == p.Path {
 		path = p.Path
 	}
 
@@ -239,7 +239,7 @@ func (n *nginxIngress) forwarding() forwarding {
 	if host := values["upstream-vhost"]; host != "" {
 		f.headers = []gatewayv1.HTTPHeader{{Name: "Host", Value: host}}
 	}
-	f.firstForwardedFor = n.forwardsOnlyClient()
+	f.keepsOnlyFirstForwardedFor = n.forwardsOnlyClient()
 	if values["affinity"] != "" {
 		f.cookie = values.cookieName()
 	}

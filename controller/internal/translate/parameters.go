@@ -55,8 +55,8 @@ func (g *gateway) addNamespace() {
 		g.settings.SafeDefaults = false
 		namespace := g.namespaceResource(
 			[]fields{errorStep(http.StatusInternalServerError)},
-			reasonTags(g.closedBecause)...)
-		namespace.Filler = true
+			faultTags(g.closedBecause)...)
+		namespace.IsFiller = true
 		g.addResources(namespace)
 	}
 }
@@ -70,7 +70,7 @@ func (g *gateway) useParameters(parameters *object.Middleware, bound *middleware
 	}
 
 	namespace := g.namespaceResource(slices.Concat(g.misdirectionSteps(), bound.steps), revisionTags(bound.revision)...)
-	if invalid := cmp.Or(bound.invalid, g.earlierRejection(bound.needs...), g.earlierRejection(namespace)); invalid != nil {
+	if invalid := cmp.Or(bound.invalid, g.earlierRejection(bound.neededResources...), g.earlierRejection(namespace)); invalid != nil {
 		return invalid
 	}
 
@@ -80,13 +80,13 @@ func (g *gateway) useParameters(parameters *object.Middleware, bound *middleware
 	if g.settings.SafeDefaults {
 		g.settingsRevision = digestOf(string(parameters.Spec.Use)).shortHex()
 	}
-	g.addResources(bound.needs...)
+	g.addResources(bound.neededResources...)
 	g.addResources(namespace)
 
-	if g.settings.KeepServing && !g.Offline {
+	if g.settings.KeepServing && !g.WithoutSecrets {
 		content := lastValid{Name: parameters.Name, UID: parameters.UID, Spec: parameters.Spec, Sources: bound.sources}
 		payload := append([]byte(lastValidPrefix), encode(content)...)
-		record := g.namedResource(
+		record := g.buildResource(
 			"module",
 			LastValidModule,
 			bound.ref,
@@ -104,7 +104,7 @@ func (g *gateway) useParameters(parameters *object.Middleware, bound *middleware
 // useLastValid binds the recorded steps again, with the present trust and Secrets, and reports whether they are valid.
 func (g *gateway) useLastValid(edited *object.Middleware) bool {
 	var last lastValid
-	err := json.Unmarshal(bytes.TrimPrefix(g.LastValid[g.Namespace], []byte(lastValidPrefix)), &last)
+	err := json.Unmarshal(bytes.TrimPrefix(g.LastValidMiddleware[g.Namespace], []byte(lastValidPrefix)), &last)
 	if err != nil || last.Name != edited.Name || last.UID != edited.UID || last.Spec.Gateway == nil {
 		return false
 	}
@@ -124,9 +124,9 @@ func (g *gateway) namespaceResource(steps []fields, tags ...string) *Resource {
 	if len(steps) > 0 {
 		body["use"] = steps
 	}
-	return g.namedResource("namespace", g.Namespace, g.Ref, body, tags...)
+	return g.buildResource("namespace", g.Namespace, g.Ref, body, tags...)
 }
 
-func (g *gateway) trusts(namespace string) bool {
+func (g *gateway) trustsNamespace(namespace string) bool {
 	return slices.Contains(g.settings.TrustedNamespaces, namespace)
 }

@@ -48,13 +48,13 @@ func (g *gateway) resolveCell(at cell, competitors []*routeDraft) {
 	var used, shared portSet // the ports of at least one, and of several, conditional drafts
 	for _, draft := range competitors {
 		// An earlier draft takes the requests on its ports if it has the same condition, or none.
-		takenPorts := portsByCondition[""] | portsByCondition[draft.when]
+		takenPorts := portsByCondition[""] | portsByCondition[draft.condition]
 		if draft.ports&^takenPorts == 0 {
-			draft.lost = append(draft.lost, at)
+			draft.lostCells = append(draft.lostCells, at)
 			continue
 		}
-		portsByCondition[draft.when] |= draft.ports
-		if draft.when != "" || g.portCondition(draft.ports) != "" {
+		portsByCondition[draft.condition] |= draft.ports
+		if draft.condition != "" || g.portCondition(draft.ports) != "" {
 			conditional = append(conditional, draft)
 			shared |= used & draft.ports
 			used |= draft.ports
@@ -62,21 +62,21 @@ func (g *gateway) resolveCell(at cell, competitors []*routeDraft) {
 	}
 
 	for _, draft := range conditional {
-		draft.contested = draft.contested || (draft.ports&shared != 0)
+		draft.needsOrderedName = draft.needsOrderedName || (draft.ports&shared != 0)
 	}
 }
 
 // addRoutesOfDraft adds one DGate route for a draft, or one for each pattern if these differ in their hosts or
 // rewrites.
 func (g *gateway) addRoutesOfDraft(draft *routeDraft) {
-	if draft.lost == nil && draft.action.rewrite == nil {
+	if draft.lostCells == nil && draft.action.pathRewrite == nil {
 		g.addDGateRoute(draft, draft.hosts, draft.patterns)
 		return
 	}
 
 	for _, pattern := range draft.patterns {
 		hosts := slices.DeleteFunc(slices.Clone(draft.hosts), func(host string) bool {
-			return slices.Contains(draft.lost, cell{host, pattern})
+			return slices.Contains(draft.lostCells, cell{host, pattern})
 		})
 		if len(hosts) > 0 {
 			g.addDGateRoute(draft, hosts, []string{pattern})
@@ -85,8 +85,8 @@ func (g *gateway) addRoutesOfDraft(draft *routeDraft) {
 
 	// Warn if the draft has lost all its cells. That is expected of error routes and fallbacks, whose ranks are
 	// rankWidened or greater.
-	if len(draft.lost) == len(draft.hosts)*len(draft.patterns) && draft.rank < rankWidened {
-		g.statusOf(draft.route.ref.Kind, draft.route.object).addWarning(
+	if len(draft.lostCells) == len(draft.hosts)*len(draft.patterns) && draft.rank < rankWidened {
+		g.ensureStatus(draft.route.ref.Kind, draft.route.object).addWarning(
 			"a rule for %s%s gets no requests on %s, because an older route or an earlier rule has the same match",
 			draft.hosts[0], draft.patterns[0], g.Ref,
 		)
@@ -103,21 +103,21 @@ func (g *gateway) addDGateRoute(draft *routeDraft, hosts, patterns []string) {
 		Hosts []string `json:"hosts,omitempty"`
 		Paths []string `json:"paths"`
 		When  string   `json:"when,omitempty"`
-	}{Hosts: hosts, Paths: patterns, When: allOf(g.portCondition(draft.ports), draft.when)})
+	}{Hosts: hosts, Paths: patterns, When: allOf(g.portCondition(draft.ports), draft.condition)})
 
 	// The name depends on what the route matches, so editing its action keeps its statistics.
 	name := draft.namePrefix() + "-" + digestOf(string(matchJSON)).shortHex()
-	body := joinObjects(matchJSON, draft.body)
-	if draft.action.rewrite != nil {
-		body = joinObjects(body, encode(fields{"rewrite": rewriteFor(patterns[0], draft.action.rewrite)}))
+	body := joinObjects(matchJSON, draft.actionJSON)
+	if draft.action.pathRewrite != nil {
+		body = joinObjects(body, encode(fields{"rewrite": rewriteFor(patterns[0], draft.action.pathRewrite)}))
 	}
 
-	tags := append(revisionTags(draft.action.revision), reasonTags(draft.fault)...)
+	tags := append(revisionTags(draft.action.revision), faultTags(draft.fault)...)
 	resource := newResource(g.Namespace, Key{Kind: "route", Name: name}, draft.route.ref, body, tags...)
-	resource.Cause = draft.cause
-	resource.Filler = draft.action.filler
+	resource.RejectionKey = draft.rejectionKey
+	resource.IsFiller = draft.action.isFiller
 
-	g.addResources(draft.action.needs...)
+	g.addResources(draft.action.neededResources...)
 	g.addResources(resource)
 }
 
@@ -128,7 +128,7 @@ func (c *routeDraft) namePrefix() string {
 	if c.rank == rankNoRoute {
 		return "no-route" // sorts after all ranks
 	}
-	if !c.contested {
+	if !c.needsOrderedName {
 		return name
 	}
 	created := max(c.route.object.GetCreationTimestamp().Unix(), 0)

@@ -32,13 +32,13 @@ type Resource struct {
 	Body json.RawMessage
 	// Digest is that of Body.
 	Digest Digest
-	// Cause is the key under which to report a rejection in [Input.Rejected]. All routes that come from one match of a
-	// rule have the same.
-	Cause  Digest
-	Source object.Ref
-	// Filler marks a route or namespace that only responds with 404 or 500. DGate takes its step for a possible
+	// RejectionKey is the key under which to report a rejection in [Input.Rejected]. All routes that come from one
+	// match of a rule have the same.
+	RejectionKey Digest
+	Source       object.Ref
+	// IsFiller marks a route or namespace that only responds with 404 or 500. DGate takes its step for a possible
 	// guard, and warns whenever a real route replaces it.
-	Filler bool
+	IsFiller bool
 
 	backend Backend // of a service
 }
@@ -60,8 +60,8 @@ func (d Digest) shortHex() string { return hex.EncodeToString(d[:4]) }
 // longHex is for names for which an attacker must not be able to find a collision.
 func (d Digest) longHex() string { return hex.EncodeToString(d[:16]) }
 
-// Shorten returns a name of at most limit bytes. Different names stay different.
-func Shorten(name string, limit int) string {
+// ShortenName returns a name of at most limit bytes. Different names stay different.
+func ShortenName(name string, limit int) string {
 	if len(name) <= limit {
 		return name
 	}
@@ -83,12 +83,12 @@ func encode(value any) []byte {
 
 // newResource builds a resource from its name and a JSON object with its other fields.
 func newResource(namespace string, key Key, source object.Ref, otherFields []byte, tags ...string) *Resource {
-	key.Name = Shorten(key.Name, maxNameLength)
+	key.Name = ShortenName(key.Name, maxNameLength)
 	if key.Kind == "namespace" {
 		namespace = ""
 	}
 	if source.Kind != "" {
-		tags = append([]string{Shorten("kubernetes:"+source.Kind+"/"+source.Key(), maxNameLength)}, tags...)
+		tags = append([]string{ShortenName("kubernetes:"+source.Kind+"/"+source.Key(), maxNameLength)}, tags...)
 	}
 
 	body := joinObjects(encode(struct {
@@ -97,7 +97,7 @@ func newResource(namespace string, key Key, source object.Ref, otherFields []byt
 		Tags      []string `json:"tags,omitempty"`
 	}{key.Name, namespace, tags}), otherFields)
 	digest := sha256.Sum256(body)
-	return &Resource{Key: key, Body: body, Digest: digest, Cause: digest, Source: source}
+	return &Resource{Key: key, Body: body, Digest: digest, RejectionKey: digest, Source: source}
 }
 
 // joinObjects returns a JSON object with the members of a and b. a must have members, and its memory is reused.
@@ -113,15 +113,15 @@ func EmptyNamespace(namespace string) *Resource {
 	return newResource("", Key{"namespace", namespace}, object.Ref{}, []byte("{}"))
 }
 
-// namedResource builds a resource in the Gateway's namespace, without adding it.
-func (g *gateway) namedResource(kind, name string, source object.Ref, body any, tags ...string) *Resource {
+// buildResource builds a resource in the Gateway's namespace, without adding it.
+func (g *gateway) buildResource(kind, name string, source object.Ref, body any, tags ...string) *Resource {
 	return newResource(g.Namespace, Key{kind, name}, source, encode(body), tags...)
 }
 
 // earlierRejection returns DGate's reason for rejecting one of the resources, or nil.
 func (t *translation) earlierRejection(resources ...*Resource) *problem {
 	for _, r := range resources {
-		if reason, ok := t.Rejected[r.Cause]; ok {
+		if reason, ok := t.Rejected[r.RejectionKey]; ok {
 			return unsupportedf("DGate rejects %s: %s", r.Source, rewordForManifests(reason))
 		}
 	}
@@ -153,9 +153,9 @@ func (g *gateway) addResources(resources ...*Resource) {
 // errorStep returns a step that ends a request with one of the gateway's own errors, which gRPC clients understand too.
 func errorStep(status int) fields { return fields{"caddy": fmt.Sprint("error ", status)} }
 
-// reasonTags records why a resource responds with 500, where the console shows it and clients do not see it. Tags are
+// faultTags records why a resource responds with 500, where the console shows it and clients do not see it. Tags are
 // short and have no spaces, so the message is encoded as in a query, and divided among several.
-func reasonTags(p *problem) (tags []string) {
+func faultTags(p *problem) (tags []string) {
 	if p == nil {
 		return nil
 	}

@@ -21,24 +21,24 @@ type route struct {
 	ruleGroups []ruleGroup
 	// invalid applies to all rules.
 	invalid *problem
-	// unserved is the problem of an Ingress that has no rule on which to report it.
-	unserved *problem
-	tls      []networkingv1.IngressTLS
+	// pathlessProblem is the problem of an Ingress that has no rule on which to report it.
+	pathlessProblem *problem
+	tls             []networkingv1.IngressTLS
 }
 
 // ruleGroup is a list of rules for the same hosts.
 type ruleGroup struct {
-	hostnames []gatewayv1.Hostname
-	when      string // a further condition on the host
-	rules     []rule
+	hostnames     []gatewayv1.Hostname
+	hostCondition string // a further condition on the host
+	rules         []rule
 }
 
 type rule struct {
 	*gatewayv1.HTTPRouteRule
 	place   string // in the object, for messages
 	invalid *problem
-	// lastResort ranks it below all other rules for the same host and path.
-	lastResort bool
+	// isLastResort ranks it below all other rules for the same host and path.
+	isLastResort bool
 
 	path *networkingv1.HTTPIngressPath // in an Ingress
 	// In [NginxMode], nginx adds to the filters, and matches can replace those of the HTTPRouteRule.
@@ -88,7 +88,7 @@ func parentOf(namespace string, parent gatewayv1.ParentReference) object.Ref {
 
 func (t *translation) gatewaysOf(r *route) (gateways []*gateway) {
 	for _, parent := range r.parents {
-		if g := t.parents[parentOf(r.ref.Namespace, parent)]; g != nil {
+		if g := t.gatewaysByParent[parentOf(r.ref.Namespace, parent)]; g != nil {
 			gateways = appendUnique(gateways, g)
 		}
 	}

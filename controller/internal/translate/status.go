@@ -83,8 +83,8 @@ func appendUnique[T comparable](list []T, item T) []T {
 	return append(list, item)
 }
 
-// statusOf returns the status of an object, and creates it on first use.
-func (t *translation) statusOf(kind string, o object.Object) *Status {
+// ensureStatus returns the status of an object, and creates it on first use.
+func (t *translation) ensureStatus(kind string, o object.Object) *Status {
 	ref := object.RefOf(kind, o)
 	if t.statuses[ref] == nil {
 		t.statuses[ref] = &Status{UID: o.GetUID(), Generation: o.GetGeneration()}

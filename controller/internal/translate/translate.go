@@ -36,12 +36,13 @@ type Input struct {
 	SparePorts int
 	// Ports is [Result.Ports] of the previous translation.
 	Ports Ports
-	// Rejected has DGate's reasons for rejecting resources, by [Resource.Cause].
+	// Rejected has DGate's reasons for rejecting resources, by [Resource.RejectionKey].
 	Rejected map[Digest]string
-	// LastValid has the stored payloads of [LastValidModule], by DGate namespace.
-	LastValid map[string][]byte
-	// Offline assumes that all Secrets exist and reads none. Secrets get a stand-in, and certificates are left out.
-	Offline bool
+	// LastValidMiddleware has the stored payloads of [LastValidModule], by DGate namespace.
+	LastValidMiddleware map[string][]byte
+	// WithoutSecrets assumes that all Secrets exist and reads none. Secrets get a stand-in, and certificates are left
+	// out.
+	WithoutSecrets bool
 }
 
 // Result is the state that the objects ask for.
@@ -62,25 +63,25 @@ type Gateway struct {
 	// Backends says what belongs in the lists of instances, by the names of the lists.
 	Backends map[string]Backend
 	Ports    []Port
-	// Address is the IP address to ask the load balancer for, or "".
-	Address string
-	// Unaddressable is set if it asks for a kind of address that a Service cannot have. It must not get another one
-	// instead, which could be public.
-	Unaddressable bool
+	// RequestedAddress is the IP address to ask the load balancer for, or "".
+	RequestedAddress string
+	// HasUnsupportedAddressType is set if it asks for a kind of address that a Service cannot have. It must not get
+	// another one instead, which could be public.
+	HasUnsupportedAddressType bool
 }
 
 // translation is the state of one call of [Translate] that all Gateways share.
 type translation struct {
 	Input
-	statuses map[object.Ref]*Status
-	parents  map[object.Ref]*gateway                      // by Gateway or ListenerSet
-	grants   map[string][]*gatewayv1.ReferenceGrant       // by namespace
-	policies map[object.Ref][]*gatewayv1.BackendTLSPolicy // by Service, oldest first
+	statuses         map[object.Ref]*Status
+	gatewaysByParent map[object.Ref]*gateway                      // by Gateway or ListenerSet
+	grants           map[string][]*gatewayv1.ReferenceGrant       // by namespace
+	policies         map[object.Ref][]*gatewayv1.BackendTLSPolicy // by Service, oldest first
 }
 
 // Translate computes the resources and statuses for all of the controller's Gateways.
 func Translate(in Input) Result {
-	t := &translation{Input: in, statuses: map[object.Ref]*Status{}, parents: map[object.Ref]*gateway{}}
+	t := &translation{Input: in, statuses: map[object.Ref]*Status{}, gatewaysByParent: map[object.Ref]*gateway{}}
 	t.indexGrants()
 	t.indexPolicies()
 
@@ -91,7 +92,7 @@ func Translate(in Input) Result {
 		isOurs, classExists := isOurClass[string(o.Spec.GatewayClassName)]
 		if isOurs || (!classExists && g.outlivesClass()) {
 			gateways = append(gateways, g)
-			t.parents[g.Ref] = g
+			t.gatewaysByParent[g.Ref] = g
 		}
 	}
 
@@ -137,7 +138,7 @@ func (t *translation) acceptClasses() map[string]bool {
 				"InvalidParameters", "parametersRef has no effect: use infrastructure.parametersRef of each Gateway",
 			)
 		}
-		t.statusOf("GatewayClass", class).Conditions = []Condition{newCondition("Accepted", invalid)}
+		t.ensureStatus("GatewayClass", class).Conditions = []Condition{newCondition("Accepted", invalid)}
 	}
 	return isOurs
 }

@@ -12,19 +12,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 )
 
-// provisioning serializes the provisioning of reverse proxies, during which Caddy writes package variables, including
+// provisioningMu serializes the provisioning of reverse proxies, during which Caddy writes package variables, including
 // the metric that health wraps.
 //
 //nolint:gochecknoglobals // they guard Caddy's globals
 var (
-	provisioning sync.Mutex
-	healthMetric upstreamHealth
+	provisioningMu sync.Mutex
+	healthMetric   upstreamHealth
 )
 
 // Provision provisions a reverse proxy and redacts its log.
 func Provision(ctx caddy.Context, h *reverseproxy.Handler) error {
-	provisioning.Lock()
-	defer provisioning.Unlock()
+	provisioningMu.Lock()
+	defer provisioningMu.Unlock()
 
 	err := errors.Join(h.Provision(ctx), redact.ProxyLog(h))
 	healthMetric.findGauge(ctx.GetMetricsRegistry())
@@ -39,8 +39,8 @@ func ProvisionService(ctx caddy.Context, h *reverseproxy.Handler) error {
 // ProvisionAny provisions a handler that may contain reverse proxies, and preserves the health metric of other
 // proxies.
 func ProvisionAny(ctx caddy.Context, h caddy.Provisioner) error {
-	provisioning.Lock()
-	defer provisioning.Unlock()
+	provisioningMu.Lock()
+	defer provisioningMu.Unlock()
 	defer healthMetric.restore(healthMetric.read())
 	return h.Provision(ctx)
 }

@@ -65,13 +65,13 @@ func (u *upstreamHealth) restore(values map[string]float64) {
 
 // SaveHealth returns a function that restores the upstream health metric, which [Provision] resets.
 func SaveHealth() (restore func()) {
-	provisioning.Lock()
-	defer provisioning.Unlock()
+	provisioningMu.Lock()
+	defer provisioningMu.Unlock()
 	before := healthMetric.read()
 
 	return func() {
-		provisioning.Lock()
-		defer provisioning.Unlock()
+		provisioningMu.Lock()
+		defer provisioningMu.Unlock()
 		healthMetric.restore(before)
 	}
 }
@@ -92,10 +92,10 @@ func (c HealthCollector) Collect(out chan<- prometheus.Metric) {
 		return
 	}
 
-	provisioning.Lock()
+	provisioningMu.Lock()
 	reportedByCaddy := healthMetric.read()
 	hasGauge := healthMetric.gauge != nil
-	provisioning.Unlock()
+	provisioningMu.Unlock()
 
 	desc := prometheus.NewDesc(healthName, healthHelp, []string{"upstream"}, nil)
 	for address, healthy := range healthByAddress {

@@ -21,32 +21,32 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 	guardPending := false
 	for i, st := range slices.Backward(c.steps) {
 		definition := chain.Steps[st.index]
-		isLastGuard := st.traits.Admits && !guardPending
+		isLastGuard := st.traits.AdmitsAsGuard && !guardPending
 
 		// A policy that identifies clients may send responses that clients need to get credentials, such as the
 		// metadata of jwt. That is not assumed of a step that runs a module.
-		servesLogin := st.traits.Identifies && definition.Modules() == nil
-		guardPending = guardPending || (st.traits.Admits && router.CoversAllRequests(chain.Steps, st.index))
+		servesLogin := st.traits.IdentifiesClients && definition.Modules() == nil
+		guardPending = guardPending || (st.traits.AdmitsAsGuard && router.CoversAllRequests(chain.Steps, st.index))
 
 		c.steps[i].admission = admission.Step{
 			Kind:             kindOf(st.traits),
 			NeedsAdmission:   st.traits.NeedsAdmission,
 			MayReachUpstream: st.traits.MayReachUpstream,
 			Public:           definition.Public,
-			GuardAhead:       laterStepIsGuard,
+			LaterStepIsGuard: laterStepIsGuard,
 			GuardPending:     guardPending,
-			Exempt:           definition.Public || isLastGuard || servesLogin,
+			MayAlwaysRespond: definition.Public || isLastGuard || servesLogin,
 		}
-		laterStepIsGuard = laterStepIsGuard || st.traits.Admits
+		laterStepIsGuard = laterStepIsGuard || st.traits.AdmitsAsGuard
 	}
 
 	// A step that may serve content is gated. A step that is allowed to respond itself is gated only if it follows a
 	// gated step.
 	behindGate := false
 	for i, st := range c.steps {
-		if st.admission.Exempt {
+		if st.admission.MayAlwaysRespond {
 			c.steps[i].admission.Gated = behindGate
-		} else if !onlyChecks(st.traits, chain.Steps[st.index]) {
+		} else if !servesNoContent(st.traits, chain.Steps[st.index]) {
 			c.steps[i].admission.Gated = true
 			behindGate = true
 		}
@@ -56,7 +56,7 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 // kindOf classifies a step by how it rejects requests.
 func kindOf(traits policyinfo.Traits) admission.Kind {
 	switch {
-	case traits.Admits, traits.Identifies:
+	case traits.AdmitsAsGuard, traits.IdentifiesClients:
 		return admission.Guard
 	case traits.NeverRejects:
 		return admission.Responder
@@ -66,7 +66,7 @@ func kindOf(traits policyinfo.Traits) admission.Kind {
 	return admission.Policy
 }
 
-// onlyChecks reports whether a step is a policy that has no content to serve, such as cors, ip or rate-limit.
-func onlyChecks(traits policyinfo.Traits, definition resource.Step) bool {
-	return traits.Preflights || (traits.RunsOnCopy && definition.Modules() == nil)
+// servesNoContent reports whether a step is a policy that has no content to serve, such as cors, ip or rate-limit.
+func servesNoContent(traits policyinfo.Traits, definition resource.Step) bool {
+	return traits.AnswersPreflights || (traits.CanRunOnCopy && definition.Modules() == nil)
 }

@@ -27,12 +27,12 @@ func mayFollowCache(traits *policyinfo.Traits, condition string) bool {
 // condition that sets them reads only the URL.
 func capturesDependOnlyOnURL(chain *gateway.Chain, steps []step) (anySetsCaptures bool) {
 	var readsOfConditions []policyinfo.Reads
-	if chain.Captures != nil {
-		readsOfConditions = append(readsOfConditions, when.Reads(chain.Captures.When))
+	if chain.CaptureCondition != nil {
+		readsOfConditions = append(readsOfConditions, when.Reads(chain.CaptureCondition.When))
 	}
 
 	for _, st := range steps {
-		if st.traits.Reads.SetsCaptures { // in a directive, whose matcher may read anything
+		if st.traits.PlaceholderReads.SetsCaptures { // in a directive, whose matcher may read anything
 			return false
 		}
 		readsOfConditions = append(readsOfConditions, st.when.Reads())

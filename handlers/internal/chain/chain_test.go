@@ -84,7 +84,7 @@ func (p policies) TryCondition(when string) ([]string, error) { return nil, p.Se
 // follow starts a gateway with the service s. The returned function stores routes, and waits until they are live.
 func follow(tb testing.TB, p gateway.Policies) func(...change.Change) {
 	store, g := changetest.New(tb), gateway.New(js.Options{}, gateway.Options{Logger: zap.NewNop(), Policies: p})
-	follower, err := g.Load(store.DB())
+	follower, err := g.CompileStored(store.DB())
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -275,7 +275,7 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 		{"undecidable condition", send(t.Context(), newSet(t), unset), "[400 400], policy 0, upstream 0"},
 		{
 			"rehearsal",
-			send(run.With(t.Context()), newSet(t).ForRehearsal(), plainStep),
+			send(run.AttachTo(t.Context()), newSet(t).ForRehearsal(), plainStep),
 			"[500 500], policy 0, upstream 0",
 		},
 		{"undecided", run.UndecidedReason(), "the policy plain may have side effects"},
@@ -286,7 +286,7 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 	}
 
 	traits := policyinfo.TraitsOf("plain", plainStep.Options)
-	if traits.Guard != policyinfo.UnknownGuard || traits.KeepsRequest ||
+	if traits.Guard != policyinfo.UnknownGuard || traits.NeverRewritesRequest ||
 		!slices.Equal(traits.Access.Loosened(`{"n":1}`, `{"n":2}`), []string{"n"}) {
 		t.Errorf("exposure warnings see the traits %+v", traits)
 	}

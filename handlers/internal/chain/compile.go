@@ -21,15 +21,15 @@ import (
 type compiled struct {
 	steps       []step
 	uncacheable bool // whether its responses may depend on more than the method and the URL
-	err         error
+	compileErr  error
 
 	errorWriters []step // those with a [policy.ErrorWriter]
 
-	// identityHeaders are set by steps from verified credentials. ambiguousHeaders are too, but also carry the
+	// identityHeaders are set by steps from verified credentials. dualUseHeaders are too, but also carry the
 	// credentials themselves, so they can be removed only after the last step.
-	identityHeaders, ambiguousHeaders []string
-	credentials                       request.Credentials
-	reportsUsage                      bool
+	identityHeaders, dualUseHeaders []string
+	credentials                     request.Credentials
+	reportsUsage                    bool
 
 	params        router.ParamReader
 	readsCaptures bool // whether a step has a placeholder such as {re.1}
@@ -43,12 +43,12 @@ type compiled struct {
 
 // step is one compiled policy or module of a chain.
 type step struct {
-	index     int                  // in the source chain
-	next      int                  // the step that follows if this one runs
-	when      *condition.Condition // nil for all requests
-	handler   policy.Handler       // nil for a module, whose script belongs to the route
-	traits    policyinfo.Traits
-	admission admission.Step
+	index        int                  // in the source chain
+	nextPosition int                  // the step that follows if this one runs
+	when         *condition.Condition // nil for all requests
+	handler      policy.Handler       // nil for a module, whose script belongs to the route
+	traits       policyinfo.Traits
+	admission    admission.Step
 
 	examinesClient bool // it may examine the client, and a cache follows
 	splitsCache    bool // it edits only some requests, and a cache follows
@@ -68,7 +68,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	// A chain with When has no steps, only the condition of a route. The literals "when" here and "use" below are the
 	// field names for error messages.
 	if chain.When != "" {
-		c.when, c.err = s.loadCondition(c, "when", chain.When)
+		c.when, c.compileErr = s.loadCondition(c, "when", chain.When)
 		c.uncacheable = !dependsOnlyOnURL(c.when.Reads())
 		return c
 	}
@@ -77,7 +77,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	for i, source := range chain.Steps {
 		var err error
 		if steps[i], err = s.newStep(c, "use", source); err != nil {
-			c.err = fmt.Errorf("%s: %w", chain.IDs[i], err)
+			c.compileErr = fmt.Errorf("%s: %w", chain.IDs[i], err)
 			return c
 		}
 		steps[i].index = i
@@ -86,9 +86,9 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	// Captures are the placeholders {re.*}, which regular expressions in conditions set. If they may vary for one URL,
 	// so may the response of a step that reads them, unless the step is a limit, such as a rate limit.
 	for _, st := range steps {
-		if st.when.Reads().IsKnownToRead(policyinfo.Captures) || st.traits.Reads.IsKnownToRead(policyinfo.Captures) {
+		if st.when.Reads().IsKnownToRead(policyinfo.Captures) || st.traits.PlaceholderReads.IsKnownToRead(policyinfo.Captures) {
 			c.readsCaptures = true
-			mayVary := !st.traits.Limits && !capturesDependOnlyOnURL(chain, steps)
+			mayVary := !st.traits.IsLimit && !capturesDependOnlyOnURL(chain, steps)
 			c.uncacheable = c.uncacheable || mayVary
 		}
 	}
@@ -105,7 +105,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 
 	c.collectHeaders()
 	c.planAdmission(chain)
-	c.markForCaches(chain)
+	c.markStepsBeforeCaches(chain)
 
 	for _, st := range c.steps {
 		if _, ok := st.handler.(policy.ErrorWriter); ok {
@@ -115,13 +115,13 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 
 	c.reportsUsage = slices.ContainsFunc(steps, func(st step) bool { return st.traits.ReportsUsage })
 	if c.reportsUsage {
-		c.findSetHeaders()
+		c.recordHeadersSetBySteps()
 	}
 
 	// A step needs token counts, but none reports them. Validation rejects that, so it can result only from concurrent
 	// changes.
 	if i := slices.IndexFunc(steps, func(st step) bool { return st.traits.NeedsUsage }); i >= 0 && !c.reportsUsage {
-		c.err = fmt.Errorf("%s: no step counts tokens: add llm", chain.IDs[i])
+		c.compileErr = fmt.Errorf("%s: no step counts tokens: add llm", chain.IDs[i])
 	}
 	return c
 }
@@ -142,12 +142,12 @@ func groupExclusiveSteps(chain *gateway.Chain, steps []step) []step {
 			}
 
 			// The leading steps come from the namespace. They go last, so that the route's own steps override them.
-			group = slices.Concat(steps[chain.Inherited:], steps[:chain.Inherited])
+			group = slices.Concat(steps[chain.NumNamespaceSteps:], steps[:chain.NumNamespaceSteps])
 			group = slices.DeleteFunc(group, func(other step) bool { return !samePolicy(other) })
 		}
 
 		for i := range group {
-			group[i].next = len(arranged) + len(group)
+			group[i].nextPosition = len(arranged) + len(group)
 		}
 		arranged = append(arranged, group...)
 	}
@@ -169,7 +169,7 @@ func (c *compiled) collectHeaders() {
 			})
 			list := &c.identityHeaders
 			if isCredential {
-				list = &c.ambiguousHeaders
+				list = &c.dualUseHeaders
 			}
 			*list = append(*list, http.CanonicalHeaderKey(name))
 		}

@@ -20,8 +20,8 @@ import (
 // maxDetours limits how often a request may change its service, so that services cannot choose each other forever.
 const maxDetours = 10
 
-// End is the handler that follows the steps of a route.
-type End struct {
+// FinalHandler is the handler that follows the steps of a route.
+type FinalHandler struct {
 	Chains    *Set
 	Gateway   *gateway.Gateway
 	Match     gateway.Match
@@ -29,33 +29,33 @@ type End struct {
 }
 
 // ServeHTTP implements [caddyhttp.Handler].
-func (e *End) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
+func (e *FinalHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r) // r may be a detached copy
 	m, err := state.MatchForChosenService(r.Context(), e.Match)
 	if err != nil {
 		return err
 	}
-	return e.Gateway.Serve(w, request.PassIdentity(&m, r), m, request.ClientIP(r), &state.Trace, e.Forwarder, e)
+	return e.Gateway.Serve(w, request.WithUpstreamIdentity(&m, r), m, request.ClientIP(r), &state.Trace, e.Forwarder, e)
 }
 
 // ServeService implements [gateway.ServiceSteps].
-func (e *End) ServeService(m gateway.Match, w http.ResponseWriter, r *http.Request) error {
+func (e *FinalHandler) ServeService(m gateway.Match, w http.ResponseWriter, r *http.Request) error {
 	previous := new(run)
 	lastDone := -1 // the index of the last step that the request has passed; -1 for none
 	if chain := m.Chain(); chain != nil {
-		lastDone = chain.Common - 1
+		lastDone = chain.NumCommonSteps - 1
 	}
 
 	// The request leaves its current chain, but a cache must still know which steps have edited it.
 	if abandoned := request.StateOf(r).Chain; abandoned != nil {
-		previous.chain.Edits = abandoned.Edits
+		previous.chain.EditsHash = abandoned.EditsHash
 	}
 	return request.AsStatusError(e.Chains.resumeChain(m, previous, lastDone, w, r, e))
 }
 
 // hookChoseOtherService reports whether a hook has chosen a service other than the one that this chain belongs to.
 func (l *link) hookChoseOtherService(state *request.State) bool {
-	if !l.chain.Source.Open {
+	if !l.chain.Source.MayChangeService {
 		return false
 	}
 	service := state.Script.Decisions().Service
@@ -69,7 +69,7 @@ func (l *link) continueInChosenChain(lastDone int, w http.ResponseWriter, r *htt
 	state.Script.Admission.MarkGuardsUnknown() // if this fails, the guards of no service have seen the request
 	service := state.Script.Decisions().Service
 
-	if l.detours == maxDetours {
+	if l.serviceChanges == maxDetours {
 		return httpmsg.Errorf(
 			http.StatusLoopDetected, "fetchUpstream has changed the service %d times, last to %s", maxDetours, service,
 		)
@@ -89,29 +89,29 @@ func (s *Set) resumeChain(
 ) error {
 	state := request.StateOf(r)
 	state.Names = m.Names()
-	state.Revision = m.Revision()
+	state.RouteRevision = m.Revision()
 	if m.Chain() == nil {
 		return last.ServeHTTP(w, r)
 	}
 
-	m.UseServiceModules(r.Context()) // tells a canary or rehearsal that the request uses these modules
+	m.RecordServiceModuleUse(r.Context()) // tells a canary or rehearsal that the request uses these modules
 	compiledChain := s.acquireOnDemand(m.Chain())
 	defer s.release(compiledChain)
-	if compiledChain.err != nil {
-		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: compiledChain.err}
+	if compiledChain.compileErr != nil {
+		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: compiledChain.compileErr}
 	}
 
 	run := s.newRun(compiledChain, m, state, last)
-	run.chain.Edits = previous.chain.Edits
+	run.chain.EditsHash = previous.chain.EditsHash
 	run.clientHeaders = previous.clientHeaders
 	run.reservedHeaders = previous.reservedHeaders
 	run.ambiguousPreflight = previous.ambiguousPreflight
-	run.detours = previous.detours + 1
+	run.serviceChanges = previous.serviceChanges + 1
 	state.Chain = &run.chain
 
 	// Set the placeholders {re.*} from the route's regular expressions, unless the previous chain has needed them too.
 	capturesUnset := previous.compiled == nil || !previous.readsCaptures
-	if condition := m.Chain().Captures; condition != nil && compiledChain.readsCaptures && capturesUnset {
+	if condition := m.Chain().CaptureCondition; condition != nil && compiledChain.readsCaptures && capturesUnset {
 		s.setCaptures(condition, r)
 	}
 
@@ -121,9 +121,9 @@ func (s *Set) resumeChain(
 	entry := &run.links[0]
 	for _, step := range compiledChain.steps {
 		if step.index <= lastDone {
-			entry.resumeAt = max(entry.resumeAt, int16(step.next))
+			entry.resumeAt = max(entry.resumeAt, int16(step.nextPosition))
 		}
-		if step.index < m.Chain().Common {
+		if step.index < m.Chain().NumCommonSteps {
 			for _, name := range step.traits.IdentityHeaders {
 				commonHeaders = append(commonHeaders, http.CanonicalHeaderKey(name))
 			}

@@ -12,13 +12,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// markForCaches finds the steps that a later cache must know about.
-func (c *compiled) markForCaches(chain *gateway.Chain) {
-	cacheFollows := chain.Open // a hook may choose another service, whose chain may have a cache
+// markStepsBeforeCaches finds the steps that a later cache must know about.
+func (c *compiled) markStepsBeforeCaches(chain *gateway.Chain) {
+	cacheFollows := chain.MayChangeService // a hook may choose another service, whose chain may have a cache
 	for i, st := range slices.Backward(c.steps) {
 		if cacheFollows {
 			c.steps[i].examinesClient = c.mayExamineClient(&st, chain.Steps[st.index].Policy)
-			c.steps[i].splitsCache = st.when != nil && !st.traits.KeepsRequest
+			c.steps[i].splitsCache = st.when != nil && !st.traits.NeverRewritesRequest
 		}
 		cacheFollows = cacheFollows || st.traits.Caches
 	}
@@ -29,16 +29,16 @@ func (c *compiled) mayExamineClient(st *step, policyName string) bool {
 	switch t := &st.traits; {
 	case t.ChecksAddress: // a list of addresses only admits or rejects
 		return false
-	case t.Admits:
+	case t.AdmitsAsGuard:
 		return true
 	case st.handler == nil, t.CacheSafe: // the hook of a module records what it reads
 		return false
 	case t.Guard == policy.UnknownGuard:
 		return true
 	case policyName == "caddy": // its placeholders are all that it reads
-		return !t.KeepsRequest && c.describesClient(t.Reads)
+		return !t.NeverRewritesRequest && c.describesClient(t.PlaceholderReads)
 	default:
-		return !t.KeepsRequest
+		return !t.NeverRewritesRequest
 	}
 }
 
@@ -48,9 +48,9 @@ func (c *compiled) describesClient(reads policyinfo.Reads) bool {
 	return reads.MayRead(policyinfo.Client) || reads.Cookies != nil || slices.ContainsFunc(reads.Headers, fromClient)
 }
 
-// recordForCache is called when a step runs, and returns the handler that follows it. If the step may have examined the
-// client and passes the request on without identifying a user, that is recorded for the cache.
-func (st *step) recordForCache(r *http.Request, next caddyhttp.Handler) caddyhttp.Handler {
+// recordClientDependence is called when a step runs, and returns the handler that follows it. If the step may have
+// examined the client and passes the request on without identifying a user, that is recorded for the cache.
+func (st *step) recordClientDependence(r *http.Request, next caddyhttp.Handler) caddyhttp.Handler {
 	if st.splitsCache {
 		request.StateOf(r).Chain.NoteEdit(st.index)
 	}
@@ -61,7 +61,7 @@ func (st *step) recordForCache(r *http.Request, next caddyhttp.Handler) caddyhtt
 	loginBefore := request.LoginOf(r)
 	return caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		if request.LoginOf(r) == loginBefore && !st.namesUserInHeaders(r.Header) {
-			request.StateOf(r).Script.Examined = true
+			request.StateOf(r).Script.ClientExamined = true
 		}
 		return next.ServeHTTP(w, r)
 	})
@@ -70,6 +70,6 @@ func (st *step) recordForCache(r *http.Request, next caddyhttp.Handler) caddyhtt
 // namesUserInHeaders reports whether a step has named the user in an identity header, as forward_auth does. That is not
 // enough if it may also pass on a header or cookie of the client.
 func (st *step) namesUserInHeaders(h http.Header) bool {
-	return !st.traits.Reads.IsKnownToRead(policyinfo.Headers) &&
+	return !st.traits.PlaceholderReads.IsKnownToRead(policyinfo.Headers) &&
 		slices.ContainsFunc(st.traits.IdentityHeaders, func(name string) bool { return h.Get(name) != "" })
 }

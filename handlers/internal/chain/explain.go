@@ -22,7 +22,7 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 	}
 	// denied is the error for a request that no guard accepts, or nil if the route needs no guard. The trace is empty
 	// because no guard has run yet.
-	denied := m.DeniedError(new(gateway.Trace))
+	denied := m.DenyByDefaultError(new(gateway.Trace))
 	// Neither error applies if routing has rejected the request for another reason, or if a step answers it as a
 	// preflight.
 	if m.Routing.Rejection != nil || m.Route.RespondsToPreflight(r) {
@@ -56,7 +56,7 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 			explained.Why = "its condition holds for another reading of the path"
 		case err != nil:
 			explained.State = explain.Depends
-			explained.Why = "it fails: " + request.Reason(err)
+			explained.Why = "it fails: " + request.PlainMessage(err)
 		case !runs:
 			explained.State = explain.Skipped
 			explained.Why = "its condition does not hold"
@@ -69,13 +69,13 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 			explained.Why = "no guard has accepted the request yet"
 		default:
 			explained.State = explain.Runs
-			firstEligible = st.next
+			firstEligible = st.nextPosition
 		}
 
 		// Credentials are unknown here, so a guard that may run is assumed to accept the request.
-		if (st.traits.Admits || st.admission.Public) && explained.State != explain.Skipped {
+		if (st.traits.AdmitsAsGuard || st.admission.Public) && explained.State != explain.Skipped {
 			denied = nil
 		}
 	}
-	return cmp.Or(compiledChain.err, rejection, denied)
+	return cmp.Or(compiledChain.compileErr, rejection, denied)
 }

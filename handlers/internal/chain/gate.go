@@ -25,13 +25,13 @@ func (run *run) serveGated(
 ) (err error) {
 	g := &gate{state: &request.StateOf(r).Script.Admission, step: st.admission, preflight: router.IsPreflight(r)}
 	g.ResponseWriter = w
-	g.Hook = g // the embedded Interceptor calls g.BeforeHeader
-	if !st.admission.Exempt {
+	g.HeaderHook = g // the embedded Interceptor calls g.BeforeHeader
+	if !st.admission.MayAlwaysRespond {
 		g.earlierHeaders = w.Header().Clone()
 	}
 
 	defer func() {
-		if !g.Drop {
+		if !g.DropResponse {
 			return
 		}
 
@@ -87,14 +87,14 @@ func (g *gate) BeforeHeader(status int) {
 			return g.earlierHeaders[name] == nil && name != "Vary" && !strings.HasPrefix(name, "Access-Control-")
 		})
 	default:
-		g.Drop = true
+		g.DropResponse = true
 	}
 }
 
 // Write implements [http.ResponseWriter].
 func (g *gate) Write(p []byte) (int, error) {
 	n, err := g.Interceptor.Write(p)
-	if g.Drop {
+	if g.DropResponse {
 		return 0, errWithheld
 	}
 	return n, err
@@ -102,7 +102,7 @@ func (g *gate) Write(p []byte) (int, error) {
 
 // ReadFrom implements [io.ReaderFrom].
 func (g *gate) ReadFrom(r io.Reader) (int64, error) {
-	if !g.decided || g.Drop {
+	if !g.decided || g.DropResponse {
 		// The wrapper hides this method from io.Copy, so that the data goes through Write.
 		return io.Copy(struct{ io.Writer }{g}, r)
 	}
@@ -112,7 +112,7 @@ func (g *gate) ReadFrom(r io.Reader) (int64, error) {
 // FlushError supports [http.ResponseController].
 func (g *gate) FlushError() error {
 	err := g.Interceptor.FlushError()
-	if g.Drop {
+	if g.DropResponse {
 		return errWithheld
 	}
 	return err
@@ -123,7 +123,7 @@ func (g *gate) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	if !g.decided {
 		g.BeforeHeader(http.StatusSwitchingProtocols)
 	}
-	if g.Drop {
+	if g.DropResponse {
 		return nil, nil, errWithheld
 	}
 	return http.NewResponseController(g.ResponseWriter).Hijack()

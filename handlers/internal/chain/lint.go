@@ -22,7 +22,7 @@ func Describe(source resource.Step, lintCtx policy.LintContext) *lint.Step {
 	}
 	st.BypassesCache = !mayFollowCache(&st.Traits, source.When)
 
-	if hint := options.VariableHint(string(source.Options)); hint != "" {
+	if hint := options.UnexpandedEnvHint(string(source.Options)); hint != "" {
 		st.Advice.Add(lint.UnexpandedVariable, "", "uses the name of a variable, not its value: %s", hint)
 	}
 	return st

@@ -43,12 +43,12 @@ func (s *Set) Try(field string, source resource.Step) error {
 
 	st, err := s.newStep(c, field, source)
 	// The step's flags guard and public must suit its policy.
-	if err == nil && source.Guard && !st.traits.Admits {
+	if err == nil && source.Guard && !st.traits.AdmitsAsGuard {
 		return resource.Invalid(
 			field+".guard", "", "cannot be true: with these options, %s admits anonymous clients", source.Policy,
 		)
 	}
-	if err == nil && source.Public && (onlyChecks(st.traits, source) || st.traits.NeedsAdmission) {
+	if err == nil && source.Public && (servesNoContent(st.traits, source) || st.traits.NeedsAdmission) {
 		return resource.Invalid(
 			field+".public", "", "has no effect on %s: set it on a step that responds, or on the route", source.Policy,
 		)
@@ -70,7 +70,7 @@ func (s *Set) newStep(owner *compiled, field string, source resource.Step) (st s
 		st.traits = source.Traits()
 		// A module may reject requests, so it also runs if just one item of a list claim, such as one of several roles,
 		// satisfies its condition.
-		st.when = st.when.AnyItem()
+		st.when = st.when.MatchingAnyItem()
 		return st, nil
 	}
 
@@ -78,7 +78,7 @@ func (s *Set) newStep(owner *compiled, field string, source resource.Step) (st s
 	if !ok {
 		return st, resource.Invalid(
 			field, source.Policy, "names an unknown policy%s",
-			resource.Hint(source.Policy, "there are", policy.Names()),
+			resource.SuggestionSuffix(source.Policy, "there are", policy.Names()),
 		)
 	}
 
@@ -88,7 +88,7 @@ func (s *Set) newStep(owner *compiled, field string, source resource.Step) (st s
 	st.handler = shared.handler
 	st.traits = shared.traits.WithDeclaredGuard(source.Guard) // a step with guard: true counts as a guard
 	if !st.traits.NeverRejects {                              // as for a module, above
-		st.when = st.when.AnyItem()
+		st.when = st.when.MatchingAnyItem()
 	}
 
 	// The error is shared with other steps, so this step's field is added to a copy.
@@ -139,7 +139,7 @@ func (s *Set) newHandler(spec policy.Spec, options json.RawMessage) *part {
 	}
 
 	// A rehearsal must have no side effects, so only policies that declare it safe really run.
-	if s.rehearsal && declaredTraits.Rehearsal != policy.Run {
+	if s.isForRehearsal && declaredTraits.Rehearsal != policy.Run {
 		_, caches := handler.(policy.Cacher)
 		handler = standIn{name: spec.Name, mode: declaredTraits.Rehearsal, options: string(options), caches: caches}
 	}
@@ -171,13 +171,13 @@ type standIn struct {
 // so that the rehearsal notices a change. Otherwise it ends the request, whose outcome is then unknown.
 func (s standIn) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	if s.mode == policy.Skip {
-		if run := rehearsal.Of(r.Context()); run != nil && !s.caches {
+		if run := rehearsal.RunOf(r.Context()); run != nil && !s.caches {
 			run.RecordEffect(rehearsal.Effect{Kind: "the policy " + s.name, Value: s.options, Setting: true})
 		}
 		return next.ServeHTTP(w, r)
 	}
 
 	err := fmt.Errorf("the policy %s may have side effects", s.name)
-	rehearsal.Of(r.Context()).MarkUndecided(err.Error())
+	rehearsal.RunOf(r.Context()).MarkUndecided(err.Error())
 	return err
 }

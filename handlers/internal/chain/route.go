@@ -27,8 +27,8 @@ func (s *Set) TryCondition(when string) error {
 func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading) (holds bool, repeats int, err error) {
 	compiledChain := s.acquire(when)
 	defer s.release(compiledChain)
-	if compiledChain.err != nil {
-		return false, 0, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: compiledChain.err}
+	if compiledChain.compileErr != nil {
+		return false, 0, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: compiledChain.compileErr}
 	}
 
 	// A cache in front of the gateway cannot know which route another request for this URL would get.
@@ -51,7 +51,7 @@ func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading
 		},
 	})
 
-	if errors.Is(err, condition.ErrUnset) {
+	if errors.Is(err, condition.ErrPlaceholderUnset) {
 		err = &httpmsg.StatusError{Status: http.StatusBadRequest, Err: err}
 	}
 	return holds, compiledChain.when.CountValueCombinations(r), err
@@ -61,7 +61,7 @@ func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading
 func (s *Set) LiveInput(when *gateway.Chain) string {
 	c := s.acquire(when)
 	defer s.release(c)
-	if c.err != nil {
+	if c.compileErr != nil {
 		return ""
 	}
 	return c.when.LiveInput()
@@ -69,12 +69,12 @@ func (s *Set) LiveInput(when *gateway.Chain) string {
 
 // setCaptures sets the placeholders {re.*} from the regular expressions in the condition of the matched route.
 func (s *Set) setCaptures(when *gateway.Chain, r *http.Request) {
-	if s.rehearsal { // a rehearsal adds chains as it encounters them
+	if s.isForRehearsal { // a rehearsal adds chains as it encounters them
 		_ = s.Add(when) // the error is also in c.err
 	}
 	c := s.acquire(when)
 	defer s.release(c)
-	if c.err == nil {
+	if c.compileErr == nil {
 		_, _ = c.when.Match(r) // only the captures are needed; routing has used the result
 	}
 }

@@ -26,7 +26,7 @@ func (st *step) runsForAnyReading(chain *request.Chain, r *http.Request) (runs b
 
 	holdsFor := func(u *url.URL) bool {
 		return st.when.MatchAnyReading(r, u, func(name string) string {
-			return chain.Params.ParamIn(chain.Match.Routing, u.Path, name)
+			return chain.Params.ParamInReading(chain.Match.Routing, u.Path, name)
 		})
 	}
 	// The method or a repeated header or parameter may have other readings, even with the path as it is.
@@ -45,15 +45,15 @@ func (st *step) runsForAnyReading(chain *request.Chain, r *http.Request) (runs b
 // countsAsGuard reports whether a step that runs counts as a guard. It does not if its condition is false for a reading
 // of the path, or for one value of a repeated header or parameter, because the upstream may use that one.
 func (st *step) countsAsGuard(chain *request.Chain, r *http.Request) bool {
-	if !st.traits.Admits || st.when == nil {
-		return st.traits.Admits
+	if !st.traits.AdmitsAsGuard || st.when == nil {
+		return st.traits.AdmitsAsGuard
 	}
 	if _, err := st.when.Match(r); err != nil { // the step runs only as a precaution
 		return false
 	}
 
 	params := func(u *url.URL) func(string) string {
-		return func(name string) string { return chain.Params.ParamIn(chain.Match.Routing, u.Path, name) }
+		return func(name string) string { return chain.Params.ParamInReading(chain.Match.Routing, u.Path, name) }
 	}
 	hasRepeatedFields := st.when.CountValueCombinations(r) != 0
 	holdsForEveryValue := !hasRepeatedFields || st.when.MatchEveryValue(r, params(r.URL))
@@ -78,7 +78,7 @@ func (st *step) conditionHolds(r *http.Request) (bool, error) {
 	switch {
 	case err == nil:
 		return matches, nil
-	case !errors.Is(err, condition.ErrUnset):
+	case !errors.Is(err, condition.ErrPlaceholderUnset):
 		return false, fmt.Errorf("use: when: %w", err)
 	case st.traits.Guard == policy.KnownGuard || st.traits.InRejectingPhase:
 		return true, nil // run a step that may reject

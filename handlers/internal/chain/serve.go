@@ -30,8 +30,8 @@ type run struct {
 	reservedHeaders []string
 
 	route              admission.Route
-	ambiguousPreflight bool  // a CORS preflight that skips CheckAmbiguousRoutes, and must not reach the upstream
-	detours            uint8 // how often a hook has replaced its service
+	ambiguousPreflight bool  // a CORS preflight that skips VerifyAmbiguousPath, and must not reach the upstream
+	serviceChanges     uint8 // how often a hook has replaced its service
 }
 
 // link is the handler that a step calls as its next: it runs the rest of the chain.
@@ -50,13 +50,13 @@ func (s *Set) Serve(match gateway.Match, w http.ResponseWriter, r *http.Request,
 	// Until the steps begin, an error must not be taken for a request that the guards have accepted.
 	state.Script.Admission.MarkGuardsUnknown()
 	if chain == nil { // without steps of its own, only an ambiguous path brings a request here
-		return s.Verify(match, w, r, last)
+		return s.VerifyAmbiguousPath(match, w, r, last)
 	}
 
 	compiledChain := s.acquire(chain)
 	defer s.release(compiledChain)
-	if compiledChain.err != nil {
-		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: compiledChain.err}
+	if compiledChain.compileErr != nil {
+		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: compiledChain.compileErr}
 	}
 
 	run := s.newRun(compiledChain, match, state, last)
@@ -69,7 +69,7 @@ func (s *Set) Serve(match gateway.Match, w http.ResponseWriter, r *http.Request,
 	if match.Routing.Ambiguity == nil || run.ambiguousPreflight {
 		return run.noteOutcome(state, r, run.links[0].ServeHTTP(w, r))
 	}
-	return run.noteOutcome(state, r, s.Verify(match, w, r, &run.links[0]))
+	return run.noteOutcome(state, r, s.VerifyAmbiguousPath(match, w, r, &run.links[0]))
 }
 
 // newRun returns a run with one link for the start of the chain, followed by one for each step.
@@ -86,7 +86,7 @@ func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last ca
 	run.links = append(slices.Grow(run.inlineLinks[:0], len(c.steps)+1), link{run: run, stepIndex: -1})
 	for i := range c.steps {
 		st := &c.steps[i]
-		next := link{run: run, resumeAt: int16(st.next), stepIndex: int16(st.index), followsGuard: st.traits.Admits}
+		next := link{run: run, resumeAt: int16(st.nextPosition), stepIndex: int16(st.index), followsGuard: st.traits.AdmitsAsGuard}
 		run.links = append(run.links, next)
 	}
 	return run
@@ -94,7 +94,7 @@ func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last ca
 
 // saveClientRequest copies the headers and the query that the client has sent, if later steps need the originals.
 func (run *run) saveClientRequest(state *request.State, r *http.Request) {
-	if (run.ambiguousHeaders != nil || run.reservedHeaders != nil) && run.clientHeaders == nil {
+	if (run.dualUseHeaders != nil || run.reservedHeaders != nil) && run.clientHeaders == nil {
 		run.clientHeaders = r.Header.Clone()
 	}
 	if !run.reportsUsage {
@@ -103,10 +103,10 @@ func (run *run) saveClientRequest(state *request.State, r *http.Request) {
 
 	// The policy llm, which reports usage, needs to tell what the client has sent from what steps have set. If a hook
 	// has changed the service, the copy that was made for the first chain is kept.
-	extra := state.Extra()
-	if run.detours == 0 || extra.Sent == nil {
-		extra.Sent = r.Header.Clone()
-		extra.SentQuery = r.URL.RawQuery
+	extra := state.EnsureExtra()
+	if run.serviceChanges == 0 || extra.ClientHeader == nil {
+		extra.ClientHeader = r.Header.Clone()
+		extra.ClientQuery = r.URL.RawQuery
 	}
 	state.Script.TrackSetHeaders()
 	extra.Credentials = run.credentials
@@ -119,15 +119,15 @@ func (run *run) saveClientRequest(state *request.State, r *http.Request) {
 // returns err.
 func (run *run) noteOutcome(state *request.State, r *http.Request, err error) error {
 	// state.Policy names the step at which the request has stopped.
-	if err != nil && state.Policy != "" && state.Reason == "" {
-		state.Reason = request.Reason(err)
+	if err != nil && state.CurrentPolicy != "" && state.Reason == "" {
+		state.Reason = request.PlainMessage(err)
 	}
 	if err == nil {
 		return nil
 	}
 
 	if st := run.errorWriter(r); st != nil {
-		extra := state.Extra()
+		extra := state.EnsureExtra()
 		extra.WriteError = st.handler.(policy.ErrorWriter).WriteError
 		extra.ErrorPolicy = run.chain.Source.Steps[st.index].Policy
 	}
@@ -157,8 +157,8 @@ func (s *Set) prepareRequest(
 	r *http.Request,
 ) (reserved []string) {
 	state.Chain = chain
-	state.Index = 0
-	if when := chain.Source.Captures; when != nil && c.readsCaptures {
+	state.StepIndex = 0
+	if when := chain.Source.CaptureCondition; when != nil && c.readsCaptures {
 		s.setCaptures(when, r)
 	}
 
@@ -174,14 +174,14 @@ func (s *Set) prepareRequest(
 func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r) // not kept in the run: a cache continues with a copy of the request
 	progress := &state.Script.Admission
-	state.Policy = ""
+	state.CurrentPolicy = ""
 	if l.followsGuard {
 		progress.Accept()
 	}
 
 	// The common steps, those of the namespace and the route, come first and are the same for every service. After one
 	// of them, the request can still move to the chain of another service.
-	if int(l.stepIndex) < l.chain.Source.Common && l.hookChoseOtherService(state) {
+	if int(l.stepIndex) < l.chain.Source.NumCommonSteps && l.hookChoseOtherService(state) {
 		return l.continueInChosenChain(int(l.stepIndex), w, r)
 	}
 
@@ -193,7 +193,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		applies, ambiguityErr, err := st.runsForAnyReading(&l.chain, r)
 
 		// A step that runs only as a precaution must not admit a request that still needs a guard.
-		passingWouldAdmit := applies && progress.Denied(l.route) && next.followsGuard
+		passingWouldAdmit := applies && progress.LacksRequiredGuard(l.route) && next.followsGuard
 		if passingWouldAdmit && (ambiguityErr != nil || !st.countsAsGuard(&l.chain, r)) {
 			next.followsGuard = false
 		}
@@ -208,7 +208,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		case !applies, decision == admission.Skip:
 			continue
 		case decision == admission.Deny:
-			return l.chain.Match.DeniedError(&state.Trace)
+			return l.chain.Match.DenyByDefaultError(&state.Trace)
 		case decision == admission.RunGated: // the step may run, but needs permission to respond
 			return l.serveGated(st, w, r, func(w http.ResponseWriter) error {
 				return next.runStep(st, w, r, state, ambiguityErr)
@@ -229,14 +229,14 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 		// requestHandler.
 		var deniedErr error
 		if !l.followsGuard && !st.admission.Public {
-			deniedErr = l.chain.Match.DeniedError(&state.Trace)
+			deniedErr = l.chain.Match.DenyByDefaultError(&state.Trace)
 		}
 
 		info := l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace)
-		info.Guard = st.traits.Admits
+		info.IsGuard = st.traits.AdmitsAsGuard
 		info.ServesRefused = l.chain.Source.Steps[st.index].ServesRefused
-		r = request.PassIdentity(&l.chain.Match, r)
-		restOfChain := st.recordForCache(r, l)
+		r = request.WithUpstreamIdentity(&l.chain.Match, r)
+		restOfChain := st.recordClientDependence(r, l)
 		return l.chain.Source.Scripts[st.index].Serve(w, r, info, deniedErr, func(
 			w http.ResponseWriter, r *http.Request,
 		) error {
@@ -245,15 +245,15 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 	}
 
 	state.EnterStep(&l.chain, st.index)
-	err := st.serve(w, r, state, st.recordForCache(r, st.recordSetHeadersThen(l)))
-	stoppedHere := err != nil && state.Policy != "" && state.Chain == &l.chain && int(state.Index) == st.index
+	err := st.serve(w, r, state, st.recordClientDependence(r, st.recordSetHeadersThen(l)))
+	stoppedHere := err != nil && state.CurrentPolicy != "" && state.Chain == &l.chain && int(state.StepIndex) == st.index
 	if !stoppedHere {
 		return err
 	}
 
 	// This step has rejected the request. If it is a rate limit, later limits may need a longer wait. extendRetryAfter
 	// enters the steps of those limits, so this step is entered again afterwards.
-	if state.Limited {
+	if state.WasRateLimited {
 		l.extendRetryAfter(w.Header(), r)
 		state.EnterStep(&l.chain, st.index)
 	}
@@ -279,12 +279,12 @@ func (l *link) finishChain(w http.ResponseWriter, r *http.Request, state *reques
 	// A module among the service's steps has chosen another service. The remaining steps of the first service have run
 	// nevertheless. Continue after the last step that both chains have in common.
 	if l.hookChoseOtherService(state) {
-		return l.continueInChosenChain(l.chain.Source.Common-1, w, r)
+		return l.continueInChosenChain(l.chain.Source.NumCommonSteps-1, w, r)
 	}
 
 	state.Script.Admission.LeaveChain()
 	// A header that still has the client's value was not set by a step.
-	for _, name := range append(slices.Clip(l.ambiguousHeaders), l.reservedHeaders...) {
+	for _, name := range append(slices.Clip(l.dualUseHeaders), l.reservedHeaders...) {
 		if slices.Equal(r.Header[name], l.clientHeaders[name]) {
 			delete(r.Header, name)
 		}
@@ -301,7 +301,7 @@ func (l *link) finishChain(w http.ResponseWriter, r *http.Request, state *reques
 	// Steps may have left work for the moment before proxying. It is skipped for a request that will be rejected
 	// anyway.
 	extra := state.PeekExtra()
-	if extra == nil || state.Script.Admission.Denied(l.route) || l.chain.Match.Routing.Rejection != nil {
+	if extra == nil || state.Script.Admission.LacksRequiredGuard(l.route) || l.chain.Match.Routing.Rejection != nil {
 		return l.last.ServeHTTP(w, r)
 	}
 
@@ -334,7 +334,7 @@ func (l *link) extendRetryAfter(header http.Header, r *http.Request) {
 			continue
 		}
 
-		mayChangeKeys := (!st.traits.KeepsRequest && !st.traits.ReportsUsage) || st.traits.Identifies
+		mayChangeKeys := (!st.traits.NeverRewritesRequest && !st.traits.ReportsUsage) || st.traits.IdentifiesClients
 		if mayChangeKeys {
 			break
 		}

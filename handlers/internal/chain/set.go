@@ -36,11 +36,11 @@ import (
 // Set holds the compiled chains of one configuration. Chains share equal handlers and conditions, so a change
 // compiles only what is new.
 type Set struct {
-	ctx       caddy.Context
-	env       func() *policy.Env
-	rehearsal bool
-	compiler  *condition.Compiler
-	pool      *caddy.UsagePool // of *part, by partKey
+	ctx            caddy.Context
+	env            func() *policy.Env
+	isForRehearsal bool
+	compiler       *condition.Compiler
+	pool           *caddy.UsagePool // of *part, by partKey
 
 	updating  sync.Mutex // held while compiling, which requests do not wait for
 	keepRound int        // counts the calls of Keep
@@ -70,7 +70,7 @@ func (s *Set) ForRehearsal() *Set {
 		env.Broadcast = nil
 		return env
 	})
-	set.rehearsal = true
+	set.isForRehearsal = true
 	return set
 }
 
@@ -87,7 +87,7 @@ func (s *Set) Keep(chains []*gateway.Chain) {
 	for _, chain := range chains {
 		// The chain of a service that hooks may choose is not compiled here, but when a request first needs it. From
 		// then on, it is kept like any other.
-		if !chain.OnDemand || s.chains[chain.Key] != nil {
+		if !chain.CompilesOnDemand || s.chains[chain.Key] != nil {
 			s.findOrCompile(chain).lastKeepRound = s.keepRound
 		}
 	}
@@ -101,7 +101,7 @@ func (s *Set) Keep(chains []*gateway.Chain) {
 		}
 	}
 
-	if !s.closed && !s.rehearsal {
+	if !s.closed && !s.isForRehearsal {
 		s.reportProblem()
 	}
 }
@@ -110,7 +110,7 @@ func (s *Set) Keep(chains []*gateway.Chain) {
 func (s *Set) reportProblem() {
 	if values := s.env().Values; values != nil {
 		if log, ok := values.Load(event.ValueKey{}); ok {
-			log.(*event.Log).Set(
+			log.(*event.Log).RecordResult(
 				event.Subject{Task: "policies"},
 				s.Problem(),
 				func() bool { return s.Problem() != nil },
@@ -126,7 +126,7 @@ func (s *Set) Add(chain *gateway.Chain) error {
 	if s.closed {
 		return nil // Serve compiles it for one request
 	}
-	return s.findOrCompile(chain).err
+	return s.findOrCompile(chain).compileErr
 }
 
 // findOrCompile returns the compiled form of a chain, which it compiles and stores if necessary. The caller holds
@@ -138,8 +138,8 @@ func (s *Set) findOrCompile(chain *gateway.Chain) *compiled {
 	}
 
 	c = s.compile(chain)
-	if c.err != nil && !s.rehearsal { // it was checked before it was stored, but perhaps by another build
-		s.ctx.Logger().Error("cannot load a policy; routes that use it respond with 503", zap.Error(c.err))
+	if c.compileErr != nil && !s.isForRehearsal { // it was checked before it was stored, but perhaps by another build
+		s.ctx.Logger().Error("cannot load a policy; routes that use it respond with 503", zap.Error(c.compileErr))
 	}
 
 	s.mu.Lock()
@@ -183,7 +183,7 @@ func (s *Set) acquireOnDemand(chain *gateway.Chain) *compiled {
 	}
 
 	c := s.compile(chain)
-	if c.err != nil {
+	if c.compileErr != nil {
 		return c
 	}
 
@@ -229,8 +229,8 @@ func (s *Set) Problem() error {
 
 	var all []error
 	for _, c := range s.chains {
-		if c.err != nil {
-			all = append(all, c.err)
+		if c.compileErr != nil {
+			all = append(all, c.compileErr)
 		}
 	}
 

@@ -13,8 +13,8 @@ import (
 // set them. If both choose the same account, comparing values cannot show who set a header, so steps record it. Modules
 // do so through their Headers object.
 
-// findSetHeaders fills in the field setHeaders of the steps.
-func (c *compiled) findSetHeaders() {
+// recordHeadersSetBySteps fills in the field setHeaders of the steps.
+func (c *compiled) recordHeadersSetBySteps() {
 	for i, st := range c.steps {
 		if setter, ok := st.handler.(policyinfo.HeaderSetter); ok {
 			c.steps[i].setHeaders = setter.SetHeaders()

@@ -23,10 +23,10 @@ func preferAmbiguityError(rejection, ambiguity error) error {
 	return rejection
 }
 
-// Verify handles a request with an ambiguous path: an upstream might interpret it as the path of other routes. The
-// request must satisfy the steps of those routes that its own route lacks, and only then is it passed to next. m.Route
-// may be nil. The steps run on a copy of the request, so the original gains only their identity headers.
-func (s *Set) Verify(m gateway.Match, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+// VerifyAmbiguousPath handles a request with an ambiguous path: an upstream might interpret it as the path of other
+// routes. The request must satisfy the steps of those routes that its own route lacks, and only then is it passed to
+// next. m.Route may be nil. The steps run on a copy of the request, so the original gains only their identity headers.
+func (s *Set) VerifyAmbiguousPath(m gateway.Match, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	ambiguity := m.Routing.Ambiguity
 	if len(ambiguity.Routes) == 0 {
 		return ambiguity.Err
@@ -50,20 +50,20 @@ func (s *Set) Verify(m gateway.Match, w http.ResponseWriter, r *http.Request, ne
 	return next.ServeHTTP(w, r)
 }
 
-// verifyForRoute does the work of Verify for one other route. It runs the steps of that route that the matched route
-// lacks, regardless of their conditions, and adds the identity headers that they set to identity. passed is false if a
-// step rejects the request: it has then either returned err or written a response.
+// verifyForRoute does the work of VerifyAmbiguousPath for one other route. It runs the steps of that route that the
+// matched route lacks, regardless of their conditions, and adds the identity headers that they set to identity. passed
+// is false if a step rejects the request: it has then either returned err or written a response.
 func (s *Set) verifyForRoute(
 	other *gateway.Route, m gateway.Match, w http.ResponseWriter, r *http.Request, identity http.Header,
 ) (passed bool, err error) {
 	otherChain := s.acquire(other.Chain)
 	defer s.release(otherChain)
-	if otherChain.err != nil {
-		return false, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: otherChain.err}
+	if otherChain.compileErr != nil {
+		return false, &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: otherChain.compileErr}
 	}
 	// A dual-use header carries a credential on its way in, and the identity afterward. It cannot be overwritten here,
 	// because the matched route's own steps may need the credential.
-	if otherChain.ambiguousHeaders != nil {
+	if otherChain.dualUseHeaders != nil {
 		return false, m.Routing.Ambiguity.Err
 	}
 
@@ -85,7 +85,7 @@ func (s *Set) verifyForRoute(
 				identity[name] = verified.Header[name]
 			}
 		}
-		request.StateOf(r).Counted = request.StateOf(verified).Counted // so that a shared limit counts it once
+		request.StateOf(r).CountedLimits = request.StateOf(verified).CountedLimits // so that a shared limit counts it once
 		passed = true
 		return nil
 	})
@@ -94,17 +94,17 @@ func (s *Set) verifyForRoute(
 	limitFollows := false
 	for _, step := range slices.Backward(otherChain.steps) {
 		missing := m.Route == nil || !m.Route.HasStepOf(other.Route, step.index)
-		if !step.traits.RunsOnCopy {
+		if !step.traits.CanRunOnCopy {
 			continue
 		}
 		// A limit may count by user, so the authentication steps before it must run, even if the matched route has them
 		// too.
-		identifiesForLimit := limitFollows && step.when == nil && step.traits.Identifies
+		identifiesForLimit := limitFollows && step.when == nil && step.traits.IdentifiesClients
 		if needed := missing || identifiesForLimit; !needed {
 			continue
 		}
 
-		limitFollows = limitFollows || step.traits.Limits
+		limitFollows = limitFollows || step.traits.IsLimit
 		next := handler
 		handler = caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 			request.StateOf(r).EnterStep(chain, step.index)

@@ -24,14 +24,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// ErrUnset is wrapped by the error of a condition that cannot be evaluated with an empty placeholder, as in
+// ErrPlaceholderUnset is wrapped by the error of a condition that cannot be evaluated with an empty placeholder, as in
 // int({header.X}).
-var ErrUnset = errors.New("a placeholder is not set")
+var ErrPlaceholderUnset = errors.New("a placeholder is not set")
 
 // Condition selects the requests that a step applies to.
 type Condition struct {
 	program    cel.Program
-	reads      fields
+	reads      requestFields
 	queryNames []string   // the query parameters that placeholders read; a matcher checks its own
 	liveInput  string     // see LiveInput
 	anyItem    *Condition // nil if it reads no claim
@@ -60,14 +60,14 @@ func (cc *Compiler) Compile(source string) (*Condition, error) {
 }
 
 // compile parses, checks and compiles an expression. With anyItem, a comparison with a token's claim that is a list
-// also holds if it holds for one item of the list; see [Condition.AnyItem].
+// also holds if it holds for one item of the list; see [Condition.MatchingAnyItem].
 func (cc *Compiler) compile(source string, anyItem bool) (*Condition, error) {
 	parsed, err := when.Parse(source)
 	if err != nil {
 		return nil, err
 	}
 
-	c := &Condition{reads: fields{when.Reads(source)}}
+	c := &Condition{reads: requestFields{when.Reads(source)}}
 	env, err := cc.env()
 	if err != nil {
 		return nil, err
@@ -96,8 +96,9 @@ func (cc *Compiler) compile(source string, anyItem bool) (*Condition, error) {
 	return c, err
 }
 
-// hasBrace reports whether a string has a brace outside of a regular expression's repeat counts, such as {2,3}.
-func hasBrace(text string) bool {
+// hasBraceOutsideRepeatCounts reports whether a string has a brace outside of a regular expression's repeat counts,
+// such as {2,3}.
+func hasBraceOutsideRepeatCounts(text string) bool {
 	return strings.Contains(resource.RepeatCount.ReplaceAllString(text, ""), "{")
 }
 
@@ -116,7 +117,7 @@ func forbiddenPlaceholder(name string) error {
 func (c *Condition) checkAndAdaptNode(expr ast.Expr) error {
 	// A string literal must not contain a placeholder, either in braces or as the call that replaces it.
 	if text, ok := expr.AsLiteral().(types.String); ok &&
-		(hasBrace(string(text)) || strings.Contains(string(text), placeholderFunc+"("+requestVar)) {
+		(hasBraceOutsideRepeatCounts(string(text)) || strings.Contains(string(text), placeholderFunc+"("+requestVar)) {
 		return when.ErrBrace
 	}
 
@@ -217,7 +218,7 @@ func (c *Condition) Match(r *http.Request) (bool, error) {
 	// If a placeholder is unset, it is taken to be the cause of the failure.
 	for _, key := range c.reads.Placeholders {
 		if value := in.placeholder(key); value == nil || value == "" {
-			return false, fmt.Errorf("%w: {%s}", ErrUnset, key)
+			return false, fmt.Errorf("%w: {%s}", ErrPlaceholderUnset, key)
 		}
 	}
 	return false, err

@@ -29,7 +29,7 @@ const (
 	orderedFunc     = "ph_ordered" // like typedFunc, but for < and >, where an unset placeholder is ''
 	stringFunc      = "ph_string"  // for comparisons with a string, which the number in {port} never equals
 	listFunc        = "ph_list"    // for the right side of in
-	itemsFunc       = "ph_items"   // see [Condition.AnyItem]
+	itemsFunc       = "ph_items"   // see [Condition.MatchingAnyItem]
 	typedItemsFunc  = "ph_typed_items"
 )
 
@@ -185,7 +185,7 @@ func (in input) list(key string) []string {
 	if claims := request.StateOf(in.r).Script.Identity.Claims; claims != nil && isUserField {
 		// Use the claim only if the placeholder's value comes from it. The value may instead come from the consumer of
 		// an API key.
-		if items := claims.Members(name); strings.Join(items, " ") == text || claims.OpaqueText(name) == text {
+		if items := claims.AsList(name); strings.Join(items, " ") == text || claims.OpaqueText(name) == text {
 			return items
 		}
 	}

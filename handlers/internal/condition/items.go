@@ -15,7 +15,7 @@ import (
 // list claim satisfies a comparison in place of the whole claim. Providers send one role as a string and several as a
 // list, so a second role would otherwise exempt a user from `{http.auth.user.role} == 'suspended'`. A nil condition
 // stays nil.
-func (c *Condition) AnyItem() *Condition {
+func (c *Condition) MatchingAnyItem() *Condition {
 	if c == nil || c.anyItem == nil {
 		return c
 	}
@@ -35,7 +35,7 @@ func (in input) items(key string) []string {
 	return in.list(key)
 }
 
-// itemRewriter edits a syntax tree for [Condition.AnyItem].
+// itemRewriter edits a syntax tree for [Condition.MatchingAnyItem].
 type itemRewriter struct {
 	ast.ExprFactory
 	lastID int64

@@ -105,7 +105,7 @@ func newMatcher(ctx caddy.Context, name string, args ref.Val) (matcher, error) {
 	// not expanded, so they may have repeat counts such as {2,3}.
 	text := fmt.Sprint(a.list, a.fields)
 	takesPattern := strings.HasSuffix(name, "_regexp")
-	if hasBrace(text) || (strings.Contains(text, "{") && !takesPattern) {
+	if hasBraceOutsideRepeatCounts(text) || (strings.Contains(text, "{") && !takesPattern) {
 		return nil, when.ErrBrace
 	}
 

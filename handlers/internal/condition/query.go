@@ -22,7 +22,7 @@ func (e malformedQueryError) Error() string {
 }
 
 // Is makes steps and routes treat the parameter like any other value that the request lacks.
-func (malformedQueryError) Is(target error) bool { return target == ErrUnset }
+func (malformedQueryError) Is(target error) bool { return target == ErrPlaceholderUnset }
 
 // dropMalformedPairs returns a raw query without its malformed pairs, which have a semicolon or an invalid escape. It
 // fails if an upstream may read such a pair as one of the named parameters, for example because that upstream also
@@ -44,7 +44,7 @@ func dropMalformedPairs(raw string, names []string) (string, error) {
 		}
 
 		for piece := range strings.SplitSeq(pair, ";") {
-			if i := slices.IndexFunc(names, func(name string) bool { return setsParam(piece, name) }); i >= 0 {
+			if i := slices.IndexFunc(names, func(name string) bool { return maySetParam(piece, name) }); i >= 0 {
 				return "", malformedQueryError{names[i]}
 			}
 		}

@@ -16,13 +16,13 @@ import (
 // uriKey is the placeholder for the whole URI, and the prefix of the placeholders for its parts.
 const uriKey = "http.request.uri"
 
-// fields lists the query parameters, headers and cookies that a condition reads. Its methods find the ways in which
-// upstreams may understand them.
-type fields struct{ policyinfo.Reads }
+// requestFields lists the query parameters, headers and cookies that a condition reads. Its methods find the ways in
+// which upstreams may understand them.
+type requestFields struct{ policyinfo.Reads }
 
 // readsEncodedURI reports whether the condition reads the URI or the query in percent-encoded form, without itself
 // looking for percent-encoding.
-func (f *fields) readsEncodedURI() bool {
+func (f *requestFields) readsEncodedURI() bool {
 	return !f.MentionsEscapes &&
 		(slices.Contains(f.Placeholders, uriKey) || slices.Contains(f.Placeholders, uriKey+".query"))
 }
@@ -33,7 +33,7 @@ type field struct{ prefix, name string }
 
 // countReadings calls report for each field that the condition reads, with the number of its readings: the different
 // values that upstreams may see in it. For example, the parameter a has two readings in the query a=1&a=2.
-func (f *fields) countReadings(r *http.Request, report func(field, int)) {
+func (f *requestFields) countReadings(r *http.Request, report func(field, int)) {
 	for _, name := range f.QueryParams {
 		count, respelled := countParam(r.URL.RawQuery, name)
 		if respelled {
@@ -78,7 +78,7 @@ func (c *Condition) CountValueCombinations(r *http.Request) int {
 
 // nthCombination returns which value of each field, counting from 1, the nth combination uses. If nth is beyond the
 // last combination, it returns the last.
-func (f *fields) nthCombination(r *http.Request, nth int) map[field]int {
+func (f *requestFields) nthCombination(r *http.Request, nth int) map[field]int {
 	picks := map[field]int{}
 
 	// nth-1 is a mixed-radix number with one digit for each field.
@@ -131,7 +131,7 @@ func cookieReadings(r *http.Request, name string) (values []string) {
 // includes needless escapes, because nginx does not decode names.
 func countParam(query, name string) (count int, respelled bool) {
 	for pair := range strings.SplitSeq(query, "&") {
-		if setsParam(pair, name) {
+		if maySetParam(pair, name) {
 			written, _, _ := strings.Cut(pair, "=")
 			count++
 			respelled = respelled || (written != name && written != url.QueryEscape(name))
@@ -152,7 +152,7 @@ func selectParam(query, name string, nth int) string {
 		if !strings.EqualFold(queryName(pair), name) {
 			pairs = append(pairs, pair)
 		}
-		if _, value, _ := strings.Cut(pair, "="); remaining > 0 && setsParam(pair, name) {
+		if _, value, _ := strings.Cut(pair, "="); remaining > 0 && maySetParam(pair, name) {
 			selected = url.QueryEscape(name) + "=" + value
 			remaining--
 		}
@@ -165,11 +165,11 @@ func selectParam(query, name string, nth int) string {
 	return strings.Join(pairs, "&")
 }
 
-// setsParam reports whether an upstream may take a pair for a value of a parameter. nginx and ASP.NET ignore the case
+// maySetParam reports whether an upstream may take a pair for a value of a parameter. nginx and ASP.NET ignore the case
 // of names. Express 4, PHP and Rails read a[]=1 as a value of a.
-func setsParam(pair, name string) bool {
+func maySetParam(pair, name string) bool {
 	written := queryName(pair)
-	rest, ok := strings.CutPrefix(request.BracketName(written), name)
+	rest, ok := strings.CutPrefix(request.NormalizeBrackets(written), name)
 	itselfOrMember := ok && (rest == "" || rest[0] == '[')
 	return itselfOrMember || strings.EqualFold(written, name)
 }
@@ -190,7 +190,7 @@ func cookieName(pair string) string {
 // selectValues returns copies of a URL and a header in which each field has one value. picks has the position of that
 // value, counting from 1, as nthCombination returns it. A field that is not in picks keeps its nth value, or its last
 // if it has fewer.
-func (f *fields) selectValues(u *url.URL, h http.Header, picks map[field]int, nth int) (*url.URL, http.Header) {
+func (f *requestFields) selectValues(u *url.URL, h http.Header, picks map[field]int, nth int) (*url.URL, http.Header) {
 	selected := *u
 	header := make(http.Header, len(h))
 

@@ -25,7 +25,7 @@ func UseSocket(t *http.Transport, filter Filter, path string) {
 		if !ok {
 			return nil, reverseproxy.NewDialError(errors.New("this proxy allows no Unix sockets"))
 		}
-		if err := sockets.AllowedSocket(path); err != nil {
+		if err := sockets.CheckSocketPath(path); err != nil {
 			return nil, reverseproxy.NewDialError(err)
 		}
 
@@ -34,7 +34,7 @@ func UseSocket(t *http.Transport, filter Filter, path string) {
 			return nil, err
 		}
 		// Check the address at which the socket really listens as well, which may differ from path.
-		if err := sockets.ForbiddenSocket(conn.RemoteAddr().String()); err != nil {
+		if err := sockets.CheckSocketPeer(conn.RemoteAddr().String()); err != nil {
 			conn.Close() //nolint:errcheck // nothing was sent
 			return nil, reverseproxy.NewDialError(err)
 		}

@@ -18,9 +18,9 @@ import (
 
 // Notes are what decoding found out about valid options.
 type Notes struct {
-	// Converted is true if a value had to be converted to its option's type, such as "5" to 5. Older nodes, below the
-	// feature level state.LevelAccess, reject such values.
-	Converted bool
+	// HasConvertedValue is true if a value had to be converted to its option's type, such as "5" to 5. Older nodes,
+	// below the feature level state.LevelAccess, reject such values.
+	HasConvertedValue bool
 	// Warnings name values that probably do not mean what was intended.
 	Warnings lint.Findings
 }
@@ -34,8 +34,8 @@ func Decode(field string, data json.RawMessage, handler any) (Notes, error) {
 		err = decodeStrict(field, converted, handler)
 	}
 
-	if invalid, ok := errors.AsType[*resource.FieldError](err); ok && VariableHint(string(data)) != "" {
-		invalid.Problem += " (" + VariableHint(string(data)) + ")"
+	if invalid, ok := errors.AsType[*resource.FieldError](err); ok && UnexpandedEnvHint(string(data)) != "" {
+		invalid.Problem += " (" + UnexpandedEnvHint(string(data)) + ")"
 	}
 	if err != nil {
 		return Notes{}, err
@@ -99,7 +99,7 @@ func (d *decoder) decodeValue(field string, data json.RawMessage, t reflect.Type
 
 	// A type with its own UnmarshalJSON is not walked, except a string list, whose items may need conversion.
 	decodesItself := reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) &&
-		t.String() != stringListType
+		t.String() != stringListTypeName
 	takesObject := t.Kind() == reflect.Struct || t.Kind() == reflect.Map
 	switch {
 	case !decodesItself && data[0] == '{' && takesObject:
@@ -120,12 +120,12 @@ func (d *decoder) decodeValue(field string, data json.RawMessage, t reflect.Type
 		if err != nil {
 			return nil, resource.Invalid(field, "", "%s", err)
 		}
-		d.Converted = true
+		d.HasConvertedValue = true
 		return json.Marshal(span.String())
 	}
 
 	if converted := convertScalar(data, t); json.Unmarshal(converted, reflect.New(t).Interface()) == nil {
-		d.Converted = true
+		d.HasConvertedValue = true
 		return converted, nil
 	}
 	return nil, err
@@ -143,7 +143,7 @@ func (d *decoder) decodeObject(field string, data json.RawMessage, t reflect.Typ
 		}
 	}
 
-	if !d.Converted {
+	if !d.HasConvertedValue {
 		return data, nil
 	}
 	return json.Marshal(members)
@@ -193,12 +193,12 @@ func decodeStrict(field string, data json.RawMessage, to any) error {
 			known = append(known, option.Name)
 		}
 		name = strings.Trim(name, `"`)
-		return resource.Invalid(field+"."+name, "", "is an unknown option%s", resource.Hint(name, "there are", known))
+		return resource.Invalid(field+"."+name, "", "is an unknown option%s", resource.SuggestionSuffix(name, "there are", known))
 	}
 
 	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		// The message should ask for a size, not for its underlying type.
-		if t := reflect.TypeOf(to).Elem(); t.String() == sizeType {
+		if t := reflect.TypeOf(to).Elem(); t.String() == sizeTypeName {
 			typeErr.Type = t
 		}
 		return resource.Invalid(

@@ -43,9 +43,9 @@ func typeName(t reflect.Type) string {
 	switch t.String() {
 	case "caddy.Duration":
 		return "duration"
-	case sizeType:
+	case sizeTypeName:
 		return "size"
-	case stringListType:
+	case stringListTypeName:
 		return "string, or list of string"
 	case "[]string":
 		return "list of string"

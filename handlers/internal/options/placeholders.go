@@ -80,8 +80,8 @@ func UnsetPlaceholders(reads policyinfo.Reads) (unset []string) {
 // envVarPattern matches {env.NAME}, also after YAML has parsed it as an object, as well as {$NAME} and ${NAME}.
 var envVarPattern = regexp.MustCompile(`\{"?env\.(\w+)(?:":null)?\}|\{\$(\w+)\}|\$\{([A-Z][A-Z\d_]+)\}`)
 
-// VariableHint explains the first environment variable left in the options of a resource, or returns "".
-func VariableHint(text string) string {
+// UnexpandedEnvHint explains the first environment variable left in the options of a resource, or returns "".
+func UnexpandedEnvHint(text string) string {
 	found := envVarPattern.FindStringSubmatch(text)
 	if found == nil {
 		return ""

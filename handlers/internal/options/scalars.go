@@ -16,8 +16,8 @@ import (
 
 // Package policy imports this one, so its types are known by name.
 const (
-	stringListType = "policy.StringList"
-	sizeType       = "policy.Size"
+	stringListTypeName = "policy.StringList"
+	sizeTypeName       = "policy.Size"
 )
 
 var durationType = reflect.TypeFor[caddy.Duration]()
@@ -49,11 +49,11 @@ var (
 func convertScalar(data json.RawMessage, t reflect.Type) json.RawMessage {
 	switch text := strings.TrimSpace(scalarText(data)); {
 	case data[0] == '{', data[0] == '[': // not a scalar
-	case t.Kind() == reflect.String, t.String() == stringListType:
+	case t.Kind() == reflect.String, t.String() == stringListTypeName:
 		return []byte(`"` + string(data) + `"`)
 	case t.Kind() == reflect.Bool:
 		return []byte(booleans[strings.ToLower(text)])
-	case numberPattern.MatchString(text) && t.String() != sizeType:
+	case numberPattern.MatchString(text) && t.String() != sizeTypeName:
 		return []byte(strings.TrimSuffix(text, ".0")) // but not 1.000, which may mean a thousand
 	}
 	return nil
@@ -73,9 +73,9 @@ func (d *decoder) warnIfSuspicious(field string, data json.RawMessage, t reflect
 			lint.OptionUnit, field, `%s, because a number without a unit is nanoseconds: add the unit, as in "%ds"`,
 			duration, n,
 		)
-	case t.String() == sizeType && n > 0 && n < 100:
+	case t.String() == sizeTypeName && n > 0 && n < 100:
 		d.warn(lint.OptionUnit, field, "%d bytes: add a unit, as in %[1]dMiB", n)
-	case t.String() == sizeType && sizeWarning(text) != "":
+	case t.String() == sizeTypeName && sizeWarning(text) != "":
 		d.warn(lint.OptionUnit, field, "%s", sizeWarning(text))
 	}
 }

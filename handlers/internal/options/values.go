@@ -23,8 +23,8 @@ func ParseSize(text string, minWithoutUnit uint64) (uint64, error) {
 	return n, nil
 }
 
-// Prefixes parses IP addresses and CIDR ranges.
-func Prefixes(list []string) (all []netip.Prefix, err error) {
+// ParseIPRanges parses IP addresses and CIDR ranges.
+func ParseIPRanges(list []string) (all []netip.Prefix, err error) {
 	for _, text := range list {
 		prefix, err := netip.ParsePrefix(text)
 		if addr, addrErr := netip.ParseAddr(text); addrErr == nil && addr.Zone() == "" {

@@ -16,12 +16,12 @@ import (
 type call struct {
 	exchange           *upstream.Exchange
 	w                  http.ResponseWriter
-	out                http.Request // with the header for the upstream, before the changes of a `proxy` object
+	upstreamRequest    http.Request // with the header for the upstream, before the changes of a `proxy` object
 	via                upstream.Via
 	selector           *selector // nil unless the service has a `proxy` object
 	stickyCookie       string    // the Set-Cookie value that selector has added, or ""
 	responseBufferSize int64     // the option response_buffers
-	ref                ref       // keeps the service's proxy in use, if it has one
+	proxyRef           ref       // keeps the service's proxy in use, if it has one
 	placeholders       proxyPlaceholders
 }
 
@@ -29,17 +29,17 @@ type call struct {
 func newCall(t *transports, w http.ResponseWriter, r *http.Request) *call {
 	x := upstream.ExchangeFrom(r.Context())
 	c := &call{
-		exchange:     x,
-		w:            w,
-		out:          *r,
-		via:          upstream.Via{Transport: t},
-		placeholders: proxyPlaceholders{exchange: x, began: time.Now()},
+		exchange:        x,
+		w:               w,
+		upstreamRequest: *r,
+		via:             upstream.Via{Transport: t},
+		placeholders:    proxyPlaceholders{exchange: x, began: time.Now()},
 	}
 
 	if repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
 		repl.DeleteByPrefix(proxyPrefix) // left by an earlier reverse proxy
 	}
-	request.StateOf(r).Proxy = &c.placeholders
+	request.StateOf(r).ProxyPlaceholders = &c.placeholders
 	return c
 }
 
@@ -48,7 +48,7 @@ func newCall(t *transports, w http.ResponseWriter, r *http.Request) *call {
 func (c *call) Pick(eligible []*upstream.Target) *upstream.Target {
 	c.dropStickyCookie()
 	cookiesBefore := len(c.w.Header()["Set-Cookie"])
-	t := c.selector.pick(eligible, &c.out, c.w)
+	t := c.selector.pick(eligible, &c.upstreamRequest, c.w)
 	if cookies := c.w.Header()["Set-Cookie"]; len(cookies) > cookiesBefore {
 		c.stickyCookie = cookies[cookiesBefore]
 	}
@@ -74,12 +74,12 @@ func (c *call) dropStickyCookie() {
 
 // roundTrip sends the request, with retries, and records the response for the placeholders.
 func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
-	if !c.out.ProtoAtLeast(1, 1) { // the client would take a 1xx response for the final one
-		c.via.Interim = nil
+	if !c.upstreamRequest.ProtoAtLeast(1, 1) { // the client would take a 1xx response for the final one
+		c.via.On1xxResponse = nil
 	}
 
 	res, err := c.exchange.RoundTrip(r, &c.via)
-	c.ref.markResponded()
+	c.proxyRef.markResponded()
 
 	upstreamFailed := err != nil && c.exchange.Attempts.Outcome == tail.Upstream
 	upstreamDeclined := err == nil && slices.Contains(c.exchange.Service.Resource.RetryOn, res.StatusCode)
@@ -93,9 +93,9 @@ func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 
 	placeholders := &c.placeholders
 	placeholders.status = res.StatusCode
-	placeholders.reason = res.Status
+	placeholders.statusText = res.Status
 	placeholders.header = res.Header
-	placeholders.latency = time.Since(c.exchange.Progress().Began)
+	placeholders.latency = time.Since(c.exchange.AttemptProgress().Began)
 
 	clientHeader := c.w.Header()
 	if res.Header["Content-Type"] == nil && res.Header["X-Content-Type-Options"] != nil && clientHeader["Content-Type"] == nil {
@@ -113,4 +113,4 @@ func isOpenEnded(res *http.Response) bool {
 		upstream.IsRPCStream(res.Header)
 }
 
-func (c *call) recordDuration() { c.placeholders.took = time.Since(c.placeholders.began) }
+func (c *call) recordDuration() { c.placeholders.totalDuration = time.Since(c.placeholders.began) }

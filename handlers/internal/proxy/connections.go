@@ -38,11 +38,11 @@ const (
 
 // transports sends each attempt through the connection pool for its target.
 type transports struct {
-	ctx        caddy.Context
-	filter     egress.Filter
-	base       json.RawMessage // Caddy JSON of the settings that all pools share, or nil
-	dnsRefresh time.Duration
-	pingAfter  time.Duration
+	ctx                caddy.Context
+	egressFilter       egress.Filter
+	sharedSettingsJSON json.RawMessage // Caddy JSON of the settings that all pools share, or nil
+	dnsRefresh         time.Duration
+	pingAfter          time.Duration
 
 	mu    sync.RWMutex
 	byKey map[upstream.TransportKey]*connPool
@@ -61,11 +61,11 @@ func (c *connPool) close() {
 
 func newTransports(ctx caddy.Context, filter egress.Filter) *transports {
 	return &transports{
-		ctx:        ctx,
-		filter:     filter,
-		dnsRefresh: dnsRefresh,
-		pingAfter:  pingAfter,
-		byKey:      map[upstream.TransportKey]*connPool{},
+		ctx:          ctx,
+		egressFilter: filter,
+		dnsRefresh:   dnsRefresh,
+		pingAfter:    pingAfter,
+		byKey:        map[upstream.TransportKey]*connPool{},
 	}
 }
 
@@ -94,7 +94,7 @@ func (t *transports) poolFor(key upstream.TransportKey) (*connPool, error) {
 	}
 
 	ctx, cancel := caddy.NewContext(t.ctx)
-	pool, err := newConnPool(ctx, t.base, key, t.filter)
+	pool, err := newConnPool(ctx, t.sharedSettingsJSON, key, t.egressFilter)
 	if err != nil {
 		cancel()
 		return nil, err

@@ -84,19 +84,19 @@ func fastPathSupports(proxyJSON json.RawMessage) bool {
 func (f *fastPath) forward(c *call) error {
 	defer c.recordDuration()
 
-	r := &c.out
+	r := &c.upstreamRequest
 	if r.ContentLength == 0 {
 		r.Body = nil
 	} else {
 		// Reading the body first lets the transport send it together with the header. That is safe only if the client
 		// cannot be waiting for a response before it sends the rest.
-		c.via.Gather = r.GetBody != nil || isHalfDuplex(r)
+		c.via.MayReadBodyFirst = r.GetBody != nil || isHalfDuplex(r)
 	}
 	r.Header = UpstreamHeader(r)
 	r.Close = false
 
 	interim := &interimResponses{w: c.w}
-	c.via.Interim = interim.forward
+	c.via.On1xxResponse = interim.forward
 	res, err := c.roundTrip(r)
 	interim.end()
 	if err != nil {
@@ -107,7 +107,7 @@ func (f *fastPath) forward(c *call) error {
 		return res.Body.Close()
 	}
 
-	attempt := c.exchange.Progress()
+	attempt := c.exchange.AttemptProgress()
 	if err := WriteResponse(c.w, res); err != nil {
 		f.logger.Warn(
 			"aborting with incomplete response", zap.String("upstream", attempt.Address),
@@ -117,7 +117,7 @@ func (f *fastPath) forward(c *call) error {
 		http.NewResponseController(c.w).Flush() //nolint:errcheck // the response is aborted anyway
 		panic(http.ErrAbortHandler)
 	}
-	c.placeholders.untilCopied = time.Since(attempt.Began)
+	c.placeholders.untilBodyCopied = time.Since(attempt.Began)
 	return nil
 }
 
@@ -151,7 +151,7 @@ func (ir *interimResponses) forward(status int, header textproto.MIMEHeader) err
 	// The headers of a 1xx response must not remain for the final response.
 	h := ir.w.Header()
 	saved := h.Clone()
-	copyEndToEnd(h, http.Header(header))
+	copyEndToEndHeaders(h, http.Header(header))
 	ir.w.WriteHeader(status)
 	clear(h)
 	maps.Copy(h, saved)

@@ -24,7 +24,7 @@ func UpstreamHeader(r *http.Request) http.Header {
 			h[name] = slices.Clip(values)
 		}
 	}
-	for name := range request.ConnectionFields(r.Header) {
+	for name := range request.NamesInConnectionHeader(r.Header) {
 		h.Del(name)
 	}
 
@@ -97,14 +97,14 @@ func isHopByHop(name string) bool {
 	return false
 }
 
-// copyEndToEnd adds the headers of a response to another header, except those that concern only one connection.
-func copyEndToEnd(to, from http.Header) {
+// copyEndToEndHeaders adds the headers of a response to another header, except those that concern only one connection.
+func copyEndToEndHeaders(to, from http.Header) {
 	// The values are copied, into one slice, so that later edits do not change the upstream's header, which
 	// placeholders read.
 	copied := make([]string, 0, len(from))
 
 	var listedInConnection []string
-	for name := range request.ConnectionFields(from) {
+	for name := range request.NamesInConnectionHeader(from) {
 		if !strings.EqualFold(name, "Keep-Alive") { // the common case, which isHopByHop covers
 			listedInConnection = append(listedInConnection, http.CanonicalHeaderKey(name))
 		}

@@ -18,7 +18,7 @@ func WriteResponse(w http.ResponseWriter, res *http.Response) error {
 	header := w.Header()
 	delete(header, "Server") // only the upstream's Server header is sent
 	header["Via"] = append(header["Via"], viaHeader(res.ProtoMajor, res.ProtoMinor))
-	copyEndToEnd(header, res.Header)
+	copyEndToEndHeaders(header, res.Header)
 
 	announcedTrailers := len(res.Trailer)
 	if announcedTrailers > 0 {

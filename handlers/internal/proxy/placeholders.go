@@ -13,14 +13,14 @@ import (
 
 // proxyPlaceholders computes {http.reverse_proxy.*} on demand.
 type proxyPlaceholders struct {
-	exchange    *upstream.Exchange
-	status      int
-	reason      string
-	header      http.Header
-	began       time.Time
-	latency     time.Duration // until the response header arrived
-	untilCopied time.Duration // until the response body was copied
-	took        time.Duration // including all attempts
+	exchange        *upstream.Exchange
+	status          int
+	statusText      string
+	header          http.Header
+	began           time.Time
+	latency         time.Duration // until the response header arrived
+	untilBodyCopied time.Duration // until the response body was copied
+	totalDuration   time.Duration // including all attempts
 }
 
 const proxyPrefix = "http.reverse_proxy."
@@ -41,25 +41,25 @@ func (p *proxyPlaceholders) Placeholder(key string) (any, bool) {
 	}
 
 	hasResponse := p.status != 0
-	hasEnded := p.took != 0
+	hasEnded := p.totalDuration != 0
 	switch key {
 	case "status_code":
 		return p.status, hasResponse
 	case "status_text":
-		return p.reason, hasResponse
+		return p.statusText, hasResponse
 	case "retries":
-		return p.exchange.Progress().Retries, hasEnded
+		return p.exchange.AttemptProgress().Retries, hasEnded
 	case "duration":
-		return p.took, hasEnded
+		return p.totalDuration, hasEnded
 	case "duration_ms":
-		return p.took.Seconds() * 1e3, hasEnded
+		return p.totalDuration.Seconds() * 1e3, hasEnded
 	}
 	return nil, false
 }
 
 // upstreamPlaceholder returns the value of {http.reverse_proxy.upstream.<key>}, and whether that value is known yet.
 func (p *proxyPlaceholders) upstreamPlaceholder(key string) (any, bool) {
-	attempt := p.exchange.Progress()
+	attempt := p.exchange.AttemptProgress()
 	address, err := caddy.ParseNetworkAddress(attempt.Address)
 	if err != nil || attempt.Address == "" { // no upstream was available
 		return nil, false
@@ -67,7 +67,7 @@ func (p *proxyPlaceholders) upstreamPlaceholder(key string) (any, bool) {
 
 	port := strconv.Itoa(int(address.StartPort))
 	hasResponse := p.status != 0
-	isBodyCopied := p.untilCopied != 0
+	isBodyCopied := p.untilBodyCopied != 0
 	switch key {
 	case "address":
 		return caddy.JoinNetworkAddress(address.Network, address.Host, port), true
@@ -88,9 +88,9 @@ func (p *proxyPlaceholders) upstreamPlaceholder(key string) (any, bool) {
 	case "latency_ms":
 		return p.latency.Seconds() * 1e3, hasResponse
 	case "duration":
-		return p.untilCopied, isBodyCopied
+		return p.untilBodyCopied, isBodyCopied
 	case "duration_ms":
-		return p.untilCopied.Seconds() * 1e3, isBodyCopied
+		return p.untilBodyCopied.Seconds() * 1e3, isBodyCopied
 	}
 	return nil, false
 }

@@ -92,7 +92,7 @@ func (p *Proxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	exchange := upstream.ExchangeFrom(r.Context())
 	defer request.LiftBodyIdle(r, exchange.Service.StallLimit() > 0)()
 
-	if service := exchange.Proxied(); service != nil {
+	if service := exchange.ProxiedService(); service != nil {
 		return p.withServiceProxy(service, func(s *serviceProxy) error { return s.serve(p.fastPath, w, r) })
 	}
 
@@ -182,7 +182,7 @@ func (p *Proxy) Try(service *upstream.Proxied) error {
 		}
 
 		ctx, cancel := caddy.NewContext(p.ctx)
-		_, err := newConnPool(ctx, proxyConfig.Transport, target.Transport, p.transports.filter)
+		_, err := newConnPool(ctx, proxyConfig.Transport, target.Transport, p.transports.egressFilter)
 		cancel()
 		if err != nil {
 			return resource.Invalid("proxy.transport", "", "is invalid: %s", err)

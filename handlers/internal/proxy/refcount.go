@@ -6,9 +6,9 @@ import "sync"
 // background work once all requests have a response and so cannot be retried. It closes when the last request ends,
 // which for a WebSocket may be much later.
 type refCount struct {
-	stop       func() // stops the background work
-	close      func() // closes the connections
-	closeEarly bool   // call close right after stop, because close itself delays closing streams
+	stop                func() // stops the background work
+	close               func() // closes the connections
+	closeRightAfterStop bool   // call close right after stop, because close itself delays closing streams
 
 	mu      sync.Mutex
 	retired bool
@@ -70,7 +70,7 @@ func (c *refCount) finishIfUnused() {
 		c.stopped = true
 		c.stop()
 	}
-	if !c.closed && (c.open == 0 || c.closeEarly) {
+	if !c.closed && (c.open == 0 || c.closeRightAfterStop) {
 		c.closed = true
 		c.close()
 	}

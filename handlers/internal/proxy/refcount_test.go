@@ -29,9 +29,9 @@ func TestRefCount(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			state := "-"
 			u := &refCount{
-				closeEarly: tt.closeEarly,
-				stop:       func() { state = "stop" },
-				close:      func() { state = "close" },
+				closeRightAfterStop: tt.closeEarly,
+				stop:                func() { state = "stop" },
+				close:               func() { state = "close" },
 			}
 
 			requests := map[string]*ref{}

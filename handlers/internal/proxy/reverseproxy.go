@@ -44,7 +44,7 @@ func (c *call) serveWith(h *reverseproxy.Handler, r *http.Request) error {
 // Select implements [reverseproxy.Selector]. It saves the header that the reverse proxy has prepared, and returns the
 // dummy upstream.
 func (viaExchange) Select(_ reverseproxy.UpstreamPool, r *http.Request, _ http.ResponseWriter) *reverseproxy.Upstream {
-	r.Context().Value(callKey{}).(*call).out.Header = r.Header
+	r.Context().Value(callKey{}).(*call).upstreamRequest.Header = r.Header
 	return &reverseproxy.Upstream{Dial: upstream.PlaceholderAddress, Host: new(reverseproxy.Host)}
 }
 
@@ -54,16 +54,16 @@ func (viaExchange) RoundTrip(r *http.Request) (*http.Response, error) {
 	c := ctx.Value(callKey{}).(*call)
 
 	if trace := httptrace.ContextClientTrace(ctx); trace != nil {
-		c.via.Interim = trace.Got1xxResponse
+		c.via.On1xxResponse = trace.Got1xxResponse
 	}
 	if repl, ok := ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
 		repl.DeleteByPrefix(proxyPrefix + "upstream.") // they describe the dummy upstream
 	}
 
 	// Use the context from before the reverse proxy, because Caddy's transport would dial the dummy address in ctx.
-	res, err := c.roundTrip(r.WithContext(c.out.Context()))
+	res, err := c.roundTrip(r.WithContext(c.upstreamRequest.Context()))
 	if info, ok := reverseproxy.GetDialInfo(ctx); ok {
-		info.Upstream.Dial = c.exchange.Progress().Address // for Caddy's log
+		info.Upstream.Dial = c.exchange.AttemptProgress().Address // for Caddy's log
 	}
 
 	if err != nil {

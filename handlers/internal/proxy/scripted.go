@@ -82,7 +82,7 @@ func (s scriptForwarder) Send(r *http.Request, done func()) (*http.Response, err
 
 	header := make(http.Header, len(res.Header)+1)
 	header["Via"] = []string{viaHeader(res.ProtoMajor, res.ProtoMinor)}
-	copyEndToEnd(header, res.Header)
+	copyEndToEndHeaders(header, res.Header)
 	res.Header = header
 	res.Body = &countedBody{ReadCloser: res.Body, done: done, stop: context.AfterFunc(r.Context(), done)}
 	return res, nil
@@ -111,8 +111,8 @@ func (s scriptForwarder) Probe(
 	return res, err
 }
 
-// Changed implements [upstream.Prober]. It emits the events of Caddy's own active checks.
-func (s scriptForwarder) Changed(address string, healthy bool) {
+// HealthChanged implements [upstream.Prober]. It emits the events of Caddy's own active checks.
+func (s scriptForwarder) HealthChanged(address string, healthy bool) {
 	name := "unhealthy"
 	if healthy {
 		name = "healthy"

@@ -91,7 +91,7 @@ func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.Res
 	// Policies such as least_conn read the load of an upstream from Caddy's counter.
 	if s.counter != nil {
 		for _, t := range eligible {
-			s.counter.Set(s.pool[t.Index].Host, t.Requests())
+			s.counter.Set(s.pool[t.Index].Host, t.RequestsInFlight())
 		}
 	}
 

@@ -26,7 +26,7 @@ type serviceProxy struct {
 	responseBufferSize int64                    // response_buffers, which handler would also apply to streams
 	selector           atomic.Pointer[selector] // for the targets of the last request
 	transports         *transports
-	ownHost            bool // the object sets the Host header
+	setsHostHeader     bool // the object sets the Host header
 	fastPathAllowed    bool // the fast path supports all options
 	refCount
 }
@@ -45,11 +45,11 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 
 	s := &serviceProxy{
 		handler:         h,
-		transports:      newTransports(ctx, p.transports.filter),
-		ownHost:         h.Headers != nil && setsHeader(h.Headers.Request, "Host"),
+		transports:      newTransports(ctx, p.transports.egressFilter),
+		setsHostHeader:  h.Headers != nil && setsHeader(h.Headers.Request, "Host"),
 		fastPathAllowed: fastPathSupports(service.Service.Proxy),
 	}
-	s.transports.base = h.TransportRaw
+	s.transports.sharedSettingsJSON = h.TransportRaw
 
 	policy, err := loadPolicy(ctx, h.LoadBalancing, service.Service)
 	// From here on, h leaves the choice of upstream and the transport to the [upstream.Exchange] of each request.
@@ -73,8 +73,8 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 	}
 
 	s.refCount = refCount{
-		stop:       cancel,
-		closeEarly: h.StreamCloseDelay > 0,
+		stop:                cancel,
+		closeRightAfterStop: h.StreamCloseDelay > 0,
 		close: func() {
 			allProxies.cleanup(s.streamHandler)
 			s.transports.close()
@@ -135,13 +135,13 @@ func setsHeader(ops *headers.HeaderOps, name string) bool {
 // serve proxies a request, on the fast path if possible. An error means that nothing was written to w.
 func (s *serviceProxy) serve(fast *fastPath, w http.ResponseWriter, r *http.Request) error {
 	c := newCall(s.transports, w, r)
-	c.ref = s.acquire()
+	c.proxyRef = s.acquire()
 	c.selector = s.selector.Load()
 	c.via.Picker = c // the call picks the upstream with c.selector
-	c.via.OwnHost = s.ownHost
-	defer c.ref.release()
+	c.via.KeepHostHeader = s.setsHostHeader
+	defer c.proxyRef.release()
 
-	if service := c.exchange.Proxied(); c.selector.service != service { // discovery has changed the targets
+	if service := c.exchange.ProxiedService(); c.selector.service != service { // discovery has changed the targets
 		c.selector = newSelector(c.selector.policy, service, c.selector.counter)
 		s.selector.Store(c.selector)
 	}

@@ -77,7 +77,7 @@ func nameCookiePolicies(raw json.RawMessage, service *resource.Service) (_ json.
 
 	for p := first; p != nil; p, _ = p["fallback"].(map[string]any) {
 		if p["policy"] == "cookie" && p["name"] == nil {
-			name = service.StickyCookie()
+			name = service.DefaultStickyCookie()
 			p["name"] = name
 		}
 	}
@@ -92,7 +92,7 @@ func adoptSharedCookie(r *http.Request, name string) *http.Request {
 	if _, err := r.Cookie(name); err == nil {
 		return r
 	}
-	shared, err := r.Cookie(resource.SharedCookie)
+	shared, err := r.Cookie(resource.SharedStickyCookie)
 	if err != nil {
 		return r
 	}

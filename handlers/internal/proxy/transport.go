@@ -69,10 +69,10 @@ var (
 	_ reverseproxy.ProxyProtocolTransport              = (*Transport)(nil)
 )
 
-// Protect applies the egress filter of p to a transport of another reverse proxy. For a transport of an unknown
-// type it returns the filter, which the caller must then check itself.
-func Protect(p *Proxy, rt http.RoundTripper) egress.Filter {
-	filter := p.transports.filter
+// ApplyEgressFilter applies the egress filter of p to a transport of another reverse proxy. For a transport of an
+// unknown type it returns the filter, which the caller must then check itself.
+func ApplyEgressFilter(p *Proxy, rt http.RoundTripper) egress.Filter {
+	filter := p.transports.egressFilter
 	// false: these upstreams come from a service, and are not chosen by a script.
 	switch rt := rt.(type) {
 	case *reverseproxy.HTTPTransport:

@@ -39,9 +39,9 @@ func AddCredentialNames(headerNames, paramNames []string) {
 	}
 }
 
-// ServerLogs redacts the error and access logs of all servers, if ctx is provisioning one. Clients also send keys to
-// the others, such as the one that redirects to HTTPS.
-func ServerLogs(ctx caddy.Context) error {
+// WrapServerLoggers redacts the error and access logs of all servers, if ctx is provisioning one. Clients also send
+// keys to the others, such as the one that redirects to HTTPS.
+func WrapServerLoggers(ctx caddy.Context) error {
 	if ctx.Value(caddyhttp.ServerCtxKey) == nil {
 		return nil
 	}
@@ -66,20 +66,20 @@ func ServerLogs(ctx caddy.Context) error {
 
 // ProxyLog redacts the log of a provisioned reverse proxy.
 func ProxyLog(h *reverseproxy.Handler) error {
-	return wrapLoggerField(h, "logger", redactingCore{afterHooks: true})
+	return wrapLoggerField(h, "logger", redactingCore{logsModuleChanges: true})
 }
 
-// HandlerLogs redacts the logs of a provisioned handler, and of those in its subroutes. Caddy's handlers that log
-// requests, such as rewrite and reverse_proxy, keep their logger in a field of the same name.
-func HandlerLogs(h caddyhttp.MiddlewareHandler) {
+// WrapHandlerLoggers redacts the logs of a provisioned handler, and of those in its subroutes. Caddy's handlers that
+// log requests, such as rewrite and reverse_proxy, keep their logger in a field of the same name.
+func WrapHandlerLoggers(h caddyhttp.MiddlewareHandler) {
 	if subroute, ok := h.(*caddyhttp.Subroute); ok {
 		for _, route := range subroute.Routes {
 			for _, inner := range route.Handlers {
-				HandlerLogs(inner)
+				WrapHandlerLoggers(inner)
 			}
 		}
 	} else if t := reflect.TypeOf(h); t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.Struct {
-		_ = wrapLoggerField(h, "logger", redactingCore{afterHooks: true}) // most handlers have none
+		_ = wrapLoggerField(h, "logger", redactingCore{logsModuleChanges: true}) // most handlers have none
 	}
 }
 
@@ -114,8 +114,9 @@ func wrapLoggerField(owner any, name string, wrapper redactingCore) error {
 type redactingCore struct {
 	zapcore.Core
 
-	// afterHooks is true for a handler, which logs a request with the changes of modules. The server logs the client's.
-	afterHooks bool
+	// logsModuleChanges is true for a handler, which logs a request with the changes of modules. The server logs the
+	// client's.
+	logsModuleChanges bool
 	// scriptRequest is the request in the fields of this core, if a script has made it.
 	scriptRequest *http.Request
 }
@@ -168,7 +169,7 @@ func (c redactingCore) cleanFields(fields []zapcore.Field) []zapcore.Field {
 				fields[i].String = cleanURI(f.String)
 			}
 		case caddyhttp.LoggableHTTPRequest:
-			if c.afterHooks {
+			if c.logsModuleChanges {
 				logged = withoutModuleHeaders(logged)
 			}
 			fields[i].Interface = cleanRequest(logged)

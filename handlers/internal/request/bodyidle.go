@@ -29,9 +29,9 @@ const (
 	idleOff                      // the user has turned the limit off
 )
 
-// PrepareBodyIdle makes the read_body_idle of a handler's server adjustable, without changing its effect on other
-// handlers. Caddy provisions handlers before it fills in its default.
-func PrepareBodyIdle(ctx caddy.Context) {
+// PrepareBodyIdleTimeout makes the read_body_idle of a handler's server adjustable, without changing its effect on
+// other handlers. Caddy provisions handlers before it fills in its default.
+func PrepareBodyIdleTimeout(ctx caddy.Context) {
 	switch server, _ := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server); {
 	case server == nil:
 	case server.ReadIdleTimeout == 0:
@@ -49,9 +49,9 @@ func idleReader(r *http.Request) (reader *caddyhttp.IdleTimeoutReader) {
 	return reader
 }
 
-// LimitBodyIdle makes sure that pauses in the request body have a time limit. The limit outlasts the handler, because
-// net/http reads the rest of the body afterwards.
-func (s *State) LimitBodyIdle(r *http.Request) {
+// LimitBodyIdleTime makes sure that pauses in the request body have a time limit. The limit outlasts the handler,
+// because net/http reads the rest of the body afterwards.
+func (s *State) LimitBodyIdleTime(r *http.Request) {
 	switch reader := idleReader(r); {
 	case reader == nil:
 	case reader.Deadline.Timeout == unsetIdle:

@@ -23,13 +23,13 @@ func TestOnlyProxiedBodiesPauseWithoutLimit(t *testing.T) {
 		"option equals the default":  {time.Minute, time.Minute, time.Minute, 2, true},
 	} {
 		server := &caddyhttp.Server{ReadIdleTimeout: caddy.Duration(tt.option)}
-		PrepareBodyIdle(caddy.Context{Context: context.WithValue(t.Context(), caddyhttp.ServerCtxKey, server)})
+		PrepareBodyIdleTimeout(caddy.Context{Context: context.WithValue(t.Context(), caddyhttp.ServerCtxKey, server)})
 		reader := new(caddyhttp.IdleTimeoutReader)
 		reader.Deadline.Timeout = time.Duration(server.ReadIdleTimeout)
 		ctx := context.WithValue(t.Context(), caddyhttp.VarsCtxKey, map[string]any{})
 		r := &http.Request{ProtoMajor: tt.version, ContentLength: -1}
 		r = r.WithContext(caddyhttp.ContextWithIdleTimeouts(ctx, reader, nil))
-		StateOf(r).LimitBodyIdle(r)
+		StateOf(r).LimitBodyIdleTime(r)
 
 		restore := StateOf(r).KeepBodyIdleOff(r)
 		if inStep := reader.Deadline.Timeout; (inStep == endlessIdle) != (tt.option < 0) {

@@ -2,8 +2,8 @@ package request
 
 import "strings"
 
-// BracketName returns the name of a query or form field as Express 4 reads it: [a][b] and a[b]c are both a[b].
-func BracketName(name string) string {
+// NormalizeBrackets returns the name of a query or form field as Express 4 reads it: [a][b] and a[b]c are both a[b].
+func NormalizeBrackets(name string) string {
 	end := strings.LastIndexByte(name, ']')
 	switch {
 	case end < 0:

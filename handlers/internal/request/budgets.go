@@ -29,12 +29,12 @@ type Budget struct {
 
 // ServedBy reports whether the current attempt goes to a service. It is true for "".
 func (s *State) ServedBy(service string) bool {
-	return service == "" || service == cmp.Or(s.Extra().Service, s.Chain.Match.Route.Resource.Service)
+	return service == "" || service == cmp.Or(s.EnsureExtra().Service, s.Chain.Match.Route.Resource.Service)
 }
 
 // Budgets returns the budgets that apply to the current attempt. Several may have the same counter.
 func (s *State) Budgets() []Budget {
-	return slices.DeleteFunc(slices.Clone(s.Extra().Budgets), func(b Budget) bool { return !s.ServedBy(b.Service) })
+	return slices.DeleteFunc(slices.Clone(s.EnsureExtra().Budgets), func(b Budget) bool { return !s.ServedBy(b.Service) })
 }
 
 // reservationWait is how long a request waits for other requests to release their reservations. Those mostly use far
@@ -47,7 +47,7 @@ const reservationWait = 10 * time.Second
 func (s *State) Reserve(ctx context.Context, tokens int, cost float64) (release func(), _ error) {
 	budgets := s.Budgets()
 	// The replay of a rehearsal reserves nothing.
-	if len(budgets) == 0 || rehearsal.Of(ctx) != nil {
+	if len(budgets) == 0 || rehearsal.RunOf(ctx) != nil {
 		return func() {}, nil
 	}
 
@@ -82,7 +82,7 @@ func (s *State) Reserve(ctx context.Context, tokens int, cost float64) (release 
 
 // ChargeCost is [State.Charge] for a cost in millionths, which it also records for the access log.
 func (s *State) ChargeCost(ctx context.Context, cost float64) {
-	extra := s.Extra()
+	extra := s.EnsureExtra()
 	if extra.Cost == nil {
 		extra.Cost = new(float64)
 	}
@@ -105,15 +105,15 @@ func (s *State) Charge(ctx context.Context, unit string, amount float64) {
 		}
 
 		var total ratelimit.Amounts
-		b.Claim.Mode = ratelimit.Charge
+		b.Claim.Mode = ratelimit.ModeCharge
 		// One claim holds at most MaxLimit, which a response may exceed in a currency with a small unit, so charge in
 		// parts.
 		for rest := min(amount, ratelimit.MaxBudget); rest > 0; rest -= ratelimit.MaxLimit {
 			roundedUp := min(math.Ceil(rest), ratelimit.MaxLimit)
 			b.Claim.Cost = int(roundedUp)
 			b.Claim.Excess = uint32(math.Round(max(roundedUp-rest, 0) * ratelimit.Million)) // what rounding has added, in millionths
-			// For a live request, rehearsal.Decide passes the claim to the limiter, which charges it.
-			total.Used += rehearsal.Decide(ctx, b.Limiter, &b.Claim).Receipt.Cost()
+			// For a live request, rehearsal.DecideOrReplay passes the claim to the limiter, which charges it.
+			total.Used += rehearsal.DecideOrReplay(ctx, b.Limiter, &b.Claim).Receipt.Cost()
 		}
 		if b.Entry != nil {
 			b.Limiter.AddTotal(*b.Entry, total)

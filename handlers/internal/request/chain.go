@@ -16,12 +16,13 @@ type Chain struct {
 	Params *router.ParamReader
 	// Errors reports whether a step of the chain writes the error responses. It may be nil.
 	Errors interface{ Formatted(*http.Request) bool }
-	// Edits is a hash of the conditional steps that have edited the request before a cache, which is part of its key.
-	Edits uint64
+	// EditsHash is a hash of the conditional steps that have edited the request before a cache, which is part of its
+	// key.
+	EditsHash uint64
 }
 
-// NoteEdit adds a step to Edits.
-func (c *Chain) NoteEdit(index int) { c.Edits = combineHashes(c.Edits, uint64(index)) }
+// NoteEdit adds a step to EditsHash.
+func (c *Chain) NoteEdit(index int) { c.EditsHash = combineHashes(c.EditsHash, uint64(index)) }
 
 // FormatsErrors reports whether a policy writes the error responses of a request, so that others should not. c may be
 // nil.
@@ -40,9 +41,9 @@ func ParamValue(value string) any {
 // EnterStep records that a policy of a chain is running.
 func (s *State) EnterStep(chain *Chain, index int) {
 	s.Chain = chain
-	s.Index = uint16(index) //nolint:gosec // a chain has at most three lists of resource.MaxSteps
-	s.Policy = chain.Source.Steps[index].Policy
-	s.Step = chain.Source.IDs[index]
+	s.StepIndex = uint16(index) //nolint:gosec // a chain has at most three lists of resource.MaxSteps
+	s.CurrentPolicy = chain.Source.Steps[index].Policy
+	s.StepID = chain.Source.IDs[index]
 }
 
 // Counted is a linked list of the rate limit counters that have counted a request.
@@ -67,7 +68,7 @@ func (s *State) Throttled(w http.ResponseWriter, err error) bool {
 	switch {
 	case s.Upstream() != "":
 		return false
-	case s.Limited:
+	case s.WasRateLimited:
 		return true
 	case err != nil:
 		return StatusOf(err) == http.StatusTooManyRequests

@@ -52,7 +52,7 @@ func hasAnySuffix(name string, suffixes []string) bool {
 func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 	// targetService is nil for a request that a cache has detached from its client. RouteService may be nil if a script
 	// chooses the URL.
-	service := cmp.Or(StateOf(r).Extra().target, e.RouteService, new(resource.Service))
+	service := cmp.Or(StateOf(r).EnsureExtra().targetService, e.RouteService, new(resource.Service))
 	serviceHasCredential := service.Credential != nil || (e.RouteService != nil && e.RouteService.Credential != nil)
 	gatewayCredentials := e.gatewayCredentials(StateOf(r), user)
 	mustWithhold := func(name, value string, knownNames []string) bool {
@@ -65,7 +65,7 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 
 	r.Header = r.Header.Clone()
 	e.withholdCookies(r.Header, service)
-	for name, clientValues := range e.Sent {
+	for name, clientValues := range e.ClientHeader {
 		value := r.Header.Get(name)
 		// A header stays if a step has replaced the client's value.
 		if !slices.Contains(clientValues, value) || !mustWithhold(name, value, e.Credentials.Headers) {
@@ -79,8 +79,8 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 		}
 	}
 
-	if e.SentQuery != "" {
-		clientParams, _ := url.ParseQuery(e.SentQuery) // a malformed pair has no usable key
+	if e.ClientQuery != "" {
+		clientParams, _ := url.ParseQuery(e.ClientQuery) // a malformed pair has no usable key
 		r.URL = new(*r.URL)
 		pairs := slices.DeleteFunc(strings.Split(r.URL.RawQuery, "&"), func(pair string) bool {
 			name, value, _ := strings.Cut(pair, "=")
@@ -100,9 +100,9 @@ func (e *Extra) gatewayCredentials(s *State, user string) (all []string) {
 		all = append(all, removed.Value)
 	}
 
-	_, token, _ := strings.Cut(e.Sent.Get("Authorization"), " ")
+	_, token, _ := strings.Cut(e.ClientHeader.Get("Authorization"), " ")
 	token = strings.TrimSpace(token)
-	basicUser, _, _ := (&http.Request{Header: e.Sent}).BasicAuth()
+	basicUser, _, _ := (&http.Request{Header: e.ClientHeader}).BasicAuth()
 	looksLikeJWT := strings.HasPrefix(token, "e") && strings.Count(token, ".") >= 2 // base64 of a JSON object
 	byPassword := user != "" && basicUser == user
 	byToken := looksLikeJWT && (user != "" || s.verifiedHash != 0) // a step has verified some credential
@@ -115,7 +115,7 @@ func (e *Extra) gatewayCredentials(s *State, user string) (all []string) {
 // withholdCookies removes from h the cookies that the client has sent, except the sticky cookie of the service's load
 // balancer. Cookies that steps have added stay.
 func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
-	if e.Sent["Cookie"] == nil {
+	if e.ClientHeader["Cookie"] == nil {
 		return
 	}
 
@@ -129,11 +129,11 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 	var stickyNames []string
 	if name := selection.Get("name").Str; selection.Exists() {
 		// Unless the policy names the cookie, both the service's default name and Caddy's count.
-		stickyNames = []string{cmp.Or(name, service.StickyCookie()), cmp.Or(name, resource.SharedCookie)}
+		stickyNames = []string{cmp.Or(name, service.DefaultStickyCookie()), cmp.Or(name, resource.SharedStickyCookie)}
 	}
 
 	withheld := map[string]bool{"": true} // by name=value; empty pairs are dropped too
-	for _, pair := range pairs(e.Sent) {
+	for _, pair := range pairs(e.ClientHeader) {
 		pair = strings.TrimSpace(pair)
 		name, _, _ := strings.Cut(pair, "=")
 		withheld[pair] = !slices.Contains(stickyNames, name)

@@ -16,7 +16,7 @@ func TestWithholdCookiesKeepsSticky(t *testing.T) {
 		h := http.Header{"Cookie": {"session=1; lb_shop_chat=2"}}
 		proxy := `{"load_balancing": {"selection_policy": ` + policy + `}}`
 		e := new(Extra)
-		e.Sent = h.Clone()
+		e.ClientHeader = h.Clone()
 		e.withholdCookies(h, &resource.Service{Namespace: "shop", Name: "chat", Proxy: []byte(proxy)})
 		if got := h.Get("Cookie"); got != want {
 			t.Errorf("%s: got %q, want %q", policy, got, want)

@@ -13,11 +13,11 @@ import (
 
 // Prepare sets up a request that no client has sent: it gets its own placeholders and state, and a copy of vars.
 func Prepare(r *http.Request, w http.ResponseWriter, server *caddyhttp.Server, vars map[string]any) *http.Request {
-	return PrepareWith(caddy.NewReplacer(), r, w, server, vars)
+	return PrepareWithReplacer(caddy.NewReplacer(), r, w, server, vars)
 }
 
-// PrepareWith is [Prepare] with a given replacer.
-func PrepareWith(
+// PrepareWithReplacer is [Prepare] with a given replacer.
+func PrepareWithReplacer(
 	repl *caddy.Replacer, r *http.Request, w http.ResponseWriter, server *caddyhttp.Server, vars map[string]any,
 ) *http.Request {
 	r = caddyhttp.PrepareRequest(r, repl, w, server)

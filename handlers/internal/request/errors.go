@@ -21,9 +21,9 @@ const debugHeader = "X-DGate-Error"
 // LogsAtDebugLevel reports whether Caddy logs at level DEBUG.
 func LogsAtDebugLevel(log *zap.Logger) bool { return log.Core().Enabled(zap.DebugLevel) }
 
-// HandlerError converts a gateway error to a Caddy error. The response has an empty body unless the site has
+// ToCaddyError converts a gateway error to a Caddy error. The response has an empty body unless the site has
 // handle_errors routes.
-func HandlerError(w http.ResponseWriter, err error, debug bool) error {
+func ToCaddyError(w http.ResponseWriter, err error, debug bool) error {
 	statusErr, ok := errors.AsType[*httpmsg.StatusError](err)
 	if !ok {
 		return err
@@ -65,7 +65,7 @@ func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
 	if isStatusErr {
 		err = statusErr.Err
 	}
-	alreadyLogged := isStatusErr && statusErr.Logged
+	alreadyLogged := isStatusErr && statusErr.AlreadyLogged
 	if status >= http.StatusInternalServerError && !alreadyLogged {
 		level = zap.ErrorLevel
 	}
@@ -73,7 +73,7 @@ func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
 	if entry := log.Check(level, "a request failed"); entry != nil {
 		entry.Write(
 			zap.Int("status", status),
-			zap.String("error", Reason(err)),
+			zap.String("error", PlainMessage(err)),
 			zap.Object("dgate", state),
 			redact.RequestField(r),
 		)
@@ -81,7 +81,7 @@ func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
 }
 
 // DetailedError is an error that has more to say in the debug log than to the client, as those of key-auth do. For
-// other errors, the log has the result of [Reason].
+// other errors, the log has the result of [PlainMessage].
 type DetailedError interface {
 	error
 	Reason() string
@@ -98,7 +98,7 @@ func LogOfflineError(log *zap.Logger, err error) {
 		err = statusErr.Err
 	}
 
-	reason := Reason(err)
+	reason := PlainMessage(err)
 	if detailed, ok := errors.AsType[DetailedError](err); ok {
 		reason = detailed.Reason()
 	}
@@ -110,10 +110,11 @@ func hasErrorRoutes(r *http.Request) bool {
 	return ok && server.Errors != nil && len(server.Errors.Routes) > 0
 }
 
-// LogHandledError logs a 5xx error on a server with handle_errors routes, where Caddy logs it only at level DEBUG.
-func LogHandledError(log *zap.Logger, r *http.Request, state *State, err error) {
+// LogIfHiddenByErrorRoutes logs a 5xx error on a server with handle_errors routes, where Caddy logs it only at level
+// DEBUG.
+func LogIfHiddenByErrorRoutes(log *zap.Logger, r *http.Request, state *State, err error) {
 	statusErr, ok := errors.AsType[*httpmsg.StatusError](err)
-	if !ok || statusErr.Logged || statusErr.Status < http.StatusInternalServerError {
+	if !ok || statusErr.AlreadyLogged || statusErr.Status < http.StatusInternalServerError {
 		return
 	}
 	if !hasErrorRoutes(r) {
@@ -172,13 +173,13 @@ func StatusOf(err error) int {
 	return http.StatusInternalServerError
 }
 
-// Reason returns the message of an error without the ID and trace that Caddy adds.
-func Reason(err error) string { return nextError{err}.Error() }
+// PlainMessage returns the message of an error without the ID and trace that Caddy adds.
+func PlainMessage(err error) string { return nextError{err}.Error() }
 
-// NoteRejection makes the cause of the gateway's own 400 or 403 the reason in the access log. err may be nil.
-func (s *State) NoteRejection(err error) {
+// RecordRejectionReason makes the cause of the gateway's own 400 or 403 the reason in the access log. err may be nil.
+func (s *State) RecordRejectionReason(err error) {
 	statusErr, ok := errors.AsType[*httpmsg.StatusError](err)
 	if ok && s.Reason == "" && (statusErr.Status == http.StatusBadRequest || statusErr.Status == http.StatusForbidden) {
-		s.Reason = Reason(err)
+		s.Reason = PlainMessage(err)
 	}
 }

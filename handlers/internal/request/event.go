@@ -34,17 +34,17 @@ func (s *State) CompleteEvent(e *tail.Event, r *http.Request, err error) (query 
 	e.Service = s.CalledService()
 	e.Upstream = s.Upstream()
 	e.Steps = s.Script.Steps()
-	e.Policy = s.Policy
+	e.Policy = s.CurrentPolicy
 	e.Reason = s.failureReason(err)
 	e.Client = ClientIP(r)
 	e.Usage = s.PeekExtra().usage()
-	e.Outcome = s.Result.String()
+	e.Outcome = s.FinalOutcome.String()
 
 	if s.Fault != nil {
 		e.FailedUpstream = s.Fault.URL
 	}
 	if s.InCanary {
-		e.Canary = *s.Canary
+		e.Canary = *s.CanaryID
 	}
 
 	if identity := s.Script.Identity; identity.Consumer != nil {
@@ -62,20 +62,20 @@ func (s *State) failureReason(err error) string {
 	case s.Reason != "":
 		return s.Reason
 	case err != nil:
-		return Reason(err)
-	case s.Result == tail.Script && s.Script.Failure != nil: // errorHandler has responded, or the response broke off
-		return s.Script.Failure.Error()
+		return PlainMessage(err)
+	case s.FinalOutcome == tail.Script && s.Script.FirstHookError != nil: // errorHandler has responded, or the response broke off
+		return s.Script.FirstHookError.Error()
 	case s.Fault == nil:
 		return ""
 	case s.Fault.Err != nil:
-		return traffic.Redact(Reason(s.Fault.Err), "", nil) // there is no query or header whose values to hide
+		return traffic.Redact(PlainMessage(s.Fault.Err), "", nil) // there is no query or header whose values to hide
 	}
 	return "the upstream responded with " + strconv.Itoa(s.Fault.Status)
 }
 
-// StoredReason returns the reason of an event without credentials, query values or parts of bodies.
-func (s *State) StoredReason(reason string, err error, m *gateway.Match, query string, header http.Header) string {
-	if scriptErr, ok := errors.AsType[*js.Error](cmp.Or(err, s.Script.Failure)); ok {
+// RedactedReason returns the reason of an event without credentials, query values or parts of bodies.
+func (s *State) RedactedReason(reason string, err error, m *gateway.Match, query string, header http.Header) string {
+	if scriptErr, ok := errors.AsType[*js.Error](cmp.Or(err, s.Script.FirstHookError)); ok {
 		return m.ScriptReason(scriptErr)
 	}
 	return traffic.Redact(reason, query, header)

@@ -21,8 +21,8 @@ type Extra struct {
 	Usage   *tail.Usage
 	// Cost is the sum of all charges, in millionths. It is nil unless a model with a price has been used.
 	Cost *float64
-	// Priced reports whether all models of a request have a price. It is nil unless llm is serving a call.
-	Priced func(*http.Request) bool
+	// AllModelsPriced reports whether all models of a request have a price. It is nil unless llm is serving a call.
+	AllModelsPriced func(*http.Request) bool
 	// Billed lists the request quotas to whose totals an attempt has added.
 	Billed *Counted
 
@@ -30,24 +30,24 @@ type Extra struct {
 	BeforeProxy func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error
 
 	// The following fields are set if a step reports usage.
-	Sent         http.Header // the client's header, before the first step
-	SentQuery    string
+	ClientHeader http.Header // the client's header, before the first step
+	ClientQuery  string
 	Credentials  Credentials
 	RouteService *resource.Service // may be nil
 
 	// Service replaces that of the route, unless it is "". RetryOn is set from the service that gets the request.
-	Service    string
-	RetryOn    []int
-	FailedOver bool
-	target     *resource.Service // the service that gets the request
+	Service       string
+	RetryOn       []int
+	FailedOver    bool
+	targetService *resource.Service // the service that gets the request
 
 	// WriteError writes the error responses of the policy ErrorPolicy. It may be nil.
 	WriteError  func(w http.ResponseWriter, r *http.Request, status int, message string)
 	ErrorPolicy string
 }
 
-// Extra returns the extra state, and creates it if necessary.
-func (s *State) Extra() *Extra {
+// EnsureExtra returns the extra state, and creates it if necessary.
+func (s *State) EnsureExtra() *Extra {
 	if f := s.ensureOptional(); f.extra == nil {
 		f.extra = new(Extra)
 	}
@@ -76,7 +76,7 @@ func (s *State) MatchForChosenService(ctx context.Context, m gateway.Match) (_ g
 	if extra != nil {
 		extra.RetryOn = m.RetryOn()
 		if m.Route.Service != nil {
-			extra.target = m.Route.Service.Resource
+			extra.targetService = m.Route.Service.Resource
 		}
 	}
 	return m, err

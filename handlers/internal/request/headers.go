@@ -8,8 +8,8 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 )
 
-// ConnectionFields yields the names that the Connection header lists.
-func ConnectionFields(h http.Header) func(func(string) bool) {
+// NamesInConnectionHeader yields the names that the Connection header lists.
+func NamesInConnectionHeader(h http.Header) func(func(string) bool) {
 	return func(yield func(string) bool) {
 		for _, line := range h["Connection"] {
 			for name := range strings.SplitSeq(line, ",") {
@@ -34,10 +34,10 @@ var hopByHop = [...]string{
 	"Te", "Trailer", "Transfer-Encoding", "Upgrade", "Age", "Content-Length",
 }
 
-// EndToEnd returns a copy of h without hop-by-hop headers, Age and Content-Length.
-func EndToEnd(h http.Header) http.Header {
+// EndToEndHeader returns a copy of h without hop-by-hop headers, Age and Content-Length.
+func EndToEndHeader(h http.Header) http.Header {
 	h = h.Clone()
-	for name := range ConnectionFields(h) {
+	for name := range NamesInConnectionHeader(h) {
 		h.Del(name)
 	}
 	for _, name := range hopByHop {

@@ -21,9 +21,9 @@ func ResetRouteGroups(r *http.Request, names []string) {
 	}
 }
 
-// Repeatable returns a handler that can serve r several times. Otherwise, Caddy would skip the handle blocks and
+// RepeatableHandler returns a handler that can serve r several times. Otherwise, Caddy would skip the handle blocks and
 // rewrites that have matched in an earlier call.
-func Repeatable(r *http.Request, next caddyhttp.Handler) caddyhttp.Handler {
+func RepeatableHandler(r *http.Request, next caddyhttp.Handler) caddyhttp.Handler {
 	matched, _ := r.Context().Value(routeGroupsKey).(map[string]struct{})
 	before := maps.Clone(matched)
 	return caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
@@ -58,7 +58,7 @@ func inheritFromClientRequest(r, clientRequest *http.Request) {
 	state.Script = state.Script.Clone()
 	state.optional = state.optional.clone()
 	state.OnResult = nil
-	state.Proxy = nil
+	state.ProxyPlaceholders = nil
 	state.Outcome = 0
 	state.Attempts.Status = 0
 }

@@ -18,7 +18,7 @@ import (
 // Normalize prepares a request for routing, policies and hooks.
 func Normalize(r *http.Request) {
 	NormalizeHost(r)
-	RestoreEscapes(r)
+	RestorePathEscapes(r)
 	normalizeUpgrade(r)
 	DropConnectionFields(r.Header)
 }
@@ -66,9 +66,9 @@ func normalizeUpgrade(r *http.Request) {
 // offersHTTP matches an Upgrade header that offers another version of HTTP, or TLS.
 var offersHTTP = regexp.MustCompile(`(?i)(^|[,\s])(h2c?|http|tls)\b`)
 
-// RestoreEscapes restores the client's percent-encoding in a path that Caddy's rewrite directive has decoded, or that
-// net/url would decode.
-func RestoreEscapes(r *http.Request) {
+// RestorePathEscapes restores the client's percent-encoding in a path that Caddy's rewrite directive has decoded, or
+// that net/url would decode.
+func RestorePathEscapes(r *http.Request) {
 	if r.URL.RawPath != "" {
 		if strings.Contains(r.URL.RawPath, "%") {
 			r.URL.RawPath = urlpath.EscapeInvalidChars(r.URL.RawPath)
@@ -80,7 +80,7 @@ func RestoreEscapes(r *http.Request) {
 	if ok && original.URL.RawPath != "" {
 		sent := *original.URL
 		sent.RawPath = urlpath.EscapeInvalidChars(sent.RawPath)
-		urlpath.Set(r.URL, urlpath.Respell(&sent, r.URL.Path))
+		urlpath.SetEscaped(r.URL, urlpath.EscapeKeepingSpelling(&sent, r.URL.Path))
 	}
 }
 
@@ -93,7 +93,7 @@ func DropConnectionFields(h http.Header) {
 
 	// Remove the listed headers, and then their names from Connection, which keeps only options such as close.
 	dropped := false
-	for name := range ConnectionFields(h) {
+	for name := range NamesInConnectionHeader(h) {
 		if !isConnectionOption(name) {
 			h.Del(name)
 			dropped = true
@@ -104,7 +104,7 @@ func DropConnectionFields(h http.Header) {
 	}
 
 	var options []string
-	for name := range ConnectionFields(h) {
+	for name := range NamesInConnectionHeader(h) {
 		if isConnectionOption(name) {
 			options = append(options, name)
 		}

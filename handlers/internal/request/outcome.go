@@ -12,7 +12,7 @@ import (
 // RecordOutcome decides the outcome of a request that has ended with err, which may be nil, and stores it in the state.
 // It returns the status that the request counts as. runsModules says whether its route runs modules.
 func (s *State) RecordOutcome(w *Writer, err error, runsModules bool) (status int) {
-	s.Result, status = s.decideOutcome(w, err, runsModules)
+	s.FinalOutcome, status = s.decideOutcome(w, err, runsModules)
 	if s.BodyTimeout || errors.Is(err, httpmsg.ErrBodyTimeout) {
 		s.Reason = httpmsg.ErrBodyTimeout.Error()
 	}
@@ -25,27 +25,27 @@ func (s *State) decideOutcome(w *Writer, err error, runsModules bool) (tail.Outc
 	status := w.FinalStatus(err)
 	proxyStatus := int(s.Attempts.Status) // what the proxy has counted the request as, or 0
 	upload, _ := w.ResponseWriter.(*Upload)
-	aborted := !w.Complete && err == nil // the handler is panicking, for example to break off a response
+	aborted := !w.HandlerReturned && err == nil // the handler is panicking, for example to break off a response
 	clientLeft := w.Request.Context().Err() != nil
 
 	// Here and below, s.Outcome is the proxy's verdict on the last exchange with an upstream. It does not count that
 	// the client has left if the client got the complete response first.
 	proxyBlamesClient := clientLeft && proxyStatus == httpmsg.StatusClientClosed && s.Outcome == tail.Client
-	if delivered := w.Complete && err == nil; proxyBlamesClient && delivered {
+	if delivered := w.HandlerReturned && err == nil; proxyBlamesClient && delivered {
 		proxyStatus = 0
 	}
 
 	switch {
 	// The proxy's verdict stands, unless a script has failed and the upstream is not to blame.
-	case proxyStatus != 0 && (s.Outcome == tail.Upstream || s.Script.Failure == nil):
+	case proxyStatus != 0 && (s.Outcome == tail.Upstream || s.Script.FirstHookError == nil):
 		return s.Outcome, proxyStatus
 		// A script has waited in vain for the client's body.
-	case errors.Is(s.Script.Failure, httpmsg.ErrStalled),
-		js.KindOf(s.Script.Failure) == js.Timeout && upload.isPartlyRead():
+	case errors.Is(s.Script.FirstHookError, httpmsg.ErrStalled),
+		js.KindOf(s.Script.FirstHookError) == js.Timeout && upload.isPartlyRead():
 		return tail.Client, http.StatusRequestTimeout
-	case s.Script.Failure != nil && aborted:
+	case s.Script.FirstHookError != nil && aborted:
 		return tail.Script, http.StatusInternalServerError
-	case s.Script.Failure != nil:
+	case s.Script.FirstHookError != nil:
 		return tail.Script, status
 	case s.Outcome == tail.Upstream || s.Outcome == tail.Gateway: // even if a hook or a cache has replaced the failure
 		return s.Outcome, status
@@ -55,7 +55,7 @@ func (s *State) decideOutcome(w *Writer, err error, runsModules bool) (tail.Outc
 		return tail.Success, status
 	case status == httpmsg.StatusClientClosed:
 		return tail.Client, status
-	case s.Policy != "": // a policy has responded
+	case s.CurrentPolicy != "": // a policy has responded
 		return tail.Policy, status
 	case status < http.StatusInternalServerError:
 		return tail.Client, status
@@ -77,7 +77,7 @@ func (s *State) decideAbortedOutcome(w *Writer, clientLeft, runsModules bool) (t
 	switch {
 	case clientLeft && w.Header().Get("Content-Length") == "": // leaving is the normal end of a stream
 		return tail.Success, w.Status
-	case !clientLeft && s.Policy != "":
+	case !clientLeft && s.CurrentPolicy != "":
 		return tail.Policy, http.StatusBadGateway
 	case !clientLeft && runsModules:
 		return tail.Script, http.StatusInternalServerError

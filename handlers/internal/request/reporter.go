@@ -17,9 +17,10 @@ import (
 // Reporter records the events of a policy.
 type Reporter struct{ log func() *event.Log }
 
-// NewReporter returns the reporter for a policy, which finds the event log in the shared values. A site's directive
-// uses the event log of the dgate app instead. Without that app, and in test gateways, events are only logged.
-func NewReporter(ctx caddy.Context, isSiteDirective bool, values *sync.Map) *Reporter {
+// NewEventReporter returns the reporter for a policy, which finds the event log in the shared values. A site's
+// directive uses the event log of the dgate app instead. Without that app, and in test gateways, events are only
+// logged.
+func NewEventReporter(ctx caddy.Context, isSiteDirective bool, values *sync.Map) *Reporter {
 	logger := ctx.Logger()
 	// The lookup waits for the first request, because a later handler may be what loads the app.
 	return &Reporter{sync.OnceValue(func() *event.Log {
@@ -48,18 +49,18 @@ func SubjectOf(ctx context.Context, task, name string) event.Subject {
 
 // Attempted is like [event.Log.Attempted], but removes from err what may come from a request or a response.
 func (r *Reporter) Attempted(ctx context.Context, s event.Subject, err error) {
-	if rehearsal.Of(ctx) != nil {
+	if rehearsal.RunOf(ctx) != nil {
 		return
 	}
 	if err != nil {
-		err = errors.New(traffic.Redact(Reason(err), "", nil))
+		err = errors.New(traffic.Redact(PlainMessage(err), "", nil))
 	}
 	r.log().Attempted(s, err)
 }
 
 // Warn is like [event.Log.Warn].
 func (r *Reporter) Warn(ctx context.Context, s event.Subject, message, detail string) {
-	if rehearsal.Of(ctx) == nil {
+	if rehearsal.RunOf(ctx) == nil {
 		r.log().Warn(s, message, detail)
 	}
 }

@@ -33,25 +33,25 @@ import (
 // State records what happened to a request, for placeholders, the access log and tail.
 type State struct {
 	gateway.Trace
-	Policy string              // the policy that is running or has responded, or ""
-	Step   string              // the ID of its step
-	Reason string              // why it rejected the request, or ""
-	Stats  *gateway.RouteStats // nil without a route
+	CurrentPolicy string              // the policy that is running or has responded, or ""
+	StepID        string              // the ID of its step
+	Reason        string              // why it rejected the request, or ""
+	Stats         *gateway.RouteStats // nil without a route
 
-	Proxy Placeholders // {http.reverse_proxy.*} on the fast path, or nil
+	ProxyPlaceholders Placeholders // {http.reverse_proxy.*} on the fast path, or nil
 
-	Canary   *string // the ID of the running canary, or nil
+	CanaryID *string // the ID of the running canary, or nil
 	InCanary bool    // whether the canary serves this request
 
-	Result  tail.Outcome // of the whole request, once it has ended
-	Limited bool         // whether the last rate limit has rejected the request
-	idle    idleSetting  // see LimitBodyIdle
-	Index   uint16       // of Step in the chain
-	Chain   *Chain       // the one that is running, or nil
-	Counted *Counted     // the rate limits that the request has passed
+	FinalOutcome   tail.Outcome // of the whole request, once it has ended
+	WasRateLimited bool         // whether the last rate limit has rejected the request
+	idle           idleSetting  // see LimitBodyIdleTime
+	StepIndex      uint16       // of StepID in the chain
+	Chain          *Chain       // the one that is running, or nil
+	CountedLimits  *Counted     // the rate limits that the request has passed
 
-	Revision uint64       // of the route; see [gateway.Match.Revision]
-	Outdated *atomic.Bool // of the routing table; nil before a gateway has seen the request
+	RouteRevision uint64       // of the route; see [gateway.Match.Revision]
+	TableOutdated *atomic.Bool // of the routing table; nil before a gateway has seen the request
 
 	// verifiedHash covers the handler that authenticated the request last, and the identity before that. It is 0 if
 	// no handler has.
@@ -60,7 +60,7 @@ type State struct {
 }
 
 // RemovedCredential is the value of a credential, and the places where a step looked for it.
-type RemovedCredential struct{ Places, Value string }
+type RemovedCredential struct{ Locations, Value string }
 
 // Placeholders computes placeholders on demand.
 type Placeholders interface {
@@ -187,7 +187,7 @@ func (s *State) allFields(yield func(field) bool) {
 		{"service", s.Service},
 		{"module", s.Module},
 		{"upstream", s.Upstream()},
-		{"policy", s.Policy},
+		{"policy", s.CurrentPolicy},
 	}
 	for _, list := range [...][]field{standard, s.optional.fields()} {
 		for _, f := range list {
@@ -212,8 +212,8 @@ func (s *State) placeholder(key string) (any, bool) {
 	if name, ok := policyinfo.ParamName(key); ok && s.Chain != nil {
 		return ParamValue(s.Chain.Params.Param(s.Chain.Match.Routing, name)), true
 	}
-	if s.Proxy != nil {
-		return s.Proxy.Placeholder(key)
+	if s.ProxyPlaceholders != nil {
+		return s.ProxyPlaceholders.Placeholder(key)
 	}
 	return nil, false
 }
@@ -227,8 +227,8 @@ func (s *State) MarshalLogObject(enc zapcore.ObjectEncoder) error {
 	if s.Reason != "" { // not a placeholder: it can say more than a client may know
 		enc.AddString("reason", s.Reason)
 	}
-	if s.Result > tail.Success {
-		enc.AddString("outcome", s.Result.String())
+	if s.FinalOutcome > tail.Success {
+		enc.AddString("outcome", s.FinalOutcome.String())
 	}
 	return nil
 }

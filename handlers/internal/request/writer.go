@@ -10,12 +10,12 @@ import (
 // Writer is the response writer of the dgate handler. It records the status and adds the global headers.
 type Writer struct {
 	caddyhttp.ResponseWriterWrapper
-	Headers  GlobalHeaders
-	Request  *http.Request
-	Status   int  // 0 until the final header is written
-	Complete bool // whether the handler returned normally
-	// Responding is called with the final header, unless it is nil.
-	Responding func()
+	Headers         GlobalHeaders
+	Request         *http.Request
+	Status          int  // 0 until the final header is written
+	HandlerReturned bool // whether the handler returned normally
+	// OnFinalHeader is called with the final header, unless it is nil.
+	OnFinalHeader func()
 
 	edit func(http.Header) // see EditLast
 }
@@ -40,8 +40,8 @@ func EditLast(w http.ResponseWriter, edit func(http.Header)) {
 func (w *Writer) WriteHeader(status int) {
 	if w.Status == 0 && (status >= 200 || status == http.StatusSwitchingProtocols) {
 		w.Status = status
-		if w.Responding != nil {
-			w.Responding()
+		if w.OnFinalHeader != nil {
+			w.OnFinalHeader()
 		}
 		if status == http.StatusOK && w.Request != nil && mayStream(w.Request) {
 			LiftBodyIdle(w.Request, false) // a module or a Caddy handler may be proxying it
@@ -87,7 +87,7 @@ func (w *Writer) FinalStatus(err error) int {
 		return StatusOf(err)
 	case w.Status != 0:
 		return w.Status
-	case w.Complete:
+	case w.HandlerReturned:
 		return http.StatusOK
 	}
 	return http.StatusInternalServerError // the handler is panicking

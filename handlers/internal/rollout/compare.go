@@ -26,22 +26,22 @@ type comparison struct {
 	recording        *recording
 	live, cand       MatchResult
 	table            *gateway.Table // the live one
-	status           int            // the status that the client got
+	clientStatus     int            // the status that the client got
 	reachableChanges func() []int   // positions of the changes that the request may use
 	affected         bool           // false if only a cached value may have kept the request from using a change
 
-	expired func(key any) bool // set by replayWithExpiredStorage
+	isStorageKeyExpired func(key any) bool // set by replayWithExpiredStorage
 }
 
 // rehearsalState is shared by the requests of one rehearsal.
 type rehearsalState struct {
-	policies *chain.Set         // the chains of both tables
-	limiter  *ratelimit.Limiter // for the limits that the live request has not met
-	secrets  sync.Map           // see [rehearsal.Start]
+	chains  *chain.Set         // the chains of both tables
+	limiter *ratelimit.Limiter // for the limits that the live request has not met
+	secrets sync.Map           // see [rehearsal.Start]
 }
 
 func newRehearsalState(live *chain.Set) *rehearsalState {
-	return &rehearsalState{policies: live.ForRehearsal(), limiter: ratelimit.New()}
+	return &rehearsalState{chains: live.ForRehearsal(), limiter: ratelimit.New()}
 }
 
 // pairResult is the result of one pair of replays.
@@ -69,13 +69,13 @@ func (c *comparison) compare() {
 			if expiredResult.undecided == "" {
 				exercised = append(exercised, c.exercisedChanges(expiredResult.live, expiredResult.cand)...)
 			} else {
-				tally.Reached(c.exercisedChanges(expiredResult.live, expiredResult.cand))
+				tally.MarkReached(c.exercisedChanges(expiredResult.live, expiredResult.cand))
 			}
 		}
 	}
 
 	if result.undecided != "" {
-		tally.Reached(append(exercised, c.reachableChanges()...))
+		tally.MarkReached(append(exercised, c.reachableChanges()...))
 		tally.CountUndecided(result.undecided)
 		return
 	}
@@ -86,7 +86,7 @@ func (c *comparison) compare() {
 		return
 	}
 
-	example := c.recording.example(result.cand.reason)
+	example := c.recording.exampleWithDetail(result.cand.reason)
 	if result.cand.hookErr != nil {
 		example.Detail = result.cand.hookErr.Error()
 	}
@@ -109,7 +109,7 @@ func (c *comparison) replayBoth() (result pairResult) {
 
 func (c *comparison) newRun() *rehearsal.Run {
 	run := rehearsal.NewRun(c.state.limiter, c.recording.start)
-	run.Expired = c.expired
+	run.Expired = c.isStorageKeyExpired
 	return run
 }
 
@@ -117,9 +117,9 @@ func (c *comparison) newRun() *rehearsal.Run {
 // is not.
 func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecided string) {
 	candCallsNoUpstream := cand.undecided == "" && cand.upstream == ""
-	if live.undecided != "" && candCallsNoUpstream && cand.status != c.status {
+	if live.undecided != "" && candCallsNoUpstream && cand.status != c.clientStatus {
 		// The live replay is inconclusive, but the candidate itself responds with another status than the client got.
-		served := &outcome{Names: live.Names, status: c.status}
+		served := &outcome{Names: live.Names, status: c.clientStatus}
 		return describeDifference(served, cand, nil), "" // nil: ignore no parts
 	}
 
@@ -164,7 +164,7 @@ func (c *comparison) judge(live, cand *outcome) (d candidate.Difference, undecid
 func (c *comparison) varyingParts(live, cand *outcome) (toClient, toUpstream []string, stable bool) {
 	var pairs [][2]*outcome // each has a replay and its repetition
 	bothRouted := c.live.Err == nil && c.cand.Err == nil
-	if bothRouted && c.live.Match.RunsScripts() && c.live.Match.SameCode(c.cand.Match) {
+	if bothRouted && c.live.Match.RunsScripts() && c.live.Match.RunsSameModules(c.cand.Match) {
 		pairs = append(pairs, [2]*outcome{cand, c.replayCandidate(live)}) // the candidate's variables may vary too
 	}
 
@@ -188,7 +188,7 @@ func (c *comparison) replayCandidate(live *outcome) *outcome {
 func (c *comparison) replayLive() *outcome {
 	result := c.replay(c.recording, c.live, c.newRun(), nil)
 	if result.stopped {
-		result.status = c.status
+		result.status = c.clientStatus
 	}
 	return result
 }
@@ -196,7 +196,7 @@ func (c *comparison) replayLive() *outcome {
 // exercisedChanges returns the positions of the changes that the request has used, or no longer uses.
 func (c *comparison) exercisedChanges(live, cand *outcome) []int {
 	view := cmp.Or(cand.view, c.candidate.Overlay.View(overlay.Baseline))
-	view.RecordUse(c.candidate.Domains(c.table, c.live.Match, c.recording.request.Host)...)
+	view.RecordUse(c.candidate.MatchingDomains(c.table, c.live.Match, c.recording.request.Host)...)
 	view.RecordUse(c.cand.Match.UsedResources(cand.ranHookOf, cand.upstream != "")...)
 	for _, key := range c.live.Match.UsedResources(live.ranHookOf, live.upstream != "") {
 		if key.Kind == "route" || c.candidate.Overlay.Deletes(key) {
@@ -229,12 +229,12 @@ func describeDifference(live, cand *outcome, varying []string) (d candidate.Diff
 
 	switch {
 	case d.Status != d.NewStatus:
-		d.Policy = cand.policy
+		d.Policy = cand.respondingPolicy
 	case cand.upstream != "" && live.upstream == "": // only the candidate calls an upstream
 		d.Status = live.status
 	case cand.upstream == "" && live.upstream != "": // only the live version does
 		d.Upstream = live.upstream
-		d.Policy = cand.policy
+		d.Policy = cand.respondingPolicy
 	default: // both or neither do, so compare part by part
 		names := slices.DeleteFunc(clientParts(live, cand), varies)
 		d.ClientParts = strings.Join(names, ", ")
@@ -255,9 +255,9 @@ func describeDifference(live, cand *outcome, varying []string) (d candidate.Diff
 // both replays got equally far.
 func clientParts(live, cand *outcome) (names []string) {
 	if live.stopped == cand.stopped {
-		names = append(live.response.differingNames(cand.response), live.effects.differingNames(cand.effects)...)
+		names = append(live.response.differingNames(cand.response), live.moduleWrites.differingNames(cand.moduleWrites)...)
 	}
-	if cand.buffered.Load() && !live.buffered.Load() {
+	if cand.streamWasBuffered.Load() && !live.streamWasBuffered.Load() {
 		names = append(names, "response buffering")
 	}
 	return append(names, live.deliveryParts.differingNames(cand.deliveryParts)...)
@@ -267,15 +267,15 @@ func clientParts(live, cand *outcome) (names []string) {
 // responses, the gateway itself stops asking for encodings that hooks cannot read (see [responseForm]). That difference
 // does not count.
 func upstreamParts(live, cand *outcome) (names []string) {
-	if live.upstreamHead != nil && cand.upstreamHead != nil {
-		adapted := live.upstreamHead.Clone(live.upstreamHead.Context())
-		if cand.needs.Readable && !live.needs.Readable {
+	if live.upstreamRequest != nil && cand.upstreamRequest != nil {
+		adapted := live.upstreamRequest.Clone(live.upstreamRequest.Context())
+		if cand.needs.ReadableEncoding && !live.needs.ReadableEncoding {
 			httpmsg.DropUnreadableEncodings(adapted.Header)
 		}
 
-		sent := headParts(cand.upstreamHead)
+		sent := headParts(cand.upstreamRequest)
 		unexplained := headParts(adapted).differingNames(sent)
-		names = slices.DeleteFunc(headParts(live.upstreamHead).differingNames(sent), func(name string) bool {
+		names = slices.DeleteFunc(headParts(live.upstreamRequest).differingNames(sent), func(name string) bool {
 			return !slices.Contains(unexplained, name)
 		})
 	}
@@ -298,8 +298,8 @@ func errorPosition(e *js.Error) string {
 	return fmt.Sprintf("%s:%d:%d", e.File, e.Line, e.Column)
 }
 
-// example describes the request without its query values, which may be secret.
-func (rec *recording) example(detail string) candidate.Example {
+// exampleWithDetail describes the request without its query values, which may be secret.
+func (rec *recording) exampleWithDetail(detail string) candidate.Example {
 	r := rec.request
 	text := r.Host + r.URL.EscapedPath()
 	if names := queryNames(r); len(names) > 0 {

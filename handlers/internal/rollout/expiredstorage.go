@@ -12,10 +12,10 @@ import (
 // pair of replays has an empty cache, and each further pair keeps one more of the hits. That is needed because without
 // an earlier value, such as a session, a request may never get to a later one.
 func (c *comparison) replayWithExpiredStorage(hits []any) (all []pairResult) {
-	sameCode := c.live.Err == nil && c.cand.Err == nil && c.live.Match.SameCode(c.cand.Match)
+	sameCode := c.live.Err == nil && c.cand.Err == nil && c.live.Match.RunsSameModules(c.cand.Match)
 	for i := range hits {
 		cold := *c
-		cold.expired = func(key any) bool { return !slices.Contains(hits[:i], key) }
+		cold.isStorageKeyExpired = func(key any) bool { return !slices.Contains(hits[:i], key) }
 		result := cold.replayBoth()
 		result.Cold = true
 

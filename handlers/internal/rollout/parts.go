@@ -39,7 +39,7 @@ func headParts(r *http.Request) parts {
 // bodyDigest reads the body of an upstream request. It returns "" if there is none, or only part of it was recorded.
 func bodyDigest(r *http.Request) string {
 	body, recorded := r.Body.(*replayBody)
-	truncated := recorded && !body.complete
+	truncated := recorded && !body.fullyRecorded
 	if r.Body == nil || r.Body == http.NoBody || truncated {
 		return ""
 	}
@@ -79,9 +79,9 @@ func effectParts(effects []rehearsal.Effect) (writes, settings parts, _ error) {
 // responseRecorder receives the response of a replay.
 type responseRecorder struct {
 	httpwriter.Recorder
-	hash  hash.Hash   // of the body
-	body  []byte      // the beginning of the body
-	begun atomic.Bool // set at the first byte of the body
+	hash        hash.Hash   // of the body
+	body        []byte      // the beginning of the body
+	bodyStarted atomic.Bool // set at the first byte of the body
 
 	compareDecoded bool // the body is compared without its content coding
 }
@@ -93,7 +93,7 @@ func newResponseRecorder(header http.Header) *responseRecorder {
 
 // Write implements [http.ResponseWriter].
 func (w *responseRecorder) Write(p []byte) (int, error) {
-	w.begun.Store(w.Size+len(p) > 0)
+	w.bodyStarted.Store(w.Size+len(p) > 0)
 	w.body = append(w.body, p[:min(len(p), maxRecordedBody-len(w.body))]...)
 	return w.Recorder.Write(p)
 }
@@ -106,7 +106,7 @@ const maxDecodedBody = 64 << 20
 // bodyDigest returns the digest of the decoded body if that is wanted and possible, and else of the body as it is.
 func (w *responseRecorder) bodyDigest() string {
 	asSent := string(w.hash.Sum(nil))
-	codings, err := fetch.Codings(w.Sent["Content-Encoding"])
+	codings, err := fetch.ParseContentCodings(w.SentHeader["Content-Encoding"])
 	isWhole := len(w.body) == w.Size
 	if !w.compareDecoded || err != nil || len(codings) != 1 || !isWhole {
 		return asSent
@@ -124,18 +124,18 @@ func (w *responseRecorder) bodyDigest() string {
 func (w *responseRecorder) parts() parts {
 	w.Flush()
 	p := parts{responseBody: w.bodyDigest()}
-	for name, values := range w.Sent {
+	for name, values := range w.SentHeader {
 		p["response header "+name] = strings.Join(values, "\n")
 	}
 
 	// A trailer is either marked with a prefix, or announced in the Trailer header.
 	for name, values := range w.Header() {
 		trailer, hasPrefix := strings.CutPrefix(name, http.TrailerPrefix)
-		if hasPrefix || httpguts.HeaderValuesContainsToken(w.Sent["Trailer"], name) {
+		if hasPrefix || httpguts.HeaderValuesContainsToken(w.SentHeader["Trailer"], name) {
 			p["response trailer "+trailer] = strings.Join(values, "\n")
 		}
 	}
-	if names := w.Sent["Trailer"]; names != nil { // sort the names, because the proxy lists them in random order
+	if names := w.SentHeader["Trailer"]; names != nil { // sort the names, because the proxy lists them in random order
 		p["response header Trailer"] = strings.Join(
 			slices.Sorted(strings.SplitSeq(strings.Join(names, ", "), ", ")), ", ",
 		)

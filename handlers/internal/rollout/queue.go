@@ -83,7 +83,7 @@ func (q *Queue) ensureState(id string, live *chain.Set, rehearser *gateway.Rehea
 			q.mu.Lock()
 			defer q.mu.Unlock()
 			delete(q.states, id)
-			state.policies.Close()
+			state.chains.Close()
 		})
 	}
 	return q.states[id]

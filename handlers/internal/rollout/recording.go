@@ -86,15 +86,15 @@ func (rec *recording) recordResponse(res *http.Response, err error) {
 // replayRequest returns a copy of the recorded request.
 func (rec *recording) replayRequest(ctx context.Context, run *rehearsal.Run, w http.ResponseWriter) *http.Request {
 	r := rec.request
-	out := r.Clone(run.With(ctx))
+	out := r.Clone(run.AttachTo(ctx))
 	data, complete := rec.requestBody.Bytes(r.ContentLength)
 	out.Body = http.NoBody
 	if r.Body != nil && r.Body != http.NoBody {
-		out.Body = &replayBody{Reader: bytes.NewReader(data), complete: complete, run: run}
+		out.Body = &replayBody{Reader: bytes.NewReader(data), fullyRecorded: complete, run: run}
 	}
 
 	server, _ := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
-	out = request.PrepareWith(replayReplacer(rec.start), out, w, server, rec.vars)
+	out = request.PrepareWithReplacer(replayReplacer(rec.start), out, w, server, rec.vars)
 	request.StateOf(out).Script.SetID(rec.start.Seed)
 	return out
 }
@@ -111,7 +111,7 @@ func (rec *recording) replayResponse(run *rehearsal.Run, req *http.Request) (*ht
 	res.Header = res.Header.Clone()
 	res.Request = req
 	data, complete := rec.responseBody.Bytes(res.ContentLength)
-	res.Body = &replayBody{Reader: bytes.NewReader(data), complete: complete, run: run}
+	res.Body = &replayBody{Reader: bytes.NewReader(data), fullyRecorded: complete, run: run}
 	return &res, nil
 }
 
@@ -125,19 +125,19 @@ func (rec *recording) timing() (header, body time.Duration) {
 // replayBody is a recorded body, which may be incomplete.
 type replayBody struct {
 	*bytes.Reader
-	complete bool
-	run      *rehearsal.Run
-	read     atomic.Bool
-	atEnd    func() // called before the end is reported; may be nil
+	fullyRecorded bool
+	run           *rehearsal.Run
+	wasRead       atomic.Bool
+	atEnd         func() // called before the end is reported; may be nil
 }
 
 var errIncompleteBody = errors.New("the rehearsal did not record the whole body")
 
 // Read implements [io.Reader].
 func (b *replayBody) Read(p []byte) (int, error) {
-	b.read.Store(true)
+	b.wasRead.Store(true)
 	n, err := b.Reader.Read(p)
-	if errors.Is(err, io.EOF) && !b.complete {
+	if errors.Is(err, io.EOF) && !b.fullyRecorded {
 		b.run.MarkUndecided("a body was not read completely, or is larger than 256 KiB")
 		return n, errIncompleteBody
 	}

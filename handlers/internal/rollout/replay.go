@@ -26,48 +26,48 @@ import (
 // outcome is the result of replaying a request against one table: the upstream request and the client's response.
 type outcome struct {
 	telemetry.Names
-	status    int
-	policy    string // the policy that responded
-	reason    string // why the request was rejected
-	hookErr   error  // the error of a failed hook
-	undecided string // why the replay is inconclusive, or ""
+	status           int
+	respondingPolicy string // the policy that responded
+	reason           string // why the request was rejected
+	hookErr          error  // the error of a failed hook
+	undecided        string // why the replay is inconclusive, or ""
 
-	upstream     string        // the upstreams that could get the request, or ""
-	upstreamHead *http.Request // the upstream request without its body, or nil
-	sendingParts parts         // that request's body, and the settings for sending it
-	timeout      time.Duration // for the response header, or 0
-	needs        script.Needs  // what all hooks require of the upstream's response
-	stepNeeds    script.Needs  // the same, without the route's final module
-	settings     parts         // the options of the policies that do not run in replays
+	upstream        string        // the upstreams that could get the request, or ""
+	upstreamRequest *http.Request // the upstream request without its body, or nil
+	sendingParts    parts         // that request's body, and the settings for sending it
+	timeout         time.Duration // for the response header, or 0
+	needs           script.Needs  // what all hooks require of the upstream's response
+	stepNeeds       script.Needs  // the same, without the route's final module
+	settings        parts         // the options of the policies that do not run in replays
 
-	stopped       bool        // the recording has no response for this upstream request
-	wrongForm     bool        // stopped because the request asks for another [responseForm]
-	bodyless      bool        // the response was passed on without its body, which was not recorded
-	buffered      atomic.Bool // a stream had ended before the client got any of it
-	deliveryParts parts       // the settings of the service that apply to responses
-	response      parts       // the response, or as much as there was when the replay stopped
-	body          []byte      // the beginning of the response body
-	storageHits   []any       // the cache keys that had a value
-	effects       parts       // what modules have written
+	stopped           bool        // the recording has no response for this upstream request
+	asksForOtherForm  bool        // stopped because the request asks for another [responseForm]
+	lacksResponseBody bool        // the response was passed on without its body, which was not recorded
+	streamWasBuffered atomic.Bool // a stream had ended before the client got any of it
+	deliveryParts     parts       // the settings of the service that apply to responses
+	response          parts       // the response, or as much as there was when the replay stopped
+	body              []byte      // the beginning of the response body
+	storageHits       []any       // the cache keys that had a value
+	moduleWrites      parts       // what modules have written
 
-	steps []tail.Step   // the hooks that have run
-	view  *overlay.View // nil for the live table
+	hooksRun []tail.Step   // the hooks that have run
+	view     *overlay.View // nil for the live table
 }
 
 // ranHookOf reports whether a hook of a module has run.
 func (o *outcome) ranHookOf(module string) bool {
-	return slices.ContainsFunc(o.steps, func(s tail.Step) bool { return strings.HasPrefix(s.Name, module+" ") })
+	return slices.ContainsFunc(o.hooksRun, func(s tail.Step) bool { return strings.HasPrefix(s.Name, module+" ") })
 }
 
 // addHookNeeds records what the hooks of the request's modules require of the upstream's response. The modules are
 // those of m, unless a hook has moved the request to the chain of another service.
-func (o *outcome) noteNeeds(ctx context.Context, m gateway.Match, state *request.State) {
+func (o *outcome) addHookNeeds(ctx context.Context, m gateway.Match, state *request.State) {
 	if state.Chain != nil {
 		m = state.Chain.Match
 	}
 	for _, step := range m.Route.Scripts() {
 		o.needs.Add(ctx, step.Bundle)
-		if step != m.Route.Last {
+		if step != m.Route.FinalModule {
 			o.stepNeeds.Add(ctx, step.Bundle)
 		}
 	}
@@ -103,7 +103,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	if baseline != nil {
 		result.view = rp.candidate.Overlay.View(overlay.InReplay)
 	}
-	r := rec.replayRequest(result.view.With(ctx), run, recorder)
+	r := rec.replayRequest(result.view.AttachTo(ctx), run, recorder)
 
 	// Without a route, there is only the error response to compare.
 	if matched.Err != nil {
@@ -112,7 +112,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		result.status = recorder.Status // responseParts has set it, if nothing was written
 		if err != nil {
 			result.status = request.StatusOf(err)
-			result.reason = request.Reason(err)
+			result.reason = request.PlainMessage(err)
 		}
 		return result
 	}
@@ -125,24 +125,24 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		recording:     rec,
 		run:           run,
 		baseline:      baseline,
-		clientGotBody: &recorder.begun,
+		clientGotBody: &recorder.bodyStarted,
 	}
 	upstream.upload, _ = r.Body.(*replayBody)
-	end := &chain.End{Chains: rp.state.policies, Gateway: rp.rehearser.Gateway(), Match: m, Forwarder: upstream}
+	end := &chain.FinalHandler{Chains: rp.state.chains, Gateway: rp.rehearser.Gateway(), Match: m, Forwarder: upstream}
 	serve := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		if result.stopped { // a policy mistook the stop for a failure, and is retrying
 			return errStopped
 		}
-		result.noteNeeds(ctx, m, request.StateOf(r))
+		result.addHookNeeds(ctx, m, request.StateOf(r))
 		return end.ServeHTTP(w, r)
 	})
 
-	result.noteNeeds(ctx, m, state)
+	result.addHookNeeds(ctx, m, state)
 	state.Names = m.Names()
 	state.Stats = m.Stats()
-	state.Script.Watched = true // makes the script state record which hooks run
+	state.Script.IsTailed = true // makes the script state record which hooks run
 	if routeChain := m.Chain(); routeChain != nil {
-		if err := rp.state.policies.Add(routeChain); err != nil {
+		if err := rp.state.chains.Add(routeChain); err != nil {
 			run.MarkUndecided(err.Error())
 		}
 	}
@@ -159,22 +159,22 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		run.MarkUndecided("the request failed over to another service or model")
 	}
 
-	result.effects, result.settings = rp.awaitEffects(ctx, run)
+	result.moduleWrites, result.settings = rp.awaitEffects(ctx, run)
 	result.Names = state.Names
-	result.steps = state.Script.Steps()
+	result.hooksRun = state.Script.Steps()
 	result.undecided = run.UndecidedReason()
-	result.hookErr = state.Script.Failure
+	result.hookErr = state.Script.FirstHookError
 	result.body = recorder.body
-	result.storageHits = run.Hits()
+	result.storageHits = run.CacheHits()
 	if result.stopped { // there is no response to compare
 		return result
 	}
 
-	result.policy = state.Policy
+	result.respondingPolicy = state.CurrentPolicy
 	result.reason = state.Reason
-	result.status = (&request.Writer{Status: recorder.Status, Complete: true}).FinalStatus(err)
+	result.status = (&request.Writer{Status: recorder.Status, HandlerReturned: true}).FinalStatus(err)
 	if err != nil && result.reason == "" {
-		result.reason = request.Reason(err)
+		result.reason = request.PlainMessage(err)
 	}
 
 	// An error that no step has written still needs the CORS headers that the real handler would add.
@@ -184,7 +184,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	}
 	result.response = responseParts(recorder, matched.Match, err)
 	if err != nil && extra != nil && extra.WriteError != nil {
-		result.response[errorFormat] = "that of " + extra.ErrorPolicy
+		result.response[errorFormatPart] = "that of " + extra.ErrorPolicy
 	}
 	return result
 }
@@ -193,16 +193,16 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 // error. The steps wrap a handler that returns failure. Without such steps, serveCORS just returns failure.
 func (rp *replayer) serveCORS(m gateway.Match, w http.ResponseWriter, r *http.Request, failure error) error {
 	cors, _ := m.JSONErrors()
-	if cors == nil || rp.state.policies.Add(cors) != nil {
+	if cors == nil || rp.state.chains.Add(cors) != nil {
 		return failure
 	}
-	return rp.state.policies.ServeCORS(
+	return rp.state.chains.ServeCORS(
 		cors, w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return failure }),
 	)
 }
 
 // errorFormatPart is the name of the part that says how an error response is formatted.
-const errorFormat = "the format of errors"
+const errorFormatPart = "the format of errors"
 
 // responseParts splits the recorded response into the parts that are compared. If err is not nil, it first adds the
 // headers of the error response.
@@ -211,7 +211,7 @@ func responseParts(recorder *responseRecorder, m gateway.Match, err error) parts
 	p := recorder.parts()
 	if err != nil {
 		_, asJSON := m.JSONErrors()
-		p[errorFormat] = strconv.FormatBool(asJSON)
+		p[errorFormatPart] = strconv.FormatBool(asJSON)
 	}
 	return p
 }
@@ -248,5 +248,5 @@ func (rp *replayer) serveRecovering(
 	if !m.HasSteps() {
 		return next.ServeHTTP(w, r)
 	}
-	return rp.state.policies.Serve(m, w, r, next)
+	return rp.state.chains.Serve(m, w, r, next)
 }

@@ -32,7 +32,7 @@ type replayProxy struct {
 func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	// If the route has already sent a request that may get a partial response, a hook is now fetching the whole
 	// response. The recording does not have that one.
-	if earlierRequest := p.outcome.upstreamHead; earlierRequest != nil && httpmsg.MayGetPartialResponse(earlierRequest) {
+	if earlierRequest := p.outcome.upstreamRequest; earlierRequest != nil && httpmsg.MayGetPartialResponse(earlierRequest) {
 		p.run.MarkUndecided("a hook needs the whole response, but the client sent HEAD, a range or a condition")
 		return errStopped
 	}
@@ -60,9 +60,9 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 
 	// The body is still the recorded one only if no hook of the route has replaced it. Omit it if it was not recorded
 	// in full.
-	if body, isRecordedBody := res.Body.(*replayBody); isRecordedBody && !body.complete {
+	if body, isRecordedBody := res.Body.(*replayBody); isRecordedBody && !body.fullyRecorded {
 		res.Body = http.NoBody
-		p.outcome.bodyless = true
+		p.outcome.lacksResponseBody = true
 	}
 	return proxy.WriteResponse(w, res)
 }
@@ -77,7 +77,7 @@ func (p *replayProxy) recordRequest(exchange *upstream.Exchange, out *http.Reque
 
 	// If a step has read a request body of unknown length before the proxy, it has buffered that body. This is compared
 	// like a setting. For a stream it also affects the response.
-	if clientRequest := p.recording.request; clientRequest.ContentLength < 0 && p.upload != nil && p.upload.read.Load() {
+	if clientRequest := p.recording.request; clientRequest.ContentLength < 0 && p.upload != nil && p.upload.wasRead.Load() {
 		affected := o.sendingParts
 		if isStream(clientRequest.Header) { // the client may wait for a response before it sends the rest
 			affected = o.deliveryParts
@@ -85,11 +85,11 @@ func (p *replayProxy) recordRequest(exchange *upstream.Exchange, out *http.Reque
 		affected["request buffering"] = "on"
 	}
 
-	o.upstreamHead = out.Clone(out.Context())
+	o.upstreamRequest = out.Clone(out.Context())
 	o.timeout = exchange.HeaderTimeout()
 	o.sendingParts["request body"] = bodyDigest(out)
 	if o.sendingParts["request body"] != "" {
-		delete(o.upstreamHead.Header, "Content-Length") // it follows from the body
+		delete(o.upstreamRequest.Header, "Content-Length") // it follows from the body
 	}
 }
 
@@ -103,12 +103,12 @@ func (p *replayProxy) recordedResponse(out *http.Request) (*http.Response, error
 
 	headerTime, bodyTime := p.recording.timing()
 	if live, limit := p.baseline, p.outcome.timeout; live != nil { // this replay is the candidate's
-		if live.upstreamHead == nil { // the live replay has called no upstream
+		if live.upstreamRequest == nil { // the live replay has called no upstream
 			return nil, nil
 		}
 		// The form of a response is what the request asks for with HEAD, ranges, conditions and Accept-Encoding.
-		p.outcome.wrongForm = !formOf(live.upstreamHead).satisfies(res, formOf(out))
-		if p.outcome.wrongForm {
+		p.outcome.asksForOtherForm = !responseFormOf(live.upstreamRequest).satisfies(res, responseFormOf(out))
+		if p.outcome.asksForOtherForm {
 			return nil, nil
 		}
 
@@ -123,7 +123,7 @@ func (p *replayProxy) recordedResponse(out *http.Request) (*http.Response, error
 	// A stream counts as buffered if it ends before the client has got any of it.
 	arrivedSlowly := res.ContentLength < 0 && bodyTime >= minStreamDuration
 	if body, ok := res.Body.(*replayBody); ok && body.Len() > 0 && (isStream(res.Header) || arrivedSlowly) {
-		body.atEnd = func() { p.outcome.buffered.CompareAndSwap(false, !p.clientGotBody.Load()) }
+		body.atEnd = func() { p.outcome.streamWasBuffered.CompareAndSwap(false, !p.clientGotBody.Load()) }
 	}
 	return res, nil
 }

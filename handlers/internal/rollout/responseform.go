@@ -17,7 +17,7 @@ type responseForm struct {
 	encoding       string
 }
 
-func formOf(r *http.Request) responseForm {
+func responseFormOf(r *http.Request) responseForm {
 	form := responseForm{head: r.Method == http.MethodHead, encoding: strings.Join(r.Header["Accept-Encoding"], ",")}
 	for _, name := range httpmsg.PartialHeaders {
 		form.partialHeaders = append(form.partialHeaders, r.Header.Get(name))

@@ -35,7 +35,7 @@ func TestResponseForm(t *testing.T) {
 		if tt.coding != "" {
 			res.Header.Set("Content-Encoding", tt.coding)
 		}
-		if got := formOf(tt.asked).satisfies(res, formOf(complete)); got != tt.want {
+		if got := responseFormOf(tt.asked).satisfies(res, responseFormOf(complete)); got != tt.want {
 			t.Errorf("%s: %v, want %v", name, got, tt.want)
 		}
 	}

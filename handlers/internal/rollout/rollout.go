@@ -52,9 +52,9 @@ type Request struct {
 	view     *overlay.View
 	rerouted bool
 
-	open      candidate.Open // the request's entry in the tally
-	upgrade   bool           // it is an upgrade or a CONNECT, which cannot be replayed
-	recording *recording     // nil outside a rehearsal, and if the queue was full
+	tallyEntry candidate.OpenRequest // the request's entry in the tally
+	upgrade    bool                  // it is an upgrade or a CONNECT, which cannot be replayed
+	recording  *recording            // nil outside a rehearsal, and if the queue was full
 }
 
 // Begin matches a request in the candidate's table. It returns the match to serve, which is the candidate's for the
@@ -65,9 +65,9 @@ func Begin(
 ) (MatchResult, *Request) {
 	var cand MatchResult
 	cand.Match, cand.Err = env.Gateway.MatchCandidate(candidateTable, namespace, r)
-	cand.Match.DrawShare(r, &live.Match) // take the same branch of a traffic split as the live match
+	cand.Match.PickSplitShare(r, &live.Match) // take the same branch of a traffic split as the live match
 	if candidateTable.Record.Mode == candidate.Canary {
-		state.Canary = &candidateTable.Record.ID
+		state.CanaryID = &candidateTable.Record.ID
 	}
 
 	rerouted := !gateway.SameMatch(live.Match, live.Err, cand.Match, cand.Err)
@@ -81,16 +81,16 @@ func Begin(
 	ctx := r.Context()
 	served := live
 	mode := overlay.Baseline
-	req.open.Route = countedRoute(cand, live)
-	candidateTable.Record.Assign(&req.open, request.ClientIP(r))
+	req.tallyEntry.Route = countedRoute(cand, live)
+	candidateTable.Record.AssignGroup(&req.tallyEntry, request.ClientIP(r))
 
 	var storageCaller storage.Caller
 	switch {
-	case req.open.InCanary:
+	case req.tallyEntry.InCanary:
 		state.InCanary = true
 		storageCaller.Canary = candidateTable.Record.ID
 		state.SetField("canary", candidateTable.Record.ID)
-		ctx = candidateTable.MarkServing(ctx)
+		ctx = candidateTable.ServingContext(ctx)
 		served = cand
 		mode = overlay.InCanary
 	case candidateTable.Record.Mode == candidate.Canary: // the client is in the control group; the cases below are rehearsals
@@ -103,13 +103,13 @@ func Begin(
 
 	req.view = candidateTable.Overlay.View(mode)
 	if candidateTable.Record.Mode == candidate.Canary {
-		storageCaller.Shares = req.view.RecordStorageUse
-		storageCaller.Changes = candidateTable.Overlay.Changes
+		storageCaller.OnSharedUse = req.view.RecordStorageUse
+		storageCaller.Changes = candidateTable.Overlay.HasChangeOf
 		ctx = storageCaller.AddToContext(ctx)
 	}
 
 	// From here on, the view records which of the candidate's changes the request uses.
-	*r = *r.WithContext(req.view.With(ctx)) // in place, as the replacer has a pointer to r
+	*r = *r.WithContext(req.view.AttachTo(ctx)) // in place, as the replacer has a pointer to r
 
 	// An upgraded connection is counted now, because it may outlast the rehearsal.
 	if req.upgrade && rerouted {
@@ -117,9 +117,9 @@ func Begin(
 		return live, nil
 	}
 
-	req.open.Affected = req.affected
-	req.open.Reaches = req.reachableChanges
-	candidateTable.Tally.Open(&req.open) // if the candidate has just ended, req.End does not count it
+	req.tallyEntry.Affected = req.affected
+	req.tallyEntry.ReachableChanges = req.reachableChanges
+	candidateTable.Tally.RegisterRequest(&req.tallyEntry) // if the candidate has just ended, req.End does not count it
 	return served, req
 }
 
@@ -132,8 +132,8 @@ func revealCanaryStorage(record *candidate.Record, r *http.Request, m gateway.Ma
 		return
 	}
 
-	var group candidate.Open
-	record.Assign(&group, request.ClientIP(r))
+	var group candidate.OpenRequest
+	record.AssignGroup(&group, request.ClientIP(r))
 	if group.InCanary {
 		*r = *r.WithContext(storage.Caller{Canary: record.ID}.AddToContext(r.Context()))
 	}
@@ -177,7 +177,7 @@ func (req *Request) reachableChanges() []int {
 // response does not count against the canary.
 func (req *Request) isExpected(status int, state *request.State) bool {
 	record := req.candidate.Record
-	isJudged := status >= http.StatusBadRequest || req.open.Redirected
+	isJudged := status >= http.StatusBadRequest || req.tallyEntry.Redirected
 	if record.Expected == nil || !isJudged || status == httpmsg.StatusClientClosed {
 		return false
 	}
@@ -203,24 +203,24 @@ func (req *Request) Responding() func() {
 	if req == nil {
 		return nil
 	}
-	return req.open.Respond
+	return req.tallyEntry.Respond
 }
 
 func (req *Request) countUpgrade() {
 	req.candidate.Tally.CountTouched()
-	req.candidate.Tally.Reached(req.reachableChanges())
+	req.candidate.Tally.MarkReached(req.reachableChanges())
 	req.candidate.Tally.CountUndecided("it is a WebSocket, another upgrade or a CONNECT request")
 }
 
-// FallThrough ends and counts a request that Caddy's next handler serves. fallsThrough reports whether a request with a
-// given match error goes to that handler.
-func (req *Request) FallThrough(fallsThrough func(error) bool) {
-	if req == nil || !req.candidate.Tally.Close(&req.open) { // no candidate, or it has ended
+// CountFallThrough ends and counts a request that Caddy's next handler serves. fallsThrough reports whether a request
+// with a given match error goes to that handler.
+func (req *Request) CountFallThrough(fallsThrough func(error) bool) {
+	if req == nil || !req.candidate.Tally.UnregisterRequest(&req.tallyEntry) { // no candidate, or it has ended
 		return
 	}
 
 	tally := req.candidate.Tally
-	defer tally.End()
+	defer tally.DoneCounting()
 	switch {
 	case fallsThrough(req.cand.Err) && fallsThrough(req.live.Err):
 		tally.CountUntouched()
@@ -233,7 +233,7 @@ func (req *Request) FallThrough(fallsThrough func(error) bool) {
 		tally.CountTouched()
 		tally.CountDifference(
 			candidate.Difference{Status: request.StatusOf(req.live.Err), NewStatus: request.StatusOf(req.cand.Err)},
-			req.recording.example(""),
+			req.recording.exampleWithDetail(""),
 		)
 	default: // the candidate has a route for it
 		names := req.cand.Match.Names()
@@ -244,7 +244,7 @@ func (req *Request) FallThrough(fallsThrough func(error) bool) {
 		tally.CountTouched()
 		tally.MarkExercised(view.UsedChangePositions())
 		tally.CountDifference(
-			candidate.Difference{Namespace: names.Namespace, NewRoute: names.Route}, req.recording.example(""),
+			candidate.Difference{Namespace: names.Namespace, NewRoute: names.Route}, req.recording.exampleWithDetail(""),
 		)
 	}
 }
@@ -252,7 +252,7 @@ func (req *Request) FallThrough(fallsThrough func(error) bool) {
 // End counts the outcome for a canary, or queues the replay for a rehearsal. sent is the status that the client has
 // got, and status is the one that the request counts as.
 func (req *Request) End(sent, status int, state *request.State) {
-	if !req.candidate.Tally.Close(&req.open) { // the candidate has ended
+	if !req.candidate.Tally.UnregisterRequest(&req.tallyEntry) { // the candidate has ended
 		return
 	}
 
@@ -266,15 +266,15 @@ func (req *Request) End(sent, status int, state *request.State) {
 // endInCanary counts the outcome of a request of either group of a canary.
 func (req *Request) endInCanary(status int, state *request.State) {
 	cacheResult := state.Field("cache") // the log field that a response cache sets
-	req.open.HasCache = cacheResult != ""
-	req.open.CacheHit = cacheResult == "hit" || cacheResult == "stale"
-	req.open.Saved = state.TimeSaved()
-	req.open.Redirected = req.wasRedirected(status, state)
-	req.open.Expected = req.isExpected(status, state)
+	req.tallyEntry.HasCache = cacheResult != ""
+	req.tallyEntry.CacheHit = cacheResult == "hit" || cacheResult == "stale"
+	req.tallyEntry.TimeSavedByCache = state.TimeSaved()
+	req.tallyEntry.Redirected = req.wasRedirected(status, state)
+	req.tallyEntry.HasExpectedResponse = req.isExpected(status, state)
 
-	failed := isFailure(state.Result, status)
-	succeeded := !failed && status < http.StatusBadRequest && !req.open.Redirected
-	req.countAwaitedChanges(state, succeeded || req.open.Expected)
+	failed := isFailure(state.FinalOutcome, status)
+	succeeded := !failed && status < http.StatusBadRequest && !req.tallyEntry.Redirected
+	req.countAwaitedChanges(state, succeeded || req.tallyEntry.HasExpectedResponse)
 
 	// Tasks of ctx.waitUntil may still fail, so the request is counted when they have ended.
 	if waitForTasks := state.Script.BackgroundWaiter(); waitForTasks != nil && !failed {
@@ -295,7 +295,7 @@ func (req *Request) endInRehearsal(sent int, state *request.State) {
 	// Only version 2 of the rules for judging a candidate, and later ones, count coverage.
 	if req.candidate.Record.Rules >= candidate.Rules2 && req.affected() {
 		// The live route comes first, because findings have its name.
-		tally.Rehearsed(countedRoute(req.live, req.cand), req.reachableChanges())
+		tally.CountCoverage(countedRoute(req.live, req.cand), req.reachableChanges())
 	}
 
 	switch {
@@ -306,16 +306,16 @@ func (req *Request) endInRehearsal(sent int, state *request.State) {
 	case req.queueReplay(sent, state):
 		return // the replay calls DoneCounting
 	default:
-		tally.Reached(req.reachableChanges())
+		tally.MarkReached(req.reachableChanges())
 		tally.CountSkipped()
 	}
-	tally.End()
+	tally.DoneCounting()
 }
 
 // countServed counts and ends a request of either group of a canary.
 func (req *Request) countServed(status int, failed bool) {
 	tally := req.candidate.Tally
-	defer tally.End()
+	defer tally.DoneCounting()
 
 	if !req.affected() {
 		tally.CountUntouched()
@@ -323,8 +323,8 @@ func (req *Request) countServed(status int, failed bool) {
 	}
 
 	tally.CountTouched()
-	req.open.Route.Indirect = !req.usesChange()
-	tally.CountResponse(&req.open, status, failed)
+	req.tallyEntry.Route.Indirect = !req.usesChange()
+	tally.CountResponse(&req.tallyEntry, status, failed)
 }
 
 // isFailure reports whether a request counts against its group in a canary. That includes a client that gives up,
@@ -351,7 +351,7 @@ func (req *Request) queueReplay(status int, liveState *request.State) bool {
 
 	rehearser := req.env.Gateway.Rehearser(id)
 	rehearsalState := req.env.Queue.ensureState(id, req.env.Chains, rehearser)
-	req.recording.start.Secrets = &rehearsalState.secrets
+	req.recording.start.SecretsRead = &rehearsalState.secrets
 
 	c := &comparison{
 		replayer:         replayer{rehearser: rehearser, state: rehearsalState, candidate: req.candidate},
@@ -359,12 +359,12 @@ func (req *Request) queueReplay(status int, liveState *request.State) bool {
 		live:             req.live,
 		cand:             req.cand,
 		table:            req.env.Table,
-		status:           status,
+		clientStatus:     status,
 		affected:         req.affected(),
-		reachableChanges: req.open.Reaches,
+		reachableChanges: req.tallyEntry.ReachableChanges,
 	}
 	return req.env.Queue.add(func() {
-		defer tally.End()
+		defer tally.DoneCounting()
 		c.compare()
 	})
 }

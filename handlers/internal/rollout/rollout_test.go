@@ -22,7 +22,7 @@ func TestEndedRehearsalLeavesNoState(t *testing.T) {
 	engine := func() *gateway.Gateway { return gateway.New(js.Options{}, gateway.Options{Logger: zap.NewNop()}) }
 	env := Env{Gateway: engine(), Chains: chain.NewSet(caddy.Context{}, policy.SiteEnv), Queue: new(Queue)}
 	env.Gateway.NewReplayGateway = engine
-	if _, err := env.Gateway.Load(changetest.New(t).DB()); err != nil {
+	if _, err := env.Gateway.CompileStored(changetest.New(t).DB()); err != nil {
 		t.Fatal(err)
 	}
 
@@ -30,7 +30,7 @@ func TestEndedRehearsalLeavesNoState(t *testing.T) {
 	if queue.ensureState("a", env.Chains, env.Gateway.Rehearser("a")) == nil {
 		t.Fatal("the rehearsal has no state")
 	}
-	env.Gateway.EndRehearsal("a")
+	env.Gateway.ReleaseRehearser("a")
 	if len(queue.states) > 0 {
 		t.Error("the state outlives the rehearsal")
 	}
@@ -40,7 +40,7 @@ func TestEndedRehearsalLeavesNoState(t *testing.T) {
 	}
 	late.rerouted, late.recording = true, new(recording)
 	late.view = late.candidate.Overlay.View(overlay.Baseline)
-	late.candidate.Tally.Open(&late.open)
+	late.candidate.Tally.RegisterRequest(&late.tallyEntry)
 	late.End(http.StatusOK, http.StatusOK, new(request.State))
 	if c := late.candidate.Tally.Counts(); c.Skipped != 1 || !late.candidate.Tally.Idle() || len(queue.states) > 0 {
 		t.Errorf("a late request restarted the rehearsal: %+v", c)

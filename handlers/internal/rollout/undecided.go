@@ -21,21 +21,21 @@ func (c *comparison) whyUndecided(live, cand *outcome) string {
 	isCache := func(s resource.Step) bool { return s.Policy == cachePolicy }
 	liveHasCache := len(selectSteps(c.live.Match, isCache)) > 0
 	// If a policy of the candidate responds before any hook has run, a new cache makes no difference.
-	rejectedAnyway := cand.policy != "" && len(cand.steps) == 0
+	rejectedAnyway := cand.respondingPolicy != "" && len(cand.hooksRun) == 0
 
 	switch {
-	case cand.wrongForm:
+	case cand.asksForOtherForm:
 		return "the upstream request asks for another encoding, range or condition than the live response has"
 	case live.stopped != cand.stopped:
 		return "the upstream's response is not known"
 		// A replay that pretends that stored values have expired need not reproduce the live status.
-	case c.expired == nil && !c.replayReproducesStatus(live.status, liveHasCache):
+	case c.isStorageKeyExpired == nil && !c.replayReproducesStatus(live.status, liveHasCache):
 		return "the replay did not reproduce the live status"
 	case !sameCaching(c.live.Match, c.cand.Match) && (liveHasCache || !rejectedAnyway):
 		return "the change alters the policy cache, which a rehearsal does not run"
 	case cand.stopped && !c.sameResponsePath(cand):
 		return "the live request did not reach the upstream, as after a cache hit, so changed response handling did not run"
-	case cand.bodyless && !c.sameBodySteps(live, cand):
+	case cand.lacksResponseBody && !c.sameBodySteps(live, cand):
 		return "a changed step may process a response body that was not read completely, or is larger than 256 KiB"
 	}
 	return ""
@@ -43,7 +43,7 @@ func (c *comparison) whyUndecided(live, cand *outcome) string {
 
 // replayReproducesStatus reports whether the replay of the live table explains the status that the client got.
 func (c *comparison) replayReproducesStatus(status int, cached bool) bool {
-	switch c.status {
+	switch c.clientStatus {
 	case status, httpmsg.StatusClientClosed:
 		return true
 	case http.StatusNotModified, http.StatusPartialContent, http.StatusPreconditionFailed,
@@ -60,7 +60,7 @@ func (c *comparison) sameResponsePath(cand *outcome) bool {
 		return !ok || spec.Traits.Phase == policy.PhaseAny || spec.Traits.Phase == policy.PhaseCORS
 	}
 
-	sameHandling := c.live.Match.SameCode(c.cand.Match) &&
+	sameHandling := c.live.Match.RunsSameModules(c.cand.Match) &&
 		reflect.DeepEqual(selectSteps(c.live.Match, editsResponses), selectSteps(c.cand.Match, editsResponses))
 	if !sameHandling {
 		return false

@@ -21,7 +21,7 @@ func (req *Request) wasRedirected(status int, state *request.State) bool {
 // the canary must not be promoted until an upstream has responded to a request with that change.
 func (req *Request) countAwaitedChanges(state *request.State, succeeded bool) {
 	record := req.candidate.Record
-	if !req.open.InCanary || len(record.Awaited) == 0 {
+	if !req.tallyEntry.InCanary || len(record.Awaited) == 0 {
 		return
 	}
 
@@ -41,5 +41,5 @@ func (req *Request) countAwaitedChanges(state *request.State, succeeded bool) {
 			names = append(names, name)
 		}
 	}
-	req.candidate.Tally.Called(names, succeeded)
+	req.candidate.Tally.CountUpstreamCall(names, succeeded)
 }

@@ -78,7 +78,7 @@ func (s Stop) protectionOf(target Stop) Level {
 // excludesClients reports whether a block is for all but some clients, as with "not remote_ip 10.0.0.0/8".
 func excludesClients(b block) bool {
 	for _, matcher := range slices.Concat(b.route.MatcherSets...) {
-		if not, ok := matcher.(*caddyhttp.MatchNot); ok && len(clientMatchers(not.MatcherSets)) > 0 {
+		if not, ok := matcher.(*caddyhttp.MatchNot); ok && len(nonURLMatchers(not.MatcherSets)) > 0 {
 			return true
 		}
 	}

@@ -28,9 +28,9 @@ func (p *Place) MayHaveExaminedClient(r *http.Request) bool {
 }
 
 // noteEarlier records what the routes before the handler do. onlySomeClients is true if not all clients reach them.
-func (p *Place) noteEarlier(t tree, routes caddyhttp.RouteList, onlySomeClients bool) {
+func (p *Place) noteEarlier(t routeWalk, routes caddyhttp.RouteList, onlySomeClients bool) {
 	for _, route := range routes {
-		onlySomeClients := onlySomeClients || len(clientMatchers(route.MatcherSets)) > 0
+		onlySomeClients := onlySomeClients || len(nonURLMatchers(route.MatcherSets)) > 0
 		for _, handler := range route.Handlers {
 			if _, ok := handler.(*reverseproxy.Handler); ok {
 				p.forwardsAuth = true
@@ -81,7 +81,7 @@ func describesClient(value string) bool {
 
 // blocksAll reports whether no request gets through the earlier routes of a [position]. The last of those routes leads
 // to the position, so its matchers hold, and its last handler contains the earlier routes of the next level.
-func (t tree) blocksAll(earlier caddyhttp.RouteList) bool {
+func (t routeWalk) blocksAll(earlier caddyhttp.RouteList) bool {
 	if len(earlier) == 0 {
 		return false
 	}
@@ -95,7 +95,7 @@ func (t tree) blocksAll(earlier caddyhttp.RouteList) bool {
 }
 
 // routesAlwaysRespond reports whether the routes respond to every request.
-func (t tree) routesAlwaysRespond(routes caddyhttp.RouteList) bool {
+func (t routeWalk) routesAlwaysRespond(routes caddyhttp.RouteList) bool {
 	passable := map[string]bool{} // the groups of handle blocks that a request can leave through an earlier block
 	for _, route := range routes {
 		if !slices.ContainsFunc(route.Handlers, t.alwaysResponds) {
@@ -108,7 +108,7 @@ func (t tree) routesAlwaysRespond(routes caddyhttp.RouteList) bool {
 }
 
 // alwaysResponds reports whether no request gets past a handler.
-func (t tree) alwaysResponds(handler caddyhttp.MiddlewareHandler) bool {
+func (t routeWalk) alwaysResponds(handler caddyhttp.MiddlewareHandler) bool {
 	if block, ok := handler.(*caddyhttp.Subroute); ok {
 		return t.routesAlwaysRespond(block.Routes)
 	}

@@ -40,32 +40,32 @@ type block struct {
 	match match
 }
 
-// Follow returns the handlers that match a sample, in the order in which they run. It continues past the one that
+// TraceSample returns the handlers that match a sample, in the order in which they run. It continues past the one that
 // responds, so the result also shows what that one hides.
-func (s *Site) Follow(sample Sample) []Stop {
+func (s *Site) TraceSample(sample Sample) []Stop {
 	r := &http.Request{Method: http.MethodGet, Host: sample.Host, URL: &url.URL{Path: sample.Path}, Body: http.NoBody}
-	w := walk{sample: sample, replacer: caddy.NewReplacer(), known: map[string]match{}}
+	w := walk{sample: sample, replacer: caddy.NewReplacer(), impliedMatches: map[string]match{}}
 	w.request = caddyhttp.PrepareRequest(r, w.replacer, request.DiscardWriter(), new(caddyhttp.Server))
 
 	w.followRoutes(s.tree, s.routes, nil, true)
 	return w.stops
 }
 
-// walk is one run of [Site.Follow].
+// walk is one run of [Site.TraceSample].
 type walk struct {
 	sample   Sample
 	request  *http.Request
 	replacer *caddy.Replacer
 	stops    []Stop
 
-	known           map[string]match // results implied by the way so far; see [walk.assumeRejected]
+	impliedMatches  map[string]match // results implied by the way so far; see [walk.assumeRejected]
 	skippedGateways int              // how many dgate handlers [Sample.WithoutGateway] has left out
 }
 
 // followRoutes adds the stops of routes, which lie within the blocks outer. reached says whether the request can get to
 // the routes, and the result says whether it can get past them. The matchers of a route accept the sample never, maybe
 // or always, because only its host and path are known.
-func (w *walk) followRoutes(t tree, routes caddyhttp.RouteList, outer []block, reached bool) (passes bool) {
+func (w *walk) followRoutes(t routeWalk, routes caddyhttp.RouteList, outer []block, reached bool) (passes bool) {
 	takenGroups := map[string]bool{} // Caddy runs only one route of a group, such as one handle block
 	for i := range routes {
 		route := &routes[i]
@@ -76,7 +76,7 @@ func (w *walk) followRoutes(t tree, routes caddyhttp.RouteList, outer []block, r
 
 		canEnter := reached && !takenGroups[route.Group]
 		urlBefore := *w.request.URL
-		knownBefore := maps.Clone(w.known)
+		knownBefore := maps.Clone(w.impliedMatches)
 		skippedGatewaysBefore := w.skippedGateways
 		canLeave := w.followHandlers(t, append(slices.Clip(outer), block{route, matched}), canEnter)
 
@@ -90,7 +90,7 @@ func (w *walk) followRoutes(t tree, routes caddyhttp.RouteList, outer []block, r
 			*w.request.URL = urlBefore
 		}
 		if !certainlyEnters {
-			w.known = knownBefore
+			w.impliedMatches = knownBefore
 		}
 
 		switch {
@@ -107,7 +107,7 @@ func (w *walk) followRoutes(t tree, routes caddyhttp.RouteList, outer []block, r
 }
 
 // followHandlers is like followRoutes, for the handlers of the innermost route, which is the last of blocks.
-func (w *walk) followHandlers(t tree, blocks []block, reached bool) (passes bool) {
+func (w *walk) followHandlers(t routeWalk, blocks []block, reached bool) (passes bool) {
 	for _, handler := range blocks[len(blocks)-1].route.Handlers {
 		if nestedTree, nestedRoutes := t.enterBlock(handler); nestedRoutes != nil {
 			reached = w.followRoutes(nestedTree, nestedRoutes, blocks, reached)

@@ -12,8 +12,8 @@ import (
 type Hidden struct {
 	Stop
 	Gateway caddyhttp.MiddlewareHandler
-	// Hosts are the hosts whose requests it misses.
-	Hosts []string
+	// AffectedHosts are the hosts whose requests it misses.
+	AffectedHosts []string
 	// InSameBlock is true if it stands beside the dgate handler, so that only their order is wrong.
 	InSameBlock bool
 
@@ -29,9 +29,9 @@ func (s *Site) FindHidden(hasFallthrough func(caddyhttp.MiddlewareHandler) bool)
 		arrivals:       map[caddyhttp.MiddlewareHandler]int{},
 	}
 	fallsThrough := func(gateway caddyhttp.MiddlewareHandler, _ string) bool { return hasFallthrough(gateway) }
-	for _, host := range s.Hosts {
-		for _, path := range s.Paths {
-			search.add(host, s.Follow(Sample{Host: host, Path: path, FallsThrough: fallsThrough}))
+	for _, host := range s.SampleHosts {
+		for _, path := range s.SamplePaths {
+			search.add(host, s.TraceSample(Sample{Host: host, Path: path, FallsThrough: fallsThrough}))
 		}
 	}
 
@@ -116,8 +116,8 @@ func (s *hiddenSearch) record(host string, gateway, later Stop) {
 		s.found = append(s.found, hidden)
 	}
 
-	if len(hidden.Hosts) == 0 || hidden.Hosts[len(hidden.Hosts)-1] != host { // the samples come host by host
-		hidden.Hosts = append(hidden.Hosts, host)
+	if len(hidden.AffectedHosts) == 0 || hidden.AffectedHosts[len(hidden.AffectedHosts)-1] != host { // the samples come host by host
+		hidden.AffectedHosts = append(hidden.AffectedHosts, host)
 	}
 
 	laterBlocks, _ := later.blocksApartFrom(gateway)
@@ -168,7 +168,7 @@ func (s Stop) blocksApartFrom(other Stop) (own []block, isAlternative bool) {
 func clientPartsRead(blocks []block) policyinfo.Parts {
 	var parts policyinfo.Parts
 	for _, b := range blocks {
-		for _, reads := range clientMatchers(b.route.MatcherSets) {
+		for _, reads := range nonURLMatchers(b.route.MatcherSets) {
 			parts |= reads
 		}
 	}

@@ -11,16 +11,16 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 )
 
-// Intercepted finds a handler that a request cannot reach, because an earlier directive responds first. It returns the
-// first handler for which selects is true and whose matchers accept the request, or nil if there is none or the request
-// reaches it. It ignores rewrites, and routes that depend on more than the method and URL.
-func Intercepted(
+// InterceptedHandler finds a handler that a request cannot reach, because an earlier directive responds first. It
+// returns the first handler for which selects is true and whose matchers accept the request, or nil if there is none or
+// the request reaches it. It ignores rewrites, and routes that depend on more than the method and URL.
+func InterceptedHandler(
 	server *caddyhttp.Server, selects func(caddyhttp.MiddlewareHandler) bool, method, host, path string,
 ) caddyhttp.MiddlewareHandler {
 	ctx := context.WithValue(context.Background(), caddy.ReplacerCtxKey, caddy.NewReplacer())
 	r := &http.Request{Method: method, Host: host, URL: &url.URL{Path: path}}
 	p := probe{request: r.WithContext(ctx), selects: selects}
-	if found := p.find(tree{server: server}, server.Routes); p.responded {
+	if found := p.find(routeWalk{server: server}, server.Routes); p.responded {
 		return found
 	}
 	return nil
@@ -34,7 +34,7 @@ type probe struct {
 }
 
 // find returns the first selected handler among routes whose matchers accept the request, or nil.
-func (p *probe) find(walk tree, routes caddyhttp.RouteList) caddyhttp.MiddlewareHandler {
+func (p *probe) find(walk routeWalk, routes caddyhttp.RouteList) caddyhttp.MiddlewareHandler {
 	enteredGroups := map[string]bool{} // Caddy runs only one route of a group
 	for _, route := range routes {
 		matches := len(route.MatcherSets) == 0 || slices.ContainsFunc(route.MatcherSets, p.matches)

@@ -70,14 +70,14 @@ type collector struct {
 
 // collectRoutes adds the rules of routes, and reports whether no request gets past them. outer has the matchers of the
 // routes that enclose them.
-func (c *collector) collectRoutes(walk tree, routes caddyhttp.RouteList, outer scope) (ends bool) {
+func (c *collector) collectRoutes(walk routeWalk, routes caddyhttp.RouteList, outer scope) (ends bool) {
 	for _, route := range routes {
 		within := outer
 		rewrittenBefore := c.rewritten
 		if len(route.MatcherSets) > 0 && !rewrittenBefore {
 			within = append(slices.Clip(outer), urlMatchers(route.MatcherSets))
 		}
-		for name, reads := range clientMatchers(route.MatcherSets) {
+		for name, reads := range nonURLMatchers(route.MatcherSets) {
 			c.rules = append(c.rules, Rule{Name: "the matcher " + name, Reads: reads, scope: within})
 		}
 
@@ -99,7 +99,7 @@ func (c *collector) collectRoutes(walk tree, routes caddyhttp.RouteList, outer s
 }
 
 // collectHandler adds the rules of a handler, and reports whether no request gets past it.
-func (c *collector) collectHandler(walk tree, handler caddyhttp.MiddlewareHandler, within scope) (ends bool) {
+func (c *collector) collectHandler(walk routeWalk, handler caddyhttp.MiddlewareHandler, within scope) (ends bool) {
 	switch h := handler.(type) {
 	case *caddyhttp.StaticResponse:
 		return h.StatusCode != "103" // after Early Hints, the request goes on
@@ -115,7 +115,7 @@ func (c *collector) collectHandler(walk tree, handler caddyhttp.MiddlewareHandle
 	}
 
 	name := caddy.GetModuleName(handler)
-	if isLogin(name) {
+	if isAuthenticator(name) {
 		c.rules = append(c.rules, Rule{Name: name, Reads: policyinfo.User, scope: within})
 	}
 	switch name {

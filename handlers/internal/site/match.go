@@ -49,8 +49,8 @@ func (w *walk) matchAny(sets caddyhttp.MatcherSets) match {
 
 // matchOne evaluates a matcher for the sample, unless the routes that the sample has passed already imply the result.
 func (w *walk) matchOne(matcher any) match {
-	if len(w.known) > 0 {
-		if result, ok := w.known[matcherKey(matcher)]; ok {
+	if len(w.impliedMatches) > 0 {
+		if result, ok := w.impliedMatches[matcherKey(matcher)]; ok {
 			return result
 		}
 	}
@@ -96,7 +96,7 @@ func (w *walk) assumeRejected(sets caddyhttp.MatcherSets) {
 
 // assume notes the result of a matcher, and that of the matchers within a "not".
 func (w *walk) assume(matcher any, result match) {
-	w.known[matcherKey(matcher)] = result
+	w.impliedMatches[matcherKey(matcher)] = result
 
 	not, ok := matcher.(*caddyhttp.MatchNot)
 	switch {

@@ -12,13 +12,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 )
 
-// clientMatchers returns the names of the matchers that read more than the method and the URL, with what else they
+// nonURLMatchers returns the names of the matchers that read more than the method and the URL, with what else they
 // read.
-func clientMatchers(sets caddyhttp.MatcherSets) map[string]policyinfo.Parts {
+func nonURLMatchers(sets caddyhttp.MatcherSets) map[string]policyinfo.Parts {
 	found := map[string]policyinfo.Parts{}
 	for _, matcher := range slices.Concat(sets...) {
 		if not, ok := matcher.(*caddyhttp.MatchNot); ok {
-			maps.Copy(found, clientMatchers(not.MatcherSets))
+			maps.Copy(found, nonURLMatchers(not.MatcherSets))
 		} else if reads := matcherReads(matcher) &^ policyinfo.URL; reads != 0 {
 			found[caddy.GetModuleName(matcher)] |= reads
 		}

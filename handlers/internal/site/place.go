@@ -24,8 +24,8 @@ import (
 type Place struct {
 	// Hosts are those of the site, for messages.
 	Hosts []string
-	// Later has the rules that a request skips if the handler responds to it.
-	Later []Rule
+	// LaterRules has the rules that a request skips if the handler responds to it.
+	LaterRules []Rule
 	// Unreachable is true if earlier directives respond to every request.
 	Unreachable bool
 
@@ -45,7 +45,7 @@ func PlaceFinder(ctx caddy.Context, handler caddyhttp.MiddlewareHandler) func() 
 		all := new(Place)
 		for _, place := range FindPlaces(server, func(h caddyhttp.MiddlewareHandler) bool { return h == handler }) {
 			all.Hosts = append(all.Hosts, place.Hosts...)
-			all.Later = append(all.Later, place.Later...)
+			all.LaterRules = append(all.LaterRules, place.LaterRules...)
 			all.forwardsAuth = all.forwardsAuth || place.forwardsAuth
 			all.personalizes = all.personalizes || place.personalizes
 		}
@@ -60,25 +60,25 @@ func FindPlaces(server *caddyhttp.Server, selects func(caddyhttp.MiddlewareHandl
 		return nil
 	}
 
-	t := tree{server: server}
+	t := routeWalk{server: server}
 	for _, pos := range t.locate(server.Routes, selects) {
 		var later collector
 		later.collectRoutes(t, pos.later, nil)
-		place := Place{Hosts: pos.hosts, Later: later.rules, Unreachable: t.blocksAll(pos.earlier)}
+		place := Place{Hosts: pos.hosts, LaterRules: later.rules, Unreachable: t.blocksAll(pos.earlier)}
 		place.noteEarlier(t, pos.earlier, false) // false: all clients reach these routes
 		places = append(places, place)
 	}
 	return places
 }
 
-// tree is the state of a walk through the routes of a server.
-type tree struct {
+// routeWalk is the state of a walk through the routes of a server.
+type routeWalk struct {
 	server  *caddyhttp.Server
 	invoked []string // the named routes that the walk is within; they can invoke each other
 }
 
 // enter returns the routes within a handler, such as those of a handle block.
-func (t tree) enter(handler caddyhttp.MiddlewareHandler) (_ tree, routes caddyhttp.RouteList) {
+func (t routeWalk) enter(handler caddyhttp.MiddlewareHandler) (_ routeWalk, routes caddyhttp.RouteList) {
 	switch h := handler.(type) {
 	case *caddyhttp.Subroute:
 		routes = h.Routes
@@ -96,7 +96,7 @@ func (t tree) enter(handler caddyhttp.MiddlewareHandler) (_ tree, routes caddyht
 }
 
 // enterBlock is like enter, but leaves out the routes of a reverse proxy, which depend on its response.
-func (t tree) enterBlock(handler caddyhttp.MiddlewareHandler) (tree, caddyhttp.RouteList) {
+func (t routeWalk) enterBlock(handler caddyhttp.MiddlewareHandler) (routeWalk, caddyhttp.RouteList) {
 	if _, proxies := handler.(*reverseproxy.Handler); proxies {
 		return t, nil
 	}
@@ -110,7 +110,7 @@ type position struct {
 }
 
 // locate returns the positions of the selected handlers.
-func (t tree) locate(routes caddyhttp.RouteList, selects func(caddyhttp.MiddlewareHandler) bool) (all []position) {
+func (t routeWalk) locate(routes caddyhttp.RouteList, selects func(caddyhttp.MiddlewareHandler) bool) (all []position) {
 	for i, route := range routes {
 		for j, handler := range route.Handlers {
 			inner, nested := t.enter(handler)

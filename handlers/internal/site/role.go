@@ -28,7 +28,7 @@ const caddyPackages = "github.com/caddyserver/caddy/v2/"
 
 // roleOf classifies a handler. A reverse proxy that may pass a request on to the next handler is a forward_auth, and so
 // counts as a login.
-func (t tree) roleOf(handler caddyhttp.MiddlewareHandler) Role {
+func (t routeWalk) roleOf(handler caddyhttp.MiddlewareHandler) Role {
 	switch h := handler.(type) {
 	case *reverseproxy.Handler:
 		if t.alwaysResponds(h) {
@@ -49,7 +49,7 @@ func (t tree) roleOf(handler caddyhttp.MiddlewareHandler) Role {
 	switch {
 	case name == "dgate":
 		return Gateway
-	case isLogin(name), name == "dgate_ip":
+	case isAuthenticator(name), name == "dgate_ip":
 		return Login
 	case strings.HasPrefix(name, "dgate_"), strings.HasPrefix(handlerType.PkgPath(), caddyPackages):
 		return Other
@@ -57,8 +57,8 @@ func (t tree) roleOf(handler caddyhttp.MiddlewareHandler) Role {
 	return Plugin
 }
 
-// isLogin reports whether the handler of a name authenticates clients.
-func isLogin(name string) bool {
+// isAuthenticator reports whether the handler of a name authenticates clients.
+func isAuthenticator(name string) bool {
 	switch name {
 	case "authentication", "dgate_auth", "dgate_jwt", "dgate_key_auth", "dgate_oidc":
 		return true

@@ -19,12 +19,12 @@ const AnyHost = "*"
 type Site struct {
 	// Name is for messages: the first host, or else the first address of the server.
 	Name string
-	// Hosts and Paths are those of the samples.
-	Hosts, Paths []string
+	// SampleHosts and SamplePaths are those of the samples.
+	SampleHosts, SamplePaths []string
 	// StrippedPrefixes are those that handle_path and uri strip_prefix remove.
 	StrippedPrefixes []string
 
-	tree   tree
+	tree   routeWalk
 	routes caddyhttp.RouteList
 }
 
@@ -48,12 +48,12 @@ func Sites(server *caddyhttp.Server) []*Site {
 
 // newSite returns the site that consists of routes, with the samples that their matchers suggest.
 func newSite(server *caddyhttp.Server, routes caddyhttp.RouteList) *Site {
-	s := &Site{tree: tree{server: server}, routes: routes}
+	s := &Site{tree: routeWalk{server: server}, routes: routes}
 
 	found := patterns{hosts: map[string]bool{}, paths: map[string]bool{"/*": true}}
 	found.addRoutes(s.tree, routes, "")
-	s.Paths = withOverlappingPaths(slices.Sorted(maps.Keys(found.paths)))
-	s.Hosts = slices.Sorted(maps.Keys(found.hosts))
+	s.SamplePaths = withOverlappingPaths(slices.Sorted(maps.Keys(found.paths)))
+	s.SampleHosts = slices.Sorted(maps.Keys(found.hosts))
 	s.StrippedPrefixes = found.prefixes
 
 	if hosts := hostsOf(routes[0]); routes[0].Terminal && len(hosts) > 0 {
@@ -61,7 +61,7 @@ func newSite(server *caddyhttp.Server, routes caddyhttp.RouteList) *Site {
 		return s
 	}
 	s.Name = strings.Join(server.Listen[:min(1, len(server.Listen))], "") // the first address, or ""
-	s.Hosts = append(s.Hosts, AnyHost)
+	s.SampleHosts = append(s.SampleHosts, AnyHost)
 	return s
 }
 
@@ -81,7 +81,7 @@ type patterns struct {
 }
 
 // addRoutes adds the patterns of routes. stripped is the prefix that has been removed from the path before them.
-func (p *patterns) addRoutes(t tree, routes caddyhttp.RouteList, stripped string) {
+func (p *patterns) addRoutes(t routeWalk, routes caddyhttp.RouteList, stripped string) {
 	for _, route := range routes {
 		p.addMatchers(route.MatcherSets, stripped)
 
@@ -147,7 +147,7 @@ func withOverlappingPaths(paths []string) []string {
 // Handlers returns all handlers of the site, including those in blocks.
 func (s *Site) Handlers() []caddyhttp.MiddlewareHandler { return s.tree.handlers(s.routes) }
 
-func (t tree) handlers(routes caddyhttp.RouteList) []caddyhttp.MiddlewareHandler {
+func (t routeWalk) handlers(routes caddyhttp.RouteList) []caddyhttp.MiddlewareHandler {
 	var all []caddyhttp.MiddlewareHandler
 	for _, route := range routes {
 		for _, handler := range route.Handlers {

@@ -140,7 +140,7 @@ func (a *Auth) Provision(ctx caddy.Context) (err error) {
 			return resource.Invalid(m.field, "", "is invalid: %s", err)
 		}
 		if j, ok := m.method.(*JWT); ok && j.oauthResource != nil {
-			a.oauthResources = mergeResource(a.oauthResources, j.oauthResource)
+			a.oauthResources = addProtectedResource(a.oauthResources, j.oauthResource)
 		}
 	}
 

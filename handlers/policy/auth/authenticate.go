@@ -113,7 +113,7 @@ func (a *authenticate) verify(
 ) (caddyhttp.HandlerFunc, error) {
 	reqState := request.StateOf(r)
 	// Namespaces share this handler, so the script is looked up in the route's chain.
-	script := reqState.Chain.Source.Authenticators[int(reqState.Index)][a.moduleIndex]
+	script := reqState.Chain.Source.Authenticators[int(reqState.StepIndex)][a.moduleIndex]
 
 	headerBefore := r.Header.Clone()
 	result, err := script.Authenticate(w, r, reqState.Chain.Match.HookInfo(request.ClientIP(r), &reqState.Trace))

@@ -45,7 +45,7 @@ func (j *JWT) UnmarshalJSON(data []byte) error {
 		j.Leeway = cmp.Or(j.Leeway, noLeeway)
 	}
 	if present.Resource != nil {
-		j.minFeatureLevel = max(j.minFeatureLevel, state.LevelTokens)
+		j.minFeatureLevel = max(j.minFeatureLevel, state.LevelLLMTokens)
 	}
 	if present.Scopes != nil {
 		j.minFeatureLevel = max(j.minFeatureLevel, state.LevelDeny)

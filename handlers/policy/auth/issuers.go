@@ -69,7 +69,7 @@ func (ref *issuerRef) acquire(env *policy.Env, key issuerKey) (_ *issuerState, e
 		}
 
 		client := jwt.NewIssuerClient(s.transport)
-		s.keys = jwt.NewRemote(key.jwks, key.issuer, client)
+		s.keys = jwt.NewRemoteKeySet(key.jwks, key.issuer, client)
 		if key.clientID != "" {
 			s.provider = newProvider(key.issuer, client, s.keys)
 		}

@@ -130,7 +130,7 @@ func (*JWT) CaddyModule() caddy.ModuleInfo {
 func (j *JWT) Provision(ctx caddy.Context) (err error) {
 	j.env.LogWarnings(ctx, j)               // does nothing unless the handler belongs to a site
 	j.env = cmp.Or(j.env, policy.SiteEnv()) // env is nil for a Caddyfile directive
-	j.events = request.NewReporter(ctx, j.env.Site, j.env.Values)
+	j.events = request.NewEventReporter(ctx, j.env.Site, j.env.Values)
 
 	if j.Leeway == 0 {
 		j.Leeway = caddy.Duration(jwt.Leeway)

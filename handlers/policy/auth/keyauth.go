@@ -122,7 +122,7 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 		k.Namespace = resource.DefaultNamespace
 	}
 
-	k.keyWatches = &sync.Pool{New: k.newWatch}
+	k.keyWatches = &sync.Pool{New: k.newKeyWatch}
 
 	headersConfigured := len(k.KeyHeader) > 0
 	k.KeyHeader = k.keyHeaders() // the configured names, or else the defaults
@@ -169,7 +169,7 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 	var traits policy.Traits
 	k.AdjustTraits(&traits)
 	redact.AddCredentialNames(traits.CredentialHeaders, traits.CredentialParams)
-	return errors.Join(redact.ServerLogs(ctx), store.RequireStore())
+	return errors.Join(redact.WrapServerLoggers(ctx), store.RequireStore())
 }
 
 const authorization = "Authorization"

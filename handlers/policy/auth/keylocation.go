@@ -52,7 +52,7 @@ func (k *KeyAuth) findKey(r *http.Request) (key, otherToken string, conflicting 
 	}
 
 	// An earlier step that looks in the same locations may have removed the key from the request.
-	if removed := request.StateOf(r).RemovedCredential(); removed != nil && removed.Places == k.keyLocations {
+	if removed := request.StateOf(r).RemovedCredential(); removed != nil && removed.Locations == k.keyLocations {
 		collect(removed.Value)
 	}
 
@@ -70,7 +70,7 @@ func (k *KeyAuth) findKey(r *http.Request) (key, otherToken string, conflicting 
 // removeKey removes a key from a request, and leaves every other byte as it is. It saves the key in the request's
 // state, where later key-auth steps find it.
 func (k *KeyAuth) removeKey(r *http.Request, key string) {
-	request.StateOf(r).SetRemovedCredential(&request.RemovedCredential{Places: k.keyLocations, Value: key})
+	request.StateOf(r).SetRemovedCredential(&request.RemovedCredential{Locations: k.keyLocations, Value: key})
 
 	for _, name := range k.KeyHeader {
 		// Authorization stays if it has the application's own credentials.

@@ -68,7 +68,7 @@ func withIssuer(issuer string, t lint.Tokens) lint.Tokens {
 
 // placeOf tells package lint where a step is configured. A handler without env belongs to a site.
 func placeOf(env *policy.Env, where policy.LintContext) lint.Place {
-	return lint.Place{Site: env == nil || env.Site, Routed: where.Routed}
+	return lint.Place{Site: env == nil || env.Site, HasRouteForPath: where.Routed}
 }
 
 // decodeClaims returns the values of each required claim, for package lint. Of the numbers, it keeps only those that

@@ -101,8 +101,9 @@ func (p *protectedResource) extendChallenge(challenge string) string {
 	return challenge
 }
 
-// mergeResource adds the metadata of a method of auth to a list. Methods with the same resource list all their issuers.
-func mergeResource(all []*protectedResource, p *protectedResource) []*protectedResource {
+// addProtectedResource adds the metadata of a method of auth to a list. Methods with the same resource list all their
+// issuers.
+func addProtectedResource(all []*protectedResource, p *protectedResource) []*protectedResource {
 	i := slices.IndexFunc(all, func(other *protectedResource) bool { return other.path == p.path })
 	if i < 0 {
 		return append(all, new(*p))

@@ -206,7 +206,7 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 
 	o.provider = sharedIssuer.provider
 	o.provider.logger.Store(ctx.Logger())
-	o.provider.events.Store(request.NewReporter(ctx, o.env.Site, o.env.Values))
+	o.provider.events.Store(request.NewEventReporter(ctx, o.env.Site, o.env.Values))
 	return nil
 }
 
@@ -273,7 +273,7 @@ func (o *OIDC) newClient(r *http.Request) (*oauthClient, error) {
 	return &oauthClient{
 		OIDC:    o,
 		secret:  secret,
-		cookies: clientCookies{name: o.Cookie, cipher: cipher, secure: strings.HasPrefix(origin(r), "https:")},
+		cookies: clientCookies{name: o.Cookie, cipher: cipher, secure: strings.HasPrefix(requestedOrigin(r), "https:")},
 	}, nil
 }
 

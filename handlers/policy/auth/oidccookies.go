@@ -187,7 +187,7 @@ type renewalWriter struct {
 func newRenewalWriter(w http.ResponseWriter, cookies []string) *renewalWriter {
 	rw := &renewalWriter{cookies: slices.Clone(cookies)}
 	rw.ResponseWriter = w
-	rw.Hook = rw
+	rw.HeaderHook = rw
 	rw.BeforeHeader(0) // apply it now too, because error responses do not pass this writer
 	request.EditLast(w, rw.keepCookiesAndForbidCaching)
 	return rw

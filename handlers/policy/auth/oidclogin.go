@@ -124,7 +124,7 @@ func (c *oauthClient) beginLogin(w http.ResponseWriter, r *http.Request, reason 
 		return caddyhttp.Error(http.StatusUnauthorized, reason)
 	}
 
-	config := c.oauthConfig(origin(r) + c.Callback)
+	config := c.oauthConfig(requestedOrigin(r) + c.Callback)
 	meta, err := c.provider.discoverEndpoints(r.Context(), config)
 	if err == nil && meta.isMultiTenant() && len(c.Tenants) == 0 {
 		err = errors.New("the issuer is multi-tenant: list the allowed tenant IDs in tenants")
@@ -164,7 +164,7 @@ func (c *oauthClient) finishLogin(w http.ResponseWriter, r *http.Request) error 
 		// The Back button repeats a finished callback, and another tab may have logged in meanwhile. If there is a
 		// session, go to the page to which its login led (s.Page).
 		if s, _ := c.currentSession(w, r); s != nil && cmp.Or(s.Page, "/") != c.Callback {
-			redirect(w, r, origin(r)+cmp.Or(s.Page, "/"))
+			redirect(w, r, requestedOrigin(r)+cmp.Or(s.Page, "/"))
 			return nil
 		}
 		return rejectUnknownLogin(w, r)
@@ -181,7 +181,7 @@ func (c *oauthClient) finishLogin(w http.ResponseWriter, r *http.Request) error 
 
 	s, err := c.provider.exchangeCode(
 		r.Context(),
-		c.oauthConfig(origin(r)+c.Callback),
+		c.oauthConfig(requestedOrigin(r)+c.Callback),
 		query.Get("code"),
 		pending,
 		c.Tenants,
@@ -209,7 +209,7 @@ func (c *oauthClient) finishLogin(w http.ResponseWriter, r *http.Request) error 
 	if err := c.cookies.setSession(w, r, s); err != nil {
 		return caddyhttp.Error(http.StatusBadGateway, err)
 	}
-	redirect(w, r, origin(r)+pending.Return) // the origin keeps a path such as //example.com from naming a host
+	redirect(w, r, requestedOrigin(r)+pending.Return) // the origin keeps a path such as //example.com from naming a host
 	return nil
 }
 
@@ -243,7 +243,7 @@ func (c *oauthClient) logOut(w http.ResponseWriter, r *http.Request) error {
 
 	destination := c.LoggedOut // the configured page after a logout, or ""
 	if strings.HasPrefix(destination, "/") {
-		destination = origin(r) + destination
+		destination = requestedOrigin(r) + destination
 	}
 	if logoutURL := c.provider.endSessionURL(r.Context()); logoutURL != nil {
 		query := logoutURL.Query()
@@ -282,8 +282,8 @@ func originalURL(r *http.Request) *url.URL {
 	return r.URL
 }
 
-// origin returns the scheme and host that the browser requested.
-func origin(r *http.Request) string { return request.Origin(r).String() }
+// requestedOrigin returns the scheme and host that the browser requested.
+func requestedOrigin(r *http.Request) string { return request.Origin(r).String() }
 
 func constantTimeEqual(a, b string) bool {
 	return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1

@@ -64,7 +64,7 @@ func TestOriginBehindProxies(t *testing.T) {
 		caddyhttp.SetVar(r.Context(), caddyhttp.TrustedProxyVarKey, tt.trusted)
 		r.Header.Set("X-Forwarded-Proto", tt.proto)
 		r.Header.Set("X-Forwarded-Host", tt.host)
-		if got := origin(r); got != tt.want {
+		if got := requestedOrigin(r); got != tt.want {
 			t.Errorf("%+v: got %s", tt, got)
 		}
 	}

@@ -65,7 +65,7 @@ func TestRenewedSessionIsSentAndNotCached(t *testing.T) {
 
 func TestRenewalOutlastsEarlierHandlers(t *testing.T) {
 	deferred := func(w http.ResponseWriter, edit headerEdit) http.ResponseWriter {
-		return &httpwriter.Interceptor{ResponseWriter: w, Hook: edit}
+		return &httpwriter.Interceptor{ResponseWriter: w, HeaderHook: edit}
 	}
 	client := httptest.NewRecorder()
 	site := deferred(client, func() { client.Header().Set("Cache-Control", "max-age=60") })

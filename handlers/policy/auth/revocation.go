@@ -82,9 +82,9 @@ func (w *revocationWriter) WriteHeader(status int) {
 	w.ResponseWriter.WriteHeader(status)
 }
 
-// newWatch returns a *keyWatch for the pool. Its timer looks the key up again, and either cancels the request or
+// newKeyWatch returns a *keyWatch for the pool. Its timer looks the key up again, and either cancels the request or
 // schedules the next check. It does not fire until serveUntilRevoked resets it.
-func (k *KeyAuth) newWatch() any {
+func (k *KeyAuth) newKeyWatch() any {
 	watch := new(keyWatch)
 	watch.timer = time.AfterFunc(math.MaxInt64, func() {
 		watch.fired.Store(true)

@@ -32,14 +32,14 @@ func (f *fetch) mayServeStale(status int, now time.Time) bool {
 // would skip: a guard or a hook has looked at the client, a canary has taken the request, or a step has identified its
 // user.
 func (f *fetch) isClientSpecific() bool {
-	passedGuard := f.state.UncacheableCount() != f.personalMarksBefore // code that examines the client raises this count
+	passedGuard := f.state.UncacheableCount() != f.uncacheableCountBefore // code that examines the client raises this count
 	enteredCanary := f.state.InCanary && f.key.canary == ""
 	return passedGuard || enteredCanary || request.IdentityOf(f.r).Subject != f.subject
 }
 
-// newEntry returns a cache entry for the response, or nil if the response must not be stored. It checks what has
-// happened to this particular request, and leaves the caching rules of HTTP to [Cache.newEntry].
-func (f *fetch) newEntry(now time.Time) *entry {
+// newEntryIfStorable returns a cache entry for the response, or nil if the response must not be stored. It checks what
+// has happened to this particular request, and leaves the caching rules of HTTP to [Cache.newEntry].
+func (f *fetch) newEntryIfStorable(now time.Time) *entry {
 	hadBody := f.requestBody != nil && f.requestBody.hasContent.Load()
 	if f.r.Method != http.MethodGet || f.isClientSpecific() || hadBody {
 		return nil
@@ -54,7 +54,7 @@ func (f *fetch) newEntry(now time.Time) *entry {
 		return nil
 	}
 
-	e := f.cache.newEntry(f.requestHeader, f.status, f.header.edits(), f.requestTime, now)
+	e := f.cache.newEntry(f.requestHeader, f.status, f.header.editsSinceCache(), f.requestTime, now)
 	if e == nil || f.variesByLaterHeader(e) {
 		return nil
 	}
@@ -63,11 +63,11 @@ func (f *fetch) newEntry(now time.Time) *entry {
 		return nil
 	}
 
-	e.fetchTime = now.Sub(f.requestTime)
+	e.timeToHeader = now.Sub(f.requestTime)
 	// A key without a route means that the cache is a directive of a site, and may be in front of the gateway. The
 	// entry then gets the flag that is set when the gateway's routes change.
 	if f.key.route == "" {
-		e.routesChanged = f.state.Outdated
+		e.routesChanged = f.state.TableOutdated
 	}
 	return e
 }
@@ -78,14 +78,14 @@ func (f *fetch) isSafeForKeyUsers(e *entry) bool {
 	if f.key.user.allUsers {
 		return e.suitsAllUsers()
 	}
-	return e.public || !f.key.user.mayBeSeveralUsers
+	return e.sharedBetweenUsers || !f.key.user.mayBeSeveralUsers
 }
 
 // suitsAllUsers reports whether a response is public, and varies at most by content negotiation and CORS. Any other
 // header in Vary may stand for the user without the cache seeing its value: guards remove credentials, and later steps
 // set headers from claims.
 func (e *entry) suitsAllUsers() bool {
-	return e.public && !slices.ContainsFunc(e.vary, func(name string) bool {
+	return e.sharedBetweenUsers && !slices.ContainsFunc(e.vary, func(name string) bool {
 		forCORS := name == "Origin" || strings.HasPrefix(name, "Access-Control-Request-")
 		return !forCORS && !strings.HasPrefix(name, "Accept")
 	})
@@ -119,7 +119,7 @@ func (f *fetch) removeSuperseded(status int) {
 func (f *fetch) discardStale() {
 	f.cache.store.removeEntries(f.key, func(e *entry) bool {
 		return e == f.staleEntry ||
-			(!e.generated.After(f.staleEntry.generated) && e.matches(f.requestHeader, f.header.earlier))
+			(!e.generatedAt.After(f.staleEntry.generatedAt) && e.matches(f.requestHeader, f.header.earlier))
 	})
 }
 

@@ -10,7 +10,7 @@
 //  1. The request ([Cache.ServeHTTP]). Only GET and HEAD are looked up, and not if they have a body, Upgrade, If-Match
 //     or If-Unmodified-Since, or if a hit would skip a guard of the route or a rule of the site. A miss becomes a
 //     fetch, which forwards the request and acts as its response writer.
-//  2. What has happened behind the cache (fetch.newEntry), checked when the response header arrives. Nothing is stored
+//  2. What has happened behind the cache (fetch.newEntryIfStorable), checked when the response header arrives. Nothing is stored
 //     for HEAD, or if later code has checked the client, identified a user, put the request into a canary or set a
 //     request header that Vary names. If earlier code has examined the client without naming a user, different users
 //     may have the same key, and the response must say public or s-maxage.
@@ -112,7 +112,7 @@ type Cache struct {
 	store           *cacheStore
 	stores          *storeSet          // the stores of all caches
 	bypassed        bool               // whether it neither serves nor stores responses: see Bypassed
-	place           func() *site.Place // where the handler is in its site; nil for a step
+	placeInSite     func() *site.Place // where the handler is in its site; nil for a step
 	logger          *zap.Logger
 	events          *request.Reporter
 }
@@ -179,9 +179,9 @@ func (c *Cache) Provision(ctx caddy.Context) (err error) {
 	c.env.LogWarnings(ctx, c)
 	c.env = cmp.Or(c.env, policy.SiteEnv()) // env is nil for a directive in a Caddyfile
 	c.logger = ctx.Logger()
-	c.events = request.NewReporter(ctx, c.env.Site, c.env.Values)
+	c.events = request.NewEventReporter(ctx, c.env.Site, c.env.Values)
 	if c.env.Site {
-		c.place = c.findPlace(ctx)
+		c.placeInSite = c.lazyPlaceInSite(ctx)
 	}
 
 	optionsJSON, err := json.Marshal(c)
@@ -206,7 +206,7 @@ func (c *Cache) Provision(ctx caddy.Context) (err error) {
 	}
 	c.MaxBody = cmp.Or(c.MaxBody, min(defaultCacheMaxBody, c.Size/4))
 
-	if c.purgeRanges, err = options.Prefixes(c.Purge); err != nil {
+	if c.purgeRanges, err = options.ParseIPRanges(c.Purge); err != nil {
 		return fmt.Errorf("purge: %w", err)
 	}
 

@@ -19,25 +19,25 @@ type entry struct {
 	vary       []string // the request headers that select this response, from Vary
 	varyValues []string // their values in the request that fetched it
 
-	generated            time.Time     // when the upstream generated the response
-	fetchTime            time.Duration // how long its header took to arrive
+	generatedAt          time.Time     // when the upstream generated the response
+	timeToHeader         time.Duration // how long its header took to arrive
 	lifetime             time.Duration // the age at which it becomes stale
 	staleWhileRevalidate time.Duration // how long it may be served stale during a background refresh
 	staleIfError         time.Duration // how long it may be served stale if the upstream fails
 	explicitLifetime     bool          // whether lifetime comes from the upstream, and not from the option ttl
 	allowsAuthorization  bool          // whether it may also serve requests with Authorization
-	public               bool          // whether it may be shared between authenticated users
+	sharedBetweenUsers   bool          // whether it may be shared between authenticated users
 
 	// routesChanged is set when the routes of a gateway behind the cache change. It is nil if there is none.
 	routesChanged *atomic.Bool
 }
 
-func (e *entry) isFresh(now time.Time) bool { return now.Sub(e.generated) < e.lifetime }
+func (e *entry) isFresh(now time.Time) bool { return now.Sub(e.generatedAt) < e.lifetime }
 
 // usableWithin reports whether the entry is fresh, or has been stale for less than window. It is always false if window
 // is zero.
 func (e *entry) usableWithin(now time.Time, window time.Duration) bool {
-	return window > 0 && now.Sub(e.generated) < e.lifetime+window
+	return window > 0 && now.Sub(e.generatedAt) < e.lifetime+window
 }
 
 // matches reports whether the entry may serve a request with the headers h. earlierResponseHeader has the response
@@ -99,7 +99,7 @@ func (e *entry) serve(w http.ResponseWriter, r *http.Request, now time.Time, cac
 	// next.
 	const numComputed = 3
 	computedValues := e.applyTo(header, numComputed)
-	computedValues[0] = strconv.FormatInt(int64(max(0, now.Sub(e.generated))/time.Second), 10)
+	computedValues[0] = strconv.FormatInt(int64(max(0, now.Sub(e.generatedAt))/time.Second), 10)
 	computedValues[1] = cacheStatus
 	header["Age"] = computedValues[0:1:1]
 	appendValues(header, "Cache-Status", computedValues[1:2:2])

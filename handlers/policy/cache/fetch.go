@@ -29,13 +29,13 @@ type fetch struct {
 	state      *request.State
 	fwdReason  string // the fwd parameter of Cache-Status, such as "uri-miss"
 
-	r                   *http.Request      // the client's request
-	requestHeader       http.Header        // the headers of r, before later steps edit them
-	requestTime         time.Time          // when the request was forwarded
-	invalidated         *atomic.Bool       // whether the URL has been invalidated since then
-	personalMarksBefore uint32             // how often the request had been marked uncacheable before forwarding
-	cancel              context.CancelFunc // cancels the forwarded request
-	outlivesClient      atomic.Bool        // the response is being stored, so it continues if the client leaves
+	r                      *http.Request      // the client's request
+	requestHeader          http.Header        // the headers of r, before later steps edit them
+	requestTime            time.Time          // when the request was forwarded
+	invalidated            *atomic.Bool       // whether the URL has been invalidated since then
+	uncacheableCountBefore uint32             // how often the request had been marked uncacheable before forwarding
+	cancel                 context.CancelFunc // cancels the forwarded request
+	outlivesClient         atomic.Bool        // the response is being stored, so it continues if the client leaves
 
 	validating  bool       // whether the request was given the validators of the stale entry
 	requestBody *bodyProbe // the request body, if its length is unknown
@@ -64,7 +64,7 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	f.requestHeader = r.Header.Clone()
 	f.header = newDraftHeader(w.Header())
 	f.state.SetField(logField, cacheMiss)
-	f.personalMarksBefore = f.state.UncacheableCount()
+	f.uncacheableCountBefore = f.state.UncacheableCount()
 	f.requestTime = clock.Now()
 
 	// Register the fetch, so that an invalidation in the meantime keeps its response from being stored.
@@ -161,7 +161,7 @@ func (f *fetch) WriteHeader(status int) {
 	}
 
 	cacheStatus := "dgate; fwd=" + f.fwdReason
-	f.entry = f.newEntry(now)
+	f.entry = f.newEntryIfStorable(now)
 	f.removeSuperseded(status)
 	if f.entry != nil {
 		f.disposition = storing
@@ -288,11 +288,11 @@ func (f *fetch) finish(err error) error {
 	case f.disposition == useStored: // the upstream has confirmed the stale entry
 		// response is for this client. refreshed is the entry for other clients, or nil if the headers of the 304
 		// forbid storing it.
-		response, refreshed := f.cache.freshen(f.staleEntry, f.requestHeader, f.header.edits().header, f.requestTime, now)
+		response, refreshed := f.cache.freshenFrom304(f.staleEntry, f.requestHeader, f.header.editsSinceCache().header, f.requestTime, now)
 		if refreshed == nil {
 			f.discardStale()
 		} else if !f.isClientSpecific() && f.isSafeForKeyUsers(refreshed) {
-			refreshed.fetchTime = f.staleEntry.fetchTime // keep the latency of a full response; a 304 is quicker
+			refreshed.timeToHeader = f.staleEntry.timeToHeader // keep the latency of a full response; a 304 is quicker
 			f.storeAndShare(refreshed, now)
 		}
 		f.flight.releaseWaiters() // the others need not wait for this client
@@ -311,7 +311,7 @@ func (f *fetch) finish(err error) error {
 func (f *fetch) storeAndShare(e *entry, now time.Time) {
 	k := f.key
 	// With share_public, store it under the key that all authenticated users have in common.
-	if common, ok := f.cache.commonKey(k); ok && e.suitsAllUsers() {
+	if common, ok := f.cache.allUsersKey(k); ok && e.suitsAllUsers() {
 		k = common
 		if f.staleEntry != nil {
 			f.discardStale() // it is under the user's own key, where put does not replace it

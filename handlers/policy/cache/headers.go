@@ -27,8 +27,8 @@ func newDraftHeader(earlier http.Header) draftHeader {
 	return draftHeader{Header: maps.Clone(initial), earlier: maps.Clone(earlier), initial: initial}
 }
 
-// edits returns what the later steps and the upstream have done to the draft.
-func (d draftHeader) edits() headerEdits {
+// editsSinceCache returns what the later steps and the upstream have done to the draft.
+func (d draftHeader) editsSinceCache() headerEdits {
 	e := headerEdits{header: maps.Clone(d.Header)}
 	for _, name := range slices.Sorted(maps.Keys(d.earlier)) {
 		field := earlierField{name: name, removed: !d.keepsEarlierValues(name)}

@@ -43,7 +43,7 @@ func (s *storeSet) all() []*cacheStore {
 func (c *Cache) serveUnsafe(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, k cacheKey) error {
 	inv := &invalidator{stores: c.stores, slot: k.slot}
 	inv.ResponseWriter = w
-	inv.Hook = inv
+	inv.HeaderHook = inv
 	err := next.ServeHTTP(inv, r)
 	if err == nil {
 		inv.BeforeHeader(http.StatusOK)

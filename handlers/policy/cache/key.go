@@ -43,7 +43,7 @@ type user struct {
 	// mayBeSeveralUsers is true if the other fields may be equal for different users. Such a slot has only public
 	// responses, so its requests do not get the pages of anonymous clients either.
 	mayBeSeveralUsers bool
-	// allUsers is true for the slot that all authenticated users share; see [Cache.commonKey].
+	// allUsers is true for the slot that all authenticated users share; see [Cache.allUsersKey].
 	allUsers bool
 }
 
@@ -74,9 +74,9 @@ func hashAddresses(list []string) uint64 {
 func keyOf(r *http.Request, state *request.State) cacheKey {
 	host := strings.ToLower(r.Host)
 	path := r.URL.EscapedPath()
-	key := cacheKey{revision: state.Revision, slot: slot{
+	key := cacheKey{revision: state.RouteRevision, slot: slot{
 		target:     target{namespace: state.Namespace, scheme: "http", host: host, path: path, query: r.URL.RawQuery},
-		clientPath: path, routedHost: host, route: state.Route, step: state.Step, user: userOf(r, state),
+		clientPath: path, routedHost: host, route: state.Route, step: state.StepID, user: userOf(r, state),
 	}}
 
 	original, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request)
@@ -86,7 +86,7 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 	}
 
 	if state.Chain != nil {
-		key.editsHash = state.Chain.Edits
+		key.editsHash = state.Chain.EditsHash
 		if route := state.Chain.Match.Route; route != nil && route.Share != nil {
 			key.splitIndex = route.Share.Index
 		}
@@ -94,16 +94,16 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 
 	// Hooks may have chosen another service or upstream than the route's.
 	decided := state.Script.Decisions()
-	key.upstream = upstreamChoice{service: decided.Service, ownHost: decided.OwnHost}
+	key.upstream = upstreamChoice{service: decided.Service, ownHost: decided.HostSetByHook}
 	if decided.URL != nil {
 		key.upstream.url = decided.URL.String()
 	}
-	if decided.Preferred != nil {
-		key.upstream.preferredHash = hashAddresses(decided.Preferred)
+	if decided.PreferredAddresses != nil {
+		key.upstream.preferredHash = hashAddresses(decided.PreferredAddresses)
 	}
 
 	if state.InCanary {
-		key.canary = *state.Canary
+		key.canary = *state.CanaryID
 	}
 
 	if r.TLS != nil {
@@ -125,7 +125,7 @@ func userOf(r *http.Request, state *request.State) user {
 		id:                id,
 		identityHash:      state.IdentityHash(),
 		certificateHash:   request.CertificateHash(r),
-		mayBeSeveralUsers: state.Script.Examined, // earlier code has looked at the client, maybe without naming a user
+		mayBeSeveralUsers: state.Script.ClientExamined, // earlier code has looked at the client, maybe without naming a user
 	}
 	if r.Header["Authorization"] != nil && u != (user{}) {
 		u.mayBeSeveralUsers = true // even a verified token may be that of a backend that acts for many customers
@@ -133,9 +133,9 @@ func userOf(r *http.Request, state *request.State) user {
 	return u
 }
 
-// commonKey returns the key under which the user of k shares responses with others, if the options allow that.
+// allUsersKey returns the key under which the user of k shares responses with others, if the options allow that.
 // Anonymous clients stay apart, because a login may be optional. So do certificates, which may be unverified.
-func (c *Cache) commonKey(k cacheKey) (_ cacheKey, ok bool) {
+func (c *Cache) allUsersKey(k cacheKey) (_ cacheKey, ok bool) {
 	if !c.SharePublic {
 		return k, false
 	}

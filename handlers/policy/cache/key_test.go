@@ -191,7 +191,7 @@ func TestCacheRevalidatesAsTheUser(t *testing.T) {
 func TestCacheSharesPublicResponses(t *testing.T) {
 	verifier := new(int)
 	ada, bob := token(verifier, `{"sub":"ada"}`), token(verifier, `{"sub":"bob"}`)
-	examined := func(r *http.Request) { request.StateOf(r).Script.Examined = true }
+	examined := func(r *http.Request) { request.StateOf(r).Script.ClientExamined = true }
 	clients := []steps{{ada}, {bob}, {ada}, {userID("eve")}, {}, {examined}, {bob, route("other", "")}}
 	const shared, apart = "1111234", "1213456" // the response that each client gets
 

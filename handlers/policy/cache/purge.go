@@ -65,7 +65,7 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, key cacheKey)
 
 	stores := []*cacheStore{c.store}
 	// The canary's version of the route may have a cache with other options, so purge all caches while a canary runs.
-	if request.StateOf(r).Canary != nil {
+	if request.StateOf(r).CanaryID != nil {
 		purgeRequest.Cache = ""
 		stores = c.stores.all()
 	}

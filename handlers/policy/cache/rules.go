@@ -115,7 +115,7 @@ func (c *Cache) newEntry(
 		varyValues:          headerValues(requestHeader, vary),
 		allowsAuthorization: cc.has("public", "must-revalidate", "s-maxage"),
 	}
-	e.public = cc.has("public", "s-maxage")
+	e.sharedBetweenUsers = cc.has("public", "s-maxage")
 	if len(requestHeader["Authorization"]) > 0 && !e.allowsAuthorization {
 		return nil
 	}
@@ -124,7 +124,7 @@ func (c *Cache) newEntry(
 	if date.IsZero() {
 		date = now
 	}
-	e.generated = now.Add(-initialAge(h, date, requestTime, now))
+	e.generatedAt = now.Add(-initialAge(h, date, requestTime, now))
 	e.lifetime, e.explicitLifetime = freshnessLifetime(cc, expires, date)
 	if cc.has("no-cache") {
 		e.lifetime = 0
@@ -137,7 +137,7 @@ func (c *Cache) newEntry(
 		if !ttlApplies || plainCacheControl.has("no-store", "no-cache", "private") {
 			return nil
 		}
-		e.generated = now
+		e.generatedAt = now
 		e.lifetime = time.Duration(c.TTL)
 	}
 
@@ -155,7 +155,7 @@ func (c *Cache) newEntry(
 		}
 	}
 
-	h = request.EndToEnd(h)
+	h = request.EndToEndHeader(h)
 	maps.DeleteFunc(h, func(name string, _ []string) bool { return isRequestSpecificHeader(name) })
 	if h["Date"] == nil {
 		h.Set("Date", now.UTC().Format(http.TimeFormat))
@@ -182,9 +182,9 @@ func isRequestSpecificHeader(name string) bool {
 	return strings.HasPrefix(name, "Ratelimit") || strings.HasPrefix(name, "Rate-Limit")
 }
 
-// freshen updates an entry with the headers of a 304 response. It returns the response for the client that sent the
-// request, and the entry to store for others, which is nil if the headers forbid storing it.
-func (c *Cache) freshen(
+// freshenFrom304 updates an entry with the headers of a 304 response. It returns the response for the client that sent
+// the request, and the entry to store for others, which is nil if the headers forbid storing it.
+func (c *Cache) freshenFrom304(
 	e *entry, requestHeader, notModifiedHeader http.Header, requestTime, now time.Time,
 ) (response, stored *entry) {
 	header := maps.Clone(e.header)
@@ -199,13 +199,13 @@ func (c *Cache) freshen(
 	}
 
 	response = &entry{
-		status: e.status, headerEdits: e.withHeader(request.EndToEnd(header)), body: e.body, generated: now,
+		status: e.status, headerEdits: e.withHeader(request.EndToEndHeader(header)), body: e.body, generatedAt: now,
 	}
 	stored = c.newEntry(requestHeader, e.status, e.withHeader(header), requestTime, now)
 	if stored != nil {
 		stored.body = e.body
 		stored.routesChanged = e.routesChanged
-		response.generated = stored.generated
+		response.generatedAt = stored.generatedAt
 	}
 	return response, stored
 }

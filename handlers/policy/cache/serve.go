@@ -35,8 +35,8 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 	state.SetField(logField, cacheBypass) // overwritten if the cache handles the request
 
 	// If earlier directives of the site have looked at who the client is, the response may be personal.
-	if c.place != nil && c.place().MayHaveExaminedClient(r) {
-		state.Script.Examined = true
+	if c.placeInSite != nil && c.placeInSite().MayHaveExaminedClient(r) {
+		state.Script.ClientExamined = true
 	}
 
 	key := keyOf(r, state)
@@ -74,7 +74,7 @@ func (c *Cache) serveSafe(
 	now := clock.Now()
 	earlierHeader := w.Header() // the response headers that earlier steps have set
 	// Prefer a response that all authenticated users share, if there is one.
-	if sharedKey, ok := c.commonKey(key); ok && c.store.find(sharedKey).match(r.Header, earlierHeader) != nil {
+	if sharedKey, ok := c.allUsersKey(key); ok && c.store.find(sharedKey).match(r.Header, earlierHeader) != nil {
 		key = sharedKey
 	}
 	stored := c.store.find(key)
@@ -84,12 +84,12 @@ func (c *Cache) serveSafe(
 		return next.ServeHTTP(w, r)
 	}
 	if cached != nil && cached.isFresh(now) {
-		state.SetTimeSaved(cached.fetchTime)
+		state.SetTimeSaved(cached.timeToHeader)
 		return serveEntry(state, cached, w, r, now, cacheHit)
 	}
 	if cached != nil && cached.usableWithin(now, cached.staleWhileRevalidate) {
 		c.revalidateInBackground(r, earlierHeader, next, key, cached)
-		state.SetTimeSaved(cached.fetchTime)
+		state.SetTimeSaved(cached.timeToHeader)
 		return serveEntry(state, cached, w, r, now, cacheStale)
 	}
 
@@ -169,7 +169,7 @@ func serveEntry(
 	state *request.State, e *entry, w http.ResponseWriter, r *http.Request, now time.Time, result string,
 ) error {
 	state.SetField(logField, result)
-	ttl := (e.lifetime - now.Sub(e.generated)) / time.Second
+	ttl := (e.lifetime - now.Sub(e.generatedAt)) / time.Second
 	return e.serve(w, r, now, "dgate; hit; ttl="+strconv.FormatInt(int64(ttl), 10))
 }
 

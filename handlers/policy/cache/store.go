@@ -54,9 +54,9 @@ func slotWeight(k slot, v *variants) uint32 {
 
 // cacheStore has the responses, and the requests that others wait for.
 type cacheStore struct {
-	urls  *otter.Cache[slot, *variants]
-	index *urlIndex[slot] // finds the slots of a URL
-	size  int             // the memory limit, in bytes
+	urls     *otter.Cache[slot, *variants]
+	index    *urlIndex[slot] // finds the slots of a URL
+	maxBytes int             // the memory limit, in bytes
 
 	// pendingFetches has a flag for each forwarded request, which an invalidation of its URL sets.
 	pendingFetches *urlIndex[*atomic.Bool]
@@ -71,7 +71,7 @@ func newCacheStore(maxBytes int64) (s *cacheStore, err error) {
 		pendingFetches: newURLIndex[*atomic.Bool](),
 		flights:        map[flightKey]*flight{},
 		index:          index,
-		size:           int(min(maxBytes, math.MaxInt32)),
+		maxBytes:       int(min(maxBytes, math.MaxInt32)),
 	}
 	s.urls, err = otter.New(&otter.Options[slot, *variants]{
 		MaximumWeight: uint64(maxBytes), Weigher: slotWeight, //nolint:gosec // it is positive
@@ -115,7 +115,7 @@ func (s *cacheStore) put(k cacheKey, e, replaced *entry, invalidated *atomic.Boo
 		if v != nil && v.revision == k.revision {
 			// The responses of a slot are evicted together, so the oldest are dropped here to stay within half of the
 			// store.
-			room := s.size/2 - e.weight()
+			room := s.maxBytes/2 - e.weight()
 			for _, old := range v.entries {
 				if old == replaced || old.sameVariant(e) {
 					continue

@@ -80,7 +80,7 @@ func (c *CORS) Provision(ctx caddy.Context) error {
 	// c.env is nil for a directive in a Caddyfile, which LogWarnings accepts.
 	c.env.LogWarnings(ctx, c)
 	env := cmp.Or(c.env, policy.SiteEnv())
-	c.events = request.NewReporter(ctx, env.Site, env.Values)
+	c.events = request.NewEventReporter(ctx, env.Site, env.Values)
 
 	if len(c.Origins) == 0 {
 		return errors.New("origins are required, such as https://example.com")
@@ -198,7 +198,7 @@ func (c *CORS) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 
 	cw := &responseWriter{cors: c, origin: origin}
 	cw.ResponseWriter = w
-	cw.Hook = cw // the embedded Interceptor calls cw.BeforeHeader
+	cw.HeaderHook = cw // the embedded Interceptor calls cw.BeforeHeader
 	// Set the headers now too, because Caddy writes error responses without cw. BeforeHeader ignores the status.
 	cw.BeforeHeader(0)
 	return next.ServeHTTP(cw, r)

@@ -68,7 +68,7 @@ func (a Allowlist) checkDirective(name string) error {
 	}
 
 	known := slices.DeleteFunc(slices.Concat(defaultAllowed, a), func(name string) bool { return name == "*" })
-	return fmt.Errorf("%s is an unknown directive%s", name, resource.Hint(name, "there are", known))
+	return fmt.Errorf("%s is an unknown directive%s", name, resource.SuggestionSuffix(name, "there are", known))
 }
 
 // checkText checks that text has only allowed directives, and returns their names. It must run before the Caddyfile

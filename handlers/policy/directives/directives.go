@@ -94,7 +94,7 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 
 	h.cancel = cancel
 	h.readsUser = userPlaceholder.MatchString(h.text)
-	redact.HandlerLogs(h.handler)
+	redact.WrapHandlerLoggers(h.handler)
 	return nil
 }
 
@@ -289,7 +289,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 
 	originalBody := r.Body
 	return h.handler.ServeHTTP(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-		request.RestoreEscapes(r)
+		request.RestorePathEscapes(r)
 		if httpmsg.IsWebSocketConnect(r) {
 			r.Body = originalBody // a limit on request bodies must not apply to a WebSocket's messages
 		}

@@ -97,7 +97,7 @@ func (h *Headers) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 
 	out := &responseWriter{pending: h.response}
 	out.ResponseWriter = w
-	out.Hook = out
+	out.HeaderHook = out
 	err := next.ServeHTTP(out, r)
 	out.pending.apply(w.Header()) // for an error response, which is written after the chain has returned
 	return err

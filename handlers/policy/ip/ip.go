@@ -59,14 +59,14 @@ func (p *IP) Provision(ctx caddy.Context) error {
 	}
 
 	var errs [2]error
-	p.allow, errs[0] = options.Prefixes(p.Allow)
-	p.deny, errs[1] = options.Prefixes(p.Deny)
+	p.allow, errs[0] = options.ParseIPRanges(p.Allow)
+	p.deny, errs[1] = options.ParseIPRanges(p.Deny)
 	return errors.Join(errs[:]...)
 }
 
 // AdjustTraits implements [policy.TraitsAdjuster]. Only a list of allowed addresses keeps strangers out.
 func (p *IP) AdjustTraits(t *policy.Traits) {
-	allow, _ := options.Prefixes(p.Allow) // Provision reports the error
+	allow, _ := options.ParseIPRanges(p.Allow) // Provision reports the error
 	if len(p.Allow) == 0 || slices.ContainsFunc(allow, func(prefix netip.Prefix) bool { return prefix.Bits() == 0 }) {
 		t.Guard = policyinfo.PartialGuard
 	}
@@ -106,8 +106,8 @@ func (p *IP) Lint(where policy.LintContext) []string { return p.Findings(where).
 
 // Findings returns the warnings of Lint with their rules.
 func (p *IP) Findings(policy.LintContext) lint.Findings {
-	allowed, _ := options.Prefixes(p.Allow) // Provision reports errors
-	denied, _ := options.Prefixes(p.Deny)
+	allowed, _ := options.ParseIPRanges(p.Allow) // Provision reports errors
+	denied, _ := options.ParseIPRanges(p.Deny)
 	return lint.IP{Allow: p.Allow, Deny: p.Deny, Allowed: allowed, Denied: denied}.Findings()
 }
 

@@ -10,13 +10,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
 )
 
-// tokenCounts has numbers of tokens by kind. input includes cached and cacheWrite, and cacheWrite includes hourWrite.
-type tokenCounts struct{ input, cached, cacheWrite, hourWrite, output int }
+// tokenCounts has numbers of tokens by kind. input includes cached and cacheWrite, and cacheWrite includes
+// oneHourCacheWrite.
+type tokenCounts struct{ input, cached, cacheWrite, oneHourCacheWrite, output int }
 
 // usage is what one model has used.
 type usage struct {
 	policy.Usage
-	hourWrite int // the part of CacheWrite that Anthropic keeps for an hour, at a higher price
+	oneHourCacheWrite int // the part of CacheWrite that Anthropic keeps for an hour, at a higher price
 }
 
 // iteration is work that Anthropic reports beside the message, such as compaction or an advisor.
@@ -38,21 +39,21 @@ type responseCounts struct {
 	images        tokenCounts // the tokens that the response reports for the tool image_generation
 	startedImages int         // how many pictures a stream has announced
 
-	isFinal        bool // whether the token counts cover all text so far
-	noInput        bool // whether the response says that there was no input
-	failed         bool // whether the response has reported an error before any text
-	awaitsUsage    bool // whether all text seems to have been sent, so that usage is next
-	binary         bool // whether the body is audio or an image
-	streamedBytes  int  // bytes of text in events
-	outputEstimate int  // estimated number of output tokens
+	hasFinalUsage      bool // whether the token counts cover all text so far
+	reportsZeroInput   bool // whether the response says that there was no input
+	failedBeforeOutput bool // whether the response has reported an error before any text
+	awaitsUsage        bool // whether all text seems to have been sent, so that usage is next
+	binary             bool // whether the body is audio or an image
+	streamedBytes      int  // bytes of text in events
+	outputEstimate     int  // estimated number of output tokens
 }
 
-// read updates the counts from a response body or from one event of a stream. It also notes errors, the model and the
-// IDs of stored objects.
-func (c *responseCounts) read(doc gjson.Result) {
+// updateFrom updates the counts from a response body or from one event of a stream. It also notes errors, the model and
+// the IDs of stored objects.
+func (c *responseCounts) updateFrom(doc gjson.Result) {
 	reportedError := firstOf(doc, "error", "response.error")
 	if reportedError.IsObject() || reportedError.Str != "" || doc.Get("type").Str == "error" {
-		c.failed = c.streamedBytes == 0 // an error in the middle of a stream does not undo its usage
+		c.failedBeforeOutput = c.streamedBytes == 0 // an error in the middle of a stream does not undo its usage
 	}
 
 	c.stored.read(doc)
@@ -95,7 +96,7 @@ func clampCount(n float64) int {
 // and has no model name. Any others are for the models that the request's tools name. The result is empty for an error
 // response without counts.
 func (c *responseCounts) usageByModel(call *call) []usage {
-	if c.failed && c.tokenCounts == (tokenCounts{}) {
+	if c.failedBeforeOutput && c.tokenCounts == (tokenCounts{}) {
 		return nil
 	}
 
@@ -104,24 +105,24 @@ func (c *responseCounts) usageByModel(call *call) []usage {
 		Cached:     c.cached,
 		CacheWrite: c.cacheWrite,
 		Output:     c.output,
-		Estimated:  !c.isFinal,
+		Estimated:  !c.hasFinalUsage,
 	}
 
 	// Estimate the input if the response does not report it, unless it shows that there was none.
 	inputUnreported := c.input == 0 && c.iterations == nil
-	inputExpected := !c.isFinal || (c.output > 0 && !c.noInput)
+	inputExpected := !c.hasFinalUsage || (c.output > 0 && !c.reportsZeroInput)
 	if inputUnreported && inputExpected {
 		own.Input = call.inputEstimate
 		own.Estimated = true
 	}
 	// Estimate the output of an unfinished response from its text. Embeddings, audio and images have none.
-	if !c.isFinal && call.kind != llmapi.Embeds && !c.binary {
+	if !c.hasFinalUsage && call.kind != llmapi.Embeds && !c.binary {
 		own.Output = max(own.Output, c.outputEstimate)
 	}
 
 	// Anthropic reports extra work, such as compaction, beside the message. Charge it to the model that did it if a
 	// tool of the request names that model, and otherwise to the request's own model.
-	all := []usage{{Usage: own, hourWrite: c.hourWrite}}
+	all := []usage{{Usage: own, oneHourCacheWrite: c.oneHourCacheWrite}}
 	for _, extra := range c.iterations {
 		total := &all[0]
 		if slices.Contains(call.toolModels, extra.model) {
@@ -132,7 +133,7 @@ func (c *responseCounts) usageByModel(call *call) []usage {
 		total.Cached += extra.cached
 		total.Output += extra.output
 		total.CacheWrite += extra.cacheWrite
-		total.hourWrite += extra.hourWrite
+		total.oneHourCacheWrite += extra.oneHourCacheWrite
 	}
 	return all
 }

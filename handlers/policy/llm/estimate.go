@@ -12,10 +12,11 @@ const (
 
 	// maxCountedBase64Run is the most bytes of a run of base64 that count as text. Such runs are images or files, which
 	// take far fewer tokens than their size suggests.
-	maxEncoded = 8 << 10
+	maxCountedBase64Run = 8 << 10
 
-	// mediaRatio is how many bytes of base64 in a stream count as one of text. A second of audio is then 20 tokens.
-	mediaRatio = 800
+	// mediaBytesPerTextByte is how many bytes of base64 in a stream count as one of text. A second of audio is then 20
+	// tokens.
+	mediaBytesPerTextByte = 800
 
 	// encryptedRatio is the same for encrypted reasoning and compaction, after an envelope of about envelopeSize bytes.
 	encryptedRatio, envelopeSize = 3, 800
@@ -51,7 +52,7 @@ func (e *estimator) add(p []byte) int {
 		if c <= '*' || c == ',' || c == '.' || c >= '{' { // not base64
 			e.base64Run = 0
 		}
-		if e.base64Run <= maxEncoded {
+		if e.base64Run <= maxCountedBase64Run {
 			e.size++
 		}
 	}
@@ -80,7 +81,7 @@ func deltaOutputSize(event []byte) int {
 	case delta == nil: // Completions
 		return outputSize(afterMemberName(event, `choices"`))
 	case len(delta) > 100 && delta[0] == '"' && bytes.Contains(event, []byte(`audio.delta"`)): // Responses
-		return len(delta) / mediaRatio
+		return len(delta) / mediaBytesPerTextByte
 	}
 	return outputSize(delta)
 }
@@ -167,12 +168,12 @@ func stringSize(name, value []byte) int {
 	case "", "content", "text", "response", "refusal", "transcript", "thinking", "reasoning", "reasoning_content",
 		"reasoning_text",
 		"arguments", "partial_json", "input", "tool_plan":
-		if len(value) > maxEncoded {
+		if len(value) > maxCountedBase64Run {
 			return new(estimator).add(value) * bytesPerToken
 		}
 		return textSize(value)
 	}
-	return len(value) / mediaRatio
+	return len(value) / mediaBytesPerTextByte
 }
 
 // textSize returns the size of an English text that has about as many tokens as p, the content of a JSON string. An

@@ -47,7 +47,7 @@ func (e *eventReader) Write(p []byte) (_ int, err error) {
 
 		if onlyUsage := e.countEvent(data[start:scanned]); onlyUsage {
 			// Drop this event: send what precedes it, and continue after it.
-			err = e.send(data[sent:start], err)
+			err = e.forwardToClient(data[sent:start], err)
 			sent = scanned
 		}
 		start = scanned
@@ -57,7 +57,7 @@ func (e *eventReader) Write(p []byte) (_ int, err error) {
 	if len(data)-start > maxEvent {
 		start = len(data)
 	}
-	err = e.send(data[sent:start], err)
+	err = e.forwardToClient(data[sent:start], err)
 
 	// Keep the incomplete event for the next call.
 	switch {
@@ -75,11 +75,11 @@ func (e *eventReader) Close() error {
 	if e.countEvent(e.partial) {
 		return nil
 	}
-	return e.send(e.partial, nil)
+	return e.forwardToClient(e.partial, nil)
 }
 
-// send writes p to the client, unless err says that an earlier write has failed. It returns the first error.
-func (e *eventReader) send(p []byte, err error) error {
+// forwardToClient writes p to the client, unless err says that an earlier write has failed. It returns the first error.
+func (e *eventReader) forwardToClient(p []byte, err error) error {
 	if e.client != nil && len(p) > 0 && err == nil {
 		_, err = e.client.Write(p)
 	}
@@ -110,14 +110,14 @@ func (e *eventReader) countEvent(event []byte) (onlyUsage bool) {
 	size := sizeOf(event) // bytes of generated text
 	if size > 0 {
 		counts.addOutput(size)
-		counts.isFinal = false
-		counts.failed = false
+		counts.hasFinalUsage = false
+		counts.failedBeforeOutput = false
 	}
 
 	// The text is probably complete if an event brings no more of it, or has a finish_reason that is a string rather
 	// than null. The usage should then come next.
 	outputStopped := size == 0 && counts.outputEstimate > 0
-	counts.awaitsUsage = !counts.isFinal &&
+	counts.awaitsUsage = !counts.hasFinalUsage &&
 		(outputStopped || bytes.HasPrefix(afterMemberName(event, `finish_reason"`), []byte(`"`)))
 
 	// Nearly all events have only output, and need not be parsed.
@@ -141,8 +141,8 @@ func (e *eventReader) countEvent(event []byte) (onlyUsage bool) {
 
 	root := gjson.ParseBytes(data)
 	counts.addOutput(blockOutputSize(root)) // output that is not a delta, such as the start of a tool call
-	counts.read(root)
-	counts.awaitsUsage = counts.awaitsUsage && !counts.isFinal // this event may have brought the usage
+	counts.updateFrom(root)
+	counts.awaitsUsage = counts.awaitsUsage && !counts.hasFinalUsage // this event may have brought the usage
 
 	choices := root.Get("choices")
 	return root.Get("usage").IsObject() && choices.Exists() && len(choices.Array()) == 0 &&

@@ -48,7 +48,7 @@ type exchange struct {
 // repeatedly is being skipped: it is tried only after the others.
 func (l *LLM) serveCall(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, c *call) error {
 	x := &exchange{LLM: l, call: c, state: request.StateOf(r), provider: providerResponse{call: c}}
-	extra := x.state.Extra()
+	extra := x.state.EnsureExtra()
 	if extra.RouteService != nil {
 		x.service = extra.RouteService.Name
 	}
@@ -63,17 +63,17 @@ func (l *LLM) serveCall(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	x.client = newMeter(w, c, meteredAtProvider)
 
 	// The provider's request may outlive the client for a while, so that its usage can still be read.
-	ctx, stop := x.provider.detachContext(gateway.Observe(r, x.observeProxyRequest).Context())
+	ctx, stop := x.provider.detachContext(gateway.WithObserver(r, x.observeProxyRequest).Context())
 	defer stop()
 	defer x.unreserve()
 	defer l.env.Limiter.ExpectBill(r)() // a shutdown waits until the call has been charged
 	defer x.chargeCall(r)               // also if the response breaks off
 
 	extra.BeforeProxy = x.reserveBudgets
-	extra.Priced = x.recordModelIfPriced
+	extra.AllModelsPriced = x.recordModelIfPriced
 
 	// Health matters only if there is a choice, and a rehearsal must not affect it.
-	tracksHealth := len(entries) > 1 && rehearsal.Of(ctx) == nil
+	tracksHealth := len(entries) > 1 && rehearsal.RunOf(ctx) == nil
 	budgetCount := len(extra.Budgets)
 	for { // each round removes one entry, and the last never counts as failed
 		// Take the first entry that is not being skipped, or the first one if all are.
@@ -137,7 +137,7 @@ func (x *exchange) tryEntry(
 	x.entry = entry
 	x.model = entry.Model
 	x.reachedProxy = false
-	x.state.Extra().Service = entry.Service
+	x.state.EnsureExtra().Service = entry.Service
 
 	// A service's budget that comes before llm in the chain can be checked only now that the service is known.
 	// Reserving no tokens and no cost just checks it.
@@ -157,7 +157,7 @@ func (x *exchange) tryEntry(
 	}
 
 	x.imageModel = ""
-	if x.call.hasPrices && len(x.call.mentions) > 1 { // the first is the request's own model
+	if x.call.hasPrices && len(x.call.modelMentions) > 1 { // the first is the request's own model
 		x.imageModel = imageToolModel(body)
 	}
 
@@ -170,7 +170,7 @@ func (x *exchange) tryEntry(
 func (x *exchange) reportEntryHealth(ctx context.Context, key entryKey, err error) {
 	if !key.canary { // a canary has its own report
 		subject := event.Subject{Namespace: key.namespace, Task: "llm", Name: key.model + " of " + key.service}
-		x.events.Attempted(ctx, subject, err)
+		x.eventReporter.Attempted(ctx, subject, err)
 	}
 }
 
@@ -186,7 +186,7 @@ func failoverCause(fault, earlier *services.Fault) error {
 // probably processed it. earlier is the last fault before the attempt.
 func (x *exchange) chargeIfTimedOut(r *http.Request, earlier *services.Fault) {
 	fault := x.state.Fault
-	timedOut := fault != earlier && fault != nil && fault.Overdue
+	timedOut := fault != earlier && fault != nil && fault.ResponseOverdue
 	if timedOut && x.call.kind != llmapi.Counts {
 		x.reachedProxy = false // so that it is not charged again if the client has left too
 		input := policy.Usage{Model: cmp.Or(x.model, defaultModel), Input: x.call.inputEstimate, Estimated: true}
@@ -198,7 +198,7 @@ func (x *exchange) chargeIfTimedOut(r *http.Request, earlier *services.Fault) {
 // to objects which the provider stores for another user, such as a conversation. It runs after the last step, when the
 // user and all budgets are known.
 func (x *exchange) reserveBudgets(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
-	if body := x.call.original.Load(); body != nil && !x.allowsStored() {
+	if body := x.call.originalBody.Load(); body != nil && !x.allowsStored() {
 		const topLevel = 0 // the depth within the body
 		if err := cmp.Or(
 			x.rejectForeignPath(r, x.call.kind),
@@ -209,7 +209,7 @@ func (x *exchange) reserveBudgets(w http.ResponseWriter, r *http.Request, next c
 	}
 
 	x.unreserve()
-	tokens := x.call.reservation
+	tokens := x.call.tokenReservation
 	worstCase := usage{Usage: policy.Usage{
 		Input:  min(x.call.inputEstimate, tokens),
 		Output: tokens - x.call.inputEstimate,
@@ -235,7 +235,7 @@ func (x *exchange) unreserve() {
 // changed.
 func (x *exchange) observeProxyRequest(_ gateway.Copier, r *http.Request) (done func()) {
 	if x.isLastAvailable {
-		x.state.Extra().RetryOn = nil
+		x.state.EnsureExtra().RetryOn = nil
 	}
 
 	body := replacedBody(r)
@@ -274,7 +274,7 @@ func (x *exchange) modelIn(body []byte) string {
 func (x *exchange) chargeCall(r *http.Request) {
 	provider := x.provider.end() // the meter of the provider's response, or nil if there was none
 	x.client.end()
-	if user := x.objectOwnerOf(r).name; provider != nil && user != "" && rehearsal.Of(r.Context()) == nil {
+	if user := x.objectOwnerOf(r).name; provider != nil && user != "" && rehearsal.RunOf(r.Context()) == nil {
 		x.env.Limiter.AddOwner(x.state.Namespace, user, provider.counts.stored.all())
 	}
 
@@ -283,7 +283,7 @@ func (x *exchange) chargeCall(r *http.Request) {
 	switch {
 	case usages == nil: // an error response without counts
 		return
-	case provider != nil && provider.reader == nil: // the provider's status was not 2xx
+	case provider != nil && provider.countsReader == nil: // the provider's status was not 2xx
 		return
 	case usages[0].Estimated && x.call.kind == llmapi.Counts: // it uses no tokens unless it reports some
 		return
@@ -313,7 +313,7 @@ func (x *exchange) chargeCall(r *http.Request) {
 		x.state.ChargeCost(r.Context(), x.imageCost(images))
 	}
 
-	x.state.Extra().Usage.Model = primary.Model // and not that of an earlier attempt
+	x.state.EnsureExtra().Usage.Model = primary.Model // and not that of an earlier attempt
 }
 
 // clientLeftAfterSend reports whether the client has left without a response after its request was sent to a provider,

@@ -37,16 +37,16 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 				return nil, badRequest("model must be a string of %s.", modelSyntax)
 			}
 		case name == "stream":
-			c.stream = bytes.EqualFold(value, []byte("true"))
+			c.wantsStream = bytes.EqualFold(value, []byte("true"))
 		case part.FileName() != "":
-			textBytes += len(value) / mediaRatio
+			textBytes += len(value) / mediaBytesPerTextByte
 		default:
 			textBytes += len(value)
 		}
 	}
 
 	c.inputEstimate = max(estimateTokens(textBytes), 1)
-	c.reservation = c.tokensToReserve(0, 0) // a form has no options that limit the output
-	c.original.Store(&body)
+	c.tokenReservation = c.tokensToReserve(0, 0) // a form has no options that limit the output
+	c.originalBody.Store(&body)
 	return c, nil
 }

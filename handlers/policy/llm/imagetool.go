@@ -57,7 +57,7 @@ func (c *responseCounts) readImageTool(doc gjson.Result) {
 // imageTokens returns the tool's tokens. A stream reports them only in its last event, so they are estimated if the
 // client has left before that, perhaps with the picture.
 func (c *responseCounts) imageTokens() tokenCounts {
-	if c.isFinal || c.images != (tokenCounts{}) {
+	if c.hasFinalUsage || c.images != (tokenCounts{}) {
 		return c.images
 	}
 	return tokenCounts{output: c.startedImages * tokensPerImage}

@@ -55,10 +55,10 @@ type LLM struct {
 	// those of other clients. Default: clients can read, continue and delete only their own responses.
 	AllowStored *bool `json:"allow_stored,omitempty"`
 
-	env        *policy.Env
-	events     *request.Reporter // nil without Models
-	health     health
-	modelNames string // the names of Models, for an error message
+	env                 *policy.Env
+	eventReporter       *request.Reporter // nil without Models
+	health              health
+	modelNamesForErrors string // the names of Models, for an error message
 
 	pricedEntries []Entry // the entries of Models that have a price, in the order of their names
 }
@@ -115,7 +115,7 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	}
 
 	kind := kindOf(r)
-	extra := request.StateOf(r).Extra()
+	extra := request.StateOf(r).EnsureExtra()
 	storedIDs, err := l.requestedStoredIDs(r, kind)
 	if err != nil {
 		return err
@@ -126,7 +126,7 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	}
 
 	// The hooks that this step and serveCall put into extra must not outlive the step.
-	defer func() { extra.BeforeProxy, extra.Priced = nil, nil }()
+	defer func() { extra.BeforeProxy, extra.AllModelsPriced = nil, nil }()
 	// The client's credentials for the gateway must not reach the provider.
 	r = gateway.WithRequestEdit(r, func(out *http.Request) { extra.WithholdCredentials(out, policy.User(out)) })
 	if modelCall != nil && storedIDs != nil { // only serveRead checks who owns stored responses
@@ -150,7 +150,7 @@ func (l *LLM) serveRead(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	if err := cmp.Or(err, l.rejectForeignPath(r, kind), l.requireOwnership(r, append(ids, rewrittenIDs...))); err != nil {
 		return err
 	}
-	if kind == llmapi.Models && l.Models != nil {
+	if kind == llmapi.ListsModels && l.Models != nil {
 		return l.serveModels(w, r)
 	}
 	return next.ServeHTTP(w, r)
@@ -163,7 +163,7 @@ func (l *LLM) allowsStored() bool { return l.AllowStored != nil && *l.AllowStore
 func kindOf(r *http.Request) llmapi.Kind {
 	kind := llmapi.KindOf(r.Method, r.URL.Path)
 	for _, path := range upstreamPaths(r) {
-		if kind != llmapi.Stored {
+		if kind != llmapi.AccessesStored {
 			kind = cmp.Or(llmapi.KindOf(r.Method, path), kind)
 		}
 	}

@@ -22,16 +22,16 @@ type meter struct {
 	counts           responseCounts
 	meteredElsewhere func() bool // reports whether another meter has read the provider's response; may be nil
 
-	status      int
-	size        int            // the bytes of the body so far
-	reader      io.WriteCloser // reads the counts from the body; nil unless the status is 2xx
-	filtersBody bool           // whether reader writes to the client, instead of getting a copy
+	status       int
+	size         int            // the bytes of the body so far
+	countsReader io.WriteCloser // reads the counts from the body; nil unless the status is 2xx
+	filtersBody  bool           // whether reader writes to the client, instead of getting a copy
 }
 
 func newMeter(w http.ResponseWriter, c *call, meteredElsewhere func() bool) *meter {
 	m := &meter{call: c, meteredElsewhere: meteredElsewhere, counts: responseCounts{hasPrices: c.hasPrices}}
 	m.ResponseWriter = w
-	m.Hook = m
+	m.HeaderHook = m
 	m.Body = (*meteredBody)(m)
 	return m
 }
@@ -40,7 +40,7 @@ func newMeter(w http.ResponseWriter, c *call, meteredElsewhere func() bool) *met
 func (m *meter) BeforeHeader(status int) {
 	if status >= http.StatusOK {
 		// The request will not be sent again, so its body can be freed.
-		m.call.original.Store(nil)
+		m.call.originalBody.Store(nil)
 		m.call.body.Store(nil)
 		m.status = status
 		if status < http.StatusMultipleChoices && (m.meteredElsewhere == nil || !m.meteredElsewhere()) {
@@ -49,7 +49,7 @@ func (m *meter) BeforeHeader(status int) {
 	}
 }
 
-// chooseReader sets m.reader for a response with the header h. If the reader filters the body, it also adjusts h.
+// chooseReader sets m.countsReader for a response with the header h. If the reader filters the body, it also adjusts h.
 func (m *meter) chooseReader(h http.Header) {
 	encoding := strings.ToLower(h.Get("Content-Encoding"))
 	gzipped := encoding == "gzip" || encoding == "x-gzip"
@@ -60,26 +60,26 @@ func (m *meter) chooseReader(h http.Header) {
 	events := &eventReader{counts: &m.counts}
 	switch {
 	case readable && mediaType == "text/event-stream":
-		m.reader = events
+		m.countsReader = events
 	case readable && (mediaType == "application/x-ndjson" || mediaType == "application/stream+json"):
-		m.reader = &eventReader{counts: &m.counts, isLineDelimited: true}
+		m.countsReader = &eventReader{counts: &m.counts, isLineDelimited: true}
 		// One JSON object, or media such as audio.
 	default:
-		m.counts.awaitsUsage = !m.call.stream
+		m.counts.awaitsUsage = !m.call.wantsStream
 		m.counts.binary = m.call.kind == llmapi.Renders || strings.HasPrefix(mediaType, "audio/") ||
 			strings.HasPrefix(mediaType, "image/")
-		m.reader = &objectReader{counts: &m.counts} // it estimates what it cannot parse
+		m.countsReader = &objectReader{counts: &m.counts} // it estimates what it cannot parse
 	}
 
 	// If the client asked for a stream, the body may be server-sent events whatever its media type says. The sniffer
 	// decides from the first bytes.
-	if readable && m.call.stream && mediaType != "text/event-stream" {
-		m.reader = &sniffer{events: events, other: m.reader}
+	if readable && m.call.wantsStream && mediaType != "text/event-stream" {
+		m.countsReader = &sniffer{events: events, other: m.countsReader}
 	}
 
 	// If the gateway has added a request for usage, the client must not see the resulting chunk. The event reader then
 	// writes the other events to the client itself, uncompressed.
-	m.filtersBody = readable && m.call.stream && m.call.hideUsage
+	m.filtersBody = readable && m.call.wantsStream && m.call.hideUsage
 	if m.filtersBody {
 		h.Del("Content-Length")
 		h.Del("Content-Encoding")
@@ -87,7 +87,7 @@ func (m *meter) chooseReader(h http.Header) {
 	}
 
 	if gzipped {
-		m.reader = newInflater(m.reader)
+		m.countsReader = newInflater(m.countsReader)
 	}
 }
 
@@ -108,8 +108,8 @@ func (m *meteredBody) Write(p []byte) (int, error) {
 // count reads a part of the body.
 func (m *meter) count(p []byte) (err error) {
 	m.size += len(p)
-	if m.reader != nil && len(p) > 0 {
-		_, err = m.reader.Write(p)
+	if m.countsReader != nil && len(p) > 0 {
+		_, err = m.countsReader.Write(p)
 	}
 	return err
 }
@@ -119,11 +119,11 @@ func (m *meter) responded() bool { return m.status != 0 && m.status != statusCli
 // end makes the reader process what is left of the body. If the body claims to be gzip but is not, its size gives the
 // estimate.
 func (m *meter) end() {
-	if m.reader == nil {
+	if m.countsReader == nil {
 		return
 	}
-	_ = m.reader.Close() // fails only if the client has left
-	if z, ok := m.reader.(*inflater); ok && errors.Is(z.err, gzip.ErrHeader) {
+	_ = m.countsReader.Close() // fails only if the client has left
+	if z, ok := m.countsReader.(*inflater); ok && errors.Is(z.err, gzip.ErrHeader) {
 		m.counts.outputEstimate = max(m.counts.outputEstimate, estimateTokens(m.size))
 	}
 }

@@ -29,7 +29,7 @@ type response struct {
 // pass sends the parts of a body through a meter, for a request whose input is estimated at 7 tokens.
 func (r response) pass(hideUsage bool, parts ...[]byte) (client *httptest.ResponseRecorder, _ policy.Usage) {
 	client = httptest.NewRecorder()
-	m := newMeter(client, &call{stream: hideUsage, hideUsage: hideUsage, inputEstimate: 7}, nil)
+	m := newMeter(client, &call{wantsStream: hideUsage, hideUsage: hideUsage, inputEstimate: 7}, nil)
 	m.Header().Set("Content-Type", r.media)
 	m.Header().Set("Content-Encoding", r.encoding)
 	m.WriteHeader(http.StatusOK)
@@ -129,7 +129,7 @@ func TestHiddenUsage(t *testing.T) {
 
 		for _, encoding := range []string{"", "gzip"} {
 			client := httptest.NewRecorder()
-			m := newMeter(client, &call{stream: true, hideUsage: true}, nil)
+			m := newMeter(client, &call{wantsStream: true, hideUsage: true}, nil)
 			m.Header().Set("Content-Type", eventStream)
 			m.Header().Set("Content-Encoding", encoding)
 			z := gzip.NewWriter(m)

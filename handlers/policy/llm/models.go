@@ -32,17 +32,17 @@ var clientDataMembers = []string{
 	"$defs",
 }
 
-// collectMentions appends the model names in a value to c.mentions, in their order. They are the strings of all members
-// whose names end in model or models. isModelMember says whether the value belongs to such a member. It reports whether
-// the search was complete, and did not stop at one of its bounds.
+// collectMentions appends the model names in a value to c.modelMentions, in their order. They are the strings of all
+// members whose names end in model or models. isModelMember says whether the value belongs to such a member. It reports
+// whether the search was complete, and did not stop at one of its bounds.
 func (c *call) collectMentions(value gjson.Result, isModelMember bool, depth int) (complete bool) {
 	if isModelMember && value.Type == gjson.String {
-		c.mentions = append(c.mentions, modelMention{
+		c.modelMentions = append(c.modelMentions, modelMention{
 			name: strings.Clone(value.Str), start: value.Index, end: value.Index + len(value.Raw),
 		})
 	}
 
-	complete = depth <= maxDepth && len(c.mentions) <= maxMentions
+	complete = depth <= maxDepth && len(c.modelMentions) <= maxMentions
 	if !complete || value.Type != gjson.JSON {
 		return complete
 	}
@@ -106,11 +106,11 @@ func (l *LLM) eligibleEntries(c *call, routeService string) (eligible []Entry, _
 		)
 	case c.model == "":
 		return nil, modelRequiredError()
-	case c.modelSelector != "":
-		return nil, badRequest("This gateway selects the model by the member model only. Remove %s.", c.modelSelector)
+	case c.otherModelSelector != "":
+		return nil, badRequest("This gateway selects the model by the member model only. Remove %s.", c.otherModelSelector)
 	}
 
-	for _, m := range c.mentions {
+	for _, m := range c.modelMentions {
 		if l.Models[m.name] == nil {
 			return nil, l.unknownModelError(m.name)
 		}
@@ -118,7 +118,7 @@ func (l *LLM) eligibleEntries(c *call, routeService string) (eligible []Entry, _
 
 	for _, entry := range l.Models[c.model] {
 		lacksModel := func(m modelMention) bool { return l.resolveModel(m.name, entry, routeService) == "" }
-		if !slices.ContainsFunc(c.mentions, lacksModel) {
+		if !slices.ContainsFunc(c.modelMentions, lacksModel) {
 			eligible = append(eligible, entry)
 		}
 	}
@@ -146,7 +146,7 @@ func (l *LLM) resolveModel(name string, selected Entry, routeService string) str
 }
 
 func (l *LLM) unknownModelError(name string) error {
-	return policy.Reject(http.StatusNotFound, "The model %.200q is not available. Use one of: %s.", name, l.modelNames)
+	return policy.Reject(http.StatusNotFound, "The model %.200q is not available. Use one of: %s.", name, l.modelNamesForErrors)
 }
 
 // serveModels responds with the list of Models, or with the one that the path names, in the format of the client's API.

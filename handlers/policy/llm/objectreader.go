@@ -96,7 +96,7 @@ func (o *objectReader) appendToMember(p []byte) {
 func (o *objectReader) endMember(p []byte) {
 	o.appendToMember(p)
 	if bytes.HasPrefix(o.member, []byte(`"output"`)) { // not collected: it may be truncated, and would displace usage
-		o.counts.stored.readItems(gjson.Get("{"+string(o.member), "output"))
+		o.counts.stored.collectItemIDs(gjson.Get("{"+string(o.member), "output"))
 	} else if o.isReportMember() && len(o.collected) < maxMember {
 		o.collected = append(append(o.collected, o.member...), ',')
 	}
@@ -105,6 +105,6 @@ func (o *objectReader) endMember(p []byte) {
 
 // Close implements [io.Closer].
 func (o *objectReader) Close() error {
-	o.counts.read(gjson.Parse("{" + strings.TrimSuffix(string(o.collected), ",") + "}"))
+	o.counts.updateFrom(gjson.Parse("{" + strings.TrimSuffix(string(o.collected), ",") + "}"))
 	return nil
 }

@@ -107,9 +107,9 @@ func (l *LLM) Provision(ctx caddy.Context) error {
 	}
 
 	if l.Models != nil {
-		l.events = request.NewReporter(ctx, l.env.Site, l.env.Values)
+		l.eventReporter = request.NewEventReporter(ctx, l.env.Site, l.env.Values)
 	}
-	l.modelNames = strings.Join(names, ", ")
+	l.modelNamesForErrors = strings.Join(names, ", ")
 	l.health.entries = map[entryKey]failures{}
 	return nil
 }

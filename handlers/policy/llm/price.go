@@ -95,8 +95,8 @@ func (p *price) cost(u usage) float64 {
 	return costOf(inputPrice, u.Input-u.Cached-u.CacheWrite) +
 		costOf(cachedPrice, u.Cached) +
 		costOf(outputPrice, u.Output) +
-		costOf(cacheWritePrice, u.CacheWrite-u.hourWrite) +
-		costOf(hourWritePrice, u.hourWrite)
+		costOf(cacheWritePrice, u.CacheWrite-u.oneHourCacheWrite) +
+		costOf(hourWritePrice, u.oneHourCacheWrite)
 }
 
 // priceOf returns the price of a model, or nil. model is the name that the provider of the current attempt has for it.

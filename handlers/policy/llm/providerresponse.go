@@ -53,7 +53,7 @@ func (pr *providerResponse) meterResponse(res *http.Response) {
 	// This is the first meter of the response, so it needs no meteredElsewhere.
 	pr.meter = newMeter(&httpwriter.Recorder{Discard: httpwriter.Discard(res.Header), Body: &pr.output}, pr.call, nil)
 	pr.meter.BeforeHeader(res.StatusCode)
-	if pr.meter.reader == nil {
+	if pr.meter.countsReader == nil {
 		return
 	}
 

@@ -68,10 +68,10 @@ func readChat(c *responseCounts, doc gjson.Result) {
 	c.input = max(c.input, input)
 	if c.input == 0 {
 		c.input = max(total-output, 0)
-		c.noInput = total == output
+		c.reportsZeroInput = total == output
 	}
 	c.output = max(c.output, output, total-c.input) // xAI and Gemini count reasoning only in the total
-	c.isFinal = true
+	c.hasFinalUsage = true
 
 	c.cached = max(c.cached, highestCount(
 		usage, "prompt_tokens_details.cached_tokens",
@@ -92,7 +92,7 @@ func readResponses(c *responseCounts, doc gjson.Result) {
 	c.cached = highestCount(usage, "input_tokens_details.cached_tokens")
 	c.cacheWrite = highestCount(usage, "input_tokens_details.cache_write_tokens")
 	c.output = max(highestCount(usage, "output_tokens"), highestCount(usage, "total_tokens")-c.input)
-	c.isFinal = usage.Get("input_tokens").Type == gjson.Number && status != "in_progress" && status != "queued"
+	c.hasFinalUsage = usage.Get("input_tokens").Type == gjson.Number && status != "in_progress" && status != "queued"
 }
 
 // readMessages reads the token counts of Anthropic's Messages. In a stream, the counts of the event message_delta
@@ -107,7 +107,7 @@ func readMessages(c *responseCounts, doc gjson.Result) {
 		} else {
 			// message_delta may repeat the total of cache writes without saying how many of them last for an hour.
 			c.cacheWrite = reported.cacheWrite
-			c.hourWrite = min(cmp.Or(reported.hourWrite, c.hourWrite), reported.cacheWrite)
+			c.oneHourCacheWrite = min(cmp.Or(reported.oneHourCacheWrite, c.oneHourCacheWrite), reported.cacheWrite)
 		}
 		c.input = reported.input
 		c.cached = reported.cached
@@ -115,7 +115,7 @@ func readMessages(c *responseCounts, doc gjson.Result) {
 
 	c.output = max(highestCount(usage, "output_tokens"), highestCount(usage, "total_tokens")-c.input)
 	// Only message_start has message.usage. Its counts are final only if the message has already stopped.
-	c.isFinal = !doc.Get("message.usage").Exists() || doc.Get("message.stop_reason").Type == gjson.String
+	c.hasFinalUsage = !doc.Get("message.usage").Exists() || doc.Get("message.stop_reason").Type == gjson.String
 
 	if iterations := usage.Get("iterations"); iterations.IsArray() {
 		c.iterations = nil
@@ -136,11 +136,11 @@ func messageTokens(usage gjson.Result) tokenCounts {
 	written := highestCount(usage, "cache_creation_input_tokens")
 	writtenForOneHour := highestCount(usage, "cache_creation.ephemeral_1h_input_tokens")
 	return tokenCounts{
-		input:      highestCount(usage, "input_tokens") + cached + written,
-		cached:     cached,
-		cacheWrite: written,
-		hourWrite:  writtenForOneHour,
-		output:     highestCount(usage, "output_tokens"),
+		input:             highestCount(usage, "input_tokens") + cached + written,
+		cached:            cached,
+		cacheWrite:        written,
+		oneHourCacheWrite: writtenForOneHour,
+		output:            highestCount(usage, "output_tokens"),
 	}
 }
 
@@ -159,7 +159,7 @@ func readCohere(c *responseCounts, doc gjson.Result) {
 		cached: highestCount(usage, "cached_tokens"),
 		output: highestCount(units, "output_tokens"),
 	}
-	c.isFinal = c.input > 0
+	c.hasFinalUsage = c.input > 0
 }
 
 // readGemini reads Gemini's Interactions and generateContent. Thoughts are output, and the results of tools are input.
@@ -172,19 +172,19 @@ func readGemini(c *responseCounts, doc gjson.Result) {
 		highestCount(usage, "total_tokens", "totalTokenCount")-c.output,
 	)
 	c.cached = highestCount(usage, "total_cached_tokens", "cachedContentTokenCount")
-	c.isFinal = c.input > 0
+	c.hasFinalUsage = c.input > 0
 }
 
 // readOllama reads Ollama's own chat, generate and embed.
 func readOllama(c *responseCounts, doc gjson.Result) {
 	c.input = highestCount(doc, "prompt_eval_count")
 	c.output = highestCount(doc, "eval_count")
-	c.isFinal = true
+	c.hasFinalUsage = true
 }
 
 // readTotal reads embeddings and rerankings that have only a total, such as Voyage's.
 func readTotal(c *responseCounts, doc gjson.Result) {
 	total := doc.Get("usage.total_tokens")
 	c.input = clampCount(total.Num)
-	c.isFinal = total.Type == gjson.Number
+	c.hasFinalUsage = total.Type == gjson.Number
 }

@@ -24,22 +24,22 @@ import (
 
 // call is a request to a model.
 type call struct {
-	// original is the client's body, and body that of the current attempt. Both are nil once the response has begun, so
-	// that an open stream does not keep its prompt in memory.
-	original, body atomic.Pointer[[]byte]
+	// originalBody is the client's body, and body that of the current attempt. Both are nil once the response has
+	// begun, so that an open stream does not keep its prompt in memory.
+	originalBody, body atomic.Pointer[[]byte]
 
-	kind          llmapi.Kind
-	isForm        bool           // whether the body is multipart/form-data instead of JSON
-	model         string         // "" if the provider chooses
-	mentions      []modelMention // the model names in original
-	modelSelector string         // what else in the request may select a model, or ""
-	stream        bool
-	lacksUsage    bool // whether the stream has usage only if the gateway asks for it
+	kind               llmapi.Kind
+	isForm             bool           // whether the body is multipart/form-data instead of JSON
+	model              string         // "" if the provider chooses
+	modelMentions      []modelMention // the model names in original
+	otherModelSelector string         // what else in the request may select a model, or ""
+	wantsStream        bool
+	lacksUsage         bool // whether the stream has usage only if the gateway asks for it
 
-	inputEstimate int  // estimated number of input tokens
-	reservation   int  // the most tokens that the call may use
-	hasPrices     bool // whether an entry of the step has a price
-	tier          tier // the provider's service tier that the client asks for; read only if a price declares tiers
+	inputEstimate    int  // estimated number of input tokens
+	tokenReservation int  // the most tokens that the call may use
+	hasPrices        bool // whether an entry of the step has a price
+	tier             tier // the provider's service tier that the client asks for; read only if a price declares tiers
 
 	// These belong to the current attempt.
 	hideUsage  bool     // whether the stream has a usage chunk that the client did not ask for
@@ -105,7 +105,7 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	}
 
 	// Such a request must not be forwarded as a call, because the client would get the provider's own list of models.
-	if kind == llmapi.Models {
+	if kind == llmapi.ListsModels {
 		return nil, badRequest("A request for the list of models must not have a body.")
 	}
 	if kind == llmapi.Renders || kind == llmapi.Transcribes {
@@ -150,35 +150,35 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	}
 
 	c := &call{
-		kind: kind, model: strings.Clone(model.Str), stream: stream.Bool(), inputEstimate: estimateInput(body, root),
+		kind: kind, model: strings.Clone(model.Str), wantsStream: stream.Bool(), inputEstimate: estimateInput(body, root),
 	}
-	c.reservation = c.tokensToReserve(choices.Float(), outputLimit)
+	c.tokenReservation = c.tokensToReserve(choices.Float(), outputLimit)
 
 	// Note anything besides the JSON member "model" that may select a model. A step with the option "models" rejects
-	// such a call, and names modelSelector in its error.
+	// such a call, and names otherModelSelector in its error.
 	collectedAll := c.collectMentions(root, false, 0) // false: root is not the value of a model member; 0: its depth
 	switch {
 	case !collectedAll:
-		c.modelSelector = fmt.Sprintf(
+		c.otherModelSelector = fmt.Sprintf(
 			"options that name more than %d models or are nested more than %d deep", maxMentions, maxDepth,
 		)
 	case models.Type != gjson.Null: // OpenRouter
-		c.modelSelector = "models"
+		c.otherModelSelector = "models"
 	case fallbacks.Type != gjson.Null: // Anthropic
-		c.modelSelector = "fallbacks"
+		c.otherModelSelector = "fallbacks"
 	case slices.Contains(llmapi.Segments(r.URL.Path), "deployments"): // Azure
-		c.modelSelector = "the deployment from the path, and use /openai/v1"
+		c.otherModelSelector = "the deployment from the path, and use /openai/v1"
 	case kind == llmapi.Other && slices.Contains(llmapi.Segments(r.URL.Path), "models"): // Gemini
-		c.modelSelector = "the model from the path"
+		c.otherModelSelector = "the model from the path"
 	}
 
-	if c.stream && acceptsStreamOptions(r, root, messages.Exists()) {
+	if c.wantsStream && acceptsStreamOptions(r, root, messages.Exists()) {
 		if c.lacksUsage, err = lacksUsage(streamOptions); err != nil {
 			return nil, err
 		}
 	}
 
-	c.original.Store(&body)
+	c.originalBody.Store(&body)
 	return c, nil
 }
 
@@ -282,11 +282,11 @@ func (c *call) setStreamOptions(body []byte, accepted bool) ([]byte, error) {
 // renameModels returns the client's body with each model name replaced by the provider's name for it, which resolve
 // returns. It also sets c.toolModels to the provider's names of the mentioned models other than c.model.
 func (c *call) renameModels(resolve func(name string) string) (body []byte) {
-	clientBody := *c.original.Load()
+	clientBody := *c.originalBody.Load()
 	copiedUpTo := 0 // how much of clientBody is in body
 	c.toolModels = nil
 
-	for _, m := range c.mentions {
+	for _, m := range c.modelMentions {
 		name := resolve(m.name)
 		if name != m.name {
 			body = gjson.AppendJSONString(append(body, clientBody[copiedUpTo:m.start]...), name)
@@ -327,7 +327,7 @@ func (c *call) prepareRequest(out *http.Request, body []byte) {
 		out.Header.Del("Authorization")
 	}
 
-	if c.stream || !policy.AcceptsGzip(out) {
+	if c.wantsStream || !policy.AcceptsGzip(out) {
 		out.Header.Set("Accept-Encoding", "identity")
 	} else {
 		out.Header.Set("Accept-Encoding", "gzip")

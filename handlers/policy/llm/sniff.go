@@ -22,7 +22,7 @@ func (s *sniffer) Write(p []byte) (int, error) {
 		// The preamble goes to the client, but does not count as output, whether or not it came in an earlier write.
 		if s.isEvents {
 			s.events.counts.outputEstimate = 0
-			err := s.events.send(p[:len(p)-len(start)], nil)
+			err := s.events.forwardToClient(p[:len(p)-len(start)], nil)
 			_, writeErr := s.events.Write(start)
 			return len(p), cmp.Or(err, writeErr)
 		}
@@ -32,7 +32,7 @@ func (s *sniffer) Write(p []byte) (int, error) {
 		return s.events.Write(p)
 	}
 	n, err := s.other.Write(p)
-	return n, s.events.send(p, err)
+	return n, s.events.forwardToClient(p, err)
 }
 
 // skipPreamble skips white space and the bytes of a byte order mark, which may be split between writes.

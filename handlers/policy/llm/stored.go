@@ -43,11 +43,11 @@ func (s *storedRefs) read(doc gjson.Result) {
 	}
 
 	s.ids = appendID(s.ids, doc.Get("container.id").Str)
-	s.readItems(firstOf(doc, "item", "output"))
+	s.collectItemIDs(firstOf(doc, "item", "output"))
 }
 
-// readItems collects the IDs in an output item, or in a list of them.
-func (s *storedRefs) readItems(items gjson.Result) {
+// collectItemIDs collects the IDs in an output item, or in a list of them.
+func (s *storedRefs) collectItemIDs(items gjson.Result) {
 	for _, item := range items.Array() {
 		if id := item.Get("id").Str; len(id) >= minItemID {
 			s.items = appendID(s.items, id)
@@ -101,7 +101,7 @@ var storedResponsePath = regexp.MustCompile(`^(.*)/(?:responses|interactions)/([
 // It returns an error for any other access to data that the provider stores. It checks both the request's own path and
 // the paths at which the upstream would get it.
 func (l *LLM) requestedStoredIDs(r *http.Request, kind llmapi.Kind) (ids []string, _ error) {
-	if kind != llmapi.Stored || l.allowsStored() {
+	if kind != llmapi.AccessesStored || l.allowsStored() {
 		return nil, nil
 	}
 	if r.Method != http.MethodGet && r.Method != http.MethodDelete {
@@ -109,7 +109,7 @@ func (l *LLM) requestedStoredIDs(r *http.Request, kind llmapi.Kind) (ids []strin
 	}
 
 	for _, path := range append(upstreamPaths(r), r.URL.Path) {
-		if llmapi.KindOf(r.Method, path) != llmapi.Stored {
+		if llmapi.KindOf(r.Method, path) != llmapi.AccessesStored {
 			continue
 		}
 		match := storedResponsePath.FindStringSubmatch(path)
@@ -119,7 +119,7 @@ func (l *LLM) requestedStoredIDs(r *http.Request, kind llmapi.Kind) (ids []strin
 
 		// Only a plain path of one response is allowed: its prefix must not name stored data itself.
 		prefix, responseID := match[1], match[2]
-		if llmapi.KindOf(r.Method, prefix) == llmapi.Stored {
+		if llmapi.KindOf(r.Method, prefix) == llmapi.AccessesStored {
 			return nil, storedDataForbidden()
 		}
 		ids = append(ids, responseID)

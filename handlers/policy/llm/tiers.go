@@ -118,7 +118,7 @@ func (l *LLM) entriesAllowingTier(c *call, entries []Entry) ([]Entry, error) {
 	}
 
 	var err error
-	c.tier, err = requestedTier(*c.original.Load())
+	c.tier, err = requestedTier(*c.originalBody.Load())
 	if err != nil {
 		return nil, err
 	}

@@ -156,7 +156,7 @@ func (m *Mirror) Provision(ctx caddy.Context) error {
 	m.Concurrency = cmp.Or(m.Concurrency, defaultConcurrency)
 	m.transport = m.env.Transport()
 	m.timeout = mirrorTimeout
-	m.events = request.NewReporter(ctx, m.env.Site, m.env.Values)
+	m.events = request.NewEventReporter(ctx, m.env.Site, m.env.Values)
 	m.logger = ctx.Logger()
 	m.slots = make(chan struct{}, m.Concurrency)
 	return nil
@@ -198,7 +198,7 @@ func (m *Mirror) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 
 	// A copy for a service is made later, when the request is about to be proxied.
 	if m.Service != "" {
-		return next.ServeHTTP(w, gateway.Observe(r, m.copyForService))
+		return next.ServeHTTP(w, gateway.WithObserver(r, m.copyForService))
 	}
 	sendCopy := m.recordBody(r, m.copyForURL(r), m.transport)
 	defer sendCopy() // also if the response breaks off
@@ -277,7 +277,7 @@ func countDroppedCopy(reqState *request.State) {
 // copyForURL returns a copy of the request as it is now, without a body, and addressed to the URL of the option to.
 func (m *Mirror) copyForURL(r *http.Request) *http.Request {
 	mirrored := (&http.Request{
-		Method: r.Method, URL: m.to.JoinPath("/"), Header: request.EndToEnd(r.Header),
+		Method: r.Method, URL: m.to.JoinPath("/"), Header: request.EndToEndHeader(r.Header),
 	}).WithContext(context.WithoutCancel(r.Context()))
 
 	escapedPath := strings.TrimSuffix(m.to.EscapedPath(), "/") + r.URL.EscapedPath()

@@ -167,5 +167,5 @@ func TestMirrorOfEvents(t *testing.T) {
 }
 
 func droppedCopies(stats *gateway.RouteStats) uint64 {
-	return maps.Collect(stats.Counters())[gateway.Series{Counter: requestsCounter, Label: "dropped"}]
+	return maps.Collect(stats.PolicyCounters())[gateway.Series{Counter: requestsCounter, Label: "dropped"}]
 }

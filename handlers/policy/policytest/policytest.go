@@ -97,7 +97,7 @@ func Serve(r *http.Request, handlers ...policy.Handler) Result {
 	chainFrom = func(i int) caddyhttp.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) error {
 			if i < len(handlers) {
-				state.Step = strconv.Itoa(i)
+				state.StepID = strconv.Itoa(i)
 				return handlers[i].ServeHTTP(w, r, chainFrom(i+1))
 			}
 			result.Upstream = r
@@ -107,11 +107,11 @@ func Serve(r *http.Request, handlers ...policy.Handler) Result {
 	}
 
 	if err := chainFrom(0)(result.ResponseRecorder, r); err != nil {
-		result.Reason = request.Reason(err)
+		result.Reason = request.PlainMessage(err)
 		result.WriteHeader(request.StatusOf(err))
 	}
 
-	for series, count := range state.Stats.Counters() {
+	for series, count := range state.Stats.PolicyCounters() {
 		result.Counts[series.Counter+"/"+series.Label] = count
 	}
 	return result

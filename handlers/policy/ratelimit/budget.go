@@ -21,9 +21,9 @@ func (l *RateLimit) isBudget() bool { return l.Count == ratelimit.Tokens || l.Co
 // decideOnlyMode returns the mode of a claim that decides without counting. A claim is a request to the limiter.
 func (l *RateLimit) decideOnlyMode() ratelimit.Mode {
 	if l.isBudget() {
-		return ratelimit.Below
+		return ratelimit.ModePeekBelow
 	}
-	return ratelimit.Peek
+	return ratelimit.ModePeek
 }
 
 // checkCount validates the option count.
@@ -56,8 +56,8 @@ func (p place) service() string {
 // wasRejectedBeforeLLM reports whether an llm step precedes the running step but has not run, because the request was
 // rejected before it. That step might have chosen another service.
 func wasRejectedBeforeLLM(state *request.State) bool {
-	return state.Extra().BeforeProxy == nil &&
-		slices.ContainsFunc(state.Chain.Source.Steps[:state.Index], func(s resource.Step) bool {
+	return state.EnsureExtra().BeforeProxy == nil &&
+		slices.ContainsFunc(state.Chain.Source.Steps[:state.StepIndex], func(s resource.Step) bool {
 			return s.Policy == "llm"
 		})
 }
@@ -73,11 +73,11 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 	}
 
 	claim, _ := l.newClaim(where, requester, rule)
-	claim.Mode = ratelimit.Below
+	claim.Mode = ratelimit.ModePeekBelow
 	chain := state.Chain
-	stepIndex := int(state.Index)
+	stepIndex := int(state.StepIndex)
 	header := w.Header()
-	decision := rehearsal.Decide(r.Context(), l.env.Limiter, &claim)
+	decision := rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, &claim)
 	itemIndex := len(header["Ratelimit"]) // where this limit's item will be in the header
 	// Retry-After is left to reject, so the headers describe a request that passes.
 	l.addHeaders(header, rule, ratelimit.Decision{Pass: true, Left: decision.Left, More: decision.More})
@@ -96,7 +96,7 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 		}
 		header["Retry-After"] = []string{formatSeconds(d.More)}
 
-		state.Limited = true
+		state.WasRateLimited = true
 		if chain != nil {
 			state.EnterStep(chain, stepIndex) // attribute the rejection to this step
 		}
@@ -104,7 +104,7 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 	}
 
 	isUnconditionalLLM := func(s resource.Step) bool { return s.Policy == "llm" && s.When == "" }
-	extra := state.Extra()
+	extra := state.EnsureExtra()
 	llmHasRun := extra.BeforeProxy != nil
 	usesNoTokens := llmHasRun && r.ContentLength == 0 // such as a request for the list of models
 	if !decision.Pass {
@@ -117,7 +117,7 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 		}
 	}
 
-	state.Limited = false
+	state.WasRateLimited = false
 	extra.Budgets = append(extra.Budgets, request.Budget{
 		Limiter: l.env.Limiter,
 		Claim:   claim,
@@ -138,9 +138,9 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 func requirePrice(state *request.State, r *http.Request) error {
 	limited := slices.ContainsFunc(state.Budgets(), func(b request.Budget) bool { return b.Count == ratelimit.Cost })
 	// BeforeProxy shows that llm has run. It rejects WebSockets, so an Upgrade header is then only an offer of h2c.
-	onlyReads := r.ContentLength == 0 && (r.Header["Upgrade"] == nil || state.Extra().BeforeProxy != nil)
+	onlyReads := r.ContentLength == 0 && (r.Header["Upgrade"] == nil || state.EnsureExtra().BeforeProxy != nil)
 
-	switch priced := state.Extra().Priced; { // priced is nil unless llm is serving a call
+	switch priced := state.EnsureExtra().AllModelsPriced; { // priced is nil unless llm is serving a call
 	case !limited: // no cost budget applies
 	case priced != nil && !priced(r):
 		return policy.Reject(http.StatusForbidden,

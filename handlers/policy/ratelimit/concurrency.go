@@ -121,11 +121,11 @@ func (*Concurrency) WrapsRequest() {}
 // Findings returns the warnings about the options.
 func (c *Concurrency) Findings(where policy.LintContext) lint.Findings {
 	return lint.RateLimit{
-		By:       c.By,
-		Unset:    options.UnsetPlaceholders(policyinfo.ReadsOf(c.By)),
-		Plans:    slices.Sorted(maps.Keys(c.Plans)),
-		Nameless: true,
-		Place:    lint.Place{Site: c.env == nil || c.env.Site, Routed: where.Routed},
+		By:              c.By,
+		Unset:           options.UnsetPlaceholders(policyinfo.ReadsOf(c.By)),
+		Plans:           slices.Sorted(maps.Keys(c.Plans)),
+		LacksNameOption: true,
+		Place:           lint.Place{Site: c.env == nil || c.env.Site, HasRouteForPath: where.Routed},
 	}.Findings()
 }
 
@@ -139,7 +139,7 @@ func (c *Concurrency) ServeHTTP(w http.ResponseWriter, r *http.Request, next cad
 	limit := c.limitOf(repl)
 
 	// If an earlier concurrency step has taken a slot under the same key, the request keeps that one slot.
-	if state.Counted.Has(key) {
+	if state.CountedLimits.Has(key) {
 		if c.slots.count(key) > limit {
 			return tooManyInFlight(requester, limit)
 		}
@@ -152,10 +152,10 @@ func (c *Concurrency) ServeHTTP(w http.ResponseWriter, r *http.Request, next cad
 	defer c.slots.release(key) // also if a response breaks off, which is a panic
 
 	// Record the slot for later steps, while they run.
-	countedBefore := state.Counted
-	state.Counted = &request.Counted{Key: key, Earlier: countedBefore}
+	countedBefore := state.CountedLimits
+	state.CountedLimits = &request.Counted{Key: key, Earlier: countedBefore}
 	err := next.ServeHTTP(w, r)
-	state.Counted = countedBefore
+	state.CountedLimits = countedBefore
 	return err
 }
 

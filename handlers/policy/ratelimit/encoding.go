@@ -49,7 +49,7 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 	}
 
 	var period string
-	if json.Unmarshal(in.Window, &period) == nil && ratelimit.IsPeriod(period) {
+	if json.Unmarshal(in.Window, &period) == nil && ratelimit.IsCalendarPeriod(period) {
 		l.Period = period
 	} else if in.Window != nil {
 		// Decode the duration like any other option, which also accepts other forms of it.
@@ -58,7 +58,7 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 		l.Window = sliding.Window
 		l.windowErr = err
 		l.warnings = notes.Warnings
-		if notes.Converted { // the duration is in a form that older nodes cannot read
+		if notes.HasConvertedValue { // the duration is in a form that older nodes cannot read
 			l.minFeatureLevel = state.LevelAccess
 		}
 	}
@@ -74,7 +74,7 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 		l.minFeatureLevel = state.LevelQuotas
 	}
 	if present.Count != nil {
-		l.minFeatureLevel = state.LevelTokens
+		l.minFeatureLevel = state.LevelLLMTokens
 	}
 	if l.Count == ratelimit.Cost {
 		l.minFeatureLevel = state.LevelDeclared
@@ -106,7 +106,7 @@ func (l *RateLimit) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"timezone": options.String(d, &l.Timezone),
 		"window": func() error {
 			if d.NextArg() {
-				if ratelimit.IsPeriod(d.Val()) {
+				if ratelimit.IsCalendarPeriod(d.Val()) {
 					l.Period = d.Val()
 					return nil
 				}

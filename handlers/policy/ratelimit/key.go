@@ -23,15 +23,15 @@ type place struct {
 }
 
 func placeOf(chain *gateway.Chain, index int) place {
-	return place{owner: chain.Users[index], when: chain.Steps[index].When, step: chain.IDs[index]}
+	return place{owner: chain.StepOwners[index], when: chain.Steps[index].When, step: chain.IDs[index]}
 }
 
 // currentPlace returns the place of the step that is running.
 func currentPlace(state *request.State) place {
-	if state.Chain == nil || state.Chain.Source.Users == nil {
-		return place{step: state.Step}
+	if state.Chain == nil || state.Chain.Source.StepOwners == nil {
+		return place{step: state.StepID}
 	}
-	return placeOf(state.Chain.Source, int(state.Index))
+	return placeOf(state.Chain.Source, int(state.StepIndex))
 }
 
 // namespace returns the owner's namespace, or its name if the owner is a namespace.
@@ -100,7 +100,7 @@ func (l *RateLimit) newClaim(where place, cl client, rule limitRule) (ratelimit.
 	key, also := l.counterKeys(where, cl)
 	claim := ratelimit.Claim{Key: key, Also: also, Rule: rule.Rule, Cost: 1, Pool: l.pool}
 	if cl.kind == byAddress {
-		claim.Pool = ratelimit.Addresses
+		claim.Pool = ratelimit.AddressPool
 	}
 
 	if !l.supportsPosition() || !l.env.Limiter.HasPositions() {

@@ -21,11 +21,11 @@ func (l *RateLimit) Findings(where policy.LintContext) lint.Findings {
 		windowWarnings = options.SiteWarnings(&slidingWindow{l.Window})
 	}
 	return slices.Concat(windowWarnings, lint.RateLimit{
-		By:       l.By,
-		Unset:    options.UnsetPlaceholders(policyinfo.ReadsOf(l.By)),
-		Plans:    slices.Sorted(maps.Keys(l.Plans)),
-		Calendar: l.Period != "",
-		Named:    l.Name != "",
-		Place:    lint.Place{Site: site, Routed: where.Routed},
+		By:                l.By,
+		Unset:             options.UnsetPlaceholders(policyinfo.ReadsOf(l.By)),
+		Plans:             slices.Sorted(maps.Keys(l.Plans)),
+		HasCalendarWindow: l.Period != "",
+		Named:             l.Name != "",
+		Place:             lint.Place{Site: site, HasRouteForPath: where.Routed},
 	}.Findings())
 }

@@ -35,7 +35,7 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 	for limit := range limitsInChains(limiter, table) {
 		// A made-up consumer is enough to find out whether the limit counts each consumer separately.
 		_, perConsumer := limit.clientOfConsumer(&resource.Consumer{Name: "any"})
-		isShortWindow := limit.Period == "" && time.Duration(limit.Window) < ratelimit.MinQuota // a calendar period is never short
+		isShortWindow := limit.Period == "" && time.Duration(limit.Window) < ratelimit.MinQuotaWindow // a calendar period is never short
 		if !perConsumer || isShortWindow {
 			continue
 		}

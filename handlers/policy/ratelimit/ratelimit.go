@@ -169,7 +169,7 @@ func (l *RateLimit) prepareWindow() (err error) {
 	window := time.Duration(l.Window)
 	l.windowText = cmp.Or(l.Period, window.String())
 	switch {
-	case l.Period != "" && !ratelimit.IsPeriod(l.Period):
+	case l.Period != "" && !ratelimit.IsCalendarPeriod(l.Period):
 		return policy.OptionError(
 			"window", "must be a duration such as 1h, or day, week or month, not %.100q", l.Period,
 		)
@@ -219,9 +219,9 @@ func (l *RateLimit) prepareKey() error {
 	isInBy := func(name string) bool { return strings.Contains(l.By, "{"+name+"}") }
 	switch {
 	case !policyinfo.Placeholder.MatchString(l.By), strings.Contains(l.By, "{http.auth.user."):
-		l.pool = ratelimit.Users
+		l.pool = ratelimit.UserPool
 	case slices.ContainsFunc(addressPlaceholders, isInBy):
-		l.pool = ratelimit.Addresses
+		l.pool = ratelimit.AddressPool
 	}
 	return nil
 }

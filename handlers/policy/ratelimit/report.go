@@ -43,7 +43,7 @@ func Report(
 	limiter *ratelimit.Limiter, table *gateway.Table, namespace string, previous bool,
 ) (of func(*resource.Consumer) []ratelimit.PeriodUsage, rest iter.Seq[ratelimit.PeriodUsage]) {
 	r := ReportIn(limiter, table, namespace, ratelimit.Span{Previous: previous})
-	return r.Of, r.Rest
+	return r.RowsOfConsumer, r.RemainingRows
 }
 
 // ReportIn returns the usage report of a namespace for a span: the current period, the previous one, or a named month.
@@ -68,9 +68,9 @@ func ReportIn(
 	}
 
 	if len(totals) == 0 {
-		return adminapi.UsageReport{Of: r.rowsOfConsumer, Gaps: gaps}
+		return adminapi.UsageReport{RowsOfConsumer: r.rowsOfConsumer, Gaps: gaps}
 	}
-	return adminapi.UsageReport{Of: r.rowsOfConsumer, Rest: r.remainingRows, Gaps: gaps}
+	return adminapi.UsageReport{RowsOfConsumer: r.rowsOfConsumer, RemainingRows: r.remainingRows, Gaps: gaps}
 }
 
 // report has the data of one call of [ReportIn].

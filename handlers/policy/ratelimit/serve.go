@@ -28,7 +28,7 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	claim, counterKey := l.newClaim(where, requester, rule)
 
 	var decision ratelimit.Decision
-	if state.Counted.Has(counterKey) { // an earlier step has the same counter
+	if state.CountedLimits.Has(counterKey) { // an earlier step has the same counter
 		decision = l.decideAlreadyCounted(r, &claim, where, requester)
 	} else {
 		if claim.Key != counterKey {
@@ -38,14 +38,14 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 			limitKey := l.keyByClientID(where, client{}) // without a client, it identifies the limit itself
 			l.env.Limiter.AddPosition(limitKey, where.step, time.Duration(l.Window))
 		}
-		decision = rehearsal.Decide(ctx, l.env.Limiter, &claim)
+		decision = rehearsal.DecideOrReplay(ctx, l.env.Limiter, &claim)
 	}
 
 	header := w.Header()
 	itemIndex := len(header["Ratelimit"]) // where this limit's item will be in the header
 	remainingItem := l.addHeaders(header, rule, decision)
-	state.Limited = !decision.Pass
-	if state.Limited {
+	state.WasRateLimited = !decision.Pass
+	if state.WasRateLimited {
 		return policy.Reject(
 			http.StatusTooManyRequests, "%s has reached the limit of %d requests in %s", requester.kind, rule.Limit(),
 			l.describeWindow(),
@@ -53,7 +53,7 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	}
 
 	// Bill the request when it has ended, unless it is refunded or an earlier step has the same counter.
-	earlierCounted := state.Counted
+	earlierCounted := state.CountedLimits
 	refunded := false
 	if entry := l.billingEntry(r, where, rule); entry != nil && !earlierCounted.Has(counterKey) {
 		defer l.env.Limiter.ExpectBill(r)()
@@ -64,9 +64,9 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 		}()
 	}
 
-	state.Counted = &request.Counted{Key: counterKey, Earlier: earlierCounted}
+	state.CountedLimits = &request.Counted{Key: counterKey, Earlier: earlierCounted}
 	err := next.ServeHTTP(w, r)
-	state.Counted = earlierCounted
+	state.CountedLimits = earlierCounted
 
 	// A request does not count if a later step has throttled it. With SkipGatewayErrors, neither does one that has
 	// failed in the gateway.
@@ -107,11 +107,11 @@ func (l *RateLimit) decideAlreadyCounted(
 ) ratelimit.Decision {
 	if l.countsByPosition() { // for older nodes in the cluster, each step has its own counter after all
 		claim.Also = nil // do not add the counts of other counters
-		return rehearsal.Decide(r.Context(), l.env.Limiter, claim)
+		return rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, claim)
 	}
 
-	claim.Mode = ratelimit.Counted
-	decision := rehearsal.Decide(r.Context(), l.env.Limiter, claim)
+	claim.Mode = ratelimit.ModePeekCounted
+	decision := rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, claim)
 	if !decision.Pass {
 		decision.More = max(decision.More, l.burstWait(r, claim, where, requester)) // More is the time to wait
 	}
@@ -119,7 +119,7 @@ func (l *RateLimit) decideAlreadyCounted(
 		return decision
 	}
 
-	burst := rehearsal.Decide(r.Context(), l.env.Limiter, l.burstClaim(claim, where, requester))
+	burst := rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, l.burstClaim(claim, where, requester))
 	// Report whichever of the two is stricter. Only the burst has counted, so a refund needs its receipt.
 	if !burst.Pass || burst.Left < decision.Left {
 		return burst
@@ -141,12 +141,12 @@ func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 
 	claim, counterKey := l.newClaim(where, requester, rule)
 	claim.Mode = l.decideOnlyMode()
-	if request.StateOf(r).Counted.Has(counterKey) && !l.countsByPosition() {
-		claim.Mode = ratelimit.Counted
+	if request.StateOf(r).CountedLimits.Has(counterKey) && !l.countsByPosition() {
+		claim.Mode = ratelimit.ModePeekCounted
 	}
 
 	wait := l.burstWait(r, &claim, where, requester)
-	if d := rehearsal.Decide(r.Context(), l.env.Limiter, &claim); !d.Pass {
+	if d := rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, &claim); !d.Pass {
 		return max(wait, d.More)
 	}
 	return wait
@@ -159,8 +159,8 @@ func (l *RateLimit) burstWait(r *http.Request, shared *ratelimit.Claim, where pl
 		return 0
 	}
 	claim := l.burstClaim(shared, where, cl)
-	claim.Mode = ratelimit.Peek
-	if d := rehearsal.Decide(r.Context(), l.env.Limiter, claim); !d.Pass {
+	claim.Mode = ratelimit.ModePeek
+	if d := rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, claim); !d.Pass {
 		return d.More
 	}
 	return 0

@@ -83,7 +83,7 @@ func Usage(
 	quotas := map[quotaKey]*ratelimit.Quota{}
 	for limit := range limitsInChains(limiter, table) {
 		consumerClient, countsConsumer := limit.clientOfConsumer(consumer)
-		isQuota := limit.Period != "" || time.Duration(limit.Window) >= ratelimit.MinQuota
+		isQuota := limit.Period != "" || time.Duration(limit.Window) >= ratelimit.MinQuotaWindow
 		if !countsConsumer || limit.namespace() != consumer.Namespace || !isQuota {
 			continue
 		}

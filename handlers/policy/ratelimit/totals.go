@@ -26,7 +26,7 @@ func (l *RateLimit) billingItem(where place) ratelimit.Item {
 
 // billingEntry returns the total to which a request is billed, or nil.
 func (l *RateLimit) billingEntry(r *http.Request, where place, rule limitRule) *ratelimit.Entry {
-	if !l.isBilled || rehearsal.Of(r.Context()) != nil {
+	if !l.isBilled || rehearsal.RunOf(r.Context()) != nil {
 		return nil
 	}
 	account, plan := request.AccountOf(r)

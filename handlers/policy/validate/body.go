@@ -29,13 +29,13 @@ func isJSON(media string) bool {
 // provisionContent validates the option content, and compiles its schemas. A media type that is accepted unchecked gets
 // a nil schema.
 func (v *Validate) provisionContent() (err error) {
-	v.content = make(map[string]*partSchema, len(v.Content))
+	v.bodySchemas = make(map[string]*partSchema, len(v.Content))
 	for _, key := range slices.Sorted(maps.Keys(v.Content)) {
 		option := resource.MemberField("content", key)
 		mediaType := strings.ToLower(key)
 		schema := v.Content[key]
 		parsed, _, _ := mime.ParseMediaType(key)
-		_, isDuplicate := v.content[mediaType]
+		_, isDuplicate := v.bodySchemas[mediaType]
 
 		switch {
 		case parsed != mediaType || !strings.Contains(mediaType, "/"):
@@ -43,15 +43,15 @@ func (v *Validate) provisionContent() (err error) {
 		case isDuplicate:
 			return fmt.Errorf("%s is listed twice", option)
 		case string(schema) == "true": // the schema true accepts any body
-			v.content[mediaType] = nil
+			v.bodySchemas[mediaType] = nil
 		case !isJSON(mediaType) && !isForm(mediaType) && !strings.HasSuffix(mediaType, "/*"):
 			return fmt.Errorf("%s must be true: only JSON and forms can have a schema", option)
 		case string(schema) == sameAsBody && v.body == nil:
 			return fmt.Errorf("%s refers to body, which is not set", option)
 		case string(schema) == sameAsBody:
-			v.content[mediaType] = v.body
+			v.bodySchemas[mediaType] = v.body
 		default:
-			if v.content[mediaType], err = newPartSchema(option, "body", schema, v.OpenAPI); err != nil {
+			if v.bodySchemas[mediaType], err = newPartSchema(option, "body", schema, v.OpenAPI); err != nil {
 				return err
 			}
 		}
@@ -63,7 +63,7 @@ func (v *Validate) provisionContent() (err error) {
 // of a form to their types, which JSON does not need.
 func (v *Validate) releaseUnusedShapes() {
 	needed := map[*partSchema]bool{v.body: false}
-	for media, s := range v.content {
+	for media, s := range v.bodySchemas {
 		needed[s] = needed[s] || !isJSON(media)
 	}
 	for s, neededForForms := range needed {
@@ -77,13 +77,13 @@ func (v *Validate) releaseUnusedShapes() {
 // schemaFor returns the schema of the most specific option that accepts a media type, and whether any accepts it. The
 // schema is nil if the body is accepted without being read.
 func (v *Validate) schemaFor(media string) (s *partSchema, accepted bool) {
-	if s, ok := v.content[media]; ok {
+	if s, ok := v.bodySchemas[media]; ok {
 		return s, true
 	}
 
 	major, minor, hasSubtype := strings.Cut(media, "/")
 	if _, suffix, ok := strings.Cut(minor, "+"); ok {
-		if s, ok := v.content[major+"/*+"+suffix]; ok {
+		if s, ok := v.bodySchemas[major+"/*+"+suffix]; ok {
 			return s, true
 		}
 	}
@@ -93,9 +93,9 @@ func (v *Validate) schemaFor(media string) (s *partSchema, accepted bool) {
 	}
 
 	// Fall back to ranges such as image/* and */*. Only JSON and forms can be checked against their schema.
-	s, accepted = v.content[major+"/*"]
+	s, accepted = v.bodySchemas[major+"/*"]
 	if !accepted || !hasSubtype {
-		s, accepted = v.content["*/*"]
+		s, accepted = v.bodySchemas["*/*"]
 	}
 	if !isJSON(media) && !isForm(media) {
 		s = nil
@@ -158,7 +158,7 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 
 	switch media {
 	case urlEncoded:
-		return 0, schema.checkEncoded(string(body), "form"), nil
+		return 0, schema.checkURLEncoded(string(body), "form"), nil
 	case multipartForm:
 		return 0, schema.checkMultipart(body, params["boundary"]), nil
 	}
@@ -177,7 +177,7 @@ func mediaTypeOf(h http.Header) (media string, params map[string]string, valid b
 
 // mediaTypes lists the accepted media types for an error message.
 func (v *Validate) mediaTypes() string {
-	all := slices.Collect(maps.Keys(v.content))
+	all := slices.Collect(maps.Keys(v.bodySchemas))
 	if v.body != nil {
 		all = append(all, "application/json")
 	}

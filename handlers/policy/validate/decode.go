@@ -60,9 +60,9 @@ func (d *decoder) addViolation(problem string) {
 	d.violations = append(d.violations, violation{resource.MemberField(d.part, d.name), problem})
 }
 
-// dropAllowedEmpty removes the violations of fields that are empty and have allow_empty. It returns nil if none are
-// left.
-func (d *decoder) dropAllowedEmpty(violations []violation) []violation {
+// dropAllowedEmptyViolations removes the violations of fields that are empty and have allow_empty. It returns nil if
+// none are left.
+func (d *decoder) dropAllowedEmptyViolations(violations []violation) []violation {
 	violations = slices.DeleteFunc(violations, func(v violation) bool {
 		return slices.Contains(d.emptyFields, v.Field)
 	})
@@ -205,7 +205,7 @@ func (d *decoder) decodeTree(t *fieldTree, s *shape) any {
 	}
 
 	list := []any{}
-	itemShape := s.items()
+	itemShape := s.itemShapeFunc()
 	for _, key := range keys {
 		child := t.children[key]
 		if key != "" || child.children != nil {
@@ -304,7 +304,7 @@ func (d *decoder) decodeValues(texts []string, s *shape) any {
 	}
 
 	list := make([]any, len(texts))
-	itemShape := s.items()
+	itemShape := s.itemShapeFunc()
 	for i, text := range texts {
 		item := itemShape(i)
 		if len(texts) == 1 && d.takesJSON(item) && strings.HasPrefix(strings.TrimSpace(text), "[") {

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// alternativesKeyword returns the keyword that lists the subtypes of a schema.
-func alternativesKeyword(schema object) string {
+// subtypesKeywordOf returns the keyword that lists the subtypes of a schema.
+func subtypesKeywordOf(schema object) string {
 	if schema["oneOf"] != nil {
 		return "oneOf"
 	}
@@ -42,7 +42,7 @@ func (t *translator) subtypesOf(ref string) map[string]bool {
 
 	schema := objectOf(resolveRef(t.root, ref))
 	subtypes := slices.Collect(maps.Values(mappingOf(schema)))
-	for _, alternative := range listOf(schema[alternativesKeyword(schema)]) {
+	for _, alternative := range listOf(schema[subtypesKeywordOf(schema)]) {
 		subtypes = slices.AppendSeq(subtypes, maps.Keys(t.collectInclusions(alternative).refs))
 	}
 
@@ -69,7 +69,7 @@ func (t *translator) translateDiscriminator(source object, within scope) any {
 	mapping := mappingOf(source)
 	schemasByValue := map[string][]any{}
 	for _, value := range slices.Sorted(maps.Keys(mapping)) {
-		if mapping[value] == within.owner {
+		if mapping[value] == within.ownerRef {
 			// A base type may name itself. Its schema applies to the object already, so nothing more is checked.
 			schemasByValue[value] = []any{true}
 			continue
@@ -78,7 +78,7 @@ func (t *translator) translateDiscriminator(source object, within scope) any {
 		schemasByValue[value] = []any{object{"$ref": t.translateRef(mapping[value], asBaseType, within.readOnly)}}
 	}
 
-	alternatives := listOf(source[alternativesKeyword(source)])
+	alternatives := listOf(source[subtypesKeywordOf(source)])
 	within.inAlternative = true
 	translated := t.translateList(alternatives, within)
 	var unselected []any // the alternatives that no value selects

@@ -27,8 +27,8 @@ const maxParts = 10_000
 
 func isForm(media string) bool { return media == urlEncoded || media == multipartForm }
 
-// checkEncoded checks a query or a URL-encoded form. noun names it in messages.
-func (s *partSchema) checkEncoded(encoded, noun string) (violations []violation) {
+// checkURLEncoded checks a query or a URL-encoded form. noun names it in messages.
+func (s *partSchema) checkURLEncoded(encoded, noun string) (violations []violation) {
 	fields, err := url.ParseQuery(s.escapeReserved(encoded))
 	if err != nil {
 		violations = append(violations, violation{Field: s.part, Problem: "must be a valid " + noun})
@@ -49,7 +49,7 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 	var regrouped map[string][]string   // nil until a field is read differently
 	var styles map[string]serialization // a copy of s.styles that goes with regrouped
 	for key, texts := range fields {
-		normalized := request.BracketName(key)
+		normalized := request.NormalizeBrackets(key)
 		baseName, _, _ := strings.Cut(normalized, "[") // a for a[b]
 		// extendsMember is set for an undeclared key such as b[], where b is a member of an exploded object.
 		extendsMember := key != baseName && s.properties[baseName] == nil && s.isExplodedMember(baseName) &&
@@ -173,12 +173,12 @@ func (s *partSchema) isFile(name string) bool {
 	prop := s.property(name)
 
 	// A name such as a[b] leads into the declared field a.
-	keys := strings.SplitN(request.BracketName(name), "[", maxBrackets)
+	keys := strings.SplitN(request.NormalizeBrackets(name), "[", maxBrackets)
 	if s.properties[name] == nil && s.properties[keys[0]] != nil {
 		prop = s.properties[keys[0]]
 		for _, key := range keys[1:] {
 			if prop.allowsType("array") {
-				prop = prop.items()(0) // the shape of the first item
+				prop = prop.itemShapeFunc()(0) // the shape of the first item
 			} else {
 				prop = prop.property(strings.TrimSuffix(key, "]"))
 			}
@@ -186,7 +186,7 @@ func (s *partSchema) isFile(name string) bool {
 	}
 
 	if prop.allowsType("array") {
-		prop = prop.items()(0) // the shape of the first item
+		prop = prop.itemShapeFunc()(0) // the shape of the first item
 	}
 	if prop.isBinary {
 		return true

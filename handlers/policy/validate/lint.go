@@ -15,7 +15,7 @@ func (v *Validate) Lint(where policy.LintContext) []string { return v.Findings(w
 // Findings returns the warnings of Lint with their rules.
 func (v *Validate) Findings(policy.LintContext) lint.Findings {
 	step := lint.Validate{
-		Nesting: slices.Concat(mapKeywords, schemaKeywords), OpenAPI: v.OpenAPI,
+		SubschemaKeywords: slices.Concat(keywordsWithSchemaMaps, keywordsWithSubschemas), OpenAPI: v.OpenAPI,
 		HasBodySchema: v.Body != nil || len(v.Content) > 0, HasBodyOptions: v.MaxBody != 0 || v.OptionalBody,
 	}
 

@@ -36,7 +36,7 @@ type refContext struct {
 
 // scope is the context in which a subschema is translated.
 type scope struct {
-	owner         string   // the $ref of the definition being translated, or "" if the subschema is for a nested value
+	ownerRef      string   // the $ref of the definition being translated, or "" if the subschema is for a nested value
 	asBaseType    bool     // a subtype inherits from the schema, so it must not select a subtype again
 	inAlternative bool     // whether the subschema is below a keyword such as oneOf, so that the owner may not include it
 	readOnly      []string // the properties that need not be present
@@ -51,7 +51,7 @@ func translateOpenAPI(root any) (any, error) {
 		inclusionsByRef: map[string]inclusions{},
 		subtypes:        map[string]map[string]bool{},
 	}
-	translated := t.translateSchema(root, scope{owner: "#"})
+	translated := t.translateSchema(root, scope{ownerRef: "#"})
 	if node, ok := translated.(object); ok && len(t.defs) > 0 {
 		node["$defs"] = t.defs
 	}
@@ -89,7 +89,7 @@ func (t *translator) translateSchema(schema any, in scope) any {
 			// A definition is translated when a $ref refers to it. nullable and discriminator are translated after the
 			// loop.
 		case (keyword == "oneOf" || keyword == "anyOf") && (asBaseType || source["discriminator"] != nil) &&
-			keyword == alternativesKeyword(source):
+			keyword == subtypesKeywordOf(source):
 			// The list of subtypes is left to translateDiscriminator, and is dropped from a base type.
 		case keyword == "$dynamicRef", keyword == "$recursiveRef":
 			t.err = cmp.Or(t.err, fmt.Errorf("cannot have %s with openapi: true; use $ref", keyword))
@@ -97,8 +97,8 @@ func (t *translator) translateSchema(schema any, in scope) any {
 			ref, _ := value.(string)
 			// If the target is the owner, or includes it, the owner would include itself. That adds nothing, so the
 			// reference is dropped, unless it is only one alternative.
-			if ref != in.owner && (in.inAlternative || !t.inclusionsOfRef(ref).refs[in.owner]) {
-				ownerInheritsFromTarget := t.subtypesOf(ref)[in.owner]
+			if ref != in.ownerRef && (in.inAlternative || !t.inclusionsOfRef(ref).refs[in.ownerRef]) {
+				ownerInheritsFromTarget := t.subtypesOf(ref)[in.ownerRef]
 				result[keyword] = t.translateRef(ref, ownerInheritsFromTarget, in.readOnly)
 			}
 		case keyword == "$id", keyword == "$anchor", keyword == "$dynamicAnchor":
@@ -107,15 +107,15 @@ func (t *translator) translateSchema(schema any, in scope) any {
 			result[keyword] = slices.DeleteFunc(slices.Clone(listOf(value)), func(name any) bool {
 				return slices.Contains(in.readOnly, fmt.Sprint(name))
 			})
-		case slices.Contains(mapKeywords, keyword):
+		case slices.Contains(keywordsWithSchemaMaps, keyword):
 			members := object{}
 			for _, name := range slices.Sorted(maps.Keys(objectOf(value))) {
 				members[name] = t.translateSchema(objectOf(value)[name], inner)
 			}
 			result[keyword] = members
-		case slices.Contains(schemaKeywords, keyword) && listOf(value) != nil:
+		case slices.Contains(keywordsWithSubschemas, keyword) && listOf(value) != nil:
 			result[keyword] = t.translateList(listOf(value), inner)
-		case slices.Contains(schemaKeywords, keyword):
+		case slices.Contains(keywordsWithSubschemas, keyword):
 			result[keyword] = t.translateSchema(value, inner)
 		default:
 			result[keyword] = value
@@ -167,7 +167,7 @@ func (t *translator) translateRef(ref string, asBaseType bool, readOnly []string
 	if !ok {
 		name = strconv.Itoa(len(t.names))
 		t.names[key] = name // before the translation, so that a recursive reference finds it
-		t.defs[name] = t.translateSchema(target, scope{owner: ref, asBaseType: asBaseType, readOnly: readOnly})
+		t.defs[name] = t.translateSchema(target, scope{ownerRef: ref, asBaseType: asBaseType, readOnly: readOnly})
 	}
 	return "#/$defs/" + name
 }

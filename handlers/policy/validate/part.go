@@ -124,7 +124,7 @@ func (s *partSchema) checkFields(fields map[string][]string) []violation {
 		return asTyped.violations
 	}
 
-	violations := asTyped.dropAllowedEmpty(s.check(asTyped.data))
+	violations := asTyped.dropAllowedEmptyViolations(s.check(asTyped.data))
 	if violations == nil {
 		return nil
 	}
@@ -140,7 +140,7 @@ func (s *partSchema) checkFields(fields map[string][]string) []violation {
 		})
 	})
 	if asStrings.violations == nil && !bytes.Equal(asTyped.data, asStrings.data) &&
-		asStrings.dropAllowedEmpty(s.check(asStrings.data)) == nil {
+		asStrings.dropAllowedEmptyViolations(s.check(asStrings.data)) == nil {
 		return nil
 	}
 	return violations

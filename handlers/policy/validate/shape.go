@@ -136,8 +136,8 @@ func (s *shape) property(name string) *shape {
 	return newShape(s.root, declared...)
 }
 
-// items returns a function that gives the shape of each item of an array.
-func (s *shape) items() func(index int) *shape {
+// itemShapeFunc returns a function that gives the shape of each item of an array.
+func (s *shape) itemShapeFunc() func(index int) *shape {
 	var itemSchemas []any
 	var schemasByPosition [][]any
 	for _, node := range s.nodes {

@@ -44,7 +44,7 @@ func (v *Validate) provisionStyles() error {
 		"path": {v.path}, "headers": {v.headers}, "cookies": {v.cookies}, "query": {v.query},
 	}
 	// Of the bodies, only forms have styles.
-	for media, s := range v.content {
+	for media, s := range v.bodySchemas {
 		if !isJSON(media) {
 			schemasByPart["body"] = append(schemasByPart["body"], s)
 		}
@@ -76,7 +76,7 @@ func (v *Validate) provisionStyles() error {
 
 		style.Style = cmp.Or(style.Style, allowedStyles[0]) // the first is the default
 		if !slices.Contains(allowedStyles, style.Style) {
-			hint := resource.Hint(style.Style, "the styles are", allowedStyles)
+			hint := resource.SuggestionSuffix(style.Style, "the styles are", allowedStyles)
 			errs = append(
 				errs,
 				errors.New(

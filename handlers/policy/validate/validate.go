@@ -70,7 +70,7 @@ type Validate struct {
 
 	env                                 *policy.Env
 	body, query, headers, cookies, path *partSchema
-	content                             map[string]*partSchema // by lowercase media range; nil accepts a body unread
+	bodySchemas                         map[string]*partSchema // by lowercase media range; nil accepts a body unread
 	minFeatureLevel                     int                    // what a node must support to load these options
 }
 
@@ -161,7 +161,7 @@ func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyh
 		violations = v.path.checkFields(v.path.pathParamsOf(r))
 	}
 	if v.query != nil {
-		violations = append(violations, v.query.checkEncoded(r.URL.RawQuery, "query")...)
+		violations = append(violations, v.query.checkURLEncoded(r.URL.RawQuery, "query")...)
 	}
 	if v.headers != nil {
 		request.StateOf(r).MarkUncacheable() // the outcome depends on more than the URL, so caches must not share it
@@ -172,7 +172,7 @@ func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyh
 		violations = append(violations, v.cookies.checkFields(cookiesOf(r))...)
 	}
 
-	if v.body != nil || len(v.content) > 0 {
+	if v.body != nil || len(v.bodySchemas) > 0 {
 		bodyStatus, bodyViolations, err := v.checkBody(r)
 		if err != nil {
 			return err

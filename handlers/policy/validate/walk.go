@@ -6,15 +6,15 @@ import (
 	"slices"
 )
 
-// The keywords of JSON Schema, drafts 4 to 2020-12, that hold subschemas. Those in schemaKeywords hold one or a list,
-// and those in mapKeywords hold an object of them.
+// The keywords of JSON Schema, drafts 4 to 2020-12, that hold subschemas. Those in keywordsWithSubschemas hold one or a
+// list, and those in keywordsWithSchemaMaps hold an object of them.
 var (
-	schemaKeywords = []string{
+	keywordsWithSubschemas = []string{
 		"allOf", "anyOf", "oneOf", "not", "if", "then", "else", "items",
 		"prefixItems", "additionalItems", "unevaluatedItems", "contains", "additionalProperties",
 		"unevaluatedProperties", "propertyNames", "contentSchema",
 	}
-	mapKeywords = []string{
+	keywordsWithSchemaMaps = []string{
 		"properties", "patternProperties", "dependentSchemas", "dependencies", "$defs", "definitions",
 	}
 )
@@ -35,11 +35,11 @@ func walkSchema(path string, data json.RawMessage, visit func(path string, keywo
 		case map[string]any:
 			visit(path, node)
 			for keyword, value := range node {
-				if members, ok := value.(map[string]any); ok && slices.Contains(mapKeywords, keyword) {
+				if members, ok := value.(map[string]any); ok && slices.Contains(keywordsWithSchemaMaps, keyword) {
 					for name, member := range members {
 						walk(path+"."+keyword+"."+name, member)
 					}
-				} else if slices.Contains(schemaKeywords, keyword) {
+				} else if slices.Contains(keywordsWithSubschemas, keyword) {
 					walk(path+"."+keyword, value)
 				}
 			}

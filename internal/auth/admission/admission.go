@@ -41,10 +41,10 @@ type Step struct {
 	NeedsAdmission   bool // it serves or copies admitted requests
 	MayReachUpstream bool // it may reach an upstream by itself
 	Public           bool // the user lets it respond before the guards
-	GuardAhead       bool // a later step is a guard
+	LaterStepIsGuard bool // a later step is a guard
 	GuardPending     bool // this step or a later one is a guard that every request meets
 	Gated            bool // under strictGuards, its responses need a gate, or open that of an earlier step
-	Exempt           bool // strictGuards allows its own responses
+	MayAlwaysRespond bool // strictGuards allows its own responses
 }
 
 // Decision says what to do with a step that applies to a request.
@@ -71,9 +71,9 @@ func (s *State) BeginRoute() { s.accepted = false }
 
 // BeginStep reports that the request has reached a step, and returns what to do if the step's condition holds.
 func (s *State) BeginStep(route Route, step Step) Decision {
-	denied := s.Denied(route)
+	denied := s.LacksRequiredGuard(route)
 	s.current = step.Kind
-	s.guardAhead = step.GuardAhead || denied
+	s.guardAhead = step.LaterStepIsGuard || denied
 	s.withheld = route.StrictGuards && (step.GuardPending || denied)
 
 	switch {
@@ -95,7 +95,7 @@ func (s *State) Accept() { s.accepted = true }
 func (s *State) MarkGuardsUnknown() { s.current = Guard }
 
 // EndSteps reports that no step remains in the chain. The chain of a service that a hook has chosen may still follow.
-func (s *State) EndSteps(route Route) { s.withheld = route.StrictGuards && s.Denied(route) }
+func (s *State) EndSteps(route Route) { s.withheld = route.StrictGuards && s.LacksRequiredGuard(route) }
 
 // LeaveChain reports that no other chain follows. Only the checks that policies have deferred remain, such as budgets.
 func (s *State) LeaveChain() {
@@ -111,14 +111,14 @@ func (s *State) BeginHooks(guard bool) {
 	}
 }
 
-// EndChecks reports that a module's hooks, or all steps, have let the request continue.
-func (s *State) EndChecks() { s.current = Responder }
+// MarkChecksPassed reports that a module's hooks, or all steps, have let the request continue.
+func (s *State) MarkChecksPassed() { s.current = Responder }
 
 // BeginHandler reports that a requestHandler responds, so that no request reaches the guards after it.
 func (s *State) BeginHandler() { s.guardAhead = false }
 
-// Denied reports whether denyByDefault keeps the request from being served.
-func (s *State) Denied(route Route) bool { return route.NeedsGuard && !s.accepted }
+// LacksRequiredGuard reports whether denyByDefault keeps the request from being served.
+func (s *State) LacksRequiredGuard(route Route) bool { return route.NeedsGuard && !s.accepted }
 
 // MaySend reports whether strictGuards lets a response pass the gate of a step. Once an exempt step has responded, the
 // gates of earlier steps are open too.
@@ -126,7 +126,7 @@ func (s *State) MaySend(step Step, status int) bool {
 	if !isSuccess(status) {
 		return true
 	}
-	if step.Exempt {
+	if step.MayAlwaysRespond {
 		s.withheld = false
 	}
 	return !s.withheld

@@ -28,7 +28,7 @@ func TestVerdicts(t *testing.T) {
 		"public directive": {deny, Step{MayReachUpstream: true, Public: true}, Run, Run},
 		"module":           {both, Step{Gated: true}, RunGated, Run},
 		"between guards":   {strict, Step{Gated: true, GuardPending: true}, RunGated, RunGated},
-		"no guard pending": {strict, Step{Gated: true, GuardAhead: true}, Run, Run},
+		"no guard pending": {strict, Step{Gated: true, LaterStepIsGuard: true}, Run, Run},
 	} {
 		var s State
 		got := []Decision{s.BeginStep(c.route, c.step)}
@@ -52,8 +52,8 @@ func TestGates(t *testing.T) {
 		"all guards skipped": {func(s *State) { s.EndSteps(route) }, failures},
 		"second guard":       {func(s *State) { s.Accept(); s.BeginStep(route, Step{GuardPending: true}) }, failures},
 		"accepted":           {func(s *State) { s.Accept(); s.EndSteps(route) }, statuses},
-		"exempt success":     {func(s *State) { s.MaySend(Step{Exempt: true}, 200) }, statuses},
-		"exempt failure":     {func(s *State) { s.MaySend(Step{Exempt: true}, 401) }, failures},
+		"exempt success":     {func(s *State) { s.MaySend(Step{MayAlwaysRespond: true}, 200) }, statuses},
+		"exempt failure":     {func(s *State) { s.MaySend(Step{MayAlwaysRespond: true}, 401) }, failures},
 	} {
 		var s State
 		step := Step{Gated: true, GuardPending: true}
@@ -67,12 +67,12 @@ func TestGates(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	failures, clientErrors, denials := statuses[2:], statuses[4:8], statuses[5:8]
-	beforeGuard := func(s *State) { s.BeginStep(Route{}, Step{GuardAhead: true}) }
+	beforeGuard := func(s *State) { s.BeginStep(Route{}, Step{LaterStepIsGuard: true}) }
 	for name, c := range map[string]struct {
 		events            func(*State)
 		responses, errors []int
 	}{
-		"upstream":       {func(s *State) { s.LeaveChain(); s.EndChecks() }, nil, denials},
+		"upstream":       {func(s *State) { s.LeaveChain(); s.MarkChecksPassed() }, nil, denials},
 		"module":         {func(s *State) { s.BeginHooks(false) }, denials, denials},
 		"guard module":   {func(s *State) { s.BeginHooks(true) }, failures, failures},
 		"policy":         {func(s *State) { s.BeginStep(Route{}, Step{Kind: Policy}) }, clientErrors, clientErrors},

@@ -82,18 +82,18 @@ func (c Claims) OpaqueText(name string) string {
 	return fmt.Sprint(claim)
 }
 
-// GrantedValues returns the values that a claim grants: its [Claims.Members], without those keys of an object whose
+// GrantedValues returns the values that a claim grants: its [Claims.AsList], without those keys of an object whose
 // value is false or null.
 func (c Claims) GrantedValues(name string) []string {
 	object, isObject := c.Lookup(name).(map[string]any)
-	return slices.DeleteFunc(c.Members(name), func(key string) bool {
+	return slices.DeleteFunc(c.AsList(name), func(key string) bool {
 		return isObject && (object[key] == nil || object[key] == false)
 	})
 }
 
-// Members returns a claim as a list, for the operator `in` of conditions: the items of a list, the keys of an object,
+// AsList returns a claim as a list, for the operator `in` of conditions: the items of a list, the keys of an object,
 // the words of a scope, or else its one value.
-func (c Claims) Members(name string) (items []string) {
+func (c Claims) AsList(name string) (items []string) {
 	claim := c.Lookup(name)
 	if text, ok := claim.(string); ok && (name == "scope" || name == "scp") {
 		return strings.Split(text, " ")

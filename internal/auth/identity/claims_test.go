@@ -10,7 +10,7 @@ func TestFlagsInClaims(t *testing.T) {
 	if got := claims.GrantedValues("roles"); !slices.Equal(got, []string{"editor", "viewer"}) {
 		t.Errorf("the claim grants %v", got)
 	}
-	if got := claims.Members("roles"); len(got) != 4 {
+	if got := claims.AsList("roles"); len(got) != 4 {
 		t.Errorf("conditions see %v", got)
 	}
 }

@@ -92,7 +92,7 @@ func TestCacheRotatedKey(t *testing.T) {
 	}
 
 	publish(old, "1")
-	keys := NewRemote("", i.URL, NewIssuerClient(http.DefaultTransport))
+	keys := NewRemoteKeySet("", i.URL, NewIssuerClient(http.DefaultTransport))
 	rules := Rules{Keys: keys, Cache: NewCache()}
 	text := lasting(t, jose.JSONWebKey{Key: old, KeyID: "1"}, jose.ES256)
 	anonymous := lasting(t, old, jose.ES256)

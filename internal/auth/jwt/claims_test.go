@@ -52,7 +52,7 @@ func TestRegisteredClaims(t *testing.T) {
 
 func TestOtherIssuerFetchesNoKeys(t *testing.T) {
 	i := newIssuer(t)
-	rules := Rules{Keys: NewRemote("", i.URL, NewIssuerClient(http.DefaultTransport)), Issuer: i.URL}
+	rules := Rules{Keys: NewRemoteKeySet("", i.URL, NewIssuerClient(http.DefaultTransport)), Issuer: i.URL}
 	wantVerify(t, &rules, lasting(t, newKey(t), jose.ES256), "another issuer")
 	if n := i.asked.Load(); n != 0 {
 		t.Errorf("the keys were fetched %d times", n)

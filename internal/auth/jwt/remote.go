@@ -53,9 +53,9 @@ type publishedKey struct {
 	issuer string // set by Entra ID, whose multi-tenant key set includes keys of single tenants
 }
 
-// NewRemote returns the key set at a URL or, without one, the set that OpenID Connect discovery finds for an issuer.
-// It is fetched on first use.
-func NewRemote(address, issuer string, client *http.Client) *Remote {
+// NewRemoteKeySet returns the key set at a URL or, without one, the set that OpenID Connect discovery finds for an
+// issuer. It is fetched on first use.
+func NewRemoteKeySet(address, issuer string, client *http.Client) *Remote {
 	return &Remote{url: address, issuer: issuer, name: cmp.Or(issuer, address), client: client}
 }
 
@@ -87,7 +87,7 @@ func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // keys are used until a refresh succeeds.
 func (s *Remote) find(ctx context.Context, id, algorithm string, accept func(key any) bool) (any, error) {
 	found, fetchedAt := s.findCached(id, algorithm, accept)
-	if run := rehearsal.Of(ctx); run != nil { // a rehearsal sends no requests
+	if run := rehearsal.RunOf(ctx); run != nil { // a rehearsal sends no requests
 		if found == nil {
 			run.MarkUndecided("no cached key of " + redactURL(s.name) + " matches the token")
 		}
@@ -262,7 +262,7 @@ func (s *Remote) getJSON(ctx context.Context, address string, dst any) error {
 	if err != nil {
 		return err
 	}
-	if data, err = text.Decode(data); err == nil {
+	if data, err = text.DecodeToUTF8(data); err == nil {
 		err = json.Unmarshal(data, dst)
 	}
 	if err != nil {

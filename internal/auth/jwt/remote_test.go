@@ -32,7 +32,7 @@ func TestFetchErrorsHideCredentials(t *testing.T) {
 		"/%zz":     "invalid URL escape",
 	} {
 		address := "http://secret:secret@" + server.Listener.Addr().String() + path + "?key=secret"
-		_, err := NewRemote(address, "", server.Client()).fetch(t.Context())
+		_, err := NewRemoteKeySet(address, "", server.Client()).fetch(t.Context())
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: got %v, want %q without credentials", path, err, want)
 		}

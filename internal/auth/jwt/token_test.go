@@ -59,7 +59,7 @@ func TestKeysOfIssuer(t *testing.T) {
 	i := newIssuer(t)
 	first, second := newKey(t), newKey(t)
 	publish := func(keys ...jose.JSONWebKey) { i.keys.Store(&jose.JSONWebKeySet{Keys: keys}) }
-	keys := NewRemote("", i.URL, NewIssuerClient(http.DefaultTransport))
+	keys := NewRemoteKeySet("", i.URL, NewIssuerClient(http.DefaultTransport))
 	rules := Rules{Keys: keys, Issuer: i.URL}
 
 	check := func(key any, id, want string) {
@@ -120,7 +120,7 @@ func TestKeysOfIssuer(t *testing.T) {
 func TestForgedOnce(t *testing.T) {
 	i := newIssuer(t)
 	i.keys.Store(&jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: newKey(t).Public()}}})
-	keys := NewRemote("", i.URL, NewIssuerClient(http.DefaultTransport))
+	keys := NewRemoteKeySet("", i.URL, NewIssuerClient(http.DefaultTransport))
 	for range 3 {
 		checks := 0
 		found, err := keys.find(t.Context(), "", "ES256", func(any) bool { checks++; return false })

@@ -85,10 +85,10 @@ func Decode(data []byte, namespace string) ([]change.Change, error) {
 	for i, raw := range body.Operations {
 		c, err := decodeOperation(raw, namespace)
 		if err == nil {
-			if j, duplicate := firstIndex[c.Target()]; duplicate {
-				err = resource.Invalid("", "", "targets %s, as does operations[%d]", c.Target(), j)
+			if j, duplicate := firstIndex[c.TargetKey()]; duplicate {
+				err = resource.Invalid("", "", "targets %s, as does operations[%d]", c.TargetKey(), j)
 			} else {
-				firstIndex[c.Target()] = i
+				firstIndex[c.TargetKey()] = i
 			}
 		}
 		if err != nil {
@@ -149,7 +149,7 @@ func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, er
 	case !ok || kind.Name != op.Kind: // KindByName also finds other spellings
 		return c, resource.Invalid(
 			"kind", op.Kind, "is not a kind of resource%s",
-			resource.Hint(op.Kind, "the kinds are", resource.KindNames()),
+			resource.SuggestionSuffix(op.Kind, "the kinds are", resource.KindNames()),
 		)
 	case (op.Put == nil) == (op.Delete == nil):
 		return c, resource.Invalid("", "", "must have either put or delete")
@@ -164,7 +164,7 @@ func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, er
 	c.Increment = op.Increment
 	c.Adopt = op.Adopt
 	if op.Delete != nil {
-		c.Key, err = Key(kind, op.Delete, namespace)
+		c.Key, err = KeyFromFields(kind, op.Delete, namespace)
 		return c, prefixFields("delete", err)
 	}
 
@@ -185,8 +185,9 @@ func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, er
 	return c, err
 }
 
-// Key builds the key of a resource from the fields that identify it. A missing namespace defaults to the given one.
-func Key(kind *resource.Kind, fields map[string]string, namespace string) (resource.Key, error) {
+// KeyFromFields builds the key of a resource from the fields that identify it. A missing namespace defaults to the
+// given one.
+func KeyFromFields(kind *resource.Kind, fields map[string]string, namespace string) (resource.Key, error) {
 	var values []string
 	knownFieldCount := 0
 	for _, name := range kind.KeyFields() {
@@ -246,7 +247,7 @@ func AddOperationIndexes(err error, changes []change.Change) error {
 
 	indexOf := make(map[resource.Key]int, len(changes))
 	for i, c := range changes {
-		indexOf[c.Target()] = i
+		indexOf[c.TargetKey()] = i
 	}
 
 	located := make([]*resource.FieldError, len(fields))

@@ -34,7 +34,7 @@ func FuzzDecode(f *testing.F) {
 
 		seen := map[resource.Key]bool{}
 		for _, c := range changes {
-			key := c.Target()
+			key := c.TargetKey()
 			kind, ok := resource.KindByName(key.Kind)
 			if !ok || seen[key] {
 				t.Fatalf("%q has %s, again: %t", data, key, seen[key])

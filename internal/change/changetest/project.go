@@ -100,7 +100,7 @@ func Contents(tb testing.TB, db *state.DB) map[resource.Key]string {
 	tb.Helper()
 	all := map[resource.Key]string{}
 	if err := db.View(func(r *state.Reader) error {
-		for _, kind := range resource.All {
+		for _, kind := range resource.AllKinds {
 			for rec, err := range r.List(kind.Name, "") {
 				if err != nil {
 					return err

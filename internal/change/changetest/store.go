@@ -80,7 +80,7 @@ func (s *Store) Apply(cmd state.Command) (outcome state.Outcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// A large command takes several log entries, and the last one has its outcome.
-	for _, part := range state.Split(data) {
+	for _, part := range state.SplitIntoEntries(data) {
 		s.index++
 		outcome = s.db.Apply([]state.Entry{{Index: s.index, Term: 1, Data: part}})[0]
 	}

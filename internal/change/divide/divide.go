@@ -35,21 +35,22 @@ type Op struct {
 	// Displaces are the stored resources that conflict with Put, such as the same route under its former name. If the
 	// change deletes them, it does so in the same batch.
 	Displaces []resource.Key
-	// First moves a deletion before all puts, for callers that cannot find out what those displace.
-	First bool
+	// GoesBeforePuts moves a deletion before all puts, for callers that cannot find out what those displace.
+	GoesBeforePuts bool
 }
 
 // Batch is one transaction. It refers to operations by their indexes in the argument of [Limits.Split].
 type Batch struct {
-	// Ops are the operations to apply. They depend only on each other and on those of earlier batches.
-	Ops []int
-	// DryRun are the operations with which to validate the batch before any batch is applied. It adds what Ops need
-	// from earlier batches, and omits the deletion of resources that may be in use until those are applied.
-	DryRun []int
+	// OpIndexes are the operations to apply. They depend only on each other and on those of earlier batches.
+	OpIndexes []int
+	// DryRunIndexes are the operations with which to validate the batch before any batch is applied. It adds what
+	// OpIndexes need from earlier batches, and omits the deletion of resources that may be in use until those are
+	// applied.
+	DryRunIndexes []int
 }
 
-// Pick returns the items at some indexes.
-func Pick[T any](items []T, indexes []int) []T {
+// ItemsAt returns the items at some indexes.
+func ItemsAt[T any](items []T, indexes []int) []T {
 	picked := make([]T, len(indexes))
 	for i, n := range indexes {
 		picked[i] = items[n]
@@ -69,10 +70,10 @@ func (op Op) applyOrder() int {
 		routingPuts    = 2
 		bulkPuts       = 3 // and the following positions, one for each kind
 	)
-	lastPuts := bulkPuts + len(resource.All)
+	lastPuts := bulkPuts + len(resource.AllKinds)
 	deletions := lastPuts + 1
 
-	if op.First {
+	if op.GoesBeforePuts {
 		return firstDeletions
 	}
 	if op.Put == nil {
@@ -85,7 +86,7 @@ func (op Op) applyOrder() int {
 	case resource.StageFirst: // kinds that any resource may need
 		return firstPuts
 	case resource.StageBulk: // kinds with many resources, to which no earlier stage refers
-		return bulkPuts + slices.Index(resource.All, kind)
+		return bulkPuts + slices.Index(resource.AllKinds, kind)
 	case resource.StageLast:
 		return lastPuts
 	}
@@ -128,7 +129,7 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 			continue
 		}
 		group := d.withInseparable(i)
-		if !ops[i].First && !d.fitsLastBatch(group) { // such deletions all stay in the first batch
+		if !ops[i].GoesBeforePuts && !d.fitsLastBatch(group) { // such deletions all stay in the first batch
 			d.startBatch()
 		}
 		for _, member := range group {
@@ -138,7 +139,7 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 
 	// A single batch can be validated as it is.
 	if len(d.batches) == 1 {
-		d.batches[0].DryRun = slices.Sorted(slices.Values(sortedIndexes))
+		d.batches[0].DryRunIndexes = slices.Sorted(slices.Values(sortedIndexes))
 	}
 	return d.batches, nil
 }
@@ -156,7 +157,7 @@ func SplitObjects(objs []resource.Object) (groups [][]resource.Object, err error
 
 	batches, err := Limits{}.Split(ops)
 	for _, batch := range batches {
-		groups = append(groups, Pick(objs, batch.Ops))
+		groups = append(groups, ItemsAt(objs, batch.OpIndexes))
 	}
 	return groups, err
 }
@@ -231,12 +232,12 @@ func (d *divider) addToLastBatch(i int) {
 		d.inLastBatch[n] = true
 		d.lastBatchBytes += d.sizes[n]
 		// The dry run omits the deletion of a resource that may still be in use until earlier batches are applied.
-		if op := d.ops[n]; op.First || !slices.Contains(referencedKinds, op.Delete.Kind) {
-			last.DryRun = append(last.DryRun, n)
+		if op := d.ops[n]; op.GoesBeforePuts || !slices.Contains(referencedKinds, op.Delete.Kind) {
+			last.DryRunIndexes = append(last.DryRunIndexes, n)
 		}
 	}
 
-	last.Ops = append(last.Ops, i)
+	last.OpIndexes = append(last.OpIndexes, i)
 	d.assigned[i] = true
 }
 

@@ -52,7 +52,7 @@ func TestDivide(t *testing.T) {
 	sent := map[int]bool{}
 	for i, batch := range batches {
 		there, size := map[resource.Key]bool{}, 0
-		for _, n := range batch.DryRun {
+		for _, n := range batch.DryRunIndexes {
 			if obj := ops[n].Put; obj != nil {
 				data, err := resource.Encode(obj)
 				if err != nil {
@@ -65,13 +65,13 @@ func TestDivide(t *testing.T) {
 			t.Errorf("part %d has %d operations with %d bytes", i, len(there), size)
 		}
 
-		for _, n := range batch.DryRun {
-			if !sent[n] && !slices.Contains(batch.Ops, n) {
+		for _, n := range batch.DryRunIndexes {
+			if !sent[n] && !slices.Contains(batch.OpIndexes, n) {
 				t.Fatalf("part %d needs %s, which is not sent before", i, ops[n].Put.Key())
 			}
 		}
 
-		for _, n := range batch.Ops {
+		for _, n := range batch.OpIndexes {
 			sent[n] = true
 			if ops[n].Put == nil {
 				continue

@@ -7,10 +7,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// Differences returns the fields whose values a transaction has changed in one resource. For a created or deleted
+// ChangedFields returns the fields whose values a transaction has changed in one resource. For a created or deleted
 // resource, these are the fields that differ from an empty one. known is false if the history no longer has both
 // versions.
-func Differences(
+func ChangedFields(
 	r *state.Reader, rev state.Revision, compare resource.Comparer,
 ) (diffs []resource.Difference, known bool, err error) {
 	before, ok, err := decodeVersion(r, rev.Key, rev.Before)

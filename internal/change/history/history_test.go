@@ -74,7 +74,7 @@ func (w *world) contents() map[string]string {
 	w.Helper()
 	all := map[string]string{}
 	err := w.db().View(func(r *state.Reader) error {
-		for _, kind := range resource.All {
+		for _, kind := range resource.AllKinds {
 			for rec, err := range r.List(kind.Name, "") {
 				if err != nil {
 					return err
@@ -160,7 +160,7 @@ func TestRevertAll(t *testing.T) {
 				var changes []change.Change
 				for range 1 + rnd.IntN(4) {
 					c := some(rnd)
-					if !slices.ContainsFunc(changes, func(o change.Change) bool { return o.Target() == c.Target() }) {
+					if !slices.ContainsFunc(changes, func(o change.Change) bool { return o.TargetKey() == c.TargetKey() }) {
 						changes = append(changes, c)
 					}
 				}
@@ -274,7 +274,7 @@ func TestCredentialsStay(t *testing.T) {
 			return ""
 		}
 
-		c, err := w.RestoreChange(rec, state.Condition{})
+		c, err := w.ChangeToRestore(rec, state.Condition{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -295,7 +295,7 @@ func TestCredentialsStay(t *testing.T) {
 	}
 
 	for _, kind := range []string{"secret", "key", "token"} {
-		if !resource.MustKind(kind).Credential {
+		if !resource.MustKind(kind).IsCredential {
 			t.Errorf("%s is no credential", kind)
 		}
 	}

@@ -145,7 +145,7 @@ func liftedSuspensions(db *state.DB, inBackup map[resource.Key]bool) (warnings l
 
 // addsUsage reports whether a stored step can add to the usage report.
 func addsUsage(step gjson.Result) bool {
-	return step.Get("llm").Exists() || ratelimit.IsPeriod(step.Get("rate-limit.window").Str)
+	return step.Get("llm").Exists() || ratelimit.IsCalendarPeriod(step.Get("rate-limit.window").Str)
 }
 
 // grant is what a key or token allows.

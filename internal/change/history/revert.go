@@ -63,7 +63,7 @@ func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) 
 				"transaction %d restored a backup and cannot be reverted: restore another backup instead",
 				index,
 			)
-		case tx.Large:
+		case tx.OmitsOldData:
 			return resource.Errorf(
 				resource.Conflict,
 				"transaction %d cannot be reverted: the previous values were too large to keep",
@@ -77,8 +77,8 @@ func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) 
 				return err
 			}
 		}
-		if len(p.undecided) > 0 {
-			return errUndecided(index, p.undecided)
+		if len(p.undecidedCredentials) > 0 {
+			return errUndecided(index, p.undecidedCredentials)
 		}
 
 		if err := p.addDanglingReferenceProblems(); err != nil {
@@ -91,7 +91,7 @@ func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) 
 				resource.Conflict, "nothing to revert: %s", strings.Join(undo.Warnings.Messages(), "; "),
 			)
 		}
-		return p.err(fmt.Sprintf("transaction %d cannot be reverted", index))
+		return p.combinedError(fmt.Sprintf("transaction %d cannot be reverted", index))
 	})
 }
 
@@ -124,7 +124,7 @@ func (u *Undo) Changes(w *change.Writer) ([]change.Change, error) {
 		c := change.Change{Key: step.target.Key, If: step.cond}
 		if step.target.Data != nil { // otherwise the step is a deletion
 			var err error
-			if c, err = w.RestoreChange(step.target, step.cond); err != nil {
+			if c, err = w.ChangeToRestore(step.target, step.cond); err != nil {
 				return nil, err
 			}
 			// Unlike a revert, a rollback leaves an existing resource in its present project.
@@ -147,16 +147,16 @@ type planner struct {
 	lastChange map[resource.Key]*state.Transaction // a cache for [planner.describeLastChange]
 	problems   []string
 
-	credentials Credentials
-	undecided   []string // the credentials for which a choice is missing
+	credentials          Credentials
+	undecidedCredentials []string // the credentials for which a choice is missing
 }
 
 func (p *planner) addProblem(format string, args ...any) {
 	p.problems = append(p.problems, fmt.Sprintf(format, args...))
 }
 
-// err combines all problems into one error that starts with summary. It returns nil if there are none.
-func (p *planner) err(summary string) error {
+// combinedError combines all problems into one error that starts with summary. It returns nil if there are none.
+func (p *planner) combinedError(summary string) error {
 	if len(p.problems) == 0 {
 		return nil
 	}
@@ -176,7 +176,7 @@ func (p *planner) planRevertOf(rev state.Revision) error {
 	case currentContent == rev.Before:
 		return nil // it is undone already
 	case revivesCredential && p.credentials == "":
-		p.undecided = append(p.undecided, rev.Key.String())
+		p.undecidedCredentials = append(p.undecidedCredentials, rev.Key.String())
 		return nil
 	case revivesCredential && p.credentials == Keep:
 		outcome := "is left unchanged"
@@ -293,5 +293,5 @@ func (p *planner) describeLastChange(key resource.Key, hint string) string {
 // isCredential reports whether a resource is a secret, an API key or a token.
 func isCredential(key resource.Key) bool {
 	kind, ok := resource.KindByName(key.Kind)
-	return ok && kind.Credential
+	return ok && kind.IsCredential
 }

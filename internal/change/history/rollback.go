@@ -59,7 +59,7 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 				return err
 			}
 		}
-		return p.err(fmt.Sprintf("%s cannot be rolled back", key))
+		return p.combinedError(fmt.Sprintf("%s cannot be rolled back", key))
 	})
 }
 
@@ -116,7 +116,7 @@ func versionsOf(r *state.Reader, key resource.Key) (versions []resourceVersion, 
 				versions = append(versions, resourceVersion{version: tx.Index, content: rev.After})
 			}
 			if rev.Before.Exists() {
-				versions = append(versions, resourceVersion{version: rev.Version, content: rev.Before})
+				versions = append(versions, resourceVersion{version: rev.VersionBefore, content: rev.Before})
 			}
 		}
 	}

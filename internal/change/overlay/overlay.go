@@ -82,8 +82,8 @@ func CollectionOf(document resource.Key) resource.Key {
 	return resource.MustKind("collection").KeyOf(document.Namespace, document.Fields()["collection"])
 }
 
-// Changes reports whether the candidate changes a resource.
-func (o *Overlay) Changes(key resource.Key) bool {
+// HasChangeOf reports whether the candidate changes a resource.
+func (o *Overlay) HasChangeOf(key resource.Key) bool {
 	_, ok := o.changes[key]
 	return ok
 }
@@ -139,8 +139,10 @@ func (o *Overlay) View(mode ViewMode) *View { return &View{overlay: o, mode: mod
 
 type viewKey struct{}
 
-// With returns a context that has the view.
-func (v *View) With(ctx context.Context) context.Context { return context.WithValue(ctx, viewKey{}, v) }
+// AttachTo returns a context that has the view.
+func (v *View) AttachTo(ctx context.Context) context.Context {
+	return context.WithValue(ctx, viewKey{}, v)
+}
 
 // ViewOf returns the view of a request, or nil.
 func ViewOf(ctx context.Context) *View {
@@ -181,8 +183,8 @@ func (v *View) RecordUse(keys ...resource.Key) (changed bool) {
 	return changed
 }
 
-// Group identifies the requests that see the same resources, by the start of their candidate and their mode.
-func (v *View) Group() (time.Time, ViewMode) { return v.overlay.began, v.mode }
+// GroupKey identifies the requests that see the same resources, by the start of their candidate and their mode.
+func (v *View) GroupKey() (time.Time, ViewMode) { return v.overlay.began, v.mode }
 
 // ChangesData reports whether the candidate changes something that the modules of an unchanged route may read.
 func (v *View) ChangesData() bool { return v.overlay.changesData }

@@ -12,8 +12,8 @@ import (
 // DefaultAddress is where Caddy's admin endpoint listens by default.
 const DefaultAddress = "http://localhost:2019"
 
-// defaultPath is the path of the admin API if the address has none.
-const defaultPath = "/dgate"
+// defaultAdminPath is the path of the admin API if the address has none.
+const defaultAdminPath = "/dgate"
 
 // address is the parsed address of an admin API.
 type address struct {

@@ -55,16 +55,16 @@ func (o Operation) MarshalJSON() (data []byte, err error) {
 type Effects struct {
 	// Index is the index of the transaction, or of the state that a plan was made on.
 	Index uint64
-	// Each has the effect of each operation, in their order.
-	Each []adminapi.Effect
+	// PerOperation has the effect of each operation, in their order.
+	PerOperation []adminapi.Effect
 	// JSON is the data of the response, for output to programs.
 	JSON json.RawMessage
 	// Warnings are about operations that were accepted, but are probably not intended.
 	Warnings lint.Findings
-	// Drops describes what a planned undo drops from dgate/storage.
-	Drops []string
-	// ReadOnly is set for a plan that the token is not allowed to apply.
-	ReadOnly bool
+	// StorageDrops describes what a planned undo drops from dgate/storage.
+	StorageDrops []string
+	// TokenIsReadOnly is set for a plan that the token is not allowed to apply.
+	TokenIsReadOnly bool
 }
 
 // Apply performs the operations atomically.
@@ -83,9 +83,9 @@ func (c *Client) Compare(ctx context.Context, ops []Operation) (*Effects, error)
 	return c.postOperations(ctx, "compare", ops, url.Values{"dryRun": {"true"}})
 }
 
-// Unlisted returns the deletions that pruning a project would make: those of its resources that are not in listed.
-// Without a project, it returns the unlisted resources that came from files.
-func (c *Client) Unlisted(ctx context.Context, project string, listed iter.Seq[resource.Key]) (*Effects, error) {
+// FetchUnlistedMembers returns the deletions that pruning a project would make: those of its resources that are not in
+// listed. Without a project, it returns the unlisted resources that came from files.
+func (c *Client) FetchUnlistedMembers(ctx context.Context, project string, listed iter.Seq[resource.Key]) (*Effects, error) {
 	names := map[string]map[string][]string{} // by kind and namespace
 	for key := range listed {
 		if names[key.Kind] == nil {
@@ -101,8 +101,8 @@ func (c *Client) Unlisted(ctx context.Context, project string, listed iter.Seq[r
 	return effects, err
 }
 
-// IsUnsupportedEndpoint reports whether [Client.Compare] or [Client.Unlisted] failed because the server lacks the
-// endpoint.
+// IsUnsupportedEndpoint reports whether [Client.Compare] or [Client.FetchUnlistedMembers] failed because the server
+// lacks the endpoint.
 func IsUnsupportedEndpoint(err error) bool {
 	return err != nil && resource.CodeOf(err) == resource.NotFound
 }
@@ -120,7 +120,7 @@ func (c *Client) postOperations(
 		Query:  query,
 		JSON:   map[string]any{"operations": ops},
 	})
-	if err == nil && len(effects.Each) != len(ops) {
+	if err == nil && len(effects.PerOperation) != len(ops) {
 		err = unexpectedResponse(response)
 	}
 	return effects, err
@@ -138,8 +138,8 @@ func (c *Client) fetchEffects(ctx context.Context, call Call) (*Effects, *Respon
 		return nil, nil, unexpectedResponse(response)
 	}
 	return &Effects{
-		Index: data.Index, Each: data.Results, JSON: body.Data, Warnings: body.Warnings, ReadOnly: data.ReadOnly,
-		Drops: data.Drops,
+		Index: data.Index, PerOperation: data.Results, JSON: body.Data, Warnings: body.Warnings, TokenIsReadOnly: data.ReadOnly,
+		StorageDrops: data.Drops,
 	}, response, nil
 }
 

@@ -33,14 +33,14 @@ type Options struct {
 	Address string
 	// IsOriginalDGate is true for the original DGate, whose API is not below /dgate, and whose responses do not
 	// identify it.
-	Original bool
+	IsOriginalDGate bool
 
 	// User and Password are sent with basic authentication, unless User is empty. They override those in the address.
 	User, Password string
 	// Token is sent as a bearer token, unless it is empty. It wins over User.
 	Token string
 	// FollowRedirects enables redirects. Credentials are sent only to the origin of Address.
-	Follow bool
+	FollowRedirects bool
 
 	// Version is part of the User-Agent.
 	Version string
@@ -53,8 +53,8 @@ type Options struct {
 
 	// Trace, if set, is called with every exchange, redirects included.
 	Trace func(Exchange)
-	// Findings says which warnings make the server reject a change.
-	Findings lint.Options
+	// WarningOptions says which warnings make the server reject a change.
+	WarningOptions lint.Options
 	// Warn, if set, receives the warnings of calls that do not return them.
 	Warn func(...lint.Finding)
 }
@@ -80,8 +80,8 @@ type Client struct {
 
 // New makes a client. It does not connect yet.
 func New(options Options) (*Client, error) {
-	path := defaultPath
-	if options.Original {
+	path := defaultAdminPath
+	if options.IsOriginalDGate {
 		path = ""
 	}
 	addr, err := parseAddress(options.Address, path)
@@ -117,8 +117,9 @@ func New(options Options) (*Client, error) {
 	}}, nil
 }
 
-// Untraced returns a copy of the client that does not trace, for auxiliary requests that the user did not ask for.
-func (c *Client) Untraced() *Client {
+// WithoutTracing returns a copy of the client that does not trace, for auxiliary requests that the user did not ask
+// for.
+func (c *Client) WithoutTracing() *Client {
 	untraced := *c
 	untraced.options.Trace = nil
 	return &untraced
@@ -256,7 +257,7 @@ func (c *Client) send(client *http.Client, req *http.Request) (*http.Response, e
 
 // responseError returns an error if the response has an error status, or is not from the admin API.
 func (c *Client) responseError(resp *http.Response, body []byte, target *url.URL) error {
-	notDGate := resp.Header.Get(indexHeader) == "" && !c.options.Original
+	notDGate := resp.Header.Get(indexHeader) == "" && !c.options.IsOriginalDGate
 	switch {
 	case resp.StatusCode >= 400:
 		apiErr := parseError(resp.StatusCode, resp.Header.Get("Content-Type"), body)
@@ -285,7 +286,7 @@ func (c *Client) newRequest(
 	))
 	// Tell the server that this client understands the JSON member that distinguishes a route's explicit
 	// preserveHost=false from an unset one.
-	req.Header.Set("X-DGate-Accept", resource.HostMarker)
+	req.Header.Set("X-DGate-Accept", resource.PreserveHostMarker)
 	if c.options.Unattended {
 		req.Header.Set("X-DGate-Unattended", "true")
 	}
@@ -313,7 +314,7 @@ func (c *Client) addCredentials(req *http.Request) {
 
 // redirectTarget returns the target of a redirect response, or an error if the client must not follow it.
 func (c *Client) redirectTarget(method string, from *url.URL, resp *http.Response) (*url.URL, error) {
-	if !c.options.Follow {
+	if !c.options.FollowRedirects {
 		return nil, ErrRedirect
 	}
 
@@ -340,7 +341,7 @@ func sameOrigin(a, b *url.URL) bool { return a.Scheme == b.Scheme && a.Host == b
 
 // withConnectionHint adds advice to an error if the connection could not be opened.
 func (c *Client) withConnectionHint(err error) error {
-	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" && !c.options.Original {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" && !c.options.IsOriginalDGate {
 		return fmt.Errorf("%w (is Caddy running? Set its admin address with --admin or DGATE_ADMIN_API)", err)
 	}
 	return err

@@ -52,7 +52,7 @@ func TestAddress(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			got, err := parseAddress(tt.in, defaultPath)
+			got, err := parseAddress(tt.in, defaultAdminPath)
 			if err != nil {
 				if err.Error() != tt.err {
 					t.Fatalf("error %q, want %q", err, tt.err)
@@ -67,7 +67,7 @@ func TestAddress(t *testing.T) {
 }
 
 func TestSegmentsStaySegments(t *testing.T) {
-	addr, err := parseAddress("http://a/dgate", defaultPath)
+	addr, err := parseAddress("http://a/dgate", defaultAdminPath)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +140,7 @@ func TestRequests(t *testing.T) {
 		},
 		"create only": {
 			func(ctx context.Context, c *Client) error {
-				_, err := c.Put(ctx, key, []byte(`{}`), Condition{Absent: true})
+				_, err := c.Put(ctx, key, []byte(`{}`), Condition{MustBeAbsent: true})
 				return err
 			}, request{Method: "PUT", Path: "/dgate/api/v1/service/ns1/s", Body: `{}`, IfNoneMatch: "*"},
 		},
@@ -334,7 +334,7 @@ func TestRedirects(t *testing.T) {
 			var lines int
 
 			c := newClient(t, Options{
-				Address: from.URL, User: "me", Password: "secret", Follow: tt.follow, Trace: func(Exchange) { lines++ },
+				Address: from.URL, User: "me", Password: "secret", FollowRedirects: tt.follow, Trace: func(Exchange) { lines++ },
 			})
 			_, err := c.Do(t.Context(), Call{Method: tt.method, Path: []string{"x"}, Body: []byte(`{"a":1}`)})
 			if tt.want != "" {
@@ -365,7 +365,7 @@ func TestRedirectsInACircle(t *testing.T) {
 	defer srv.Close()
 
 	_, err := newClient(t, Options{
-		Address: strings.Replace(srv.URL, "://", "://u:p@", 1), Follow: true,
+		Address: strings.Replace(srv.URL, "://", "://u:p@", 1), FollowRedirects: true,
 	}).Get(t.Context(), resource.Key{Kind: "namespace", Name: "a"})
 	if err == nil || err.Error() != "stopped after 10 redirects" {
 		t.Errorf("%v", err)
@@ -426,7 +426,7 @@ func TestToken(t *testing.T) {
 	away := httptest.NewServer(http.RedirectHandler(target.URL, http.StatusTemporaryRedirect))
 	defer away.Close()
 	if _, err := newClient(t, Options{
-		Address: away.URL, Token: "s3same", Follow: true,
+		Address: away.URL, Token: "s3same", FollowRedirects: true,
 	}).Do(t.Context(), Call{Method: "GET"}); err != nil {
 		t.Fatal(err)
 	}

@@ -13,10 +13,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// WithStrictness returns a client with other [Options.Findings].
+// WithStrictness returns a client with other [Options.WarningOptions].
 func (c *Client) WithStrictness(findings lint.Options) *Client {
 	other := *c
-	other.options.Findings = findings
+	other.options.WarningOptions = findings
 	return &other
 }
 
@@ -26,7 +26,7 @@ func (c *Client) CheckUnattended(ctx context.Context) error {
 	if !c.options.Unattended {
 		return nil
 	}
-	response, err := c.Untraced().Do(ctx, Get(nil, "access"))
+	response, err := c.WithoutTracing().Do(ctx, Get(nil, "access"))
 	if err == nil && response.Header.Get("X-DGate-Unattended") == "" {
 		return errors.New("this server is too old for deploy: upgrade it, or use apply")
 	}
@@ -38,13 +38,13 @@ func (c *Client) CheckUnattended(ctx context.Context) error {
 // older one would ignore the parameters and store the change. A dry run does not get the parameters, so that it still
 // returns its plan and warnings.
 func (c *Client) negotiateStrictQuery(ctx context.Context, query url.Values) (url.Values, error) {
-	options := c.options.Findings
+	options := c.options.WarningOptions
 	if options.Strictness == lint.Lenient {
 		return query, nil // the command filters out ignored warnings itself
 	}
 
 	strictParams := url.Values{"strict": {"true"}}
-	response, err := c.Untraced().Do(ctx, Call{Method: http.MethodGet, Path: []string{"access"}, Query: strictParams})
+	response, err := c.WithoutTracing().Do(ctx, Call{Method: http.MethodGet, Path: []string{"access"}, Query: strictParams})
 	switch {
 	case err != nil:
 		return nil, err

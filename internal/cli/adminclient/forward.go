@@ -8,17 +8,17 @@ import (
 	"strings"
 )
 
-// Forward returns a handler that proxies requests under /dgate to the server. It adds the client's credentials unless a
-// request has its own. It removes the headers by which the server detects cross-site requests, so the caller must
-// itself ensure that requests come from its own page.
-func (c *Client) Forward(errorLog *log.Logger) http.Handler {
+// ProxyHandler returns a handler that proxies requests under /dgate to the server. It adds the client's credentials
+// unless a request has its own. It removes the headers by which the server detects cross-site requests, so the caller
+// must itself ensure that requests come from its own page.
+func (c *Client) ProxyHandler(errorLog *log.Logger) http.Handler {
 	return &httputil.ReverseProxy{
 		Transport:     c.http.Transport,
 		FlushInterval: -1, // flush after each write
 		ErrorLog:      errorLog,
 		Rewrite: func(r *httputil.ProxyRequest) {
 			// The server's own base path takes the place of /dgate.
-			escapedPath := c.address.base.EscapedPath() + strings.TrimPrefix(r.In.URL.EscapedPath(), defaultPath)
+			escapedPath := c.address.base.EscapedPath() + strings.TrimPrefix(r.In.URL.EscapedPath(), defaultAdminPath)
 			r.Out.URL = &url.URL{Scheme: c.address.base.Scheme, Host: c.address.base.Host, RawQuery: r.In.URL.RawQuery}
 
 			if plain, err := url.PathUnescape(escapedPath); err == nil {

@@ -16,15 +16,15 @@ import (
 
 // Condition is the precondition of a write. The zero value is unconditional.
 type Condition struct {
-	// Absent writes only if the resource does not exist yet.
-	Absent bool
+	// MustBeAbsent writes only if the resource does not exist yet.
+	MustBeAbsent bool
 	// Version writes only if the resource is at this version, unless it is 0.
 	Version uint64
 }
 
 func (c Condition) header() http.Header {
 	h := http.Header{}
-	if c.Absent {
+	if c.MustBeAbsent {
 		h.Set("If-None-Match", "*")
 	}
 	if c.Version != 0 {

@@ -23,9 +23,9 @@ func (c *Client) Download(ctx context.Context, call Call, w io.Writer) (http.Hea
 	return resp.Header, nil
 }
 
-// PostOrGet calls send for an endpoint that returns secrets. It tries POST, and then GET if the server does not allow
-// POST.
-func PostOrGet[T any](send func(method string) (T, error)) (T, error) {
+// PostWithGetFallback calls send for an endpoint that returns secrets. It tries POST, and then GET if the server does
+// not allow POST.
+func PostWithGetFallback[T any](send func(method string) (T, error)) (T, error) {
 	result, err := send(http.MethodPost)
 	if apiErr, ok := errors.AsType[*Error](err); ok && apiErr.Status == http.StatusMethodNotAllowed {
 		return send(http.MethodGet)

@@ -42,8 +42,8 @@ or the encryption.key file.
 
 --age encrypts the backup to an age recipient before it is written. The server
 never sees the matching identity.`,
-		Example: "  " + s.Name + " backup -o dgate.backup\n" +
-			"  " + s.Name +
+		Example: "  " + s.ProgramName + " backup -o dgate.backup\n" +
+			"  " + s.ProgramName +
 			" backup --age age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p -o dgate.backup.age",
 		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -105,7 +105,7 @@ func (s *commands) downloadBackup(
 	}
 
 	// A backup has secrets, so it is requested with POST, or with GET from a server that does not allow that.
-	header, err := adminclient.PostOrGet(func(method string) (http.Header, error) {
+	header, err := adminclient.PostWithGetFallback(func(method string) (http.Header, error) {
 		return client.Download(
 			cmd.Context(),
 			adminclient.Call{Method: method, Path: []string{"cluster", "backup"}},
@@ -159,7 +159,7 @@ func readKeyFile(name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return text.Decode(data)
+	return text.DecodeToUTF8(data)
 }
 
 // writeAtomically creates a file with the output of write, or leaves none. Only with force does it replace an existing
@@ -197,7 +197,7 @@ fails without restoring anything.
 To decrypt the restored secrets, a node needs the keys that were in use when the
 backup was made: list the old encryption_key after the new one, or put the old
 cluster secret in secret_previous.`,
-		Example: "  " + s.Name + " restore dgate.backup --keep-instances --yes\n  " + s.Name +
+		Example: "  " + s.ProgramName + " restore dgate.backup --keep-instances --yes\n  " + s.ProgramName +
 			" restore dgate.backup.age --identity key.txt --yes",
 		Args: cobra.ExactArgs(1), ValidArgsFunction: fileCompletion,
 		RunE: func(cmd *cobra.Command, args []string) error {

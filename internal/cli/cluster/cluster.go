@@ -25,7 +25,7 @@ func (s *commands) clusterCommand() *cobra.Command {
 		Short:   "Show and manage cluster members",
 		GroupID: session.GroupNode,
 		RunE:    session.ShowHelpOrRejectSubcommand,
-		Example: "  " + s.Name + " cluster status -o table",
+		Example: "  " + s.ProgramName + " cluster status -o table",
 		Long:    "Show and manage cluster members. These commands work on any node.",
 	}
 
@@ -39,7 +39,7 @@ func (s *commands) clusterCommand() *cobra.Command {
 		s.transferCommand(),
 		s.recoverCommand(),
 		s.tokenCommand(),
-		s.RequestCommand("snapshot", "Take a Raft snapshot on the node now", http.MethodPost, "cluster", "snapshot"),
+		s.NewRequestCommand("snapshot", "Take a Raft snapshot on the node now", http.MethodPost, "cluster", "snapshot"),
 		session.HelpCommand(cluster),
 	)
 	return cluster
@@ -53,7 +53,7 @@ func (s *commands) postClusterOperation(cmd *cobra.Command, name string, request
 func (s *commands) statusCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show node and cluster health, and what to do about problems",
-		Example: "  " + s.Name + " status -o table",
+		Example: "  " + s.ProgramName + " status -o table",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.CallAndShow(cmd, adminclient.Get(nil, "cluster", "status"), s.ThenEndOutput(s.printStatus))
@@ -67,7 +67,7 @@ func (s *commands) readyCommand() *cobra.Command {
 		Use:               "ready",
 		Short:             "Fail unless the node accepts writes and passes its self-check",
 		Long:              "Request /dgate/readyz and /dgate/readyz/startup, and print nothing if both pass.\nUse it after each node of a rolling restart, and as a container's health check.",
-		Example:           "  " + s.Name + " cluster ready",
+		Example:           "  " + s.ProgramName + " cluster ready",
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -114,7 +114,7 @@ func explainUnavailable(err error) error {
 func (s *commands) membersCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "members", Short: "List the nodes", Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
-		Example: "  " + s.Name + " cluster members -o table",
+		Example: "  " + s.ProgramName + " cluster members -o table",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.CallAndShow(cmd, adminclient.Get(nil, "cluster", "members"), s.ThenEndOutput(s.printMembers))
 		},
@@ -129,7 +129,7 @@ addresses, without changing its configuration. The node must have that cluster's
 name and secret in its Caddyfile, and no resources of its own.
 
 Addresses are host:port, dns://name:port or srv://_dgate._tcp.name.`,
-		Example: "  " + s.Name + " cluster join 10.0.0.1:7373",
+		Example: "  " + s.ProgramName + " cluster join 10.0.0.1:7373",
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return s.postClusterOperation(cmd, "join", map[string]any{"addresses": args})
@@ -142,7 +142,7 @@ func (s *commands) leaveCommand() *cobra.Command {
 		Use: "leave", Short: "Remove this node from its cluster",
 		Long: `Remove the node at --admin from its cluster. It keeps serving its last known
 state but receives no more changes, so stop it afterwards.`,
-		Example: "  " + s.Name + " cluster leave --admin http://10.0.0.3:2019",
+		Example: "  " + s.ProgramName + " cluster leave --admin http://10.0.0.3:2019",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.postClusterOperation(cmd, "leave", struct{}{})
@@ -156,7 +156,7 @@ func (s *commands) removeCommand() *cobra.Command {
 		Use: "remove <id>", Short: "Remove a node from the cluster",
 		Long: `Remove a node from the cluster by ID, name or address. Fails if the remaining
 reachable voters would not form a quorum.`,
-		Example: "  " + s.Name + " cluster remove web2-5f0c61a2",
+		Example: "  " + s.ProgramName + " cluster remove web2-5f0c61a2",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: s.completeMembers,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return s.postClusterOperation(cmd, "remove", map[string]any{"id": args[0], "force": force})
@@ -170,7 +170,7 @@ func (s *commands) transferCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "transfer [id]", Short: "Transfer leadership to another node",
 		Long:    "Transfer leadership to the node with the given ID, name or address, or to any up-to-date node.",
-		Example: "  " + s.Name + " cluster transfer web2",
+		Example: "  " + s.ProgramName + " cluster transfer web2",
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: s.completeMembers,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			// There is at most one argument. Without one, the ID is empty, which means any up-to-date node.
@@ -196,7 +196,7 @@ Every entry in the node's log is treated as committed, and entries that only the
 lost nodes had are gone. Members of the old cluster are rejected; to reuse them,
 empty their data_dir before they start, and join them again. Their join option
 must list this node, or they can start an empty cluster of their own.`,
-		Example: "  " + s.Name + " cluster recover --yes --last-index 4711",
+		Example: "  " + s.ProgramName + " cluster recover --yes --last-index 4711",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !yes {
@@ -223,7 +223,7 @@ contains the cluster's name, secret and member addresses, and grants full access
 Only local or authenticated requests may read it.
 
 --new generates a value for the secret option instead, and needs no server.`,
-		Example: "  " + s.Name + " cluster token --new\n  " + s.Name + " cluster token",
+		Example: "  " + s.ProgramName + " cluster token --new\n  " + s.ProgramName + " cluster token",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if generate {
@@ -232,7 +232,7 @@ Only local or authenticated requests may read it.
 			}
 
 			return s.WithClient(cmd, func(client *adminclient.Client) error {
-				data, err := adminclient.PostOrGet(func(method string) (json.RawMessage, error) {
+				data, err := adminclient.PostWithGetFallback(func(method string) (json.RawMessage, error) {
 					return client.FetchData(cmd.Context(), adminclient.Call{
 						Method: method, Path: []string{"cluster", "token"},
 					})

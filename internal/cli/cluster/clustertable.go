@@ -49,11 +49,11 @@ func writeClusterMembers(out io.Writer, members []adminapi.Member) error {
 				applied,
 				lag,
 				display.SafeLine(m.Version),
-				display.Shorten(display.SafeLine(memberProblem(m))),
+				display.ShortenCell(display.SafeLine(memberProblem(m))),
 			)
 		}
 	})
-	_, err := out.Write(display.TrimLines(table))
+	_, err := out.Write(display.TrimTrailingSpaces(table))
 	return err
 }
 

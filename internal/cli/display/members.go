@@ -79,7 +79,7 @@ func writeMembers(w *tabwriter.Writer, prefix string, data json.RawMessage) erro
 
 		objects, ok := splitObjectList(m.Value)
 		if !ok {
-			fmt.Fprintf(w, "%s\t%s\n", name, Cell(nil, m.Value))
+			fmt.Fprintf(w, "%s\t%s\n", name, FormatCell(nil, m.Value))
 			continue
 		}
 		for i, object := range objects {
@@ -102,7 +102,7 @@ func formatAsPairs(object json.RawMessage) (string, error) {
 
 	var pairs []string
 	for _, m := range members {
-		if text := Cell(nil, m.Value); text != "" {
+		if text := FormatCell(nil, m.Value); text != "" {
 			pairs = append(pairs, m.Name+"="+text)
 		}
 	}
@@ -128,7 +128,7 @@ func writeObjects(w *tabwriter.Writer, data json.RawMessage) error {
 			if !slices.Contains(columns, m.Name) {
 				columns = append(columns, m.Name)
 			}
-			rows[i][m.Name] = Cell(nil, m.Value)
+			rows[i][m.Name] = FormatCell(nil, m.Value)
 		}
 	}
 

@@ -15,7 +15,7 @@ import (
 // SimplifyForTable rewrites resources for a table on a terminal: durations are written like 2m, a route's split is
 // shown as its services with their percentages, and the steps in "use" are reduced to their names.
 func SimplifyForTable(kind *resource.Kind, data json.RawMessage) (json.RawMessage, error) {
-	rows, err := Rows(WithDurationUnits(kind, data))
+	rows, err := ParseRows(WithDurationUnits(kind, data))
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,7 @@ const maxCellWidth = 60
 // Table formats data with one line per resource. If kind is nil, data is other JSON, and gets a line per object of a
 // list, or per member of an object.
 func Table(kind *resource.Kind, data json.RawMessage) ([]byte, error) {
-	rows, err := Rows(data)
+	rows, err := ParseRows(data)
 	if err != nil {
 		return nil, err
 	}
@@ -34,11 +34,11 @@ func Table(kind *resource.Kind, data json.RawMessage) ([]byte, error) {
 			err = writeObjects(w, data)
 		}
 	})
-	return TrimLines(table), err
+	return TrimTrailingSpaces(table), err
 }
 
-// Rows reads an object or a list of them.
-func Rows(data json.RawMessage) ([]map[string]json.RawMessage, error) {
+// ParseRows reads an object or a list of them.
+func ParseRows(data json.RawMessage) ([]map[string]json.RawMessage, error) {
 	var rows []map[string]json.RawMessage
 	if json.Unmarshal(data, &rows) == nil {
 		return rows, nil
@@ -84,9 +84,9 @@ func writeResources(w *tabwriter.Writer, kind *resource.Kind, rows []map[string]
 
 	for _, row := range rows {
 		for i, f := range columns {
-			text := Cell(f, row[f.Name])
+			text := FormatCell(f, row[f.Name])
 			if !f.Secret { // a generated value must be shown whole
-				text = Shorten(text)
+				text = ShortenCell(text)
 			}
 			fmt.Fprint(w, TabBeforeColumn(i), text)
 		}
@@ -106,12 +106,12 @@ func TabBeforeColumn(i int) string {
 // a default.
 func deservesColumn(f *resource.Field, value json.RawMessage) bool {
 	zero := string(value) == "false" || string(value) == "0"
-	return Cell(f, value) != "" && (!zero || f.Default != "")
+	return FormatCell(f, value) != "" && (!zero || f.Default != "")
 }
 
-// Cell formats a JSON value on one line, for a table. An unset value is empty. f, the value's field, serves only to
-// recognize durations, and may be nil.
-func Cell(f *resource.Field, value json.RawMessage) string {
+// FormatCell formats a JSON value on one line, for a table. An unset value is empty. f, the value's field, serves only
+// to recognize durations, and may be nil.
+func FormatCell(f *resource.Field, value json.RawMessage) string {
 	var text string
 	var list []string
 	var number int64
@@ -132,16 +132,16 @@ func Cell(f *resource.Field, value json.RawMessage) string {
 // SafeLine makes a string safe to print on one line or in a table cell.
 func SafeLine(s string) string { return text.PrintableLine(s) }
 
-// Shorten cuts text to at most [maxCellWidth] characters, and marks the cut with an ellipsis.
-func Shorten(text string) string {
+// ShortenCell cuts text to at most [maxCellWidth] characters, and marks the cut with an ellipsis.
+func ShortenCell(text string) string {
 	if utf8.RuneCountInString(text) > maxCellWidth {
 		text = string([]rune(text)[:maxCellWidth-1]) + "…"
 	}
 	return text
 }
 
-// TrimLines removes the padding after the last column.
-func TrimLines(text string) []byte {
+// TrimTrailingSpaces removes the padding after the last column.
+func TrimTrailingSpaces(text string) []byte {
 	lines := strings.Split(text, "\n")
 	for i := range lines {
 		lines[i] = strings.TrimRight(lines[i], " ")

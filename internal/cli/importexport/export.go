@@ -39,7 +39,7 @@ applied to the same server. For another server, fill in the values, or omit
 secrets with --secrets=false.
 
 The output is collected in a temporary file, so a failed export writes nothing.`,
-		Example: "  " + s.Name + " export --project shop > gateway.yaml\n  " + s.Name +
+		Example: "  " + s.ProgramName + " export --project shop > gateway.yaml\n  " + s.ProgramName +
 			" export -n prod --dir ./dgate --documents",
 		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -103,7 +103,7 @@ func (e *exporter) exportWithRetries(ctx context.Context, s *commands, client *a
 	for attempt := 1; ; attempt++ {
 		out := newOutputFile(w)
 		err := e.readResources(ctx, client, func(obj resource.Object) error {
-			status.Set("exporting resource %d", out.count+1)
+			status.Set("exporting resource %d", out.resourceCount+1)
 			return out.add(obj)
 		})
 		status.Clear()
@@ -128,7 +128,7 @@ func (e *exporter) readResources(
 	var collections []resource.Key
 	seen := map[resource.Key]bool{}
 	forwardRefs := map[resource.Key]resource.Key{} // for a target that was not seen yet, a resource that refers to it
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		visit := func(data json.RawMessage) error {
 			obj, err := decodeValid(kind, data)
 			if err != nil {

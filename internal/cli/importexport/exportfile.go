@@ -21,11 +21,11 @@ import (
 // outputFile is a resource file for standard output or a directory. Nothing is written to either before commit, because
 // truncated YAML is still valid, and apply --prune would delete the resources that it lacks.
 type outputFile struct {
-	dir, name string // dir is "" for standard output
-	encoder   *manifest.Encoder
-	body      spool
-	modules   []moduleFile
-	count     int
+	dir, name     string // dir is "" for standard output
+	encoder       *manifest.Encoder
+	body          spool
+	modules       []moduleFile
+	resourceCount int
 }
 
 // moduleFile is the source code of a module, which gets a file of its own in a directory.
@@ -51,7 +51,7 @@ func newOutputFile(w manifest.Writer) *outputFile {
 
 // add appends a resource. Resources must be added in dependency order.
 func (o *outputFile) add(obj resource.Object) error {
-	o.count++
+	o.resourceCount++
 	return o.encoder.Encode(obj)
 }
 
@@ -66,14 +66,14 @@ func (o *outputFile) commit(s *commands) error {
 		return err
 	}
 
-	if o.body.size > manifest.MaxExport {
+	if o.body.size > manifest.MaxExportSize {
 		s.Warn(lint.ExportTooLarge.New(
 			"apply reads at most %s from one file; export one namespace at a time, with -n",
-			display.Size(manifest.MaxExport),
+			display.Size(manifest.MaxExportSize),
 		))
 	}
 
-	content := io.MultiReader(strings.NewReader(o.encoder.Header()), body)
+	content := io.MultiReader(strings.NewReader(o.encoder.LeadingComment()), body)
 	if o.dir == "" {
 		_, err := io.Copy(s.Stdout, content)
 		return err
@@ -96,7 +96,7 @@ func (o *outputFile) commit(s *commands) error {
 	if err := replaceFile(root, o.name, content); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(s.Stderr, "wrote %d resources to %s\n", o.count, path.Join(o.dir, o.name))
+	_, err = fmt.Fprintf(s.Stderr, "wrote %d resources to %s\n", o.resourceCount, path.Join(o.dir, o.name))
 	return err
 }
 
@@ -116,7 +116,9 @@ func (s *commands) writeDir(dir, project string, objs []resource.Object) error {
 }
 
 func inDependencyOrder(objs []resource.Object) []resource.Object {
-	kindPosition := func(obj resource.Object) int { return slices.Index(resource.All, resource.MustKind(obj.Key().Kind)) }
+	kindPosition := func(obj resource.Object) int {
+		return slices.Index(resource.AllKinds, resource.MustKind(obj.Key().Kind))
+	}
 	return slices.SortedStableFunc(
 		slices.Values(objs),
 		func(a, b resource.Object) int { return kindPosition(a) - kindPosition(b) },

@@ -81,10 +81,10 @@ func (s *commands) importCommand() *cobra.Command {
 		Use: "import [<file>…]", Short: "Import an OpenAPI document, a Kong file or an original DGate",
 		GroupID: session.GroupFiles,
 		Long:    importHelp + kongHelp,
-		Example: "  " + s.Name + " import openapi.yaml\n" +
-			"  " + s.Name + " import kong.yml --project shop --dir ./dgate\n" +
-			"  " + s.Name + " import --from http://10.0.0.1:9080 --dry-run\n" +
-			"  " + s.Name + " import --from http://10.0.0.1:9080 --from-auth admin --dir ./dgate",
+		Example: "  " + s.ProgramName + " import openapi.yaml\n" +
+			"  " + s.ProgramName + " import kong.yml --project shop --dir ./dgate\n" +
+			"  " + s.ProgramName + " import --from http://10.0.0.1:9080 --dry-run\n" +
+			"  " + s.ProgramName + " import --from http://10.0.0.1:9080 --from-auth admin --dir ./dgate",
 		Args: cobra.ArbitraryArgs,
 		RunE: im.run,
 	}
@@ -193,7 +193,7 @@ func (im *importer) readOriginal(ctx context.Context) (*original.Found, error) {
 	}
 
 	options := adminclient.Options{
-		Address: im.fromAddress, Original: true, Follow: im.session.Flags.Follow, Version: im.session.Version.Version,
+		Address: im.fromAddress, IsOriginalDGate: true, FollowRedirects: im.session.Flags.Follow, Version: im.session.Version.Version,
 		Trace: im.session.Tracer(),
 	}
 	if im.fromAuth != "" {
@@ -230,7 +230,7 @@ func (im *importer) writeOriginal(objs []resource.Object) error {
 		}
 	}
 
-	if err := im.checkStrict(); err != nil {
+	if err := im.failIfStrictAndIncomplete(); err != nil {
 		return err
 	}
 	return im.session.writeDir(im.dir, im.projectID, writable)
@@ -275,10 +275,10 @@ func skippedGroupKey(u original.Unread) original.Unread {
 	return u
 }
 
-// checkStrict fails if --strict is set and there are warnings or skipped resources.
-func (im *importer) checkStrict() error {
-	if im.session.Flags.Findings.Strictness != lint.Lenient && im.reportSkipped() != nil {
+// failIfStrictAndIncomplete fails if --strict is set and there are warnings or skipped resources.
+func (im *importer) failIfStrictAndIncomplete() error {
+	if im.session.Flags.WarningOptions.Strictness != lint.Lenient && im.reportSkipped() != nil {
 		return errors.New("--strict: the import would be incomplete; nothing was stored")
 	}
-	return im.session.CheckStrict()
+	return im.session.FailIfStrictWarnings()
 }

@@ -52,7 +52,7 @@ func (im *importer) readPreviousImport(source string) (*generatedDir, error) {
 		return generated, nil
 	}
 
-	text, err := im.session.ReadFile(target, manifest.MaxExport)
+	text, err := im.session.ReadFile(target, manifest.MaxExportSize)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +114,7 @@ func (im *importer) recordedArguments(source string) []string {
 // writeGenerated writes the files, which hold resourceCount resources, to --dir. The last file must be the resource
 // file, which gets the header.
 func (im *importer) writeGenerated(generated *generatedDir, files []kong.File, resourceCount int) error {
-	if err := im.checkStrict(); err != nil {
+	if err := im.failIfStrictAndIncomplete(); err != nil {
 		return err
 	}
 
@@ -143,7 +143,7 @@ func (im *importer) writeGenerated(generated *generatedDir, files []kong.File, r
 	if name := s.Flags.Namespace; name != "" && name != resource.DefaultNamespace {
 		fmt.Fprintf(
 			s.Stderr, "note: apply it with -n %[1]s; if that namespace is new, first run: "+
-				"%[2]s namespace create %[1]s errors=json strictPaths=true\n", name, s.Name,
+				"%[2]s namespace create %[1]s errors=json strictPaths=true\n", name, s.ProgramName,
 		)
 	}
 	return nil

@@ -65,7 +65,7 @@ func (im *importer) importFiles(cmd *cobra.Command, args []string) error {
 	}
 
 	// Keep the content for importOpenAPI, because standard input cannot be read twice.
-	im.session.ReadAhead = map[string][]byte{names[0]: files[0].Content}
+	im.session.CachedFiles = map[string][]byte{names[0]: files[0].Content}
 	return im.importOpenAPI(cmd, names[0])
 }
 
@@ -113,7 +113,7 @@ func (im *importer) importKong(cmd *cobra.Command, source string, files []kong.F
 	}
 
 	options := kong.Options{Namespace: cmp.Or(s.Flags.Namespace, resource.DefaultNamespace), Getenv: s.Getenv}
-	options.Project = im.project != ""
+	options.ForProject = im.project != ""
 	if err := newNamespace(options.Namespace).Validate(); err != nil {
 		return fmt.Errorf("namespace: %w", err)
 	}
@@ -126,10 +126,10 @@ func (im *importer) importKong(cmd *cobra.Command, source string, files []kong.F
 		result, err = im.storeKong(cmd, source, files, options)
 	}
 
-	if err != nil || result.Incomplete() == 0 {
+	if err != nil || result.CountUnconverted() == 0 {
 		return err
 	}
-	fmt.Fprintf(s.Stderr, "incomplete: see the warnings marked \"not converted\" (%d)\n", result.Incomplete())
+	fmt.Fprintf(s.Stderr, "incomplete: see the warnings marked \"not converted\" (%d)\n", result.CountUnconverted())
 	return session.Exit(exitIncomplete, "")
 }
 
@@ -184,7 +184,7 @@ func (im *importer) storeKong(
 	}
 
 	options.DenyByDefault = target.namespace.DenyByDefault
-	options.PreserveHost = target.namespace.PreserveHost == resource.On
+	options.PreserveHost = target.namespace.PreserveHost == resource.ToggleOn
 	// The converter gets the password hashes that an earlier import has stored, so that it can reuse them.
 	for _, holder := range reimport.OfType[resource.PolicyHolder](target.stored) {
 		for _, step := range holder.Steps() {
@@ -213,16 +213,16 @@ func (im *importer) storeKong(
 	if im.project != "" {
 		return result, im.storeKongProject(cmd, target, result)
 	}
-	if result.Team != "" {
+	if result.SuggestedProject != "" {
 		fmt.Fprintf(
-			im.session.Stderr, "note: to keep teams apart as select_tags does, import with --project %s\n", result.Team,
+			im.session.Stderr, "note: to keep teams apart as select_tags does, import with --project %s\n", result.SuggestedProject,
 		)
 	}
 
 	if err := target.checkUnsetKeys(result); err != nil {
 		return nil, err
 	}
-	target.usernames = result.Usernames
+	target.kongUsernames = result.Usernames
 	changes, err := im.reconcile(cmd.Context(), target, result.Objects)
 	if err != nil {
 		return nil, err
@@ -245,7 +245,7 @@ func (im *importer) storeKong(
 	}
 	// If a route that cannot be imported now responds with 501 (BlocksRoute), the import is incomplete too. Report that
 	// here only if the conversion was complete, because the caller reports an incomplete conversion.
-	if err := im.reportSkipped(); err != nil || !changes.Closes || result.Incomplete() > 0 {
+	if err := im.reportSkipped(); err != nil || !changes.BlocksRoute || result.CountUnconverted() > 0 {
 		return result, err
 	}
 	return result, session.Exit(exitIncomplete, "")
@@ -261,8 +261,8 @@ func (t *importTarget) checkUnsetKeys(result *kong.Result) error {
 
 	for _, k := range reimport.OfType[*resource.APIKey](t.stored) {
 		// Only keys that an earlier import of these files has made, and that are still valid, can be lost.
-		unsetVariable := result.UnsetKeys[k.Consumer]
-		if unsetVariable == "" || !t.Owns(k.Key()) || k.ExpiresAt.Passed(time.Now()) {
+		unsetVariable := result.UnsetKeyVariables[k.Consumer]
+		if unsetVariable == "" || !t.Owns(k.Key()) || k.ExpiresAt.HasPassed(time.Now()) {
 			continue
 		}
 
@@ -321,7 +321,7 @@ func checkKongOperations(
 func (im *importer) suggestJSONErrors(name string) {
 	fmt.Fprintf(
 		im.session.Stderr, "note: for JSON error responses like Kong's, run: %s namespace set %s errors=json\n",
-		im.session.Name, name,
+		im.session.ProgramName, name,
 	)
 }
 

@@ -43,7 +43,7 @@ func (n projectNames) renameClashing(services []*resource.Service, routes []*res
 	}
 	for _, service := range services {
 		importedName := service.Name
-		stored := n.target.Stored(service.Key())
+		stored := n.target.StoredResource(service.Key())
 		// Users create a service named after the API's title so that the import takes it over. So a service that
 		// belongs to no project and to no other import is no clash.
 		unowned := stored != nil && stored.Metadata().Project == "" && !n.target.IsFromOtherImport(service.Key())
@@ -61,7 +61,7 @@ func (n projectNames) renameClashing(services []*resource.Service, routes []*res
 		if old := storedByClaim[claimOf(route)]; old != nil {
 			previousName = old.Name
 		}
-		if stored, ok := n.target.Stored(route.Key()).(*resource.Route); ok {
+		if stored, ok := n.target.StoredResource(route.Key()).(*resource.Route); ok {
 			isSameRoute = slices.Equal(stored.Paths, route.Paths) || (n.adopt && stored.Service == route.Service)
 		}
 		route.Name = n.claimName(route.Key(), previousName, isSameRoute, taken)
@@ -88,7 +88,7 @@ func (n projectNames) claimName(
 	previous.Name = previousName
 
 	hasFormerPrefix := n.adopt && strings.HasSuffix(previousName, "-"+key.Name) // the project is being renamed
-	plainNameIsFree := n.target.Stored(key) == nil || n.owns(key)
+	plainNameIsFree := n.target.StoredResource(key) == nil || n.owns(key)
 	switch {
 	case !n.owns(key) && n.owns(prefixed) && !taken[prefixed]: // keep the prefix even if the clash is gone
 		key = prefixed
@@ -106,6 +106,6 @@ func (n projectNames) claimName(
 // owns reports whether a stored resource is a member of the project, or comes from an import of this API without a
 // project.
 func (n projectNames) owns(key resource.Key) bool {
-	stored := n.target.Stored(key)
+	stored := n.target.StoredResource(key)
 	return stored != nil && (stored.Metadata().Project == n.project || n.target.Owns(key))
 }

@@ -47,7 +47,7 @@ func (im *importer) importOpenAPI(cmd *cobra.Command, file string) error {
 		err = im.storeOpenAPI(cmd, file, converted)
 	}
 
-	if err == nil && converted.Incomplete {
+	if err == nil && converted.IsIncomplete {
 		return session.Exit(exitIncomplete, "")
 	}
 	return err
@@ -55,7 +55,7 @@ func (im *importer) importOpenAPI(cmd *cobra.Command, file string) error {
 
 // storeOpenAPI stores the routes and services of an OpenAPI description on the server. It merges them with those that
 // exist already, so that the user's edits are kept, and creates the others.
-func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *openapi.Found) error {
+func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *openapi.Result) error {
 	s := im.session
 	client, err := s.NewClient(cmd.Flags().Changed)
 	if err != nil {
@@ -86,11 +86,11 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *ope
 		if !im.prune || !target.Owns(key) {
 			return false
 		}
-		service, isService := target.Stored(key).(*resource.Service)
+		service, isService := target.StoredResource(key).(*resource.Service)
 		return !isService || !converted.HasUserEdits(service)
 	}
 	// Leave out the operations whose requests already belong to the import of another API.
-	converted.SkipForeign(storedRoutes, target.IsFromOtherImport)
+	converted.SkipForeignOperations(storedRoutes, target.IsFromOtherImport)
 	isReimport := converted.Merge(storedRoutes, followsDescription)
 
 	if !target.namespace.DenyByDefault { // applyDenyByDefault would close such routes anyway
@@ -101,7 +101,7 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *ope
 	}
 	// Disown the existing routes that the merge has left as they are, so that they do not count as leftovers of an
 	// earlier import.
-	for _, key := range converted.Kept {
+	for _, key := range converted.UnchangedRoutes {
 		target.Disown(key)
 	}
 
@@ -124,7 +124,7 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *ope
 		return err
 	}
 	// The import is also incomplete if a route that it could not convert begins to respond with 501.
-	converted.Incomplete = converted.Incomplete || reconciled.Closes
+	converted.IsIncomplete = converted.IsIncomplete || reconciled.BlocksRoute
 
 	if !isReimport {
 		im.suggestPreflight()
@@ -134,13 +134,13 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *ope
 
 // applyDenyByDefault prepares the routes for the namespace's denyByDefault setting, if it is on. services are those to
 // be stored, and take precedence over the stored ones.
-func (t *importTarget) applyDenyByDefault(converted *openapi.Found, services []*resource.Service) {
+func (t *importTarget) applyDenyByDefault(converted *openapi.Result, services []*resource.Service) {
 	if !t.namespace.DenyByDefault {
 		return
 	}
 	converted.AdaptToDenyByDefault(func(name string) bool {
 		key := resource.Key{Kind: "service", Namespace: t.namespace.Name, Name: name}
-		service, _ := t.Stored(key).(resource.PolicyHolder)
+		service, _ := t.StoredResource(key).(resource.PolicyHolder)
 		if i := slices.IndexFunc(services, func(s *resource.Service) bool { return s.Name == name }); i >= 0 {
 			service = services[i]
 		}
@@ -159,7 +159,7 @@ func (im *importer) suggestPreflight() {
 
 // mergeServices returns the services to store. A stored service that no import of this API has created stays as it is.
 func (im *importer) mergeServices(
-	target *importTarget, converted *openapi.Found, isReimport bool,
+	target *importTarget, converted *openapi.Result, isReimport bool,
 ) (services []*resource.Service, _ error) {
 	// A new server or title must not let requests bypass the steps that the user has put on the API's service.
 	servicesWithSteps := slices.DeleteFunc(
@@ -170,7 +170,7 @@ func (im *importer) mergeServices(
 	)
 
 	for _, service := range converted.Services() {
-		effective, exists := target.Stored(service.Key()).(*resource.Service)
+		effective, exists := target.StoredResource(service.Key()).(*resource.Service)
 		if !exists && len(servicesWithSteps) > 0 {
 			service.Use = servicesWithSteps[0].Use
 			converted.Warnings = append(converted.Warnings, openapi.Warning{
@@ -250,7 +250,7 @@ func (im *importer) referenceLoader(dir string) func(string) (json.RawMessage, e
 }
 
 // readOpenAPI converts the description in a file. Each line of an error begins with the file's name.
-func (im *importer) readOpenAPI(file string) (*openapi.Found, error) {
+func (im *importer) readOpenAPI(file string) (*openapi.Result, error) {
 	data, err := im.readDescription(file)
 	if err != nil {
 		return nil, err
@@ -259,7 +259,7 @@ func (im *importer) readOpenAPI(file string) (*openapi.Found, error) {
 	converted, err := openapi.Read(data, openapi.Options{
 		Namespace: cmp.Or(im.session.Flags.Namespace, resource.DefaultNamespace),
 		Name:      filepath.Base(file), Load: im.referenceLoader(filepath.Dir(file)),
-		Service: im.service, Security: im.security, Issuer: im.issuer, Audience: im.audience,
+		Service: im.service, ImportSecurity: im.security, Issuer: im.issuer, Audience: im.audience,
 	})
 	if err != nil {
 		lines := strings.Split(err.Error(), "\n")
@@ -281,7 +281,7 @@ func (im *importer) missingServiceError(service *resource.Service) error {
 	)
 }
 
-func servicesAndRoutes(services []*resource.Service, converted *openapi.Found) (objs []resource.Object) {
+func servicesAndRoutes(services []*resource.Service, converted *openapi.Result) (objs []resource.Object) {
 	for _, service := range services {
 		objs = append(objs, service)
 	}
@@ -292,7 +292,7 @@ func servicesAndRoutes(services []*resource.Service, converted *openapi.Found) (
 }
 
 // describedServices returns the services that the description defines, regardless of any stored ones.
-func (im *importer) describedServices(converted *openapi.Found) ([]*resource.Service, error) {
+func (im *importer) describedServices(converted *openapi.Result) ([]*resource.Service, error) {
 	if im.service != "" {
 		return nil, nil
 	}
@@ -304,7 +304,7 @@ func (im *importer) describedServices(converted *openapi.Found) ([]*resource.Ser
 }
 
 // writeOpenAPI writes a resource file.
-func (im *importer) writeOpenAPI(file string, converted *openapi.Found) error {
+func (im *importer) writeOpenAPI(file string, converted *openapi.Result) error {
 	previousImport, err := im.readPreviousImport(file)
 	if err != nil {
 		return err
@@ -347,7 +347,7 @@ func (im *importer) printWarnings(file string, warnings []openapi.Warning) {
 	// Drop the warnings that the user has accepted before grouping, so that accepting the first of a group does not
 	// hide the others.
 	warnings = slices.DeleteFunc(slices.Clone(warnings), func(w openapi.Warning) bool {
-		return im.session.Flags.Findings.Accepts(w.Finding("")) // "": no prefix for the message
+		return im.session.Flags.WarningOptions.Accepts(w.Finding("")) // "": no prefix for the message
 	})
 
 	forFirstOfEachGroup(warnings, groupKey, func(w openapi.Warning, more string) {

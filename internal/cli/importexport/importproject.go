@@ -59,7 +59,7 @@ func (im *importer) storeKongProject(cmd *cobra.Command, target *importTarget, r
 
 // storeOpenAPIProject makes the services and routes of an OpenAPI description the members of the project. Unlike
 // storeOpenAPI, it does not merge them with stored routes, so the user's edits are replaced.
-func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget, described *openapi.Found) error {
+func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget, described *openapi.Result) error {
 	services, err := im.describedServices(described)
 	if err != nil {
 		return err
@@ -69,7 +69,7 @@ func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget
 	}
 
 	isFromEarlierImport := func(key resource.Key) bool {
-		return target.Owns(key) || target.Stored(key).Metadata().Project == im.projectID
+		return target.Owns(key) || target.StoredResource(key).Metadata().Project == im.projectID
 	}
 	storedRoutes := reimport.OfType[*resource.Route](target.stored)
 	names := projectNames{target: target, project: im.projectID, adopt: im.adopt}

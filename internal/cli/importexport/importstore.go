@@ -44,7 +44,7 @@ func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, del
 	if err != nil {
 		return err
 	}
-	if resourcePlan.Effects.ReadOnly && !im.dryRun {
+	if resourcePlan.Effects.TokenIsReadOnly && !im.dryRun {
 		return plan.ErrReadOnly
 	}
 
@@ -57,7 +57,7 @@ func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, del
 		plans = append(plans, p)
 	}
 
-	err = cmp.Or(im.showPlans(cmd, plans), im.checkStrict())
+	err = cmp.Or(im.showPlans(cmd, plans), im.failIfStrictAndIncomplete())
 	if err != nil || im.dryRun || !slices.ContainsFunc(plans, (*plan.Plan).HasChanges) {
 		return err
 	}
@@ -262,7 +262,7 @@ func (im *importer) showPlans(cmd *cobra.Command, plans []*plan.Plan) error {
 	for _, p := range plans[1:] {
 		for i, op := range p.Ops {
 			if _, ok := op.Put.(*resource.Document); ok {
-				countByAction[p.Effects.Each[i].Action]++
+				countByAction[p.Effects.PerOperation[i].Action]++
 			}
 		}
 	}
@@ -308,4 +308,6 @@ func keepNamespaceSettings(ctx context.Context, client *adminclient.Client, objs
 
 // wasPlannedInParts reports whether the server got only some of the operations at a time, so that its errors number
 // them differently.
-func wasPlannedInParts(p *plan.Plan) bool { return len(p.Parts) != 1 || len(p.Parts[0]) != len(p.Ops) }
+func wasPlannedInParts(p *plan.Plan) bool {
+	return len(p.Transactions) != 1 || len(p.Transactions[0]) != len(p.Ops)
+}

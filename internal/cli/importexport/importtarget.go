@@ -20,11 +20,11 @@ import (
 // importTarget is the namespace that files are imported into.
 type importTarget struct {
 	*reimport.Import
-	client    *adminclient.Client
-	namespace *resource.Namespace
-	exists    bool // whether the namespace exists on the server
-	stored    []resource.Object
-	usernames map[string]string // of Kong's consumers, by the consumer's name here
+	client        *adminclient.Client
+	namespace     *resource.Namespace
+	exists        bool // whether the namespace exists on the server
+	stored        []resource.Object
+	kongUsernames map[string]string // of Kong's consumers, by the consumer's name here
 }
 
 func newNamespace(name string) *resource.Namespace {
@@ -93,7 +93,7 @@ func (t *importTarget) changedSecrets(ctx context.Context, imported []resource.O
 	dryRun := new(plan.Plan)
 	changed := map[resource.Key]bool{}
 	for _, secret := range reimport.OfType[*resource.Secret](imported) {
-		if old, ok := t.Stored(secret.Key()).(*resource.Secret); ok {
+		if old, ok := t.StoredResource(secret.Key()).(*resource.Secret); ok {
 			probe := *secret
 			// With the stored tags, only the value can differ.
 			probe.Tags = old.Tags
@@ -108,7 +108,7 @@ func (t *importTarget) changedSecrets(ctx context.Context, imported []resource.O
 		return nil, err
 	}
 	for i, op := range dryRun.Ops {
-		changed[op.Put.Key()] = dryRun.Effects.Each[i].Action != adminapi.Unchanged
+		changed[op.Put.Key()] = dryRun.Effects.PerOperation[i].Action != adminapi.Unchanged
 	}
 	return changed, nil
 }
@@ -124,7 +124,7 @@ func (im *importer) reconcile(
 	}
 
 	importPlan, err := t.Plan(imported, reimport.Options{
-		Namespace: t.namespace, Prune: im.prune, ChangedSecrets: changed, Usernames: t.usernames,
+		Namespace: t.namespace, Prune: im.prune, ChangedSecrets: changed, Usernames: t.kongUsernames,
 	})
 	if err != nil {
 		return nil, err
@@ -135,10 +135,10 @@ func (im *importer) reconcile(
 	}
 
 	im.session.Warn(importPlan.Warnings...)
-	if importPlan.Doubtful != nil {
+	if importPlan.OfUncertainOrigin != nil {
 		im.session.Warn(lint.ImportUnknownOrigin.New(
 			"these stay in effect, because their origin is uncertain: %s; "+
-				"delete those that are from an earlier version of these files", strings.Join(importPlan.Doubtful, ", "),
+				"delete those that are from an earlier version of these files", strings.Join(importPlan.OfUncertainOrigin, ", "),
 		))
 	}
 	if otherImports := t.Others(); im.prune && otherImports != nil {

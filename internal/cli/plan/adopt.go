@@ -30,8 +30,8 @@ func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client)
 	listed, _ := listedKeysAndScopes(p.Files)
 	formerProjects := map[string]bool{}
 	changesPaths := func(d resource.Difference) bool { return strings.HasPrefix(d.Field, "paths") }
-	for _, e := range p.Effects.Each {
-		key, _ := e.Target()
+	for _, e := range p.Effects.PerOperation {
+		key, _ := e.ResourceKey()
 		project := formerProject(e)
 		if project == "" || !listed[key] {
 			continue
@@ -48,14 +48,14 @@ func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client)
 
 	// What the files do not list stays in the former project.
 	for _, project := range slices.Sorted(maps.Keys(formerProjects)) {
-		unlisted, err := client.Unlisted(ctx, project, maps.Keys(listed))
+		unlisted, err := client.FetchUnlistedMembers(ctx, project, maps.Keys(listed))
 		if err != nil {
 			return nil, err
 		}
 
 		var remaining []resource.Key
-		for _, e := range unlisted.Each {
-			key, _ := e.Target()
+		for _, e := range unlisted.PerOperation {
+			key, _ := e.ResourceKey()
 			remaining = append(remaining, key)
 		}
 		for _, warning := range unlisted.Warnings { // these name members that pruning would not delete

@@ -28,12 +28,12 @@ func (p *Plan) splitIntoBatches(limits divide.Limits, indexes []int, deleteFirst
 		op := p.Ops[opIndex]
 		ops[i] = divide.Op{Put: op.Put, Delete: op.Delete}
 		if op.Put == nil {
-			ops[i].First = deleteFirst && op.Delete.Kind != "document"
+			ops[i].GoesBeforePuts = deleteFirst && op.Delete.Kind != "document"
 			continue
 		}
 		// A put displaces the stored resources that conflict with it, such as the same route under its former name.
 		// Their deletion must be in the same batch.
-		for _, name := range p.Effects.Each[opIndex].Displaces {
+		for _, name := range p.Effects.PerOperation[opIndex].Displaces {
 			key := op.Put.Key()
 			key.Name = name
 			ops[i].Displaces = append(ops[i].Displaces, key)
@@ -43,19 +43,19 @@ func (p *Plan) splitIntoBatches(limits divide.Limits, indexes []int, deleteFirst
 	batches, err := limits.Split(ops)
 	// Split has numbered the positions in ops. These are translated back to indexes of p.Ops.
 	for i, batch := range batches {
-		batches[i] = divide.Batch{Ops: divide.Pick(indexes, batch.Ops), DryRun: divide.Pick(indexes, batch.DryRun)}
+		batches[i] = divide.Batch{OpIndexes: divide.ItemsAt(indexes, batch.OpIndexes), DryRunIndexes: divide.ItemsAt(indexes, batch.DryRunIndexes)}
 	}
 	return batches, err
 }
 
-// FetchEffects has the server plan p.Ops, and sets p.Effects and p.Parts. If the operations do not fit in one
+// FetchEffects has the server plan p.Ops, and sets p.Effects and p.Transactions. If the operations do not fit in one
 // transaction, it leaves out those that change nothing, and divides the rest only if that is still too much. Each batch
 // then becomes one part, that is, one transaction.
 func (p *Plan) FetchEffects(ctx context.Context, client *adminclient.Client) error {
-	p.status.Set("planning")
-	defer p.status.Clear()
+	p.statusLine.Set("planning")
+	defer p.statusLine.Clear()
 
-	p.Effects = &adminclient.Effects{Each: make([]adminapi.Effect, len(p.Ops))}
+	p.Effects = &adminclient.Effects{PerOperation: make([]adminapi.Effect, len(p.Ops))}
 	all := make([]int, len(p.Ops))
 	for i := range all {
 		all[i] = i
@@ -66,7 +66,7 @@ func (p *Plan) FetchEffects(ctx context.Context, client *adminclient.Client) err
 		return err
 	}
 	if len(batches) == 1 {
-		p.Parts = [][]int{batches[0].Ops}
+		p.Transactions = [][]int{batches[0].OpIndexes}
 		p.Effects, err = client.Plan(ctx, p.Ops)
 		return err
 	}
@@ -83,10 +83,10 @@ func (p *Plan) FetchEffects(ctx context.Context, client *adminclient.Client) err
 	}
 
 	for i, batch := range batches {
-		p.status.Set("planning batch %d of %d", i+1, len(batches))
-		p.Parts = append(p.Parts, batch.Ops)
-		// DryRun has the batch's operations, and what they need from earlier batches, which are not applied yet.
-		if err := p.planBatch(ctx, client, batch.DryRun); err != nil {
+		p.statusLine.Set("planning batch %d of %d", i+1, len(batches))
+		p.Transactions = append(p.Transactions, batch.OpIndexes)
+		// DryRunIndexes has the batch's operations, and what they need from earlier batches, which are not applied yet.
+		if err := p.planBatch(ctx, client, batch.DryRunIndexes); err != nil {
 			return err
 		}
 	}
@@ -102,7 +102,7 @@ func (p *Plan) FetchEffects(ctx context.Context, client *adminclient.Client) err
 
 	p.Effects.Warnings = slices.Concat(p.Effects.Warnings, crossPartWarnings, omittedOpWarnings).Unique()
 	p.Effects.JSON, err = json.Marshal(
-		adminapi.Applied{Index: p.Effects.Index, Results: p.Effects.Each, ReadOnly: p.Effects.ReadOnly},
+		adminapi.Applied{Index: p.Effects.Index, Results: p.Effects.PerOperation, ReadOnly: p.Effects.TokenIsReadOnly},
 	)
 	return err
 }
@@ -110,10 +110,10 @@ func (p *Plan) FetchEffects(ctx context.Context, client *adminclient.Client) err
 // recordEffects stores the effects that the server has returned for the operations with the given indexes.
 func (p *Plan) recordEffects(indexes []int, effects *adminclient.Effects) {
 	for i, n := range indexes {
-		p.Effects.Each[n] = effects.Each[i]
+		p.Effects.PerOperation[n] = effects.PerOperation[i]
 	}
 	p.Effects.Index = cmp.Or(p.Effects.Index, effects.Index)
-	p.Effects.ReadOnly = effects.ReadOnly
+	p.Effects.TokenIsReadOnly = effects.TokenIsReadOnly
 	p.Effects.Warnings = append(p.Effects.Warnings, effects.Warnings...)
 }
 
@@ -121,7 +121,7 @@ func (p *Plan) planBatch(ctx context.Context, client *adminclient.Client, indexe
 	if len(indexes) == 0 {
 		return nil
 	}
-	effects, err := client.Plan(ctx, divide.Pick(p.Ops, indexes))
+	effects, err := client.Plan(ctx, divide.ItemsAt(p.Ops, indexes))
 	if err == nil {
 		p.recordEffects(indexes, effects)
 	}
@@ -131,16 +131,16 @@ func (p *Plan) planBatch(ctx context.Context, client *adminclient.Client, indexe
 // findChangedOps returns the indexes of the operations that have an effect, and puts the others into p.omitted.
 func (p *Plan) findChangedOps(ctx context.Context, client *adminclient.Client, batches []divide.Batch) ([]int, error) {
 	for i, batch := range batches {
-		p.status.Set("comparing batch %d of %d", i+1, len(batches))
-		effects, err := client.Compare(ctx, divide.Pick(p.Ops, batch.Ops))
+		p.statusLine.Set("comparing batch %d of %d", i+1, len(batches))
+		effects, err := client.Compare(ctx, divide.ItemsAt(p.Ops, batch.OpIndexes))
 		if err != nil {
 			return nil, err
 		}
-		p.recordEffects(batch.Ops, effects)
+		p.recordEffects(batch.OpIndexes, effects)
 	}
 
 	var changed []int
-	for opIndex, effect := range p.Effects.Each {
+	for opIndex, effect := range p.Effects.PerOperation {
 		if effect.Action == adminapi.Unchanged {
 			p.omitted = append(p.omitted, opIndex)
 		} else {
@@ -174,7 +174,7 @@ func (p *Plan) warningsOfOmitted(
 		return nil, err
 	}
 	for _, batch := range batches {
-		effects, err := client.Plan(ctx, divide.Pick(p.Ops, slices.Concat(changed, batch.Ops)))
+		effects, err := client.Plan(ctx, divide.ItemsAt(p.Ops, slices.Concat(changed, batch.OpIndexes)))
 		if err != nil {
 			return nil, err
 		}
@@ -183,9 +183,9 @@ func (p *Plan) warningsOfOmitted(
 	return warnings, nil
 }
 
-// CheckOmitted fails if a resource that the plan found unchanged has been modified since. For files that fit in one
-// transaction, the server checks this atomically.
-func (p *Plan) CheckOmitted(ctx context.Context, client *adminclient.Client) error {
+// CheckOmittedUnchanged fails if a resource that the plan found unchanged has been modified since. For files that fit
+// in one transaction, the server checks this atomically.
+func (p *Plan) CheckOmittedUnchanged(ctx context.Context, client *adminclient.Client) error {
 	return p.checkVersions(ctx, client, p.omitted)
 }
 
@@ -209,12 +209,12 @@ func (p *Plan) checkVersions(ctx context.Context, client *adminclient.Client, in
 		return err
 	}
 	for _, batch := range batches {
-		current, err := client.Compare(ctx, divide.Pick(p.Ops, batch.Ops))
+		current, err := client.Compare(ctx, divide.ItemsAt(p.Ops, batch.OpIndexes))
 		if err != nil {
 			return err
 		}
-		for i, opIndex := range batch.Ops {
-			if e := current.Each[i]; e.Version != p.Effects.Each[opIndex].Version {
+		for i, opIndex := range batch.OpIndexes {
+			if e := current.PerOperation[i]; e.Version != p.Effects.PerOperation[opIndex].Version {
 				return p.ExplainApplyError(resource.Errorf(
 					resource.PreconditionFailed, "%s has version %d", FormatName(e.Kind, e.Key), e.Version,
 				))
@@ -229,19 +229,19 @@ func (p *Plan) checkVersions(ctx context.Context, client *adminclient.Client, in
 func (p *Plan) Apply(
 	ctx context.Context, client *adminclient.Client, warn func(...lint.Finding),
 ) (historyIndexes []uint64, err error) {
-	if err := p.CheckOmitted(ctx, client); err != nil {
+	if err := p.CheckOmittedUnchanged(ctx, client); err != nil {
 		return nil, err
 	}
 
 	ops := p.ConditionalOps()
-	for i, part := range p.Parts {
-		p.status.Set("applying batch %d of %d", i+1, len(p.Parts))
-		effects, err := client.Apply(ctx, divide.Pick(ops, part))
-		p.status.Clear()
+	for i, part := range p.Transactions {
+		p.statusLine.Set("applying batch %d of %d", i+1, len(p.Transactions))
+		effects, err := client.Apply(ctx, divide.ItemsAt(ops, part))
+		p.statusLine.Clear()
 		if err != nil && i > 0 {
 			return historyIndexes, fmt.Errorf(
 				"%w; this was batch %d of %d, and earlier batches were applied: apply the files again for the rest",
-				p.ExplainApplyError(err), i+1, len(p.Parts),
+				p.ExplainApplyError(err), i+1, len(p.Transactions),
 			)
 		}
 		if err != nil {
@@ -262,9 +262,9 @@ func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 	var routingOps []int
 	partsWithRouting := map[int]bool{}
 	onlyAdds := true // a new route opens the same requests whichever other routes are added
-	for i, part := range p.Parts {
+	for i, part := range p.Transactions {
 		for _, opIndex := range part {
-			effect := p.Effects.Each[opIndex]
+			effect := p.Effects.PerOperation[opIndex]
 			kind, ok := resource.KindByName(effect.Kind)
 			// Skip the deletion of a namespace: it can be planned only together with its consumers and collections, and
 			// the namespace has no routes by then.
@@ -272,10 +272,10 @@ func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 				continue
 			}
 
-			if kind.Routed || kind.Name == "secret" { // policies need their secrets
+			if kind.AffectsRouting || kind.Name == "secret" { // policies need their secrets
 				routingOps = append(routingOps, opIndex)
 			}
-			if kind.Routed {
+			if kind.AffectsRouting {
 				partsWithRouting[i] = true
 				onlyAdds = onlyAdds && effect.Action == adminapi.Created && kind.Name != "domain"
 			}
@@ -298,7 +298,7 @@ func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 		}, nil
 	}
 
-	together, err := client.Plan(ctx, divide.Pick(p.Ops, routingOps))
+	together, err := client.Plan(ctx, divide.ItemsAt(p.Ops, routingOps))
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ func checkGuardsInStoredNamespace(
 	client *adminclient.Client,
 	files manifest.Files,
 ) error {
-	return files.CheckGuards(func() (*resource.Namespace, error) {
+	return files.CheckNoGuardsLost(func() (*resource.Namespace, error) {
 		namespace := &resource.Namespace{Name: s.Flags.Namespace}
 		data, err := client.Get(ctx, namespace.Key())
 		if err == nil {

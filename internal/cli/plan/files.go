@@ -25,7 +25,7 @@ type Input struct {
 	Prune     bool
 	Adopt     bool
 
-	Check func(manifest.Files) error // if set, it can refuse the files before anything is sent
+	CheckFiles func(manifest.Files) error // if set, it can refuse the files before anything is sent
 
 	// BeforePlan, if set, is called once the server is connected, with the project of the files.
 	BeforePlan func(ctx context.Context, client *adminclient.Client, project string) error
@@ -57,9 +57,9 @@ func (in *Input) AddSourceFlags(s *session.Session, cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&s.Flags.Follow, "follow", s.Flags.Follow, "follow redirects (env DGATE_FOLLOW_REDIRECTS)")
 }
 
-// WithPlan reads the resource files that -f and args name, has the server plan the changes, prints the warnings, and
+// RunWithPlan reads the resource files that -f and args name, has the server plan the changes, prints the warnings, and
 // calls use with the plan. It applies nothing itself.
-func (in *Input) WithPlan(
+func (in *Input) RunWithPlan(
 	s *session.Session, cmd *cobra.Command, args []string, use func(*adminclient.Client, *Plan) error,
 ) error {
 	names := append(in.fileNames, args...)
@@ -86,7 +86,7 @@ func (in *Input) WithPlan(
 		return value, value != ""
 	}
 	reader := manifest.Reader{
-		Env: getenv, Listed: in.env, Namespace: s.Flags.Namespace, Stdin: s.Stdin, MaxSize: manifest.MaxExport,
+		LookupEnv: getenv, UnrestrictedEnvNames: in.env, Namespace: s.Flags.Namespace, Stdin: s.Stdin, MaxSize: manifest.MaxExportSize,
 	}
 
 	files, err := reader.Read(names)
@@ -109,15 +109,15 @@ func (in *Input) WithPlan(
 		return err
 	}
 
-	if len(files.Unmatched) > 0 { // --prune would take this for files that list nothing
-		return fmt.Errorf("no file matches %s", strings.Join(files.Unmatched, ", "))
+	if len(files.UnmatchedPatterns) > 0 { // --prune would take this for files that list nothing
+		return fmt.Errorf("no file matches %s", strings.Join(files.UnmatchedPatterns, ", "))
 	}
-	for _, name := range files.Passed {
+	for _, name := range files.SkippedFiles {
 		fmt.Fprintf(s.Stderr, "skipped: %s lists no resources\n", name)
 	}
 
-	if in.Check != nil {
-		if err := in.Check(files); err != nil {
+	if in.CheckFiles != nil {
+		if err := in.CheckFiles(files); err != nil {
 			return err
 		}
 	}
@@ -144,7 +144,7 @@ func (in *Input) WithPlan(
 		return err
 	}
 
-	warnings, err := p.neverAdoptedWarnings(cmd.Context(), client)
+	warnings, err := p.leftOutOfProjectWarnings(cmd.Context(), client)
 	if err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func (in *Input) Plan(
 		return nil, err
 	}
 
-	p := &Plan{Files: files, status: s.StatusLine(), limits: s.Limits}
+	p := &Plan{Files: files, statusLine: s.StatusLine(), limits: s.Limits}
 	// Files with an edition require safe settings of the namespaces that they use but do not list.
 	requiredNamespaces, err := readRequiredNamespaces(ctx, client, files)
 	if err != nil {
@@ -183,14 +183,14 @@ func (in *Input) Plan(
 
 	if len(p.Ops) > 0 {
 		if err := p.FetchEffects(ctx, client); err != nil {
-			return nil, files.Resources.Locate(err) // adds the places in the files
+			return nil, files.Resources.AddPlacesTo(err) // adds the places in the files
 		}
 	}
 
 	addPlaceInFile := files.Resources.Places().WithPlace
 	// This check runs on the client, because the server gets only the hashes of keys and tokens.
 	for _, r := range files.Resources {
-		s.WarnAt(lint.GuessableFindings(r.Object), addPlaceInFile)
+		s.WarnAt(lint.GuessableCredentialFindings(r.Object), addPlaceInFile)
 	}
 	s.WarnAt(files.Warnings, addPlaceInFile)
 	s.WarnAt(p.Effects.Warnings, addPlaceInFile)

@@ -17,13 +17,13 @@ import (
 
 // Plan is a list of operations, with the effects that the server expects of them.
 type Plan struct {
-	Files   manifest.Files
-	Ops     []adminclient.Operation
-	Parts   [][]int // the indexes of the ops in each transaction
-	omitted []int   // the indexes of unchanged ops that are in no transaction, because the files do not fit in one
-	limits  divide.Limits
-	Effects *adminclient.Effects
-	status  *session.StatusLine
+	Files        manifest.Files
+	Ops          []adminclient.Operation
+	Transactions [][]int // the indexes of the ops in each transaction
+	omitted      []int   // the indexes of unchanged ops that are in no transaction, because the files do not fit in one
+	limits       divide.Limits
+	Effects      *adminclient.Effects
+	statusLine   *session.StatusLine
 }
 
 // HasChanges reports whether the plan changes anything.
@@ -31,13 +31,13 @@ func (p *Plan) HasChanges() bool { return HasChanges(p.Effects) }
 
 // HasChanges reports whether any of the effects changes a resource.
 func HasChanges(effects *adminclient.Effects) bool {
-	return slices.ContainsFunc(effects.Each, func(e adminapi.Effect) bool { return e.Action != adminapi.Unchanged })
+	return slices.ContainsFunc(effects.PerOperation, func(e adminapi.Effect) bool { return e.Action != adminapi.Unchanged })
 }
 
 // RecordAgreementWithManualChanges applies a plan without differences if its files now contain a change that was first
 // made by hand. The server then knows that a later edit of the files overwrites no manual change.
 func (p *Plan) RecordAgreementWithManualChanges(ctx context.Context, client *adminclient.Client) (err error) {
-	if slices.ContainsFunc(p.Effects.Each, func(e adminapi.Effect) bool { return e.Copied }) {
+	if slices.ContainsFunc(p.Effects.PerOperation, func(e adminapi.Effect) bool { return e.Copied }) {
 		_, err = p.Apply(ctx, client, func(...lint.Finding) {})
 	}
 	return err
@@ -48,7 +48,7 @@ func (p *Plan) RecordAgreementWithManualChanges(ctx context.Context, client *adm
 func (p *Plan) ConditionalOps() []adminclient.Operation {
 	ops := make([]adminclient.Operation, len(p.Ops))
 	for i, op := range p.Ops {
-		op.Version = cmp.Or(op.Version, &p.Effects.Each[i].Version)
+		op.Version = cmp.Or(op.Version, &p.Effects.PerOperation[i].Version)
 		ops[i] = op
 	}
 	return ops
@@ -57,7 +57,7 @@ func (p *Plan) ConditionalOps() []adminclient.Operation {
 // ExplainApplyError returns the error for a plan that the server had accepted, but failed to apply. It adds the places
 // in the files, and advice if the plan is outdated.
 func (p *Plan) ExplainApplyError(err error) error {
-	located := p.Files.Resources.Locate(err)
+	located := p.Files.Resources.AddPlacesTo(err)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
 		return fmt.Errorf(
 			"%w; it has changed since the plan was made, and nothing was applied: run the command again", located,

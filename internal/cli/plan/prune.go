@@ -42,7 +42,7 @@ func planRemovals(
 			selectedNamespace, display.JoinFirstFew(slices.Sorted(maps.Keys(inScope))),
 		)
 	}
-	if prune && files.Project != "" && files.Incomplete {
+	if prune && files.Project != "" && files.MayBeIncomplete {
 		return nil, errors.New("--prune: one of the directories has no resource files, so nothing was changed")
 	}
 
@@ -55,7 +55,7 @@ func planRemovals(
 		ops, warnings, err = pruneProject(ctx, client, files.Project, listed, inScope, prune)
 	} else if prune {
 		inScope.add(selectedNamespace, "") // the namespace of -n is pruned even if nothing is listed in it
-		ops, warnings, err = pruneWithoutProject(ctx, client, files.Kinds, listed, inScope)
+		ops, warnings, err = pruneWithoutProject(ctx, client, files.ListedKinds, listed, inScope)
 	}
 	status.Clear()
 	s.Warn(warnings...)
@@ -78,24 +78,24 @@ func listedKeysAndScopes(files manifest.Files) (map[resource.Key]bool, scopes) {
 	return listed, inScope
 }
 
-// neverAdoptedWarnings warns about resources that the files may have listed before they declared their project. For
+// leftOutOfProjectWarnings warns about resources that the files may have listed before they declared their project. For
 // example, a key that is removed in the commit that adds the declaration never becomes a member, so --prune never
 // deletes it.
-func (p *Plan) neverAdoptedWarnings(ctx context.Context, client *adminclient.Client) (warnings lint.Findings, _ error) {
+func (p *Plan) leftOutOfProjectWarnings(ctx context.Context, client *adminclient.Client) (warnings lint.Findings, _ error) {
 	getsFirstProject := func(d resource.Difference) bool { return d.Field == "project" && string(d.Old) == `""` }
 	adopted := func(e adminapi.Effect) bool { return slices.ContainsFunc(e.Fields, getsFirstProject) }
-	if !slices.ContainsFunc(p.Effects.Each, adopted) {
+	if !slices.ContainsFunc(p.Effects.PerOperation, adopted) {
 		return nil, nil
 	}
 
 	listed, inScope := listedKeysAndScopes(p.Files)
-	stored, err := client.Unlisted(ctx, "", maps.Keys(listed)) // "": those of no project that came from files
+	stored, err := client.FetchUnlistedMembers(ctx, "", maps.Keys(listed)) // "": those of no project that came from files
 	if err != nil {
 		return nil, err
 	}
 
-	for _, effect := range stored.Each {
-		key, _ := effect.Target()
+	for _, effect := range stored.PerOperation {
+		key, _ := effect.ResourceKey()
 		if key.Kind == "token" || (inScope[key.Namespace] != nil && key.Kind != "document") {
 			warnings = append(warnings, lint.StillInEffect.At(
 				key, "", "%s came from a file, but is not listed, so the project neither adopts nor deletes it", key,
@@ -111,7 +111,7 @@ func pruneProject(
 	ctx context.Context, client *adminclient.Client, project string, listed map[resource.Key]bool, inScope scopes,
 	prune bool,
 ) (ops []adminclient.Operation, warnings lint.Findings, err error) {
-	members, err := client.Unlisted(ctx, project, maps.Keys(listed))
+	members, err := client.FetchUnlistedMembers(ctx, project, maps.Keys(listed))
 	if adminclient.IsUnsupportedEndpoint(err) {
 		return nil, nil, fmt.Errorf("the files declare a project, which needs a server of 0.5.0 or later: %w", err)
 	}
@@ -119,8 +119,8 @@ func pruneProject(
 		return nil, nil, err
 	}
 
-	for _, member := range members.Each {
-		key, isKnownKind := member.Target()
+	for _, member := range members.PerOperation {
+		key, isKnownKind := member.ResourceKey()
 		if !isKnownKind {
 			return nil, nil, fmt.Errorf("the project has a %s, which needs a newer dgate-cli", display.SafeLine(member.Kind))
 		}
@@ -158,7 +158,7 @@ func pruneWithoutProject(
 		)}, nil
 	}
 
-	for _, kind := range slices.Backward(resource.All) {
+	for _, kind := range slices.Backward(resource.AllKinds) {
 		if !kinds[kind.Name] {
 			continue
 		}
@@ -174,7 +174,7 @@ func pruneWithoutProject(
 	}
 
 	// The rest only produces warnings, from what the history says about which resources came from files.
-	stored, err := client.Unlisted(ctx, "", maps.Keys(listed)) // "": those of no project that came from files
+	stored, err := client.FetchUnlistedMembers(ctx, "", maps.Keys(listed)) // "": those of no project that came from files
 	if adminclient.IsUnsupportedEndpoint(err) || resource.CodeOf(err) == resource.TooLarge {
 		return ops, nil, nil // only the advice is missing
 	}
@@ -183,8 +183,8 @@ func pruneWithoutProject(
 	}
 
 	fromFile := map[resource.Key]bool{}
-	for _, effect := range stored.Each {
-		key, _ := effect.Target()
+	for _, effect := range stored.PerOperation {
+		key, _ := effect.ResourceKey()
 		fromFile[key] = true
 		// Files often leave documents out on purpose, as export does.
 		if inScope[key.Namespace] != nil && !kinds[key.Kind] && key.Kind != "document" {

@@ -61,7 +61,7 @@ func planRequiredNamespaces(
 	for _, r := range requirements {
 		// updated is nil if the stored namespace already has the required settings. It is an error if setting them
 		// would affect the routes of another project.
-		updated, err := r.Meet(r.stored, func() (map[string]string, error) {
+		updated, err := r.UpdateToMeet(r.stored, func() (map[string]string, error) {
 			return routeOwners(ctx, client, r.Name, removals)
 		})
 		if err != nil {
@@ -77,8 +77,8 @@ func planRequiredNamespaces(
 	return ops, nil
 }
 
-// routeOwners implements [required.Owners]: it returns the project of each route in a namespace, except for the routes
-// that are being removed.
+// routeOwners implements [required.RouteOwnersFunc]: it returns the project of each route in a namespace, except for
+// the routes that are being removed.
 func routeOwners(
 	ctx context.Context, client *adminclient.Client, namespace string, removals []adminclient.Operation,
 ) (map[string]string, error) {

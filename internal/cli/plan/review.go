@@ -20,8 +20,8 @@ import (
 func rereadWithoutSecrets(
 	s *session.Session, cmd *cobra.Command, reader manifest.Reader, names []string, firstErr error,
 ) (manifest.Files, error) {
-	reader.WithoutSecrets = true
-	reader.NeedsCertificates = true // without them, the plan would show their removal
+	reader.AllowMissingSecrets = true
+	reader.RequireCertificates = true // without them, the plan would show their removal
 	files, err := reader.Read(names)
 	if err != nil {
 		return files, firstErr
@@ -38,7 +38,7 @@ func rereadWithoutSecrets(
 	fmt.Fprintf(
 		s.Stderr,
 		"not compared, because they have no value here: %s\n",
-		display.SafeLine(strings.Join(files.Missing, ", ")),
+		display.SafeLine(strings.Join(files.UnresolvedPlaceholders, ", ")),
 	)
 	return files, nil
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Signs has the prefix with which a plan shows each action. Unchanged resources have none, because they are only
+// SignByAction has the prefix with which a plan shows each action. Unchanged resources have none, because they are only
 // counted.
-var Signs = map[string]string{adminapi.Created: "+", adminapi.Changed: "~", adminapi.Deleted: "-"}
+var SignByAction = map[string]string{adminapi.Created: "+", adminapi.Changed: "~", adminapi.Deleted: "-"}
 
 // Print prints the JSON of a plan in the output format, with the warnings so far as its findings.
 func Print(s *session.Session, data json.RawMessage) error {
@@ -47,12 +47,12 @@ func (p *Plan) maskVariables(showVariables bool) ([]adminapi.Effect, json.RawMes
 		}
 	}
 	if showVariables || len(templates) == 0 {
-		return p.Effects.Each, p.Effects.JSON, nil
+		return p.Effects.PerOperation, p.Effects.JSON, nil
 	}
 
-	effects := slices.Clone(p.Effects.Each)
+	effects := slices.Clone(p.Effects.PerOperation)
 	for i, e := range effects {
-		key, _ := e.Target()
+		key, _ := e.ResourceKey()
 		for _, t := range templates[key] {
 			effects[i].Fields = t.MaskVariableValues(effects[i].Fields)
 		}
@@ -108,7 +108,7 @@ var ErrReadOnly = errors.New(
 // secret values, and compiling changed code.
 func printReadTokenLimits(s *session.Session, cmd *cobra.Command, p *Plan) {
 	var uncompared, uncompiled []string
-	for _, e := range p.Effects.Each {
+	for _, e := range p.Effects.PerOperation {
 		if len(e.Uncompared) > 0 {
 			uncompared = append(uncompared, FormatName(e.Kind, e.Key))
 		}
@@ -135,7 +135,7 @@ func printReadTokenLimits(s *session.Session, cmd *cobra.Command, p *Plan) {
 
 // ShowChange prints the action on a resource, and below it the fields that change.
 func ShowChange(s *session.Session, action, kind string, key map[string]string, fields []resource.Difference) {
-	sign, shown := Signs[action]
+	sign, shown := SignByAction[action]
 	if !shown {
 		return
 	}
@@ -144,7 +144,7 @@ func ShowChange(s *session.Session, action, kind string, key map[string]string, 
 	for _, d := range fields {
 		text := describeDifference(kind, d, s.Flags.ShowValues)
 		// On a terminal, show the zero time as "(none)", and explain the tag "default", which the user never set.
-		if s.Terminal {
+		if s.StdoutIsTerminal {
 			text = strings.ReplaceAll(text, "0001-01-01T00:00:00Z", "(none)")
 			isDefaultNamespace := kind == "namespace" && key["name"] == resource.DefaultNamespace
 			if isDefaultNamespace && d.Field == "tags" && string(d.Old) == `["default"]` {
@@ -179,7 +179,7 @@ func FormatName(kindName string, key map[string]string) string {
 // "listed".
 func FormatUnchangedCount(s *session.Session, n int, source string) string {
 	switch {
-	case s.Terminal:
+	case s.StdoutIsTerminal:
 		return fmt.Sprintf("%d unchanged", n)
 	case n == 1:
 		return "1 resource is as " + source
@@ -203,11 +203,11 @@ func describeDifference(kindName string, d resource.Difference, showWhole bool) 
 		field, _ = kind.FieldByName(d.Field)
 	}
 	format := func(data []byte) string {
-		text := cmp.Or(display.Cell(field, data), "(none)")
+		text := cmp.Or(display.FormatCell(field, data), "(none)")
 		if showWhole {
 			return text
 		}
-		return display.Shorten(text)
+		return display.ShortenCell(text)
 	}
 
 	if len(d.Old) == 0 || len(d.New) == 0 { // the resource is created or deleted, so there is only one value

@@ -32,11 +32,11 @@ denyByDefault rejects or would reject, and sites that let requests avoid a guard
 or one of their own rules.
 
 It covers all namespaces that you may read, or the one given with -n.`,
-		Example:           "  " + s.Name + " audit\n  " + s.Name + " audit -n shop -o json",
+		Example:           "  " + s.ProgramName + " audit\n  " + s.ProgramName + " audit -n shop -o json",
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			show := session.DecodeThen(s.printAudit)
+			show := session.DecodeJSONThen(s.printAudit)
 			if s.WantsMachineOutput(cmd) {
 				show = s.ThenEndOutput(s.PrintData)
 			}
@@ -58,7 +58,7 @@ func (s *commands) printAudit(report audit.Report) error {
 	fmt.Fprintln(w, "ACCESS\tHOSTS\tMETHODS\tPATH\tROUTE\tGUARDS")
 	for _, e := range report.Endpoints {
 		if e.When != "" {
-			e.Path += " when " + display.Shorten(e.When)
+			e.Path += " when " + display.ShortenCell(e.When)
 		}
 		if e.Percent != nil { // the route splits its requests, and this is the part for one service
 			e.Route += fmt.Sprintf(" (%.4g%% %s)", *e.Percent, cmp.Or(e.Service, "no service"))

@@ -27,14 +27,14 @@ upstream URL. Near matches are listed with the reason why they do not apply.
 
 No request is sent and no script runs. Conditions are evaluated against the
 original request, without changes made by earlier steps.`,
-		Example:           "  " + s.Name + " explain GET shop.example.com/cart/7 -H 'Accept: text/html'",
+		Example:           "  " + s.ProgramName + " explain GET shop.example.com/cart/7 -H 'Accept: text/html'",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		Args:              session.ArgCount(2, 2, "explain takes a method and a URL, as in explain GET http://localhost/hello"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request.Method = args[0]
 			request.URL = args[1]
 			request.Namespace = s.Flags.Namespace
-			show := session.DecodeThen(func(a explain.Answer) error {
+			show := session.DecodeJSONThen(func(a explain.Answer) error {
 				_, err := fmt.Fprint(s.Stdout, formatExplanation(a))
 				return err
 			})

@@ -34,7 +34,7 @@ var statsFlags = map[string]string{
 func (s *commands) statsCommand() *cobra.Command {
 	// stats itself, whose name is empty here, shows the time series.
 	stats := s.statsSubcommand(
-		"", "Show requests, errors and latency of the last 24 hours", session.DecodeThen(s.printSeries),
+		"", "Show requests, errors and latency of the last 24 hours", session.DecodeJSONThen(s.printSeries),
 		"since", "until", "step", "route", "service",
 	)
 	stats.Use = "stats"
@@ -42,8 +42,8 @@ func (s *commands) statsCommand() *cobra.Command {
 	stats.Long = `Show requests, status classes and latency over time, from all nodes: of all
 namespaces that you may read, or of one namespace, route or service. The counts of
 a service are its upstream attempts. -o json prints the response of the admin API.`
-	stats.Example = "  " + s.Name + " stats --since 6h --route shop\n  " + s.Name +
-		" stats routes\n  " + s.Name + " stats failures --status 429"
+	stats.Example = "  " + s.ProgramName + " stats --since 6h --route shop\n  " + s.ProgramName +
+		" stats routes\n  " + s.ProgramName + " stats failures --status 429"
 	stats.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
 			return session.UnknownSubcommandError(cmd, args[0])
@@ -52,7 +52,7 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 	}
 
 	rankingPrinter := func(firstColumns string) func(json.RawMessage) error {
-		return session.DecodeThen(func(r traffic.Ranking) error { return s.printRanking(firstColumns, r) })
+		return session.DecodeJSONThen(func(r traffic.Ranking) error { return s.printRanking(firstColumns, r) })
 	}
 	rankingParams := []string{"since", "until", "sort", "limit"}
 	stats.AddCommand(
@@ -63,27 +63,27 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 			"since", "until", "service", "sort", "limit",
 		),
 		s.statsSubcommand(
-			"keys", "List when API keys were last used", session.DecodeThen(s.printKeyUses), "consumer", "key",
+			"keys", "List when API keys were last used", session.DecodeJSONThen(s.printKeyUses), "consumer", "key",
 		),
 		s.statsSubcommand(
-			"failures", "List failed requests", session.DecodeThen(s.printFailures),
+			"failures", "List failed requests", session.DecodeJSONThen(s.printFailures),
 			"since", "until", "route", "service", "consumer", "status", "limit",
 		),
 		s.statsSubcommand(
-			"events", "List reloads, and background tasks that failed or recovered", session.DecodeThen(s.printEvents),
+			"events", "List reloads, and background tasks that failed or recovered", session.DecodeJSONThen(s.printEvents),
 			"since", "until", "limit",
 		),
 		s.statsSubcommand(
-			"runs", "List the last runs of scheduled modules", session.DecodeThen(s.printRuns), "module", "limit",
+			"runs", "List the last runs of scheduled modules", session.DecodeJSONThen(s.printRuns), "module", "limit",
 		),
 		s.statsSubcommand(
-			"upstreams", "List the upstreams that are unhealthy on any node", session.DecodeThen(s.printUpstreams),
+			"upstreams", "List the upstreams that are unhealthy on any node", session.DecodeJSONThen(s.printUpstreams),
 		),
 		s.statsSubcommand(
-			"certificates", "List the certificates that expire soon", session.DecodeThen(s.printCertificates),
+			"certificates", "List the certificates that expire soon", session.DecodeJSONThen(s.printCertificates),
 		),
 		s.statsSubcommand(
-			"quotas", "List the consumers that have used 80% of a quota", session.DecodeThen(s.printQuotas), "limit",
+			"quotas", "List the consumers that have used 80% of a quota", session.DecodeJSONThen(s.printQuotas), "limit",
 		),
 		session.HelpCommand(stats),
 	)
@@ -97,7 +97,7 @@ func (s *commands) statsSubcommand(
 ) *cobra.Command {
 	path := strings.Fields("stats " + name)
 	cmd := &cobra.Command{
-		Use: name, Short: short, Example: "  " + s.Name + " " + strings.Join(path, " "),
+		Use: name, Short: short, Example: "  " + s.ProgramName + " " + strings.Join(path, " "),
 		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			query := url.Values{"namespace": {s.Flags.Namespace}}

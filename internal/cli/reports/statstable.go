@@ -50,7 +50,7 @@ func (s *commands) printRows(header, emptyText string, rows [][]any, omittedRows
 			fmt.Fprintf(w, "… %d more\n", omittedRows)
 		}
 	})
-	_, err := s.Stdout.Write(display.TrimLines(table))
+	_, err := s.Stdout.Write(display.TrimTrailingSpaces(table))
 	return err
 }
 
@@ -83,7 +83,7 @@ func (s *commands) printFailures(failures traffic.Failures) error {
 	withNode := s.Flags.Output == session.FormatTable && len(failures.Events) > 0 &&
 		failures.Events[0].NodeName != ""
 	nodeColumn := 1
-	if !s.Terminal {
+	if !s.StdoutIsTerminal {
 		nodeColumn = len(header)
 	}
 	if withNode {
@@ -101,7 +101,7 @@ func (s *commands) printFailures(failures traffic.Failures) error {
 
 		row := []any{
 			display.LocalTime(e.Time), e.Status, shortDuration(e.Took),
-			display.Shorten(e.Method + " " + e.Host + e.Path),
+			display.ShortenCell(e.Method + " " + e.Host + e.Path),
 			e.Namespace, e.Route, cmp.Or(e.Consumer, e.User), e.Client, reason,
 		}
 		if withNode {
@@ -136,7 +136,7 @@ func (s *commands) printCertificates(list traffic.Certificates) error {
 	var rows [][]any
 	for _, c := range list.Certificates {
 		rows = append(rows, []any{
-			c.Domain, c.Namespace, c.Source, display.LocalTime(c.NotAfter), display.Shorten(strings.Join(c.Names, ",")),
+			c.Domain, c.Namespace, c.Source, display.LocalTime(c.NotAfter), display.ShortenCell(strings.Join(c.Names, ",")),
 		})
 	}
 	return s.printRows(
@@ -157,11 +157,11 @@ func (s *commands) printQuotas(list traffic.Quotas) error {
 			q.Consumer,
 			q.Namespace,
 			q.Plan,
-			ratelimit.Format(q.Count, q.Used), // Count is the unit, such as requests or cost
-			ratelimit.Format(q.Count, q.Limit),
+			ratelimit.FormatAmount(q.Count, q.Used), // Count is the unit, such as requests or cost
+			ratelimit.FormatAmount(q.Count, q.Limit),
 			q.Window,
 			display.LocalTime(q.Reset),
-			display.Shorten(cmp.Or(q.Name, strings.Join(q.Of, ", "))), // Of lists the resources with the limit
+			display.ShortenCell(cmp.Or(q.Name, strings.Join(q.Of, ", "))), // Of lists the resources with the limit
 		})
 	}
 	return s.printRows(

@@ -32,7 +32,7 @@ func TestFailuresNameTheNode(t *testing.T) {
 		"pipe with -o table": {false, true, "gw2", "TIME " + released + " NODE"},
 	} {
 		var out strings.Builder
-		s := commands{&session.Session{Stdout: &out, Stderr: &out, Terminal: tt.terminal}}
+		s := commands{&session.Session{Stdout: &out, Stderr: &out, StdoutIsTerminal: tt.terminal}}
 		if tt.table {
 			s.Flags.Output = session.FormatTable
 		}

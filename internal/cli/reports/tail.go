@@ -29,7 +29,7 @@ func (s *commands) tailCommand() *cobra.Command {
 		Long: `Stream requests with their timings, and the console output of modules, from all nodes.
 With -o json, each event is one line of JSON. Under heavy traffic, some events are dropped
 and counted. With --since, the failed requests that the nodes have kept come first.`,
-		Example: "  " + s.Name + " tail --route shop --errors\n  " + s.Name + " tail --since 1h",
+		Example: "  " + s.ProgramName + " tail --route shop --errors\n  " + s.ProgramName + " tail --since 1h",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.WithClient(cmd, func(client *adminclient.Client) error {
@@ -42,8 +42,8 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 				printer := &tailPrinter{
 					out:                s.Stdout,
 					asJSON:             s.WantsMachineOutput(cmd),
-					useNodeNames:       s.Terminal,
-					detailed:           since != "" || s.Terminal,
+					useNodeNames:       s.StdoutIsTerminal,
+					detailed:           since != "" || s.StdoutIsTerminal,
 					awaitsPastFailures: since != "",
 					warnMissing:        s.WarnOfMissingNodes,
 				}

@@ -37,7 +37,7 @@ A period such as 2026-12 lists the monthly quotas and the models of that month.
 Consumers' months are kept for 13 months.
 
 The output formats are table, json and csv.`,
-		Example: "  " + s.Name + " usage\n  " + s.Name +
+		Example: "  " + s.ProgramName + " usage\n  " + s.ProgramName +
 			" usage -n shop --period 2026-12 --by-plan --strict -o csv",
 		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -51,7 +51,7 @@ The output formats are table, json and csv.`,
 			case session.FormatJSON: // the default
 			case session.FormatTable:
 				printReport = printUsageTable
-				if s.Terminal {
+				if s.StdoutIsTerminal {
 					printReport = printNarrowUsageTable
 				}
 			case "csv":

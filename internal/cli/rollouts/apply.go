@@ -51,18 +51,18 @@ failure. A rehearsal exits with 0 for the verdict unchanged, 2 for changed, and 
 for inconclusive. With --accept upstream, differences that are only in upstream
 requests or settings do not count. --wait exits with 0 if the canary is promoted,
 2 if it is aborted, and 4 if --conclusive or --deadline ends it as inconclusive.` + filesHelp,
-		Example: "  " + s.Name + " apply -f gateway.yaml\n  " + s.Name +
+		Example: "  " + s.ProgramName + " apply -f gateway.yaml\n  " + s.ProgramName +
 			" apply -f ./dgate --prune --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if replace {
 				input.BeforePlan = s.abortCandidatesOfProject
 			}
 
-			return input.WithPlan(s.Session, cmd, args, func(client *adminclient.Client, p *plan.Plan) error {
-				if p.Effects.ReadOnly && !dryRun { // the token may only plan
+			return input.RunWithPlan(s.Session, cmd, args, func(client *adminclient.Client, p *plan.Plan) error {
+				if p.Effects.TokenIsReadOnly && !dryRun { // the token may only plan
 					return plan.ErrReadOnly
 				}
-				if err := cmp.Or(plan.Show(s.Session, cmd, p), s.CheckStrict()); err != nil || dryRun {
+				if err := cmp.Or(plan.Show(s.Session, cmd, p), s.FailIfStrictWarnings()); err != nil || dryRun {
 					return err
 				}
 
@@ -109,10 +109,10 @@ a line diff. Secret values are never shown. A token with the read role suffices,
 but then secret values are not compared and changed modules are not compiled.
 
 Exits with 0 if there are no differences, 2 if there are, and 1 on failure.` + filesHelp,
-		Example: "  " + s.Name + " diff -f gateway.yaml",
+		Example: "  " + s.ProgramName + " diff -f gateway.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return input.WithPlan(s.Session, cmd, args, func(_ *adminclient.Client, p *plan.Plan) error {
-				if err := cmp.Or(plan.Show(s.Session, cmd, p), s.CheckStrict()); err != nil {
+			return input.RunWithPlan(s.Session, cmd, args, func(_ *adminclient.Client, p *plan.Plan) error {
+				if err := cmp.Or(plan.Show(s.Session, cmd, p), s.FailIfStrictWarnings()); err != nil {
 					return err
 				}
 

@@ -29,7 +29,7 @@ func (s *commands) candidateCommand() *cobra.Command {
 	candidates := &cobra.Command{
 		Use: "candidate", Short: "Show, promote or abort a rehearsal or canary", GroupID: session.GroupFiles,
 		RunE: session.ShowHelpOrRejectSubcommand,
-		Example: "  " + s.Name + " apply -f gateway.yaml --canary 5%\n  " + s.Name +
+		Example: "  " + s.ProgramName + " apply -f gateway.yaml --canary 5%\n  " + s.ProgramName +
 			" candidate promote",
 		Long: `Show, promote or abort a candidate: the changes that apply --rehearse or apply
 --canary tests on live traffic. Each namespace can have one. If there are
@@ -37,35 +37,35 @@ several, select one with -n; -n '*' selects the one that covers all namespaces.`
 	}
 
 	// NewRequestCommand supplies the name, help and argument checks of each subcommand. Its RunE is then replaced.
-	status := s.RequestCommand(
+	status := s.NewRequestCommand(
 		"status", "Show how the candidate affects requests on all nodes", http.MethodGet, "candidate",
 	)
-	status.Example = "  " + s.Name + " candidate status"
+	status.Example = "  " + s.ProgramName + " candidate status"
 	s.addShowBodiesFlag(status)
 	status.RunE = func(cmd *cobra.Command, _ []string) error {
 		return s.CallAndShow(
 			cmd,
 			s.candidateCall(http.MethodGet),
-			session.DecodeThen(func(r candidate.Report) error { return s.printReport(cmd, &r) }),
+			session.DecodeJSONThen(func(r candidate.Report) error { return s.printReport(cmd, &r) }),
 		)
 	}
 
-	list := s.RequestCommand("list", "List the candidates of all namespaces", http.MethodGet, "candidates")
-	list.Example = "  " + s.Name + " candidate list"
+	list := s.NewRequestCommand("list", "List the candidates of all namespaces", http.MethodGet, "candidates")
+	list.Example = "  " + s.ProgramName + " candidate list"
 	list.RunE = func(cmd *cobra.Command, _ []string) error {
 		return s.CallAndShow(
 			cmd,
 			adminclient.Get(nil, "candidates"),
-			session.DecodeThen(func(reports []*candidate.Report) error { return s.printCandidates(cmd, reports) }),
+			session.DecodeJSONThen(func(reports []*candidate.Report) error { return s.printCandidates(cmd, reports) }),
 		)
 	}
 
-	promote := s.RequestCommand(
+	promote := s.NewRequestCommand(
 		"promote", "Apply the candidate to all clients", http.MethodPost, "candidate", "promote",
 	)
 	s.AddStrictFlags(promote)
 	promote.RunE = func(cmd *cobra.Command, _ []string) error {
-		show := session.DecodeThen(func(result struct{ Index uint64 }) error {
+		show := session.DecodeJSONThen(func(result struct{ Index uint64 }) error {
 			_, err := fmt.Fprintf(s.Stdout, "done, at index %d\n", result.Index)
 			return err
 		})
@@ -75,8 +75,8 @@ several, select one with -n; -n '*' selects the one that covers all namespaces.`
 		return s.CallAndShow(cmd, s.candidateCall(http.MethodPost, "promote"), show)
 	}
 
-	abort := s.RequestCommand("abort", "Discard the candidate", http.MethodDelete, "candidate")
-	abort.Example = "  " + s.Name + " candidate abort"
+	abort := s.NewRequestCommand("abort", "Discard the candidate", http.MethodDelete, "candidate")
+	abort.Example = "  " + s.ProgramName + " candidate abort"
 	abort.RunE = func(cmd *cobra.Command, _ []string) error {
 		return s.CallAndShow(cmd, s.candidateCall(http.MethodDelete), func(json.RawMessage) error {
 			_, err := fmt.Fprintln(s.NotesWriter(cmd), "aborted: all clients are served as before")
@@ -109,7 +109,7 @@ func (s *commands) checkRunningCanaries(
 	reports, _ := client.Candidates(ctx) // older servers lack the endpoint
 	listed := map[string]bool{}
 	namespaces := map[string]bool{s.Flags.Namespace: true}
-	for _, e := range p.Effects.Each {
+	for _, e := range p.Effects.PerOperation {
 		listed[plan.FormatName(e.Kind, e.Key)] = true
 		namespaces[e.Key["namespace"]] = true
 	}
@@ -119,7 +119,7 @@ func (s *commands) checkRunningCanaries(
 		// delete.
 		changeIndex := slices.IndexFunc(r.Changes, func(c candidate.Change) bool {
 			namespace := c.Key["namespace"]
-			prunesKind := prune && (p.Files.Kinds[c.Kind] || p.Files.Project != "")
+			prunesKind := prune && (p.Files.ListedKinds[c.Kind] || p.Files.Project != "")
 			createsInScope := c.Action == adminapi.Created && namespace != "" && namespaces[namespace]
 			return listed[plan.FormatName(c.Kind, c.Key)] || (prunesKind && createsInScope)
 		})
@@ -129,14 +129,14 @@ func (s *commands) checkRunningCanaries(
 
 		text := fmt.Sprintf(
 			"a running canary still changes %s, and may be promoted; to stop it, run %s candidate abort",
-			plan.FormatName(r.Changes[changeIndex].Kind, r.Changes[changeIndex].Key), s.Name,
+			plan.FormatName(r.Changes[changeIndex].Kind, r.Changes[changeIndex].Key), s.ProgramName,
 		)
 		if failIfFound {
 			return errors.New(text)
 		}
 		s.Warn(lint.CanaryStillRunning.New("%s", text))
 	}
-	return s.CheckStrict()
+	return s.FailIfStrictWarnings()
 }
 
 func (s *commands) addShowBodiesFlag(cmd *cobra.Command) {
@@ -149,7 +149,7 @@ func (s *commands) addShowBodiesFlag(cmd *cobra.Command) {
 // removeBodyExcerpts removes the excerpts of response bodies, unless the output is a terminal or --show-bodies is set.
 // That keeps the data of clients out of CI logs, whose readers need no role on the gateway.
 func (s *commands) removeBodyExcerpts(reports ...*candidate.Report) {
-	if s.Terminal || s.showBodies {
+	if s.StdoutIsTerminal || s.showBodies {
 		return
 	}
 	for _, r := range reports {
@@ -220,7 +220,7 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 			"%s; %[3]d of %[2]d requests are affected\n",
 			"%s; of %d requests, the changes touch %d\n",
 		),
-		candidate.Portion(r.Share, r.By), r.Requests, r.Touched,
+		candidate.DescribeShare(r.Share, r.By), r.Requests, r.Touched,
 	) + comparisonLines(r)
 	text += s.rejectedLine(r.Rejected, r.Max4xx)
 
@@ -239,7 +239,7 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 	}
 
 	next := "promotion"
-	if share, more := r.Schedule.After(r.Share); more {
+	if share, more := r.Schedule.ShareAfter(r.Share); more {
 		next = candidate.Percent(share)
 	}
 

@@ -64,22 +64,22 @@ func (s *commands) deployCommand() *cobra.Command {
 		deadline:          2 * time.Hour,
 		maxLatency:        200 * time.Millisecond,
 	}
-	input := plan.Input{Prune: true, Check: d.checkFiles}
+	input := plan.Input{Prune: true, CheckFiles: d.checkFiles}
 
 	d.cmd = &cobra.Command{
 		Use:     "deploy -f <file>…",
 		Short:   "Check, test and apply a project",
 		GroupID: session.GroupFiles,
 		Long:    deployHelp,
-		Example: "  " + s.Name + " deploy -f gateway -n shop --envfile production.env\n  " +
-			s.Name + " deploy -f gateway -n shop --dry-run",
+		Example: "  " + s.ProgramName + " deploy -f gateway -n shop --envfile production.env\n  " +
+			s.ProgramName + " deploy -f gateway -n shop --dry-run",
 		PreRunE: func(*cobra.Command, []string) error { return d.checkFlags() },
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s.Flags.Unattended = true // tells the server that nobody reads the plan
 			if !d.dryRun {
 				input.BeforePlan = s.abortCandidatesOfProject
 			}
-			err := input.WithPlan(s.Session, cmd, args, d.run)
+			err := input.RunWithPlan(s.Session, cmd, args, d.run)
 			return d.appendWhatIsLive(err)
 		},
 	}
@@ -151,7 +151,7 @@ func (d *deployment) checkFiles(files manifest.Files) error {
 // run shows and checks the plan. Then it rolls the changes out, applies them at once, or only reports, as the flags
 // ask.
 func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
-	if p.Effects.ReadOnly && !d.dryRun {
+	if p.Effects.TokenIsReadOnly && !d.dryRun {
 		return plan.ErrReadOnly
 	}
 	if err := plan.Show(d.Session, d.cmd, p); err != nil {
@@ -220,7 +220,7 @@ func (d *deployment) noteLive(qualifier string) {
 	d.notef("These files of project %s are live, %s.", d.plan.Files.Project, qualifier)
 }
 
-// withOutcomeOfFailure appends to an error a sentence that says which configuration is live. It keeps the exit code.
+// appendWhatIsLive appends to an error a sentence that says which configuration is live. It keeps the exit code.
 func (d *deployment) appendWhatIsLive(err error) error {
 	if err == nil {
 		return nil
@@ -231,11 +231,11 @@ func (d *deployment) appendWhatIsLive(err error) error {
 func (d *deployment) outcomeOfFailure() string {
 	switch {
 	case d.outcomeUnknown:
-		return fmt.Sprintf("These files may or may not be live; %s history shows what happened.", d.Name)
+		return fmt.Sprintf("These files may or may not be live; %s history shows what happened.", d.ProgramName)
 	case d.overtaken || d.planIsOutdated():
 		return fmt.Sprintf(
 			"Someone else has ended or overtaken this deployment; %s history shows what is live.",
-			d.Name,
+			d.ProgramName,
 		)
 	default:
 		return "Nothing was deployed, so the previous configuration is still live."

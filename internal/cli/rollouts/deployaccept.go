@@ -19,23 +19,23 @@ import (
 // stopReason is why a deployment stops, unless the user passes its value, such as untested:module/refund, to --accept.
 type stopReason struct {
 	text         string
-	value        string   // the value for --accept that is printed
+	acceptValue  string   // the value for --accept that is printed
 	alternatives []string // other values that accept it
 
 	// isPrecaution is set if the reason stops nothing now, but may at the next attempt. For example, a quiet route, one
 	// with very few requests, gets a request in a rehearsal only by chance.
-	precaution bool
+	isPrecaution bool
 }
 
 func (r stopReason) isAcceptedBy(value string) bool {
-	return r.value == value || slices.Contains(r.alternatives, value)
+	return r.acceptValue == value || slices.Contains(r.alternatives, value)
 }
 
 // acceptValuePattern matches the values of --accept. They need no quotes in a shell or in the trailer of a commit.
 var acceptValuePattern = regexp.MustCompile(`^[\w.-]+:[\w.~%+/:-]+$`)
 
 func (d *deployment) addStopReason(value, text string, alternatives ...string) {
-	d.stopReasons = append(d.stopReasons, stopReason{text: text, value: value, alternatives: alternatives})
+	d.stopReasons = append(d.stopReasons, stopReason{text: text, acceptValue: value, alternatives: alternatives})
 }
 
 func (d *deployment) accepts(value string) bool { return slices.Contains(d.acceptedValues, value) }
@@ -44,12 +44,12 @@ func (d *deployment) isAccepted(r stopReason) bool {
 	return slices.ContainsFunc(d.acceptedValues, r.isAcceptedBy)
 }
 
-// describeUnaccepted lists the reasons that stop the deployment because the user has not accepted them, followed by the
-// unaccepted precautions. It returns "" if nothing stops the deployment.
-func (d *deployment) describeUnaccepted() string {
+// describeUnacceptedStopReasons lists the reasons that stop the deployment because the user has not accepted them,
+// followed by the unaccepted precautions. It returns "" if nothing stops the deployment.
+func (d *deployment) describeUnacceptedStopReasons() string {
 	var unaccepted []stopReason
 	for _, r := range d.stopReasons {
-		if !r.precaution && !d.isAccepted(r) {
+		if !r.isPrecaution && !d.isAccepted(r) {
 			unaccepted = append(unaccepted, r)
 		}
 	}
@@ -61,8 +61,8 @@ func (d *deployment) describeUnaccepted() string {
 		// A precaution whose value is listed already is left out, unless its text is the one that explains quiet
 		// routes.
 		isListedAlready := r.text != quietRouteExplanation &&
-			slices.ContainsFunc(unaccepted, func(o stopReason) bool { return o.value == r.value })
-		if r.precaution && !d.isAccepted(r) && !isListedAlready {
+			slices.ContainsFunc(unaccepted, func(o stopReason) bool { return o.acceptValue == r.acceptValue })
+		if r.isPrecaution && !d.isAccepted(r) && !isListedAlready {
 			unaccepted = append(unaccepted, r)
 		}
 	}
@@ -77,11 +77,11 @@ func listReasons(reasons []stopReason) string {
 		if !listed[r.text] {
 			fmt.Fprintf(&texts, "\n  %s", display.SafeLine(r.text))
 		}
-		if !listed[r.value] {
-			fmt.Fprintf(&values, "\n      --accept %s", r.value)
+		if !listed[r.acceptValue] {
+			fmt.Fprintf(&values, "\n      --accept %s", r.acceptValue)
 		}
 		listed[r.text] = true
-		listed[r.value] = true
+		listed[r.acceptValue] = true
 	}
 	return texts.String() + values.String()
 }
@@ -97,7 +97,7 @@ func (d *deployment) stopUnlessAccepted() error {
 		}
 	}
 
-	if text := d.describeUnaccepted(); text != "" {
+	if text := d.describeUnacceptedStopReasons(); text != "" {
 		return session.Exit(exitStopped, text)
 	}
 	return nil
@@ -138,8 +138,8 @@ func (d *deployment) expectedResponses() (expected []string) {
 	}
 
 	// An accepted deletion makes a route reject its requests, and a key get 401.
-	for _, e := range d.plan.Effects.Each {
-		key, _ := e.Target()
+	for _, e := range d.plan.Effects.PerOperation {
+		key, _ := e.ResourceKey()
 		name := lint.Resource(key).String() // such as route/shop/users
 		switch {
 		case e.Action != adminapi.Deleted || !d.accepts("deleted:"+d.nameForAccept(key)): // not an accepted deletion

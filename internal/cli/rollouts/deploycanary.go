@@ -30,21 +30,21 @@ func (d *deployment) runCanary(ctx context.Context) error {
 		}
 	}
 
-	canary, err := d.startWhenFree(ctx, d.rehearsal.ID, d.canaryQuery())
+	canary, err := d.startAfterOtherCandidates(ctx, d.rehearsal.ID, d.canaryQuery())
 	if err != nil {
 		return err
 	}
 	d.notef("running a canary in steps of %s", display.Duration(d.stageDuration))
-	d.notef("%s are served by these changes", candidate.Portion(canary.report.Share, d.canaryBy))
+	d.notef("%s are served by these changes", candidate.DescribeShare(canary.report.Share, d.canaryBy))
 
 	waitCtx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
-	canary.observe = d.thinTrafficObserver(giveUp)
+	canary.onReport = d.thinTrafficObserver(giveUp)
 	err = canary.awaitCanary(waitCtx, d.deadline)
 
 	report := canary.report
 	switch {
-	case report.State == candidate.Promoted && canary.served == 0:
+	case report.State == candidate.Promoted && canary.servedRequests == 0:
 		d.noteLive("after a rehearsal and a canary that has served no request")
 		return nil
 	case report.State == candidate.Promoted:
@@ -67,7 +67,7 @@ func (d *deployment) runCanary(ctx context.Context) error {
 		d.stopReasons = append(d.stopReasons, d.reasonsForWaiting(report)...)
 	}
 	d.addReasonsForAbortingStatuses(report)
-	return session.Exit(exitStopped, d.describeUnaccepted())
+	return session.Exit(exitStopped, d.describeUnacceptedStopReasons())
 }
 
 // canaryQuery returns the options with which the server starts the canary.
@@ -123,7 +123,7 @@ func (d *deployment) changesNeedingRequests() (changes []candidate.Change) {
 
 // reasonsForWaiting returns a reason to stop for each change whose requests a canary is waiting for.
 func (d *deployment) reasonsForWaiting(r *candidate.Report) (reasons []stopReason) {
-	if r.Canary.Requests < candidate.Enough {
+	if r.Canary.Requests < candidate.EnoughRequests {
 		for _, c := range d.changesNeedingRequests() {
 			reasons = append(reasons, d.untestedReason(keyOfChange(c), c.Action))
 		}
@@ -172,7 +172,7 @@ func (d *deployment) isTrafficTooThin(r *candidate.Report, elapsed time.Duration
 		return false
 	}
 	// While a larger stage is still to come, it is too early to tell.
-	if _, hasNextStage := r.Schedule.After(r.Share); hasNextStage {
+	if _, hasNextStage := r.Schedule.ShareAfter(r.Share); hasNextStage {
 		return false
 	}
 

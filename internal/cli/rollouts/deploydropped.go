@@ -20,7 +20,7 @@ func droppedMatches(p *plan.Plan, key resource.Key) (dropped []string) {
 	for i, op := range p.Ops {
 		// Unchanged routes do not count. An old catch-all route would get the requests too, but hardly on purpose.
 		route, ok := op.Put.(*resource.Route)
-		if !ok || route.Namespace != key.Namespace || p.Effects.Each[i].Action == adminapi.Unchanged {
+		if !ok || route.Namespace != key.Namespace || p.Effects.PerOperation[i].Action == adminapi.Unchanged {
 			continue
 		}
 		successors = append(successors, route)
@@ -81,9 +81,9 @@ func coversHost(route *resource.Route, host string) bool {
 
 // coversPath reports whether one of a route's paths matches all that another pattern matches.
 func coversPath(route *resource.Route, path string) bool {
-	inner := overlap.Path(resource.ParsePattern(path))
+	inner := overlap.PathsOf(resource.ParsePattern(path))
 	return slices.ContainsFunc(route.Paths, func(pattern string) bool {
 		budget := overlap.Budget(1 << 20) // limits the work of comparing two patterns
-		return inner.Within(overlap.Path(resource.ParsePattern(pattern)), &budget)
+		return inner.Within(overlap.PathsOf(resource.ParsePattern(pattern)), &budget)
 	})
 }

@@ -43,7 +43,7 @@ func (d *deployment) isPreexisting(f lint.Finding) bool {
 		return f.Resource.Kind != "consumer"
 	case f.Rule == lint.SkippedFile: // it matters if resources have been moved there
 		deletes := func(e adminapi.Effect) bool { return e.Action == adminapi.Deleted }
-		return !slices.ContainsFunc(d.plan.Effects.Each, deletes)
+		return !slices.ContainsFunc(d.plan.Effects.PerOperation, deletes)
 	case f.Rule == lint.MixedEditions: // it names the first resource of a file
 		return action != adminapi.Created
 	}
@@ -54,7 +54,7 @@ func (d *deployment) isPreexisting(f lint.Finding) bool {
 func effectOn(p *plan.Plan, key resource.Key) adminapi.Effect {
 	for i, op := range p.Ops {
 		if (op.Put == nil && op.Delete == key) || (op.Put != nil && op.Put.Key() == key) {
-			return p.Effects.Each[i]
+			return p.Effects.PerOperation[i]
 		}
 	}
 	return adminapi.Effect{}

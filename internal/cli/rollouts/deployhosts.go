@@ -41,7 +41,7 @@ func hostsOf(p *plan.Plan) []string {
 			hosts = append(hosts, object.Patterns...)
 		}
 
-		for _, f := range p.Effects.Each[i].Fields { // the fields that the operation changes
+		for _, f := range p.Effects.PerOperation[i].Fields { // the fields that the operation changes
 			var before []string
 			if (f.Field == "hosts" || f.Field == "patterns") && json.Unmarshal(f.Old, &before) == nil {
 				hosts = append(hosts, before...)

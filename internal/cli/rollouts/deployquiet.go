@@ -34,7 +34,7 @@ func (d *deployment) quietAcceptValue(route resource.Key) string {
 // rehearsal or the canary.
 func (d *deployment) isTooFewRequests(requests uint64) bool {
 	untilDeadline := float64(requests) * float64(d.deadline) / float64(d.rehearsalDuration)
-	return d.usesRevisedRules() && (requests < fewRequests || untilDeadline < 2*candidate.Enough)
+	return d.usesRevisedRules() && (requests < fewRequests || untilDeadline < 2*candidate.EnoughRequests)
 }
 
 func (d *deployment) isQuietRoute(route resource.Key) bool {
@@ -51,7 +51,7 @@ func (d *deployment) isQuietChange(position int) bool {
 // quiet changes and routes. They are printed only if something else stops this attempt.
 func (d *deployment) addPrecautions() {
 	addPrecaution := func(value, text string) {
-		d.stopReasons = append(d.stopReasons, stopReason{text: text, value: value, precaution: true})
+		d.stopReasons = append(d.stopReasons, stopReason{text: text, acceptValue: value, isPrecaution: true})
 	}
 
 	// The lists Shadowing, InUse and Reached hold positions in d.rehearsal.Changes.
@@ -65,7 +65,7 @@ func (d *deployment) addPrecautions() {
 		text := key.String() + " has so few requests that the next attempt may not test it"
 		// A shadowing route can take requests from another route that is rarely used.
 		if slices.Contains(coverage.Shadowing, i) {
-			addPrecaution(d.shadowingReason(key).value, text)
+			addPrecaution(d.shadowingReason(key).acceptValue, text)
 		}
 
 		// The resource was in use before the rehearsal, or a request of the rehearsal has exercised the change.
@@ -75,7 +75,7 @@ func (d *deployment) addPrecautions() {
 		case change.Kind == "route" && change.Action != adminapi.Deleted:
 			addPrecaution(d.quietAcceptValue(key), quietRouteExplanation)
 		default:
-			addPrecaution(d.untestedReason(key, change.Action).value, text)
+			addPrecaution(d.untestedReason(key, change.Action).acceptValue, text)
 		}
 	}
 
@@ -99,9 +99,9 @@ func (d *deployment) dropPrecautionsOfFailedChanges(canary *candidate.Report) {
 			continue
 		}
 
-		value := d.untestedReason(keyOfChange(c), c.Action).value
+		value := d.untestedReason(keyOfChange(c), c.Action).acceptValue
 		d.stopReasons = slices.DeleteFunc(d.stopReasons, func(r stopReason) bool {
-			return r.precaution && r.value == value
+			return r.isPrecaution && r.acceptValue == value
 		})
 	}
 }

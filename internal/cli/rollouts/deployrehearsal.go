@@ -123,7 +123,7 @@ func (d *deployment) addResponseReason(route, blamed resource.Key, effect, text 
 }
 
 func keyOfChange(c candidate.Change) resource.Key {
-	key, _ := adminapi.Effect{Kind: c.Kind, Key: c.Key}.Target()
+	key, _ := adminapi.Effect{Kind: c.Kind, Key: c.Key}.ResourceKey()
 	return key
 }
 
@@ -164,7 +164,7 @@ func (d *deployment) addReasonsForUntestedChanges(report *candidate.Report) {
 // test that.
 func (d *deployment) shadowingReason(key resource.Key) stopReason {
 	return stopReason{
-		text: key.String() + " takes requests from a rarely used route", value: "untested:" + d.nameForAccept(key),
+		text: key.String() + " takes requests from a rarely used route", acceptValue: "untested:" + d.nameForAccept(key),
 	}
 }
 
@@ -176,22 +176,22 @@ func (d *deployment) addUntested(key resource.Key, action string) {
 func (d *deployment) untestedReason(key resource.Key, action string) stopReason {
 	if action == adminapi.Deleted {
 		return stopReason{
-			text:  key.String() + " is in use, and would be deleted",
-			value: "deleted:" + d.nameForAccept(key),
+			text:        key.String() + " is in use, and would be deleted",
+			acceptValue: "deleted:" + d.nameForAccept(key),
 		}
 	}
 
 	reason := stopReason{
-		text:  key.String() + " is in use, but too few requests have tested the change",
-		value: "untested:" + d.nameForAccept(key),
+		text:        key.String() + " is in use, but too few requests have tested the change",
+		acceptValue: "untested:" + d.nameForAccept(key),
 	}
 	// For a route, both "untested:" and "quiet:" accept the reason. "quiet:" is the printed value if all nodes run a
 	// release after 0.7.0, which has the revised rules for judging candidates.
 	switch {
 	case key.Kind != "route":
 	case d.usesRevisedRules():
-		reason.alternatives = []string{reason.value}
-		reason.value = d.quietAcceptValue(key)
+		reason.alternatives = []string{reason.acceptValue}
+		reason.acceptValue = d.quietAcceptValue(key)
 	default:
 		reason.alternatives = []string{d.quietAcceptValue(key)}
 	}

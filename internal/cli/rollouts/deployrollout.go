@@ -31,7 +31,7 @@ func (d *deployment) rollOut() error {
 	// The query asks for the second version of the rules by which a deployment is judged, which releases after 0.7.0
 	// have.
 	const noOwnRehearsal = ""
-	rehearsal, err := d.startWhenFree(ctx, noOwnRehearsal, url.Values{
+	rehearsal, err := d.startAfterOtherCandidates(ctx, noOwnRehearsal, url.Values{
 		"rehearse": {d.rehearsalDuration.String()}, "rules": {strconv.Itoa(candidate.Rules2)},
 	})
 	if err != nil {
@@ -41,7 +41,7 @@ func (d *deployment) rollOut() error {
 	if rehearsal.report.Rules < candidate.Rules2 {
 		d.notef("a node has release 0.7.0, so its rules apply: new addresses and redirects may pass untested")
 	}
-	if d.describeUnaccepted() != "" {
+	if d.describeUnacceptedStopReasons() != "" {
 		d.notef("the new warnings will stop this deployment; the rehearsal may find more reasons")
 	}
 
@@ -76,9 +76,9 @@ func (d *deployment) rollOut() error {
 	return d.applyNow("without a canary, because the changes affect no traffic")
 }
 
-// startWhenFree starts a candidate as soon as no other is in the way, and gives up after --deadline. ownRehearsalID is
-// "" if this deployment has not rehearsed yet.
-func (d *deployment) startWhenFree(ctx context.Context, ownRehearsalID string, query url.Values) (*waiter, error) {
+// startAfterOtherCandidates starts a candidate as soon as no other is in the way, and gives up after --deadline.
+// ownRehearsalID is "" if this deployment has not rehearsed yet.
+func (d *deployment) startAfterOtherCandidates(ctx context.Context, ownRehearsalID string, query url.Values) (*waiter, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.deadline)
 	defer cancel()
 	for announced := ""; ; {
@@ -106,7 +106,7 @@ func (d *deployment) startWhenFree(ctx context.Context, ownRehearsalID string, q
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
-			return nil, fmt.Errorf("gave up waiting for %s; see %s candidate list", blocker, d.Name)
+			return nil, fmt.Errorf("gave up waiting for %s; see %s candidate list", blocker, d.ProgramName)
 		}
 	}
 }
@@ -142,7 +142,7 @@ func (d *deployment) otherCandidate(ctx context.Context, ownID string) (string, 
 			d.overtaken = true
 			return "", fmt.Errorf("another deployment of project %s has begun meanwhile", r.Project)
 		case r.Project == "":
-			return "the " + r.Mode + " in " + candidate.Scope(r.Namespace), nil
+			return "the " + r.Mode + " in " + candidate.DescribeScope(r.Namespace), nil
 		default:
 			return "the " + r.Mode + " of project " + r.Project, nil
 		}
@@ -152,7 +152,7 @@ func (d *deployment) otherCandidate(ctx context.Context, ownID string) (string, 
 
 // mayAffect reports whether the changes can reach the requests of a namespace. "" stands for all namespaces.
 func mayAffect(p *plan.Plan, namespace string) bool {
-	return namespace == "" || slices.ContainsFunc(p.Effects.Each, func(e adminapi.Effect) bool {
+	return namespace == "" || slices.ContainsFunc(p.Effects.PerOperation, func(e adminapi.Effect) bool {
 		switch {
 		case e.Action == adminapi.Unchanged:
 			return false

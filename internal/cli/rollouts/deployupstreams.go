@@ -48,7 +48,7 @@ func (d *deployment) movesRequests(route resource.Key) bool {
 func (d *deployment) takesOverRoute(service resource.Key) bool {
 	for i, op := range d.plan.Ops {
 		route, ok := op.Put.(*resource.Route)
-		if !ok || d.plan.Effects.Each[i].Action != adminapi.Changed {
+		if !ok || d.plan.Effects.PerOperation[i].Action != adminapi.Changed {
 			continue
 		}
 

@@ -225,7 +225,7 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 
 	if _, err := fmt.Fprintf(
 		s.NotesWriter(cmd), "%s are served by these changes; see %s candidate status\n",
-		candidate.Portion(report.Share, report.By), s.Name,
+		candidate.DescribeShare(report.Share, report.By), s.ProgramName,
 	); err != nil {
 		return err
 	}
@@ -245,15 +245,15 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 func startCandidate(
 	ctx context.Context, p *plan.Plan, client *adminclient.Client, query url.Values,
 ) (*candidate.Report, error) {
-	if len(p.Parts) > 1 {
+	if len(p.Transactions) > 1 {
 		return nil, errors.New("too many changes for one candidate: make fewer at a time")
 	}
-	if err := p.CheckOmitted(ctx, client); err != nil {
+	if err := p.CheckOmittedUnchanged(ctx, client); err != nil {
 		return nil, err
 	}
 
 	// The plan's only transaction is a list of indexes of operations.
-	ops := divide.Pick(p.ConditionalOps(), slices.Sorted(slices.Values(p.Parts[0])))
+	ops := divide.ItemsAt(p.ConditionalOps(), slices.Sorted(slices.Values(p.Transactions[0])))
 	report, err := client.StartCandidate(ctx, ops, query)
 	if code := resource.CodeOf(err); err == nil || code == resource.BadRequest || code == resource.Conflict {
 		return report, err // such an error is about the candidate, and not about a resource

@@ -34,9 +34,9 @@ type waiter struct {
 	client *adminclient.Client
 	report *candidate.Report // the latest
 
-	observe   func(*candidate.Report) // gets each report of a running canary; may be nil
-	served    uint64                  // how many requests the canary has served; set once it has ended
-	overtaken bool                    // someone else has ended the candidate, and it is unknown how
+	onReport       func(*candidate.Report) // gets each report of a running canary; may be nil
+	servedRequests uint64                  // how many requests the canary has served; set once it has ended
+	overtaken      bool                    // someone else has ended the candidate, and it is unknown how
 }
 
 // errTooQuiet is the cause with which an observer ends the wait for a canary.
@@ -65,7 +65,7 @@ func (w *waiter) pollUntil(ctx context.Context, done func(*candidate.Report) boo
 			return fmt.Errorf(
 				"the %s was promoted, aborted or replaced by someone else; see %s history",
 				w.report.Mode,
-				w.Name,
+				w.ProgramName,
 			)
 		case err == nil:
 			w.report = latest
@@ -92,7 +92,7 @@ func progressText(r *candidate.Report) string {
 		)
 	}
 	return fmt.Sprintf(
-		"%s: %d requests, %d failed", candidate.Portion(r.Share, r.By), r.Canary.Requests, r.Canary.Failures,
+		"%s: %d requests, %d failed", candidate.DescribeShare(r.Share, r.By), r.Canary.Requests, r.Canary.Failures,
 	)
 }
 
@@ -185,7 +185,7 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 		if r.Share != lastRunning.Share {
 			w.showProgress("")
 			fmt.Fprint(w.Stderr, emptyStageWarnings(r, lastRunning.Share))
-			fmt.Fprintf(w.NotesWriter(w.cmd), "%s are served by these changes\n", candidate.Portion(r.Share, r.By))
+			fmt.Fprintf(w.NotesWriter(w.cmd), "%s are served by these changes\n", candidate.DescribeShare(r.Share, r.By))
 		} else if r.Waiting != "" && !wasWaiting {
 			w.showProgress("")
 			fmt.Fprintln(w.NotesWriter(w.cmd), display.SafeLine(r.Waiting))
@@ -193,8 +193,8 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 		lastRunning = r
 		wasWaiting = r.Waiting != ""
 
-		if w.observe != nil {
-			w.observe(r)
+		if w.onReport != nil {
+			w.onReport(r)
 		}
 		return false
 	})
@@ -208,7 +208,7 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 	case ctx.Err() != nil:
 		return fmt.Errorf(
 			"stopped waiting; the canary keeps running until %s candidate promote or abort, or the end of its steps",
-			w.Name,
+			w.ProgramName,
 		)
 	case err != nil:
 		return err
@@ -238,7 +238,7 @@ func (w *waiter) abortCanary(ctx context.Context) error {
 		return err
 	}
 	if err != nil {
-		return fmt.Errorf("the canary may still be running; stop it with %s candidate abort: %w", w.Name, err)
+		return fmt.Errorf("the canary may still be running; stop it with %s candidate abort: %w", w.ProgramName, err)
 	}
 
 	w.report = r
@@ -263,7 +263,7 @@ func (w *waiter) printCanaryResult(lastRunning *candidate.Report) error {
 		}
 		fmt.Fprint(w.Stderr, comparisonLines(lastRunning))
 	}
-	w.served = max(lastRunning.Canary.Requests, r.Canary.Requests)
+	w.servedRequests = max(lastRunning.Canary.Requests, r.Canary.Requests)
 
 	if r.State == candidate.Promoted {
 		fmt.Fprint(

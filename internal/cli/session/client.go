@@ -28,8 +28,8 @@ func (s *Session) CallAndShow(cmd *cobra.Command, call adminclient.Call, show fu
 	})
 }
 
-// DecodeThen returns a function that decodes the data of a response for show.
-func DecodeThen[T any](show func(T) error) func(json.RawMessage) error {
+// DecodeJSONThen returns a function that decodes the data of a response for show.
+func DecodeJSONThen[T any](show func(T) error) func(json.RawMessage) error {
 	return func(data json.RawMessage) error {
 		var value T
 		if err := json.Unmarshal(data, &value); err != nil {
@@ -61,10 +61,10 @@ func (s *Session) NewClient(isSet func(flag string) bool) (*adminclient.Client, 
 	}
 
 	options := adminclient.Options{
-		Address: s.Flags.admin,
-		Follow:  s.Flags.Follow,
-		Version: s.Version.Version,
-		Source:  adminclient.FromCommand,
+		Address:         s.Flags.admin,
+		FollowRedirects: s.Flags.Follow,
+		Version:         s.Version.Version,
+		Source:          adminclient.FromCommand,
 	}
 
 	if env := s.Getenv("DGATE_ADMIN_API"); env != "" && !isSet("admin") {
@@ -75,12 +75,12 @@ func (s *Session) NewClient(isSet func(flag string) bool) (*adminclient.Client, 
 	}
 
 	if !isSet("show-values") {
-		s.Flags.ShowValues = s.Terminal
+		s.Flags.ShowValues = s.StdoutIsTerminal
 	}
 	options.ShowValues = s.Flags.ShowValues
 	options.Unattended = s.Flags.Unattended
 	options.Trace = s.Tracer()
-	options.Findings = s.Flags.Findings
+	options.WarningOptions = s.Flags.WarningOptions
 	options.Warn = s.Warn
 	return adminclient.New(options)
 }

@@ -40,10 +40,10 @@ func HelpCommand(parent *cobra.Command) *cobra.Command {
 	}
 }
 
-// RequestCommand returns a command that sends a request without a body, and prints the response.
-func (s *Session) RequestCommand(use, short, method string, path ...string) *cobra.Command {
+// NewRequestCommand returns a command that sends a request without a body, and prints the response.
+func (s *Session) NewRequestCommand(use, short, method string, path ...string) *cobra.Command {
 	return &cobra.Command{
-		Use: use, Short: short, Args: cobra.NoArgs, Example: "  " + s.Name + " " + strings.Join(path, " "),
+		Use: use, Short: short, Args: cobra.NoArgs, Example: "  " + s.ProgramName + " " + strings.Join(path, " "),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.CallAndShow(cmd, adminclient.Call{Method: method, Path: path}, s.ThenEndOutput(s.PrintData))
@@ -84,7 +84,7 @@ func UnknownSubcommandError(parent *cobra.Command, word string) error {
 
 	suggestion := Synonyms[word]
 	if !slices.Contains(names, suggestion) {
-		suggestion = resource.Nearest(word, names)
+		suggestion = resource.ClosestMatch(word, names)
 	}
 
 	if !IsTerminal(parent.ErrOrStderr()) { // scripts may match the message of earlier releases

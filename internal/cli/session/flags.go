@@ -23,7 +23,7 @@ type Flags struct {
 	Verbose   bool
 	Version   bool
 
-	Findings lint.Options // only for commands that change resources
+	WarningOptions lint.Options // only for commands that change resources
 
 	Unattended    bool // only for deploy
 	ShowValues    bool // only for commands that print a plan

@@ -24,7 +24,7 @@ func (s *Session) CheckOutputFormat(kind *resource.Kind) error {
 	}
 
 	var kinds []string
-	for _, k := range resource.All {
+	for _, k := range resource.AllKinds {
 		if display.SourceField(k) != nil {
 			kinds = append(kinds, k.Name+" get")
 		}
@@ -32,9 +32,9 @@ func (s *Session) CheckOutputFormat(kind *resource.Kind) error {
 	return fmt.Errorf("output %s is for %s", FormatSource, strings.Join(kinds, ", "))
 }
 
-// EndOutput writes the empty line that follows the output of a successful command, except after source code or a bare
-// value.
-func (s *Session) EndOutput() error {
+// PrintClosingBlankLine writes the empty line that follows the output of a successful command, except after source code
+// or a bare value.
+func (s *Session) PrintClosingBlankLine() error {
 	if s.Flags.Output == FormatSource || s.Flags.Output == FormatValue {
 		return nil
 	}
@@ -48,12 +48,12 @@ func (s *Session) Print(kind *resource.Kind, data json.RawMessage) error {
 	var err error
 	switch s.Flags.Output {
 	case FormatYAML:
-		if s.Terminal && kind != nil {
+		if s.StdoutIsTerminal && kind != nil {
 			data = display.WithDurationUnits(kind, data)
 		}
 		out, err = display.YAML(data)
 	case FormatTable:
-		if s.Terminal && kind != nil {
+		if s.StdoutIsTerminal && kind != nil {
 			data, err = display.SimplifyForTable(kind, data)
 		}
 		if err == nil {
@@ -84,14 +84,14 @@ func (s *Session) PrintValue(value any) error {
 	return s.PrintData(data)
 }
 
-// ThenEndOutput returns a function that calls show and then [Session.EndOutput], for the last thing that a command
-// prints.
+// ThenEndOutput returns a function that calls show and then [Session.PrintClosingBlankLine], for the last thing that a
+// command prints.
 func (s *Session) ThenEndOutput(show func(json.RawMessage) error) func(json.RawMessage) error {
 	return func(data json.RawMessage) error {
 		if err := show(data); err != nil {
 			return err
 		}
-		return s.EndOutput()
+		return s.PrintClosingBlankLine()
 	}
 }
 
@@ -121,8 +121,8 @@ func (s *Session) NotesWriter(cmd *cobra.Command) io.Writer {
 // SetDefaultOutput makes tables the default of lists and status reports on a terminal. Output to a pipe does not
 // change.
 func (s *Session) SetDefaultOutput(cmd *cobra.Command) {
-	s.Terminal = IsTerminal(s.Stdout)
-	if s.Terminal && !cmd.Flags().Changed("output") &&
+	s.StdoutIsTerminal = IsTerminal(s.Stdout)
+	if s.StdoutIsTerminal && !cmd.Flags().Changed("output") &&
 		slices.Contains([]string{"list", "status", "members", "health", "usage"}, cmd.Name()) {
 		s.Flags.Output = FormatTable
 	}
@@ -131,7 +131,7 @@ func (s *Session) SetDefaultOutput(cmd *cobra.Command) {
 // ForTerminalOrPipe chooses between two forms of a message. A pipe gets the form of earlier releases, which scripts may
 // match.
 func (s *Session) ForTerminalOrPipe(terminal, pipe string) string {
-	if s.Terminal {
+	if s.StdoutIsTerminal {
 		return terminal
 	}
 	return pipe

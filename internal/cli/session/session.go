@@ -15,11 +15,11 @@ import (
 
 // Session is one run of the program: its streams, its flags and the warnings that it has printed.
 type Session struct {
-	Name    string // what help calls the program
-	Version version.Info
-	Getenv  func(string) string
-	Setenv  func(name, value string) error // for --envfile
-	Limits  divide.Limits                  // of the batches of apply
+	ProgramName string // what help calls the program
+	Version     version.Info
+	Getenv      func(string) string
+	Setenv      func(name, value string) error // for --envfile
+	Limits      divide.Limits                  // of the batches of apply
 
 	Stdin    io.Reader
 	Stdout   io.Writer
@@ -28,9 +28,9 @@ type Session struct {
 	Warnings lint.Findings         // those printed so far
 	printed  map[lint.Finding]bool // the same as a set
 
-	Terminal bool // whether Stdout is a terminal
+	StdoutIsTerminal bool // whether Stdout is a terminal
 
-	ReadAhead map[string][]byte // files that were read to detect their format; a pipe cannot be read twice
+	CachedFiles map[string][]byte // files that were read to detect their format; a pipe cannot be read twice
 }
 
 // IsTerminal reports whether a reader or writer is a terminal.
@@ -41,7 +41,7 @@ func IsTerminal(stream any) bool {
 
 // ReadFile reads a text file of at most limit bytes, and decodes it to UTF-8. "-" is standard input.
 func (s *Session) ReadFile(name string, limit int64) ([]byte, error) {
-	if content, ok := s.ReadAhead[name]; ok {
+	if content, ok := s.CachedFiles[name]; ok {
 		return content, nil
 	}
 
@@ -63,7 +63,7 @@ func (s *Session) ReadFile(name string, limit int64) ([]byte, error) {
 		return nil, fmt.Errorf("%s is larger than %d bytes", name, limit)
 	}
 
-	decoded, err := text.Decode(content)
+	decoded, err := text.DecodeToUTF8(content)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w, or binary data as base64", name, err)
 	}

@@ -52,7 +52,7 @@ func (v *ignoreValue) Set(entry string) error {
 // AddStrictFlags adds --strict and --ignore to a command that changes resources or plans a change.
 func (s *Session) AddStrictFlags(cmd *cobra.Command) {
 	AddWarningFlags(
-		cmd, &s.Flags.Findings,
+		cmd, &s.Flags.WarningOptions,
 		"use --strict=all to fail on any warning before anything is stored; plain --strict misses the newer ones",
 	)
 }
@@ -67,7 +67,7 @@ func (s *Session) WarnAt(warnings lint.Findings, locate func(lint.Finding) lint.
 	if s.printed == nil {
 		s.printed = map[lint.Finding]bool{}
 	}
-	for _, f := range s.Flags.Findings.WithoutAccepted(warnings) {
+	for _, f := range s.Flags.WarningOptions.WithoutAccepted(warnings) {
 		if !s.printed[f] {
 			s.printed[f] = true
 			s.Warnings = append(s.Warnings, f)
@@ -76,9 +76,10 @@ func (s *Session) WarnAt(warnings lint.Findings, locate func(lint.Finding) lint.
 	}
 }
 
-// CheckStrict fails if --strict covers a warning that was printed. The server checks again when it stores a change.
-func (s *Session) CheckStrict() error {
-	failing := s.Flags.Findings.Failing(s.Warnings)
+// FailIfStrictWarnings fails if --strict covers a warning that was printed. The server checks again when it stores a
+// change.
+func (s *Session) FailIfStrictWarnings() error {
+	failing := s.Flags.WarningOptions.FailingFindings(s.Warnings)
 	if len(failing) == 0 {
 		return nil
 	}

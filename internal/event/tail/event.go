@@ -70,15 +70,15 @@ type Usage struct {
 // End is when the request ended.
 func (e *Event) End() time.Time { return e.Time.Add(e.Took) }
 
-// identity distinguishes requests from each other.
-type identity struct {
+// eventID distinguishes requests from each other.
+type eventID struct {
 	node  string
 	began int64
 	took  time.Duration
 }
 
-func (e *Event) identity() identity {
-	return identity{node: e.Node, began: e.Time.UnixNano(), took: e.Took}
+func (e *Event) identity() eventID {
+	return eventID{node: e.Node, began: e.Time.UnixNano(), took: e.Took}
 }
 
 // Step is a hook or an attempt to reach an upstream.

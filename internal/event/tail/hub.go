@@ -113,13 +113,13 @@ type message struct {
 // Watch calls show with the events of all nodes, until ctx ends or show fails. The first batch is empty: from then on,
 // no event of this node is missed.
 func (h *Hub) Watch(ctx context.Context, filter Filter, show func(Batch) error) error {
-	return h.WatchAfter(ctx, filter, nil, show)
+	return h.WatchWithFirstBatch(ctx, filter, nil, show)
 }
 
-// WatchAfter is like [Hub.Watch], but if earlierEvents is not nil, its result is the first batch. It is called after
-// this node has subscribed to the other nodes, with the IDs of those that could not be reached. An event in the first
-// batch is not shown again if it also arrives live.
-func (h *Hub) WatchAfter(
+// WatchWithFirstBatch is like [Hub.Watch], but if earlierEvents is not nil, its result is the first batch. It is called
+// after this node has subscribed to the other nodes, with the IDs of those that could not be reached. An event in the
+// first batch is not shown again if it also arrives live.
+func (h *Hub) WatchWithFirstBatch(
 	ctx context.Context, filter Filter, earlierEvents func(unreached []string) Batch, show func(Batch) error,
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
@@ -149,7 +149,7 @@ func (h *Hub) WatchAfter(
 		unreached := h.broadcast(ctx, subscription)
 		firstBatch = earlierEvents(unreached)
 	}
-	shown := make(map[identity]bool, len(firstBatch.Events))
+	shown := make(map[eventID]bool, len(firstBatch.Events))
 	for i := range firstBatch.Events {
 		shown[firstBatch.Events[i].identity()] = true
 	}
@@ -158,7 +158,7 @@ func (h *Hub) WatchAfter(
 	}
 
 	for {
-		batch, ok := q.take(ctx)
+		batch, ok := q.awaitBatch(ctx)
 		if !ok {
 			return nil
 		}
@@ -258,7 +258,7 @@ func (h *Hub) forward(ctx context.Context, leaseID, to string, subscription mess
 	}()
 
 	for {
-		batch, ok := q.take(ctx)
+		batch, ok := q.awaitBatch(ctx)
 		if !ok {
 			return
 		}

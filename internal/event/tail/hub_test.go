@@ -173,7 +173,7 @@ func TestWatchAfter(t *testing.T) {
 		defer cancel()
 		var seen []string
 
-		err := all["a"].WatchAfter(ctx, Filter{}, func(unreached []string) Batch {
+		err := all["a"].WatchWithFirstBatch(ctx, Filter{}, func(unreached []string) Batch {
 			both := Event{Node: "b", Time: time.Now(), Took: 1, Path: "both"}
 			all["b"].Add(both)
 			all["b"].Add(Event{Time: time.Now(), Took: 2, Path: "live"})

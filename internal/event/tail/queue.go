@@ -46,8 +46,8 @@ func (q *queue) add(missed uint64, events ...Event) {
 	}
 }
 
-// take waits for events and returns all of them. It returns false if ctx ends first.
-func (q *queue) take(ctx context.Context) (Batch, bool) {
+// awaitBatch waits for events and returns all of them. It returns false if ctx ends first.
+func (q *queue) awaitBatch(ctx context.Context) (Batch, bool) {
 	select {
 	case <-q.ready:
 	case <-ctx.Done():

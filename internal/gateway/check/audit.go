@@ -25,7 +25,7 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 		hostsByNamespace[d.Namespace] = append(hostsByNamespace[d.Namespace], hostsOf(d)...)
 	}
 	// The namespace that gets the hosts without a domain is shown with the host "*". The empty host stands for those.
-	fallback := table.NamespaceOf("", !g.Options().NoDefault)
+	fallback := table.NamespaceOf("", !g.Options().NoDefaultNamespace)
 	if fallback != nil && table.Domains.Find("") == nil {
 		hostsByNamespace[fallback.Resource.Name] = append(hostsByNamespace[fallback.Resource.Name], "*")
 	}
@@ -33,11 +33,11 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 	report := &audit.Report{Namespaces: []audit.Namespace{}, Endpoints: []audit.Endpoint{}}
 	// Flag a running canary or rehearsal, because the report does not include its changes.
 	report.Candidate = slices.ContainsFunc(table.Candidates(), func(c *gateway.Candidate) bool {
-		return c.Runs() && (c.Record.Namespace == "" || selected(c.Record.Namespace))
+		return c.GetsRequests() && (c.Record.Namespace == "" || selected(c.Record.Namespace))
 	})
 
 	traits := traitCache{}
-	program := storedPrograms(func(modules []*resource.Module) (*js.Program, error) {
+	program := newProgramCache(func(modules []*resource.Module) (*js.Program, error) {
 		return g.Scripts.Engine.Compile(context.Background(), script.Sources(modules), g.Options().LimitsOf(modules[0]))
 	})
 
@@ -104,7 +104,7 @@ func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (end
 		// An unguarded route may expose a service that another route guards.
 		if endpoint.Access == audit.Public || endpoint.Access == audit.Unknown {
 			endpoint.SharesServiceWith = guardedByService[endpoint.Service]
-			for _, ref := range resource.ServiceUses(route.Resource) {
+			for _, ref := range resource.ServiceReferences(route.Resource) {
 				if other := guardedByService[ref.Target.Name]; endpoint.SharesServiceWith == "" && other != "" {
 					endpoint.SharesServiceWith = other
 					endpoint.SharedService = ref.Target.Name
@@ -164,14 +164,14 @@ func (c traitCache) auditRoute(n *gateway.Namespace, route *router.Route, progra
 			Name:    g.String(),
 			When:    g.When,
 			Unknown: !c.isCertainGuard(route, g),
-			Partial: g.Known && !c.countsForDenyByDefault(route, g), // such as a list of denied addresses
+			Partial: g.IsDefinite && !c.countsForDenyByDefault(route, g), // such as a list of denied addresses
 		})
 	}
 
 	// Report what denyByDefault would reject, even if it is off. Only with it is the route actually denied.
 	if denial := c.denialOf(route, program); denial.reason != "" {
-		endpoint.Denial = &audit.Denial{All: denial.all, Reason: denial.reason}
-		if denial.all && route.NeedsGuard() {
+		endpoint.Denial = &audit.Denial{All: denial.rejectsAll, Reason: denial.reason}
+		if denial.rejectsAll && route.NeedsGuard() {
 			endpoint.Access = audit.Denied
 			endpoint.Caveat = ""
 		}
@@ -187,7 +187,7 @@ func withServesRefused(caveat string, steps []resource.Step) string {
 	var parts []string
 	for _, step := range steps {
 		if step.ServesRefused {
-			parts = append(parts, asGuard(step).String()+" has servesRefused")
+			parts = append(parts, routerGuardOf(step).String()+" has servesRefused")
 		}
 	}
 	if caveat != "" {
@@ -205,23 +205,23 @@ func (c traitCache) accessInOrder(
 	order := c.stepOrderOf(route, n.StrictGuards, program) // indexes of steps; -1 for none
 
 	describeEarly := func(i int, verb string) string {
-		return fmt.Sprintf("%s %s before %s", asGuard(route.Steps[i]), verb, asGuard(route.Steps[order.lastGuard]))
+		return fmt.Sprintf("%s %s before %s", routerGuardOf(route.Steps[i]), verb, routerGuardOf(route.Steps[order.lastGuard]))
 	}
 
 	switch {
 	case order.responderBlocked && order.firstPublic < 0:
-		return audit.Denied, describeEarly(order.alwaysResponds, "responds") + ", which strictGuards turns into 403"
-	case order.alwaysResponds >= 0:
-		steps = steps[:order.alwaysResponds+1]
-		caveat = describeEarly(order.alwaysResponds, "responds")
-	case order.mayRespond >= 0 && order.lastRequiredGuard >= 0:
-		caveat = describeEarly(order.mayRespond, "can respond") + "; set strictGuards on namespace " + n.Name
-	case order.mayRespond >= 0:
-		caveat = describeEarly(order.mayRespond, "can respond")
+		return audit.Denied, describeEarly(order.unconditionalResponder, "responds") + ", which strictGuards turns into 403"
+	case order.unconditionalResponder >= 0:
+		steps = steps[:order.unconditionalResponder+1]
+		caveat = describeEarly(order.unconditionalResponder, "responds")
+	case order.firstPossibleResponder >= 0 && order.lastRequiredGuard >= 0:
+		caveat = describeEarly(order.firstPossibleResponder, "can respond") + "; set strictGuards on namespace " + n.Name
+	case order.firstPossibleResponder >= 0:
+		caveat = describeEarly(order.firstPossibleResponder, "can respond")
 	case order.firstPublic >= 0:
 		caveat = describeEarly(order.firstPublic, "is public, and can respond")
 	case slices.ContainsFunc(steps[:order.lastGuard+1], func(step resource.Step) bool { return step.ServesRefused }):
-		caveat = "clients whom " + asGuard(steps[order.lastGuard]).String() + " refuses can still get content"
+		caveat = "clients whom " + routerGuardOf(steps[order.lastGuard]).String() + " refuses can still get content"
 	}
 
 	// A module with guard: true is no guard if nothing runs its authenticate hook.
@@ -249,11 +249,11 @@ func (c traitCache) accessInOrder(
 func (c traitCache) accessOf(route *router.Route) string {
 	switch {
 	// A guard that only some addresses skip counts as one that always runs.
-	case route.Guarded, c.addressExemption(route) != nil:
+	case route.AlwaysRunsGuard, c.addressExemption(route) != nil:
 		return audit.Guarded
 	case len(c.denyByDefaultGuards(route)) > 0:
 		return audit.Conditional
-	case slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return !g.Known }):
+	case slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return !g.IsDefinite }):
 		return audit.Unknown
 	}
 	return audit.Public

@@ -71,7 +71,7 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 	}
 
 	var err error
-	c.table, err = g.CurrentTable(ctx, db)
+	c.table, err = g.AwaitCurrentTable(ctx, db)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 		if err := c.gatherStepLists(r); err != nil {
 			return err
 		}
-		if err := c.gatherSharedHolders(r); err != nil {
+		if err := c.gatherSharedStepHolders(r); err != nil {
 			return err
 		}
 		return c.checkEditions(r)
@@ -127,15 +127,15 @@ func (c *checker) reject(key resource.Key, err error) {
 
 	for _, fe := range fields {
 		if len(c.changes) > 1 {
-			fe.Sentence = resource.ProblemOf(key, fe.Error())
+			fe.Sentence = resource.PrefixWithKey(key, fe.Error())
 			fe.Of = key
 		}
 		c.errs = append(c.errs, fe)
 	}
 }
 
-// rejectCode records the errors of the engine as errors in a field of a resource.
-func (c *checker) rejectCode(key resource.Key, field, prefix string, err error) {
+// rejectCodeErrors records the errors of the engine as errors in a field of a resource.
+func (c *checker) rejectCodeErrors(key resource.Key, field, prefix string, err error) {
 	found := js.Errors(err)
 	if err != nil && len(found) == 0 { // not about the code, such as a canceled context
 		c.errs = append(c.errs, err)
@@ -158,13 +158,13 @@ type checker struct {
 	db      *state.DB
 	now     time.Time
 
-	validated      map[resource.Object]bool // see isValid
-	changed        map[resource.Key]bool    // the routed resources that the changes put
-	proxies        []*resource.Service      // changed services with a `proxy` object
-	changedHolders []resource.PolicyHolder  // valid changed resources that can have steps
-	stepLists      []stepList               // the lists of steps that the changes affect
-	changedModules []*resource.Module
-	touchedRoutes  []*resource.Route // routes that run modules, if either change
+	validated            map[resource.Object]bool // see isValid
+	changed              map[resource.Key]bool    // the routed resources that the changes put
+	changedProxyServices []*resource.Service      // changed services with a `proxy` object
+	changedHolders       []resource.PolicyHolder  // valid changed resources that can have steps
+	stepLists            []stepList               // the lists of steps that the changes affect
+	changedModules       []*resource.Module
+	affectedModuleRoutes []*resource.Route // routes that run modules, if either change
 
 	modules map[resource.Key]*resource.Module // all modules that the checks need
 	routes  map[resource.Key]*resource.Route  // nil for deleted ones
@@ -176,13 +176,13 @@ type checker struct {
 	// moduleUsers are the stored resources that run a changed module, or a module that imports one.
 	moduleUsers []resource.Key
 
-	// sharedHolders are the namespaces and services with module steps that the changes touch or use.
-	sharedHolders []resource.PolicyHolder
+	// sharedStepHolders are the namespaces and services with module steps that the changes touch or use.
+	sharedStepHolders []resource.PolicyHolder
 
 	invalidModules map[resource.Key]bool        // modules that have errors of their own
 	validSteps     map[[sha256.Size]byte]bool   // the results of validatePolicies, by digest
-	programs       map[routeEntry]*js.Program   // the programs of touchedRoutes
-	sharedPrograms map[resource.Key]*js.Program // the programs of the modules of sharedHolders
+	programs       map[routeEntry]*js.Program   // the programs of affectedModuleRoutes
+	sharedPrograms map[resource.Key]*js.Program // the programs of the modules of sharedStepHolders
 
 	exposure *exposure // the namespaces as the changes leave them
 	findings lint.Findings

@@ -22,8 +22,8 @@ func (c *checker) gatherAffected(r *state.Reader) error {
 		if holder, ok := ch.Object.(resource.PolicyHolder); ok && c.isValid(holder) {
 			c.changedHolders = append(c.changedHolders, holder)
 		}
-		if ch.Object != nil && gateway.IsRoutedKind(ch.Target().Kind) { // a kind that the routing table contains
-			c.changed[ch.Target()] = true
+		if ch.Object != nil && gateway.IsRoutedKind(ch.TargetKey().Kind) { // a kind that the routing table contains
+			c.changed[ch.TargetKey()] = true
 		}
 
 		switch obj := ch.Object.(type) {
@@ -31,13 +31,13 @@ func (c *checker) gatherAffected(r *state.Reader) error {
 			c.changedModules = append(c.changedModules, obj)
 			c.modules[obj.Key()] = obj
 		case *resource.Service:
-			if checkSocket := c.options.AllowedSocket; checkSocket != nil {
+			if checkSocket := c.options.CheckSocket; checkSocket != nil {
 				for _, err := range resource.CheckSockets(obj, checkSocket) {
 					c.reject(obj.Key(), err)
 				}
 			}
 			if obj.Validate() == nil && obj.Proxy != nil {
-				c.proxies = append(c.proxies, obj)
+				c.changedProxyServices = append(c.changedProxyServices, obj)
 			}
 		case *resource.Route:
 			c.routes[obj.Key()] = obj
@@ -63,7 +63,7 @@ func (c *checker) gatherAffected(r *state.Reader) error {
 		c.routes[user] = route
 	}
 
-	if err := c.gatherImportable(r); err != nil {
+	if err := c.gatherImportableModules(r); err != nil {
 		return err
 	}
 
@@ -73,7 +73,7 @@ func (c *checker) gatherAffected(r *state.Reader) error {
 			continue
 		}
 
-		c.touchedRoutes = append(c.touchedRoutes, route)
+		c.affectedModuleRoutes = append(c.affectedModuleRoutes, route)
 		for _, name := range slices.Concat(route.EntryModules(), route.Modules) {
 			key := resource.Key{Kind: "module", Namespace: route.Namespace, Name: name}
 			if err := c.loadModule(r, key); err != nil {
@@ -191,10 +191,10 @@ func (c *checker) gatherStepLists(r *state.Reader) error {
 	return cmp.Or(errs...)
 }
 
-// gatherSharedHolders sets c.sharedHolders to the affected namespaces and services that have modules as steps, and
-// loads those modules. A holder is affected if it changes, if a changed route uses it, or if one of its modules
+// gatherSharedStepHolders sets c.sharedStepHolders to the affected namespaces and services that have modules as steps,
+// and loads those modules. A holder is affected if it changes, if a changed route uses it, or if one of its modules
 // changes. It must be called after gatherStepLists, which fills c.holders.
-func (c *checker) gatherSharedHolders(r *state.Reader) error {
+func (c *checker) gatherSharedStepHolders(r *state.Reader) error {
 	for _, ch := range c.changes {
 		if ch.Object == nil { // a deletion
 			c.holders[ch.Key] = nil
@@ -212,15 +212,15 @@ func (c *checker) gatherSharedHolders(r *state.Reader) error {
 	}
 
 	maps.DeleteFunc(c.holders, func(key resource.Key, holder resource.PolicyHolder) bool {
-		sharesModules := key.Kind != "route" && holder != nil && resource.ModuleUses(holder) != nil
+		sharesModules := key.Kind != "route" && holder != nil && resource.ModuleReferences(holder) != nil
 		return !sharesModules || holder.Validate() != nil
 	})
-	c.sharedHolders = slices.SortedFunc(maps.Values(c.holders), func(a, b resource.PolicyHolder) int {
+	c.sharedStepHolders = slices.SortedFunc(maps.Values(c.holders), func(a, b resource.PolicyHolder) int {
 		return strings.Compare(a.Key().String(), b.Key().String())
 	})
 
-	for _, holder := range c.sharedHolders {
-		for _, ref := range resource.ModuleUses(holder) {
+	for _, holder := range c.sharedStepHolders {
+		for _, ref := range resource.ModuleReferences(holder) {
 			if err := c.loadModule(r, ref.Target); err != nil {
 				return err
 			}
@@ -229,8 +229,9 @@ func (c *checker) gatherSharedHolders(r *state.Reader) error {
 	return nil
 }
 
-// gatherImportable reads the modules that a changed module with a schedule can import, which are all in its namespace.
-func (c *checker) gatherImportable(r *state.Reader) error {
+// gatherImportableModules reads the modules that a changed module with a schedule can import, which are all in its
+// namespace.
+func (c *checker) gatherImportableModules(r *state.Reader) error {
 	c.importable = map[string]map[string]*resource.Module{}
 	for _, m := range c.changedModules {
 		if m.Schedule == "" || c.importable[m.Namespace] != nil {

@@ -26,7 +26,7 @@ func (c *checker) hostWarnings() {
 			continue
 		}
 		for i, host := range route.HostPatterns() {
-			serving := c.table.NamespaceOf(host.Text, !c.options.NoDefault)
+			serving := c.table.NamespaceOf(host.Text, !c.options.NoDefaultNamespace)
 			isServed := serving != nil && serving.Resource.Name == route.Namespace
 			if host.Form != resource.HostExact || isServed || isReachableOnPort(c.table.Domains, host.Text, route.Namespace) {
 				continue
@@ -35,7 +35,7 @@ func (c *checker) hostWarnings() {
 			field := fmt.Sprintf("hosts[%d]", i)
 			domain := c.table.Domains.Find(host.Text)
 			isClaimedByOther := domain != nil && serving != nil
-			hasDomains := c.table.Domains.Owners[route.Namespace] || c.table.Domains.PortOwners[route.Namespace]
+			hasDomains := c.table.Domains.NamespacesWithDomains[route.Namespace] || c.table.Domains.NamespacesWithPorts[route.Namespace]
 			switch {
 			case isClaimedByOther && !ch.Confined: // a confined caller must not learn of other namespaces
 				c.warn(lint.HostInOtherNamespace.At(
@@ -54,18 +54,18 @@ func (c *checker) hostWarnings() {
 }
 
 func (c *checker) changesDomains() bool {
-	return slices.ContainsFunc(c.changes, func(ch change.Change) bool { return ch.Target().Kind == "domain" })
+	return slices.ContainsFunc(c.changes, func(ch change.Change) bool { return ch.TargetKey().Kind == "domain" })
 }
 
 // domainsAfter returns the domains as the changes leave them.
 func (c *checker) domainsAfter() *router.Domains {
 	all := map[resource.Key]*router.Domain{}
-	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.Ported) { // those without and with ports
+	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.WithPorts) { // those without and with ports
 		all[d.Resource.Key()] = d
 	}
 
 	for _, ch := range c.changes {
-		delete(all, ch.Target())
+		delete(all, ch.TargetKey())
 		if d, ok := ch.Object.(*resource.Domain); ok {
 			all[d.Key()] = router.ParseDomain(d)
 		}
@@ -93,7 +93,7 @@ func (c *checker) takenHostWarnings() {
 				continue
 			}
 
-			before := c.table.NamespaceOf(host.Text, !c.options.NoDefault)
+			before := c.table.NamespaceOf(host.Text, !c.options.NoDefaultNamespace)
 			wasServed := before != nil && before.Resource.Name == route.Namespace
 			switch {
 			case !wasServed && !hostsAreNew, isReachableOnPort(domainsAfter(), host.Text, route.Namespace):
@@ -120,7 +120,7 @@ func (c *checker) takenHostWarnings() {
 			old := stored[route.Key()]
 			checkRoute(route, old == nil || !slices.Equal(old.Hosts, route.Hosts))
 		}
-		delete(stored, ch.Target())
+		delete(stored, ch.TargetKey())
 	}
 	for _, route := range stored {
 		checkRoute(route, false /* hostsAreNew */)
@@ -144,7 +144,7 @@ func isReachableOnPort(all *router.Domains, host, namespace string) bool {
 // fallback namespace is the one that gets the hosts that no domain matches.
 func (c *checker) firstDomainWarnings() {
 	// Only a domain for all hosts matches the host "". If there is one, no host reaches the fallback.
-	fallback := c.table.NamespaceOf("", !c.options.NoDefault)
+	fallback := c.table.NamespaceOf("", !c.options.NoDefaultNamespace)
 	if fallback == nil || c.table.Domains.Find("") != nil {
 		return
 	}
@@ -172,7 +172,7 @@ func (c *checker) firstDomainWarnings() {
 
 		isDefault := fallback.Resource.Name == resource.DefaultNamespace
 		inFallback := d.Namespace == fallback.Resource.Name
-		staysFallback := isDefault && !c.options.NoDefault
+		staysFallback := isDefault && !c.options.NoDefaultNamespace
 		if len(d.Ports) > 0 && (staysFallback || !inFallback) {
 			continue // this domain with ports does not change the result of [router.FallbackNamespace]
 		}

@@ -92,7 +92,7 @@ func TestDatesOfCertificates(t *testing.T) {
 	t.Parallel()
 	_, key := resourcetest.Certificate(t)
 	cert := resourcetest.Until(t, key, time.Now().Add(90*24*time.Hour), "a.com")
-	leaf := (&resource.Domain{Cert: cert}).Leaf()
+	leaf := (&resource.Domain{Cert: cert}).ParseLeafCertificate()
 	d := &resource.Domain{Name: "d", Namespace: "default", Patterns: []string{"a.com"}, Cert: cert, PrivateKey: key}
 	_, w := following(t, 0)
 	later := leaf.NotAfter.Add(time.Minute)

@@ -23,8 +23,8 @@ func (c *checker) tieWarnings() {
 	mayReport := map[resource.Key]bool{}
 	var domains []*router.Domain
 	for _, ch := range c.changes {
-		if ch.Target().Kind == "domain" {
-			mayReport[ch.Target()] = !ch.Confined
+		if ch.TargetKey().Kind == "domain" {
+			mayReport[ch.TargetKey()] = !ch.Confined
 		}
 		if d, ok := ch.Object.(*resource.Domain); ok {
 			domains = append(domains, router.ParseDomain(d))
@@ -36,7 +36,7 @@ func (c *checker) tieWarnings() {
 	}
 
 	// Add the stored domains that the changes leave alone.
-	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.Ported) {
+	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.WithPorts) {
 		if _, replaced := mayReport[d.Resource.Key()]; !replaced {
 			domains = append(domains, d)
 		}

@@ -41,9 +41,9 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 		Others:    []explain.Other{},
 	}
 
-	namespace := explainNamespace(table, ns, host, gateway.PortOf(ns, r), !g.Options().NoDefault, answer)
+	namespace := explainNamespace(table, ns, host, gateway.PortOf(ns, r), !g.Options().NoDefaultNamespace, answer)
 	conditions := offlineEvaluator{g.Options()}
-	m, err := g.MatchWith(table, ns, r, conditions)
+	m, err := g.MatchWithEvaluator(table, ns, r, conditions)
 	method := httpmsg.Method(r)
 	path := urlpath.NormalOf(r.URL) // routing has already removed its dot segments
 	if m.Routing.Rejection != nil {
@@ -69,12 +69,12 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 }
 
 // explainNamespace returns the namespace of a request, or nil, and adds the reason to answer. ns is the namespace that
-// the site has selected, or "" or [gateway.ByPort] to let the domains decide. port is 0 unless domains are chosen by
-// port, and withDefault lets the default namespace serve the hosts that no domain matches.
+// the site has selected, or "" or [gateway.NamespaceByPort] to let the domains decide. port is 0 unless domains are
+// chosen by port, and withDefault lets the default namespace serve the hosts that no domain matches.
 func explainNamespace(
 	t *gateway.Table, ns, host string, port int, withDefault bool, answer *explain.Answer,
 ) *gateway.Namespace {
-	if ns != "" && ns != gateway.ByPort {
+	if ns != "" && ns != gateway.NamespaceByPort {
 		answer.Because = "it was selected explicitly"
 		if t.Namespaces[ns] != nil {
 			answer.Namespace = ns
@@ -88,7 +88,7 @@ func explainNamespace(
 		answer.Because = "no domain matches the host"
 		if port != 0 {
 			answer.Because += " on this port"
-		} else if t.Domains.Owners[resource.DefaultNamespace] {
+		} else if t.Domains.NamespacesWithDomains[resource.DefaultNamespace] {
 			answer.Because += ", and the default namespace has domains"
 		}
 		return nil
@@ -146,7 +146,7 @@ func ExplainSplit(
 		finish(share, shareAnswer)
 
 		if share.Chain() != nil {
-			common = share.Chain().Common
+			common = share.Chain().NumCommonSteps
 		}
 		answer.Steps = shareAnswer.Steps[:common]
 		answer.Module = shareAnswer.Module
@@ -180,7 +180,7 @@ func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer)
 	if route.Chain != nil {
 		for i, step := range route.Chain.Steps {
 			explained := explain.Step{
-				Of:     route.Chain.Users[i].String(), // the resource that declares the step
+				Of:     route.Chain.StepOwners[i].String(), // the resource that declares the step
 				Policy: step.Policy,
 				Module: step.Module,
 				When:   step.When,
@@ -206,9 +206,9 @@ func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer)
 		return
 	}
 
-	if route.Last != nil { // the route's own module, which runs after its steps
+	if route.FinalModule != nil { // the route's own module, which runs after its steps
 		answer.Module = route.Names.Module
-		answer.Hooks = hookNamesOrNote(r.Context(), route.Last.Bundle, answer)
+		answer.Hooks = hookNamesOrNote(r.Context(), route.FinalModule.Bundle, answer)
 	}
 
 	if route.Service == nil {
@@ -237,7 +237,7 @@ func ExplainFetchUpstream(m gateway.Match, answer *explain.Answer) {
 
 	mayChangeService := false
 	for i, step := range answer.Steps {
-		belongsToService := i >= m.Chain().Common // the common steps belong to the namespace and the route
+		belongsToService := i >= m.Chain().NumCommonSteps // the common steps belong to the namespace and the route
 		if mayChangeService && belongsToService && step.State == explain.Runs {
 			answer.Steps[i].State = explain.Depends
 			answer.Steps[i].Why = "on " + hookName + ": another service has its own steps"
@@ -268,14 +268,14 @@ type offlineEvaluator struct{ options *gateway.Options }
 
 // Holds implements [router.Evaluator].
 func (o offlineEvaluator) Holds(route *router.Route, r *http.Request, as router.Reading) (bool, int, error) {
-	if o.liveInput(route) != "" {
+	if o.inputNeedingRealRequest(route) != "" {
 		return false, 0, nil
 	}
 	return o.options.Holds(route, r, as)
 }
 
-// liveInput names an input of the route's condition that only a real request has, or returns "".
-func (o offlineEvaluator) liveInput(route *router.Route) string {
+// inputNeedingRealRequest names an input of the route's condition that only a real request has, or returns "".
+func (o offlineEvaluator) inputNeedingRealRequest(route *router.Route) string {
 	if o.options.Policies == nil {
 		return ""
 	}

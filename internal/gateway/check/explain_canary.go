@@ -28,9 +28,9 @@ func CanaryNotes(g *gateway.Gateway, siteNamespace string, r *http.Request) (not
 		}
 		if reason := cmp.Or(rec.Aborted, canary.Tally.Counts().Stopped); reason != "" {
 			notes = append(notes, name+" was aborted: "+reason)
-		} else if canary.Runs() {
+		} else if canary.GetsRequests() {
 			notes = append(notes, fmt.Sprintf(
-				"%s serves %s; %s", name, candidate.Portion(rec.Share, rec.By),
+				"%s serves %s; %s", name, candidate.DescribeShare(rec.Share, rec.By),
 				canaryEffect(g, canary, table, n, siteNamespace, r),
 			))
 		}
@@ -75,7 +75,7 @@ func canaryEffect(
 			parts = append(parts, "step "+cmp.Or(step.Module, step.Policy))
 		}
 	}
-	if route.Last != nil {
+	if route.FinalModule != nil {
 		parts = append(parts, "module "+route.Names.Module)
 	}
 	if route.Service != nil {

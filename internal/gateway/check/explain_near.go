@@ -108,7 +108,7 @@ func explainNearRoutes(
 func pathSimilarity(route *router.Route, path string) (common int, whole bool) {
 	for _, pattern := range route.Patterns {
 		literal := pattern.Text
-		if !pattern.Fixed {
+		if !pattern.IsLiteral {
 			literal = literal[:strings.IndexAny(literal, "{*")]
 		}
 
@@ -134,7 +134,7 @@ func explainUnmetCondition(
 	// Find the entry of this route that would match if its condition held, using a router that has only this route.
 	alone := routerOf(map[string]*router.Route{route.Resource.Name: route})
 	entry := alone.Find(
-		router.Probe{Host: router.HostKey(resource.CanonicalHost(r.Host)), When: [2]string{route.Resource.When}},
+		router.Probe{Host: router.HostKey(resource.CanonicalHost(r.Host)), TrueConditions: [2]string{route.Resource.When}},
 		method,
 		path,
 	)
@@ -142,7 +142,7 @@ func explainUnmetCondition(
 		return ""
 	}
 
-	if input := conditions.liveInput(route); input != "" {
+	if input := conditions.inputNeedingRealRequest(route); input != "" {
 		return "it takes precedence if its condition holds, which depends on " + input + ": " + route.Resource.When
 	}
 	switch holds, err := alone.Holds(entry, r, conditions, method, path); {
@@ -159,12 +159,12 @@ func explainUnmetCondition(
 func explainMiss(route *router.Route, method, path string) (why string, pathAndMethodMatch bool) {
 	alone := routerOf(map[string]*router.Route{route.Resource.Name: route})
 	// The probe stands for a request that has one of the route's hosts and meets its condition.
-	probe := router.Probe{Host: route.HostKeys()[0], When: [2]string{route.Resource.When}}
+	probe := router.Probe{Host: route.HostKeys()[0], TrueConditions: [2]string{route.Resource.When}}
 	if alone.Find(probe, method, path) != nil {
 		return "", true
 	}
 
-	allowedMethods := func(path string) []string { return alone.Allowed(probe, path) }
+	allowedMethods := func(path string) []string { return alone.AllowedMethods(probe, path) }
 	if methods := allowedMethods(path); methods != nil {
 		return "it does not accept " + method + ", only " + strings.Join(methods, ", "), false
 	}
@@ -273,5 +273,5 @@ func isSimilarHost(p resource.HostPattern, host string) bool {
 	}
 	name := strings.TrimPrefix(p.Text, ".")
 	nested := strings.HasSuffix(host, "."+name) || strings.HasSuffix(name, "."+host)
-	return host == name || nested || resource.Nearest(host, []string{name}) != ""
+	return host == name || nested || resource.ClosestMatch(host, []string{name}) != ""
 }

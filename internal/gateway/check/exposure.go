@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// maxListed is how many warnings of one kind are listed, such as those about requests that lose guards.
-	maxListed = 20
+	// maxListedWarnings is how many warnings of one kind are listed, such as those about requests that lose guards.
+	maxListedWarnings = 20
 
 	// A comparison may spend baseBudget, and patternBudget for each pattern involved, which keeps it linear.
 	baseBudget    = 5_000_000
@@ -47,7 +47,7 @@ const (
 //  4. Confirm. Overlapping patterns prove nothing, because a third route may take precedence. A takeover becomes an
 //     [opening] only if there is a request that the old router sends to "from" and the new one to "to". Requests that
 //     are left without any route are not reported.
-//  5. Describe. Each opening becomes a warning about "from". Those beyond maxListed are only counted.
+//  5. Describe. Each opening becomes a warning about "from". Those beyond maxListedWarnings are only counted.
 //
 // The field public acknowledges that guards are absent, but never that they are weaker. It counts if this change sets
 // it on the route, or if a public route is added or extended to take requests from a route that stays. It does not
@@ -64,12 +64,12 @@ const (
 //
 // There would be no such warning if stats were public, or if its pattern were /*, over which /admin/* takes precedence.
 type exposure struct {
-	before       *gateway.Table
-	draftsByName map[string]*namespaceDraft // by namespace
-	programs     programs
-	budget       overlap.Budget
-	funded       map[*router.Route]bool // routes whose patterns have been added to the budget
-	openings     []opening
+	before        *gateway.Table
+	draftsByName  map[string]*namespaceDraft // by namespace
+	programs      programs
+	searchBudget  overlap.Budget
+	budgetGranted map[*router.Route]bool // routes whose patterns have been added to the budget
+	openings      []opening
 
 	// unattended is set if nobody reviews the change. The field public then does not acknowledge that a route loses its
 	// own guards, because a single pasted line could both remove the guards and set public.
@@ -79,27 +79,27 @@ type exposure struct {
 
 	// Caches.
 	traitCache
-	loosened map[[2]router.Guard][]string
+	loosenedCache map[[2]router.Guard][]string
 }
 
 // opening is a set of requests that lose guards.
 type opening struct {
 	loss
-	host     string // empty for all hosts of the routes
-	from, to *router.Route
-	methods  []string
-	paths    func() string // called only for the openings that are listed
+	host          string // empty for all hosts of the routes
+	from, to      *router.Route
+	methods       []string
+	describePaths func() string // called only for the openings that are listed
 }
 
 func newExposure(before *gateway.Table, programs programs) *exposure {
 	return &exposure{
-		before:       before,
-		draftsByName: map[string]*namespaceDraft{},
-		programs:     programs,
-		budget:       baseBudget,
-		funded:       map[*router.Route]bool{},
-		traitCache:   traitCache{},
-		loosened:     map[[2]router.Guard][]string{},
+		before:        before,
+		draftsByName:  map[string]*namespaceDraft{},
+		programs:      programs,
+		searchBudget:  baseBudget,
+		budgetGranted: map[*router.Route]bool{},
+		traitCache:    traitCache{},
+		loosenedCache: map[[2]router.Guard][]string{},
 	}
 }
 
@@ -109,9 +109,9 @@ func (c *checker) prepareDrafts() {
 	c.exposure.unattended = change.IsUnattended(c.ctx)
 	c.exposure.addChanges(c.changes, c.routes)
 
-	for _, holder := range c.sharedHolders {
+	for _, holder := range c.sharedStepHolders {
 		isChanged := func(ref resource.Reference) bool { return c.changed[ref.Target] }
-		if slices.ContainsFunc(resource.ModuleUses(holder), isChanged) {
+		if slices.ContainsFunc(resource.ModuleReferences(holder), isChanged) {
 			c.exposure.addModuleChange(holder)
 		}
 	}
@@ -120,7 +120,7 @@ func (c *checker) prepareDrafts() {
 // changedDrafts returns the namespaces that change and are not deleted, by name.
 func (e *exposure) changedDrafts() (all []*namespaceDraft) {
 	for _, name := range slices.Sorted(maps.Keys(e.draftsByName)) {
-		if d := e.draftsByName[name]; d.after != nil {
+		if d := e.draftsByName[name]; d.namespaceAfter != nil {
 			all = append(all, d)
 		}
 	}
@@ -148,8 +148,8 @@ func (c *checker) exposureWarnings() {
 			continue
 		}
 		if losesStrictPaths(draft.before, draft) {
-			lostStrictPaths = append(lostStrictPaths, "namespace "+draft.after.Name)
-			warningSubject = draft.after.Key()
+			lostStrictPaths = append(lostStrictPaths, "namespace "+draft.namespaceAfter.Name)
+			warningSubject = draft.namespaceAfter.Key()
 		}
 		c.loosenedSettingWarnings(draft)
 	}
@@ -159,11 +159,11 @@ func (c *checker) exposureWarnings() {
 	// Hosts that move between namespaces can lose guards too.
 	namespaceOpenings := len(e.openings)
 	namespacesLosingStrictPaths := len(lostStrictPaths)
-	defaultServesOtherHosts := !c.options.NoDefault
+	defaultServesOtherHosts := !c.options.NoDefaultNamespace
 	for _, move := range e.hostMoves(c.changes, defaultServesOtherHosts) {
 		from := c.table.Namespaces[move.from]
 		to := e.draftOf(move.to)
-		if from == nil || to.after == nil || !e.budget.Spend(len(from.Routes)) {
+		if from == nil || to.namespaceAfter == nil || !e.searchBudget.Spend(len(from.Routes)) {
 			continue
 		}
 		e.findOpeningsOfMove(move, from, to)
@@ -198,7 +198,7 @@ func (c *checker) exposureWarnings() {
 		))
 	}
 
-	if e.budget.Exhausted() && hasGuards(c.table) {
+	if e.searchBudget.Exhausted() && hasGuards(c.table) {
 		c.warn(lint.ExposureUnchecked.New(
 			"this change may admit more clients: its patterns are too complex to compare completely; run audit afterwards",
 		))
@@ -208,30 +208,30 @@ func (c *checker) exposureWarnings() {
 // loosenedSettingWarnings reports the changes to settings that weaken the guards of an existing namespace: services
 // that gain literalPaths, and strictGuards or denyByDefault being turned off.
 func (c *checker) loosenedSettingWarnings(d *namespaceDraft) {
-	if len(d.gainLiteralPaths) > 0 && guardsDependOnPath(d.before) {
+	if len(d.servicesGainingLiteralPaths) > 0 && guardsDependOnPath(d.before) {
 		var service resource.Key // the subject of the warning; empty if there are several
-		if len(d.gainLiteralPaths) == 1 {
-			service = resource.Key{Kind: "service", Namespace: d.after.Name, Name: d.gainLiteralPaths[0]}
+		if len(d.servicesGainingLiteralPaths) == 1 {
+			service = resource.Key{Kind: "service", Namespace: d.namespaceAfter.Name, Name: d.servicesGainingLiteralPaths[0]}
 		}
 		c.warn(lint.GuardBypass.At(
 			service,
 			"literalPaths",
 			"service %s: with literalPaths, a path such as //a or /a%%2Fb bypasses the guards of other paths, unless the upstream takes it literally",
-			joinAbbreviated(d.gainLiteralPaths),
+			joinAbbreviated(d.servicesGainingLiteralPaths),
 		))
 	}
 
-	if d.before.Resource.StrictGuards && !d.after.StrictGuards {
-		c.warn(lint.StrictGuardsTurnedOff.At(d.after.Key(), "strictGuards",
+	if d.before.Resource.StrictGuards && !d.namespaceAfter.StrictGuards {
+		c.warn(lint.StrictGuardsTurnedOff.At(d.namespaceAfter.Key(), "strictGuards",
 			"namespace %s: strictGuards is turned off, so steps can respond before guards, "+
-				"and clients can send the identity headers of other services", d.after.Name))
+				"and clients can send the identity headers of other services", d.namespaceAfter.Name))
 	}
-	if d.before.Resource.DenyByDefault && !d.after.DenyByDefault {
+	if d.before.Resource.DenyByDefault && !d.namespaceAfter.DenyByDefault {
 		c.warn(lint.DenyTurnedOff.At(
-			d.after.Key(),
+			d.namespaceAfter.Key(),
 			"denyByDefault",
 			"namespace %s: denyByDefault is turned off, so routes without a guard are served even if they are not public",
-			d.after.Name,
+			d.namespaceAfter.Name,
 		))
 	}
 }
@@ -289,12 +289,12 @@ func (e *exposure) findOpeningsIn(d *namespaceDraft) {
 func (e *exposure) recordRouteOpening(lost loss, route *router.Route) {
 	paths := func() string { return joinAbbreviated(route.Resource.Paths) }
 	e.openings = append(e.openings, opening{
-		loss:    lost,
-		host:    joinAbbreviated(route.Resource.Hosts),
-		from:    route,
-		to:      route,
-		methods: route.Resource.Methods,
-		paths:   paths,
+		loss:          lost,
+		host:          joinAbbreviated(route.Resource.Hosts),
+		from:          route,
+		to:            route,
+		methods:       route.Resource.Methods,
+		describePaths: paths,
 	})
 }
 
@@ -352,13 +352,13 @@ func (e *exposure) findOpeningsOfMove(move *hostMove, from *gateway.Namespace, t
 	}
 
 	e.newTakeovers(from, guarded, added).confirmPairs(func(host router.HostKey) []router.HostKey {
-		return move.movedHostsMatching(host, &e.budget)
+		return move.movedHostsMatching(host, &e.searchBudget)
 	})
 }
 
 // losesStrictPaths reports whether strictPaths ends where the guards of a request can depend on its path.
 func losesStrictPaths(before *gateway.Namespace, after *namespaceDraft) bool {
-	return before.Resource.StrictPaths && !after.after.StrictPaths && guardsDependOnPath(before)
+	return before.Resource.StrictPaths && !after.namespaceAfter.StrictPaths && guardsDependOnPath(before)
 }
 
 // guardsDependOnPath reports whether the routes of a namespace differ in their guards, or a guard has a condition.
@@ -375,8 +375,8 @@ func guardsDependOnPath(n *gateway.Namespace) bool {
 }
 
 // openingWarnings turns the openings into warnings. Those that lose a definite guard, such as key-auth, come before
-// those that lose only a possible one, such as a module. Warnings beyond maxListed are counted by their rule, so that
-// ignoring one rule does not hide another.
+// those that lose only a possible one, such as a module. Warnings beyond maxListedWarnings are counted by their rule,
+// so that ignoring one rule does not hide another.
 func (e *exposure) openingWarnings() (found lint.Findings) {
 	omitted := map[lint.Rule]int{}
 	for _, certain := range []bool{true, false} {
@@ -385,7 +385,7 @@ func (e *exposure) openingWarnings() (found lint.Findings) {
 				continue
 			}
 			for _, r := range o.reasons {
-				if len(found) < maxListed {
+				if len(found) < maxListedWarnings {
 					found = append(found, o.finding(r))
 				} else {
 					omitted[r.rule]++
@@ -413,7 +413,7 @@ func (o opening) finding(r reason) lint.Finding {
 		return "route " + route.Resource.Namespace + "/" + route.Resource.Name
 	}
 
-	requests := strings.Join(o.methods, ",") + " " + o.paths()
+	requests := strings.Join(o.methods, ",") + " " + o.describePaths()
 	cause := describeRoute(o.to)
 	if o.host != "" {
 		requests += " on " + o.host

@@ -18,18 +18,18 @@ import (
 func (c *checker) canaryWarnings() {
 	var changed map[resource.Key]bool
 	for _, cand := range c.table.Candidates() {
-		if !cand.Runs() || cand.Record.Mode != candidate.Canary {
+		if !cand.GetsRequests() || cand.Record.Mode != candidate.Canary {
 			continue
 		}
 
 		if changed == nil {
 			changed = make(map[resource.Key]bool, len(c.changes))
 			for _, ch := range c.changes {
-				changed[ch.Target()] = true
+				changed[ch.TargetKey()] = true
 			}
 		}
 
-		isChanged := func(ch change.Change) bool { return changed[ch.Target()] }
+		isChanged := func(ch change.Change) bool { return changed[ch.TargetKey()] }
 		canaryChanges, err := change.ChangesOf(cand.Record)
 		if err != nil || slices.ContainsFunc(canaryChanges, isChanged) {
 			continue // the changes promote the canary, or make it outdated
@@ -39,9 +39,9 @@ func (c *checker) canaryWarnings() {
 		tableAfter := &gateway.Table{Namespaces: maps.Clone(c.table.Namespaces)}
 		var affectedNamespaces []string
 		for _, draft := range c.exposure.changedDrafts() {
-			if ns := cand.Record.Namespace; ns == "" || ns == draft.after.Name {
-				tableAfter.Namespaces[draft.after.Name] = draft.asNamespace()
-				affectedNamespaces = append(affectedNamespaces, draft.after.Name)
+			if ns := cand.Record.Namespace; ns == "" || ns == draft.namespaceAfter.Name {
+				tableAfter.Namespaces[draft.namespaceAfter.Name] = draft.asNamespace()
+				affectedNamespaces = append(affectedNamespaces, draft.namespaceAfter.Name)
 			}
 		}
 
@@ -60,7 +60,7 @@ func (c *checker) canaryWarnings() {
 func openingWarningsOf(changes []change.Change, table *gateway.Table, namespaces []string) lint.Findings {
 	e := uncompiledExposure(changes, table)
 	for _, name := range namespaces {
-		if d := e.draftsByName[name]; d != nil && d.after != nil {
+		if d := e.draftsByName[name]; d != nil && d.namespaceAfter != nil {
 			e.findOpeningsIn(d)
 		}
 	}
@@ -74,7 +74,7 @@ func uncompiledExposure(changes []change.Change, table *gateway.Table) *exposure
 
 	routes := map[resource.Key]*resource.Route{}
 	for _, ch := range changes {
-		if key := ch.Target(); key.Kind == "route" {
+		if key := ch.TargetKey(); key.Kind == "route" {
 			routes[key], _ = ch.Object.(*resource.Route)
 		}
 	}

@@ -15,13 +15,13 @@ import (
 
 // namespaceDraft is a namespace as a change would leave it. Its routes are prepared on demand, only for routing.
 type namespaceDraft struct {
-	before       *gateway.Namespace  // nil if the namespace is new
-	after        *resource.Namespace // nil if it is deleted
-	stepsChanged bool                // its own steps, denyByDefault or strictGuards change
+	before         *gateway.Namespace  // nil if the namespace is new
+	namespaceAfter *resource.Namespace // nil if it is deleted
+	stepsChanged   bool                // its own steps, denyByDefault or strictGuards change
 
-	services         map[string]*resource.Service // those whose steps or identity headers change
-	routes           map[string]*resource.Route   // those that change, or whose modules do; nil if deleted
-	gainLiteralPaths []string                     // the services that gain literalPaths
+	services                    map[string]*resource.Service // those whose steps or identity headers change
+	routes                      map[string]*resource.Route   // those that change, or whose modules do; nil if deleted
+	servicesGainingLiteralPaths []string                     // the services that gain literalPaths
 
 	drafted map[string]*router.Route // the results of routeAfter, by name
 	runs    map[moduleRun]bool       // see runsAnywhere
@@ -40,7 +40,7 @@ func (e *exposure) draftOf(name string) *namespaceDraft {
 			traits:   e.traitCache,
 		}
 		if d.before != nil {
-			d.after = d.before.Resource
+			d.namespaceAfter = d.before.Resource
 		}
 		e.draftsByName[name] = d
 	}
@@ -54,13 +54,13 @@ func (e *exposure) addChanges(changes []change.Change, routes map[resource.Key]*
 		switch obj := ch.Object.(type) {
 		case *resource.Namespace:
 			draft := e.draftOf(obj.Name)
-			draft.after = obj
+			draft.namespaceAfter = obj
 			draft.stepsChanged = draft.before == nil || !sameGuardSettings(draft.before.Resource, obj)
 		case *resource.Service:
 			draft := e.draftOf(obj.Namespace)
 			old := draft.serviceAfter(obj.Name) // still the stored version, unless an earlier change has replaced it
 			if old != nil && obj.LiteralPaths && !old.LiteralPaths {
-				draft.gainLiteralPaths = append(draft.gainLiteralPaths, obj.Name)
+				draft.servicesGainingLiteralPaths = append(draft.servicesGainingLiteralPaths, obj.Name)
 			}
 			if old == nil || !bytes.Equal(old.Use, obj.Use) || !bytes.Equal(old.IdentityHeaders, obj.IdentityHeaders) {
 				draft.services[obj.Name] = obj
@@ -68,7 +68,7 @@ func (e *exposure) addChanges(changes []change.Change, routes map[resource.Key]*
 		case nil: // a deletion
 			switch ch.Key.Kind {
 			case "namespace":
-				e.draftOf(ch.Key.Name).after = nil
+				e.draftOf(ch.Key.Name).namespaceAfter = nil
 			case "service": // other services may rely on its identity headers, so the namespace needs a draft
 				e.draftOf(ch.Key.Namespace)
 			}
@@ -204,11 +204,11 @@ func (d *namespaceDraft) routeAfter(name string) *router.Route {
 	}
 
 	build := func(route *resource.Route, shareSteps []resource.Step) *router.Route {
-		steps := slices.Concat(d.after.Steps(), route.Steps(), shareSteps)
+		steps := slices.Concat(d.namespaceAfter.Steps(), route.Steps(), shareSteps)
 		if s := d.serviceAfter(route.Service); s != nil {
 			steps = append(steps, s.Steps()...)
 		}
-		return draftRoute(route, steps, d.after.DenyByDefault)
+		return draftRoute(route, steps, d.namespaceAfter.DenyByDefault)
 	}
 
 	// A route with a split divides its requests into shares, each with its own steps and service.
@@ -273,7 +273,7 @@ func (d *namespaceDraft) makesPublic(p *router.Route) bool {
 // routes.
 func (d *namespaceDraft) asNamespace() *gateway.Namespace {
 	n := &gateway.Namespace{
-		Resource: d.after, Routes: map[string]*gateway.Route{}, Services: map[string]*upstream.Service{},
+		Resource: d.namespaceAfter, Routes: map[string]*gateway.Route{}, Services: map[string]*upstream.Service{},
 	}
 
 	routes := map[string]*router.Route{}

@@ -100,7 +100,7 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 		}
 	}
 
-	openToAll := !to.NeedsGuard() && !to.Guarded
+	openToAll := !to.NeedsGuard() && !to.AlwaysRunsGuard
 	if deniesUnguarded(from) && openToAll && !how.acknowledged {
 		l.add(lint.GuardRemoved, "use", "no longer gets 403 from denyByDefault", true /* certainGuard */)
 	}
@@ -162,7 +162,7 @@ func (e *exposure) isDestination(route *router.Route, g router.Guard) bool {
 
 	nothingBehind := i == len(route.Steps)-1 && route.Resource.Service == "" && len(route.Resource.Modules) == 0
 	checksRequests := route.Steps[i].Guard || hasHook(e.programs.before(route, g.Module), hook.RequestModifier)
-	accessDeclared := route.Resource.Public || route.Guarded
+	accessDeclared := route.Resource.Public || route.AlwaysRunsGuard
 	return nothingBehind && accessDeclared && !checksRequests
 }
 
@@ -175,11 +175,11 @@ func (e *exposure) editsFixedResponse(from, to *router.Route) bool {
 		}
 
 		last := route.Steps[len(route.Steps)-1]
-		traits := e.traitsOf(asGuard(last))
-		// KeepsRequest implies the default directives, of which only basic_auth checks the client.
-		responds := last.Policy == "caddy" && traits.Guard != policyinfo.NoGuard && traits.KeepsRequest
+		traits := e.traitsOf(routerGuardOf(last))
+		// NeverRewritesRequest implies the default directives, of which only basic_auth checks the client.
+		responds := last.Policy == "caddy" && traits.Guard != policyinfo.NoGuard && traits.NeverRewritesRequest
 		checksRequests := last.Guard || last.When != "" || strings.Contains(last.OptionsText(), "basic_auth")
-		accessDeclared := route.Resource.Public || route.Guarded
+		accessDeclared := route.Resource.Public || route.AlwaysRunsGuard
 		return responds && accessDeclared && !checksRequests
 	}
 	return from.Resource.Key() == to.Resource.Key() && endsWithFixedResponse(from) && endsWithFixedResponse(to)
@@ -191,7 +191,7 @@ func (e *exposure) stopsResponding(from, to *router.Route, how handover) bool {
 	old := from.Resource
 	next := to.Resource
 	servedByModule := old.Service == "" && len(old.Modules) > 0
-	takenByGuardedRoute := to.Guarded && !how.ownRouteGone && old.Key() != next.Key()
+	takenByGuardedRoute := to.AlwaysRunsGuard && !how.ownRouteGone && old.Key() != next.Key()
 	if !servedByModule || takenByGuardedRoute {
 		return false
 	}
@@ -202,7 +202,7 @@ func (e *exposure) stopsResponding(from, to *router.Route, how handover) bool {
 	}
 
 	prog := e.programs.before(from, old.Modules[0])
-	return prog == nil || prog.Has(hook.RequestHandler)
+	return prog == nil || prog.HasHook(hook.RequestHandler)
 }
 
 // describeNewCredentials describes how the new route accepts credentials that the optional authentication of the old
@@ -210,7 +210,7 @@ func (e *exposure) stopsResponding(from, to *router.Route, how handover) bool {
 func (e *exposure) describeNewCredentials(from, to *router.Route) string {
 	before := e.authenticatingSteps(from.Steps)
 	for _, oldStep := range before {
-		if e.traitsOf(oldStep).Admits { // a guard, which has been compared already
+		if e.traitsOf(oldStep).AdmitsAsGuard { // a guard, which has been compared already
 			continue
 		}
 		for _, newStep := range e.authenticatingSteps(to.Steps) {
@@ -243,7 +243,7 @@ func (e *exposure) describeNewCredentials(from, to *router.Route) string {
 // authenticatingSteps returns the steps that authenticate clients.
 func (e *exposure) authenticatingSteps(steps []resource.Step) (found []router.Guard) {
 	for _, step := range steps {
-		if g := asGuard(step); e.traitsOf(g).Identifies {
+		if g := routerGuardOf(step); e.traitsOf(g).IdentifiesClients {
 			found = append(found, g)
 		}
 	}
@@ -256,10 +256,10 @@ func (e *exposure) loosenedOptions(before, after router.Guard) []string {
 		return nil
 	}
 
-	names, ok := e.loosened[[2]router.Guard{before, after}]
+	names, ok := e.loosenedCache[[2]router.Guard{before, after}]
 	if !ok { // many routes can inherit one long list
 		names = e.traitsOf(after).Access.Loosened(before.Options, after.Options)
-		e.loosened[[2]router.Guard{before, after}] = names
+		e.loosenedCache[[2]router.Guard{before, after}] = names
 	}
 	return names
 }
@@ -273,7 +273,7 @@ func (e *exposure) findWeakening(
 	oldGuard := from.Guards[oldIndex]
 	for newIndex, newGuard := range to.Guards {
 		sameKind := newGuard.Policy == oldGuard.Policy && newGuard.Module == oldGuard.Module
-		if !sameKind || (oldGuard.Known && !newGuard.Known) {
+		if !sameKind || (oldGuard.IsDefinite && !newGuard.IsDefinite) {
 			continue
 		}
 		// A module counts only within the same namespace, and only if it can still stop requests.
@@ -323,12 +323,12 @@ func (e *exposure) guardDifference(from *router.Route, oldIndex int, to *router.
 
 	// Modules and directives can respond before a guard runs, so it matters if one has moved in front of this guard.
 	for _, early := range to.Guards[:newIndex] {
-		if !early.Known && !slices.Contains(from.Guards[:oldIndex], early) && slices.Contains(from.Guards[oldIndex:], early) {
+		if !early.IsDefinite && !slices.Contains(from.Guards[:oldIndex], early) && slices.Contains(from.Guards[oldIndex:], early) {
 			return early.String() + " now runs before " + oldGuard.String()
 		}
 	}
 
-	if newGuard.When == "" && newGuard.Known {
+	if newGuard.When == "" && newGuard.IsDefinite {
 		return ""
 	}
 
@@ -342,7 +342,7 @@ func (e *exposure) guardDifference(from *router.Route, oldIndex int, to *router.
 		return "the request may be rewritten differently before " + oldGuard.String()
 	}
 
-	mayDependOnIdentity := !newGuard.Known || !reads.ReadsOnly(apartFromIdentity)
+	mayDependOnIdentity := !newGuard.IsDefinite || !reads.ReadsOnly(apartFromIdentity)
 	if mayDependOnIdentity && !e.sameIdentity(before, after, to, readsPart(reads, policyinfo.User)) {
 		return "authentication differs before " + oldGuard.String() + ", which may depend on it"
 	}
@@ -360,7 +360,7 @@ const apartFromIdentity = policyinfo.Method | policyinfo.Host | policyinfo.Path 
 func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route, readsUser bool) bool {
 	remaining := e.authenticatingSteps(to.Steps)
 	old := slices.DeleteFunc(e.authenticatingSteps(before), func(g router.Guard) bool {
-		return e.traitsOf(g).Admits &&
+		return e.traitsOf(g).AdmitsAsGuard &&
 			!slices.ContainsFunc(remaining, func(other router.Guard) bool { return other.Policy == g.Policy })
 	})
 
@@ -378,7 +378,7 @@ func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route,
 // stepsBefore returns the steps that precede the i-th guard.
 func (e *exposure) stepsBefore(route *router.Route, i int) []resource.Step {
 	for n, step := range route.Steps {
-		if e.traitsOf(asGuard(step)).Guard != policyinfo.NoGuard && !step.NeverGuards {
+		if e.traitsOf(routerGuardOf(step)).Guard != policyinfo.NoGuard && !step.NeverGuards {
 			i--
 			if i < 0 {
 				return route.Steps[:n]
@@ -398,8 +398,8 @@ func (e *exposure) rewritingSteps(
 		if step.NeverGuards {
 			continue
 		}
-		g := asGuard(step)
-		if !e.traitsOf(g).KeepsRequest && (g.Module == "" || canIntercept(program(route, g.Module), g)) {
+		g := routerGuardOf(step)
+		if !e.traitsOf(g).NeverRewritesRequest && (g.Module == "" || canIntercept(program(route, g.Module), g)) {
 			found = append(found, g)
 		}
 	}
@@ -408,7 +408,7 @@ func (e *exposure) rewritingSteps(
 
 // canInterceptOn is like canIntercept, but also counts a Worker that runs in front of the route's service.
 func canInterceptOn(route *router.Route, prog *js.Program, g router.Guard) bool {
-	return canIntercept(prog, g) || (route.Resource.Service != "" && script.RunsInFront(prog))
+	return canIntercept(prog, g) || (route.Resource.Service != "" && script.CanRunBeforeService(prog))
 }
 
 // canIntercept reports whether a program, nil if unknown, has a hook that can keep a request from its destination.
@@ -418,6 +418,6 @@ func canIntercept(prog *js.Program, g router.Guard) bool {
 		return true
 	}
 
-	respondsAsStep := g.Options != "" && prog.Has(hook.RequestHandler) // only an entry module has no options
-	return prog.Has(hook.RequestModifier) || prog.Has(hook.FetchUpstream) || respondsAsStep
+	respondsAsStep := g.Options != "" && prog.HasHook(hook.RequestHandler) // only an entry module has no options
+	return prog.HasHook(hook.RequestModifier) || prog.HasHook(hook.FetchUpstream) || respondsAsStep
 }

@@ -11,7 +11,7 @@ import (
 
 // servesHEADThroughGET reports whether a route serves HEAD only because it serves GET.
 func servesHEADThroughGET(route *router.Route) bool {
-	return route.Resource.Answers(http.MethodGet) && !route.Resource.Answers(http.MethodHead)
+	return route.Resource.MatchesMethod(http.MethodGet) && !route.Resource.MatchesMethod(http.MethodHead)
 }
 
 // findShadowedHEAD looks for a path on which a HEAD request went to the route pair.from before the change, and goes to
@@ -28,7 +28,7 @@ func (t *takeovers) findShadowedHEAD(
 ) (string, bool) {
 	if t.getEndpoints == nil { // built on first use
 		t.getEndpoints = new(overlap.Index[endpoint])
-		for _, route := range slices.AppendSeq(slices.Collect(maps.Keys(t.moved)), maps.Values(t.contenders)) {
+		for _, route := range slices.AppendSeq(slices.Collect(maps.Keys(t.routesLosingPatterns)), maps.Values(t.contenders)) {
 			for getEndpoint := range endpoints(route) {
 				if servesHEADThroughGET(route) {
 					t.getEndpoints.Add(getEndpoint.key(nil), getEndpoint)
@@ -39,15 +39,15 @@ func (t *takeovers) findShadowedHEAD(
 
 	// The path must match both patterns of the pair, so it is enough to search the narrower one.
 	narrower := pair.from
-	if overlap.Path(pair.to.pattern()).Within(overlap.Path(pair.from.pattern()), &t.budget) {
+	if overlap.PathsOf(pair.to.pattern()).Within(overlap.PathsOf(pair.from.pattern()), &t.searchBudget) {
 		narrower = pair.to
 	}
-	paths := overlap.Path(narrower.pattern())
-	getEndpoints := t.getEndpoints.Overlapping(nil, narrower.key(nil), &t.budget)
+	paths := overlap.PathsOf(narrower.pattern())
+	getEndpoints := t.getEndpoints.Overlapping(nil, narrower.key(nil), &t.searchBudget)
 	slices.SortFunc(getEndpoints, endpoint.compare)
 
 	for _, getEndpoint := range getEndpoints {
-		example, ok := overlap.Find(paths, overlap.Path(getEndpoint.pattern()), &t.budget, func(path string) *overlap.Set {
+		example, ok := overlap.FindExample(paths, overlap.PathsOf(getEndpoint.pattern()), &t.searchBudget, func(path string) *overlap.Set {
 			if !isServed(path) {
 				return paths // give up on this GET route, rather than exclude paths one at a time
 			}

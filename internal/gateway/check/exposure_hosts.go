@@ -34,7 +34,7 @@ type movedHosts struct {
 // has the form ".example.com", stands for the names that no route lists. It stops early if the budget for the search
 // runs out.
 func (m *hostMove) movedHostsMatching(key router.HostKey, budget *overlap.Budget) (found []router.HostKey) {
-	if key.Exact() {
+	if key.IsExact() {
 		if m.movesHost(string(key)) {
 			found = append(found, key)
 		}
@@ -112,7 +112,7 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 	changedDomains := map[resource.Key]*router.Domain{} // nil if deleted
 	mayMoveHosts := false
 	for _, ch := range changes {
-		key := ch.Target()
+		key := ch.TargetKey()
 		mayMoveHosts = mayMoveHosts || key.Kind == "domain" || key.Kind == "namespace"
 		if d, ok := ch.Object.(*resource.Domain); ok {
 			changedDomains[key] = router.ParseDomain(d)
@@ -155,7 +155,7 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 	// The fallback namespace gets the hosts that no domain matches. Ports have none.
 	var oldFallback, newFallback string
 	if port == 0 {
-		oldFallback = router.FallbackNamespace(e.before.Namespaces, before.Owners, before.PortOwners, withDefault)
+		oldFallback = router.FallbackNamespace(e.before.Namespaces, before.NamespacesWithDomains, before.NamespacesWithPorts, withDefault)
 		newFallback = e.fallbackAfter(changed, withDefault)
 	}
 
@@ -179,7 +179,7 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 				to.hostsGoingElsewhere(contendersAfter, newFallback, host),
 			)
 		}
-		host, ok := overlap.Find(overlap.Host(from.pattern), overlap.Host(to.pattern), &e.budget, hostsToExclude)
+		host, ok := overlap.FindExample(overlap.Host(from.pattern), overlap.Host(to.pattern), &e.searchBudget, hostsToExclude)
 		if !ok {
 			continue
 		}
@@ -239,7 +239,7 @@ func (e *exposure) pairClaims(
 ) (pairs [][2]hostClaim, after *router.Domains) {
 	addPair := func(from, to hostClaim) {
 		mayMove := from.namespace != to.namespace && from.mayTakeHostsOf(to) && to.mayTakeHostsOf(from)
-		if mayMove && e.budget.Spend(pairCost) {
+		if mayMove && e.searchBudget.Spend(pairCost) {
 			pairs = append(pairs, [2]hostClaim{from, to})
 		}
 	}
@@ -250,7 +250,7 @@ func (e *exposure) pairClaims(
 	eachClaim := func(all []*router.Domain, visit func(*router.Domain, hostClaim)) {
 		for _, d := range all {
 			for _, p := range d.Patterns {
-				e.budget.Grant(4 * patternBudget)
+				e.searchBudget.Grant(4 * patternBudget)
 				currentKey = overlap.HostKey(currentKey, p)
 				visit(d, hostClaim{d.Resource.Namespace, p})
 			}
@@ -268,7 +268,7 @@ func (e *exposure) pairClaims(
 	// A removed claim may lose hosts to an added one, or to the new fallback.
 	eachClaim(removed, func(_ *router.Domain, c hostClaim) {
 		removedClaims.Add(currentKey, c)
-		for _, to := range append(addedClaims.Overlapping(nil, currentKey, &e.budget), newFallback) {
+		for _, to := range append(addedClaims.Overlapping(nil, currentKey, &e.searchBudget), newFallback) {
 			addPair(c, to)
 		}
 	})
@@ -277,11 +277,11 @@ func (e *exposure) pairClaims(
 		if oldFallback != newFallback {
 			contenders[d.Resource.Key()] = d
 		}
-		for _, from := range removedClaims.Overlapping(nil, currentKey, &e.budget) {
+		for _, from := range removedClaims.Overlapping(nil, currentKey, &e.searchBudget) {
 			contenders[d.Resource.Key()] = d
 			addPair(from, c)
 		}
-		for _, to := range addedClaims.Overlapping(nil, currentKey, &e.budget) {
+		for _, to := range addedClaims.Overlapping(nil, currentKey, &e.searchBudget) {
 			contenders[d.Resource.Key()] = d
 			addPair(c, to)
 		}
@@ -338,7 +338,7 @@ func (e *exposure) fallbackAfter(changed map[resource.Key]*router.Domain, withDe
 	maps.Copy(namespaces, e.before.Namespaces)
 	for name, draft := range e.draftsByName {
 		namespaces[name] = nil
-		if draft.after == nil { // the namespace is deleted
+		if draft.namespaceAfter == nil { // the namespace is deleted
 			delete(namespaces, name)
 		}
 	}

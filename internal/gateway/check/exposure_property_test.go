@@ -109,7 +109,7 @@ func compareWithBruteForce(
 	for _, host := range hosts {
 		for _, when := range append(conditions, [2]string{}) {
 			for _, site := range []string{"", "default", "n"}[:min(3, 1+len(conditions))] {
-				probes = append(probes, client{router.Probe{Host: router.HostKey(host), When: when}, site})
+				probes = append(probes, client{router.Probe{Host: router.HostKey(host), TrueConditions: when}, site})
 			}
 		}
 	}

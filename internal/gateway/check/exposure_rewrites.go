@@ -24,19 +24,19 @@ func upstreamPathsOf(route *router.Route) *upstreamPaths {
 	// RewriteKey is "" if nothing rewrites the path, and equals the field rewrite if only that does.
 	switch {
 	case route.RewriteKey == "" && !route.Resource.StripPath:
-		paths.prefix = spellingPrefix(commonPathPrefix([]*router.Route{route}))
+		paths.prefix = foldedPrefix(commonPathPrefix([]*router.Route{route}))
 		// The sets stay unknown if a pattern has a percent sign, because templates are compared in decoded form.
 		for _, pattern := range route.Patterns {
 			if strings.Contains(pattern.Text, "%") {
 				return &upstreamPaths{route: route, prefix: paths.prefix}
 			}
-			paths.sets = append(paths.sets, overlap.Path(pattern).WithLaxSpellings())
+			paths.sets = append(paths.sets, overlap.PathsOf(pattern).WithLaxSpellings())
 		}
 	case route.RewriteKey != "" && route.RewriteKey == route.Resource.Rewrite:
 		if rw, err := resource.ParseRewrite(route.Resource.Rewrite); err == nil {
 			if set := overlap.RewrittenPaths(rw); set != nil {
 				unescapedPrefix, _, _ := strings.Cut(rw.Literals[0], "%")
-				paths.prefix = spellingPrefix(unescapedPrefix)
+				paths.prefix = foldedPrefix(unescapedPrefix)
 				paths.sets = []*overlap.Set{set.WithLaxSpellings()}
 			}
 		}
@@ -44,8 +44,8 @@ func upstreamPathsOf(route *router.Route) *upstreamPaths {
 	return paths
 }
 
-// spellingPrefix returns what all spellings of the paths with a prefix begin with, in lower case.
-func spellingPrefix(prefix string) string { return strings.ToLower(strings.TrimSuffix(prefix, "/")) }
+// foldedPrefix returns what all spellings of the paths with a prefix begin with, in lower case.
+func foldedPrefix(prefix string) string { return strings.ToLower(strings.TrimSuffix(prefix, "/")) }
 
 func prefixesOverlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 
@@ -56,7 +56,7 @@ func (u *upstreamPaths) mayOverlap(other *upstreamPaths, budget *overlap.Budget)
 	}
 	return u.sets == nil || other.sets == nil || slices.ContainsFunc(u.sets, func(a *overlap.Set) bool {
 		return slices.ContainsFunc(other.sets, func(b *overlap.Set) bool {
-			_, ok := overlap.Find(a, b, budget, func(string) *overlap.Set { return nil })
+			_, ok := overlap.FindExample(a, b, budget, func(string) *overlap.Set { return nil })
 			return ok
 		})
 	})
@@ -107,7 +107,7 @@ func (e *exposure) checkRewrites(d *namespaceDraft) {
 			continue // it declares one path of the upstream public
 		}
 
-		e.grantBudgetFor(route)
+		e.grantSearchBudgetFor(route)
 		stored := d.storedCounterpart(route)
 		e.checkRewrite(route, guardedByService[route.Resource.Service], func(g router.Guard) bool {
 			if destinationChanges(route) {
@@ -124,7 +124,7 @@ func (e *exposure) checkRewrites(d *namespaceDraft) {
 func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, isNewBypass func(router.Guard) bool) {
 	paths := upstreamPathsOf(route)
 	for _, group := range guarded {
-		if !e.budget.Spend(1) {
+		if !e.searchBudget.Spend(1) {
 			return
 		}
 		if route.Enforces(group.guard) {
@@ -136,10 +136,10 @@ func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, is
 			targets = group.all
 		}
 		for _, target := range targets {
-			if !e.budget.Spend(1) {
+			if !e.searchBudget.Spend(1) {
 				return
 			}
-			if paths.mayOverlap(target, &e.budget) {
+			if paths.mayOverlap(target, &e.searchBudget) {
 				const certainGuard = false
 				var lost loss
 				lost.add(lint.GuardBypass, "", "may admit more clients: its rewritten path can lead to what route "+

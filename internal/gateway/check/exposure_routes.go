@@ -37,7 +37,7 @@ func endpoints(route *router.Route) iter.Seq[endpoint] {
 
 // key returns the key of the endpoint in an index. It reuses the memory of buf.
 func (ep endpoint) key(buf overlap.Key) overlap.Key {
-	return overlap.RouteKey(buf, string(ep.host), !ep.host.Exact(), ep.pattern())
+	return overlap.RouteKey(buf, string(ep.host), !ep.host.IsExact(), ep.pattern())
 }
 
 func (ep endpoint) pattern() resource.Pattern { return ep.route.Patterns[ep.index] }
@@ -62,43 +62,43 @@ type takeover struct {
 // The search is limited by a budget of work, which grows with the number of patterns that are examined.
 type takeovers struct {
 	*exposure
-	stored         *gateway.Namespace
-	removed, added overlap.Index[endpoint]
-	moved          map[*router.Route]bool   // stored routes whose patterns are removed
-	contenders     map[string]*router.Route // new routes that can get the requests in question
-	pairs          []takeover
-	getEndpoints   *overlap.Index[endpoint] // the endpoints of GET routes; built by findShadowedHEAD
+	stored               *gateway.Namespace
+	removed, added       overlap.Index[endpoint]
+	routesLosingPatterns map[*router.Route]bool   // stored routes whose patterns are removed
+	contenders           map[string]*router.Route // new routes that can get the requests in question
+	pairs                []takeover
+	getEndpoints         *overlap.Index[endpoint] // the endpoints of GET routes; built by findShadowedHEAD
 }
 
 // newTakeovers pairs each endpoint of the removed routes with the overlapping endpoints of the added routes.
 func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*router.Route) *takeovers {
 	t := &takeovers{
-		exposure:   e,
-		stored:     stored,
-		moved:      map[*router.Route]bool{},
-		contenders: map[string]*router.Route{},
+		exposure:             e,
+		stored:               stored,
+		routesLosingPatterns: map[*router.Route]bool{},
+		contenders:           map[string]*router.Route{},
 	}
 
 	for _, route := range added {
 		t.contenders[route.Resource.Name] = route
-		t.grantBudgetFor(route)
+		t.grantSearchBudgetFor(route)
 		for to := range endpoints(route) {
 			t.added.Add(to.key(nil), to)
 		}
 	}
 
 	for _, route := range removed {
-		t.moved[route] = true
+		t.routesLosingPatterns[route] = true
 		// A route's Protections are its guards and the steps that set identity headers.
 		if len(route.Protections) == 0 && !deniesUnguarded(route) && !e.recordAllMoves {
 			continue // its requests cannot lose any protection
 		}
 
-		t.grantBudgetFor(route)
+		t.grantSearchBudgetFor(route)
 		for from := range endpoints(route) {
 			key := from.key(nil)
 			t.removed.Add(key, from)
-			for _, to := range t.added.Overlapping(nil, key, &t.budget) {
+			for _, to := range t.added.Overlapping(nil, key, &t.searchBudget) {
 				t.addPair(from, to)
 			}
 		}
@@ -106,23 +106,23 @@ func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*rou
 	return t
 }
 
-// grantBudgetFor adds the allowance for a route's patterns to the budget, once. Examining the route again, for another
-// host, costs a little instead.
-func (e *exposure) grantBudgetFor(route *router.Route) {
+// grantSearchBudgetFor adds the allowance for a route's patterns to the budget, once. Examining the route again, for
+// another host, costs a little instead.
+func (e *exposure) grantSearchBudgetFor(route *router.Route) {
 	count := len(route.Patterns) * len(route.HostKeys())
-	if e.funded[route] {
-		e.budget.Spend(count * patternBudget / 100)
+	if e.budgetGranted[route] {
+		e.searchBudget.Spend(count * patternBudget / 100)
 		return
 	}
 
-	e.funded[route] = true
-	e.budget.Grant(count * patternBudget)
+	e.budgetGranted[route] = true
+	e.searchBudget.Grant(count * patternBudget)
 }
 
 // pairWithUnmoved pairs the removed and the added endpoints with the overlapping endpoints that the change leaves in
 // place. moved has the routes that the removed and added endpoints belong to.
 func (t *takeovers) pairWithUnmoved(d *namespaceDraft, moved []*router.Route) {
-	t.budget.Grant(len(t.stored.Routes) * patternBudget)
+	t.searchBudget.Grant(len(t.stored.Routes) * patternBudget)
 
 	var key overlap.Key
 	var found []endpoint
@@ -133,18 +133,18 @@ func (t *takeovers) pairWithUnmoved(d *namespaceDraft, moved []*router.Route) {
 		route := entry.Route
 		staying := endpoint{route: entry.Route, index: entry.Index, host: entry.Host}
 		key = staying.key(key)
-		found = t.removed.Overlapping(found[:0], key, &t.budget)
+		found = t.removed.Overlapping(found[:0], key, &t.searchBudget)
 		removedCount := len(found) // found has the removed endpoints first, then the added ones
-		found = t.added.Overlapping(found, key, &t.budget)
+		found = t.added.Overlapping(found, key, &t.searchBudget)
 
-		if len(found) > 0 && servesHEADThroughGET(route) && !t.moved[route] {
+		if len(found) > 0 && servesHEADThroughGET(route) && !t.routesLosingPatterns[route] {
 			getRoutes = append(getRoutes, route.Resource.Name)
 		}
 
 		for i, other := range found {
 			hostOrder := staying.host.Compare(other.host) // negative if the staying host takes precedence
 			alwaysWins := hostOrder < 0 || (hostOrder == 0 && outranks(staying.pattern(), other.pattern()))
-			if alwaysWins || t.moved[route] {
+			if alwaysWins || t.routesLosingPatterns[route] {
 				continue
 			}
 
@@ -161,7 +161,7 @@ func (t *takeovers) pairWithUnmoved(d *namespaceDraft, moved []*router.Route) {
 
 	t.stored.Router.VisitPrefix(moved, commonPathPrefix(moved), visit)
 
-	servesHEAD := func(pair takeover) bool { return pair.from.route.Resource.Answers(http.MethodHead) }
+	servesHEAD := func(pair takeover) bool { return pair.from.route.Resource.MatchesMethod(http.MethodHead) }
 	if slices.ContainsFunc(t.pairs, servesHEAD) {
 		for _, name := range getRoutes {
 			t.contenders[name] = d.routeAfter(name)
@@ -188,8 +188,8 @@ func commonPathPrefix(routes []*router.Route) string {
 // outranks reports whether a certainly takes precedence over b, so that adding or removing b cannot affect it.
 // This keeps a change to a catch-all route cheap.
 func outranks(a, b resource.Pattern) bool {
-	if a.Fixed || b.Fixed {
-		return !b.Fixed
+	if a.IsLiteral || b.IsLiteral {
+		return !b.IsLiteral
 	}
 
 	i := 0
@@ -207,10 +207,10 @@ func outranks(a, b resource.Pattern) bool {
 func (t *takeovers) addPair(from, to endpoint) {
 	how := handover{
 		acknowledged: t.isAcknowledged(from, to),
-		ownRouteGone: t.moved[from.route] && from.route.Resource.Key() != to.route.Resource.Key(),
+		ownRouteGone: t.routesLosingPatterns[from.route] && from.route.Resource.Key() != to.route.Resource.Key(),
 	}
 	lost := t.compareGuards(from.route, to.route, how)
-	if (lost.reasons != nil || t.recordAllMoves) && t.budget.Spend(pairCost) {
+	if (lost.reasons != nil || t.recordAllMoves) && t.searchBudget.Spend(pairCost) {
 		t.pairs = append(t.pairs, takeover{from: from, to: to, loss: lost})
 	}
 }
@@ -226,13 +226,13 @@ func (t *takeovers) isAcknowledged(from, to endpoint) bool {
 		return false
 	case old.Namespace != next.Namespace: // a host moves, which only a new route acknowledges
 		return d.routeBefore(next.Name) == nil
-	case !t.moved[from.route]: // to takes requests from a route that stays
+	case !t.routesLosingPatterns[from.route]: // to takes requests from a route that stays
 		return true
 	case t.unattended: // nobody reviews the change
 		return false
 	default:
 		return d.makesPublic(to.route) &&
-			(old.Name == next.Name || overlap.Path(to.pattern()).Within(overlap.Path(from.pattern()), &t.budget))
+			(old.Name == next.Name || overlap.PathsOf(to.pattern()).Within(overlap.PathsOf(from.pattern()), &t.searchBudget))
 	}
 }
 
@@ -251,7 +251,7 @@ func (t *takeovers) confirmPairs(hosts func(router.HostKey) []router.HostKey) {
 			narrower = pair.from.host
 		}
 		for _, host := range hosts(narrower) {
-			if !t.budget.Spend(pairCost/10) || t.confirmOn(host, pair, after) {
+			if !t.searchBudget.Spend(pairCost/10) || t.confirmOn(host, pair, after) {
 				break
 			}
 		}
@@ -262,10 +262,10 @@ func (t *takeovers) confirmPairs(hosts func(router.HostKey) []router.HostKey) {
 // opening and returns true. after is the router after the change. The request is assumed to meet the conditions of the
 // two routes and no others, because meeting another condition could only send it to a third route.
 func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.Router) bool {
-	from := overlap.Path(pair.from.pattern())
-	to := overlap.Path(pair.to.pattern())
+	from := overlap.PathsOf(pair.from.pattern())
+	to := overlap.PathsOf(pair.to.pattern())
 	found := opening{loss: pair.loss, host: host.String(), from: pair.from.route, to: pair.to.route}
-	probe := router.Probe{Host: host, When: [2]string{found.from.Resource.When, found.to.Resource.When}}
+	probe := router.Probe{Host: host, TrueConditions: [2]string{found.from.Resource.When, found.to.Resource.When}}
 
 	for _, method := range commonMethods(found.from.Resource, found.to.Resource) {
 		if method == http.MethodHead && slices.Contains(found.methods, http.MethodGet) {
@@ -274,10 +274,10 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 
 		headGoesToGETRoute := false
 		isGETRoute := func(entry *router.Entry) bool { return entry != nil && servesHEADThroughGET(entry.Route) }
-		// overlap.Find proposes paths that both patterns match. excludedPaths accepts one by returning nil, if it went
-		// to pair.from and now goes to pair.to. Otherwise it returns paths to exclude from the search.
+		// overlap.FindExample proposes paths that both patterns match. excludedPaths accepts one by returning nil, if
+		// it went to pair.from and now goes to pair.to. Otherwise it returns paths to exclude from the search.
 		excludedPaths := func(path string) *overlap.Set {
-			if method == http.MethodHead && found.from.Resource.Answers(method) {
+			if method == http.MethodHead && found.from.Resource.MatchesMethod(method) {
 				old := t.stored.Router.Find(probe, method, path)
 				next := after.Find(probe, method, path)
 				headGoesToGETRoute = headGoesToGETRoute || isGETRoute(old) || isGETRoute(next)
@@ -288,7 +288,7 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 			)
 		}
 
-		example, ok := overlap.Find(from, to, &t.budget, excludedPaths)
+		example, ok := overlap.FindExample(from, to, &t.searchBudget, excludedPaths)
 		// The search may have excluded too much: a GET route gets HEAD requests only where no other GET route outranks
 		// it.
 		if !ok && headGoesToGETRoute {
@@ -298,7 +298,7 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 		}
 		if ok {
 			found.methods = append(found.methods, method)
-			found.paths = func() string { return pair.describePaths(example) }
+			found.describePaths = func() string { return pair.describePaths(example) }
 		}
 	}
 
@@ -311,7 +311,7 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 // pathsGoingElsewhere returns nil if the router sends a request to the endpoint. Otherwise it returns a set of paths,
 // including this one, that go elsewhere, so that a search can exclude them together.
 func (ep endpoint) pathsGoingElsewhere(rt *router.Router, probe router.Probe, method, path string) *overlap.Set {
-	if method == http.MethodHead && !ep.route.Resource.Answers(method) { // it gets HEAD only where it gets GET
+	if method == http.MethodHead && !ep.route.Resource.MatchesMethod(method) { // it gets HEAD only where it gets GET
 		if other := ep.pathsGoingElsewhere(rt, probe, http.MethodGet, path); other != nil {
 			return other
 		}
@@ -319,9 +319,9 @@ func (ep endpoint) pathsGoingElsewhere(rt *router.Router, probe router.Probe, me
 
 	switch entry := rt.Find(probe, method, path); {
 	case entry == nil:
-		return overlap.Path(resource.Pattern{Text: path, Fixed: true})
+		return overlap.PathsOf(resource.Pattern{Text: path, IsLiteral: true})
 	case entry.Route != ep.route || entry.Host != ep.host || entry.Pattern().Text != ep.pattern().Text:
-		return overlap.Path(*entry.Pattern())
+		return overlap.PathsOf(*entry.Pattern())
 	}
 	return nil
 }
@@ -335,7 +335,7 @@ func commonMethods(a, b *resource.Route) []string {
 	}
 
 	serves := func(r *resource.Route, m string) bool {
-		return r.Answers(m) || (m == http.MethodHead && r.Answers(http.MethodGet))
+		return r.MatchesMethod(m) || (m == http.MethodHead && r.MatchesMethod(http.MethodGet))
 	}
 	slices.Sort(methods)
 	return slices.DeleteFunc(slices.Compact(methods), func(m string) bool { return !serves(a, m) || !serves(b, m) })
@@ -343,9 +343,9 @@ func commonMethods(a, b *resource.Route) []string {
 
 // describePaths names the narrower pattern, or gives an example if the patterns overlap only in part.
 func (t takeover) describePaths(example string) string {
-	from := overlap.Path(t.from.pattern())
-	to := overlap.Path(t.to.pattern())
-	budget := overlap.Budget(baseBudget / maxListed)
+	from := overlap.PathsOf(t.from.pattern())
+	to := overlap.PathsOf(t.to.pattern())
+	budget := overlap.Budget(baseBudget / maxListedWarnings)
 	switch {
 	case to.Within(from, &budget):
 		return t.to.route.Resource.Paths[t.to.index]

@@ -317,8 +317,8 @@ func TestExposureListsKnownGuardsFirst(t *testing.T) {
 	_, w := following(t, 100)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("service s other; route z GET /z login")...)
 	got := plannedExposure(t, w, "service s; route z GET /z")
-	if len(got) != maxListed+1 || !strings.HasPrefix(got[0], "GET /z ") ||
-		!strings.HasPrefix(got[maxListed], "and 81 more ") {
+	if len(got) != maxListedWarnings+1 || !strings.HasPrefix(got[0], "GET /z ") ||
+		!strings.HasPrefix(got[maxListedWarnings], "and 81 more ") {
 		t.Errorf("%q", got)
 	}
 }
@@ -369,7 +369,7 @@ func TestExposureOfManyHosts(t *testing.T) {
 func TestExposureWaitsForTable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, g := changetest.New(t), newGateway()
-		follower, err := g.Load(store.DB())
+		follower, err := g.CompileStored(store.DB())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,7 +16,7 @@ import (
 // the way to the same upstream. One warning is enough, because strictPaths fixes all of them. Its subject is the
 // namespace, so that accepting it for one route cannot hide the others.
 func (c *checker) bypassWarning(d *namespaceDraft, near *neighborhood) {
-	if d.after.StrictPaths || (d.before != nil && d.before.Resource.StrictPaths) { // turning it off has its own warning
+	if d.namespaceAfter.StrictPaths || (d.before != nil && d.before.Resource.StrictPaths) { // turning it off has its own warning
 		return
 	}
 
@@ -25,10 +25,10 @@ func (c *checker) bypassWarning(d *namespaceDraft, near *neighborhood) {
 	}
 	for guarded, found := range near.newBypasses(find) {
 		c.warn(lint.GuardBypass.At(
-			d.after.Key(), "strictPaths",
+			d.namespaceAfter.Key(), "strictPaths",
 			"route %s: %s goes to route %s instead, but some upstreams read it as the guarded path: "+
 				"set strictPaths on namespace %s",
-			guarded.route.Resource.Name, found.Path, found.Route, d.after.Name,
+			guarded.route.Resource.Name, found.Path, found.Route, d.namespaceAfter.Name,
 		))
 		break
 	}
@@ -66,7 +66,7 @@ func (d *namespaceDraft) neighborhoodOfChange() *neighborhood {
 	}
 
 	// The candidates are the affected routes, and the stored ones that may match a path with the prefix.
-	n := &neighborhood{draft: d, prefix: spellingPrefix(commonPathPrefix(changed))}
+	n := &neighborhood{draft: d, prefix: foldedPrefix(commonPathPrefix(changed))}
 	names := d.affectedRouteNames()
 	if d.before != nil {
 		d.before.Router.VisitPrefix(changed, n.prefix, func(entry *router.Entry) {
@@ -81,7 +81,7 @@ func (d *namespaceDraft) neighborhoodOfChange() *neighborhood {
 		if route == nil {
 			continue
 		}
-		routePrefix := spellingPrefix(commonPathPrefix([]*router.Route{route}))
+		routePrefix := foldedPrefix(commonPathPrefix([]*router.Route{route}))
 		if prefixesOverlap(n.prefix, routePrefix) {
 			near = append(near, route)
 		}
@@ -210,12 +210,12 @@ func exampleRequestsFor(rt *router.Router, route *router.Route, i int) iter.Seq2
 	return func(yield func(router.Probe, exampleRequests) bool) {
 		for _, host := range route.HostKeys() {
 			ep := endpoint{route: route, index: i, host: host}
-			paths := overlap.Path(ep.pattern())
+			paths := overlap.PathsOf(ep.pattern())
 			budget := overlap.Budget(10 * patternBudget)
-			probe := router.Probe{Host: host, When: [2]string{route.Resource.When}}
+			probe := router.Probe{Host: host, TrueConditions: [2]string{route.Resource.When}}
 			for _, method := range route.Resource.Methods {
 				// Find an example path of the pattern that no other route takes.
-				path, ok := overlap.Find(paths, paths, &budget, func(path string) *overlap.Set {
+				path, ok := overlap.FindExample(paths, paths, &budget, func(path string) *overlap.Set {
 					return ep.pathsGoingElsewhere(rt, probe, method, path)
 				})
 

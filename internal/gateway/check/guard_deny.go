@@ -16,8 +16,8 @@ import (
 
 // denial says which requests of a route denyByDefault rejects, whatever their credentials. The zero value is none.
 type denial struct {
-	all    bool   // every request is rejected
-	reason string // includes the fix
+	rejectsAll bool   // every request is rejected
+	reason     string // includes the fix
 }
 
 // denialOf says which requests of a route denyByDefault would reject, and why, even if the route's namespace does not
@@ -33,15 +33,15 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 	hasConditionalGuard := false
 	possibleGuard := "" // a step that may be a guard, but is not declared as one
 	for i, step := range route.Steps {
-		asRouterGuard := asGuard(step)
+		asRouterGuard := routerGuardOf(step)
 		traits := c.traitsOf(asRouterGuard).WithDeclaredGuard(step.Guard)
 		switch {
-		case traits.Admits && router.CoversAllRequests(route.Steps, i): // every request passes a guard
+		case traits.AdmitsAsGuard && router.CoversAllRequests(route.Steps, i): // every request passes a guard
 			return d
-		case traits.Admits:
+		case traits.AdmitsAsGuard:
 			hasConditionalGuard = true
 		case traits.Guard != policyinfo.UnknownGuard, step.Public: // it certainly is no guard, or is meant for everyone
-		case !hasConditionalGuard && !d.all && (traits.MayReachUpstream || hasHandler(step.Module)):
+		case !hasConditionalGuard && !d.rejectsAll && (traits.MayReachUpstream || hasHandler(step.Module)):
 			// The step can serve requests itself, and no guard precedes it.
 			fix := "set guard: true on it if it is one"
 			if step.Module != "" && hasHook(program(route, step.Module), hook.Authenticate) {
@@ -51,7 +51,7 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 			}
 			reason := asRouterGuard.String() +
 				" can serve requests before a guard has accepted them: move it after a guard, or " + fix
-			d = denial{all: step.When == "", reason: reason}
+			d = denial{rejectsAll: step.When == "", reason: reason}
 			possibleGuard = asRouterGuard.String()
 		case possibleGuard == "":
 			possibleGuard = asRouterGuard.String()
@@ -73,20 +73,20 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 			reason: "each of its guards has a condition: add a guard without when, or set public: true to serve the other requests",
 		}
 	case unusedAuthModule != "":
-		return denial{all: true, reason: "it has no guard: " + authenticateAdvice(unusedAuthModule)}
+		return denial{rejectsAll: true, reason: "it has no guard: " + authenticateAdvice(unusedAuthModule)}
 	case possibleGuard != "":
 		return denial{
-			all: true,
+			rejectsAll: true,
 			reason: "it has no guard: add one to use, such as key-auth, or set public: true; if " + possibleGuard +
 				" is a guard, set guard: true on its step",
 		}
 	case len(route.Resource.Modules) > 0:
 		return denial{
-			all:    true,
-			reason: "it has no guard: add one to use, such as key-auth, or set public: true; a module counts only as a step in use with guard: true",
+			rejectsAll: true,
+			reason:     "it has no guard: add one to use, such as key-auth, or set public: true; a module counts only as a step in use with guard: true",
 		}
 	}
-	return denial{all: true, reason: "it has no guard: add one to use, such as key-auth, or set public: true"}
+	return denial{rejectsAll: true, reason: "it has no guard: add one to use, such as key-auth, or set public: true"}
 }
 
 // addressExemption returns the condition of a guard that only some addresses skip, or nil.
@@ -104,9 +104,9 @@ func (c traitCache) addressExemption(p *router.Route) *policyinfo.AddressTest {
 // skippedStep names the first step that denyByDefault skips because no guard precedes it, or returns "".
 func (c traitCache) skippedStep(p *router.Route) string {
 	for _, step := range p.Steps {
-		g := asGuard(step)
+		g := routerGuardOf(step)
 		traits := c.traitsOf(g).WithDeclaredGuard(step.Guard)
-		if traits.Admits {
+		if traits.AdmitsAsGuard {
 			break
 		}
 		if traits.NeedsAdmission && p.NeedsGuard() {
@@ -125,7 +125,7 @@ func shareNote(p *router.Route) string {
 }
 
 // hasHook reports whether a program, which may be nil, has the hook with an index in [hook.Hooks].
-func hasHook(prog *js.Program, index int) bool { return prog != nil && prog.Has(index) }
+func hasHook(prog *js.Program, index int) bool { return prog != nil && prog.HasHook(index) }
 
 // checkDenials rejects a changed route if denyByDefault would reject all of its requests. It warns about routes that
 // would get 403 for some requests or have a step skipped, and about unchanged routes that denyByDefault begins to
@@ -135,12 +135,12 @@ func (c *checker) checkDenials() {
 	warnings := 0
 	warnUpToLimit := func(finding lint.Finding) {
 		warnings++
-		if warnings <= maxListed {
+		if warnings <= maxListedWarnings {
 			c.warn(finding)
 		}
 	}
 	for _, draft := range e.changedDrafts() {
-		if !draft.after.DenyByDefault {
+		if !draft.namespaceAfter.DenyByDefault {
 			continue
 		}
 
@@ -166,7 +166,7 @@ func (c *checker) checkDenials() {
 						name, key.Namespace, skipped,
 					))
 				}
-			case c.changed[key] && denied.all:
+			case c.changed[key] && denied.rejectsAll:
 				c.rejectSteps(key, fmt.Sprintf(
 					"denyByDefault of namespace %s would reject every request to this route%s, because %s",
 					key.Namespace, shareNote(after), denied.reason,
@@ -174,7 +174,7 @@ func (c *checker) checkDenials() {
 			// The route is edited, or the denial is new.
 			case edited || !before.NeedsGuard() || e.denialOf(before, e.programs.before) != denied:
 				which := "some"
-				if denied.all {
+				if denied.rejectsAll {
 					which = "all"
 				}
 				warnUpToLimit(lint.DeniedByDefault.At(
@@ -186,9 +186,9 @@ func (c *checker) checkDenials() {
 		}
 	}
 
-	if warnings > maxListed {
+	if warnings > maxListedWarnings {
 		c.warn(lint.DeniedByDefault.New(
-			"and %d more routes that denyByDefault affects; audit lists those that get 403", warnings-maxListed,
+			"and %d more routes that denyByDefault affects; audit lists those that get 403", warnings-maxListedWarnings,
 		))
 	}
 }

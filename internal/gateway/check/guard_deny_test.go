@@ -250,7 +250,7 @@ func TestAuditClassification(t *testing.T) {
 func TestChangeThatOpensACanary(t *testing.T) {
 	_, w := following(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("route api * /api/*; route own GET /own login")...)
-	if _, err := w.Try(
+	if _, err := w.StartCandidate(
 		t.Context(),
 		&candidate.Record{Mode: candidate.Canary, Share: 1},
 		gatewaytest.ParseChanges("route orders GET /api/orders; route own GET /own")...,
@@ -288,7 +288,7 @@ func TestWarningsOfConfinedChanges(t *testing.T) {
 			all := strings.Join(warnings.Messages(), "\n")
 			if named := strings.Contains(all, "bank") || strings.Contains(all, "portal") ||
 				strings.Contains(all, "vault"); err != nil || all == "" || named == confined {
-				t.Errorf("%s, confined %t: %q, %v", ch.Target(), confined, all, err)
+				t.Errorf("%s, confined %t: %q, %v", ch.TargetKey(), confined, all, err)
 			}
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // step for a service whose steps change.
 func (c *checker) skippedServiceStepWarnings() {
 	for _, list := range c.stepLists {
-		for _, ref := range resource.ServiceUses(list.holder) {
+		for _, ref := range resource.ServiceReferences(list.holder) {
 			c.warnOfSkippedServiceSteps(list.holder.Key(), list.steps, ref)
 		}
 	}
@@ -31,7 +31,7 @@ func (c *checker) skippedServiceStepWarnings() {
 			if c.changed[route.Resource.Key()] { // covered by the first loop
 				continue
 			}
-			for _, ref := range resource.ServiceUses(route.Resource) {
+			for _, ref := range resource.ServiceReferences(route.Resource) {
 				if draft.services[ref.Target.Name] != nil {
 					c.warnOfSkippedServiceSteps(route.Resource.Key(), route.Steps, ref)
 				}
@@ -49,11 +49,11 @@ func (c *checker) warnOfSkippedServiceSteps(holder resource.Key, steps []resourc
 	}
 
 	for _, step := range service.Steps() {
-		traits := c.exposure.traitsOf(asGuard(step))
+		traits := c.exposure.traitsOf(routerGuardOf(step))
 		mayGuard := traits.Guard != policyinfo.NoGuard && !step.NeverGuards
 		limitsTokens := traits.NeedsUsage
-		protects := mayGuard || (limitsTokens && !ref.IsModelEntry())
-		sameStep := func(own resource.Step) bool { return asGuard(own) == asGuard(step) }
+		protects := mayGuard || (limitsTokens && !ref.IsLLMModelEntry())
+		sameStep := func(own resource.Step) bool { return routerGuardOf(own) == routerGuardOf(step) }
 		if protects && !slices.ContainsFunc(steps, sameStep) {
 			c.warn(lint.GuardDetour.At(
 				holder,

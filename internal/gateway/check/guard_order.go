@@ -34,7 +34,7 @@ func (c *checker) lateGuardWarnings() {
 	for _, d := range c.exposure.changedDrafts() {
 		for _, route := range d.expandSplits(d.affectedRouteNames()) {
 			key := route.Resource.Key()
-			for _, f := range c.exposure.lateGuardFindings(route, d.after, c.exposure.programs.after) {
+			for _, f := range c.exposure.lateGuardFindings(route, d.namespaceAfter, c.exposure.programs.after) {
 				if f.Rule != lint.AvoidableGuard || !route.Resource.Public {
 					found = append(found, f.Rule.At(key, "use", "route %s: %s", key.Name, f.Message))
 				}
@@ -52,10 +52,10 @@ func (c traitCache) avoidedServiceGuards(
 	// common holds the steps of the namespace and the route.
 	common := route.Steps[:min(len(route.Steps), len(n.Steps())+len(route.Resource.Steps()))]
 	for _, lateStep := range route.Steps[len(common):] {
-		guard := asGuard(lateStep)
+		guard := routerGuardOf(lateStep)
 		traits := c.traitsOf(guard).WithDeclaredGuard(lateStep.Guard)
-		alsoRunsEarlier := slices.ContainsFunc(common, func(step resource.Step) bool { return asGuard(step) == guard })
-		rejectsClients := traits.Admits || traits.Guard == policyinfo.PartialGuard
+		alsoRunsEarlier := slices.ContainsFunc(common, func(step resource.Step) bool { return routerGuardOf(step) == guard })
+		rejectsClients := traits.AdmitsAsGuard || traits.Guard == policyinfo.PartialGuard
 		if alsoRunsEarlier || !rejectsClients {
 			continue
 		}
@@ -67,7 +67,7 @@ func (c traitCache) avoidedServiceGuards(
 			// Without strictGuards, the rule early-response covers the module. A public step is meant to run for
 			// everyone.
 			isRouteStep := i >= len(n.Steps())
-			actsBeforeLogin := n.StrictGuards && traits.Identifies && isRouteStep && !step.Public
+			actsBeforeLogin := n.StrictGuards && traits.IdentifiesClients && isRouteStep && !step.Public
 			switch prog := program(route, step.Module); {
 			case hasHook(prog, hook.FetchUpstream):
 				found.Add(lint.AvoidableGuard, "",
@@ -90,13 +90,13 @@ func (c traitCache) anonymousQuotaFindings(
 	isQuota func(resource.Step) bool,
 ) (found lint.Findings) {
 	login := slices.IndexFunc(route.Steps, func(step resource.Step) bool {
-		return c.traitsOf(asGuard(step)).Identifies
+		return c.traitsOf(routerGuardOf(step)).IdentifiesClients
 	})
 	if login > 0 && slices.ContainsFunc(route.Steps[:login], isQuota) {
 		found.Add(lint.QuotaBeforeAuthentication, "",
 			"rate-limit runs before %s, so it counts by address and bills no consumer: "+
 				`move the guard before it, on the route or the namespace, or set by: "{client_ip}"`,
-			asGuard(route.Steps[login]))
+			routerGuardOf(route.Steps[login]))
 	}
 	return found
 }
@@ -109,7 +109,7 @@ func (c traitCache) isUserQuota(step resource.Step) bool {
 		return false
 	}
 	calendar := slices.Contains([]string{"day", "week", "month"}, options.Get("window").Str)
-	return calendar || c.traitsOf(asGuard(step)).NeedsUsage
+	return calendar || c.traitsOf(routerGuardOf(step)).NeedsUsage
 }
 
 // isLimitByUser reports whether a step is a limit whose options depend on the user. Only the audit needs it, because a
@@ -129,7 +129,7 @@ func (c traitCache) withheldResponses(route *router.Route, program programOf) (f
 			found.Add(lint.WithheldResponse, "",
 				"%s responds before a later %s, which strictGuards turns into 403: "+
 					"set public: true on the step if anyone may get its response, or move it after the guard",
-				asGuard(step), asGuard(route.Steps[guardIndex]))
+				routerGuardOf(step), routerGuardOf(route.Steps[guardIndex]))
 		}
 	}
 	return found
@@ -142,16 +142,16 @@ func (c traitCache) servesContent(route *router.Route, step resource.Step, progr
 		return false // probably for CORS preflight requests, which pass
 	}
 
-	return c.traitsOf(asGuard(step)).Serves || slices.ContainsFunc(step.Modules(), func(m resource.StepModule) bool {
+	return c.traitsOf(routerGuardOf(step)).ServesContent || slices.ContainsFunc(step.Modules(), func(m resource.StepModule) bool {
 		switch prog := program(route, m.Name); {
 		case prog == nil:
 			return false
-		case m.Authenticates:
-			return slices.Contains(prog.Findings.ContentHooks, "authenticate")
-		case prog.Has(hook.RequestHandler):
+		case m.IsAuthenticator:
+			return slices.Contains(prog.Findings.HooksServingContent, "authenticate")
+		case prog.HasHook(hook.RequestHandler):
 			return step.When != ""
 		default:
-			return slices.Contains(prog.Findings.ContentHooks, "requestModifier")
+			return slices.Contains(prog.Findings.HooksServingContent, "requestModifier")
 		}
 	})
 }

@@ -14,7 +14,7 @@ func (c *checker) subtreeWarnings(d *namespaceDraft, near *neighborhood) {
 	count := 0
 	for guarded, found := range near.newBypasses(d.findOpenSubtree) {
 		count++
-		if count > maxListed {
+		if count > maxListedWarnings {
 			continue
 		}
 		c.warn(lint.UnguardedSubtree.At(
@@ -24,8 +24,8 @@ func (c *checker) subtreeWarnings(d *namespaceDraft, near *neighborhood) {
 		))
 	}
 
-	if count > maxListed {
-		c.warn(lint.UnguardedSubtree.New("and %d more guarded paths with unguarded ones below", count-maxListed))
+	if count > maxListedWarnings {
+		c.warn(lint.UnguardedSubtree.New("and %d more guarded paths with unguarded ones below", count-maxListedWarnings))
 	}
 }
 

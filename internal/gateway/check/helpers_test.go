@@ -15,7 +15,7 @@ import (
 func following(tb testing.TB, routes int) (*gateway.Gateway, *change.Writer) {
 	tb.Helper()
 	g, store := newGateway(), gatewaytest.Store(tb, routes)
-	gatewaytest.Follow(tb, g.Load, store)
+	gatewaytest.Follow(tb, g.CompileStored, store)
 	return g, &change.Writer{Trusted: true, Store: store, Code: Changes{g}}
 }
 

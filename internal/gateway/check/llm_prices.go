@@ -147,7 +147,7 @@ func responderModuleAfterLLM(route *router.Route, programOfModule programOf) str
 		return ""
 	}
 	prog := programOfModule(route, finalModule)
-	if hasHook(prog, hook.RequestHandler) && (route.Resource.Service == "" || script.RunsInFront(prog)) {
+	if hasHook(prog, hook.RequestHandler) && (route.Resource.Service == "" || script.CanRunBeforeService(prog)) {
 		return finalModule
 	}
 	return ""

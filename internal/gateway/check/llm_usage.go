@@ -37,11 +37,11 @@ func (c *checker) checkTokenLimits() {
 		if hasSteps && !c.isValid(holder) {
 			return // reported elsewhere
 		}
-		usage.changed[ch.Target()] = holder
+		usage.changed[ch.TargetKey()] = holder
 		if route, isRoute := holder.(*resource.Route); isRoute {
 			routes = append(routes, route)
-		} else if hasSteps && usage.mayAffectRoutes(ch.Target()) {
-			affectedNamespaces[namespaceOf(ch.Target())] = true
+		} else if hasSteps && usage.mayAffectRoutes(ch.TargetKey()) {
+			affectedNamespaces[namespaceOf(ch.TargetKey())] = true
 		}
 	}
 

@@ -34,7 +34,7 @@ func (u moduleUse) field(name string) string {
 // checkHooks checks the hooks of a module that runs around later steps, or in front of the service.
 func (u moduleUse) checkHooks(prog *js.Program) error {
 	switch {
-	case u.Authenticates:
+	case u.IsAuthenticator:
 		return nil
 	case u.step.Origin: // a Worker in front of the service
 		return script.CheckRunsInFront(prog)
@@ -45,7 +45,7 @@ func (u moduleUse) checkHooks(prog *js.Program) error {
 // withImports returns the named modules of a namespace with their imports. It returns nil if one of them is missing or
 // has errors, which are reported elsewhere.
 func (c *checker) withImports(namespace string, names ...string) []*resource.Module {
-	modules, _ := resource.WithImports(names, func(name string) *resource.Module {
+	modules, _ := resource.ModulesWithImports(names, func(name string) *resource.Module {
 		key := resource.Key{Kind: "module", Namespace: namespace, Name: name}
 		if !c.invalidModules[key] {
 			return c.modules[key]
@@ -76,7 +76,7 @@ func (c *checker) compileModules() {
 		)
 		if err != nil {
 			c.invalidModules[m.Key()] = true
-			c.rejectCode(m.Key(), "payload", "", err)
+			c.rejectCodeErrors(m.Key(), "payload", "", err)
 		}
 		c.warn(warnings.UnderField("payload", "").AttributedTo(m.Key())...)
 	}
@@ -88,20 +88,20 @@ func (c *checker) compileScheduled() {
 		if m.Schedule == "" || c.invalidModules[m.Key()] {
 			continue
 		}
-		prog, err := c.compile(script.WithOthers(m, c.importable[m.Namespace]))
-		if err == nil && !prog.Has(hook.Scheduled) {
+		prog, err := c.compile(script.WithOtherModules(m, c.importable[m.Namespace]))
+		if err == nil && !prog.HasHook(hook.Scheduled) {
 			c.reject(m.Key(), resource.Invalid(
 				"schedule", m.Schedule, "requires the module to export a scheduled function",
 			))
 		}
-		c.rejectCode(m.Key(), "payload", "", err)
+		c.rejectCodeErrors(m.Key(), "payload", "", err)
 	}
 }
 
 // compileSharedModuleSteps checks the module steps of namespaces and services.
 func (c *checker) compileSharedModuleSteps() {
 	c.sharedPrograms = map[resource.Key]*js.Program{}
-	for _, holder := range c.sharedHolders {
+	for _, holder := range c.sharedStepHolders {
 		for stepField, step := range resource.ListedSteps(holder) {
 			for _, m := range step.Modules() {
 				c.compileSharedModule(holder.Key(), moduleUse{StepModule: m, step: step, stepField: stepField})
@@ -131,20 +131,20 @@ func (c *checker) compileSharedModule(holder resource.Key, use moduleUse) {
 	case err == nil:
 		c.checkModuleStep(holder, culprit, use, prog)
 	case c.changed[holder]:
-		c.rejectCode(holder, use.field("module"), "", err)
+		c.rejectCodeErrors(holder, use.field("module"), "", err)
 	default:
-		c.rejectCode(culprit, "payload", fmt.Sprintf("breaks %s %s: ", holder.Kind, holder.Name), err)
+		c.rejectCodeErrors(culprit, "payload", fmt.Sprintf("breaks %s %s: ", holder.Kind, holder.Name), err)
 	}
 }
 
 // compileRoutes checks that the modules of each touched route work together.
 func (c *checker) compileRoutes() {
-	for _, route := range c.touchedRoutes {
+	for _, route := range c.affectedModuleRoutes {
 		for stepField, step := range resource.ListedSteps(route) {
 			for _, m := range step.Modules() {
 				use := moduleUse{StepModule: m, step: step, stepField: stepField}
 				if modules, prog := c.compileBundle(route, use.field("module"), m.Name); prog != nil {
-					c.rejectCode(route.Key(), use.field("module"), "", use.checkHooks(prog))
+					c.rejectCodeErrors(route.Key(), use.field("module"), "", use.checkHooks(prog))
 					c.checkModuleStep(route.Key(), c.changedModuleOrHolder(route.Key(), modules), use, prog)
 					c.workerWarnings(route, use, prog)
 				}
@@ -175,9 +175,9 @@ func (c *checker) compileBundle(route *resource.Route, field, entry string) ([]*
 		c.programs[routeEntry{route: route.Key(), module: entry}] = prog
 		return modules, prog
 	case c.changed[route.Key()]:
-		c.rejectCode(route.Key(), field, "", err)
+		c.rejectCodeErrors(route.Key(), field, "", err)
 	default:
-		c.rejectCode(
+		c.rejectCodeErrors(
 			c.changedModuleOrHolder(route.Key(), modules),
 			"payload",
 			fmt.Sprintf("breaks route %s: ", route.Name),
@@ -211,21 +211,21 @@ func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, p
 
 	// Older versions of DGate would not run this hook in a step, so the changes require a feature level that they lack.
 	// It is enough to mark one change.
-	if !use.Authenticates && prog.Has(hook.FetchUpstream) {
+	if !use.IsAuthenticator && prog.HasHook(hook.FetchUpstream) {
 		c.changes[0].Level = state.LevelSteps
 	}
 
-	if use.Authenticates && !prog.Has(hook.Authenticate) {
+	if use.IsAuthenticator && !prog.HasHook(hook.Authenticate) {
 		reject("module", "needs the hook authenticate: export a function of that name from module "+use.Name)
 	}
-	if !use.Authenticates && use.step.Guard && !canIntercept(prog, asGuard(use.step)) {
+	if !use.IsAuthenticator && use.step.Guard && !canIntercept(prog, routerGuardOf(use.step)) {
 		fix := "export requestModifier from module " + use.Name + ", or remove guard"
-		if prog.Has(hook.Authenticate) {
+		if prog.HasHook(hook.Authenticate) {
 			fix = "remove guard, and " + authenticateAdvice(use.Name)
 		}
 		reject("guard", "needs a hook that can stop a request: "+fix)
 	}
-	if use.step.ServesRefused && !prog.Has(hook.ErrorHandler) && !prog.Has(hook.ResponseModifier) {
+	if use.step.ServesRefused && !prog.HasHook(hook.ErrorHandler) && !prog.HasHook(hook.ResponseModifier) {
 		reject("servesRefused", "needs a hook that sees refusals: export errorHandler or responseModifier from module "+
 			use.Name+", or remove servesRefused")
 	}

@@ -24,7 +24,7 @@ type moduleRun struct {
 func moduleRuns(route *router.Route) (runs []moduleRun) {
 	for _, step := range route.Steps {
 		for _, m := range step.Modules() {
-			runs = append(runs, moduleRun{name: m.Name, authenticates: m.Authenticates})
+			runs = append(runs, moduleRun{name: m.Name, authenticates: m.IsAuthenticator})
 		}
 	}
 	if last := route.Resource.FinalModuleStep().Module; last != "" {
@@ -108,7 +108,7 @@ func (c *checker) checkSkippedHooks() {
 			stored := d.routeBefore(key.Name)
 			isNew := c.changed[key] || stored == nil ||
 				guardModuleWithSkippedAuth(stored, c.exposure.programs.before) != module
-			if d.after.StrictGuards && isNew {
+			if d.namespaceAfter.StrictGuards && isNew {
 				c.rejectSteps(key, problem)
 				return f, false // an error, so no warning
 			}

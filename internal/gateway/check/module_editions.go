@@ -19,7 +19,7 @@ func (c *checker) checkEditions(r *state.Reader) error {
 		if err != nil {
 			return err
 		}
-		c.warn(lint.EditionChange(old, m)...)
+		c.warn(lint.EditionChangeFindings(old, m)...)
 
 		if err := c.loadModule(r, m.Key()); err != nil {
 			return err

@@ -17,7 +17,7 @@ func (c *checker) secretExistsFunc(m *resource.Module) func(name string) bool {
 	return func(name string) bool {
 		key := resource.Key{Kind: "secret", Namespace: m.Namespace, Name: name}
 		for _, ch := range slices.Backward(c.changes) {
-			if ch.Target() == key {
+			if ch.TargetKey() == key {
 				return ch.Object != nil
 			}
 		}
@@ -36,7 +36,7 @@ func (c *checker) newSecretWarnings() {
 	created := map[string][]string{} // the names of new secrets, by namespace
 	changedModules := map[resource.Key]bool{}
 	for _, ch := range c.changes {
-		key := ch.Target()
+		key := ch.TargetKey()
 		if key.Kind == "module" {
 			changedModules[key] = true
 		} else if key.Kind == "secret" && ch.Object != nil && !c.isSecretStored(key) {

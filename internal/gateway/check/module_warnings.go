@@ -17,17 +17,17 @@ func (c *checker) routeHookWarnings(route *resource.Route, modules []*resource.M
 	changed := c.changed[route.Key()]
 	hooks := lint.Hooks{
 		Entry:           prog.Entry(),
-		All:             hook.Names(),
+		KnownNames:      hook.Names(),
 		Any:             script.HasHooks(prog),
-		RequestHandler:  prog.Has(hook.RequestHandler),
-		RequestModifier: prog.Has(hook.RequestModifier),
-		InFront:         route.HasUpstream() && script.RunsInFront(prog),
+		RequestHandler:  prog.HasHook(hook.RequestHandler),
+		RequestModifier: prog.HasHook(hook.RequestModifier),
+		IsWorkerInFront: route.HasUpstream() && script.CanRunBeforeService(prog),
 		RouteChanged:    changed,
 		EntryChanged:    slices.Contains(c.changedModules, modules[0]),
 	}
 
-	mayReject := hooks.RequestModifier || hooks.InFront
-	hooks.Cached = changed && mayReject && c.hasCache(route) // hasCache is slow, so it comes last
+	mayReject := hooks.RequestModifier || hooks.IsWorkerInFront
+	hooks.RouteHasCache = changed && mayReject && c.hasCache(route) // hasCache is slow, so it comes last
 
 	// The other listed modules run only if the entry imports them or a step names them.
 	for i, m := range modules[1:len(route.Modules)] {
@@ -40,7 +40,7 @@ func (c *checker) routeHookWarnings(route *resource.Route, modules []*resource.M
 		// Compile the module as the entry, to see whether it has hooks of its own. Its index in modules is i+1.
 		withThisEntry := append([]*resource.Module{m}, slices.Delete(slices.Clone(modules), i+1, i+2)...)
 		if ownProg, err := c.compile(withThisEntry); err == nil && script.HasHooks(ownProg) {
-			hooks.Unused = append(hooks.Unused, m.Name)
+			hooks.UnusedModules = append(hooks.UnusedModules, m.Name)
 		}
 	}
 
@@ -49,7 +49,7 @@ func (c *checker) routeHookWarnings(route *resource.Route, modules []*resource.M
 
 // workerWarnings reports a Worker in a step of a changed route that does not work with the service or the cache.
 func (c *checker) workerWarnings(route *resource.Route, use moduleUse, prog *js.Program) {
-	isWorker := !use.Authenticates && script.RunsInFront(prog)
+	isWorker := !use.IsAuthenticator && script.CanRunBeforeService(prog)
 	if isWorker && c.changed[route.Key()] && route.HasUpstream() {
 		c.warn(lint.WorkerStep(route, use.stepField, use.step, use.step.Origin && c.hasCache(route))...)
 	}
@@ -75,11 +75,11 @@ func (c *checker) missingServiceWarnings() {
 		if holder.Key().Kind == "route" {
 			continue
 		}
-		for _, ref := range resource.ServiceUses(holder) {
+		for _, ref := range resource.ServiceReferences(holder) {
 			if existsAfter == nil {
 				existsAfter = make(map[resource.Key]bool, len(c.changes))
 				for _, ch := range c.changes {
-					existsAfter[ch.Target()] = ch.Object != nil
+					existsAfter[ch.TargetKey()] = ch.Object != nil
 				}
 			}
 

@@ -28,8 +28,8 @@ func (g Changes) Diversions(changes []change.Change) (all []Diversion, complete 
 	}
 
 	namespace := resource.MustKind("namespace")
-	for _, move := range exposure.hostMoves(changes, !g.Options().NoDefault) {
+	for _, move := range exposure.hostMoves(changes, !g.Options().NoDefaultNamespace) {
 		all = append(all, Diversion{From: namespace.KeyOf(move.from), To: namespace.KeyOf(move.to)})
 	}
-	return all, !exposure.budget.Exhausted()
+	return all, !exposure.searchBudget.Exhausted()
 }

@@ -94,7 +94,7 @@ func (c *checker) unchangedSplits(s *resource.Service) (routes []*resource.Route
 		if route.Split == nil || !route.HasService(func(name string) bool { return name == s.Name }) {
 			continue
 		}
-		if !slices.ContainsFunc(c.changes, func(ch change.Change) bool { return ch.Target() == route.Key() }) {
+		if !slices.ContainsFunc(c.changes, func(ch change.Change) bool { return ch.TargetKey() == route.Key() }) {
 			routes = append(routes, route)
 		}
 	}

@@ -139,7 +139,7 @@ func (c *checker) warnOfForgeableHeaders(
 		}
 
 		forgeableCount++
-		if forgeableCount == maxListed { // the limit keeps the work linear
+		if forgeableCount == maxListedWarnings { // the limit keeps the work linear
 			return
 		}
 	}
@@ -157,7 +157,7 @@ func (c traitCache) forwardsHeader(p *router.Route, header string) bool {
 		return matched
 	}
 	return !slices.ContainsFunc(p.Steps, func(step resource.Step) bool {
-		return step.When == "" && slices.ContainsFunc(c.traitsOf(asGuard(step)).RemovedHeaders, matches)
+		return step.When == "" && slices.ContainsFunc(c.traitsOf(routerGuardOf(step)).RemovedHeaders, matches)
 	})
 }
 
@@ -170,9 +170,9 @@ func (c *checker) warnOfReplacedHeaders(d *namespaceDraft, service *resource.Ser
 			continue
 		}
 		for _, step := range route.Steps {
-			traits := d.traits.traitsOf(asGuard(step))
+			traits := d.traits.traitsOf(routerGuardOf(step))
 			for _, header := range traits.IdentityHeaders {
-				if !traits.Identifies && serviceHeaders[http.CanonicalHeaderKey(header)].Claim != "" {
+				if !traits.IdentifiesClients && serviceHeaders[http.CanonicalHeaderKey(header)].Claim != "" {
 					c.warn(lint.ReplacedIdentity.At(route.Resource.Key(), "use",
 						"route %s: identityHeaders of service %s replaces the %s that the step %s sets: remove one",
 						route.Resource.Name, service.Name, header, step.Policy))

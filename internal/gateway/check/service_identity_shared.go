@@ -32,14 +32,14 @@ func (c *checker) trustedHeadersOf(draft *namespaceDraft) trustedHeaders {
 	headers := trustedHeaders{
 		services:  map[string]*resource.Service{},
 		stored:    c.table,
-		namespace: draft.after.Name,
+		namespace: draft.namespaceAfter.Name,
 		changed:   map[string]bool{},
 		trusted:   map[string]map[string]string{},
 		reserved:  map[string]bool{},
 	}
 
 	for _, ch := range c.changes {
-		if key := ch.Target(); key.Kind == "service" && key.Namespace == draft.after.Name {
+		if key := ch.TargetKey(); key.Kind == "service" && key.Namespace == draft.namespaceAfter.Name {
 			after, _ := ch.Object.(*resource.Service)
 			// th.services has no entry for this change yet, so serviceAfter still returns the old version.
 			// The upstream may still trust the headers of the old version, unless the service moves elsewhere.
@@ -62,7 +62,7 @@ func (c *checker) trustedHeadersOf(draft *namespaceDraft) trustedHeaders {
 
 	for _, s := range all {
 		for header := range headers.addHeadersOf(s) {
-			headers.reserved[header] = draft.after.StrictGuards
+			headers.reserved[header] = draft.namespaceAfter.StrictGuards
 		}
 	}
 	return headers
@@ -129,7 +129,7 @@ func (c *checker) warnOfSharedUpstreams(d *namespaceDraft, th trustedHeaders) {
 	}
 
 	for _, route := range d.expandSplits(names) {
-		if reported[route.Resource.Service] || len(reported) == maxListed {
+		if reported[route.Resource.Service] || len(reported) == maxListedWarnings {
 			continue
 		}
 		header, owner := th.forgeableHeader(d, route)
@@ -140,7 +140,7 @@ func (c *checker) warnOfSharedUpstreams(d *namespaceDraft, th trustedHeaders) {
 		service := th.serviceAfter(route.Resource.Service)
 		fix := "add it to identityHeaders of service " + service.Name
 		if _, stillListed := th.reserved[header]; stillListed {
-			fix += ", or set strictGuards on namespace " + d.after.Name
+			fix += ", or set strictGuards on namespace " + d.namespaceAfter.Name
 		}
 		reported[service.Name] = true
 		finding := lint.ForgeableIdentity.At(service.Key(), "identityHeaders",
@@ -190,7 +190,7 @@ func (th trustedHeaders) forgeableHeader(d *namespaceDraft, route *router.Route)
 
 // warnOfRemovedHeaders reports, for each header that strictGuards removes, one route whose steps read it.
 func (c *checker) warnOfRemovedHeaders(d *namespaceDraft, th trustedHeaders) {
-	if !d.after.StrictGuards || len(th.reserved) == 0 {
+	if !d.namespaceAfter.StrictGuards || len(th.reserved) == 0 {
 		return
 	}
 
@@ -230,7 +230,7 @@ func (c *checker) warnOfRemovedHeaders(d *namespaceDraft, th trustedHeaders) {
 // credentials.
 func (c traitCache) clientHeadersRead(p *router.Route) (names []string) {
 	for _, step := range p.Steps {
-		names = slices.Concat(names, when.Reads(step.When).Headers, c.traitsOf(asGuard(step)).Reads.Headers)
+		names = slices.Concat(names, when.Reads(step.When).Headers, c.traitsOf(routerGuardOf(step)).PlaceholderReads.Headers)
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return !c.forwardsHeader(p, name) })
 }

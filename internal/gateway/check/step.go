@@ -73,7 +73,7 @@ func (c *checker) hasRouteFunc(
 	return func(path string) bool {
 		// The probe stands for a request that has the route's first host and meets its condition.
 		host := draftRoute(route, nil, false /* denyByDefault */).HostKeys()[0]
-		probe := router.Probe{Host: host, When: [2]string{route.When}}
+		probe := router.Probe{Host: host, TrueConditions: [2]string{route.When}}
 		changed := changedByNamespace()[namespace]
 		if found := changed.router.Find(probe, http.MethodGet, path); found != nil {
 			return true
@@ -127,7 +127,7 @@ func (c *checker) validateProxies() {
 	if c.options.Proxies == nil {
 		return
 	}
-	for _, res := range c.proxies {
+	for _, res := range c.changedProxyServices {
 		c.reject(res.Key(), upstream.ValidateProxy(c.options.Proxies, res))
 	}
 }
@@ -173,7 +173,7 @@ func (c *checker) checkConditions() {
 	}
 }
 
-// warnAboutSteps reports what is probably unintended about the steps of the changed resources.
+// stepWarnings reports what is probably unintended about the steps of the changed resources.
 func (c *checker) stepWarnings() {
 	if c.options.Policies == nil {
 		return

@@ -118,7 +118,7 @@ func (l loginRouting) pathsOf(step resource.Step) loginStep {
 // that the change does not touch.
 func (l loginRouting) misroutedTo(route *router.Route, want loginPath) *router.Route {
 	for _, host := range route.HostKeys() {
-		probe := router.Probe{Host: host, When: [2]string{route.Resource.When}}
+		probe := router.Probe{Host: host, TrueConditions: [2]string{route.Resource.When}}
 		found := l.routerFor(want.path).Find(probe, http.MethodGet, want.path)
 		if found == nil || l.serves(found.Route, want) {
 			continue

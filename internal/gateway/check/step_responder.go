@@ -22,23 +22,23 @@ func firstResponderIndex(p *router.Route, steps []resource.Step, program program
 // stepOrder describes the steps of a route that can respond before one of its guards. An index is -1 if there is no
 // such step.
 type stepOrder struct {
-	lastGuard         int
-	lastRequiredGuard int // the last guard that every request must pass; strictGuards waits for it
-	alwaysResponds    int // a step before lastGuard that no request gets past
-	mayRespond        int // the first step before lastGuard that is not public, and whose success reaches the client
-	firstPublic       int // the first step before lastGuard that is marked public
+	lastGuard              int
+	lastRequiredGuard      int // the last guard that every request must pass; strictGuards waits for it
+	unconditionalResponder int // a step before lastGuard that no request gets past
+	firstPossibleResponder int // the first step before lastGuard that is not public, and whose success reaches the client
+	firstPublic            int // the first step before lastGuard that is marked public
 
-	responderBlocked bool // strictGuards rejects the successful responses of alwaysResponds
+	responderBlocked bool // strictGuards rejects the successful responses of unconditionalResponder
 }
 
 // stepOrderOf finds the steps of a route that can respond before its guards. strictGuards is the setting of the route's
 // namespace, which turns a success into 403 unless a guard has accepted the request. program looks up a module's
 // program.
 func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program programOf) stepOrder {
-	order := stepOrder{lastGuard: -1, lastRequiredGuard: -1, mayRespond: -1}
+	order := stepOrder{lastGuard: -1, lastRequiredGuard: -1, firstPossibleResponder: -1}
 	firstGuard := -1
 	for i, step := range slices.Backward(route.Steps) {
-		if c.traitsOf(asGuard(step)).WithDeclaredGuard(step.Guard).Admits {
+		if c.traitsOf(routerGuardOf(step)).WithDeclaredGuard(step.Guard).AdmitsAsGuard {
 			order.lastGuard = max(order.lastGuard, i)
 			firstGuard = i
 			if router.CoversAllRequests(route.Steps, i) { // every request that gets this far must pass it
@@ -48,10 +48,10 @@ func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program 
 	}
 
 	beforeLastGuard := route.Steps[:max(order.lastGuard, 0)]
-	order.alwaysResponds = firstResponderIndex(route, beforeLastGuard, program)
+	order.unconditionalResponder = firstResponderIndex(route, beforeLastGuard, program)
 	order.firstPublic = slices.IndexFunc(beforeLastGuard, func(step resource.Step) bool { return step.Public })
 
-	// The loop runs backward, so mayRespond ends up as the first such step.
+	// The loop runs backward, so firstPossibleResponder ends up as the first such step.
 	for i, step := range slices.Backward(beforeLastGuard) {
 		if step.Public {
 			continue
@@ -59,14 +59,14 @@ func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program 
 		beforeAnyGuard := route.NeedsGuard() && i < firstGuard
 		beforeRequiredGuard := i < order.lastRequiredGuard
 		if strictGuards && (beforeRequiredGuard || beforeAnyGuard) { // its successful responses get 403
-			order.responderBlocked = order.responderBlocked || i == order.alwaysResponds
+			order.responderBlocked = order.responderBlocked || i == order.unconditionalResponder
 			continue
 		}
 
 		// If no guard is required of every request, the conditional ones count.
 		precedesGuard := beforeRequiredGuard || order.lastRequiredGuard < 0
 		if precedesGuard && c.mayServeContent(route, step, beforeAnyGuard, program) {
-			order.mayRespond = i
+			order.firstPossibleResponder = i
 		}
 	}
 	return order
@@ -80,7 +80,7 @@ func (c traitCache) mayServeContent(
 	beforeAnyGuard bool,
 	program programOf,
 ) bool {
-	g := asGuard(step)
+	g := routerGuardOf(step)
 	if step.Module != "" {
 		prog := program(route, step.Module)
 		return canIntercept(prog, g) && (!beforeAnyGuard || !hasHook(prog, hook.RequestHandler))
@@ -88,7 +88,7 @@ func (c traitCache) mayServeContent(
 
 	traits := c.traitsOf(g)
 	denied := beforeAnyGuard && traits.MayReachUpstream
-	return traits.Guard == policyinfo.UnknownGuard && !traits.NeverServes && !denied
+	return traits.Guard == policyinfo.UnknownGuard && !traits.NeverServesContent && !denied
 }
 
 // checkResponders warns about guards that never run because a module responds first, and about routes whose guards need
@@ -96,18 +96,18 @@ func (c traitCache) mayServeContent(
 func (c *checker) checkResponders() {
 	exposure := c.exposure
 	c.warnOfAffectedRoutes(func(draft *namespaceDraft, route *router.Route) (f lint.Finding, found bool) {
-		order := exposure.stepOrderOf(route, draft.after.StrictGuards, exposure.programs.after)
+		order := exposure.stepOrderOf(route, draft.namespaceAfter.StrictGuards, exposure.programs.after)
 		key := route.Resource.Key()
 		switch {
-		case order.alwaysResponds < 0 && (order.mayRespond < 0 || draft.after.StrictGuards):
+		case order.unconditionalResponder < 0 && (order.firstPossibleResponder < 0 || draft.namespaceAfter.StrictGuards):
 			// No step responds early, or strictGuards already covers it.
-		case route.NeedsGuard() && exposure.denialOf(route, exposure.programs.after).all:
+		case route.NeedsGuard() && exposure.denialOf(route, exposure.programs.after).rejectsAll:
 			// denyByDefault rejects every request of the route, which checkDenials reports.
-		case order.alwaysResponds >= 0:
+		case order.unconditionalResponder >= 0:
 			problem := fmt.Sprintf(
 				"%s never runs, because the requestHandler of module %s responds first: put the guard before the module",
-				asGuard(route.Steps[order.lastGuard]),
-				route.Steps[order.alwaysResponds].Module,
+				routerGuardOf(route.Steps[order.lastGuard]),
+				route.Steps[order.unconditionalResponder].Module,
 			)
 			if order.responderBlocked {
 				problem += "; until then, strictGuards turns its responses into 403"
@@ -122,8 +122,8 @@ func (c *checker) checkResponders() {
 				"use",
 				"route %s: %s can respond before %s has accepted the request: set strictGuards on namespace %s",
 				key.Name,
-				asGuard(route.Steps[order.mayRespond]),
-				asGuard(route.Steps[order.lastGuard]),
+				routerGuardOf(route.Steps[order.firstPossibleResponder]),
+				routerGuardOf(route.Steps[order.lastGuard]),
 				key.Namespace,
 			), true
 		}
@@ -150,7 +150,7 @@ func (c *checker) warnOfAffectedRoutes(examine func(*namespaceDraft, *router.Rou
 		for _, p := range d.expandSplits(d.affectedRouteNames()) {
 			if f, found := examine(d, p); found {
 				counts[f.Rule]++
-				if counts[f.Rule] <= maxListed {
+				if counts[f.Rule] <= maxListedWarnings {
 					c.warn(f)
 				}
 			}

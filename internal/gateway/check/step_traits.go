@@ -16,7 +16,7 @@ import (
 // traitCache caches the traits of steps, which many routes can share.
 type traitCache map[router.Guard]policyinfo.Traits
 
-func asGuard(step resource.Step) router.Guard {
+func routerGuardOf(step resource.Step) router.Guard {
 	return router.Guard{Policy: step.Policy, Module: step.Module, Options: step.OptionsText(), When: step.When}
 }
 
@@ -36,12 +36,12 @@ func (c traitCache) countsForDenyByDefault(p *router.Route, g router.Guard) bool
 		return s.Guard && s.Policy == g.Policy && s.Module == g.Module && s.When == g.When &&
 			s.OptionsText() == g.Options
 	}
-	return c.traitsOf(g).WithDeclaredGuard(slices.ContainsFunc(p.Steps, isDeclaration)).Admits
+	return c.traitsOf(g).WithDeclaredGuard(slices.ContainsFunc(p.Steps, isDeclaration)).AdmitsAsGuard
 }
 
 // isCertainGuard reports whether a guard of a route is built in or declared.
 func (c traitCache) isCertainGuard(p *router.Route, g router.Guard) bool {
-	return g.Known || c.countsForDenyByDefault(p, g)
+	return g.IsDefinite || c.countsForDenyByDefault(p, g)
 }
 
 // denyByDefaultGuards returns the guards of a route that count for denyByDefault.
@@ -53,7 +53,7 @@ func (c traitCache) denyByDefaultGuards(p *router.Route) []router.Guard {
 }
 
 // deniesUnguarded reports whether denyByDefault rejects requests of a route for which no guard runs.
-func deniesUnguarded(p *router.Route) bool { return p.NeedsGuard() && !p.Guarded }
+func deniesUnguarded(p *router.Route) bool { return p.NeedsGuard() && !p.AlwaysRunsGuard }
 
 // deniesAllRequests reports whether denyByDefault rejects all requests of a route, because it has no guard.
 func (c traitCache) deniesAllRequests(p *router.Route) bool {
@@ -66,8 +66,8 @@ type programOf func(p *router.Route, module string) *js.Program
 // programs finds the programs of stored routes and of a draft's routes.
 type programs struct{ before, after programOf }
 
-// storedPrograms returns the programs of a table's routes. It compiles each once.
-func storedPrograms(compile func([]*resource.Module) (*js.Program, error)) programOf {
+// newProgramCache returns the programs of a table's routes. It compiles each once.
+func newProgramCache(compile func([]*resource.Module) (*js.Program, error)) programOf {
 	compiled := map[*script.Bundle]*js.Program{}
 	return func(p *router.Route, module string) *js.Program {
 		var bundle *script.Bundle
@@ -86,7 +86,7 @@ func storedPrograms(compile func([]*resource.Module) (*js.Program, error)) progr
 
 // routePrograms returns the programs of routes before and after the changes.
 func (c *checker) routePrograms() programs {
-	before := storedPrograms(c.compile)
+	before := newProgramCache(c.compile)
 	after := func(route *router.Route, module string) *js.Program {
 		routeKey := route.Resource.Key()
 		moduleKey := resource.Key{Kind: "module", Namespace: route.Resource.Namespace, Name: module}

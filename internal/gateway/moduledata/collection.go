@@ -13,7 +13,7 @@ import (
 func (d *Data) readAllowedCollection(r reader, caller string, key resource.Key) (state.Record, error) {
 	rec, ok, err := r.get(key)
 	if ok {
-		d.noteUse(key)
+		d.recordLastUse(key)
 	}
 
 	switch {

@@ -60,7 +60,7 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*identity.
 	}
 
 	now := clock.Now()
-	if owner.expiresAt.Passed(now) {
+	if owner.expiresAt.HasPassed(now) {
 		return nil, &RejectedKeyError{
 			Owner: &owner.Consumer,
 			Err:   resource.Errorf(resource.Unauthorized, "the key %s has expired", owner.Key),
@@ -204,7 +204,7 @@ func (c *consumerCache) openDB(ctx context.Context, d *Data) (*state.DB, error) 
 	defer c.mu.Unlock()
 	if c.db == nil {
 		c.db = db
-		c.changes = db.Subscribe(db.Applied())
+		c.changes = db.Subscribe(db.AppliedIndex())
 		c.byKey = map[keyID]*keyOwner{}
 	}
 	return c.db, nil

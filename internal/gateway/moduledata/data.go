@@ -49,7 +49,7 @@ func (d *Data) readState(ctx context.Context, fn func(reader) error) error {
 	}
 
 	return db.View(func(r *state.Reader) error {
-		return fn(reader{stored: r, db: db, view: overlay.ViewOf(ctx), run: rehearsal.Of(ctx)})
+		return fn(reader{stored: r, db: db, view: overlay.ViewOf(ctx), run: rehearsal.RunOf(ctx)})
 	})
 }
 
@@ -93,10 +93,10 @@ func (d *Data) Secret(ctx context.Context, namespace, name string) (value string
 	}
 
 	value, err = d.keys.Open(key, "data", stored.Data)
-	d.noteUse(key)
+	d.recordLastUse(key)
 	// A rehearsal collects the values of the secrets that it has read, so that its reports can hide them.
-	if run := rehearsal.Of(ctx); run != nil && run.Start.Secrets != nil {
-		run.Start.Secrets.Store(value, true)
+	if run := rehearsal.RunOf(ctx); run != nil && run.StartState.SecretsRead != nil {
+		run.StartState.SecretsRead.Store(value, true)
 	}
 	return value, err == nil, err
 }
@@ -107,5 +107,5 @@ func (d *Data) Applied(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return db.Applied(), nil
+	return db.AppliedIndex(), nil
 }

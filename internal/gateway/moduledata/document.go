@@ -107,7 +107,7 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 		}
 	}
 
-	if run := rehearsal.Of(ctx); run != nil {
+	if run := rehearsal.RunOf(ctx); run != nil {
 		return d.simulateChanges(ctx, run, storeChanges)
 	}
 
@@ -118,7 +118,7 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 
 	docs := make([]*resource.Document, len(changes))
 	for i, r := range results.Each {
-		d.noteUse(collectionKey(changes[i].Namespace, changes[i].Collection))
+		d.recordLastUse(collectionKey(changes[i].Namespace, changes[i].Collection))
 		docs[i], _ = r.Object.(*resource.Document) // nil if it was deleted
 	}
 	return docs, nil

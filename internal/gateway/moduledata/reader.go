@@ -45,7 +45,7 @@ func (r reader) get(key resource.Key) (state.Record, bool, error) {
 // replayDifferences returns the selected records that a replay sees differently from the store, with nil for absent
 // ones.
 func (r reader) replayDifferences(selected func(resource.Key) bool) map[resource.Key]*state.Record {
-	records, ok := r.db.Rewind(r.run.Start.Index, selected)
+	records, ok := r.db.Rewind(r.run.StartState.Index, selected)
 	if !ok {
 		r.run.MarkUndecided("too many documents have changed since the request began") // the replay cannot be judged
 		records = map[resource.Key]*state.Record{}
@@ -64,7 +64,7 @@ func (r reader) page(ctx context.Context, collection resource.Key, offset int) i
 	prefix := resource.DocumentNamePrefix(collection.Name)
 	patches, patchesErr := r.patches(collection, prefix)
 	if len(patches) == 0 && patchesErr == nil {
-		return r.stored.Page(ctx, "document", collection.Namespace, prefix, offset)
+		return r.stored.ListFromOffset(ctx, "document", collection.Namespace, prefix, offset)
 	}
 
 	// The patches are merged into the stored documents by name. A nil patch is a deletion.
@@ -86,7 +86,7 @@ func (r reader) page(ctx context.Context, collection resource.Key, offset int) i
 			return
 		}
 
-		for rec, err := range r.stored.Page(ctx, "document", collection.Namespace, prefix, 0) {
+		for rec, err := range r.stored.ListFromOffset(ctx, "document", collection.Namespace, prefix, 0) {
 			if err != nil {
 				yield(rec, err)
 				return

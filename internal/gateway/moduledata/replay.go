@@ -32,7 +32,7 @@ var errReplay = errors.New("a rehearsal does not change collections")
 // rejectInReplay rejects the change of a collection in a replay.
 func rejectInReplay(ctx context.Context, collection resource.Key) error {
 	overlay.ViewOf(ctx).RecordUse(collection)
-	if run := rehearsal.Of(ctx); run != nil {
+	if run := rehearsal.RunOf(ctx); run != nil {
 		run.MarkUndecided("a module changes a collection") // the replay cannot be judged
 		return errReplay
 	}
@@ -103,9 +103,9 @@ func (r reader) simulateChange(c change.Change) (*state.Record, error) {
 	}
 
 	// The time and the version derive from the moment at which the replayed request began.
-	now := r.run.Start.Time.UTC()
+	now := r.run.StartState.Time.UTC()
 	rec := &state.Record{
-		Key: c.Key, CreatedAt: now, UpdatedAt: now, Version: max(before.Version, r.run.Start.Index) + 1,
+		Key: c.Key, CreatedAt: now, UpdatedAt: now, Version: max(before.Version, r.run.StartState.Index) + 1,
 	}
 	rec.Data, err = resource.Encode(doc)
 	if err != nil {

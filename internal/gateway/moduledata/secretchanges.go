@@ -28,7 +28,7 @@ func (d *Data) SecretGeneration(ctx context.Context) (uint64, error) {
 	tracker.mu.Lock()
 	defer tracker.mu.Unlock()
 	if tracker.feed == nil {
-		tracker.feed = db.Subscribe(db.Applied())
+		tracker.feed = db.Subscribe(db.AppliedIndex())
 		tracker.generation = 1
 	}
 

@@ -12,7 +12,9 @@ import (
 // useID identifies a secret or a collection among the API keys, whose use the statistics record.
 func useID(key resource.Key) uint64 { return traffic.KeyID(key.Namespace, key.Kind+"/"+key.Name) }
 
-func (d *Data) noteUse(key resource.Key) { d.Traffic.RecordKeyUse(useID(key), clock.Now().Unix()) }
+func (d *Data) recordLastUse(key resource.Key) {
+	d.Traffic.RecordKeyUse(useID(key), clock.Now().Unix())
+}
 
 // InUse returns a function that reports whether this node has used a secret, collection, API key or consumer of a
 // namespace, or of any namespace if that is empty. A document counts with its collection. Unlike statistics, a use does

@@ -33,14 +33,14 @@ func (b *Budget) exhaust() { *b = -1 }
 // maxStates bounds the memory of one search.
 const maxStates = 20_000
 
-// Find returns a string that is in both a and b, and that no other pattern takes first. findRival is called with each
-// candidate, and returns the set that takes precedence there, or nil to accept the candidate. The search is then
+// FindExample returns a string that is in both a and b, and that no other pattern takes first. findRival is called with
+// each candidate, and returns the set that takes precedence there, or nil to accept the candidate. The search is then
 // repeated without the members of that set.
-func Find(a, b *Set, budget *Budget, findRival func(candidate string) *Set) (example string, ok bool) {
+func FindExample(a, b *Set, budget *Budget, findRival func(candidate string) *Set) (example string, ok bool) {
 	// A literal set has one member, which is then the only candidate.
 	for _, s := range []*Set{a, b} {
 		if s.isLiteral {
-			return s.text, findRival(s.text) == nil
+			return s.patternOrLiteral, findRival(s.patternOrLiteral) == nil
 		}
 	}
 
@@ -55,10 +55,10 @@ func Find(a, b *Set, budget *Budget, findRival func(candidate string) *Set) (exa
 		if rival == nil {
 			return example, true
 		}
-		if rival.text == a.text || rival.text == b.text { // the rival takes all of a or b
+		if rival.patternOrLiteral == a.patternOrLiteral || rival.patternOrLiteral == b.patternOrLiteral { // the rival takes all of a or b
 			return "", false
 		}
-		if slices.ContainsFunc(sets, func(s *Set) bool { return s.text == rival.text }) {
+		if slices.ContainsFunc(sets, func(s *Set) bool { return s.patternOrLiteral == rival.patternOrLiteral }) {
 			return example, true // the caller's matcher disagrees with the sets: assume the worst
 		}
 		sets = append(sets, rival)
@@ -189,7 +189,7 @@ func (st *state) accepts(sets []*Set, budget *Budget) bool {
 
 // alphabet returns a rune from each range that the active instructions tell apart, a readable one first.
 func (st *state) alphabet(sets []*Set) []rune {
-	if sets[0].host {
+	if sets[0].matchesHosts {
 		return []rune("xabcdefghijklmnopqrstuvwyz0123456789-._")
 	}
 

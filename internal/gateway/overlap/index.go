@@ -30,18 +30,18 @@ func RouteKey(buf Key, host string, isHostSuffix bool, p resource.Pattern) Key {
 	inVariable := false // the current segment has a parameter, so anySegment covers the rest of it
 	for i := 0; i < len(p.Text); i++ {
 		switch c := p.Text[i]; {
-		case !p.Fixed && (c == '*' || c == '%' || (c == '{' && maySpan(p.Text[i:]))):
+		case !p.IsLiteral && (c == '*' || c == '%' || (c == '{' && maySpan(p.Text[i:]))):
 			// The rest may match anything. An escape counts too, because it may stand for { or *.
 			if inVariable {
 				key = key[:len(key)-1] // anyRest replaces the anySegment
 			}
 			return append(key, anyRest)
-		case c == '{' && !p.Fixed:
+		case c == '{' && !p.IsLiteral:
 			if !inVariable {
 				key = append(key, anySegment)
 				inVariable = true
 			}
-			i += resource.VariableLen(p.Text[i:]) - 1 // skips to the closing brace
+			i += resource.LeadingParamLen(p.Text[i:]) - 1 // skips to the closing brace
 		case c == '/' || !inVariable:
 			key = append(key, max(c, firstLiteral)) // a literal must not look like anySegment or anyRest
 			inVariable = false
@@ -52,7 +52,7 @@ func RouteKey(buf Key, host string, isHostSuffix bool, p resource.Pattern) Key {
 
 // maySpan reports whether the parameter at the start of a pattern may match slashes, as in {path:.+}.pdf.
 func maySpan(pattern string) bool {
-	n := resource.VariableLen(pattern)
+	n := resource.LeadingParamLen(pattern)
 	return n < len(pattern) && pattern[n] != '/' && strings.Contains(pattern[:n], ":")
 }
 

@@ -44,7 +44,7 @@ func TestAgainstMatcher(t *testing.T) {
 		members := slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !matches(a, path) })
 		candidates := index.Overlapping(nil, RouteKey(nil, "", true, resource.ParsePattern(a)), &budget)
 		for _, b := range patterns {
-			x, y := Path(resource.ParsePattern(a)), Path(resource.ParsePattern(b))
+			x, y := PathsOf(resource.ParsePattern(a)), PathsOf(resource.ParsePattern(b))
 			example, found := search([]*Set{x, y}, &budget)
 			switch {
 			case found && !(matches(a, example) && matches(b, example)):

@@ -1,6 +1,6 @@
 // Package overlap finds paths and hosts that match several patterns at once.
 //
-// An [Index] cheaply selects the patterns that might overlap. [Find] then decides it, by treating patterns as
+// An [Index] cheaply selects the patterns that might overlap. [FindExample] then decides it, by treating patterns as
 // regular languages and searching their product automaton. The package knows nothing about precedence.
 package overlap
 
@@ -17,41 +17,41 @@ import (
 
 // Set is the set of strings that a pattern matches.
 type Set struct {
-	text      string // a regular expression for the whole string, or the only member
-	isLiteral bool
-	host      bool         // members are host names
-	prog      *syntax.Prog // compiled on first use
+	patternOrLiteral string // a regular expression for the whole string, or the only member
+	isLiteral        bool
+	matchesHosts     bool         // members are host names
+	prog             *syntax.Prog // compiled on first use
 }
 
-// Path returns the normalized paths that a route pattern matches.
-func Path(p resource.Pattern) *Set {
-	if p.Fixed {
-		return &Set{text: p.Text, isLiteral: true}
+// PathsOf returns the normalized paths that a route pattern matches.
+func PathsOf(p resource.Pattern) *Set {
+	if p.IsLiteral {
+		return &Set{patternOrLiteral: p.Text, isLiteral: true}
 	}
-	return &Set{text: pathtree.Compile(p.Text).Expr()}
+	return &Set{patternOrLiteral: pathtree.Compile(p.Text).Expr()}
 }
 
 // Host returns the canonical hosts that a domain pattern matches.
 func Host(p resource.HostPattern) *Set {
-	s := &Set{text: regexp.QuoteMeta(p.Text), host: true}
+	s := &Set{patternOrLiteral: regexp.QuoteMeta(p.Text), matchesHosts: true}
 	switch p.Form {
 	case resource.HostExact:
-		s.text = p.Text
+		s.patternOrLiteral = p.Text
 		s.isLiteral = true
 	case resource.HostSuffix:
-		s.text = ".*" + s.text
+		s.patternOrLiteral = ".*" + s.patternOrLiteral
 	case resource.HostPrefix:
-		s.text += ".*"
+		s.patternOrLiteral += ".*"
 	case resource.HostInfix, resource.HostAny:
-		s.text = ".*" + s.text + ".*"
+		s.patternOrLiteral = ".*" + s.patternOrLiteral + ".*"
 	case resource.HostRegexp:
-		s.text = ".*(?i:" + p.Text + ").*"
+		s.patternOrLiteral = ".*(?i:" + p.Text + ").*"
 	}
 	return s
 }
 
 // MalformedHosts returns the names that begin or end with a dot.
-func MalformedHosts() *Set { return &Set{text: `\..*|.*\.`, host: true} }
+func MalformedHosts() *Set { return &Set{patternOrLiteral: `\..*|.*\.`, matchesHosts: true} }
 
 func (s *Set) compile() error {
 	if s.prog != nil {
@@ -62,7 +62,7 @@ func (s *Set) compile() error {
 	if s.isLiteral {
 		flags = syntax.Literal
 	}
-	re, err := syntax.Parse(s.text, flags)
+	re, err := syntax.Parse(s.patternOrLiteral, flags)
 	if err == nil {
 		s.prog, err = syntax.Compile(re.Simplify())
 	}
@@ -91,14 +91,14 @@ func RewrittenPaths(rw resource.Rewrite) *Set {
 		}
 		b.WriteString(regexp.QuoteMeta(literal))
 	}
-	return &Set{text: b.String()}
+	return &Set{patternOrLiteral: b.String()}
 }
 
 // WithLaxSpellings returns the paths of s in any letter case, with or without a further trailing slash.
 func (s *Set) WithLaxSpellings() *Set {
-	text := s.text
+	text := s.patternOrLiteral
 	if s.isLiteral {
 		text = regexp.QuoteMeta(text)
 	}
-	return &Set{text: "(?i:" + text + ")/?"}
+	return &Set{patternOrLiteral: "(?i:" + text + ")/?"}
 }

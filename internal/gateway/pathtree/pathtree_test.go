@@ -183,7 +183,7 @@ func TestMatchAgainstNaiveMatcher(t *testing.T) {
 }
 
 func visited[T any](tree *Tree[T], path string) (values []T) {
-	tree.Visit([]byte(path), func(value T) { values = append(values, value) })
+	tree.VisitCandidates([]byte(path), func(value T) { values = append(values, value) })
 	return values
 }
 

@@ -27,9 +27,9 @@ type Pattern struct {
 
 // param is a parameter and the literal text that follows it.
 type param struct {
-	name   string
-	expr   *regexp.Regexp // nil: any text without a slash
-	suffix string
+	name         string
+	expr         *regexp.Regexp // nil: any text without a slash
+	literalAfter string
 }
 
 // Compile compiles a pattern that package resource has validated. It panics on an invalid regular expression.
@@ -45,7 +45,7 @@ func Compile(pattern string) *Pattern {
 		if constrained {
 			next.expr = regexp.MustCompile(anchor(expr))
 		}
-		next.suffix, pattern = cutLiteral(pattern[end+1:])
+		next.literalAfter, pattern = cutLiteral(pattern[end+1:])
 		p.params = append(p.params, next)
 	}
 
@@ -89,7 +89,7 @@ func (p *Pattern) Folded() *Pattern {
 	folded.prefix = fold(p.prefix)
 	folded.params = slices.Clone(p.params)
 	for i, param := range p.params {
-		folded.params[i].suffix = fold(param.suffix)
+		folded.params[i].literalAfter = fold(param.literalAfter)
 		if param.expr == nil {
 			continue
 		}
@@ -103,8 +103,8 @@ func (p *Pattern) Folded() *Pattern {
 	return &folded
 }
 
-// Wildcard reports whether the pattern ends with *.
-func (p *Pattern) Wildcard() bool { return p.wildcard }
+// EndsWithWildcard reports whether the pattern ends with *.
+func (p *Pattern) EndsWithWildcard() bool { return p.wildcard }
 
 // Name returns the name of the i-th value of [Pattern.Match].
 func (p *Pattern) Name(i int) string {
@@ -118,7 +118,7 @@ func (p *Pattern) Name(i int) string {
 func (p *Pattern) Offset(values []string, i int) int {
 	offset := len(p.prefix)
 	for j, param := range p.params[:i] {
-		offset += len(values[j]) + len(param.suffix)
+		offset += len(values[j]) + len(param.literalAfter)
 	}
 	return offset
 }
@@ -143,11 +143,11 @@ func (p *Pattern) Match(path string, values []string) ([]string, bool) {
 func (p *Pattern) scan(rest string, values []string) ([]string, bool) {
 	for i, param := range p.params {
 		end := p.valueEnd(i, rest)
-		if rest == "" || end < 0 || !strings.HasPrefix(rest[end:], param.suffix) || !param.accepts(rest[:end]) {
+		if rest == "" || end < 0 || !strings.HasPrefix(rest[end:], param.literalAfter) || !param.accepts(rest[:end]) {
 			return values, false
 		}
 		values = append(values, rest[:end])
-		rest = rest[end+len(param.suffix):]
+		rest = rest[end+len(param.literalAfter):]
 	}
 
 	if p.wildcard {
@@ -158,7 +158,7 @@ func (p *Pattern) scan(rest string, values []string) ([]string, bool) {
 
 // valueEnd returns the earliest possible end of the i-th parameter, which starts rest, or a negative number.
 func (p *Pattern) valueEnd(i int, rest string) int {
-	switch suffix := p.params[i].suffix; {
+	switch suffix := p.params[i].literalAfter; {
 	case p.endsSegment(i):
 		segment, _, _ := strings.Cut(rest, "/")
 		return len(segment)
@@ -176,7 +176,7 @@ func (p *Pattern) isLast(i int) bool { return i == len(p.params)-1 && !p.wildcar
 
 // endsSegment reports whether a slash or the end of the pattern follows the i-th parameter.
 func (p *Pattern) endsSegment(i int) bool {
-	suffix := p.params[i].suffix
+	suffix := p.params[i].literalAfter
 	return strings.HasPrefix(suffix, "/") || (suffix == "" && p.isLast(i))
 }
 
@@ -211,7 +211,7 @@ func (p *Pattern) newSpecificityKey() string {
 		if param.expr != nil {
 			kind = elementRegexp
 		}
-		key = appendLiteralElements(append(key, kind), param.suffix)
+		key = appendLiteralElements(append(key, kind), param.literalAfter)
 	}
 
 	if p.wildcard {
@@ -252,13 +252,13 @@ func (p *Pattern) Expr() string {
 				excludeSlash(tree)
 			}
 			b.WriteString("(?:" + tree.String() + ")")
-		case param.suffix == "", p.endsSegment(i) && strings.HasSuffix(b.String(), "/"):
+		case param.literalAfter == "", p.endsSegment(i) && strings.HasSuffix(b.String(), "/"):
 			// A plain parameter must not be empty if no literal text follows it, or if it is a whole segment.
 			b.WriteString(`[^/]+`)
 		default:
 			b.WriteString(`[^/]*`)
 		}
-		b.WriteString(quote(param.suffix))
+		b.WriteString(quote(param.literalAfter))
 	}
 
 	if p.wildcard {

@@ -28,11 +28,11 @@ func (p *Pattern) newSplitter() *regexp.Regexp {
 				excludeSlash(tree)
 			}
 			valueExpr = tree.String()
-		case param.suffix == "":
+		case param.literalAfter == "":
 			valueExpr = `[^/]+`
 		}
 		// The conversion to runes replaces invalid UTF-8, which package regexp rejects.
-		literal := string([]rune(param.suffix))
+		literal := string([]rune(param.literalAfter))
 		b.WriteString("(" + valueExpr + ")" + regexp.QuoteMeta(literal))
 	}
 
@@ -53,12 +53,12 @@ func (p *Pattern) needsSplitter() bool {
 	sharesSegment := false // whether an earlier parameter is in the same segment
 	for i, param := range p.params {
 		inner := !p.endsSegment(i)
-		undelimited := inner && param.suffix == "" // as a is in {a}{b}
+		undelimited := inner && param.literalAfter == "" // as a is in {a}{b}
 		hasNeighbor := sharesSegment || (inner && !p.isLast(i))
 		if undelimited || (param.expr != nil && hasNeighbor) {
 			return true
 		}
-		sharesSegment = !strings.Contains(param.suffix, "/")
+		sharesSegment = !strings.Contains(param.literalAfter, "/")
 	}
 	return false
 }

@@ -32,8 +32,8 @@ func (p *Pattern) key() key {
 			k.openEnded = true
 			break
 		}
-		if slash := strings.IndexByte(param.suffix, '/'); slash >= 0 {
-			k.literals = append(k.literals, fold(param.suffix[slash:]))
+		if slash := strings.IndexByte(param.literalAfter, '/'); slash >= 0 {
+			k.literals = append(k.literals, fold(param.literalAfter[slash:]))
 		} else if p.isLast(i) {
 			k.literals = append(k.literals, "")
 		}
@@ -102,9 +102,9 @@ func (t *Tree[T]) updateChild(k key, edit func([]T) []T) {
 	}
 }
 
-// Visit calls visit for the values of all patterns that may match a folded path in some letter case, longer
+// VisitCandidates calls visit for the values of all patterns that may match a folded path in some letter case, longer
 // literal prefixes first. [Pattern.Match] decides whether they do. Each node is entered at most once.
-func (t *Tree[T]) Visit(folded []byte, visit func(T)) {
+func (t *Tree[T]) VisitCandidates(folded []byte, visit func(T)) {
 	if t == nil || len(folded) < len(t.label) || string(folded[:len(t.label)]) != t.label {
 		return
 	}
@@ -115,7 +115,7 @@ func (t *Tree[T]) Visit(folded []byte, visit func(T)) {
 			visit(value)
 		}
 	} else if i := strings.IndexByte(t.initials, folded[0]); i >= 0 {
-		t.children[i].Visit(folded, visit)
+		t.children[i].VisitCandidates(folded, visit)
 	}
 
 	if t.param != nil {
@@ -123,7 +123,7 @@ func (t *Tree[T]) Visit(folded []byte, visit func(T)) {
 		if end < 0 {
 			end = len(folded)
 		}
-		t.param.Visit(folded[end:], visit)
+		t.param.VisitCandidates(folded[end:], visit)
 	}
 
 	for _, value := range t.openEnded {

@@ -56,13 +56,13 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 			}
 			return ambiguousPath("an upstream may find a dot segment in %q", m.Path)
 		}
-		if m.Route.isPublicProxy() || m.Route.judgesParams || s.hasOtherGuards(m.Route) {
+		if m.Route.isPublicProxy() || m.Route.rejectsByPathParams || s.hasGuardMissingFrom(m.Route) {
 			var err *httpmsg.StatusError
 			if pathReadings, err = m.readings(); err != nil {
 				return err
 			}
 		}
-	} else if len(s.guards) == 0 && s.repeats == 0 {
+	} else if len(s.guards) == 0 && s.maxRepeatCount == 0 {
 		// The path is unambiguous, no route has a guard, and no value is repeated.
 		return nil
 	}
@@ -76,12 +76,12 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 		methods[2] = anyMethod
 	}
 
-	// Try each method, with each of the repeated values, with each reading of the path. s.repeatIndex selects the value
+	// Try each method, with each of the repeated values, with each reading of the path. s.nth selects the value
 	// that conditions see: 1 for the first, and 0 for all of them together. With the first method and index 0, the
 	// request is as it was sent. The lookups may raise s.maxRepeatCount.
 	for methodIndex, method := range slices.Compact(methods[:]) {
-		for s.nth = 0; s.nth <= s.repeats; s.nth++ {
-			if s.repeats > MaxRepeats && s.hasOtherGuards(m.Route) {
+		for s.nth = 0; s.nth <= s.maxRepeatCount; s.nth++ {
+			if s.maxRepeatCount > MaxRepeats && s.hasGuardMissingFrom(m.Route) {
 				return httpmsg.Errorf(
 					http.StatusBadRequest,
 					"ambiguous request: a value that a route's condition reads is repeated more than %d times",
@@ -92,7 +92,7 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 				break
 			}
 
-			s.reading = "" // conditions see the request's own path
+			s.pathOverride = "" // conditions see the request's own path
 			if methodIndex > 0 || s.nth > 0 {
 				entry = s.lookup(method, path)
 			}
@@ -108,24 +108,24 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 			}
 
 			for _, reading := range pathReadings {
-				s.reading = urlpath.Normalize(reading)
-				servingEntry := s.lookup(method, s.reading)
+				s.pathOverride = urlpath.Normalize(reading)
+				servingEntry := s.lookup(method, s.pathOverride)
 				if s.nth == 0 && methodIndex == 0 && m.Route.escapesPublicPart(servingEntry) {
 					return ambiguousPath(
-						"an upstream may read %q as %q, which is not public (denyByDefault)", m.Path, s.reading,
+						"an upstream may read %q as %q, which is not public (denyByDefault)", m.Path, s.pathOverride,
 					)
 				}
 
 				sameRoute := servingEntry != nil && servingEntry.Route == m.Route
-				if sameRoute && m.Route.judgesParams &&
-					!slices.Equal(s.params(matched, path), s.params(servingEntry, s.reading)) {
+				if sameRoute && m.Route.rejectsByPathParams &&
+					!slices.Equal(s.params(matched, path), s.params(servingEntry, s.pathOverride)) {
 					return ambiguousPath(
 						"an upstream may read %q as %q, with other parameters than a step of route %s sees", m.Path,
-						s.reading, m.Route.Resource.Name,
+						s.pathOverride, m.Route.Resource.Name,
 					)
 				}
 
-				if err := s.checkReading(m, servingEntry, method, s.reading); err != nil {
+				if err := s.checkReading(m, servingEntry, method, s.pathOverride); err != nil {
 					return err
 				}
 			}
@@ -155,11 +155,11 @@ func (route *Route) escapesPublicPart(servingEntry *Entry) bool {
 
 // params returns the parameters of an entry for a path that it matches, without the wildcard.
 func (s *search) params(entry *Entry, path string) []urlpath.Param {
-	s.matches(entry.matcher, path)
-	if entry.matcher.Wildcard() {
-		s.values = s.values[:len(s.values)-1]
+	s.matchAndCapture(entry.matcher, path)
+	if entry.matcher.EndsWithWildcard() {
+		s.capturedValues = s.capturedValues[:len(s.capturedValues)-1]
 	}
-	return paramsOf(entry.matcher, s.values)
+	return paramsOf(entry.matcher, s.capturedValues)
 }
 
 // unrouted stands for the handler to which a request without a route falls through. It has no steps.
@@ -172,9 +172,9 @@ func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped s
 		return nil
 	}
 
-	m := Match{Route: unrouted, Path: urlpath.Clean(escaped), strict: s.strict}
+	m := Match{Route: unrouted, Path: urlpath.Clean(escaped), strict: s.strictPaths}
 	if m.Path != escaped { // nginx merges slashes first, and would take /a//../admin for /admin instead of /a/admin
-		urlpath.Set(s.request.URL, m.Path)
+		urlpath.SetEscaped(s.request.URL, m.Path)
 	}
 
 	path := urlpath.Normalize(m.Path)
@@ -192,7 +192,7 @@ func (s *search) checkReading(m *Match, servingEntry *Entry, method, path string
 	if err := s.requireMissingSteps(m, servingEntry, method, path); err != nil {
 		return err
 	}
-	if !s.strict || m.Route.LiteralPaths {
+	if !s.strictPaths || m.Route.LiteralPaths {
 		return nil
 	}
 
@@ -217,7 +217,7 @@ func (s *search) requireMissingSteps(m *Match, servingEntry *Entry, method, read
 	if m.Route == unrouted && servingEntry.Route.LiteralPaths && reading != urlpath.NormalOf(s.request.URL) {
 		return nil
 	}
-	return s.requireSteps(m, servingEntry, servingEntry.Route.checks, method, reading)
+	return s.requireSteps(m, servingEntry, servingEntry.Route.guardsToCheck, method, reading)
 }
 
 // requireSteps is like requireMissingSteps, but considers only the given steps of servingEntry.
@@ -232,7 +232,7 @@ func (s *search) requireSteps(
 		for _, share := range servingEntry.Route.Shares {
 			entry := *servingEntry
 			entry.Route = share
-			notInShare := func(g Guard) bool { return !slices.Contains(share.checks, g) }
+			notInShare := func(g Guard) bool { return !slices.Contains(share.guardsToCheck, g) }
 			shareSteps := slices.DeleteFunc(slices.Clone(steps), notInShare)
 			if err := s.requireSteps(m, &entry, shareSteps, method, reading); err != nil {
 				return err
@@ -247,7 +247,7 @@ func (s *search) requireSteps(
 
 	for _, g := range steps {
 		alreadyRequired := g.runsOnCopy && m.Ambiguity != nil && slices.Contains(m.Ambiguity.Routes, servingEntry.Route)
-		if alreadyRequired || m.Route.Enforces(g) || s.avoidingGainsNothing(m, servingEntry, g) {
+		if alreadyRequired || m.Route.Enforces(g) || s.isHarmlessToSkip(m, servingEntry, g) {
 			continue
 		}
 
@@ -284,8 +284,8 @@ func (s *search) missingStepError(m *Match, other *Route, g Guard, method, readi
 // checkSpellings repeats a lookup for each spelling of the path that a route's condition names: with another letter
 // case or trailing slash. Only the conditions see these spellings; checkLooseMatches covers the patterns.
 func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusError {
-	defer func(reading string) { s.reading = reading }(s.reading)
-	spellings := []string{cmp.Or(s.reading, s.request.URL.Path)}
+	defer func(reading string) { s.pathOverride = reading }(s.pathOverride)
+	spellings := []string{cmp.Or(s.pathOverride, s.request.URL.Path)}
 	for _, cond := range s.pathConditions {
 		for _, spelling := range cond.spellings(spellings[0]) {
 			if len(spellings) <= maxSpellings && !slices.Contains(spellings, spelling) {
@@ -294,13 +294,13 @@ func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusEr
 		}
 	}
 
-	if len(spellings) > maxSpellings && s.hasOtherGuards(m.Route) {
+	if len(spellings) > maxSpellings && s.hasGuardMissingFrom(m.Route) {
 		return ambiguousPath("upstreams may read %q in too many ways", m.Path)
 	}
 
 	// The first spelling is the one that has been checked. The loop assigns to the field, which conditions read.
-	for _, s.reading = range spellings[1:] {
-		if err := s.requireMissingSteps(m, s.lookup(method, path), method, s.reading); err != nil {
+	for _, s.pathOverride = range spellings[1:] {
+		if err := s.requireMissingSteps(m, s.lookup(method, path), method, s.pathOverride); err != nil {
 			return err
 		}
 	}
@@ -312,7 +312,7 @@ func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusEr
 // follow a lookup of the same path, because it takes the case-folded path from s.
 func (s *search) checkLooseMatches(m *Match, servingEntry *Entry, method, path string) (err *httpmsg.StatusError) {
 	visit := func(entry *Entry) {
-		if err != nil || !lacksGuard(m.Route, entry.Route) {
+		if err != nil || !lacksGuardOf(m.Route, entry.Route) {
 			return
 		}
 		isWider := servingEntry != nil && compareSpecificity(entry, servingEntry) > 0
@@ -326,7 +326,7 @@ func (s *search) checkLooseMatches(m *Match, servingEntry *Entry, method, path s
 		// No copy is needed: nothing reads the values that this match captures from the buffer.
 		folded := unsafe.String(unsafe.SliceData(s.folded), len(s.folded))
 		// Skip an entry that does not match even loosely, or that matches exactly and so was considered by the lookup.
-		if !s.matches(entry.folded(), folded) || s.matches(entry.matcher, path) || !s.mayHold(entry, method, path) {
+		if !s.matchAndCapture(entry.foldedPattern(), folded) || s.matchAndCapture(entry.matcher, path) || !s.conditionMayHold(entry, method, path) {
 			return
 		}
 
@@ -338,8 +338,8 @@ func (s *search) checkLooseMatches(m *Match, servingEntry *Entry, method, path s
 		}
 	}
 
-	for tree := range s.trees(s.host) {
-		tree.Visit(s.folded, visit)
+	for tree := range s.treesForHost(s.host) {
+		tree.VisitCandidates(s.folded, visit)
 	}
 
 	// Visit again with the trailing slash toggled.
@@ -348,8 +348,8 @@ func (s *search) checkLooseMatches(m *Match, servingEntry *Entry, method, path s
 	} else {
 		s.folded = append(s.folded, '/')
 	}
-	for tree := range s.trees(s.host) {
-		tree.Visit(s.folded, visit)
+	for tree := range s.treesForHost(s.host) {
+		tree.VisitCandidates(s.folded, visit)
 	}
 	return err
 }
@@ -361,27 +361,27 @@ func areTwins(a, b *Entry) bool {
 	loose := func(entry *Entry) resource.Pattern {
 		return resource.ParsePattern(strings.ToLower(strings.TrimSuffix(entry.Pattern().Text, "/")))
 	}
-	return !a.matcher.Wildcard() && !b.matcher.Wildcard() && loose(a).Equivalent(loose(b))
+	return !a.matcher.EndsWithWildcard() && !b.matcher.EndsWithWildcard() && loose(a).Equivalent(loose(b))
 }
 
-// mayHold reports whether the condition of an entry can hold for some spelling of a path that its pattern does not
-// match.
-func (s *search) mayHold(entry *Entry, method, path string) bool {
+// conditionMayHold reports whether the condition of an entry can hold for some spelling of a path that its pattern does
+// not match.
+func (s *search) conditionMayHold(entry *Entry, method, path string) bool {
 	when := entry.Route.condition
-	if when == nil || when.path != nil {
+	if when == nil || when.pathCondition != nil {
 		return true
 	}
 	holds, err := s.holds(entry, method, path)
-	return holds || err != nil || (method == http.MethodHead && s.mayHold(entry, http.MethodGet, path))
+	return holds || err != nil || (method == http.MethodHead && s.conditionMayHold(entry, http.MethodGet, path))
 }
 
-// lacksGuard reports whether other can reject a request with a step that route lacks.
-func lacksGuard(route, other *Route) bool {
-	return route != other && slices.ContainsFunc(other.checks, func(g Guard) bool { return !route.Enforces(g) })
+// lacksGuardOf reports whether other can reject a request with a step that route lacks.
+func lacksGuardOf(route, other *Route) bool {
+	return route != other && slices.ContainsFunc(other.guardsToCheck, func(g Guard) bool { return !route.Enforces(g) })
 }
 
-// hasOtherGuards reports whether any route has a guard that route lacks.
-func (rt *Router) hasOtherGuards(route *Route) bool {
+// hasGuardMissingFrom reports whether any route has a guard that route lacks.
+func (rt *Router) hasGuardMissingFrom(route *Route) bool {
 	for g := range rt.guards {
 		if !route.Enforces(g) {
 			return true
@@ -393,22 +393,22 @@ func (rt *Router) hasOtherGuards(route *Route) bool {
 // mayHaveOtherReadings reports whether the path may have other readings. With stripPath, the pattern /a* turns /ab into
 // the segment /b.
 func (m *Match) mayHaveOtherReadings() bool {
-	if urlpath.Ambiguous(m.Path) {
+	if urlpath.HasAmbiguousSegments(m.Path) {
 		return true
 	}
-	partlyStripped := m.stripped > 0 && int(m.stripped) < len(m.Path)
-	return partlyStripped && m.Path[m.stripped-1] != '/' && m.Path[m.stripped] != '/'
+	partlyStripped := m.strippedLength > 0 && int(m.strippedLength) < len(m.Path)
+	return partlyStripped && m.Path[m.strippedLength-1] != '/' && m.Path[m.strippedLength] != '/'
 }
 
 // readings returns the escaped request paths that an upstream may confuse with this one. The error is a 400 for a path
 // whose readings cannot be listed.
 func (m *Match) readings() ([]string, *httpmsg.StatusError) {
 	readings, complete := urlpath.Readings(m.Path, m.strict)
-	if complete && m.stripped > 0 { // the upstream sees only the rest, and resolves it against its own root
+	if complete && m.strippedLength > 0 { // the upstream sees only the rest, and resolves it against its own root
 		var forwarded []string
 		forwarded, complete = urlpath.Readings(m.rest, m.strict)
 		for _, rest := range forwarded {
-			readings = append(readings, strings.TrimSuffix(m.Path[:m.stripped], "/")+rest)
+			readings = append(readings, strings.TrimSuffix(m.Path[:m.strippedLength], "/")+rest)
 		}
 	}
 

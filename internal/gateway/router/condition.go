@@ -31,9 +31,9 @@ type Reading struct {
 
 // condition describes what the field when of a route reads.
 type condition struct {
-	path         *pathCondition // nil if it does not read the path
-	readsParams  bool
-	readsHeaders bool // a CORS preflight lacks the request's headers
+	pathCondition *pathCondition // nil if it does not read the path
+	readsParams   bool
+	readsHeaders  bool // a CORS preflight lacks the request's headers
 }
 
 func newCondition(source string) *condition {
@@ -45,7 +45,7 @@ func newCondition(source string) *condition {
 	// must not count as a header here: {vars.zone} == 'office' would let everyone's preflights through.
 	c := &condition{readsParams: reads.Params != nil, readsHeaders: reads.IsKnownToRead(policyinfo.Headers)}
 	if reads.MayRead(policyinfo.Path) {
-		c.path = newPathCondition(Guard{When: source})
+		c.pathCondition = newPathCondition(Guard{When: source})
 	}
 	return c
 }

@@ -9,26 +9,26 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// ErrDirectory redirects a request for /x to /x/. That reaches no upstream, so it avoids no guard. It is temporary,
-// because browsers would remember a permanent redirect after the routes have changed.
-var ErrDirectory = httpmsg.Errorf(http.StatusFound, "the path is redirected to its directory, with a trailing slash")
+// ErrRedirectToDirectory redirects a request for /x to /x/. That reaches no upstream, so it avoids no guard. It is
+// temporary, because browsers would remember a permanent redirect after the routes have changed.
+var ErrRedirectToDirectory = httpmsg.Errorf(http.StatusFound, "the path is redirected to its directory, with a trailing slash")
 
 // directoryRoute returns the route whose pattern /x/* would serve a GET for /x if that had a slash, or nil.
 func (s *search) directoryRoute(m *Match, method, path string) *Route {
 	isRead := method == http.MethodGet || method == http.MethodHead
-	if !isRead || strings.HasSuffix(path, "/") || urlpath.Ambiguous(m.Path) {
+	if !isRead || strings.HasSuffix(path, "/") || urlpath.HasAmbiguousSegments(m.Path) {
 		return nil
 	}
 
 	// A condition that fails for the other path must not fail this request.
 	defer func(err *httpmsg.StatusError) { s.err = err }(s.err)
-	s.reading = path + "/"
+	s.pathOverride = path + "/"
 	s.nth = 0
-	entry := s.lookup(method, s.reading)
-	if entry == nil || !entry.matcher.Wildcard() || !s.matches(entry.matcher, s.reading) {
+	entry := s.lookup(method, s.pathOverride)
+	if entry == nil || !entry.matcher.EndsWithWildcard() || !s.matchAndCapture(entry.matcher, s.pathOverride) {
 		return nil
 	}
-	if rest := s.values[len(s.values)-1]; rest != "" && rest != "/" { // the wildcard must match nothing more
+	if rest := s.capturedValues[len(s.capturedValues)-1]; rest != "" && rest != "/" { // the wildcard must match nothing more
 		return nil
 	}
 	return entry.Route
@@ -39,7 +39,7 @@ func (s *search) directoryRoute(m *Match, method, path string) *Route {
 // resolve the links of an application under forwardPrefix against the wrong directory.
 func (s *search) checkAmbiguityOrRedirect(m *Match, entry *Entry, method, path string) *httpmsg.StatusError {
 	err := s.checkAmbiguity(m, entry, method, path)
-	ambiguous := s.strict && (err != nil || m.Ambiguity != nil)
+	ambiguous := s.strictPaths && (err != nil || m.Ambiguity != nil)
 	atBarePrefix := m.Route.Resource.ForwardPrefix && m.StrippedPrefix() == m.Path && isNavigation(s.request)
 	if !ambiguous && !atBarePrefix {
 		return err
@@ -50,18 +50,18 @@ func (s *search) checkAmbiguityOrRedirect(m *Match, entry *Entry, method, path s
 		return err
 	}
 	if atBarePrefix && dir.Resource.ForwardPrefix && sameApplication(m.Route, dir) {
-		return ErrDirectory
+		return ErrRedirectToDirectory
 	}
-	if !ambiguous || !lacksGuard(m.Route, dir) {
+	if !ambiguous || !lacksGuardOf(m.Route, dir) {
 		return err
 	}
 
 	if err != nil {
-		return ErrDirectory // instead of the rejection
+		return ErrRedirectToDirectory // instead of the rejection
 	}
 	// The request first has to pass the steps of the other routes. A client that does is served at /x, and any other is
 	// redirected.
-	m.Ambiguity.Err = ErrDirectory
+	m.Ambiguity.Err = ErrRedirectToDirectory
 	return nil
 }
 

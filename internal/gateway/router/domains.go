@@ -35,14 +35,14 @@ func ParseDomain(res *resource.Domain) *Domain {
 // Domains finds the domain that matches a host, among either the domains without ports or those of one port. It is
 // immutable.
 type Domains struct {
-	Ranked []*Domain // the best first
-	index  *hosts.Index
-	Owners map[string]bool // those that have a domain in Ranked
+	Ranked                []*Domain // the best first
+	index                 *hosts.Index
+	NamespacesWithDomains map[string]bool // those that have a domain in Ranked
 
 	// Only the result of [NewDomains] has these.
-	Ported     []*Domain        // the domains with ports
-	PortOwners map[string]bool  // those that have a domain with ports
-	Ports      map[int]*Domains // the same domains, by port
+	WithPorts           []*Domain        // the domains with ports
+	NamespacesWithPorts map[string]bool  // those that have a domain with ports
+	Ports               map[int]*Domains // the same domains, by port
 }
 
 // NewDomains ranks the domains without ports, and those of each port. The error lists the domains whose patterns cannot
@@ -67,8 +67,8 @@ func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
 	slices.SortFunc(withPorts, func(a, b *Domain) int { return CompareDomains(a.Resource, b.Resource) })
 	d := RankDomains(byPort[0])
 	delete(byPort, 0)
-	d.Ported = withPorts
-	d.PortOwners = portOwners
+	d.WithPorts = withPorts
+	d.NamespacesWithPorts = portOwners
 	d.Ports = map[int]*Domains{}
 	for port, listed := range byPort {
 		d.Ports[port] = RankDomains(listed)
@@ -102,12 +102,12 @@ func LocalPort(addr net.Addr) int {
 // RankDomains indexes the domains of one port, or those without ports, in their order of precedence. It sorts the
 // slice, and keeps it.
 func RankDomains(all []*Domain) *Domains {
-	d := &Domains{Ranked: all, Owners: map[string]bool{}}
+	d := &Domains{Ranked: all, NamespacesWithDomains: map[string]bool{}}
 	slices.SortFunc(d.Ranked, func(a, b *Domain) int { return CompareDomains(a.Resource, b.Resource) })
 
 	var patterns []hosts.Ranked
 	for rank, domain := range d.Ranked {
-		d.Owners[domain.Resource.Namespace] = true
+		d.NamespacesWithDomains[domain.Resource.Namespace] = true
 		for _, p := range domain.Patterns {
 			patterns = append(patterns, hosts.Ranked{HostPattern: p, Rank: rank})
 		}
@@ -127,7 +127,7 @@ func (d *Domains) Find(host string) *Domain {
 // All yields the resources, with or without ports.
 func (d *Domains) All() iter.Seq[*resource.Domain] {
 	return func(yield func(*resource.Domain) bool) {
-		for _, domain := range slices.Concat(d.Ranked, d.Ported) {
+		for _, domain := range slices.Concat(d.Ranked, d.WithPorts) {
 			if !yield(domain.Resource) {
 				return
 			}

@@ -15,7 +15,7 @@ import (
 // SetLiteralPaths records that the route's service has literalPaths.
 func (route *Route) SetLiteralPaths() {
 	route.LiteralPaths = true
-	route.keepsDots = !slices.ContainsFunc(route.Steps, needsResolvedDots)
+	route.keepsDotSegments = !slices.ContainsFunc(route.Steps, needsResolvedDots)
 }
 
 // resolveDots resolves the dot segments of m.Path and of the request, unless the upstream is to get them as sent. It
@@ -25,17 +25,17 @@ func (s *search) resolveDots(m *Match, entry *Entry, method, sent string) (path 
 	resolved := urlpath.Clean(m.Path)
 	path = urlpath.Normalize(resolved)
 	// Find the entry that would serve the resolved path, and let the conditions of routes see that path meanwhile.
-	s.reading = urlpath.DecodeNormal(path)
+	s.pathOverride = urlpath.DecodeNormal(path)
 	servingEntry := s.lookup(method, path)
-	s.reading = ""
+	s.pathOverride = ""
 
 	// The dots must be resolved if the resolved path has other guards, or if a condition has looked at the path.
 	guardedElsewhere := entry.Route.escapesPublicPart(servingEntry) ||
-		(servingEntry != nil && lacksGuard(entry.Route, servingEntry.Route))
-	dotsMatter := guardedElsewhere || s.testedPath
+		(servingEntry != nil && lacksGuardOf(entry.Route, servingEntry.Route))
+	dotsMatter := guardedElsewhere || s.conditionTestedPath
 	switch {
-	case entry.Route.keepsDots && !dotsMatter:
-		m.Dots = true
+	case entry.Route.keepsDotSegments && !dotsMatter:
+		m.HasDotSegments = true
 		s.lookup(method, sent) // checkAmbiguity continues from the last lookup
 		return sent, nil
 	case servingEntry != entry:
@@ -43,7 +43,7 @@ func (s *search) resolveDots(m *Match, entry *Entry, method, sent string) (path 
 	}
 
 	m.Path = resolved
-	urlpath.Set(s.request.URL, resolved) // scripts decide by the path that the upstream gets
+	urlpath.SetEscaped(s.request.URL, resolved) // scripts decide by the path that the upstream gets
 	return path, nil
 }
 
@@ -59,7 +59,7 @@ func needsResolvedDots(step resource.Step) bool {
 		return true
 	case traits.NeverRejects && traits.IdentityHeaders == nil:
 		return false
-	case when.Reads(step.When).MayRead(policyinfo.Path), traits.Reads.IsKnownToRead(policyinfo.Path):
+	case when.Reads(step.When).MayRead(policyinfo.Path), traits.PlaceholderReads.IsKnownToRead(policyinfo.Path):
 		return true
 	case step.Policy == "caddy":
 		return matcherToken.Match(step.Options)

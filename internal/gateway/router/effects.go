@@ -19,15 +19,15 @@ type Effects struct {
 	ProxiesElsewhere func(*Route) bool
 }
 
-// avoidingGainsNothing reports whether a request, whose match is m, is known to gain nothing by avoiding guard, a step
+// isHarmlessToSkip reports whether a request, whose match is m, is known to gain nothing by avoiding guard, a step
 // of servingEntry. That entry would serve another reading of the request: another way in which an upstream may
 // interpret it. Only modules can be known to be harmless.
-func (s *search) avoidingGainsNothing(m *Match, servingEntry *Entry, guard Guard) bool {
-	if guard.Module == "" || servingEntry.Route.Modules == nil || s.request == nil {
+func (s *search) isHarmlessToSkip(m *Match, servingEntry *Entry, guard Guard) bool {
+	if guard.Module == "" || servingEntry.Route.ModuleEffects == nil || s.request == nil {
 		return false
 	}
 
-	effects := servingEntry.Route.Modules()[guard.Module]
+	effects := servingEntry.Route.ModuleEffects()[guard.Module]
 	if effects.OnlyResponds {
 		// The module sends nothing upstream. If its pattern also matches the request as sent, it is a catch-all around
 		// the request's route, and protects nothing. A narrower route, however, may be there to block a path.
@@ -36,7 +36,7 @@ func (s *search) avoidingGainsNothing(m *Match, servingEntry *Entry, guard Guard
 
 	// The module's route proxies to other addresses. Those can still lead to the same process, so that counts only if
 	// the operator has also declared that route public, while the request's own route is guarded.
-	declaredOpen := m.Route.Guarded && servingEntry.Route.Resource.Public && !servingEntry.Route.declaresGuard(guard.Module)
+	declaredOpen := m.Route.AlwaysRunsGuard && servingEntry.Route.Resource.Public && !servingEntry.Route.declaresGuard(guard.Module)
 	isSeparate := declaredOpen && effects.ProxiesElsewhere != nil && effects.ProxiesElsewhere(m.Route)
 	if isSeparate && s.matchesAsSent(servingEntry, m) {
 		return true
@@ -58,6 +58,6 @@ func (route *Route) declaresGuard(module string) bool {
 // matchesAsSent reports whether an entry without a condition matches the request as it was sent, so that the matched
 // route has won only by precedence.
 func (s *search) matchesAsSent(entry *Entry, m *Match) bool {
-	matches := entry.serves(s.request.Method) && s.matches(entry.matcher, urlpath.Normalize(m.Path))
+	matches := entry.serves(s.request.Method) && s.matchAndCapture(entry.matcher, urlpath.Normalize(m.Path))
 	return matches && entry.Route.condition == nil
 }

@@ -12,11 +12,11 @@ import (
 
 // Entry is a pattern of a route on one of its hosts.
 type Entry struct {
-	Route   *Route
-	Host    HostKey
-	Index   int // in the paths of the route
-	matcher *pathtree.Pattern
-	folded  func() *pathtree.Pattern // only for routes with guards; compiled on first use
+	Route         *Route
+	Host          HostKey
+	Index         int // in the paths of the route
+	matcher       *pathtree.Pattern
+	foldedPattern func() *pathtree.Pattern // only for routes with guards; compiled on first use
 }
 
 // Pattern returns the parsed pattern of the entry.
@@ -26,7 +26,7 @@ func (e *Entry) Pattern() *resource.Pattern { return &e.Route.Patterns[e.Index] 
 const anyMethod = ""
 
 func (e *Entry) serves(method string) bool {
-	return method == anyMethod || e.Route.Resource.Answers(method)
+	return method == anyMethod || e.Route.Resource.MatchesMethod(method)
 }
 
 // compareSpecificity orders entries that match the same request by host, then by pattern.
@@ -80,8 +80,8 @@ func compareBools(a, b bool) int {
 	return 1
 }
 
-// unusualMethods returns the methods that a route names besides the standard ones.
-func unusualMethods(route *resource.Route) (methods []string) {
+// nonstandardMethods returns the methods that a route names besides the standard ones.
+func nonstandardMethods(route *resource.Route) (methods []string) {
 	for _, m := range route.Methods {
 		if m != "*" && !slices.Contains(resource.Methods, m) {
 			methods = append(methods, m)
@@ -94,7 +94,7 @@ func unusualMethods(route *resource.Route) (methods []string) {
 func namedMethods[R routable](routes map[string]R) []string {
 	found := map[string]bool{}
 	for _, route := range routes {
-		for _, m := range unusualMethods(route.self().Resource) {
+		for _, m := range nonstandardMethods(route.routerRoute().Resource) {
 			found[m] = true
 		}
 	}
@@ -108,7 +108,7 @@ func findClashes[R routable](routes map[string]R) []string {
 	anyNormalized := false
 	for _, route := range routes {
 		anyNormalized = anyNormalized ||
-			slices.ContainsFunc(route.self().Patterns, func(pattern resource.Pattern) bool { return pattern.Respelled })
+			slices.ContainsFunc(route.routerRoute().Patterns, func(pattern resource.Pattern) bool { return pattern.Respelled })
 	}
 	if !anyNormalized {
 		return nil
@@ -117,7 +117,7 @@ func findClashes[R routable](routes map[string]R) []string {
 	// A claim is a combination of host, method, pattern and condition. Equal tokens mean that two claims collide.
 	routesByClaim := map[string][]string{}
 	for name, route := range routes {
-		for _, claim := range route.self().Resource.Claims() {
+		for _, claim := range route.routerRoute().Resource.Claims() {
 			if !slices.Contains(routesByClaim[claim.Token], name) {
 				routesByClaim[claim.Token] = append(routesByClaim[claim.Token], name)
 			}

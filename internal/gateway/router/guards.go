@@ -12,15 +12,15 @@ import (
 
 // Guard is a step that can reject a request. Within a namespace, equal guards admit the same clients.
 type Guard struct {
-	Policy  string // empty for a module
-	Module  string // empty for a policy
-	Options string // compact JSON; empty for the entry module of a route
-	When    string // empty if the step always runs
-	header  string // set alone: an identity header that clients cannot forge; only in Route.Protections
-	Known   bool   // false for modules and caddy steps, which may admit everyone
+	Policy     string // empty for a module
+	Module     string // empty for a policy
+	Options    string // compact JSON; empty for the entry module of a route
+	When       string // empty if the step always runs
+	header     string // set alone: an identity header that clients cannot forge; only in Route.Protections
+	IsDefinite bool   // false for modules and caddy steps, which may admit everyone
 
 	counters   resource.Key // the resource that lists a limit, unless its counters are shared
-	runsOnCopy bool         // see [policyinfo.Traits.RunsOnCopy]
+	runsOnCopy bool         // see [policyinfo.Traits.CanRunOnCopy]
 }
 
 // String names the guard in messages.
@@ -37,42 +37,42 @@ func (g Guard) String() string {
 // Header returns the identity header that an element of [Route.Protections] stands for, or "".
 func (g Guard) Header() string { return g.header }
 
-// setGuards classifies the steps of a route that can reject requests, and sets the flags that follow from its steps.
-// owners has the resource that lists each step, and may be nil. It builds four lists, each of which extends the one
-// before:
+// classifyGuards classifies the steps of a route that can reject requests, and sets the flags that follow from its
+// steps. owners has the resource that lists each step, and may be nil. It builds four lists, each of which extends the
+// one before:
 //
 //   - Guards: the steps that decide who gets in, or might.
 //   - Protections adds the identity headers. Optional authentication rejects no guest, but a path around it would let a
 //     client forge these headers.
 //   - accessChecks adds the 403 of denyByDefault.
 //   - The full list adds the other steps that can reject a request, such as rate limits.
-func (route *Route) setGuards(owners []resource.Key) {
+func (route *Route) classifyGuards(owners []resource.Key) {
 	var guards, headerGuards, defaultDeny, otherChecks []Guard
 	hasParams := slices.ContainsFunc(route.Resource.Paths, func(path string) bool {
 		return strings.Contains(path, "{")
 	})
 	for i, step := range route.Steps {
 		traits := step.Traits()
-		route.preflights = route.preflights || (traits.Preflights && step.When == "")
-		route.Guarded = route.Guarded || (traits.Admits && CoversAllRequests(route.Steps, i))
+		route.answersPreflights = route.answersPreflights || (traits.AnswersPreflights && step.When == "")
+		route.AlwaysRunsGuard = route.AlwaysRunsGuard || (traits.AdmitsAsGuard && CoversAllRequests(route.Steps, i))
 		if traits.RewritesPath {
 			// RewriteKey only has to be equal for routes that rewrite paths in the same way.
 			route.RewriteKey += string(step.Options) + step.When
 		}
 		for _, name := range traits.IdentityHeaders {
 			header := http.CanonicalHeaderKey(name)
-			headerGuards = append(headerGuards, Guard{header: header, runsOnCopy: traits.RunsOnCopy})
+			headerGuards = append(headerGuards, Guard{header: header, runsOnCopy: traits.CanRunOnCopy})
 		}
 
 		g := guardOf(step)
-		g.Known = traits.Guard != policyinfo.UnknownGuard
-		g.runsOnCopy = traits.RunsOnCopy
+		g.IsDefinite = traits.Guard != policyinfo.UnknownGuard
+		g.runsOnCopy = traits.CanRunOnCopy
 		// A step that reads path parameters cannot check a copy of another route's request, which lacks their values.
-		if hasParams && traits.Reads.Params != nil {
+		if hasParams && traits.PlaceholderReads.Params != nil {
 			g.runsOnCopy = false
-			route.judgesParams = route.judgesParams || !traits.NeverRejects
+			route.rejectsByPathParams = route.rejectsByPathParams || !traits.NeverRejects
 		}
-		if traits.OwnCounters && owners != nil {
+		if traits.HasOwnCounters && owners != nil {
 			g.counters = owners[i]
 		}
 		route.stepGuards = append(route.stepGuards, g)
@@ -100,15 +100,15 @@ func (route *Route) setGuards(owners []resource.Key) {
 		guards = append(guards, Guard{Module: last.Module, Options: string(last.Options)})
 	}
 	// The 403 of denyByDefault counts as a guard. The route's name makes it differ from that of every other route.
-	if route.NeedsGuard() && !route.Guarded {
+	if route.NeedsGuard() && !route.AlwaysRunsGuard {
 		defaultDeny = []Guard{{Policy: "a guard (denyByDefault)", Options: route.Resource.Name}}
 	}
 
 	// The shorter lists are prefixes of the full one.
-	route.checks = slices.Concat(guards, headerGuards, defaultDeny, otherChecks)
-	route.accessChecks = route.checks[:len(route.checks)-len(otherChecks)]
-	route.Protections = slices.Clip(route.checks[:len(guards)+len(headerGuards)])
-	route.Guards = slices.Clip(route.checks[:len(guards)])
+	route.guardsToCheck = slices.Concat(guards, headerGuards, defaultDeny, otherChecks)
+	route.accessChecks = route.guardsToCheck[:len(route.guardsToCheck)-len(otherChecks)]
+	route.Protections = slices.Clip(route.guardsToCheck[:len(guards)+len(headerGuards)])
+	route.Guards = slices.Clip(route.guardsToCheck[:len(guards)])
 }
 
 // CoversAllRequests reports whether every request has met a guard once it is past the i-th step, which must be a guard.
@@ -116,7 +116,7 @@ func (route *Route) setGuards(owners []resource.Key) {
 // key".
 func CoversAllRequests(steps []resource.Step, i int) bool {
 	return steps[i].When == "" || slices.ContainsFunc(steps[:i], func(earlier resource.Step) bool {
-		return when.AreComplementary(earlier.When, steps[i].When) && earlier.Traits().Admits
+		return when.AreComplementary(earlier.When, steps[i].When) && earlier.Traits().AdmitsAsGuard
 	})
 }
 
@@ -129,7 +129,7 @@ func (route *Route) NeedsGuard() bool { return route.denyByDefault && !route.Res
 
 // RespondsToPreflight reports whether r is a CORS preflight request, to which a step of the route responds.
 func (route *Route) RespondsToPreflight(r *http.Request) bool {
-	return route.preflights && IsPreflight(r)
+	return route.answersPreflights && IsPreflight(r)
 }
 
 // HasStepOf reports whether the route has the step of other with the given index, with the same condition or without
@@ -143,7 +143,7 @@ func (route *Route) Enforces(g Guard) bool {
 	if route.Shares != nil { // a split enforces only what each of its shares does
 		return !slices.ContainsFunc(route.Shares, func(share *Route) bool { return !share.Enforces(g) })
 	}
-	return slices.ContainsFunc(route.checks, func(own Guard) bool {
+	return slices.ContainsFunc(route.guardsToCheck, func(own Guard) bool {
 		return own.Policy == g.Policy && own.Module == g.Module && own.header == g.header && own.Options == g.Options &&
 			own.counters == g.counters && (own.When == "" || own.When == g.When)
 	})

@@ -11,12 +11,12 @@ type HostKey string
 // AnyHost is the key of routes without hosts.
 const AnyHost HostKey = ""
 
-// Exact reports whether k is a single host name, and not a wildcard or [AnyHost].
-func (k HostKey) Exact() bool { return k != AnyHost && k[0] != '.' }
+// IsExact reports whether k is a single host name, and not a wildcard or [AnyHost].
+func (k HostKey) IsExact() bool { return k != AnyHost && k[0] != '.' }
 
 // Covers reports whether k matches every host that other matches.
 func (k HostKey) Covers(other HostKey) bool {
-	return k == other || (!k.Exact() && strings.HasSuffix(string(other), string(k)))
+	return k == other || (!k.IsExact() && strings.HasSuffix(string(other), string(k)))
 }
 
 // Compare orders keys that match the same host by precedence. A name is longer than the wildcards that match it.
@@ -24,7 +24,7 @@ func (k HostKey) Compare(other HostKey) int { return len(other) - len(k) }
 
 // String returns the key as a route writes it, or "" for any host.
 func (k HostKey) String() string {
-	if k == AnyHost || k.Exact() {
+	if k == AnyHost || k.IsExact() {
 		return string(k)
 	}
 	return "*" + string(k)

@@ -22,14 +22,14 @@ type Match struct {
 	// a 404, for when the request falls through to another handler.
 	Ambiguity *Ambiguity
 
-	rest      string // what the wildcard matched, in the form of Path
-	rewritten string // the result of the route's rewrite, escaped
-	stripped  int32  // length of the prefix of Path that stripPath or rewrite replaces before a wildcard
-	wildcard  bool
-	strict    bool // strictPaths of the namespace
+	rest           string // what the wildcard matched, in the form of Path
+	rewritten      string // the result of the route's rewrite, escaped
+	strippedLength int32  // length of the prefix of Path that stripPath or rewrite replaces before a wildcard
+	wildcard       bool
+	strict         bool // strictPaths of the namespace
 
-	// Dots reports that Path has dot segments, which only literalPaths allows.
-	Dots bool
+	// HasDotSegments reports that Path has dot segments, which only literalPaths allows.
+	HasDotSegments bool
 }
 
 // UpstreamPath returns the escaped path after stripPath or rewrite. slash reports that a lone slash must be kept, as
@@ -41,7 +41,7 @@ func (m *Match) UpstreamPath() (path string, slash bool) {
 	case !m.Route.Resource.StripPath:
 		return m.Path, false
 	case m.wildcard:
-		return m.rest, m.Path[m.stripped:] == "/"
+		return m.rest, m.Path[m.strippedLength:] == "/"
 	}
 	return "", false
 }
@@ -49,13 +49,13 @@ func (m *Match) UpstreamPath() (path string, slash bool) {
 // StrippedPrefix returns the start of Path that stripPath removes.
 func (m *Match) StrippedPrefix() string {
 	if m.wildcard {
-		return m.Path[:m.stripped]
+		return m.Path[:m.strippedLength]
 	}
 	return m.Path
 }
 
 // Match finds the route of a request. The error is an *httpmsg.StatusError: 404, 405, that of a condition, or 400 if
-// the path is ambiguous or its dot segments lead out of the pattern. It can also be [ErrDirectory].
+// the path is ambiguous or its dot segments lead out of the pattern. It can also be [ErrRedirectToDirectory].
 func (rt *Router) Match(r *http.Request, conditions Evaluator) (Match, error) {
 	path := urlpath.NormalOf(r.URL)
 	if path == "" || path[0] != '/' {
@@ -87,10 +87,10 @@ func (s *search) match(method, path string) (Match, error) {
 		return referenced, nil
 	}
 
-	if s.preflight && entry.Route.Resource.AnyMethod() {
+	if s.isPreflight && entry.Route.Resource.AnyMethod() {
 		// A route for all methods must not take the preflight of a request that another route will serve.
 		referenced := s.referencedMatch(path)
-		if referenced.Route != nil && referenced.Route != entry.Route && referenced.Route.preflights {
+		if referenced.Route != nil && referenced.Route != entry.Route && referenced.Route.answersPreflights {
 			referenced.Rejection = httpmsg.Errorf(http.StatusMethodNotAllowed, "no route for %s %s", method, path)
 			return referenced, nil
 		}
@@ -99,8 +99,8 @@ func (s *search) match(method, path string) (Match, error) {
 		s.lookup(method, path)
 	}
 
-	m := Match{Route: entry.Route, Path: escaped, wildcard: entry.matcher.Wildcard(), strict: s.strict}
-	if urlpath.HasDots(escaped) {
+	m := Match{Route: entry.Route, Path: escaped, wildcard: entry.matcher.EndsWithWildcard(), strict: s.strictPaths}
+	if urlpath.HasDotSegments(escaped) {
 		var err error
 		if path, err = s.resolveDots(&m, entry, method, path); err != nil {
 			return Match{}, err
@@ -119,20 +119,20 @@ func (s *search) match(method, path string) (Match, error) {
 // capture keeps the values of the wildcard and the parameters, if the route uses them.
 func (m *Match) capture(s *search, entry *Entry, path string) error {
 	strips := m.wildcard && m.Route.Resource.StripPath
-	if !strips && !m.Route.NeedsParams && m.Route.template == nil {
+	if !strips && !m.Route.NeedsParams && m.Route.rewriteTemplate == nil {
 		return nil
 	}
 
-	s.matches(entry.matcher, path) // fills s.values
+	s.matchAndCapture(entry.matcher, path) // fills s.values
 	if strips {
-		wildcardValue := urlpath.DecodeNormal(s.values[len(s.values)-1]) // the wildcard is the last value
+		wildcardValue := urlpath.DecodeNormal(s.capturedValues[len(s.capturedValues)-1]) // the wildcard is the last value
 		m.setStrippedRest(urlpath.EscapedSuffix(m.Path, len(wildcardValue)))
 	}
 	if m.Route.NeedsParams {
-		m.Params = paramsOf(entry.matcher, s.values)
+		m.Params = paramsOf(entry.matcher, s.capturedValues)
 	}
-	if m.Route.template != nil {
-		return m.rewrite(entry.matcher, path, s.values)
+	if m.Route.rewriteTemplate != nil {
+		return m.rewrite(entry.matcher, path, s.capturedValues)
 	}
 	return nil
 }
@@ -163,8 +163,8 @@ func (s *search) referencedMatch(path string) (m Match) {
 	if entry := s.lookup(method, path); entry != nil && len(entry.Route.Steps) > 0 {
 		m.Route = entry.Route
 		if entry.Route.NeedsParams {
-			s.matches(entry.matcher, path) // fills s.values
-			m.Params = paramsOf(entry.matcher, s.values)
+			s.matchAndCapture(entry.matcher, path) // fills s.values
+			m.Params = paramsOf(entry.matcher, s.capturedValues)
 		}
 	}
 	return m

@@ -19,9 +19,9 @@ func (pr *ParamReader) Param(m Match, name string) string {
 	return value
 }
 
-// ParamIn is Param for another reading of the path: a normal path that an upstream may take it for. If the route does
-// not match that, the value is the request's.
-func (pr *ParamReader) ParamIn(m Match, reading, name string) string {
+// ParamInReading is Param for another reading of the path: a normal path that an upstream may take it for. If the route
+// does not match that, the value is the request's.
+func (pr *ParamReader) ParamInReading(m Match, reading, name string) string {
 	if value, ok := pr.find(m.Route, reading, name); ok {
 		return value
 	}
@@ -35,8 +35,8 @@ func (pr *ParamReader) find(route *Route, path, name string) (value string, matc
 		return "", false
 	}
 
-	s := searches.Get().(*search) // only for its buffer of captured values
-	defer searches.Put(s)
+	s := searchPool.Get().(*search) // only for its buffer of captured values
+	defer searchPool.Put(s)
 
 	var best *pathtree.Pattern
 	for _, source := range route.Resource.Paths {
@@ -46,12 +46,12 @@ func (pr *ParamReader) find(route *Route, path, name string) (value string, matc
 		}
 
 		pattern := stored.(*pathtree.Pattern)
-		if !s.matches(pattern, path) || (best != nil && pathtree.Compare(pattern, best) >= 0) {
+		if !s.matchAndCapture(pattern, path) || (best != nil && pathtree.Compare(pattern, best) >= 0) {
 			continue
 		}
 		best = pattern
 		value = ""
-		for i, found := range s.values {
+		for i, found := range s.capturedValues {
 			if pattern.Name(i) == name {
 				value = urlpath.DecodeNormal(found)
 			}

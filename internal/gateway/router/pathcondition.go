@@ -25,7 +25,7 @@ func (m Match) CheckSkippedStep(step int, u *url.URL, holds func(*url.URL) bool)
 	cond := m.Route.pathConditions[step]
 	if escaped := u.EscapedPath(); escaped != m.Path { // an earlier step has rewritten it
 		m.Path = urlpath.Clean("/" + strings.TrimPrefix(escaped, "/"))
-		m.stripped = 0
+		m.strippedLength = 0
 	}
 
 	paths := []string{u.Path}

@@ -12,22 +12,22 @@ import (
 
 // Probe stands for a request in static analyses, which have no real one.
 type Probe struct {
-	Host HostKey   // a wildcard stands for a name that no route lists
-	When [2]string // the conditions that hold
+	Host           HostKey   // a wildcard stands for a name that no route lists
+	TrueConditions [2]string // the conditions that hold
 }
 
 // Holds implements [Evaluator].
 func (q Probe) Holds(route *Route, _ *http.Request, _ Reading) (bool, int, error) {
-	return slices.Contains(q.When[:], route.Resource.When), 0, nil
+	return slices.Contains(q.TrueConditions[:], route.Resource.When), 0, nil
 }
 
 // searchForProbe starts the search for a probe. The caller must release it.
 func (rt *Router) searchForProbe(q Probe) *search {
-	s := searches.Get().(*search)
+	s := searchPool.Get().(*search)
 	s.Router = rt
 	s.conditions = q
 	s.host = string(q.Host)
-	s.preflight = false
+	s.isPreflight = false
 	return s
 }
 
@@ -38,8 +38,8 @@ func (rt *Router) Find(q Probe, method, path string) *Entry {
 	return s.lookup(method, path)
 }
 
-// Allowed returns the sorted methods for which a probe's path has a route.
-func (rt *Router) Allowed(q Probe, path string) []string {
+// AllowedMethods returns the sorted methods for which a probe's path has a route.
+func (rt *Router) AllowedMethods(q Probe, path string) []string {
 	s := rt.searchForProbe(q)
 	defer s.release()
 	return s.allowedMethods(path)
@@ -71,10 +71,10 @@ func (rt *Router) treesNear(routes []*Route) iter.Seq[*pathtree.Tree[*Entry]] {
 	near := map[*pathtree.Tree[*Entry]]bool{}
 	for _, route := range routes {
 		for _, host := range route.HostKeys() {
-			if !host.Exact() {
+			if !host.IsExact() {
 				return slices.Values(append(slices.Collect(maps.Values(rt.hosts)), rt.tree))
 			}
-			for tree := range rt.trees(string(host)) {
+			for tree := range rt.treesForHost(string(host)) {
 				near[tree] = true
 			}
 		}

@@ -12,12 +12,12 @@ import (
 // setStrippedRest records that rest, the escaped value of the wildcard, follows a slash in the upstream's path. With a
 // pattern such as /a*, rest may begin with that slash itself.
 func (m *Match) setStrippedRest(rest string) {
-	m.stripped = int32(len(m.Path) - len(rest))
-	if !strings.HasSuffix(m.Path[:m.stripped], "/") {
+	m.strippedLength = int32(len(m.Path) - len(rest))
+	if !strings.HasSuffix(m.Path[:m.strippedLength], "/") {
 		rest = strings.TrimPrefix(rest, "/")
 	}
 	m.rest = "/" + rest
-	if !m.Dots {
+	if !m.HasDotSegments {
 		m.rest = urlpath.Clean(m.rest)
 	}
 }
@@ -32,7 +32,7 @@ func (m *Match) rewrite(pattern *pathtree.Pattern, normalPath string, values []s
 		return len(m.Path) - len(urlpath.EscapedSuffix(m.Path, len(urlpath.DecodeNormal(normalPath[at:]))))
 	}
 
-	template := m.Route.template
+	template := m.Route.rewriteTemplate
 	var b strings.Builder
 	b.Grow(len(m.Route.Resource.Rewrite) + len(m.Path))
 	for place, name := range template.Params {
@@ -48,7 +48,7 @@ func (m *Match) rewrite(pattern *pathtree.Pattern, normalPath string, values []s
 		start := escapedOffset(normalStart)
 		value := m.Path[start:max(start, escapedOffset(normalStart+len(values[paramIndex])))]
 		// A wildcard after a slash in the template is treated as with stripPath, so that no slash is doubled.
-		if paramIndex == len(values)-1 && pattern.Wildcard() && strings.HasSuffix(template.Literals[place], "/") {
+		if paramIndex == len(values)-1 && pattern.EndsWithWildcard() && strings.HasSuffix(template.Literals[place], "/") {
 			m.setStrippedRest(value)
 			if !strings.HasSuffix(m.Path[:start], "/") {
 				value = strings.TrimPrefix(value, "/")
@@ -61,7 +61,7 @@ func (m *Match) rewrite(pattern *pathtree.Pattern, normalPath string, values []s
 	m.rewritten = b.String()
 
 	// A value such as .. must not add dot segments, not even encoded ones that only some upstreams would resolve.
-	gainsDots := !m.Dots && urlpath.HasDots(m.rewritten)
+	gainsDots := !m.HasDotSegments && urlpath.HasDotSegments(m.rewritten)
 	if gainsDots || (!m.Route.LiteralPaths && urlpath.HasHiddenDots(m.rewritten)) {
 		return httpmsg.Errorf(
 			http.StatusBadRequest, "ambiguous path: %q becomes %q, in which an upstream may find dot segments", m.Path,

@@ -18,25 +18,25 @@ type Route struct {
 	NeedsParams bool
 	// LiteralPaths is the setting literalPaths of the route's service.
 	LiteralPaths bool
-	// Modules returns the effects of its modules by name, and may be nil. Only ambiguous requests need them.
-	Modules func() map[string]Effects
-	// Guarded reports that a step without a condition admits requests, as denyByDefault requires.
-	Guarded bool
+	// ModuleEffects returns the effects of its modules by name, and may be nil. Only ambiguous requests need them.
+	ModuleEffects func() map[string]Effects
+	// AlwaysRunsGuard reports that a step without a condition admits requests, as denyByDefault requires.
+	AlwaysRunsGuard bool
 
 	Guards      []Guard // the steps that judge the client, in the order in which they run
 	Protections []Guard // Guards, then identity headers
 	RewriteKey  string  // equal for routes that rewrite the path in the same way; empty if this one does not
 
-	checks         []Guard // what an ambiguous path must not avoid: Protections, then all else that can reject
-	accessChecks   []Guard // the start of checks: Protections, and the 403 of denyByDefault
-	stepGuards     []Guard // by index in Steps
-	denyByDefault  bool
-	judgesParams   bool                   // a rejecting step has a path parameter in its options
-	keepsDots      bool                   // LiteralPaths, and no step needs a path without dot segments
-	condition      *condition             // nil: none
-	template       *resource.Rewrite      // nil without rewrite
-	preflights     bool                   // whether a step responds to all CORS preflight requests
-	pathConditions map[int]*pathCondition // by index in Steps
+	guardsToCheck       []Guard // what an ambiguous path must not avoid: Protections, then all else that can reject
+	accessChecks        []Guard // the start of checks: Protections, and the 403 of denyByDefault
+	stepGuards          []Guard // by index in Steps
+	denyByDefault       bool
+	rejectsByPathParams bool                   // a rejecting step has a path parameter in its options
+	keepsDotSegments    bool                   // LiteralPaths, and no step needs a path without dot segments
+	condition           *condition             // nil: none
+	rewriteTemplate     *resource.Rewrite      // nil without rewrite
+	answersPreflights   bool                   // whether a step responds to all CORS preflight requests
+	pathConditions      map[int]*pathCondition // by index in Steps
 }
 
 // NewRoute prepares a route for matching. With an error, the result can still be analyzed, but not served.
@@ -58,19 +58,19 @@ func NewRoute(
 		prepared.hosts = append(prepared.hosts, HostKey(host.Text))
 	}
 
-	prepared.setGuards(owners)
+	prepared.classifyGuards(owners)
 	if route.Rewrite == "" {
 		return prepared, nil
 	}
 	template, err := resource.ParseRewrite(route.Rewrite)
-	prepared.template = &template
+	prepared.rewriteTemplate = &template
 	return prepared, err
 }
 
 // routable is a *Route, or a type that embeds one.
 type routable interface {
 	comparable
-	self() *Route
+	routerRoute() *Route
 }
 
-func (route *Route) self() *Route { return route }
+func (route *Route) routerRoute() *Route { return route }

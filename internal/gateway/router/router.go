@@ -24,7 +24,7 @@
 // Three more cases get 400: too many readings to check, a reading that changes path parameters by which a step of the
 // route decides, and a reading that leaves what a public route publishes under denyByDefault.
 //
-// A GET for /x that would get 400 because of a route /x/* is redirected to /x/ instead ([ErrDirectory]).
+// A GET for /x that would get 400 because of a route /x/* is redirected to /x/ instead ([ErrRedirectToDirectory]).
 //
 // A service with literalPaths declares that its upstream reads a path in only one way, so the paths of its routes have
 // no other readings and no hidden dots. It also gets dot segments as sent, unless a guard or a rewrite depends on them.
@@ -58,13 +58,13 @@ import (
 // Router finds the route of a request in one namespace. It is immutable once in use, and shares most of its
 // tree with the router that it replaces. Paths are in the normal form of package urlpath.
 type Router struct {
-	tree      *pathtree.Tree[*Entry] // of the routes without hosts
-	hosts     map[HostKey]*pathtree.Tree[*Entry]
-	guards    map[Guard]int // how many routes have each guard
-	strict    bool          // strictPaths of the namespace
-	respelled bool          // a route has had a pattern with escapes, which can cause clashes
-	Methods   []string      // nonstandard methods that routes name
-	Clashes   []string      // method and pattern pairs that several routes have
+	tree                *pathtree.Tree[*Entry] // of the routes without hosts
+	hosts               map[HostKey]*pathtree.Tree[*Entry]
+	guards              map[Guard]int // how many routes have each guard
+	strictPaths         bool          // strictPaths of the namespace
+	hasRespelledPattern bool          // a route has had a pattern with escapes, which can cause clashes
+	Methods             []string      // nonstandard methods that routes name
+	Clashes             []string      // method and pattern pairs that several routes have
 }
 
 // New returns the router for routes, which are keyed by name. If prev is not nil, it is the router for the routes
@@ -75,16 +75,16 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 		*rt = *prev
 	}
 	rt.hosts = maps.Clone(rt.hosts)
-	rt.strict = strict
+	rt.strictPaths = strict
 
 	requestsChange := false
 	methodsChange := false
 	guardDelta := map[Guard]int{}
 	countRoute := func(route *Route, delta int) {
-		for _, g := range route.checks {
+		for _, g := range route.guardsToCheck {
 			guardDelta[g] += delta
 		}
-		methodsChange = methodsChange || unusualMethods(route.Resource) != nil
+		methodsChange = methodsChange || nonstandardMethods(route.Resource) != nil
 	}
 
 	// Index the new and changed routes. unmatchedOld counts the old routes that have not been found again, so that the
@@ -94,16 +94,16 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 		old, known := before[name]
 		if known {
 			unmatchedOld--
-			if route == old || route.self() == old.self() {
+			if route == old || route.routerRoute() == old.routerRoute() {
 				continue
 			}
-			rt.remove(old.self())
-			countRoute(old.self(), -1)
+			rt.remove(old.routerRoute())
+			countRoute(old.routerRoute(), -1)
 		}
 
-		rt.add(route.self())
-		countRoute(route.self(), 1)
-		requestsChange = requestsChange || !known || !SameRequests(route.self().Resource, old.self().Resource)
+		rt.add(route.routerRoute())
+		countRoute(route.routerRoute(), 1)
+		requestsChange = requestsChange || !known || !SameRequests(route.routerRoute().Resource, old.routerRoute().Resource)
 	}
 
 	for name, old := range before {
@@ -111,15 +111,15 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 			break
 		}
 		if _, kept := routes[name]; !kept {
-			rt.remove(old.self())
-			countRoute(old.self(), -1)
+			rt.remove(old.routerRoute())
+			countRoute(old.routerRoute(), -1)
 			requestsChange = true
 			unmatchedOld--
 		}
 	}
 
 	rt.countGuards(guardDelta)
-	if requestsChange && rt.respelled {
+	if requestsChange && rt.hasRespelledPattern {
 		rt.Clashes = findClashes(routes)
 	}
 	if methodsChange {
@@ -152,14 +152,14 @@ func (rt *Router) HasGuard(policy string) bool {
 func (rt *Router) add(route *Route) {
 	for i, path := range route.Resource.Paths {
 		matcher := pathtree.Compile(path)
-		rt.respelled = rt.respelled || route.Patterns[i].Respelled
+		rt.hasRespelledPattern = rt.hasRespelledPattern || route.Patterns[i].Respelled
 		var caseFolded func() *pathtree.Pattern
-		if len(route.checks) > 0 {
+		if len(route.guardsToCheck) > 0 {
 			caseFolded = sync.OnceValue(matcher.Folded)
 		}
 
 		for _, host := range route.HostKeys() {
-			entry := &Entry{Route: route, Index: i, Host: host, matcher: matcher, folded: caseFolded}
+			entry := &Entry{Route: route, Index: i, Host: host, matcher: matcher, foldedPattern: caseFolded}
 			rt.update(host, matcher, func(entries []*Entry) []*Entry {
 				at, _ := slices.BinarySearchFunc(entries, entry, compareEntries)
 				return slices.Insert(entries, at, entry)
@@ -195,8 +195,8 @@ func (rt *Router) update(host HostKey, pattern *pathtree.Pattern, edit func([]*E
 	}
 }
 
-// trees yields the trees whose routes match a canonical host, in order of precedence.
-func (rt *Router) trees(host string) iter.Seq[*pathtree.Tree[*Entry]] {
+// treesForHost yields the trees whose routes match a canonical host, in order of precedence.
+func (rt *Router) treesForHost(host string) iter.Seq[*pathtree.Tree[*Entry]] {
 	return func(yield func(*pathtree.Tree[*Entry]) bool) {
 		// Try the whole host, then each suffix that begins with a dot, which is the key of a wildcard.
 		for i := max(0, len(host)-resource.MaxHost); i < len(host); i++ { // no key is longer

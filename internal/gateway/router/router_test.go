@@ -80,7 +80,7 @@ func FuzzRouter(f *testing.F) {
 			for _, p := range plans {
 				matcher := pathtree.Compile(p.Resource.Paths[0])
 				_, ok := matcher.Match(path, nil)
-				ok = ok && p.Resource.Answers(method)
+				ok = ok && p.Resource.MatchesMethod(method)
 				if (p == won && !ok) ||
 					(ok && (won == nil || pathtree.Compare(matcher, pathtree.Compile(won.Resource.Paths[0])) < 0)) {
 					t.Errorf(
@@ -165,7 +165,7 @@ func BenchmarkRouter(b *testing.B) {
 			routes[0].Use = []byte(`[{"key-auth":{}}]`)
 		}
 		rt := testRouter(b, routes...)
-		rt.strict = mode == "strict"
+		rt.strictPaths = mode == "strict"
 
 		for name, path := range map[string]string{"fixed": "/api/r5000", "parameter": "/api/r5000/0A1b2C3d4E5f"} {
 			b.Run(mode+"/"+name, func(b *testing.B) {

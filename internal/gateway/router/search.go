@@ -14,29 +14,29 @@ import (
 // is one way in which an upstream may interpret the request. Searches are pooled, so that a lookup allocates nothing.
 type search struct {
 	*Router
-	host       string        // canonical; may be empty if the router has no hosts
-	request    *http.Request // nil for a probe
-	conditions Evaluator
-	preflight  bool
-	reading    string // the path that conditions see in place of the request's, or ""
+	host         string        // canonical; may be empty if the router has no hosts
+	request      *http.Request // nil for a probe
+	conditions   Evaluator
+	isPreflight  bool
+	pathOverride string // the path that conditions see in place of the request's, or ""
 
-	nth     int // which value of a repeated field conditions see, from 1; 0 for all
-	repeats int // the most values of a field that a condition has read, if there were several
+	nth            int // which value of a repeated field conditions see, from 1; 0 for all
+	maxRepeatCount int // the most values of a field that a condition has read, if there were several
 
-	err            *httpmsg.StatusError // of the first condition that could not be evaluated
-	pathConditions []*pathCondition     // those that the last lookup has evaluated, with strictPaths
-	testedPath     bool                 // in any lookup of this search
+	err                 *httpmsg.StatusError // of the first condition that could not be evaluated
+	pathConditions      []*pathCondition     // those that the last lookup has evaluated, with strictPaths
+	conditionTestedPath bool                 // in any lookup of this search
 
-	folded      []byte   // the case-folded path of the last lookup
-	values      []string // of the last successful call of matches
-	conditional []*Entry // scratch space for the entries with a condition
+	folded         []byte   // the case-folded path of the last lookup
+	capturedValues []string // of the last successful call of matches
+	conditional    []*Entry // scratch space for the entries with a condition
 }
 
-var searches = sync.Pool{New: func() any { return new(search) }}
+var searchPool = sync.Pool{New: func() any { return new(search) }}
 
 // searchFor starts the search for a request. The caller must release it.
 func (rt *Router) searchFor(r *http.Request, conditions Evaluator) *search {
-	s := searches.Get().(*search)
+	s := searchPool.Get().(*search)
 	s.Router = rt
 	s.request = r
 	s.conditions = conditions
@@ -44,7 +44,7 @@ func (rt *Router) searchFor(r *http.Request, conditions Evaluator) *search {
 	if len(rt.hosts) > 0 {
 		s.host = resource.CanonicalHost(r.Host)
 	}
-	s.preflight = IsPreflight(r)
+	s.isPreflight = IsPreflight(r)
 	return s
 }
 
@@ -59,17 +59,18 @@ func (s *search) release() {
 	s.Router = nil
 	s.request = nil
 	s.conditions = nil
-	s.reading = ""
+	s.pathOverride = ""
 	s.err = nil
 	s.nth = 0
-	s.repeats = 0
-	s.testedPath = false
-	searches.Put(s)
+	s.maxRepeatCount = 0
+	s.conditionTestedPath = false
+	searchPool.Put(s)
 }
 
-// matches reports whether a pattern matches a path, and leaves the values of its parameters in s.values.
-func (s *search) matches(p *pathtree.Pattern, path string) (ok bool) {
-	s.values, ok = p.Match(path, s.values[:0])
+// matchAndCapture reports whether a pattern matches a path, and leaves the values of its parameters in
+// s.capturedValues.
+func (s *search) matchAndCapture(p *pathtree.Pattern, path string) (ok bool) {
+	s.capturedValues, ok = p.Match(path, s.capturedValues[:0])
 	return ok
 }
 
@@ -91,7 +92,7 @@ func (s *search) lookup(method, path string) *Entry {
 		return get
 	}
 	getPrecedes := get != nil && Compare(get, entry) < 0
-	if getPrecedes && lacksGuard(entry.Route, get.Route) {
+	if getPrecedes && lacksGuardOf(entry.Route, get.Route) {
 		return get
 	}
 	return entry
@@ -100,16 +101,16 @@ func (s *search) lookup(method, path string) *Entry {
 // bestEntry returns the entry that takes precedence for exactly one method, or nil. The routes of a more specific host
 // win over all others. s.folded must hold the folded path.
 func (s *search) bestEntry(method, path string) *Entry {
-	for tree := range s.trees(s.host) {
+	for tree := range s.treesForHost(s.host) {
 		var best *Entry
 		s.conditional = s.conditional[:0]
-		tree.Visit(s.folded, func(entry *Entry) {
+		tree.VisitCandidates(s.folded, func(entry *Entry) {
 			if entry.Route.condition != nil {
 				s.conditional = append(s.conditional, entry)
 				return
 			}
 			better := best == nil || entry.precedes(best)
-			if better && entry.serves(method) && s.matches(entry.matcher, path) {
+			if better && entry.serves(method) && s.matchAndCapture(entry.matcher, path) {
 				best = entry
 			}
 		})
@@ -137,20 +138,20 @@ func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 		if fallback != nil && compareSpecificity(fallback, entry) < 0 {
 			break
 		}
-		if !entry.serves(method) || !s.matches(entry.matcher, path) {
+		if !entry.serves(method) || !s.matchAndCapture(entry.matcher, path) {
 			continue
 		}
 
 		when := entry.Route.condition
-		s.testedPath = s.testedPath || when.path != nil
-		if s.strict && when.path != nil {
-			s.pathConditions = append(s.pathConditions, when.path)
+		s.conditionTestedPath = s.conditionTestedPath || when.pathCondition != nil
+		if s.strictPaths && when.pathCondition != nil {
+			s.pathConditions = append(s.pathConditions, when.pathCondition)
 		}
 
 		switch holds, err := s.holds(entry, method, path); {
 		case holds:
 			return entry
-		case s.preflight && when.readsHeaders:
+		case s.isPreflight && when.readsHeaders:
 			if fallback == nil || compareSpecificity(entry, fallback) < 0 {
 				fallback = entry
 			}
@@ -166,18 +167,18 @@ func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 
 // holds evaluates the condition of an entry as if the request had the given method.
 func (s *search) holds(entry *Entry, method, path string) (bool, error) {
-	reading := Reading{Path: s.reading, Nth: s.nth}
+	reading := Reading{Path: s.pathOverride, Nth: s.nth}
 	if s.request != nil && method != httpmsg.Method(s.request) {
 		reading.Method = method
 	}
 	if entry.Route.condition.readsParams {
 		// Take the parameters from the path that the condition sees if the pattern matches it, and else from path.
-		if (s.reading != "" && s.matches(entry.matcher, s.reading)) || s.matches(entry.matcher, path) {
-			reading.Params = paramsOf(entry.matcher, s.values)
+		if (s.pathOverride != "" && s.matchAndCapture(entry.matcher, s.pathOverride)) || s.matchAndCapture(entry.matcher, path) {
+			reading.Params = paramsOf(entry.matcher, s.capturedValues)
 		}
 	}
 
 	holds, repeats, err := s.conditions.Holds(entry.Route, s.request, reading)
-	s.repeats = max(s.repeats, repeats)
+	s.maxRepeatCount = max(s.maxRepeatCount, repeats)
 	return holds, err
 }

@@ -142,7 +142,7 @@ func TestHostsAndConditions(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := routesOf(t, tt.routes)
-			n.strict = tt.strict
+			n.strictPaths = tt.strict
 			for request, want := range tt.want {
 				if _, _, got := send(t, n, request); got != want {
 					t.Errorf("%.60s: got %s, want %s", request, got, want)

@@ -13,35 +13,35 @@ import (
 func NewSplit(route *resource.Route, shares []*Route) *Route {
 	first := shares[0]
 	split := &Route{
-		Resource:      route,
-		Shares:        shares,
-		Patterns:      first.Patterns,
-		hosts:         first.hosts,
-		condition:     first.condition,
-		template:      first.template,
-		denyByDefault: first.denyByDefault,
-		RewriteKey:    first.RewriteKey,
+		Resource:        route,
+		Shares:          shares,
+		Patterns:        first.Patterns,
+		hosts:           first.hosts,
+		condition:       first.condition,
+		rewriteTemplate: first.rewriteTemplate,
+		denyByDefault:   first.denyByDefault,
+		RewriteKey:      first.RewriteKey,
 
 		// These stay true only if they are true for every share.
-		Guarded:      true,
-		LiteralPaths: true,
-		keepsDots:    true,
-		preflights:   true,
+		AlwaysRunsGuard:   true,
+		LiteralPaths:      true,
+		keepsDotSegments:  true,
+		answersPreflights: true,
 	}
 
 	var headers []Guard
 	for _, share := range shares {
-		split.Guarded = split.Guarded && share.Guarded
-		split.preflights = split.preflights && share.preflights
+		split.AlwaysRunsGuard = split.AlwaysRunsGuard && share.AlwaysRunsGuard
+		split.answersPreflights = split.answersPreflights && share.answersPreflights
 		split.LiteralPaths = split.LiteralPaths && share.LiteralPaths
-		split.keepsDots = split.keepsDots && share.keepsDots
+		split.keepsDotSegments = split.keepsDotSegments && share.keepsDotSegments
 		split.NeedsParams = split.NeedsParams || share.NeedsParams
-		split.judgesParams = split.judgesParams || share.judgesParams
+		split.rejectsByPathParams = split.rejectsByPathParams || share.rejectsByPathParams
 
 		split.Steps = append(split.Steps, share.Steps...)
 		split.RewriteKey = max(split.RewriteKey, share.RewriteKey) // not empty if any share rewrites
 		split.Guards = union(split.Guards, share.Guards)
-		split.checks = union(split.checks, share.checks)
+		split.guardsToCheck = union(split.guardsToCheck, share.guardsToCheck)
 		split.accessChecks = union(split.accessChecks, share.accessChecks)
 		headers = union(headers, share.Protections[len(share.Guards):]) // its identity headers
 	}

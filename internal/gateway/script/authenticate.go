@@ -31,8 +31,8 @@ func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.In
 		return result, nil
 	}
 
-	runner.discardHeaders()
+	runner.discardScriptHeaders()
 	statusErr := statusErrorOf(r.Context(), err)
-	statusErr.Logged = runner.logFailures(zapcore.ErrorLevel, msgHookFailed)
+	statusErr.AlreadyLogged = runner.logFailures(zapcore.ErrorLevel, msgHookFailed)
 	return result, statusErr
 }

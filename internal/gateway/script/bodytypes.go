@@ -51,16 +51,16 @@ func mentionsBodies(modules []*resource.Module) bool {
 // source is searched for signs that it uses bodies. A module that does will test for status 200, while one that does
 // not expects to see 206 and 304 too. The result decides what the hook sees, but not what is sent to the upstream.
 func bodyTypes(prog *js.Program, modules []*resource.Module) hook.BodyTypes {
-	if types, err := hook.ParseBodyTypes(prog.Data("bodies")); err == nil {
+	if types, err := hook.ParseBodyTypes(prog.DataExportJSON("bodies")); err == nil {
 		return types
 	}
-	return hook.BodyTypes{Mentioned: prog.Has(hook.ResponseModifier) && mentionsBodies(modules)}
+	return hook.BodyTypes{Mentioned: prog.HasHook(hook.ResponseModifier) && mentionsBodies(modules)}
 }
 
 // checkBodies warns about an invalid export `bodies`. It is no error, because older modules may use the name otherwise.
 func checkBodies(prog *js.Program) lint.Findings {
-	export := prog.Data("bodies")
-	if export == nil || !prog.Has(hook.ResponseModifier) {
+	export := prog.DataExportJSON("bodies")
+	if export == nil || !prog.HasHook(hook.ResponseModifier) {
 		return nil
 	}
 	if _, err := hook.ParseBodyTypes(export); err != nil {
@@ -73,16 +73,16 @@ func checkBodies(prog *js.Program) lint.Findings {
 
 // readsResponseBody reports whether the program is allowed to read the body of a response.
 func (p *program) readsResponseBody() bool {
-	return p.prog.Has(hook.ResponseModifier) && !p.bodies.ReadsNone()
+	return p.prog.HasHook(hook.ResponseModifier) && !p.bodies.ReadsNone()
 }
 
-// MayRepeat reports whether responseModifier may need more of the response than the client asks for. If so, the caller
-// must call RepeatWith.
-func (rn *Runner) MayRepeat() bool {
+// MayRepeatRequest reports whether responseModifier may need more of the response than the client asks for. If so, the
+// caller must call SetRepeatHandler.
+func (rn *Runner) MayRepeatRequest() bool {
 	return rn.readsResponseBody() && httpmsg.MayGetPartialResponse(rn.req)
 }
 
-// RepeatWith sets the handler that gets the request a second time, if the hook turns out to need that.
-func (rn *Runner) RepeatWith(next Next) {
-	rn.repeater = hook.NewRepeater(rn.req, next, rn.state.Decisions().Headers)
+// SetRepeatHandler sets the handler that gets the request a second time, if the hook turns out to need that.
+func (rn *Runner) SetRepeatHandler(next Next) {
+	rn.repeater = hook.NewRepeater(rn.req, next, rn.state.Decisions().ReplacedHeaders)
 }

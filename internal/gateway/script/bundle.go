@@ -95,7 +95,7 @@ func (b *Bundle) limits(opts *Options) js.Limits {
 	if b.siteLimits != nil {
 		return *b.siteLimits
 	}
-	return opts.MaxLimits.Apply(opts.Limits, b.moduleLimits)
+	return opts.MaxLimits.ApplyModuleLimits(opts.Limits, b.moduleLimits)
 }
 
 // ensureCompiled returns the program for the current settings. If there is none, it compiles one, which replaces the
@@ -141,7 +141,7 @@ func (b *Bundle) ensureCompiled(ctx context.Context) (*program, error) {
 		usesWaitUntil: mentionsWaitUntil(b.Modules),
 		pools: newPools(func() *js.Pool {
 			pool := b.runtime.Engine.NewPool(prog, limits, b.runtime.logger(b.name()))
-			pool.Lost = b.reportUnawaitedWork
+			pool.OnUnawaitedWork = b.reportUnawaitedWork
 			return pool
 		}),
 	}
@@ -232,7 +232,7 @@ func (b *Bundle) Hooks(ctx context.Context) (names []string, _ error) {
 	}
 
 	for i, name := range hook.Names() {
-		if compiled.prog.Has(i) {
+		if compiled.prog.HasHook(i) {
 			names = append(names, name)
 		}
 	}
@@ -242,7 +242,7 @@ func (b *Bundle) Hooks(ctx context.Context) (names []string, _ error) {
 // HasHook reports whether the bundle, which it compiles if necessary, has a hook of [hook.Hooks].
 func (b *Bundle) HasHook(ctx context.Context, index int) bool {
 	compiled, err := b.ensureCompiled(ctx)
-	return err == nil && compiled.prog.Has(index)
+	return err == nil && compiled.prog.HasHook(index)
 }
 
 // Bundles shares one bundle among all users of the same modules. It is not safe for concurrent use.
@@ -263,8 +263,8 @@ func (b Bundles) Get(modules []*resource.Module) *Bundle {
 	return b.byKey[key]
 }
 
-// Keep closes all bundles but the used ones.
-func (b Bundles) Keep(used map[*Bundle]bool) {
+// CloseAllExcept closes all bundles but the used ones.
+func (b Bundles) CloseAllExcept(used map[*Bundle]bool) {
 	for key, bundle := range b.byKey {
 		if !used[bundle] {
 			delete(b.byKey, key)
@@ -279,8 +279,8 @@ func (b *Bundle) Imports(ctx context.Context, module string) bool {
 	return err == nil && compiled.prog.Imports(module)
 }
 
-// WithOthers returns m followed by all other modules of its namespace, in order of name.
-func WithOthers(m *resource.Module, all map[string]*resource.Module) []*resource.Module {
+// WithOtherModules returns m followed by all other modules of its namespace, in order of name.
+func WithOtherModules(m *resource.Module, all map[string]*resource.Module) []*resource.Module {
 	modules := []*resource.Module{m}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if all[name] != m {

@@ -35,7 +35,7 @@ const (
 func (rt *Runtime) reportLoadFailure(ctx context.Context, names telemetry.Names, err error) *httpmsg.StatusError {
 	rt.logFailure(zapcore.ErrorLevel, "a module failed to load", names, "", err)
 	statusErr := statusErrorOf(ctx, err)
-	statusErr.Logged = true
+	statusErr.AlreadyLogged = true
 	return statusErr
 }
 
@@ -52,8 +52,8 @@ func (rn *Runner) recordFailure(err error) {
 
 // noteFailure makes err the failure of the request, unless that has one.
 func (rn *Runner) noteFailure(err error) {
-	if rn.state.Failure == nil {
-		rn.state.Failure = err
+	if rn.state.FirstHookError == nil {
+		rn.state.FirstHookError = err
 	}
 }
 
@@ -77,8 +77,8 @@ func (rn *Runner) logFailures(level zapcore.Level, message string) (hadFailures 
 	return hadFailures
 }
 
-// reportBackground records the result of a hook's ctx.waitUntil work, which no client sees, in the node's events.
-func (rn *Runner) reportBackground(err error) {
+// recordBackgroundEvent records the result of a hook's ctx.waitUntil work, which no client sees, in the node's events.
+func (rn *Runner) recordBackgroundEvent(err error) {
 	if errors.Is(err, context.Canceled) {
 		return
 	}
@@ -91,8 +91,8 @@ func (rn *Runner) reportBackground(err error) {
 	)
 }
 
-// reportUnawaitedWork is the [js.Pool.Lost] of the bundle. It records an event if work that a hook has not awaited has
-// failed, or was canceled (cause is nil), because the call itself counts as a success.
+// reportUnawaitedWork is the [js.Pool.OnUnawaitedWork] of the bundle. It records an event if work that a hook has not
+// awaited has failed, or was canceled (cause is nil), because the call itself counts as a success.
 func (b *Bundle) reportUnawaitedWork(cause *js.Error) {
 	subject := event.Subject{Namespace: b.name().Namespace, Task: "module", Name: b.name().Module}
 	if cause == nil {

@@ -17,7 +17,7 @@ import (
 // upstream's. It undoes the hooks' changes of framing headers, such as Content-Length.
 func (rn *Runner) recordHookHeaders() {
 	header := rn.w.Header()
-	replacingNames := rn.state.Decisions().Headers
+	replacingNames := rn.state.Decisions().ReplacedHeaders
 	for name, values := range header {
 		before := rn.earlierHeaders.get(name)
 		if slices.Equal(values, before) {
@@ -37,7 +37,7 @@ func (rn *Runner) recordHookHeaders() {
 			header[name] = before
 		case replacesUpstream && !slices.Contains(replacingNames, name):
 			replacingNames = append(slices.Clip(replacingNames), name)
-			rn.state.EditDecisions().Headers = replacingNames
+			rn.state.EditDecisions().ReplacedHeaders = replacingNames
 		}
 	}
 }
@@ -55,38 +55,38 @@ func (rn *Runner) addsToUpstream(name string, before, values []string) bool {
 // KeepHookHeaders calls next, which may respond without the proxy. If next adds values to a response header that hooks
 // have set, it removes those values before the header is sent.
 func KeepHookHeaders(w http.ResponseWriter, r *http.Request, state *hook.State, next Next) error {
-	names := state.Decisions().Headers
+	names := state.Decisions().ReplacedHeaders
 	if names == nil {
 		return next(w, r)
 	}
 
-	keeper := &headerKeeper{onReplace: state.Decisions().OnReplace}
+	keeper := &headerKeeper{onReplace: state.Decisions().OnHeaderReplaced}
 	keeper.ResponseWriter = w
-	keeper.Hook = keeper
+	keeper.HeaderHook = keeper
 	for _, name := range names {
 		if values := w.Header()[name]; len(values) > 0 && name != "Set-Cookie" {
-			keeper.set = append(keeper.set, savedField{name, slices.Clip(values)})
+			keeper.setByHooks = append(keeper.setByHooks, savedField{name, slices.Clip(values)})
 		}
 	}
 
 	// While next runs, keep the proxy from dropping the upstream's values. A cache must see them, because they may
 	// forbid storing the response, and because other clients are to get them.
-	state.EditDecisions().Headers = nil
-	defer func() { state.EditDecisions().Headers = names }()
+	state.EditDecisions().ReplacedHeaders = nil
+	defer func() { state.EditDecisions().ReplacedHeaders = names }()
 	return next(keeper, r)
 }
 
 // headerKeeper is the response writer of [KeepHookHeaders].
 type headerKeeper struct {
 	httpwriter.Interceptor
-	set       savedHeader
-	onReplace func(name string, kept, dropped []string) // may be nil
+	setByHooks savedHeader
+	onReplace  func(name string, kept, dropped []string) // may be nil
 }
 
 // BeforeHeader restores the values that hooks have set. It leaves a header alone that a later step has replaced or
 // removed, except for Server, which proxies replace by themselves.
 func (k *headerKeeper) BeforeHeader(int) {
-	for _, f := range k.set {
+	for _, f := range k.setByHooks {
 		current := k.Header()[f.name]
 		kept := hasPrefix(current, f.values)
 		if kept && k.onReplace != nil {
@@ -102,8 +102,8 @@ func hasPrefix(values, prefix []string) bool {
 	return len(values) >= len(prefix) && slices.Equal(values[:len(prefix)], prefix)
 }
 
-// discardHeaders removes the response headers that scripts have set.
-func (rn *Runner) discardHeaders() {
+// discardScriptHeaders removes the response headers that scripts have set.
+func (rn *Runner) discardScriptHeaders() {
 	header := rn.w.Header()
 	clear(header)
 	rn.earlierHeaders.addTo(header)

@@ -21,9 +21,9 @@ type hiddenArgument struct{}
 // Format implements [fmt.Formatter].
 func (hiddenArgument) Format(f fmt.State, _ rune) { fmt.Fprint(f, "…") }
 
-// hostMessage returns the message of an error that the gateway has thrown into a script, without the values that the
-// script may have taken from a request. It returns "" for other errors.
-func hostMessage(cause error, modules []*resource.Module) string {
+// safeGatewayMessage returns the message of an error that the gateway has thrown into a script, without the values that
+// the script may have taken from a request. It returns "" for other errors.
+func safeGatewayMessage(cause error, modules []*resource.Module) string {
 	if e, ok := errors.AsType[*js.FormattedError](cause); ok {
 		return safeFormat(e, modules)
 	}

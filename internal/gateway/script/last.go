@@ -26,8 +26,8 @@ type Destination interface {
 	Origin(w http.ResponseWriter, r *http.Request) http.RoundTripper
 }
 
-// ServeLast runs the hooks as the last module of a route. An error is a *StatusError, or that of a later step.
-func (s *Step) ServeLast(
+// ServeAsFinalModule runs the hooks as the last module of a route. An error is a *StatusError, or that of a later step.
+func (s *Step) ServeAsFinalModule(
 	w http.ResponseWriter, r *http.Request, info hook.Info, record *Record, dest Destination,
 ) error {
 	info.Record = record
@@ -47,8 +47,8 @@ func (rn *Runner) callDestination(target hook.Target) error {
 		return rn.callNext(rn.destination.Detour)
 	}
 
-	hasResponseModifier := rn.prog.Has(hook.ResponseModifier)
-	if hasResponseModifier || rn.prog.Has(hook.ErrorHandler) {
+	hasResponseModifier := rn.prog.HasHook(hook.ResponseModifier)
+	if hasResponseModifier || rn.prog.HasHook(hook.ErrorHandler) {
 		rn.scope.KeepBodyCopy()
 	}
 	if !hasResponseModifier {
@@ -71,19 +71,19 @@ func (rn *Runner) callDestination(target hook.Target) error {
 	return rn.handleError(err)
 }
 
-// Reads reports whether responseModifier may read the body.
-func (rn *Runner) Reads() bool { return rn.readsResponseBody() }
+// MayReadResponseBody reports whether responseModifier may read the body.
+func (rn *Runner) MayReadResponseBody() bool { return rn.readsResponseBody() }
 
 // ModifyResponse runs the responseModifier of the last module, if it has one. As in a step, the hook also sees the
 // headers that earlier hooks have set, and can change them.
 func (rn *Runner) ModifyResponse(res *http.Response) error {
-	if !rn.prog.Has(hook.ResponseModifier) {
+	if !rn.prog.HasHook(hook.ResponseModifier) {
 		return nil
 	}
 
 	// Put the values that earlier hooks have set in front of the upstream's, so that the hook sees them.
 	var hookHeaders savedHeader
-	for _, name := range rn.state.Decisions().Headers {
+	for _, name := range rn.state.Decisions().ReplacedHeaders {
 		// Server is skipped, because the proxy has already copied it into the response.
 		if values := rn.w.Header()[name]; len(values) > 0 && name != "Server" {
 			hookHeaders = append(hookHeaders, savedField{name: name, values: values})
@@ -94,7 +94,7 @@ func (rn *Runner) ModifyResponse(res *http.Response) error {
 	rn.modifyErr = rn.runHook(hook.ResponseModifier, func(vm *js.VM) error {
 		run := rn.scope.StartResponseModifier(vm, res, rn.bodies, rn.repeater)
 		if hookHeaders != nil {
-			run.Keep(hookHeaders.addTo)
+			run.RestoreHeadersWith(hookHeaders.addTo)
 		}
 		return run.Finish()
 	})
@@ -118,17 +118,17 @@ func (rn *Runner) ModifyResponse(res *http.Response) error {
 	return nil
 }
 
-// RunsInFront reports whether prog is a Worker (a module with export default { fetch }) that can run in front of its
-// route's service. A Worker that also has hooks for the proxy cannot, because on routes with a service it uses those
-// hooks instead.
-func RunsInFront(prog *js.Program) bool {
-	hasProxyHooks := prog.Has(hook.FetchUpstream) || prog.Has(hook.RequestModifier) || prog.Has(hook.ResponseModifier)
+// CanRunBeforeService reports whether prog is a Worker (a module with export default { fetch }) that can run in front
+// of its route's service. A Worker that also has hooks for the proxy cannot, because on routes with a service it uses
+// those hooks instead.
+func CanRunBeforeService(prog *js.Program) bool {
+	hasProxyHooks := prog.HasHook(hook.FetchUpstream) || prog.HasHook(hook.RequestModifier) || prog.HasHook(hook.ResponseModifier)
 	return prog.IsMemberHook(hook.RequestHandler) && !hasProxyHooks
 }
 
 // CheckRunsInFront returns an error if a program cannot run in a step with origin: true.
 func CheckRunsInFront(prog *js.Program) error {
-	if RunsInFront(prog) {
+	if CanRunBeforeService(prog) {
 		return nil
 	}
 	return unfitError(prog, "origin: true needs a Worker, with export default { fetch }, and without fetchUpstream, "+
@@ -148,7 +148,7 @@ func (rn *Runner) handleInFront() error {
 	}
 
 	rn.logFailures(zapcore.ErrorLevel, "a Worker failed, and the request was passed to the service")
-	rn.discardHeaders()
+	rn.discardScriptHeaders()
 	rn.releaseVM()
 	return rn.destination.Forward(rn.w, rn.req, nil)
 }

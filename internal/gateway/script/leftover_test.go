@@ -72,7 +72,7 @@ type askFunc func(path string, patience time.Duration) string
 func withFakeTime(t *testing.T, code string, test func(*testing.T, askFunc, *observer.ObservedLogs)) {
 	t.Helper()
 	client := fetch.New(fetch.Options{})
-	client.Instead = slowTokens{}
+	client.OverrideTransport = slowTokens{}
 	deps := host.Deps{Fetch: client}
 
 	synctest.Test(t, func(t *testing.T) {

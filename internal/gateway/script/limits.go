@@ -13,15 +13,15 @@ import (
 // test modules without knowing the operator's configuration.
 type MaxLimits struct{ CPU, Timeout time.Duration }
 
-// Apply returns base with the limits that a module sets. It lowers those above the maximum, which may have been higher
-// when the module was stored, or on the node that checked it.
-func (m MaxLimits) Apply(base js.Limits, wanted resource.ModuleLimits) js.Limits {
+// ApplyModuleLimits returns base with the limits that a module sets. It lowers those above the maximum, which may have
+// been higher when the module was stored, or on the node that checked it.
+func (m MaxLimits) ApplyModuleLimits(base js.Limits, wanted resource.ModuleLimits) js.Limits {
 	base.CPU = cmp.Or(atMost(wanted.CPU, m.CPU), base.CPU)
 	base.Timeout = cmp.Or(atMost(wanted.Timeout, m.Timeout), base.Timeout)
 	return base
 }
 
-// Check returns an error for each limit that Apply would lower.
+// Check returns an error for each limit that ApplyModuleLimits would lower.
 func (m MaxLimits) Check(wanted resource.ModuleLimits) error {
 	check := func(name string, limit resource.Duration, maximum time.Duration) error {
 		if atMost(limit, maximum) == time.Duration(limit) {

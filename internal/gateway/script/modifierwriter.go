@@ -20,14 +20,14 @@ import (
 // modifierWriter is the response writer of the next handler if there is a responseModifier or an errorHandler.
 // responseModifier starts when the header is written. The body is buffered only if the hook reads it.
 type modifierWriter struct {
-	runner   *Runner
-	w        http.ResponseWriter
-	modifies bool
+	runner              *Runner
+	w                   http.ResponseWriter
+	hasResponseModifier bool
 
-	state   writerState
-	status  int         // the status that next has written
-	earlier savedHeader // the headers before next, which a Response of the hook keeps
-	refusal http.Header // a copy of the header if a guard has refused the request, or nil
+	state             writerState
+	status            int         // the status that next has written
+	headersBeforeNext savedHeader // the headers before next, which a Response of the hook keeps
+	refusal           http.Header // a copy of the header if a guard has refused the request, or nil
 
 	nextRequest *http.Request
 	run         *hook.ResponseModifierRun // the unfinished run of responseModifier, or nil
@@ -39,7 +39,7 @@ type modifierWriter struct {
 	held       []byte         // the body so far, for run
 	lateHeader http.Header    // gets what next sets while its response is held: trailers
 	err        error          // of responseModifier
-	broken     bool           // the client has only a part of the response
+	mustAbort  bool           // the client has only a part of the response
 }
 
 // writerState says where the output of next goes.
@@ -88,21 +88,21 @@ func (sw *modifierWriter) serve(next Next) error {
 	switch {
 	case sw.state == failed:
 		return sw.err
-	case sw.broken:
+	case sw.mustAbort:
 		panic(http.ErrAbortHandler)
 	case sw.state == dropping:
 		return nil // the client has the hook's response
 	case err != nil:
 		return err
-	case sw.state == untouched && sw.modifies:
+	case sw.state == untouched && sw.hasResponseModifier:
 		sw.WriteHeader(http.StatusOK)
 	}
 
 	if sw.state == holding {
-		sw.run.Deliver(sw.held)
+		sw.run.DeliverBody(sw.held)
 		sw.finishHookAndSend()
 	}
-	if sw.broken {
+	if sw.mustAbort {
 		panic(http.ErrAbortHandler)
 	}
 	return sw.err
@@ -147,7 +147,7 @@ func (sw *modifierWriter) WriteHeader(status int) {
 	case sw.state != untouched:
 	case status >= 100 && status <= 199 && status != http.StatusSwitchingProtocols:
 		sw.w.WriteHeader(status) // informational: the final response follows
-	case !sw.modifies, sw.upgrades(status),
+	case !sw.hasResponseModifier, sw.upgrades(status),
 		status == httpmsg.StatusClientClosed && sw.runner.req.Context().Err() != nil:
 		sw.state = passing
 		sw.runner.releaseVM() // the rest can take long
@@ -199,7 +199,7 @@ func (sw *modifierWriter) startHook(status int) {
 
 	runner.beginHook(hook.ResponseModifier)
 	sw.run = runner.scope.StartResponseModifier(runner.vm, sw.res, runner.bodies, runner.repeater)
-	sw.run.Keep(sw.earlier.addTo)
+	sw.run.RestoreHeadersWith(sw.headersBeforeNext.addTo)
 	sw.run.Wait() // until the hook has finished, or needs the body
 
 	switch {
@@ -241,7 +241,7 @@ func (sw *modifierWriter) finishHookAndSend() {
 	}
 
 	sw.runner.releaseVM()
-	if sw.runner.scope.Answered() { // the hook has sent its own response
+	if sw.runner.scope.HasStartedResponse() { // the hook has sent its own response
 		sw.state = dropping
 		sw.lateHeader = http.Header{}
 		return
@@ -289,7 +289,7 @@ func (sw *modifierWriter) send(body io.ReadCloser, flush bool) {
 		to = hook.FlushingWriter{ResponseWriter: sw.w}
 	}
 	if _, err := io.Copy(to, body); err != nil && !errors.Is(err, http.ErrBodyNotAllowed) {
-		sw.broken = true
+		sw.mustAbort = true
 	}
 }
 
@@ -362,10 +362,10 @@ func (sw *modifierWriter) hold(p []byte) {
 	}
 
 	sw.held = append(sw.held, p...)
-	sw.runner.vm.Bodies().Add(len(p)) // counts toward the memory budget for bodies
+	sw.runner.vm.Bodies().Reserve(len(p)) // counts toward the memory budget for bodies
 	switch {
 	case int64(len(sw.held)) > limit:
-		sw.run.Deliver(sw.held)
+		sw.run.DeliverBody(sw.held)
 		sw.finishHookAndSend()
 	case sw.run.Resume(): // the hook has finished without the rest of the body
 		sw.finishHookAndSend()

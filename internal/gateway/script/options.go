@@ -23,7 +23,7 @@ type SchemaError struct{ error }
 // them against that schema. Without such an export, it returns them unchanged. The error is a [SchemaError] if the
 // schema is invalid. Otherwise it joins field errors, which call the options "data".
 func FillOptions(prog *js.Program, options json.RawMessage) (json.RawMessage, error) {
-	schema := prog.Data("options")
+	schema := prog.DataExportJSON("options")
 	if schema == nil {
 		return options, nil
 	}

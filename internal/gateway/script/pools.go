@@ -34,7 +34,7 @@ func (p *pools) poolFor(view *overlay.View) *js.Pool {
 	if view == nil {
 		return p.live.Load()
 	}
-	began, mode := view.Group()
+	began, mode := view.GroupKey()
 	if mode == overlay.Baseline && !view.ChangesData() {
 		return p.live.Load()
 	}

@@ -39,7 +39,7 @@ var (
 // gateway.
 func SafeReason(scriptErr *js.Error, modules []*resource.Module) string {
 	// Only exceptions carry text from a script. Other errors, such as timeouts, are safe as they are.
-	if !slices.Contains([]js.Kind{js.Throw, js.Reject, js.Panic, js.Refused}, scriptErr.Kind) {
+	if !slices.Contains([]js.Kind{js.Throw, js.Reject, js.Panic, js.ForbiddenAddress}, scriptErr.Kind) {
 		return scriptErr.Error()
 	}
 
@@ -58,7 +58,7 @@ func safePartOfMessage(message string, scriptErr *js.Error, modules []*resource.
 	if strings.HasSuffix(message, errEventStream.Error()) {
 		return errEventStream.Error()
 	}
-	if fromGateway := hostMessage(scriptErr.Err, modules); fromGateway != "" && !failedService.MatchString(message) {
+	if fromGateway := safeGatewayMessage(scriptErr.Err, modules); fromGateway != "" && !failedService.MatchString(message) {
 		return fromGateway
 	}
 

@@ -29,8 +29,8 @@ func (rn *Runner) warnIfRestrictionReplaced(header string) {
 
 	// Wrap the callback that handles the other header, if there is one. kept are the values that the client gets, and
 	// dropped are those of the upstream that it loses.
-	previousCallback := rn.state.Decisions().OnReplace
-	rn.state.EditDecisions().OnReplace = func(name string, kept, dropped []string) {
+	previousCallback := rn.state.Decisions().OnHeaderReplaced
+	rn.state.EditDecisions().OnHeaderReplaced = func(name string, kept, dropped []string) {
 		switch {
 		case name != header && previousCallback != nil:
 			previousCallback(name, kept, dropped)

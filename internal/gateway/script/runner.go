@@ -46,7 +46,7 @@ type Runner struct {
 
 	destination   Destination    // nil unless the module is the last of its route
 	modifyErr     error          // the error of responseModifier, when the proxy has called it
-	repeater      *hook.Repeater // nil unless MayRepeat
+	repeater      *hook.Repeater // nil unless MayRepeatRequest
 	guard         bool           // the step has guard: true
 	hasService    bool
 	hasSetHeaders bool // hooks have set response headers before there is a response
@@ -56,7 +56,7 @@ type Runner struct {
 func (b *Bundle) newRunner(
 	w http.ResponseWriter, r *http.Request, compiled *program, names telemetry.Names, info hook.Info,
 ) *Runner {
-	info.Late = compiled.usesWaitUntil
+	info.MayUseWaitUntil = compiled.usesWaitUntil
 	info.MaxBody = compiled.maxBody()
 	return &Runner{
 		program:        compiled,
@@ -69,7 +69,7 @@ func (b *Bundle) newRunner(
 		scope:          hook.NewScope(w, r, info),
 		earlierHeaders: saveHeader(w.Header()),
 		state:          info.State,
-		guard:          info.Guard,
+		guard:          info.IsGuard,
 		hasService:     info.Service != nil,
 	}
 }
@@ -96,7 +96,7 @@ func (rn *Runner) beginHook(index int) {
 // endHook records the duration and the result of the hook that has run.
 func (rn *Runner) endHook(err error) {
 	stats := &rn.stats.hooks[rn.currentHook]
-	stats.Took.Observe(time.Since(rn.began))
+	stats.CallDurations.Observe(time.Since(rn.began))
 	rn.state.Step(rn.began, rn.names.Module, hook.Hooks[rn.currentHook].Name)
 	if err != nil && rn.req.Context().Err() == nil {
 		stats.Failures.Add(1)
@@ -185,7 +185,7 @@ func (rn *Runner) finishInBackground(vm *js.VM, finish func() error) {
 			return false
 		}
 
-		rn.reportBackground(err)
+		rn.recordBackgroundEvent(err)
 		if err == nil || errors.Is(err, context.Canceled) { // canceled: the client left before the work was registered
 			return false
 		}
@@ -198,7 +198,7 @@ func (rn *Runner) finishInBackground(vm *js.VM, finish func() error) {
 	})
 
 	rn.runtime.tasks.start(func() { finishOnce() })
-	rn.state.AddBackground(finishOnce)
+	rn.state.AddBackgroundWaiter(finishOnce)
 }
 
 // finish releases the VM and sends the rest of a script's response. If that fails, it aborts the response, so that the

@@ -49,7 +49,7 @@ type Runtime struct {
 // NewRuntime returns a runtime on a new engine. Configure must be called before it is used.
 func NewRuntime(engine js.Options) *Runtime {
 	engine = hook.WithHookNames(engine)
-	engine.Data = append(engine.Data, "options", "bodies")
+	engine.DataExports = append(engine.DataExports, "options", "bodies")
 	engine.CheckData = checkBodies
 	return &Runtime{
 		Events:  new(event.Log),
@@ -83,7 +83,7 @@ func (r *Record) UncacheableCount() uint32 { return r.uncacheableCount }
 // request, or once they have read more of it than its method and URL. A requestHandler is treated like an upstream.
 func (rn *Runner) trackCacheability(record *Record) *Runner {
 	rn.record = record
-	if rn.prog.Has(hook.RequestModifier) {
+	if rn.prog.HasHook(hook.RequestModifier) {
 		record.MarkUncacheable()
 	}
 	return rn

@@ -51,7 +51,7 @@ func (b *Bundle) RunScheduled(
 		err = context.Cause(ctx)
 	}
 
-	stats.Took.Observe(time.Since(began))
+	stats.CallDurations.Observe(time.Since(began))
 	if err != nil {
 		stats.Failures.Add(1)
 	}

@@ -24,15 +24,15 @@ func (rn *Runner) serve(next Next) error {
 
 	hostBeforeHooks := rn.req.Host
 	target, err := rn.fetchUpstream()
-	if err == nil && !rn.scope.Answered() && rn.prog.Has(hook.RequestModifier) {
+	if err == nil && !rn.scope.HasStartedResponse() && rn.prog.HasHook(hook.RequestModifier) {
 		err = rn.runHook(hook.RequestModifier, func(vm *js.VM) error {
 			_, err := rn.scope.RequestModifier(vm)
 			return err
 		})
 	}
 
-	if err == nil && !rn.scope.Answered() {
-		rn.state.Admission.EndChecks()
+	if err == nil && !rn.scope.HasStartedResponse() {
+		rn.state.Admission.MarkChecksPassed()
 		switch {
 		case rn.usesRequestHandler():
 			if target.Chosen() {
@@ -56,8 +56,8 @@ func (rn *Runner) serve(next Next) error {
 // usesRequestHandler reports whether requestHandler responds to the request. In a route's last module it yields to the
 // route's service, unless it is a Worker that runs in front of that service.
 func (rn *Runner) usesRequestHandler() bool {
-	yields := rn.destination != nil && rn.hasService && !RunsInFront(rn.prog)
-	return rn.prog.Has(hook.RequestHandler) && !yields
+	yields := rn.destination != nil && rn.hasService && !CanRunBeforeService(rn.prog)
+	return rn.prog.HasHook(hook.RequestHandler) && !yields
 }
 
 var errNoURL = errors.New(
@@ -74,10 +74,10 @@ func (rn *Runner) fetchUpstream() (target hook.Target, err error) {
 	// The last module of a route is in that field, or in a step with origin: true, which cannot have this hook.
 	inModules := rn.destination != nil
 	applies := rn.hasService || (!inModules && !rn.usesRequestHandler())
-	if applies && rn.prog.Has(hook.FetchUpstream) {
+	if applies && rn.prog.HasHook(hook.FetchUpstream) {
 		err = rn.runHook(hook.FetchUpstream, func(vm *js.VM) (err error) {
 			target, err = rn.scope.FetchUpstream(vm)
-			undecided := !target.Chosen() && !rn.scope.Answered()
+			undecided := !target.Chosen() && !rn.scope.HasStartedResponse()
 			if inModules && undecided {
 				return cmp.Or(err, errNoURL)
 			}
@@ -89,12 +89,12 @@ func (rn *Runner) fetchUpstream() (target hook.Target, err error) {
 		decisions := rn.state.EditDecisions()
 		decisions.Service = cmp.Or(target.Service, decisions.Service)
 		decisions.URL = target.URL
-		decisions.Preferred = target.Preferred
+		decisions.PreferredAddresses = target.Preferred
 	}
 
 	// An unknown address does not fail the request, because an instance can leave at any time.
 	if len(target.Preferred) > 0 && !rn.warnedOfAddress.Load() {
-		if unknown := rn.scope.CheckPreferred(target.Preferred); unknown != nil {
+		if unknown := rn.scope.CheckPreferredAddresses(target.Preferred); unknown != nil {
 			rn.warnOnce(&rn.warnedOfAddress, "an address in the list from fetchUpstream is skipped", unknown)
 		}
 	}
@@ -111,9 +111,9 @@ func (rn *Runner) runRequestHandler() error {
 
 // recordDecisions records for the proxy what the hooks have changed. host is the request's host before they ran.
 func (rn *Runner) recordDecisions(host string) {
-	if rn.scope.HostChanged() && !rn.state.Decisions().OwnHost {
+	if rn.scope.HostChanged() && !rn.state.Decisions().HostSetByHook {
 		d := rn.state.EditDecisions()
-		d.OwnHost = true
+		d.HostSetByHook = true
 		d.ClientHost = host
 	}
 	// After a step, the gateway compares the path with the client's.
@@ -125,12 +125,12 @@ func (rn *Runner) recordDecisions(host string) {
 
 // callNext calls next, and passes its response to responseModifier, or its error to errorHandler.
 func (rn *Runner) callNext(next Next) error {
-	hasResponseModifier := rn.prog.Has(hook.ResponseModifier)
+	hasResponseModifier := rn.prog.HasHook(hook.ResponseModifier)
 	switch {
 	case rn.readsResponseBody():
 		httpmsg.DropUnreadableEncodings(rn.req.Header)
 	case hasResponseModifier: // keep the VM for the hook
-	case rn.prog.Has(hook.ErrorHandler):
+	case rn.prog.HasHook(hook.ErrorHandler):
 		rn.releaseVM()
 	default: // no hook follows
 		rn.releaseVM()
@@ -138,14 +138,14 @@ func (rn *Runner) callNext(next Next) error {
 	}
 
 	// If the client asks for a partial response, responseModifier may need a second request for the whole one.
-	if rn.MayRepeat() {
-		rn.RepeatWith(next)
+	if rn.MayRepeatRequest() {
+		rn.SetRepeatHandler(next)
 	}
 
 	rn.scope.KeepBodyCopy()
-	w := &modifierWriter{runner: rn, w: rn.w, modifies: hasResponseModifier, earlier: rn.earlierHeaders}
+	w := &modifierWriter{runner: rn, w: rn.w, hasResponseModifier: hasResponseModifier, headersBeforeNext: rn.earlierHeaders}
 	if hasResponseModifier && rn.hasSetHeaders {
-		w.earlier = saveHeader(rn.w.Header())
+		w.headersBeforeNext = saveHeader(rn.w.Header())
 	}
 
 	err := w.serve(next)
@@ -167,7 +167,7 @@ func (rn *Runner) handleError(cause error) error {
 
 	statusErr := statusErrorOf(rn.req.Context(), cause)
 	isNotScriptFailure := len(rn.failures) == 0 // the upstream or the gateway has failed
-	if rn.scope.Answered() {
+	if rn.scope.HasStartedResponse() {
 		if isNotScriptFailure {
 			rn.logRescuedRequest(cause)
 		}
@@ -175,11 +175,11 @@ func (rn *Runner) handleError(cause error) error {
 		return nil
 	}
 
-	rn.discardHeaders()
+	rn.discardScriptHeaders()
 	// errorHandler is skipped if the client has left, and for the 501 of a route that has nothing to respond with.
-	if !rn.prog.Has(hook.ErrorHandler) || rn.req.Context().Err() != nil ||
+	if !rn.prog.HasHook(hook.ErrorHandler) || rn.req.Context().Err() != nil ||
 		statusErr.Status == http.StatusNotImplemented {
-		statusErr.Logged = rn.logFailures(zapcore.ErrorLevel, msgHookFailed)
+		statusErr.AlreadyLogged = rn.logFailures(zapcore.ErrorLevel, msgHookFailed)
 		return statusErr
 	}
 
@@ -204,7 +204,7 @@ func (rn *Runner) handleError(cause error) error {
 		statusErr = statusErrorOf(rn.req.Context(), errors.Join(err, cause))
 	}
 
-	statusErr.Logged = rn.logFailures(zapcore.ErrorLevel, msgHookFailed)
-	rn.discardHeaders()
+	statusErr.AlreadyLogged = rn.logFailures(zapcore.ErrorLevel, msgHookFailed)
+	rn.discardScriptHeaders()
 	return statusErr
 }

@@ -91,7 +91,7 @@ func (b *Bundle) checkForSite(ctx context.Context) error {
 		errs = append(errs, err)
 	}
 
-	if compiled.prog.Has(hook.Authenticate) {
+	if compiled.prog.HasHook(hook.Authenticate) {
 		b.runtime.logger(b.name()).Warn(
 			"dgate_js does not run the hook authenticate: call it from requestModifier and do not export it, "+
 				"or use a route with the policy authenticate",
@@ -99,7 +99,7 @@ func (b *Bundle) checkForSite(ctx context.Context) error {
 		)
 	}
 
-	if compiled.prog.Has(hook.FetchUpstream) {
+	if compiled.prog.HasHook(hook.FetchUpstream) {
 		errs = append(errs, unfitError(compiled.prog,
 			"fetchUpstream: there is no service here to choose an upstream for; "+
 				"use dynamic upstreams in reverse_proxy, requestHandler, or a module in the use of a route",
@@ -111,7 +111,7 @@ func (b *Bundle) checkForSite(ctx context.Context) error {
 // CheckRunsAroundHandler returns an error if a program cannot run around another handler.
 func CheckRunsAroundHandler(prog *js.Program) error {
 	switch {
-	case !HasHooks(prog) && prog.Has(hook.Authenticate):
+	case !HasHooks(prog) && prog.HasHook(hook.Authenticate):
 		return unfitError(
 			prog, "has only the hook authenticate, which needs the step authenticate: { module: NAME } in use",
 		)
@@ -158,7 +158,7 @@ func (s *Site) Serve(w http.ResponseWriter, r *http.Request, client string, reco
 // HasHooks reports whether a program has a hook that runs without the policy authenticate.
 func HasHooks(p *js.Program) bool {
 	for i, h := range hook.Hooks {
-		if p.Has(i) && !h.Explicit {
+		if p.HasHook(i) && !h.RunsOnlyByPolicy {
 			return true
 		}
 	}

@@ -11,8 +11,8 @@ import (
 
 // HookStats counts the calls of one hook of one module.
 type HookStats struct {
-	// Took is how long calls took, waiting included.
-	Took telemetry.Durations
+	// CallDurations is how long calls took, waiting included.
+	CallDurations telemetry.Durations
 	// Failures counts the calls that have failed, except those whose client had left.
 	Failures atomic.Uint64
 }

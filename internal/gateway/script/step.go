@@ -25,8 +25,8 @@ func (b Bundles) NewStep(modules []*resource.Module, names telemetry.Names, opti
 	return &Step{Bundle: b.Get(modules), Modules: modules, Names: names, options: options}
 }
 
-// With returns a copy of the step that runs on other bundles.
-func (s *Step) With(b Bundles) *Step { return b.NewStep(s.Modules, s.Names, s.options) }
+// WithBundles returns a copy of the step that runs on other bundles.
+func (s *Step) WithBundles(b Bundles) *Step { return b.NewStep(s.Modules, s.Names, s.options) }
 
 // Serve runs the hooks around next, as [Site.Serve] does. If denied is not nil, it is returned in place of running a
 // module with a requestHandler.
@@ -35,7 +35,7 @@ func (s *Step) Serve(w http.ResponseWriter, r *http.Request, info hook.Info, den
 	switch {
 	case err != nil:
 		return err
-	case denied != nil && runner.prog.Has(hook.RequestHandler):
+	case denied != nil && runner.prog.HasHook(hook.RequestHandler):
 		return denied
 	}
 	return runner.serve(next)

@@ -16,8 +16,8 @@ type Node interface {
 	UnhealthyUpstreams(selected func(namespace string) bool) iter.Seq[Upstream]
 	// ExpiringCertificates yields the certificates that have expired or expire soon.
 	ExpiringCertificates(selected func(namespace string) bool) iter.Seq[Certificate]
-	// NearQuota lists the fullest quotas of each namespace. Their counts are those of all nodes.
-	NearQuota(ctx context.Context, selected func(namespace string) bool) (Quotas, error)
+	// NearlyExhaustedQuotas lists the fullest quotas of each namespace. Their counts are those of all nodes.
+	NearlyExhaustedQuotas(ctx context.Context, selected func(namespace string) bool) (Quotas, error)
 	// Keys lists the API keys that a query selects, without LastUsed.
 	Keys(ctx context.Context, q *Query) ([]KeyUse, error)
 }
@@ -162,7 +162,7 @@ func (q *Quotas) Truncate(limit int) {
 
 // Quotas returns the consumers that are near a quota.
 func (r *Reporter) Quotas(ctx context.Context, q Query) (Quotas, error) {
-	near, err := r.Node.NearQuota(ctx, q.SelectsNamespace)
+	near, err := r.Node.NearlyExhaustedQuotas(ctx, q.SelectsNamespace)
 	near.Truncate(q.Limit)
 	near.Missing = []string{}
 	return near, err

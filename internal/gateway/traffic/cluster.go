@@ -111,7 +111,7 @@ func (r *Reporter) respondLocally(t topic, q *Query) *nodeResponse {
 		res.Timeline = r.Recorder.timeline(q, time.Now())
 		res.InFlight = r.inFlight(q)
 	case topicConsumers:
-		res.Consumers = r.Recorder.consumers.busiest(q)
+		res.Consumers = r.Recorder.consumers.busiestConsumers(q)
 	case topicKeys:
 		res.KeysUsed = r.Recorder.keys.lastUses(q.KeyIDs)
 	case topicRanking, topicInstances:
@@ -123,7 +123,7 @@ func (r *Reporter) respondLocally(t topic, q *Query) *nodeResponse {
 	case topicEvents:
 		r.Recorder.fillEvents(q, res)
 	case topicRuns:
-		res.Runs, res.More = newestRuns(slices.DeleteFunc(r.Recorder.Events.Runs(event.MaxRuns), q.hidesRun), q.Limit)
+		res.Runs, res.More = newestRuns(slices.DeleteFunc(r.Recorder.Events.Runs(event.MaxRuns), q.excludesRun), q.Limit)
 	case topicUpstreams:
 		res.Upstreams, res.More = truncate(
 			slices.SortedFunc(r.Node.UnhealthyUpstreams(q.SelectsNamespace), compareUpstreams), MaxRows,
@@ -401,7 +401,7 @@ func (r *Reporter) Failures(ctx context.Context, q Query) Failures {
 		omitted += n.More
 	}
 
-	slices.SortStableFunc(events, func(a, b tail.Event) int { return byEnd(b, a) })
+	slices.SortStableFunc(events, func(a, b tail.Event) int { return compareEndTimes(b, a) })
 	events, more := truncate(events, q.Limit)
 	setNodeNames := r.NodeNamer()
 	setNodeNames(events)

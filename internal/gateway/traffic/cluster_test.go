@@ -64,7 +64,7 @@ func (m *member) UnhealthyUpstreams(func(string) bool) iter.Seq[Upstream] {
 func TestSeriesOfNodesWithDifferentSteps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes, start := newCluster("a", "b", "old", "hung"), time.Now()
-		nodes["b"].Recorder.details.budget = 2000
+		nodes["b"].Recorder.detailHistory.budget = 2000
 		a, b := route("r"), route("r")
 		for range 180 {
 			a.count(nodes["a"].Recorder, 200, 0, 1)

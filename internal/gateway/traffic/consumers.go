@@ -137,8 +137,9 @@ func (c *Consumers) setRows(counts map[Key]uint64) {
 	}
 }
 
-// busiest adds up those of this node's lists that a query selects, and returns the consumers with the most requests.
-func (cl *consumerLog) busiest(q *Query) Consumers {
+// busiestConsumers adds up those of this node's lists that a query selects, and returns the consumers with the most
+// requests.
+func (cl *consumerLog) busiestConsumers(q *Query) Consumers {
 	cl.mu.Lock()
 	lists := slices.Clone(cl.lists)
 	out := Consumers{CompleteFrom: unixTime(cl.completeFrom)}

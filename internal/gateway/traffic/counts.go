@@ -41,14 +41,14 @@ const (
 	status3xx
 	status1xx
 	firstBucket
-	columns = firstBucket + buckets
+	columnCount = firstBucket + buckets
 )
 
 // StatusCanceled is the status of a request whose client has left.
 const StatusCanceled = 499
 
 // Counts are numbers of requests by status class and by latency.
-type Counts [columns]uint64
+type Counts [columnCount]uint64
 
 func statusColumn(status int) int {
 	switch {

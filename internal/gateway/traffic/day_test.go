@@ -45,7 +45,7 @@ func simulateDay(b *testing.B, routes int) {
 		r.Tick(unixTime(now))
 		if now >= due {
 			_ = r.encode(io.Discard) // it cannot fail
-			due = now + int64(savePause(int64(r.details.size+r.totals.size)).Seconds())
+			due = now + int64(savePause(int64(r.detailHistory.size+r.namespaceHistory.size)).Seconds())
 		}
 
 		busy += processorTime() - began

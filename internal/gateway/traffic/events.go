@@ -38,7 +38,7 @@ func (q *Query) hidesEvent(e event.Event) bool {
 	return !q.SelectsNamespace(e.Namespace)
 }
 
-func (q *Query) hidesRun(r event.Run) bool {
+func (q *Query) excludesRun(r event.Run) bool {
 	return !q.SelectsNamespace(r.Namespace) || (q.Module != "" && q.Module != r.Module)
 }
 
@@ -59,7 +59,7 @@ func (r *Recorder) fillEvents(q *Query, res *nodeResponse) {
 		return !inRange || q.hidesEvent(e)
 	}), q.Limit)
 	res.Failing = limitFailing(slices.DeleteFunc(r.Events.Failing(), q.hidesEvent))
-	res.Runs = slices.DeleteFunc(r.Events.Runs(1), q.hidesRun)
+	res.Runs = slices.DeleteFunc(r.Events.Runs(1), q.excludesRun)
 }
 
 // limitFailing returns at most MaxRows tasks. Those of the nodes come first, so that no number of failing upstreams

@@ -32,11 +32,11 @@ const (
 // from the class that has more than half of them. Within the class, that is an entry of the largest flood, or else the
 // oldest.
 type failureLog struct {
-	mu      sync.Mutex
-	classes [2]failureClass // by otherClass and clientErrorClass
-	groups  map[groupKey]*failureGroup
-	spare   *failureEntry // the last evicted entry, for reuse
-	added   uint64
+	mu         sync.Mutex
+	classes    [2]failureClass // by otherClass and clientErrorClass
+	groups     map[groupKey]*failureGroup
+	spare      *failureEntry // the last evicted entry, for reuse
+	addedCount uint64
 }
 
 // failureClass is a list of entries in the order of their arrival.
@@ -62,10 +62,10 @@ type failureGroup struct {
 
 type failureEntry struct {
 	event        tail.Event
-	end          int64 // when the request ended, since the epoch
+	endMillis    int64 // when the request ended, since the epoch
 	group        *failureGroup
 	older, newer *failureEntry // in its class
-	next         *failureEntry
+	nextInGroup  *failureEntry
 }
 
 // detachStrings truncates the strings that come from a client or a script, and copies them into one allocation.
@@ -138,10 +138,10 @@ func (l *failureLog) add(event *tail.Event) {
 		entry = new(failureEntry)
 	}
 	entry.event = stored
-	entry.end = stored.End().UnixMilli()
+	entry.endMillis = stored.End().UnixMilli()
 	entry.group = group
 	class.push(entry)
-	l.added++
+	l.addedCount++
 	if l.classes[otherClass].size+l.classes[clientErrorClass].size <= MaxFailures {
 		return
 	}
@@ -160,7 +160,7 @@ func (l *failureLog) add(event *tail.Event) {
 func (c *failureClass) push(e *failureEntry) {
 	e.older = c.newest
 	e.newer = nil
-	e.next = nil
+	e.nextInGroup = nil
 	c.size++
 	if c.size == 1 {
 		c.oldest = e
@@ -173,7 +173,7 @@ func (c *failureClass) push(e *failureEntry) {
 	if g.size == 1 {
 		g.oldest = e
 	} else {
-		g.newest.next = e
+		g.newest.nextInGroup = e
 	}
 
 	c.newest = e
@@ -220,15 +220,15 @@ func (g *failureGroup) removeOne() *failureEntry {
 	// Move entries from the queue to the samples, until there is one, or for a flood one more than it may keep.
 	for len(g.samples) == 0 || (isFlood && len(g.samples) <= floodSamples) {
 		g.samples = append(g.samples, g.oldest)
-		g.oldest = g.oldest.next
+		g.oldest = g.oldest.nextInGroup
 	}
 
 	chosen := 0
 	smallestGap := math.Inf(1)
 	for i := floodStart; isFlood && i < len(g.samples); i++ {
-		end := g.samples[i].end
-		age := max(g.newest.end-end, 1)
-		if gap := float64(end-g.samples[i-1].end) / float64(age); gap <= smallestGap {
+		end := g.samples[i].endMillis
+		age := max(g.newest.endMillis-end, 1)
+		if gap := float64(end-g.samples[i-1].endMillis) / float64(age); gap <= smallestGap {
 			chosen = i
 			smallestGap = gap
 		}
@@ -251,17 +251,17 @@ func (l *failureLog) list(selected func(*tail.Event) bool) (events []tail.Event)
 	}
 	l.mu.Unlock()
 
-	slices.SortStableFunc(events, byEnd)
+	slices.SortStableFunc(events, compareEndTimes)
 	return events
 }
 
 func (l *failureLog) all() []tail.Event { return l.list(func(*tail.Event) bool { return true }) }
 
-func byEnd(a, b tail.Event) int { return a.End().Compare(b.End()) }
+func compareEndTimes(a, b tail.Event) int { return a.End().Compare(b.End()) }
 
 // version increases with each entry.
 func (l *failureLog) version() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.added
+	return l.addedCount
 }

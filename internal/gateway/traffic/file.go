@@ -51,7 +51,7 @@ func (r *Recorder) encode(to io.Writer) error {
 	var frames []frame
 	r.mu.Lock()
 	header.Sampled = r.sampledAt
-	for i, h := range [...]*history{r.totals, r.details} {
+	for i, h := range [...]*history{r.namespaceHistory, r.detailHistory} {
 		header.Series[i] = slices.Clone(h.series)
 		header.Frames[i] = len(h.frames)
 		frames = append(frames, h.frames...)
@@ -95,7 +95,7 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 		h.series = header.Series[i]
 		for id, s := range h.series {
 			if s.Last == 0 { // Last is when it last had counts, so this ID is unused
-				h.free = append(h.free, uint32(id))
+				h.freeIDs = append(h.freeIDs, uint32(id))
 			} else {
 				h.ids[s.Key] = uint32(id)
 			}
@@ -118,8 +118,8 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.totals = histories[0]
-	r.details = histories[1]
+	r.namespaceHistory = histories[0]
+	r.detailHistory = histories[1]
 	r.sampledAt = header.Sampled
 	return nil
 }
@@ -149,7 +149,7 @@ func verifyFile(file io.ReaderAt, size int64) (isOldFormat bool, _ error) {
 
 // canAppend reports whether a frame is valid as the next one.
 func (h *history) canAppend(f frame) bool {
-	wellFormed := slices.Contains(widths[:], f.Width) && f.Start%f.Width == 0 && f.end() >= f.Start
+	wellFormed := slices.Contains(frameWidths[:], f.Width) && f.Start%f.Width == 0 && f.end() >= f.Start
 	inOrder := len(h.frames) == 0 || f.Start >= h.frames[len(h.frames)-1].end()
 	if !wellFormed || !inOrder {
 		return false
@@ -237,12 +237,12 @@ func (s *fileSaver) save() {
 	case err == nil:
 		s.saved = version
 		if s.failing {
-			s.logger().Info("request statistics are saved again", event.StateOf("statistics"))
+			s.logger().Info("request statistics are saved again", event.TaskStateField("statistics"))
 		}
 	case !s.failing:
 		s.logger().Warn(
 			"failed to save request statistics; a restart would lose the newest", zap.Error(err),
-			event.StateOf("statistics"),
+			event.TaskStateField("statistics"),
 		)
 	}
 	if err != nil {

@@ -24,10 +24,10 @@ func (f frame) size() int { return cap(f.Data) + frameOverhead }
 
 // recordReader decodes the records of a frame.
 type recordReader struct {
-	rest    []byte
-	id      uint32
-	unread  bool // the columns of the current record come next
-	damaged bool
+	rest     []byte
+	id       uint32
+	inRecord bool // the columns of the current record come next
+	damaged  bool
 }
 
 func (r *recordReader) readUvarint() uint64 {
@@ -49,25 +49,25 @@ func (r *recordReader) readUvarint() uint64 {
 
 // next moves to the next record, and reports whether there is one.
 func (r *recordReader) next() bool {
-	for r.unread { // skips the rest of the current record
-		r.unread = r.readUvarint() != 0
+	for r.inRecord { // skips the rest of the current record
+		r.inRecord = r.readUvarint() != 0
 	}
 
 	if len(r.rest) == 0 {
 		return false
 	}
 	r.id += uint32(r.readUvarint())
-	r.unread = true
+	r.inRecord = true
 	return !r.damaged
 }
 
 // addTo adds the current record to c.
 func (r *recordReader) addTo(c *Counts) {
-	for column := uint64(0); r.unread; {
+	for column := uint64(0); r.inRecord; {
 		switch n := r.readUvarint(); {
 		case n == 0:
-			r.unread = false
-		case column >= columns:
+			r.inRecord = false
+		case column >= columnCount:
 			r.rest = nil
 			r.damaged = true
 		case n&1 != 0: // a run of columns that are zero

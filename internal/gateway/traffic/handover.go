@@ -22,7 +22,7 @@ const (
 // After a success, it rewrites the statistics file at path with only the events and the runs of scheduled jobs, so that
 // no request counts twice if the node returns. path may be empty.
 func (r *Recorder) HandOver(id, name, path string, send func(message []byte) error) error {
-	handed := &Recorder{totals: r.totals, details: r.details} // shares the histories with r
+	handed := &Recorder{namespaceHistory: r.namespaceHistory, detailHistory: r.detailHistory} // shares the histories with r
 	for _, failure := range r.failures.all() {
 		if failure.NodeName == "" { // otherwise, it was taken over from another node
 			failure.Node = id
@@ -34,9 +34,9 @@ func (r *Recorder) HandOver(id, name, path string, send func(message []byte) err
 
 	var message bytes.Buffer
 	r.mu.Lock()
-	r.totals.budget = handoverTotalsBudget
-	r.details.budget = handoverDetailsBudget
-	r.takeSample(time.Now().Unix()) // shrinks the histories to the new budgets
+	r.namespaceHistory.budget = handoverTotalsBudget
+	r.detailHistory.budget = handoverDetailsBudget
+	r.flushMeters(time.Now().Unix()) // shrinks the histories to the new budgets
 	err := handed.encode(&message)
 	r.mu.Unlock()
 
@@ -67,8 +67,8 @@ func (r *Recorder) TakeOver(message []byte) error {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.totals.absorb(handed.totals)
-	r.details.absorb(handed.details)
+	r.namespaceHistory.absorb(handed.namespaceHistory)
+	r.detailHistory.absorb(handed.detailHistory)
 	r.version++
 	return nil
 }
@@ -78,7 +78,7 @@ func (h *history) absorb(other *history) {
 	for _, f := range other.frames {
 		records := map[uint32]*Counts{}
 		for r := (recordReader{rest: f.Data}); r.next(); {
-			id := h.idFor(other.series[r.id].Key, f.end()-1)
+			id := h.ensureSeries(other.series[r.id].Key, f.end()-1)
 			records[id] = cmp.Or(records[id], new(Counts))
 			r.addTo(records[id])
 		}

@@ -17,7 +17,7 @@ func TestHandOverChangesNoReport(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			nodes, start := newCluster("a", "b"), time.Now()
 			stays, leaves := nodes["a"].Recorder, nodes["b"].Recorder
-			nodes[coarse].Recorder.details.budget = 2000
+			nodes[coarse].Recorder.detailHistory.budget = 2000
 			a, b, own := route("r"), route("r"), route("own")
 
 			for range 180 {

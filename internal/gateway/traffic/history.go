@@ -13,8 +13,8 @@ const (
 	day    = 24 * hour
 )
 
-// widths are the widths of frames. Each is a multiple of the one before.
-var widths = [...]int64{tick, minute, 5 * minute, 15 * minute, hour, 3 * hour, 12 * hour}
+// frameWidths are the widths of frames. Each is a multiple of the one before.
+var frameWidths = [...]int64{tick, minute, 5 * minute, 15 * minute, hour, 3 * hour, 12 * hour}
 
 // coarsening merges the frames that are older than an age into frames of a width.
 type coarsening struct{ width, age int64 }
@@ -59,19 +59,19 @@ type series struct {
 type history struct {
 	budget int // for frames, in bytes
 
-	series []series // by ID
-	ids    map[Key]uint32
-	free   []uint32 // the IDs of the free entries in series
-	frames []frame  // sorted, and without overlaps
-	size   int      // of frames
-	writer recordWriter
+	series  []series // by ID
+	ids     map[Key]uint32
+	freeIDs []uint32 // the IDs of the free entries in series
+	frames  []frame  // sorted, and without overlaps
+	size    int      // of frames
+	writer  recordWriter
 }
 
 func newHistory(budget int) *history { return &history{budget: budget, ids: map[Key]uint32{}} }
 
-// idFor returns the ID of a series, adds the series if necessary, and records that it has counts at the time countedAt.
-// If there are too many series, it returns the ID of a broader one; see maxSeries.
-func (h *history) idFor(key Key, countedAt int64) uint32 {
+// ensureSeries returns the ID of a series, adds the series if necessary, and records that it has counts at the time
+// countedAt. If there are too many series, it returns the ID of a broader one; see maxSeries.
+func (h *history) ensureSeries(key Key, countedAt int64) uint32 {
 	id, ok := h.ids[key]
 	if !ok && len(h.ids) >= maxSeries/2 {
 		key.Address = "" // count the upstream for its service instead
@@ -83,9 +83,9 @@ func (h *history) idFor(key Key, countedAt int64) uint32 {
 	}
 
 	if !ok {
-		if n := len(h.free); n > 0 {
-			id = h.free[n-1]
-			h.free = h.free[:n-1]
+		if n := len(h.freeIDs); n > 0 {
+			id = h.freeIDs[n-1]
+			h.freeIDs = h.freeIDs[:n-1]
 		} else {
 			id = uint32(len(h.series))
 			h.series = append(h.series, series{})
@@ -176,11 +176,11 @@ func (h *history) expire(now int64) {
 	for id := range h.series {
 		s := &h.series[id]
 		// A time in the far future, from a wrong clock, must not keep the series forever.
-		s.Last = min(s.Last, now+day+widths[len(widths)-1])
+		s.Last = min(s.Last, now+day+frameWidths[len(frameWidths)-1])
 		if s.Last != 0 && (len(h.frames) == 0 || s.Last < h.frames[0].Start) {
 			delete(h.ids, s.Key)
 			*s = series{}
-			h.free = append(h.free, uint32(id))
+			h.freeIDs = append(h.freeIDs, uint32(id))
 		}
 	}
 }

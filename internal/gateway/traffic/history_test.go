@@ -44,7 +44,7 @@ func TestPointsAreExact(t *testing.T) {
 	for seed := range uint64(12) {
 		random := seedtest.Rand(seed, 0)
 		r, now := NewRecorder(), int64(epoch+random.IntN(day))
-		r.details.budget = 12_000 << (seed % 4)
+		r.detailHistory.budget = 12_000 << (seed % 4)
 		routes := []*counter{route("a"), route("b"), route("c"), route("a")} // a canary can have a second a
 
 		type request struct {
@@ -68,8 +68,8 @@ func TestPointsAreExact(t *testing.T) {
 			}
 
 			r.Tick(unixTime(now))
-			if r.details.size > r.details.budget {
-				t.Fatalf("seed %d: %d bytes", seed, r.details.size)
+			if r.detailHistory.size > r.detailHistory.budget {
+				t.Fatalf("seed %d: %d bytes", seed, r.detailHistory.size)
 			}
 		}
 
@@ -114,7 +114,7 @@ func TestStepsAndExpiry(t *testing.T) {
 		}
 	}
 
-	if _, ok := r.details.ids[gone.key]; ok || r.details.frames[0].end() < now-day-minute {
+	if _, ok := r.detailHistory.ids[gone.key]; ok || r.detailHistory.frames[0].end() < now-day-minute {
 		t.Error("expired data is still there")
 	}
 	route("new").count(r, 200, 0, 1) // it gets the free ID
@@ -139,7 +139,7 @@ func TestWrongClockKeepsData(t *testing.T) {
 			r.Tick(unixTime(epoch + minute + i*tick))
 		}
 
-		if frames := r.details.frames; frames[0].Start < epoch || frames[len(frames)-1].Start > epoch+minute {
+		if frames := r.detailHistory.frames; frames[0].Start < epoch || frames[len(frames)-1].Start > epoch+minute {
 			t.Errorf("frames of the time %d have not expired", wrong)
 		}
 	}

@@ -74,9 +74,9 @@ func TestMemoryLimit(t *testing.T) {
 		load()
 		r.Tick(unixTime(now))
 		live, _ := heap()
-		unused := uint64(totalsBudget + detailsBudget - r.totals.size - r.details.size)
-		most, peak[r.totals], peak[r.details] = max(most, live-before+unused), max(peak[r.totals], r.totals.size), max(
-			peak[r.details], r.details.size,
+		unused := uint64(totalsBudget + detailsBudget - r.namespaceHistory.size - r.detailHistory.size)
+		most, peak[r.namespaceHistory], peak[r.detailHistory] = max(most, live-before+unused), max(peak[r.namespaceHistory], r.namespaceHistory.size), max(
+			peak[r.detailHistory], r.detailHistory.size,
 		)
 	}
 

@@ -108,17 +108,17 @@ type timelineOf[C any] struct {
 func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.takeSample(now.Unix())
+	r.flushMeters(now.Unix())
 
-	h := r.totals
+	h := r.namespaceHistory
 	kind := Namespace
 	name := ""
 	if q.Route != "" {
-		h = r.details
+		h = r.detailHistory
 		kind = Route
 		name = q.Route
 	} else if q.Service != "" {
-		h = r.details
+		h = r.detailHistory
 		kind = Service
 		name = q.Service
 	}
@@ -132,8 +132,8 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 		minStep = max(minStep, f.Width)
 	}
 
-	i, _ := slices.BinarySearch(widths[:len(widths)-1], minStep)
-	step := widths[i]
+	i, _ := slices.BinarySearch(frameWidths[:len(frameWidths)-1], minStep)
+	step := frameWidths[i]
 	from = roundDown(from, step)
 	to = roundUp(to, step)
 	out := timeline{Start: from, Step: step, Points: make([]Counts, max(to-from, 0)/step)}
@@ -200,9 +200,9 @@ func (q *Query) isRanked(k Key) bool {
 func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.takeSample(now.Unix())
+	r.flushMeters(now.Unix())
 
-	h := r.details
+	h := r.detailHistory
 	var out ranking
 	out.From, out.To = q.unixRange()
 	first, end := h.framesOverlapping(out.From, out.To)

@@ -32,12 +32,12 @@ type Recorder struct {
 	keys      keyLog
 	consumers consumerLog
 
-	mu            sync.Mutex
-	totals        *history // of namespaces; separate, so that many routes do not cost them resolution
-	details       *history // of routes and services
-	sampledAt     int64    // in Unix seconds
-	noExpiryTicks int      // for how many more ticks nothing expires, because the clock has jumped
-	version       uint64   // increases with each change of the histories
+	mu               sync.Mutex
+	namespaceHistory *history // of namespaces; separate, so that many routes do not cost them resolution
+	detailHistory    *history // of routes and services
+	sampledAt        int64    // in Unix seconds
+	noExpiryTicks    int      // for how many more ticks nothing expires, because the clock has jumped
+	version          uint64   // increases with each change of the histories
 }
 
 // changedMeter is a meter that has counted something since its last sample.
@@ -49,7 +49,7 @@ type changedMeter struct {
 // NewRecorder returns an empty recorder.
 func NewRecorder() *Recorder {
 	return &Recorder{
-		totals: newHistory(totalsBudget), details: newHistory(detailsBudget),
+		namespaceHistory: newHistory(totalsBudget), detailHistory: newHistory(detailsBudget),
 		consumers: consumerLog{completeFrom: time.Now().Unix()},
 	}
 }
@@ -57,9 +57,9 @@ func NewRecorder() *Recorder {
 // RecordFailure keeps a failed request.
 func (r *Recorder) RecordFailure(e *tail.Event) { r.failures.add(e) }
 
-// takeSample moves what the meters have counted into the histories, as a frame: the counts of one span of time. now is
+// flushMeters moves what the meters have counted into the histories, as a frame: the counts of one span of time. now is
 // in Unix seconds. The caller holds mu.
-func (r *Recorder) takeSample(now int64) {
+func (r *Recorder) flushMeters(now int64) {
 	// The timer fires just after the end of a frame, so the counts normally belong to the frame that began at the last
 	// sample. If that sample is too long ago, or in the future, they belong to the present.
 	countedAt := r.sampledAt
@@ -83,8 +83,8 @@ func (r *Recorder) takeSample(now int64) {
 		namespaceSums := r.recordDetails(queue, countedAt)
 		r.recordTotals(namespaceSums, countedAt)
 	}
-	r.totals.compact(now)
-	r.details.compact(now)
+	r.namespaceHistory.compact(now)
+	r.detailHistory.compact(now)
 }
 
 // recordDetails moves the counts of the queued meters into a frame of routes and services, and returns the sums of the
@@ -94,7 +94,7 @@ func (r *Recorder) recordDetails(queue []changedMeter, countedAt int64) map[stri
 	// bits, and the index in queue in its low ones.
 	order := make([]uint64, len(queue))
 	for i := range queue {
-		order[i] = uint64(r.details.idFor(queue[i].key, countedAt))<<32 | uint64(i)
+		order[i] = uint64(r.detailHistory.ensureSeries(queue[i].key, countedAt))<<32 | uint64(i)
 	}
 	slices.Sort(order)
 
@@ -106,7 +106,7 @@ func (r *Recorder) recordDetails(queue []changedMeter, countedAt int64) map[stri
 		item.meter.queued.Store(false) // first, so that a request that is counted meanwhile queues it again
 		*counts = Counts{}
 		item.meter.drainTo(counts)
-		r.details.writer.write(seriesID, counts)
+		r.detailHistory.writer.write(seriesID, counts)
 
 		if item.key.Kind == Route {
 			total := namespaces[item.key.Namespace]
@@ -118,7 +118,7 @@ func (r *Recorder) recordDetails(queue []changedMeter, countedAt int64) map[stri
 		}
 	}
 
-	r.details.commitFrame(countedAt)
+	r.detailHistory.commitFrame(countedAt)
 	return namespaces
 }
 
@@ -131,15 +131,15 @@ func (r *Recorder) recordTotals(namespaces map[string]*Counts, at int64) {
 
 	records := make([]record, 0, len(namespaces))
 	for name, c := range namespaces {
-		id := r.totals.idFor(Key{Kind: Namespace, Namespace: name}, at)
+		id := r.namespaceHistory.ensureSeries(Key{Kind: Namespace, Namespace: name}, at)
 		records = append(records, record{id: id, counts: c})
 	}
 	slices.SortFunc(records, func(a, b record) int { return cmp.Compare(a.id, b.id) })
 
 	for _, rec := range records {
-		r.totals.writer.write(rec.id, rec.counts)
+		r.namespaceHistory.writer.write(rec.id, rec.counts)
 	}
-	r.totals.commitFrame(at)
+	r.namespaceHistory.commitFrame(at)
 }
 
 // Tick takes a sample and drops expired data. After the clock has jumped it keeps all data for an hour, in case the
@@ -147,14 +147,14 @@ func (r *Recorder) recordTotals(namespaces map[string]*Counts, at int64) {
 func (r *Recorder) Tick(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.takeSample(now.Unix())
+	r.flushMeters(now.Unix())
 
 	if r.noExpiryTicks > 0 {
 		r.noExpiryTicks--
 		return
 	}
-	r.totals.expire(now.Unix())
-	r.details.expire(now.Unix())
+	r.namespaceHistory.expire(now.Unix())
+	r.detailHistory.expire(now.Unix())
 }
 
 // Start loads the saved statistics from the file at path, unless path is empty. The function that it returns takes
@@ -166,13 +166,13 @@ func (r *Recorder) Start(path string, logger func() *zap.Logger) func(context.Co
 
 	return func(ctx context.Context) {
 		for ctx.Err() == nil {
-			nextSample := time.Unix(roundDown(time.Now().Unix(), tick)+tick, 0) // the next multiple of tickSeconds
+			nextSample := time.Unix(roundDown(time.Now().Unix(), tick)+tick, 0) // the next multiple of tick
 			select {
 			case <-time.After(time.Until(nextSample)):
 			case <-ctx.Done():
 			}
 			r.Tick(time.Now())
-			r.Events.Sweep()
+			r.Events.ForgetResolved()
 			file.saveIfDue()
 		}
 		r.Tick(time.Now())

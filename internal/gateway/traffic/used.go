@@ -6,8 +6,8 @@ import "time"
 func (r *Recorder) SeriesKeys() (keys []Key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.takeSample(time.Now().Unix())
-	for _, s := range r.details.series {
+	r.flushMeters(time.Now().Unix())
+	for _, s := range r.detailHistory.series {
 		if s.Last != 0 {
 			keys = append(keys, s.Key)
 		}

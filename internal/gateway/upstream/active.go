@@ -46,8 +46,8 @@ type activeCheck struct {
 type Prober interface {
 	// Probe sends a request over the connections of a service. One with Close gets a new connection.
 	Probe(service *Proxied, key TransportKey, r *http.Request) (*http.Response, error)
-	// Changed announces that an address has begun to pass or to fail its checks.
-	Changed(address string, healthy bool)
+	// HealthChanged announces that an address has begun to pass or to fail its checks.
+	HealthChanged(address string, healthy bool)
 }
 
 // checker runs the active checks of one upstream, one at a time.
@@ -77,13 +77,13 @@ func (c *checker) run(ctx context.Context) {
 	// over.
 	for startupEnd := c.pools.options.Load().startedIfPending(); ; startupEnd = nil {
 		var repeat <-chan struct{}
-		if prober, ok := c.pools.options.Load().Scripted.(Prober); ok {
+		if prober, ok := c.pools.options.Load().InternalForwarder.(Prober); ok {
 			p := &probe{checkedUpstream: *c.upstream.Load(), prober: prober}
 			result, passed := c.check(ctx, p)
 			if startupEnd != nil && p.connFailed {
 				repeat = startupEnd
 			} else if c.recordResult(ctx, result, passed, p.connected) {
-				prober.Changed(p.address, passed)
+				prober.HealthChanged(p.address, passed)
 			}
 		}
 
@@ -208,7 +208,7 @@ func (c *checker) recordResult(ctx context.Context, result string, passed, conne
 	// Requests skip this upstream because they could not connect, but the check could. So the next request may try it
 	// after the shortest wait.
 	if connected && tr.condition()&skipped != 0 && tr.unreachable {
-		tr.nextProbeAt = tr.skipChangedAt.Add(firstSkip)
+		tr.nextProbeAt = tr.skipChangedAt.Add(initialSkip)
 	}
 
 	// The state changes after enough results in a row that contradict it.

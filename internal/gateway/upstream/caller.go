@@ -25,8 +25,8 @@ import (
 // in [Request].
 func (ps *Pools) Caller(s *Service, canary string) (base *url.URL, transport http.RoundTripper) {
 	base = &url.URL{Scheme: s.targets[0].Scheme, Host: s.targets[0].Host}
-	urlpath.Set(base, strings.TrimSuffix(s.targets[0].path, "/"))
-	request := Request{Service: s, Canary: canary, RouteHost: resource.Off} // there is no client
+	urlpath.SetEscaped(base, strings.TrimSuffix(s.targets[0].path, "/"))
+	request := Request{Service: s, Canary: canary, RoutePreserveHost: resource.ToggleOff} // there is no client
 	return base, &caller{pools: ps, request: request, pathFromRequest: true}
 }
 
@@ -40,7 +40,7 @@ func WithRouteSettings(transport http.RoundTripper, req Request, host string) ht
 	}
 
 	if req.Service == nil || req.Service.Resource.Key() != c.request.Service.Resource.Key() {
-		req.Preferred = nil
+		req.PreferredAddresses = nil
 	}
 
 	req.Service = c.request.Service
@@ -51,9 +51,9 @@ func WithRouteSettings(transport http.RoundTripper, req Request, host string) ht
 // TransportTo returns a transport that sends requests with the route, path and host of x to another service.
 func (x *Exchange) TransportTo(s *Service) http.RoundTripper {
 	return &caller{pools: x.pools, request: Request{
-		Service: s, Canary: x.Canary, Route: x.Route, Path: x.Path, Slash: x.Slash, OwnPath: x.OwnPath,
-		RouteHost: x.RouteHost, NamespaceHost: x.NamespaceHost, Host: x.Host,
-		ForwardPrefix: x.ForwardPrefix, Stripped: x.Stripped,
+		Service: s, Canary: x.Canary, Route: x.Route, Path: x.Path, ForceTrailingSlash: x.ForceTrailingSlash, UseRequestPath: x.UseRequestPath,
+		RoutePreserveHost: x.RoutePreserveHost, NamespacePreserveHost: x.NamespacePreserveHost, HostOverride: x.HostOverride,
+		ForwardPrefix: x.ForwardPrefix, StrippedPrefix: x.StrippedPrefix,
 	}}
 }
 
@@ -78,7 +78,7 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	exchange := c.pools.NewExchange(r.Context(), c.request)
-	forwarder := c.pools.options.Load().Scripted
+	forwarder := c.pools.options.Load().InternalForwarder
 	exchange.Attempts = new(Attempts)
 	exchange.Traced = telemetry.Traced(r.Context())
 	if err := exchange.UseScriptURL(c.scriptURL); err != nil {
@@ -89,7 +89,7 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	// A service with a `proxy` object needs Caddy's reverse proxy, which a Sender bypasses.
-	if sender, ok := forwarder.(Sender); ok && exchange.Proxied() == nil && sender.CanSend(r) {
+	if sender, ok := forwarder.(Sender); ok && exchange.ProxiedService() == nil && sender.CanSend(r) {
 		return c.roundTripWithSender(sender, exchange, r)
 	}
 

@@ -60,7 +60,7 @@ type serviceAuth struct {
 	credential resource.Credential
 	pools      *Pools           // nil until the service is bound
 	overlay    *overlay.Overlay // of the candidate that the service belongs to, or nil
-	last       atomic.Pointer[Credentials]
+	lastRead   atomic.Pointer[Credentials]
 }
 
 // newServiceAuth returns nil for a service without credentials.
@@ -88,7 +88,7 @@ func (a *serviceAuth) currentCredentials(ctx context.Context) (*Credentials, err
 		return nil, err
 	}
 
-	previous := a.last.Load()
+	previous := a.lastRead.Load()
 	if previous != nil && previous.index == index {
 		return previous, nil
 	}
@@ -101,12 +101,12 @@ func (a *serviceAuth) currentCredentials(ctx context.Context) (*Credentials, err
 		view = a.overlay.View(overlay.InCanary)
 	}
 	current := &Credentials{index: index}
-	ctx = view.With(ctx)
+	ctx = view.AttachTo(ctx)
 	if err := errors.Join(a.readCredential(ctx, current), a.readCertificate(ctx, current, previous)); err != nil {
 		return nil, err
 	}
 
-	a.last.Store(current)
+	a.lastRead.Store(current)
 	return current, nil
 }
 
@@ -174,7 +174,7 @@ func (s *Service) SecretsProblem(ctx context.Context) string {
 // AssignToCandidate assigns the service to a candidate, so that it has its own health and reads the candidate's
 // secrets.
 func (s *Service) AssignToCandidate(id string, overlay *overlay.Overlay) {
-	s.canary = id
+	s.canaryID = id
 	if s.auth != nil {
 		s.auth.overlay = overlay
 	}

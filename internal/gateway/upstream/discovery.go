@@ -123,7 +123,7 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 		log.Info(
 			"discovered addresses have changed", zap.Int("from", len(before.endpoints)), zap.Int("to", len(endpoints)),
 		)
-		ps.applyDiscovery()
+		ps.applyDiscoveredAddresses()
 	}
 }
 

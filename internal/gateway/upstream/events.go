@@ -31,7 +31,7 @@ func (ps *Pools) reportHealth(tr *tracker) {
 		defer ps.mu.Unlock()
 		return ps.health[tr.key] == tr
 	}
-	ps.Traffic.Events.Set(subject, err, stillExists)
+	ps.Traffic.Events.RecordResult(subject, err, stillExists)
 }
 
 // recordLookupEvents records a lookup's failure, recovery or new addresses in each namespace that uses it.
@@ -45,7 +45,7 @@ func (ps *Pools) recordLookupEvents(l *lookup, before *lookupResult) {
 
 	for namespace := range ps.namespacesOf(l) {
 		subject := event.Subject{Namespace: namespace, Task: "discovery", Name: l.key.host}
-		ps.Traffic.Events.Set(subject, latest.err, func() bool { return ps.namespacesOf(l)[namespace] })
+		ps.Traffic.Events.RecordResult(subject, latest.err, func() bool { return ps.namespacesOf(l)[namespace] })
 		if changed {
 			ps.Traffic.Events.Add(
 				time.Now(), event.Changed, subject, describeAddressChange(before.addresses(), latest.addresses()),

@@ -192,7 +192,7 @@ func TestOneProbeAtATime(t *testing.T) {
 			}
 
 			first, skipped := waited(), waited()
-			time.Sleep(firstSkip)
+			time.Sleep(initialSkip)
 			if probes := waited(); first != 10 || skipped != 0 || probes != 1 {
 				t.Errorf(
 					"patience %s: %d, %d and %d requests waited, want 10, 0 and 1", patience, first, skipped, probes,

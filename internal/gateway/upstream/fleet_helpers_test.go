@@ -68,7 +68,7 @@ func (v visit) seen() bool { return v.mode != refuses && v.mode != switchOff && 
 func newFleet(res resource.Service, modes ...string) *fleet {
 	core, logs := observer.New(zap.InfoLevel)
 	f := &fleet{logs: logs, modes: modes}
-	f.pools.Configure(Options{Logger: zap.New(core), MaxBody: 10, Scripted: &client{fleet: f}})
+	f.pools.Configure(Options{Logger: zap.New(core), MaxBody: 10, InternalForwarder: &client{fleet: f}})
 	for i := range modes {
 		res.URLs = append(res.URLs, fmt.Sprintf("http://192.0.2.%d", i))
 	}
@@ -139,7 +139,7 @@ func (c *client) serve(r *http.Request) {
 	w := cutWriter{httptest.NewRecorder(), c.cut}
 	c.used = c.current()
 	err := c.pools.NewExchange(r.Context(), Request{
-		Service: c.used, OwnPath: true, Canary: c.canary, Attempts: &c.Attempts,
+		Service: c.used, UseRequestPath: true, Canary: c.canary, Attempts: &c.Attempts,
 	}).Forward(w, r, c)
 	c.status, c.from = w.Code, w.Body.String()
 	if failure, ok := errors.AsType[*httpmsg.StatusError](err); ok {
@@ -159,7 +159,7 @@ func (w cutWriter) SetReadDeadline(time.Time) error {
 
 // Forward implements [Forwarder].
 func (c *client) Forward(w http.ResponseWriter, r *http.Request) error {
-	via := &Via{Transport: c, Gather: c.home != nil || c.cut != nil}
+	via := &Via{Transport: c, MayReadBodyFirst: c.home != nil || c.cut != nil}
 	if c.home != nil {
 		via.Picker = c
 	}
@@ -204,8 +204,8 @@ func (c *client) Probe(_ *Proxied, _ TransportKey, r *http.Request) (*http.Respo
 	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader("ready"))}, nil
 }
 
-// Changed implements [Prober].
-func (*client) Changed(string, bool) {}
+// HealthChanged implements [Prober].
+func (*client) HealthChanged(string, bool) {}
 
 // Send implements [Transport].
 func (c *client) Send(r *http.Request, _ TransportKey, a *http1.Attempt) (*http.Response, error) {
@@ -247,8 +247,8 @@ func (c *client) Send(r *http.Request, _ TransportKey, a *http1.Attempt) (*http.
 		return nil, err
 	}
 
-	a.Stale = v.mode == stale && !a.Fresh
-	if v.mode == hangsUp || a.Stale {
+	a.ReusedConnLost = v.mode == stale && !a.NeedsNewConn
+	if v.mode == hangsUp || a.ReusedConnLost {
 		return nil, io.EOF
 	}
 	if v.mode == stale || v.mode == goesAway {

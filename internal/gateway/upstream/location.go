@@ -17,8 +17,8 @@ import (
 // forwardedPrefix returns the value of X-Forwarded-Prefix, or "" if nothing has been stripped.
 func (r *Request) forwardedPrefix() string {
 	// Two leading slashes would turn a path parameter into the host of a redirect.
-	prefix := strings.Trim(r.Stripped, "/")
-	if prefix == "" || r.OwnPath {
+	prefix := strings.Trim(r.StrippedPrefix, "/")
+	if prefix == "" || r.UseRequestPath {
 		return ""
 	}
 	return "/" + prefix
@@ -52,12 +52,12 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 	case to.Host == "" && !strings.HasPrefix(to.Path, "/"):
 		// A relative path needs no change, unless the client has requested just the prefix: it would then resolve the
 		// path against /app instead of /app/.
-		atBarePrefix := x.Stripped == prefix && len(x.Path) <= len("/") && !x.Slash
+		atBarePrefix := x.StrippedPrefix == prefix && len(x.Path) <= len("/") && !x.ForceTrailingSlash
 		if to.Path == "" || !atBarePrefix {
 			return false
 		}
 		root := new(url.URL)
-		urlpath.Set(root, cmp.Or(x.target.path, "/"))
+		urlpath.SetEscaped(root, cmp.Or(x.target.path, "/"))
 		*to = *root.ResolveReference(to)
 	case to.Host == "": // an absolute path
 	case hasHost(to, x.ClientHost):
@@ -86,13 +86,13 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 	if to.Host == "" && strings.HasPrefix(path, "//") {
 		path = "/." + path // a path that begins with two slashes would name a host
 	}
-	urlpath.Set(to, path)
+	urlpath.SetEscaped(to, path)
 	return true
 }
 
 // leadsToOtherApp reports whether a URL with the client's host belongs to another application.
 func (x *Exchange) leadsToOtherApp(to *url.URL, base string) bool {
-	if x.Elsewhere == nil {
+	if x.LeadsToOtherRoute == nil {
 		return false
 	}
 
@@ -102,7 +102,7 @@ func (x *Exchange) leadsToOtherApp(to *url.URL, base string) bool {
 	if !atRoot && x.extendsSentPath(to) {
 		return false
 	}
-	return x.Elsewhere(to.Host, cmp.Or(to.EscapedPath(), "/"))
+	return x.LeadsToOtherRoute(to.Host, cmp.Or(to.EscapedPath(), "/"))
 }
 
 // extendsSentPath reports whether a redirect only extends the path that the upstream got, as from /docs to /docs/.
@@ -124,7 +124,7 @@ func isBelow(path, dir string) bool { return path == dir || strings.HasPrefix(pa
 func (x *Exchange) namesUpstream(to *url.URL) bool {
 	client := url.URL{Host: x.ClientHost}
 	targets := x.targets
-	if x.Preferred != nil { // an upstream may redirect to one that the script has left out
+	if x.PreferredAddresses != nil { // an upstream may redirect to one that the script has left out
 		targets = x.pool.targets
 	}
 
@@ -148,7 +148,7 @@ func hasHost(u *url.URL, host string) bool {
 // header that causes it. It does so once for each route and version of the service.
 func (x *Exchange) warnOfPrivateRedirect(to *url.URL) {
 	svc := x.Service.Resource
-	hostIsConfigured := cmp.Or(x.RouteHost, svc.PreserveHost, x.NamespaceHost) == resource.Off || x.preservesHost()
+	hostIsConfigured := cmp.Or(x.RoutePreserveHost, svc.PreserveHost, x.NamespacePreserveHost) == resource.ToggleOff || x.preservesHost()
 	pointsAtUpstream := hasHost(to, x.target.Host) && !hasHost(to, x.ClientHost)
 	if hostIsConfigured || !pointsAtUpstream || !isPrivate(x.Conn) {
 		return

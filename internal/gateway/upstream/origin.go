@@ -11,7 +11,7 @@ import (
 // [Exchange.UseScriptURL].
 func (ps *Pools) TransportForWorker(req Request, scriptURL *url.URL) http.RoundTripper {
 	req.Hooks = nil
-	req.Steps = nil
+	req.AttemptTimer = nil
 	req.Attempts = nil
 	return &caller{pools: ps, request: req, replacesClient: true, scriptURL: scriptURL}
 }

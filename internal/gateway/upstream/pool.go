@@ -103,7 +103,7 @@ func (s *Service) newPool(lookups []*lookup, results []*lookupResult, instances 
 	// Keep the service's own reverse proxy even if its list of instances is empty, because the streams of the last
 	// instance may still be draining.
 	if s.proxied != nil && (len(p.targets) > 0 || s.Resource.Instances != "") {
-		p.proxied = &Proxied{Key: s.proxied.Key, Service: s.Resource, Targets: p.targets, Canary: s.canary != ""}
+		p.proxied = &Proxied{Key: s.proxied.Key, Service: s.Resource, Targets: p.targets, Canary: s.canaryID != ""}
 	}
 	return p
 }

@@ -14,13 +14,13 @@ import (
 
 // Options are the settings of [Pools] that a reload can change.
 type Options struct {
-	Proxies   Proxies     // nil: services with a `proxy` object are served like the others
-	Scripted  Forwarder   // for the requests of scripts, mirrors and health checks
-	Discover  bool        // enables the fields `discovery` and `instances` of services
-	Resolvers []string    // DNS servers for discovery, as IP addresses with optional ports; empty for the system's
-	Tags      []string    // the value of X-DGate-Tags, or nil
-	MaxBody   int64       // the largest request body that is buffered for retryOn
-	Logger    *zap.Logger // required
+	Proxies           Proxies     // nil: services with a `proxy` object are served like the others
+	InternalForwarder Forwarder   // for the requests of scripts, mirrors and health checks
+	Discover          bool        // enables the fields `discovery` and `instances` of services
+	Resolvers         []string    // DNS servers for discovery, as IP addresses with optional ports; empty for the system's
+	Tags              []string    // the value of X-DGate-Tags, or nil
+	MaxBody           int64       // the largest request body that is buffered for retryOn
+	Logger            *zap.Logger // required
 
 	// Started is closed once the sites of this process are listening. It is nil if there are none.
 	Started <-chan struct{}
@@ -85,8 +85,8 @@ func (ps *Pools) Swap(services []*Service, publish func()) {
 	ps.startChecks()
 }
 
-// applyDiscovery puts the current results of all lookups in use.
-func (ps *Pools) applyDiscovery() {
+// applyDiscoveredAddresses puts the current results of all lookups in use.
+func (ps *Pools) applyDiscoveredAddresses() {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	ps.rebindServices(ps.options.Load())
@@ -193,7 +193,7 @@ func (ps *Pools) bindTracker(s *Service, t *Target, oldHealth map[trackerKey]*tr
 	key := trackerKey{
 		namespace: s.Resource.Namespace,
 		service:   s.Resource.Name,
-		canary:    s.canary,
+		canary:    s.canaryID,
 		url:       t.label(),
 		address:   t.Dial,
 	}
@@ -208,7 +208,7 @@ func (ps *Pools) bindTracker(s *Service, t *Target, oldHealth map[trackerKey]*tr
 	ps.health[key] = t.health
 
 	// A canary's target also refers to the tracker of the same upstream outside the canary.
-	if s.canary != "" {
+	if s.canaryID != "" {
 		key.canary = ""
 		t.baseline = cmp.Or(ps.health[key], oldHealth[key])
 	}

@@ -67,7 +67,7 @@ func (s *Service) Addresses(ctx context.Context) []string {
 	return s.awaitPool(ctx).addressDirectory().addresses
 }
 
-// HasAddress reports whether [Request.Preferred] can name an address.
+// HasAddress reports whether [Request.PreferredAddresses] can name an address.
 func (s *Service) HasAddress(address string) bool {
 	return s.findTarget(s.pool.Load().addressDirectory(), address) != nil
 }
@@ -91,8 +91,8 @@ func (s *Service) findTarget(d *directory, address string) *Target {
 
 // targetsAt returns the targets with the given addresses, in that order and each once. Unknown ones are left out.
 func (s *Service) targetsAt(p *pool, addresses []string) []*Target {
-	if s.live != nil { // s is a rehearsal's copy of the service s.live
-		return s.live.targetsAtInReplay(addresses)
+	if s.original != nil { // s is a rehearsal's copy of the service s.original
+		return s.original.targetsAtInReplay(addresses)
 	}
 
 	d := p.addressDirectory()

@@ -52,7 +52,7 @@ func newProxied(s *Service) (*Proxied, error) {
 		keyed.HideDGateHeaders = false
 		keyed.DisableQueryParams = false
 		keyed.LiteralPaths = false
-		keyed.PreserveHost = resource.Unset
+		keyed.PreserveHost = resource.ToggleUnset
 		keyed.IdentityHeaders = nil
 		keyed.RetryTimeout = 0
 		keyed.RequestTimeout = 0
@@ -92,8 +92,8 @@ func (s *Service) needsMoreThanAddress(t *Target) error {
 	return fmt.Errorf("service %s/%s needs %s", s.Resource.Namespace, s.Resource.Name, need)
 }
 
-// Proxied returns the service of the request if it has a proxy of its own, or nil.
-func (x *Exchange) Proxied() *Proxied { return x.pool.proxied }
+// ProxiedService returns the service of the request if it has a proxy of its own, or nil.
+func (x *Exchange) ProxiedService() *Proxied { return x.pool.proxied }
 
 // DialAddresses returns the host:port of each upstream, backups last. If the service needs more than its addresses,
 // such as TLS, the error says what.

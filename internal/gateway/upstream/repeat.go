@@ -5,11 +5,11 @@ package upstream
 // client's request.
 func (x *Exchange) NewRepeat() *Exchange {
 	// Otherwise the first request could keep the second from an upstream that limits requests in flight.
-	x.unreserve()
+	x.endInFlight()
 
 	req := x.Request
 	req.Hooks = nil
-	req.Replaced = nil
+	req.ReplacedHeaders = nil
 	req.Attempts = new(Attempts)
 	return &Exchange{
 		Request: req, pools: x.pools, pool: x.pool, targets: x.targets, turn: x.turn,

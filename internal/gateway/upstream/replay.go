@@ -21,10 +21,10 @@ import (
 // counters.
 func (s *Service) ForReplay() *Service {
 	clone := *s
-	clone.live = s
-	clone.turn = new(atomic.Uint32)
+	clone.original = s
+	clone.roundRobinTurn = new(atomic.Uint32)
 	clone.Stats = new(Stats)
-	clone.replayed = true
+	clone.isForReplay = true
 	clone.pool = new(atomic.Pointer[pool])
 
 	configuredPool := &pool{proxied: s.proxied}
@@ -112,7 +112,7 @@ func (x *Exchange) SettingsToCompare() (sending, delivery map[string]string, err
 	remaining.Namespace = ""
 	remaining.Tags = nil
 	remaining.Use = nil
-	remaining.PreserveHost = resource.Unset
+	remaining.PreserveHost = resource.ToggleUnset
 	remaining.HideDGateHeaders = false
 	remaining.DisableQueryParams = false
 	remaining.LiteralPaths = false
@@ -180,7 +180,7 @@ func (x *Exchange) SettingsToCompare() (sending, delivery map[string]string, err
 	// Secrets are not compared. It is enough to know that the candidate changes one that the service sends.
 	sendsCredentials := !x.targets[0].Transport.Scripted && s.auth != nil
 	belongsToCandidate := sendsCredentials && s.auth.overlay != nil
-	if belongsToCandidate && slices.ContainsFunc(CredentialKeys(s.Resource), s.auth.overlay.Changes) {
+	if belongsToCandidate && slices.ContainsFunc(CredentialKeys(s.Resource), s.auth.overlay.HasChangeOf) {
 		sending["service secret"] = "changed"
 	}
 	return sending, delivery, err

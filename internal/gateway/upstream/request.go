@@ -25,8 +25,8 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 
 	switch {
 	case keepHost: // out.Host stays as in req
-	case x.Host != "":
-		out.Host = x.Host
+	case x.HostOverride != "":
+		out.Host = x.HostOverride
 	case !x.preservesHost():
 		out.Host = target.Host
 	}
@@ -65,7 +65,7 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 		delete(header, "Connection")
 	}
 
-	if x.Readable { // hooks will read the response, so only encodings that they can decode are accepted
+	if x.NeedsReadableBody { // hooks will read the response, so only encodings that they can decode are accepted
 		httpmsg.DropUnreadableEncodings(header)
 	}
 	return out
@@ -75,10 +75,10 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 // service's, and that over the namespace's. A namespace's setting leaves out upstreams with TLS, as Caddy does, because
 // they usually serve only their own name.
 func (x *Exchange) preservesHost() bool {
-	if nearest := cmp.Or(x.RouteHost, x.Service.Resource.PreserveHost); nearest != resource.Unset {
-		return nearest == resource.On
+	if nearest := cmp.Or(x.RoutePreserveHost, x.Service.Resource.PreserveHost); nearest != resource.ToggleUnset {
+		return nearest == resource.ToggleOn
 	}
-	return x.NamespaceHost == resource.On && !x.target.Transport.TLS
+	return x.NamespacePreserveHost == resource.ToggleOn && !x.target.Transport.TLS
 }
 
 // routingHeaders say where a request was routed. Those that a client sent are removed.
@@ -102,16 +102,16 @@ func (r *Request) urlAt(t *Target, in *url.URL) *url.URL {
 
 	servicePath := t.path
 	path := r.Path
-	if r.OwnPath { // the path of in replaces r.Path
+	if r.UseRequestPath { // the path of in replaces r.Path
 		path = "/" + strings.TrimPrefix(in.EscapedPath(), "/")
-		if !r.Dots { // unless the service takes dot segments literally
+		if !r.KeepDotSegments { // unless the service takes dot segments literally
 			path = urlpath.Clean(path)
 		}
-	} else if r.Slash { // the path must end in a slash, even if r.Path is "/"
+	} else if r.ForceTrailingSlash { // the path must end in a slash, even if r.Path is "/"
 		servicePath = strings.TrimSuffix(servicePath, "/") + "/"
 	}
 
-	urlpath.Set(out, joinPath(servicePath, path))
+	urlpath.SetEscaped(out, joinPath(servicePath, path))
 	return out
 }
 

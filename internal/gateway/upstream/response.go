@@ -21,11 +21,11 @@ func (x *Exchange) prepareForClient(res *http.Response) error {
 
 	if x.awaitsResult {
 		result := x.judgeStatus(res.StatusCode)
-		if x.tracker != nil && result.evidence == healthy {
+		if x.tracker != nil && result.healthEvidence == healthy {
 			x.tracker.recordResponseHeader(x.began)
 		}
 		// A healthy-looking response may still break off, so its result waits for the body. A 101 has no body.
-		isDecided := result.evidence != healthy || result.markedUnhealthy
+		isDecided := result.healthEvidence != healthy || result.markedUnhealthy
 		if isDecided || res.StatusCode == http.StatusSwitchingProtocols {
 			x.recordResult(result)
 		} else if result.fault != nil {
@@ -35,7 +35,7 @@ func (x *Exchange) prepareForClient(res *http.Response) error {
 	}
 
 	if res.StatusCode != http.StatusSwitchingProtocols {
-		x.response.watch(res)
+		x.response.wrap(res)
 	}
 	return x.runResponseHooks(res)
 }
@@ -49,18 +49,18 @@ func (x *Exchange) runResponseHooks(res *http.Response) error {
 
 	x.rewriteLocation(res.Header)
 	if x.tunnel != nil {
-		x.tunnel.intercept(res)
+		x.tunnel.takeUpgradedConn(res)
 	}
 
 	// Headers that hooks have already set on the client's response win over those of the upstream.
-	for _, name := range x.Replaced {
-		switch values := x.Header[name]; {
+	for _, name := range x.ReplacedHeaders {
+		switch values := x.ResponseHeader[name]; {
 		case len(values) == 0, name == "Set-Cookie": // the upstream's values stay
 		case name == "Server": // the proxy would send only the upstream's value
 			res.Header[name] = values
 		default:
-			if x.OnReplace != nil {
-				x.OnReplace(name, values, res.Header[name])
+			if x.OnHeaderReplaced != nil {
+				x.OnHeaderReplaced(name, values, res.Header[name])
 			}
 			delete(res.Header, name)
 		}
@@ -95,11 +95,11 @@ type bodyProgress struct {
 	complete     bool      // it was read to its end
 	readerPaused bool      // its reader has paused for at least longWait
 	err          error     // why it broke off, or nil
-	grpc         *grpcCode // nil unless it is a gRPC call that has failed
+	grpcFailure  *grpcCode // nil unless it is a gRPC call that has failed
 }
 
 // wrap makes b the body of res, so that b can note how the body ends. It leaves a response without a body unchanged.
-func (b *responseBody) watch(res *http.Response) {
+func (b *responseBody) wrap(res *http.Response) {
 	b.progress = bodyProgress{
 		status:    res.StatusCode,
 		hasLength: res.ContentLength >= 0,
@@ -108,7 +108,7 @@ func (b *responseBody) watch(res *http.Response) {
 	b.remaining = res.ContentLength
 	if res.ProtoMajor == 2 && res.StatusCode == http.StatusOK && isGRPC(res.Header) {
 		b.grpcResponse = res
-		b.progress.grpc = grpcFailure(res.Header)
+		b.progress.grpcFailure = grpcFailure(res.Header)
 	}
 	if !b.progress.complete {
 		b.ReadCloser = res.Body
@@ -143,8 +143,8 @@ func (b *responseBody) Read(p []byte) (int, error) {
 		b.progress.err = err
 	default:
 		b.progress.complete = true
-		if b.grpcResponse != nil && b.progress.grpc == nil {
-			b.progress.grpc = grpcFailure(b.grpcResponse.Trailer)
+		if b.grpcResponse != nil && b.progress.grpcFailure == nil {
+			b.progress.grpcFailure = grpcFailure(b.grpcResponse.Trailer)
 		}
 	}
 	return n, err
@@ -164,7 +164,7 @@ func (b *responseBody) Close() error {
 	return b.ReadCloser.Close()
 }
 
-func (b *responseBody) state() bodyProgress {
+func (b *responseBody) currentProgress() bodyProgress {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.progress

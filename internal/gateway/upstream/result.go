@@ -31,11 +31,11 @@ type Attempts struct {
 	Outcome tail.Outcome
 	// Status, unless it is 0, is counted in statistics instead of the status that the client has got.
 	Status uint16
-	// Consumed reports that an exchange has read from the request body.
-	Consumed bool
+	// BodyConsumed reports that an exchange has read from the request body.
+	BodyConsumed bool
 	// BodyTimeout reports that Caddy's server has cut off the request body.
 	BodyTimeout bool
-	resent      uint8 // attempts after an upstream may have seen the request
+	resends     uint8 // attempts after an upstream may have seen the request
 }
 
 // Fault describes an attempt that got no response, a broken one, a 5xx or one with a status of retryOn.
@@ -45,8 +45,8 @@ type Fault struct {
 	// Err says what happened. It is nil if the upstream has responded with Status.
 	Err    error
 	Status int
-	// Overdue is true if the request was sent, and the response did not begin in time.
-	Overdue bool
+	// ResponseOverdue is true if the request was sent, and the response did not begin in time.
+	ResponseOverdue bool
 }
 
 // Upstream returns the address of the upstream that was tried last, or "".
@@ -93,7 +93,7 @@ type attemptResult struct {
 	outcome         tail.Outcome
 	status          int  // for statistics
 	overridesStatus bool // status differs from the one that the client gets
-	evidence        evidence
+	healthEvidence  evidence
 	markedUnhealthy bool   // unhealthy_status or unhealthy_latency applies
 	fault           *Fault // nil unless the upstream has failed
 }
@@ -112,39 +112,39 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, 
 	// With max_conns_per_host, the time may have run out while the attempt waited behind other requests.
 	mayHaveQueued := timedOut && x.Service.settings.Transport.MaxConnsPerHost > 0 && !failedIn(err, "dial")
 	// If a reused connection was lost quickly, the upstream had probably closed it as idle.
-	closedAsIdle := x.Stale && x.waited < longWait
+	closedAsIdle := x.ReusedConnLost && x.headerWait < longWait
 
 	// An empty case leaves the evidence inconclusive.
 	switch {
 	case ctx.Err() != nil:
 		return x.judgeClientLeft(upload), x.withAddress(fmt.Errorf(
-			"the client left after %s without a response: %w", x.waited.Round(time.Millisecond), err,
+			"the client left after %s without a response: %w", x.headerWait.Round(time.Millisecond), err,
 		))
 	case x.Stage == http1.Rejected && !timedOut: // the transport would not send the request
 		return attemptResult{outcome: tail.Gateway, status: http.StatusBadGateway}, x.withAddress(err)
-	case x.Refused: // by an HTTP/2 upstream
-		result.evidence = troubled
+	case x.StreamRefused: // by an HTTP/2 upstream
+		result.healthEvidence = troubled
 	case x.Stage == http1.Connecting && mayHaveQueued:
 		// The upstream may never have been contacted.
 	case x.Stage == http1.Connecting && !errors.Is(err, errTotalTimeout):
-		result.evidence = unreachable
+		result.healthEvidence = unreachable
 	case timedOut && upload.unfinished && failedIn(err, "read"):
 		// read_timeout also runs during an upload, so the client may be the slow one.
 	case x.Stage == http1.Connecting, timedOut:
 		// Other requests that were served meanwhile excuse a timeout, but not one that exceeds unhealthy_latency.
-		mayBeExcused := !x.passiveCheck().isTooSlow(x.waited)
-		result.evidence = x.suspectUnlessOthersServed(mayBeExcused)
+		mayBeExcused := !x.passiveCheck().isTooSlow(x.headerWait)
+		result.healthEvidence = x.suspectUnlessOthersServed(mayBeExcused)
 	case upload.slow:
 		// Upstreams close connections to slow clients.
 	case closedAsIdle && x.tracker != nil && !x.tracker.recordLostConn(x.began):
 		// recordLostConn reports whether the loss is a repeated one. The first may be a race with the idle timeout.
 	case upload.unfinished: // an upstream may also reject an upload by closing
-		result.evidence = troubled
+		result.healthEvidence = troubled
 	default:
-		result.evidence = x.suspectUnlessOthersServed(x.waited >= longWait)
+		result.healthEvidence = x.suspectUnlessOthersServed(x.headerWait >= longWait)
 	}
 
-	result.fault = &Fault{URL: x.target.label(), Err: x.withAddress(err), Overdue: timedOut && x.Stage == http1.Sent}
+	result.fault = &Fault{URL: x.target.label(), Err: x.withAddress(err), ResponseOverdue: timedOut && x.Stage == http1.Sent}
 	return result, result.fault.Err
 }
 
@@ -178,7 +178,7 @@ func judgeUpload(ctx context.Context, upload uploadProgress) (attemptResult, boo
 // even accepted the connection.
 func (x *Exchange) judgeClientLeft(upload uploadProgress) attemptResult {
 	result := attemptResult{outcome: tail.Client, status: httpmsg.StatusClientClosed}
-	if x.waited < longWait || upload.waiting { // the client left early, or was still sending its body
+	if x.headerWait < longWait || upload.isWaitingForClient { // the client left early, or was still sending its body
 		return result
 	}
 
@@ -186,12 +186,12 @@ func (x *Exchange) judgeClientLeft(upload uploadProgress) attemptResult {
 	result.fault = &Fault{
 		URL: x.target.label(),
 		Err: x.withAddress(fmt.Errorf(
-			"no response within the %s that the client waited", x.waited.Round(time.Millisecond),
+			"no response within the %s that the client waited", x.headerWait.Round(time.Millisecond),
 		)),
 	}
 
-	if x.Stage == http1.Connecting && x.waited >= firstSkip && x.Service.settings.Transport.MaxConnsPerHost == 0 {
-		result.evidence = x.suspectUnlessOthersServed(true /* tookLong */) // clients may give up before connectTimeout
+	if x.Stage == http1.Connecting && x.headerWait >= initialSkip && x.Service.settings.Transport.MaxConnsPerHost == 0 {
+		result.healthEvidence = x.suspectUnlessOthersServed(true /* tookLong */) // clients may give up before connectTimeout
 	}
 	return result
 }
@@ -199,8 +199,8 @@ func (x *Exchange) judgeClientLeft(upload uploadProgress) attemptResult {
 // suspectUnlessOthersServed returns the evidence of a failure on a working connection. If the upstream has served other
 // requests during a long attempt, the failure is attributed to this request, and is inconclusive.
 func (x *Exchange) suspectUnlessOthersServed(tookLong bool) evidence {
-	// x.served is the tracker's count at the start of the attempt.
-	if tookLong && x.tracker != nil && x.tracker.served.Load() != x.served {
+	// x.servedBefore is the tracker's count at the start of the attempt.
+	if tookLong && x.tracker != nil && x.tracker.completedResponses.Load() != x.servedBefore {
 		return inconclusive
 	}
 	return suspect
@@ -208,7 +208,7 @@ func (x *Exchange) suspectUnlessOthersServed(tookLong bool) evidence {
 
 // judgeStatus returns the result of an attempt, judging only by the status of its response and the wait for it.
 func (x *Exchange) judgeStatus(status int) attemptResult {
-	result := attemptResult{outcome: tail.Success, status: status, evidence: healthy}
+	result := attemptResult{outcome: tail.Success, status: status, healthEvidence: healthy}
 	if status >= http.StatusBadRequest {
 		result.outcome = tail.Client
 	}
@@ -217,20 +217,20 @@ func (x *Exchange) judgeStatus(status int) attemptResult {
 	}
 
 	if x.retriesOn(status) {
-		result.evidence = inconclusive
+		result.healthEvidence = inconclusive
 		if result.outcome == tail.Upstream { // a 4xx, such as 429, may concern only this client
-			result.evidence = troubled
+			result.healthEvidence = troubled
 		}
 	}
 
-	if result.outcome == tail.Upstream || result.evidence != healthy {
+	if result.outcome == tail.Upstream || result.healthEvidence != healthy {
 		result.fault = &Fault{URL: x.target.label(), Status: status}
 	}
 
 	if checks := x.passiveCheck(); checks.countsFailures() {
 		upload := x.timeouts.upload.progress()
-		clientAtFault := upload.err != nil || upload.waiting
-		result.markedUnhealthy = !clientAtFault && (checks.listsStatus(status) || checks.isTooSlow(x.waited))
+		clientAtFault := upload.err != nil || upload.isWaitingForClient
+		result.markedUnhealthy = !clientAtFault && (checks.isUnhealthyStatus(status) || checks.isTooSlow(x.headerWait))
 	}
 	return result
 }
@@ -240,8 +240,8 @@ func (x *Exchange) judgeBody(ctx context.Context, body bodyProgress) attemptResu
 	result := x.judgeStatus(body.status)
 	upload := x.timeouts.upload.progressAfterPendingRead(ctx)
 	switch {
-	case body.grpc != nil: // a gRPC call has failed
-		result = x.judgeGRPC(body.grpc)
+	case body.grpcFailure != nil: // a gRPC call has failed
+		result = x.judgeGRPC(body.grpcFailure)
 	case body.complete:
 		// The result of the status stands.
 	case upload.err != nil:
@@ -258,7 +258,7 @@ func (x *Exchange) judgeBody(ctx context.Context, body bodyProgress) attemptResu
 			Err: x.withAddress(fmt.Errorf("the response with status %d broke off: %w", body.status, body.err)),
 		}
 		if !body.readerPaused && !upload.slow { // upstreams close connections to slow clients
-			result.evidence = x.suspectUnlessOthersServed(time.Since(x.began) >= longWait)
+			result.healthEvidence = x.suspectUnlessOthersServed(time.Since(x.began) >= longWait)
 		}
 	}
 	return result
@@ -266,12 +266,12 @@ func (x *Exchange) judgeBody(ctx context.Context, body bodyProgress) attemptResu
 
 // judgeGRPC returns the result of a gRPC call that has failed.
 func (x *Exchange) judgeGRPC(code *grpcCode) attemptResult {
-	result := attemptResult{outcome: tail.Client, status: code.status, overridesStatus: true, evidence: healthy}
+	result := attemptResult{outcome: tail.Client, status: code.status, overridesStatus: true, healthEvidence: healthy}
 	if code.status >= http.StatusInternalServerError {
 		result.outcome = tail.Upstream
 		result.fault = &Fault{URL: x.target.label(), Err: errors.New("gRPC status " + code.name)}
 	}
-	result.markedUnhealthy = !code.clientCanCause && x.passiveCheck().listsStatus(code.status)
+	result.markedUnhealthy = !code.clientCanCause && x.passiveCheck().isUnhealthyStatus(code.status)
 	return result
 }
 
@@ -291,7 +291,7 @@ func (x *Exchange) recordResult(result attemptResult) {
 
 	x.setOutcome(result)
 	// The address may be outdated, so discovery looks again.
-	if result.evidence == unreachable {
+	if result.healthEvidence == unreachable {
 		for _, l := range x.pool.lookups {
 			l.refreshSoon()
 		}
@@ -327,14 +327,14 @@ func (x *Exchange) failedToServe(result attemptResult) bool {
 // against the health of each upstream.
 func (x *Exchange) recordHealth(result attemptResult) {
 	tr := x.tracker
-	countsAsFailure := result.evidence >= troubled // troubled, suspect or unreachable
+	countsAsFailure := result.healthEvidence >= troubled // troubled, suspect or unreachable
 	if countsAsFailure || x.failedToServe(result) {
 		tr.failures.Add(1)
 	}
 
 	// If this attempt was the probe of a skipped upstream, report how it went.
 	x.endProbe(countsAsFailure || result.markedUnhealthy)
-	if result.evidence == healthy {
+	if result.healthEvidence == healthy {
 		tr.recordSuccess()
 	}
 
@@ -348,26 +348,26 @@ func (x *Exchange) recordHealth(result attemptResult) {
 		if cause == nil {
 			cause = fmt.Errorf("%s responded with %d", x.target.Dial, result.fault.Status)
 		}
-		tr.recordFailure(x.began, cause, result.evidence == unreachable)
+		tr.recordFailure(x.began, cause, result.healthEvidence == unreachable)
 	}
 
 	// Passive checks remember the failure, and whether the upstream is certainly to blame. Suspect failures wait for
-	// recordSuspectFailures, which runs when all attempts are over.
+	// chargeFailuresToUpstreams, which runs when all attempts are over.
 	switch {
-	case result.evidence == unreachable:
+	case result.healthEvidence == unreachable:
 		tr.addPassiveFailure(x.passiveCheck(), true /* certain */)
 	case result.markedUnhealthy:
 		// The request may be the cause if it was only slow, or if it has already failed on another upstream.
-		certain := len(x.blamed) == 1 && x.passiveCheck().listsStatus(result.status)
+		certain := len(x.blamed) == 1 && x.passiveCheck().isUnhealthyStatus(result.status)
 		tr.addPassiveFailure(x.passiveCheck(), certain)
-	case result.evidence == suspect:
+	case result.healthEvidence == suspect:
 		x.suspects = append(x.suspects, tr)
 	}
 }
 
-// recordSuspectFailures gives passive checks the failures on working connections. If several upstreams have failed in
-// that way and none has responded, the request is the likely cause, and passive checks count none of them.
-func (x *Exchange) recordSuspectFailures(responded bool) {
+// chargeFailuresToUpstreams gives passive checks the failures on working connections. If several upstreams have failed
+// in that way and none has responded, the request is the likely cause, and passive checks count none of them.
+func (x *Exchange) chargeFailuresToUpstreams(responded bool) {
 	if responded || len(x.suspects) == 1 {
 		for _, tr := range x.suspects {
 			tr.addPassiveFailure(x.passiveCheck(), false /* certain */)

@@ -96,19 +96,19 @@ type TransportKey struct {
 
 // Service is a compiled service, ready for routes to use.
 type Service struct {
-	Resource *resource.Service
-	targets  []*Target      // one for each URL
-	proxied  *Proxied       // with those targets; nil if the service needs no proxy of its own
-	turn     *atomic.Uint32 // the counter for round robin; kept when the service is compiled again
-	pool     *atomic.Pointer[pool]
-	auth     *serviceAuth
+	Resource       *resource.Service
+	targets        []*Target      // one for each URL
+	proxied        *Proxied       // with those targets; nil if the service needs no proxy of its own
+	roundRobinTurn *atomic.Uint32 // the counter for round robin; kept when the service is compiled again
+	pool           *atomic.Pointer[pool]
+	auth           *serviceAuth
 
 	resolvers []string // the DNS servers of its `proxy` object
 	settings  settings // from its `proxy` object
 
-	canary   string   // the ID of the candidate that it belongs to, or ""
-	replayed bool     // it belongs to a rehearsal, which has one recorded response
-	live     *Service // the original, if this is a copy for a rehearsal; otherwise nil
+	canaryID    string   // the ID of the candidate that it belongs to, or ""
+	isForReplay bool     // it belongs to a rehearsal, which has one recorded response
+	original    *Service // the original, if this is a copy for a rehearsal; otherwise nil
 
 	Stats *Stats
 
@@ -125,7 +125,7 @@ type Service struct {
 func Compile(res *resource.Service, prev *Service) (*Service, error) {
 	s := &Service{
 		Resource:        res,
-		turn:            new(atomic.Uint32),
+		roundRobinTurn:  new(atomic.Uint32),
 		pool:            new(atomic.Pointer[pool]),
 		Stats:           new(Stats),
 		namespace:       []string{res.Namespace},
@@ -139,7 +139,7 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 		s.resolvers = resource.Resolvers(res)
 	}
 	if prev != nil {
-		s.turn = prev.turn
+		s.roundRobinTurn = prev.roundRobinTurn
 		s.Stats = prev.Stats
 	}
 
@@ -270,7 +270,7 @@ func (s *Service) nextTurn(p *pool) int {
 	if len(p.targets) < 2 {
 		return 0
 	}
-	return int((s.turn.Add(1) - 1) & math.MaxInt32)
+	return int((s.roundRobinTurn.Add(1) - 1) & math.MaxInt32)
 }
 
 // Stats counts the attempts to reach the upstreams of one service.

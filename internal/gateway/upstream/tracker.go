@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// firstSkip is how long a failing upstream is skipped. Each failed probe doubles that, up to maxSkip.
-	firstSkip = time.Second
-	maxSkip   = 30 * time.Second
+	// initialSkip is how long a failing upstream is skipped. Each failed probe doubles that, up to maxSkip.
+	initialSkip = time.Second
+	maxSkip     = 30 * time.Second
 
 	// maxFailureStreak is how many requests in a row may fail on a working connection before the upstream is skipped.
 	maxFailureStreak = 3
@@ -99,13 +99,13 @@ type tracker struct {
 	logger func() *zap.Logger
 	report func(*tracker) // is called when the upstream becomes unhealthy or recovers
 
-	state          atomic.Uint32 // a condition; it changes under mu
-	inFlight       atomic.Int64
-	served         atomic.Uint64 // complete responses
-	failures       atomic.Uint64 // in total
-	recentFailures atomic.Int64  // the length of passiveFailures
-	canary         atomic.Pointer[tracker]
-	meter          traffic.Meter
+	state              atomic.Uint32 // a condition; it changes under mu
+	inFlight           atomic.Int64
+	completedResponses atomic.Uint64 // complete responses
+	failures           atomic.Uint64 // in total
+	recentFailures     atomic.Int64  // the length of passiveFailures
+	canary             atomic.Pointer[tracker]
+	meter              traffic.Meter
 
 	checker  *checker // nil without active checks; Pools.mu guards it
 	proxyKey [32]byte // of the settings that the checks have run with; Pools.mu guards it
@@ -141,7 +141,7 @@ type passiveFailure struct {
 
 // backOff doubles the time until the next probe. The caller holds mu.
 func (tr *tracker) backOff(now time.Time) {
-	tr.probeInterval = min(max(2*tr.probeInterval, firstSkip), maxSkip)
+	tr.probeInterval = min(max(2*tr.probeInterval, initialSkip), maxSkip)
 	tr.nextProbeAt = now.Add(tr.probeInterval)
 }
 
@@ -219,7 +219,7 @@ func (tr *tracker) endProbe(failed bool) {
 func (tr *tracker) recordLostConn(began time.Time) bool {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
-	if served := tr.served.Load(); tr.lostAt.IsZero() || served != tr.servedAtLoss {
+	if served := tr.completedResponses.Load(); tr.lostAt.IsZero() || served != tr.servedAtLoss {
 		tr.lostAt = time.Now()
 		tr.servedAtLoss = served
 		return false
@@ -236,8 +236,8 @@ func (tr *tracker) recordResponseHeader(began time.Time) {
 
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
-	// Skipping lasts at least firstSkip, which also limits how often a flapping upstream is logged.
-	if tr.condition()&skipped != 0 && began.Sub(tr.skipChangedAt) >= firstSkip {
+	// Skipping lasts at least initialSkip, which also limits how often a flapping upstream is logged.
+	if tr.condition()&skipped != 0 && began.Sub(tr.skipChangedAt) >= initialSkip {
 		tr.log().Info("upstream is healthy again", zap.Duration("after", time.Since(tr.skipChangedAt)))
 		tr.skipChangedAt = began
 		tr.setCondition(skipped, false)
@@ -246,7 +246,7 @@ func (tr *tracker) recordResponseHeader(began time.Time) {
 
 // recordSuccess records a complete response, which ends the streak of failures unless the upstream is skipped.
 func (tr *tracker) recordSuccess() {
-	tr.served.Add(1)
+	tr.completedResponses.Add(1)
 	if tr.condition()&(failing|skipped) != failing {
 		return
 	}

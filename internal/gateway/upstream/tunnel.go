@@ -31,7 +31,7 @@ var errTunnel = errors.New("connection hijacked by the gateway")
 
 // mayUpgrade reports whether a request may become a tunnel. A service's own proxy handles its upgrades itself.
 func (x *Exchange) mayUpgrade(r *http.Request) bool {
-	return r.ProtoMajor == 1 && r.Header["Upgrade"] != nil && x.Proxied() == nil
+	return r.ProtoMajor == 1 && r.Header["Upgrade"] != nil && x.ProxiedService() == nil
 }
 
 // tunnelForwarder is the [Forwarder] of an exchange that may upgrade.
@@ -84,9 +84,9 @@ func (t *tunnel) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return &clientEnd{conn, t}, buffered, nil
 }
 
-// intercept keeps the connection to the upstream from a 101 response, and gives the forwarder an upstreamEnd in its
-// place.
-func (t *tunnel) intercept(res *http.Response) {
+// takeUpgradedConn keeps the connection to the upstream from a 101 response, and gives the forwarder an upstreamEnd in
+// its place.
+func (t *tunnel) takeUpgradedConn(res *http.Response) {
 	if body, ok := res.Body.(io.ReadWriteCloser); ok && res.StatusCode == http.StatusSwitchingProtocols {
 		t.upstream = body
 		res.Body = &upstreamEnd{body, t}

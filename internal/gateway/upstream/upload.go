@@ -27,11 +27,11 @@ type upload struct {
 	stallLimit time.Duration // for one read; 0 if there is none, or no longer
 	timer      *time.Timer
 	reading    bool
-	paused     bool      // a read has taken at least longWait
+	hasPaused  bool      // a read has taken at least longWait
 	lastActive time.Time // when a read last began or ended
 	err        error     // io.EOF, or a *StatusError
 
-	returned chan struct{} // is closed when the pending read returns; nil unless someone waits for that
+	readReturned chan struct{} // is closed when the pending read returns; nil unless someone waits for that
 }
 
 // Read implements [io.Reader]. It times the read from the client, and remembers the first error.
@@ -45,7 +45,7 @@ func (u *upload) Read(p []byte) (int, error) {
 	defer u.mu.Unlock()
 	now := time.Now()
 	u.reading = false
-	u.paused = u.paused || now.Sub(u.lastActive) >= longWait
+	u.hasPaused = u.hasPaused || now.Sub(u.lastActive) >= longWait
 	u.lastActive = now
 	if u.remaining > 0 {
 		u.remaining -= int64(n)
@@ -57,9 +57,9 @@ func (u *upload) Read(p []byte) (int, error) {
 	if err != nil && u.err == nil {
 		u.err = uploadError(err)
 	}
-	if u.returned != nil {
-		close(u.returned)
-		u.returned = nil
+	if u.readReturned != nil {
+		close(u.readReturned)
+		u.readReturned = nil
 	}
 	return n, u.err
 }
@@ -76,7 +76,7 @@ func (u *upload) beginRead() error {
 	u.lastActive = time.Now()
 	if u.stallLimit > 0 {
 		if u.timer == nil {
-			u.timer = time.AfterFunc(u.stallLimit, u.cutIfStalled)
+			u.timer = time.AfterFunc(u.stallLimit, u.abortReadIfStalled)
 		} else {
 			u.timer.Reset(u.stallLimit)
 		}
@@ -100,8 +100,8 @@ func uploadError(err error) error {
 	return &httpmsg.StatusError{Status: status, Err: fmt.Errorf("reading the request body: %w", err)}
 }
 
-// cutIfStalled ends a read that has taken too long.
-func (u *upload) cutIfStalled() {
+// abortReadIfStalled ends a read that has taken too long.
+func (u *upload) abortReadIfStalled() {
 	if u == nil {
 		return
 	}
@@ -143,11 +143,11 @@ func (u *upload) removeStallLimit() {
 
 // uploadProgress is the state of an upload.
 type uploadProgress struct {
-	lastActive time.Time
-	unfinished bool
-	slow       bool  // it is unfinished, and the client has paused
-	waiting    bool  // a read is waiting for the client
-	err        error // a *StatusError, or nil
+	lastActive         time.Time
+	unfinished         bool
+	slow               bool  // it is unfinished, and the client has paused
+	isWaitingForClient bool  // a read is waiting for the client
+	err                error // a *StatusError, or nil
 }
 
 func (u *upload) progress() uploadProgress {
@@ -160,13 +160,13 @@ func (u *upload) progress() uploadProgress {
 		return uploadProgress{lastActive: u.lastActive}
 	}
 
-	paused := u.paused || (u.reading && time.Since(u.lastActive) >= longWait)
+	paused := u.hasPaused || (u.reading && time.Since(u.lastActive) >= longWait)
 	return uploadProgress{
-		lastActive: u.lastActive,
-		unfinished: u.remaining != 0,
-		slow:       u.remaining != 0 && paused,
-		waiting:    u.reading,
-		err:        u.err,
+		lastActive:         u.lastActive,
+		unfinished:         u.remaining != 0,
+		slow:               u.remaining != 0 && paused,
+		isWaitingForClient: u.reading,
+		err:                u.err,
 	}
 }
 
@@ -181,7 +181,7 @@ func (u *upload) progressAfterPendingRead(ctx context.Context) uploadProgress {
 	returned := make(chan struct{})
 	u.mu.Lock()
 	if u.reading && u.err == nil && time.Since(u.lastActive) >= longWait {
-		u.returned = returned
+		u.readReturned = returned
 	} else {
 		close(returned)
 	}

@@ -22,10 +22,10 @@ func (timeoutError) Temporary() bool { return true }
 // timeouts bound the wait for response headers. Each part of an upload starts them again, so the speed of a client does
 // not count against the upstream.
 type timeouts struct {
-	attempt time.Duration // 0 for none
-	total   time.Duration // what was left of totalTimeout at since, or 0 for none
-	since   time.Time
-	upload  *upload
+	attempt         time.Duration // 0 for none
+	total           time.Duration // what was left of totalTimeout at since, or 0 for none
+	totalCountsFrom time.Time
+	upload          *upload
 }
 
 // deadline returns the end of totalTimeout, and whether there is one.
@@ -33,7 +33,7 @@ func (t *timeouts) deadline() (time.Time, bool) {
 	if t.total == 0 {
 		return time.Time{}, false
 	}
-	return t.upload.progress().lastActiveOr(t.since).Add(t.total), true
+	return t.upload.progress().lastActiveOr(t.totalCountsFrom).Add(t.total), true
 }
 
 // totalTimeoutPassed reports whether totalTimeout has passed.
@@ -73,7 +73,7 @@ func (t *timeouts) startWatchdog(ctx context.Context, began time.Time) (context.
 	// Shrink t.total to what is left of it. Otherwise, progress of the upload would restart the whole of totalTimeout,
 	// and give back the time of earlier attempts.
 	if deadline, ok := t.deadline(); ok {
-		t.since = began
+		t.totalCountsFrom = began
 		t.total = max(deadline.Sub(began), 1) // 0 would mean no limit
 	}
 
@@ -97,7 +97,7 @@ func (w *watchdog) cancelIfOverdue() {
 
 	due, err := w.timeouts.attemptDeadline(w.began)
 	// While a read waits for the client, the upstream is not to blame, so the upload's stall limit applies instead.
-	if upload := w.timeouts.upload; upload.progress().waiting {
+	if upload := w.timeouts.upload; upload.progress().isWaitingForClient {
 		due = upload.stallsAt()
 	}
 	if left := time.Until(due); left > 0 {
@@ -106,7 +106,7 @@ func (w *watchdog) cancelIfOverdue() {
 	}
 
 	w.err = err
-	w.timeouts.upload.cutIfStalled()
+	w.timeouts.upload.abortReadIfStalled()
 	w.cancel(err)
 }
 

@@ -9,16 +9,16 @@ import (
 const identityHeader = "X-Consumer-Username"
 
 const (
-	userPlaceholder   = "{http.auth.user.id}"
-	headerPlaceholder = "{header." + identityHeader + "}"
-	basicCredentials  = "{header.Authorization}.matches('(?i)^basic ')"
+	userPlaceholder           = "{http.auth.user.id}"
+	identityHeaderPlaceholder = "{header." + identityHeader + "}"
+	basicCredentials          = "{header.Authorization}.matches('(?i)^basic ')"
 )
 
 // identity says how the steps after authentication can find out who the consumer is.
 type identity struct {
-	namePlaceholder  string    // has the consumer's name; empty if there is none
-	lacksPlaceholder bool      // whether there is a consumer, but no placeholder for it
-	rejected         *consumer // an anonymous consumer that no admitted request has
+	consumerNamePlaceholder string    // has the consumer's name; empty if there is none
+	lacksPlaceholder        bool      // whether there is a consumer, but no placeholder for it
+	rejectedAnonymous       *consumer // an anonymous consumer that no admitted request has
 }
 
 // isOneOf returns a condition that holds for the requests of the given consumers.
@@ -26,14 +26,14 @@ func (id identity) isOneOf(consumers []*consumer) string {
 	names := make([]string, len(consumers))
 	for i, cons := range consumers {
 		names[i] = cons.name
-		if id.namePlaceholder == headerPlaceholder {
-			names[i] = cons.headerValue
+		if id.consumerNamePlaceholder == identityHeaderPlaceholder {
+			names[i] = cons.identityHeaderValue
 		}
 	}
 	if len(names) == 1 {
-		return compare(id.namePlaceholder, "==", names[0])
+		return compare(id.consumerNamePlaceholder, "==", names[0])
 	}
-	return id.namePlaceholder + " in [" + quoteAll(names) + "]"
+	return id.consumerNamePlaceholder + " in [" + quoteAll(names) + "]"
 }
 
 // acl is the configuration of the plugin acl, with groups as tags. The zero value admits everyone.
@@ -51,12 +51,12 @@ func (a acl) admits(cons *consumer) bool {
 
 // readACL returns the configuration of the route's acl plugin, or the zero value if it has none.
 func (ch *chain) readACL() (a acl) {
-	p := ch.generalPlugins["acl"]
+	p := ch.pluginsForAllConsumers["acl"]
 	if p == nil {
 		return a
 	}
 
-	converted := p.convert(func(p *plugin, _ *conversion) {
+	converted := p.runConverter(func(p *plugin, _ *conversion) {
 		for _, group := range slices.Concat(p.config.texts("allow"), p.config.texts("whitelist")) {
 			a.allow = append(a.allow, tagOf(group))
 		}
@@ -65,19 +65,19 @@ func (ch *chain) readACL() (a acl) {
 		}
 
 		if (a.allow == nil) == (a.deny == nil) {
-			p.config.invalid("allow", "or deny is required, and not both")
+			p.config.reportInvalid("allow", "or deny is required, and not both")
 		}
 		a.sendGroups = !p.config.boolean("hide_groups_header", false)
 	})
-	ch.blocks = append(ch.blocks, converted.blocks...)
+	ch.blockers = append(ch.blockers, converted.blockers...)
 	return a
 }
 
 // authMethod is a converted authentication plugin.
 type authMethod struct {
-	verify              []step // alternatives; without any, it admits nobody
-	after               []step // run after a successful verification
-	identify            []step // like after; they set identityHeader
+	verifySteps         []step // alternatives; without any, it admits nobody
+	afterSteps          []step // run after a successful verification
+	identifySteps       []step // like after; they set identityHeader
 	lacksIdentityHeader bool   // whether identityHeader stays unset
 }
 
@@ -89,7 +89,7 @@ func (ch *chain) convertAuthentication() {
 	var anonymous *consumer
 	hasRoutePlugin := false
 	for _, name := range []string{"jwt", "key-auth", "basic-auth", "acl"} {
-		p := ch.generalPlugins[name]
+		p := ch.pluginsForAllConsumers[name]
 		hasRoutePlugin = hasRoutePlugin || (p != nil && p.route != nil)
 		switch {
 		case p == nil || name == "acl":
@@ -108,10 +108,10 @@ func (ch *chain) convertAuthentication() {
 	switch {
 	case required != nil:
 		for _, p := range optional {
-			ch.blocks = append(ch.blocks, p.blocks...)
+			ch.blockers = append(ch.blockers, p.blockingFindings...)
 		}
-		ch.openPreflights = true
-		ch.steps = append(ch.steps, step{policy: "caddy", options: clearIdentity})
+		ch.skipsAuthOnPreflight = true
+		ch.steps = append(ch.steps, step{policy: "caddy", options: clearIdentityDirectives})
 		// Only the last plugin identifies the consumer, so acl applies only to that.
 		const isLast = true
 		for _, p := range required[:len(required)-1] {
@@ -119,12 +119,12 @@ func (ch *chain) convertAuthentication() {
 		}
 		ch.requireMethod(required[len(required)-1], rules, isLast)
 	case optional != nil && anonymous != nil:
-		ch.steps = append(ch.steps, step{policy: "caddy", options: clearIdentity})
+		ch.steps = append(ch.steps, step{policy: "caddy", options: clearIdentityDirectives})
 		ch.convertWithAnonymous(optional, rules, anonymous)
-	case ch.generalPlugins["acl"] != nil:
-		ch.route.conv.report(
+	case ch.pluginsForAllConsumers["acl"] != nil:
+		ch.route.converter.report(
 			Differs,
-			ch.generalPlugins["acl"].start,
+			ch.pluginsForAllConsumers["acl"].startLine,
 			"plugin acl rejects every request on a route without jwt, key-auth or basic-auth",
 		)
 		ch.steps = append(ch.steps, guardStep("error 401"))
@@ -133,13 +133,13 @@ func (ch *chain) convertAuthentication() {
 	ch.addConsumerHeaderSteps(rules)
 	// The steps of a route's own plugins do not move to its service.
 	for i := firstAuthStep; i < len(ch.steps); i++ {
-		ch.steps[i].local = hasRoutePlugin
+		ch.steps[i].staysOnRoute = hasRoutePlugin
 	}
 }
 
-// clearIdentity removes the headers that Kong overwrites, which an upstream may trust.
+// clearIdentityDirectives removes the headers that Kong overwrites, which an upstream may trust.
 // An application's own headers, such as X-Consumer-Region, pass.
-const clearIdentity = `request_header -X-Consumer-ID
+const clearIdentityDirectives = `request_header -X-Consumer-ID
 request_header -X-Consumer-Custom-ID
 request_header -X-Consumer-Username
 request_header -X-Consumer-Groups
@@ -147,10 +147,10 @@ request_header -X-Credential-Identifier
 request_header -X-Anonymous-Consumer
 `
 
-// clearIdentityOnOpenRoutes adds the step clearIdentity to the routes without authentication, if another route of their
-// service has that step. On such routes Kong passes the client's identity headers on, and the upstream cannot tell them
-// from verified ones. The service's field identityHeaders is no substitute: it knows the consumer only for key-auth,
-// and knows neither Kong's usernames nor its IDs.
+// clearIdentityOnOpenRoutes adds the step clearIdentityDirectives to the routes without authentication, if another
+// route of their service has that step. On such routes Kong passes the client's identity headers on, and the upstream
+// cannot tell them from verified ones. The service's field identityHeaders is no substitute: it knows the consumer only
+// for key-auth, and knows neither Kong's usernames nor its IDs.
 func clearIdentityOnOpenRoutes(chains []*chain) {
 	getsIdentity := map[*service]bool{}
 	for _, ch := range chains {
@@ -161,14 +161,14 @@ func clearIdentityOnOpenRoutes(chains []*chain) {
 
 	for _, ch := range chains {
 		if !ch.authenticates && getsIdentity[ch.route.service] {
-			ch.steps = slices.Insert(ch.steps, 0, step{policy: "caddy", options: clearIdentity, local: true})
+			ch.steps = slices.Insert(ch.steps, 0, step{policy: "caddy", options: clearIdentityDirectives, staysOnRoute: true})
 		}
 	}
 }
 
 // convertAuthPlugin converts one authentication plugin. sole says that no other plugin can accept the request instead.
 func (ch *chain) convertAuthPlugin(p *plugin, rules acl, sole bool) (m authMethod) {
-	result := p.convert(func(p *plugin, v *conversion) {
+	result := p.runConverter(func(p *plugin, v *conversion) {
 		switch p.name {
 		case "key-auth":
 			m = convertKeyAuth(p, rules)
@@ -179,10 +179,10 @@ func (ch *chain) convertAuthPlugin(p *plugin, rules acl, sole bool) (m authMetho
 		}
 	})
 
-	ch.blocks = append(ch.blocks, result.blocks...)
-	if m.verify == nil && result.blocks == nil {
-		p.conv.report(
-			Differs, p.start, "%s has no usable credentials of a permitted consumer, so it admits nobody", p.label,
+	ch.blockers = append(ch.blockers, result.blockers...)
+	if m.verifySteps == nil && result.blockers == nil {
+		p.converter.report(
+			Differs, p.startLine, "%s has no usable credentials of a permitted consumer, so it admits nobody", p.label,
 		)
 	}
 	return m
@@ -192,12 +192,12 @@ func (ch *chain) convertAuthPlugin(p *plugin, rules acl, sole bool) (m authMetho
 func (ch *chain) requireMethod(p *plugin, rules acl, isLast bool) {
 	const sole, optional = true, false
 	m := ch.convertAuthPlugin(p, rules, sole)
-	steps := append([]step{anyOf(m.verify, optional)}, m.after...)
-	if isLast && m.verify != nil {
-		steps = append(steps, m.identify...)
-		ch.identity = identity{namePlaceholder: headerPlaceholder}
+	steps := append([]step{anyOf(m.verifySteps, optional)}, m.afterSteps...)
+	if isLast && m.verifySteps != nil {
+		steps = append(steps, m.identifySteps...)
+		ch.identity = identity{consumerNamePlaceholder: identityHeaderPlaceholder}
 		if p.name == "key-auth" {
-			ch.identity.namePlaceholder = userPlaceholder
+			ch.identity.consumerNamePlaceholder = userPlaceholder
 		} else if m.lacksIdentityHeader {
 			ch.identity = identity{lacksPlaceholder: true}
 		}
@@ -205,11 +205,11 @@ func (ch *chain) requireMethod(p *plugin, rules acl, isLast bool) {
 
 	condition := ""
 	// With acl, preflights need credentials all the same, because acl rejects a request without a consumer.
-	if !p.config.boolean("run_on_preflight", true) && ch.generalPlugins["acl"] == nil {
+	if !p.config.boolean("run_on_preflight", true) && ch.pluginsForAllConsumers["acl"] == nil {
 		condition = "!method('OPTIONS')"
 	}
 
-	ch.openPreflights = ch.openPreflights && condition != ""
+	ch.skipsAuthOnPreflight = ch.skipsAuthOnPreflight && condition != ""
 	const staysOnRoute = false
 	ch.addSteps(steps, condition, staysOnRoute)
 }
@@ -223,13 +223,13 @@ func anyOf(steps []step, optional bool) step {
 	case len(steps) == 1 && !optional:
 		return step{policy: steps[0].policy, options: steps[0].options, guard: true}
 	}
-	return step{policy: "auth", options: options{{"any", steps}}.with("optional", optional), guard: !optional}
+	return step{policy: "auth", options: options{{"any", steps}}.withUnlessEmpty("optional", optional), guard: !optional}
 }
 
 // convertWithAnonymous converts authentication plugins that all fall back to an anonymous consumer, so that any one of
 // them may accept a request.
 func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *consumer) {
-	ch.identity = identity{namePlaceholder: headerPlaceholder}
+	ch.identity = identity{consumerNamePlaceholder: identityHeaderPlaceholder}
 	terminatesAnonymous := func(p *plugin) bool {
 		return p.consumer == anonymous && !p.config.has("trigger") && p.config.integer("status_code", 503) >= 400 // 503 is Kong's default
 	}
@@ -243,10 +243,10 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 		const sole = false
 		m := ch.convertAuthPlugin(p, rules, sole)
 		if m.lacksIdentityHeader {
-			ch.closeRoute(p.start, "%s: anonymous with a key_claim_name other than iss has no equivalent", p.label)
+			ch.closeRoute(p.startLine, "%s: anonymous with a key_claim_name other than iss has no equivalent", p.label)
 		}
-		if !admitsGuests && !p.config.boolean("run_on_preflight", true) && ch.generalPlugins["acl"] == nil {
-			p.conv.report(
+		if !admitsGuests && !p.config.boolean("run_on_preflight", true) && ch.pluginsForAllConsumers["acl"] == nil {
+			p.converter.report(
 				Omitted, p.config.line("run_on_preflight"),
 				"%s: run_on_preflight together with anonymous; OPTIONS needs credentials", p.label,
 			)
@@ -254,29 +254,29 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 
 		if p.name == "basic-auth" {
 			basic = m
-			if m.verify != nil {
-				basic.verify[0].guard = !admitsGuests
+			if m.verifySteps != nil {
+				basic.verifySteps[0].guard = !admitsGuests
 			}
 		} else {
 			bearer = authMethod{
-				verify:   append(bearer.verify, m.verify...),
-				after:    append(bearer.after, m.after...),
-				identify: append(bearer.identify, m.identify...),
+				verifySteps:   append(bearer.verifySteps, m.verifySteps...),
+				afterSteps:    append(bearer.afterSteps, m.afterSteps...),
+				identifySteps: append(bearer.identifySteps, m.identifySteps...),
 			}
 		}
 	}
 
 	// basic_auth cannot be an alternative within one step, so a condition on the Authorization header chooses between
 	// it and the other methods.
-	basicSteps := slices.Concat(basic.verify, basic.identify, basic.after) // after removes the credentials
-	bearerSteps := slices.Concat([]step{anyOf(bearer.verify, admitsGuests)}, bearer.after, bearer.identify)
+	basicSteps := slices.Concat(basic.verifySteps, basic.identifySteps, basic.afterSteps) // after removes the credentials
+	bearerSteps := slices.Concat([]step{anyOf(bearer.verifySteps, admitsGuests)}, bearer.afterSteps, bearer.identifySteps)
 	const always, staysOnRoute = "", false
 	switch {
-	case bearer.verify == nil && basic.verify != nil && !admitsGuests:
+	case bearer.verifySteps == nil && basic.verifySteps != nil && !admitsGuests:
 		ch.addSteps(basicSteps, always, staysOnRoute)
-	case bearer.verify == nil && admitsGuests:
+	case bearer.verifySteps == nil && admitsGuests:
 		ch.addSteps(basicSteps, basicCredentials, staysOnRoute)
-	case basic.verify == nil:
+	case basic.verifySteps == nil:
 		ch.addSteps(bearerSteps, always, staysOnRoute)
 	default:
 		ch.addSteps(bearerSteps, not(basicCredentials), staysOnRoute)
@@ -287,15 +287,15 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 		// Without credentials of its own, no admitted request can have the anonymous consumer.
 		if anonymous.credentials[keyList] == nil && anonymous.credentials[jwtList] == nil &&
 			anonymous.credentials[basicList] == nil {
-			ch.identity.rejected = anonymous
+			ch.identity.rejectedAnonymous = anonymous
 		}
 		return
 	}
 
 	// A request that no plugin has identified gets the anonymous consumer.
 	guest := caddyStep("request_header "+identityHeader+" "+anonymous.name, "request_header X-Anonymous-Consumer true")
-	ch.steps = append(ch.steps, guest.onlyIf(headerPlaceholder+" == ''"))
-	ch.route.conv.report(
+	ch.steps = append(ch.steps, guest.onlyIf(identityHeaderPlaceholder+" == ''"))
+	ch.route.converter.report(
 		Omitted, plugins[0].config.line("anonymous"),
 		"%s: only requests without credentials are anonymous; invalid ones get 401", plugins[0].label,
 	)
@@ -317,7 +317,7 @@ func convertKeyAuth(p *plugin, rules acl) authMethod {
 	if config.boolean("key_in_query", true) {
 		opts.set("key_query", keyNames[0])
 		if len(keyNames) > 1 {
-			p.conv.report(
+			p.converter.report(
 				Omitted, config.line("key_names"), "%s: in the query, only the first of key_names is read", p.label,
 			)
 		}
@@ -334,7 +334,7 @@ func convertKeyAuth(p *plugin, rules acl) authMethod {
 	if rules.sendGroups {
 		headers.set("X-Consumer-Groups", "tags")
 	}
-	m := authMethod{verify: []step{{policy: "key-auth", options: opts.with("headers", headers)}}}
+	m := authMethod{verifySteps: []step{{policy: "key-auth", options: opts.withUnlessEmpty("headers", headers)}}}
 
 	// key-auth has only an allow list of tags, so a deny list becomes a step of its own.
 	if rules.deny != nil {
@@ -342,7 +342,7 @@ func convertKeyAuth(p *plugin, rules acl) authMethod {
 		for i, tag := range rules.deny {
 			denied[i] = literalRegexp(tag)
 		}
-		m.after = []step{
+		m.afterSteps = []step{
 			caddyStep("error 403").onlyIf(
 				"{http.auth.user.tags}.matches(" + quote("(^| )("+strings.Join(denied, "|")+")( |$)") + ")",
 			),

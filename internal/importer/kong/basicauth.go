@@ -23,11 +23,11 @@ var (
 // AddPasswordHashes collects the hashes that an earlier import has put into the options of a step, or into a file.
 func (o *Options) AddPasswordHashes(text []byte) {
 	for _, m := range storedUser.FindAllStringSubmatch(strings.ReplaceAll(string(text), `\n`, "\n"), -1) {
-		if o.passwordHashes == nil {
-			o.passwordHashes = map[string][]string{}
+		if o.earlierHashesByUser == nil {
+			o.earlierHashesByUser = map[string][]string{}
 		}
-		if !slices.Contains(o.passwordHashes[m[1]], m[2]) { // m[1] is the user, m[2] the hash
-			o.passwordHashes[m[1]] = append(o.passwordHashes[m[1]], m[2])
+		if !slices.Contains(o.earlierHashesByUser[m[1]], m[2]) { // m[1] is the user, m[2] the hash
+			o.earlierHashesByUser[m[1]] = append(o.earlierHashesByUser[m[1]], m[2])
 		}
 	}
 }
@@ -46,23 +46,23 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (method authMeth
 	}
 
 	var logins []login
-	for _, cons := range p.conv.consumersByList[basicList] {
+	for _, cons := range p.converter.consumersByList[basicList] {
 		for _, cred := range cons.credentials[basicList] {
 			if !rules.admits(cons) {
 				continue
 			}
 			if len(logins) == maxPasswords {
-				result.blocks = append(result.blocks, p.conv.report(
-					Blocked, p.start, "%s has more than %d users; use key-auth or oidc", p.label, maxPasswords,
+				result.blockers = append(result.blockers, p.converter.report(
+					Blocked, p.startLine, "%s has more than %d users; use key-auth or oidc", p.label, maxPasswords,
 				))
 				return authMethod{}
 			}
 
 			name := cred.text("username")
 			if slices.ContainsFunc(logins, func(l login) bool { return l.name == name }) {
-				cred.invalid("username", "is already used by another credential")
+				cred.reportInvalid("username", "is already used by another credential")
 			}
-			if hash := p.conv.passwordHash(cons, cred); hash != "" {
+			if hash := p.converter.passwordHash(cons, cred); hash != "" {
 				lines = append(lines, "  "+name+" "+hash)
 				logins = append(logins, login{name, cons})
 			}
@@ -72,10 +72,10 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (method authMeth
 	if logins == nil {
 		return method
 	}
-	method.verify = []step{caddyStep(append(lines, "}")...)}
-	method.identify = []step{identifyBy(userPlaceholder, logins)}
+	method.verifySteps = []step{caddyStep(append(lines, "}")...)}
+	method.identifySteps = []step{identifyBy(userPlaceholder, logins)}
 	if hideCredentials {
-		method.after = []step{caddyStep("request_header -Authorization")}
+		method.afterSteps = []step{caddyStep("request_header -Authorization")}
 	}
 	return method
 }
@@ -86,11 +86,11 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 	name := cred.text("username")
 	password := cred.text("password")
 	key := [2]string{name, password}
-	if hash, ok := c.hashes[key]; ok {
+	if hash, ok := c.hashesByLogin[key]; ok {
 		return hash
 	}
 
-	c.rejectReference(cred.line("password"), cred.label+": password", cred.credential("password"))
+	c.rejectUnexpandedReference(cred.line("password"), cred.label+": password", cred.credential("password"))
 	problem := ""
 	switch {
 	case !userName.MatchString(name) || name == "import": // the Caddyfile would read "import" as its directive
@@ -102,37 +102,37 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 		problem = "has Kong's hash in place of the password; put the password there"
 	}
 	if problem != "" {
-		c.report(Omitted, cred.start, "the basic-auth credential of consumer %s %s", cons.name, problem)
+		c.report(Omitted, cred.startLine, "the basic-auth credential of consumer %s %s", cons.name, problem)
 		return ""
 	}
 
-	if c.MaxPasswords > 0 && len(c.hashes) >= c.MaxPasswords {
+	if c.MaxPasswords > 0 && len(c.hashesByLogin) >= c.MaxPasswords {
 		const noLine = 0
 		c.addError(noLine, "the file has more than %d basic-auth passwords; use dgate-cli import", c.MaxPasswords)
 		return ""
 	}
 	if resource.IsUnexpandedReference(password) {
 		c.report(
-			Differs, cred.start,
+			Differs, cred.startLine,
 			"a password of consumer %s works, but looks like an unexpanded variable and could be guessed; replace it",
 			cons.name,
 		)
 	}
 
 	// Reuse the hash of an earlier import if it matches, because a new one would have another salt.
-	i := slices.IndexFunc(c.passwordHashes[name], func(hash string) bool {
+	i := slices.IndexFunc(c.earlierHashesByUser[name], func(hash string) bool {
 		cost, _ := bcrypt.Cost([]byte(hash))
 		return cost == bcrypt.DefaultCost && bcrypt.CompareHashAndPassword([]byte(hash), []byte(password)) == nil
 	})
 	if i >= 0 {
-		c.hashes[key] = c.passwordHashes[name][i]
-		return c.passwordHashes[name][i]
+		c.hashesByLogin[key] = c.earlierHashesByUser[name][i]
+		return c.earlierHashesByUser[name][i]
 	}
 
 	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
 	if err != nil {
-		c.addError(cred.start, "%s: %v", cred.label, err)
+		c.addError(cred.startLine, "%s: %v", cred.label, err)
 	}
-	c.hashes[key] = string(hash)
+	c.hashesByLogin[key] = string(hash)
 	return string(hash)
 }

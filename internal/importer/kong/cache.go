@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// cacheRule is the response header that tells the policy cache what to store, in place of Cache-Control.
-const cacheRule = "CDN-Cache-Control"
+// cacheRuleHeader is the response header that tells the policy cache what to store, in place of Cache-Control.
+const cacheRuleHeader = "CDN-Cache-Control"
 
 var mediaRange = regexp.MustCompile(`^(?:(?:\*|[\w.+-]+)/\*|[\w.+-]+/[\w.+-]+(?: ?; ?[\w-]+=[\w.-]+)*)$`)
 
@@ -29,7 +29,7 @@ func convertCache(p *plugin, result *conversion) {
 	for _, media := range types {
 		switch {
 		case !mediaRange.MatchString(media):
-			p.conv.report(
+			p.converter.report(
 				Omitted, config.line("content_type"), "%s: content_type has an unsupported entry; %s", p.label,
 				nothingCached,
 			)
@@ -40,14 +40,14 @@ func convertCache(p *plugin, result *conversion) {
 			exactTypes = append(exactTypes, media)
 		}
 	}
-	if config.omitted != nil { // an option that limits what is cached has no equivalent
+	if config.omittedFields != nil { // an option that limits what is cached has no equivalent
 		return
 	}
 
-	storeAction := fmt.Sprintf("%s max-age=%d", cacheRule, config.integer("cache_ttl", 300))
-	skipAction := cacheRule + " no-store"
+	storeAction := fmt.Sprintf("%s max-age=%d", cacheRuleHeader, config.integer("cache_ttl", 300))
+	skipAction := cacheRuleHeader + " no-store"
 	if config.boolean("cache_control", false) {
-		storeAction = "-" + cacheRule // remove the header, so that the upstream's Cache-Control decides
+		storeAction = "-" + cacheRuleHeader // remove the header, so that the upstream's Cache-Control decides
 	}
 
 	// By default, nothing is stored: ">" defers the directive until the response is written. Each further rule
@@ -71,13 +71,13 @@ func convertCache(p *plugin, result *conversion) {
 	addRule(skipAction, "Cache-Control", "*private*", "*no-store*", "*no-cache*")
 	slices.Reverse(rules) // deferred directives run from last to first
 
-	p.conv.report(
-		Differs, p.start,
+	p.converter.report(
+		Differs, p.startLine,
 		"%s: requests with Authorization or a cookie and private responses are not cached, and %s is removed", p.label,
-		cacheRule,
+		cacheRuleHeader,
 	)
 	result.steps = []step{
-		caddyStep("header -" + cacheRule),
+		caddyStep("header -" + cacheRuleHeader),
 		{policy: "cache", options: options{}, when: "{header.Authorization} == '' && {header.Cookie} == ''"},
 		caddyStep(rules...),
 	}

@@ -9,12 +9,12 @@ import (
 
 // conversion is the result of converting a plugin, or all plugins of a route.
 type conversion struct {
-	steps  []step
-	blocks []*Finding // findings for which the route must be closed: it then rejects all requests
+	steps    []step
+	blockers []*Finding // findings for which the route must be closed: it then rejects all requests
 
-	uri             *template // replaces the upstream path
+	upstreamPath    *template // replaces the upstream path
 	preserveHost    bool
-	responds        bool // no request gets past it
+	alwaysResponds  bool // no request gets past it
 	changesIdentity bool // whether it edits identityHeader
 }
 
@@ -27,16 +27,16 @@ type template struct {
 // chain is a route with the plugins that apply to it.
 type chain struct {
 	conversion
-	route          *route
-	stripsPath     bool
-	concatenates   bool // path_handling v1
-	guarded        bool
-	authenticates  bool // whether it has an authentication plugin, and so the step clearIdentity
-	openPreflights bool // whether authentication skips OPTIONS
+	route                *route
+	stripsPath           bool
+	concatenatesPaths    bool // path_handling v1
+	guarded              bool
+	authenticates        bool // whether it has an authentication plugin, and so the step clearIdentityDirectives
+	skipsAuthOnPreflight bool // whether authentication skips OPTIONS
 
-	generalPlugins  map[string]*plugin   // by name, the one that applies to any consumer
-	consumerPlugins map[string][]*plugin // by name, overrides for one consumer each
-	identity        identity
+	pluginsForAllConsumers map[string]*plugin   // by name, the one that applies to any consumer
+	consumerPlugins        map[string][]*plugin // by name, overrides for one consumer each
+	identity               identity
 }
 
 // pluginsBeforeIdentity lists the plugins that run before the consumer is known, or that determine it.
@@ -83,15 +83,15 @@ func (c *converter) newChain(r *route) *chain {
 		!slices.ContainsFunc(protocols, func(p string) bool { return !strings.HasPrefix(p, "grpc") })
 
 	ch := &chain{
-		route:        r,
-		stripsPath:   r.boolean("strip_path", !onlyGRPC),
-		concatenates: r.choice("path_handling", "v0", "v1") == "v1", // the first choice is the default
+		route:             r,
+		stripsPath:        r.boolean("strip_path", !onlyGRPC),
+		concatenatesPaths: r.choice("path_handling", "v0", "v1") == "v1", // the first choice is the default
 	}
 
 	ch.preserveHost = r.boolean("preserve_host", false)
-	ch.blocks = slices.Clone(r.blocks)
+	ch.blockers = slices.Clone(r.blockingFindings)
 	if r.service != nil {
-		ch.blocks = append(ch.blocks, r.service.blocks...)
+		ch.blockers = append(ch.blockers, r.service.blockingFindings...)
 	}
 
 	ch.requireTLS(protocols)
@@ -99,7 +99,7 @@ func (c *converter) newChain(r *route) *chain {
 
 	// Plugins that have no converter are reported at the end. Those in pluginsBeforeIdentity are handled elsewhere.
 	lacksConverter := map[string]bool{}
-	generalNames := slices.Collect(maps.Keys(ch.generalPlugins))
+	generalNames := slices.Collect(maps.Keys(ch.pluginsForAllConsumers))
 	consumerNames := slices.Collect(maps.Keys(ch.consumerPlugins))
 	for _, name := range slices.Concat(generalNames, consumerNames) {
 		lacksConverter[name] = !slices.Contains(pluginsBeforeIdentity, name)
@@ -113,16 +113,16 @@ func (c *converter) newChain(r *route) *chain {
 		}
 		// Set the X-Forwarded headers after the transformers, so that they override a transformer's values, as in Kong.
 		if entry.name == "proxy-cache" && r.service != nil {
-			ch.steps = append(ch.steps, forwardedSteps()...)
+			ch.steps = append(ch.steps, forwardedHeaderSteps()...)
 		}
 		ch.addPlugins(entry.name, func(p *plugin) *conversion {
 			if entry.convert == nil { // rate-limiting, whose conversion depends on the route
-				return p.convert(ch.convertRateLimit)
+				return p.runConverter(ch.convertRateLimit)
 			}
-			if p.converted == nil {
-				p.converted = p.convert(entry.convert)
+			if p.cachedConversion == nil {
+				p.cachedConversion = p.runConverter(entry.convert)
 			}
-			return p.converted
+			return p.cachedConversion
 		})
 	}
 
@@ -132,8 +132,8 @@ func (c *converter) newChain(r *route) *chain {
 		}
 	}
 
-	ch.guarded = ch.blocks != nil ||
-		slices.ContainsFunc(guardPlugins, func(name string) bool { return ch.generalPlugins[name] != nil })
+	ch.guarded = ch.blockers != nil ||
+		slices.ContainsFunc(guardPlugins, func(name string) bool { return ch.pluginsForAllConsumers[name] != nil })
 	return ch
 }
 
@@ -149,7 +149,7 @@ func (ch *chain) requireTLS(protocols []string) {
 	if status/100 == 3 {
 		s = caddyStep("redir https://{host}{uri} " + strconv.Itoa(status))
 	}
-	s.local = true
+	s.staysOnRoute = true
 	tlsAtProxy := and(trustedProxy, "{header.X-Forwarded-Proto} == 'https'")
 	ch.steps = append(ch.steps, s.onlyIf(and("!protocol('https')", not(tlsAtProxy))))
 }
@@ -157,14 +157,14 @@ func (ch *chain) requireTLS(protocols []string) {
 // selectPlugins finds the plugin of each name that Kong would run.
 func (ch *chain) selectPlugins() {
 	r := ch.route
-	pluginsByScope := ch.route.conv.plugins
+	pluginsByScope := ch.route.converter.plugins
 	candidates := slices.Concat(pluginsByScope[scope{route: r}], pluginsByScope[scope{}])
 	if r.service != nil {
 		candidates = slices.Concat(pluginsByScope[scope{route: r, service: r.service}], pluginsByScope[scope{service: r.service}], candidates)
 	}
 	slices.SortStableFunc(candidates, func(a, b *plugin) int { return b.precedence() - a.precedence() })
 
-	ch.generalPlugins = map[string]*plugin{}
+	ch.pluginsForAllConsumers = map[string]*plugin{}
 	ch.consumerPlugins = map[string][]*plugin{}
 	type override struct {
 		name     string
@@ -175,12 +175,12 @@ func (ch *chain) selectPlugins() {
 	// The candidates are in order of precedence, so the first for each name and consumer wins. Whether the plugin of a
 	// consumer applies depends on the route's authentication, so addPlugins decides that for the winners.
 	for _, p := range candidates {
-		p.used = p.used || p.consumer == nil
+		p.appliesToSomeRoute = p.appliesToSomeRoute || p.consumer == nil
 		switch key := (override{p.name, p.consumer}); {
-		case ch.generalPlugins[p.name] != nil || overridden[key]: // a plugin with higher precedence has won
-			p.used = true
+		case ch.pluginsForAllConsumers[p.name] != nil || overridden[key]: // a plugin with higher precedence has won
+			p.appliesToSomeRoute = true
 		case p.consumer == nil:
-			ch.generalPlugins[p.name] = p
+			ch.pluginsForAllConsumers[p.name] = p
 		default:
 			overridden[key] = true
 			ch.consumerPlugins[p.name] = append(ch.consumerPlugins[p.name], p)
@@ -199,21 +199,21 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 	stepsByKey := map[string][]step{}
 	for _, p := range ch.consumerPlugins[name] {
 		hasAuthentication := ch.identity != identity{}
-		p.used = p.used || hasAuthentication || ch.blocks != nil
+		p.appliesToSomeRoute = p.appliesToSomeRoute || hasAuthentication || ch.blockers != nil
 
 		// No condition can select the consumer if its name is in no placeholder, or is not known yet when the plugin
 		// runs.
 		indistinguishable := ch.identity.lacksPlaceholder || name == "pre-function"
-		routeHasNoConsumers := ch.identity.namePlaceholder == "" && !indistinguishable
-		if routeHasNoConsumers || p.consumer == ch.identity.rejected {
+		routeHasNoConsumers := ch.identity.consumerNamePlaceholder == "" && !indistinguishable
+		if routeHasNoConsumers || p.consumer == ch.identity.rejectedAnonymous {
 			continue // no request has this consumer
 		}
 
 		result := convert(p)
-		ch.blocks = append(ch.blocks, result.blocks...)
-		changesRoute := result.uri != nil || result.preserveHost
+		ch.blockers = append(ch.blockers, result.blockers...)
+		changesRoute := result.upstreamPath != nil || result.preserveHost
 		if (len(result.steps) > 0 && indistinguishable) || changesRoute {
-			ch.closeRoute(p.start, "%s cannot be limited to one consumer on this route", p.label)
+			ch.closeRoute(p.startLine, "%s cannot be limited to one consumer on this route", p.label)
 			continue
 		}
 
@@ -225,13 +225,13 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 		consumersByKey[key] = append(consumersByKey[key], p.consumer)
 		consumersWithOverride = append(consumersWithOverride, p.consumer)
 		ch.changesIdentity = ch.changesIdentity || result.changesIdentity
-		if ch.changesIdentity && ch.identity.namePlaceholder == headerPlaceholder {
-			ch.closeRoute(p.start, "%s depends on the header %s, which a transformer changes", p.label, identityHeader)
+		if ch.changesIdentity && ch.identity.consumerNamePlaceholder == identityHeaderPlaceholder {
+			ch.closeRoute(p.startLine, "%s depends on the header %s, which a transformer changes", p.label, identityHeader)
 		}
 	}
 
 	// Without a placeholder for the consumer's name, no step can be limited to some consumers.
-	if ch.identity.namePlaceholder == "" {
+	if ch.identity.consumerNamePlaceholder == "" {
 		consumersWithOverride = nil
 		keys = nil
 	}
@@ -240,7 +240,7 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 		ch.addSteps(stepsByKey[key], ch.identity.isOneOf(consumersByKey[key]), anyIsForRoute)
 	}
 
-	general := ch.generalPlugins[name]
+	general := ch.pluginsForAllConsumers[name]
 	if general == nil {
 		return
 	}
@@ -248,18 +248,18 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 	forOtherConsumers := ""
 	if consumersWithOverride != nil {
 		forOtherConsumers = not(ch.identity.isOneOf(consumersWithOverride))
-		if result.uri != nil || result.preserveHost {
-			ch.closeRoute(general.start, "%s changes the path or the host, but not for all consumers", general.label)
+		if result.upstreamPath != nil || result.preserveHost {
+			ch.closeRoute(general.startLine, "%s changes the path or the host, but not for all consumers", general.label)
 		}
 	}
 
 	ch.addSteps(result.steps, forOtherConsumers, general.route != nil)
-	ch.blocks = append(ch.blocks, result.blocks...)
+	ch.blockers = append(ch.blockers, result.blockers...)
 	ch.preserveHost = ch.preserveHost || result.preserveHost
-	ch.responds = ch.responds || (result.responds && consumersWithOverride == nil)
+	ch.alwaysResponds = ch.alwaysResponds || (result.alwaysResponds && consumersWithOverride == nil)
 	ch.changesIdentity = ch.changesIdentity || result.changesIdentity
-	if result.uri != nil {
-		ch.uri = result.uri
+	if result.upstreamPath != nil {
+		ch.upstreamPath = result.upstreamPath
 	}
 }
 
@@ -267,19 +267,19 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 // are not moved to the service, even if all its routes have them.
 func (ch *chain) addSteps(steps []step, condition string, staysOnRoute bool) {
 	for _, s := range steps {
-		s.local = s.local || staysOnRoute
+		s.staysOnRoute = s.staysOnRoute || staysOnRoute
 		ch.steps = append(ch.steps, s.onlyIf(condition))
 	}
 }
 
 // closeRoute reports a problem for which the route must be closed.
 func (ch *chain) closeRoute(line int, format string, args ...any) {
-	ch.blocks = append(ch.blocks, ch.route.conv.report(Blocked, line, format, args...))
+	ch.blockers = append(ch.blockers, ch.route.converter.report(Blocked, line, format, args...))
 }
 
-// convert runs a converter on the plugin, and returns its result.
-func (p *plugin) convert(convert func(*plugin, *conversion)) *conversion {
-	result := &conversion{blocks: slices.Clone(p.blocks)}
+// runConverter runs a converter on the plugin, and returns its result.
+func (p *plugin) runConverter(convert func(*plugin, *conversion)) *conversion {
+	result := &conversion{blockers: slices.Clone(p.blockingFindings)}
 	convert(p, result)
 	if p.consumer != nil { // a step for one consumer does not guard against the others
 		for i := range result.steps {
@@ -294,11 +294,11 @@ func (p *plugin) convert(convert func(*plugin, *conversion)) *conversion {
 func (p *plugin) reportUnsupported(result *conversion, mayRestrict bool, name string) {
 	o := p.config
 	if mayRestrict {
-		result.blocks = append(result.blocks, p.conv.report(
+		result.blockers = append(result.blockers, p.converter.report(
 			Blocked, o.line(name), "%s: %.64s has no equivalent and may restrict requests or responses", o.label, name,
 		))
 	} else {
-		p.conv.report(Omitted, o.line(name), "%s: %.64s has no equivalent", o.label, name)
+		p.converter.report(Omitted, o.line(name), "%s: %.64s has no equivalent", o.label, name)
 	}
 }
 
@@ -320,11 +320,11 @@ var serverPlugins = map[string]string{
 
 // reportUnconverted reports a plugin that has no converter.
 func reportUnconverted(p *plugin) *conversion {
-	result := &conversion{blocks: p.blocks}
+	result := &conversion{blockers: p.blockingFindings}
 	if advice, ok := serverPlugins[p.name]; ok {
-		p.conv.report(Differs, p.start, "%s belongs in the Caddyfile; %s", p.label, advice)
-	} else if result.blocks == nil {
-		result.blocks = []*Finding{p.conv.report(Blocked, p.start, "%s has no equivalent and may be a guard", p.label)}
+		p.converter.report(Differs, p.startLine, "%s belongs in the Caddyfile; %s", p.label, advice)
+	} else if result.blockers == nil {
+		result.blockers = []*Finding{p.converter.report(Blocked, p.startLine, "%s has no equivalent and may be a guard", p.label)}
 	}
 	return result
 }

@@ -16,8 +16,8 @@ import (
 // fields.
 type field struct {
 	fieldRow
-	covered []string // the values that need no conversion, in canonical form
-	record  bool
+	harmlessValues []string // the values that need no conversion, in canonical form
+	isRecord       bool
 }
 
 // fieldsByKind indexes the table kongFields by the kind of entity, and then by the path of the field.
@@ -26,19 +26,19 @@ var fieldsByKind = sync.OnceValue(func() map[string]map[string]field {
 	for kind, rows := range kongFields {
 		byKind[kind] = map[string]field{}
 		if !strings.HasPrefix(kind, "plugin ") {
-			rows = append(slices.Clip(rows), fieldRow{class: noEffect, names: metadata})
+			rows = append(slices.Clip(rows), fieldRow{class: noEffect, names: metadataFields})
 		}
 
 		for _, r := range rows {
 			// An entry is a dotted path, optionally with the values that need no conversion, as in "config.mode=a|b".
 			for entry := range strings.FieldsSeq(r.names) {
 				path, harmless, _ := strings.Cut(entry, "=")
-				byKind[kind][path] = field{fieldRow: r, covered: strings.Split(harmless, "|")}
+				byKind[kind][path] = field{fieldRow: r, harmlessValues: strings.Split(harmless, "|")}
 
 				// Each prefix of a dotted path is a record.
 				for i, char := range path {
 					if char == '.' {
-						byKind[kind][path[:i]] = field{record: true}
+						byKind[kind][path[:i]] = field{isRecord: true}
 					}
 				}
 			}
@@ -47,13 +47,13 @@ var fieldsByKind = sync.OnceValue(func() map[string]map[string]field {
 	return byKind
 })
 
-// checkFields reports each value of an entity that the conversion does not cover, according to the table kongFields.
-// Values that may restrict requests are added to o.blockingFindings, with which the caller closes the routes that
-// depend on the entity.
-func (o *object) checkFields(kind string) { o.checkRecordFields(kind, o, "") }
+// reportUnconvertedFields reports each value of an entity that the conversion does not cover, according to the table
+// kongFields. Values that may restrict requests are added to o.blockingFindings, with which the caller closes the
+// routes that depend on the entity.
+func (o *object) reportUnconvertedFields(kind string) { o.checkRecordFields(kind, o, "") }
 
-// checkRecordFields is checkFields for record, which is o itself or a mapping nested in it. The paths of its fields
-// begin with prefix.
+// checkRecordFields is reportUnconvertedFields for record, which is o itself or a mapping nested in it. The paths of
+// its fields begin with prefix.
 func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 	schema := fieldsByKind()[kind]
 	for _, key := range record.keys {
@@ -68,21 +68,21 @@ func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 			hint := didYouMean(path, slices.Sorted(maps.Keys(schema)))
 			// Outside plugins, all top-level fields of an entity are known, so a near miss is probably a typo.
 			if hint != "" && prefix == "" && !strings.HasPrefix(kind, "plugin ") {
-				o.conv.addError(key.Line, "%s: unknown field %.64q%s", o.label, path, hint)
+				o.converter.addError(key.Line, "%s: unknown field %.64q%s", o.label, path, hint)
 			}
-			o.blocks = append(o.blocks, o.conv.report(
+			o.blockingFindings = append(o.blockingFindings, o.converter.report(
 				Blocked, key.Line, "%s: %.64s is an unknown field and may restrict requests or responses",
 				o.label, path,
 			))
-		case f.record:
+		case f.isRecord:
 			o.checkRecordFields(kind, record.child(key.Value), path+".")
 			// The classes before omitted are those of fields that are converted or have no effect.
-		case f.class < omitted || slices.Contains(f.covered, o.conv.canonicalValue(value)):
+		case f.class < omitted || slices.Contains(f.harmlessValues, o.converter.canonicalValue(value)):
 		case f.class == omitted:
-			o.conv.report(Omitted, key.Line, "%s: %s has no equivalent%s", o.label, path, advice)
-			o.omitted = append(o.omitted, path)
+			o.converter.report(Omitted, key.Line, "%s: %s has no equivalent%s", o.label, path, advice)
+			o.omittedFields = append(o.omittedFields, path)
 		default:
-			o.blocks = append(o.blocks, o.conv.report(
+			o.blockingFindings = append(o.blockingFindings, o.converter.report(
 				Blocked, key.Line, "%s: %s has no equivalent and may restrict requests or responses%s", o.label, path,
 				advice,
 			))
@@ -92,7 +92,7 @@ func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 
 // didYouMean returns a suggestion to append to a message, or "" if no known name is close.
 func didYouMean(name string, known []string) string {
-	if near := resource.Nearest(name, known); near != "" {
+	if near := resource.ClosestMatch(name, known); near != "" {
 		return "; did you mean " + near + "?"
 	}
 	return ""
@@ -111,13 +111,13 @@ func (c *converter) canonicalValue(node *yaml.Node) string {
 	case node.Kind == yaml.ScalarNode:
 		value := c.expand(node)
 		text := strings.ReplaceAll(strings.ToLower(value.text), " ", "+")
-		return cmp.Or(value.unset, booleans[text], text)
+		return cmp.Or(value.unsetVariable, booleans[text], text)
 	case node.Kind == yaml.SequenceNode:
 		for _, item := range node.Content {
 			parts = append(parts, c.canonicalValue(item))
 		}
 	default:
-		for name, value := range c.object("", node).values {
+		for name, value := range c.newObject("", node).values {
 			if !isEmpty(value) {
 				parts = append(parts, name+":"+c.canonicalValue(value))
 			}

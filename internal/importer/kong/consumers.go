@@ -12,9 +12,9 @@ import (
 // consumer is a Kong consumer.
 type consumer struct {
 	*object
-	name        string
-	headerValue string   // its value of identityHeader after authentication
-	groups      []string // as tags
+	name                string
+	identityHeaderValue string   // its value of identityHeader after authentication
+	groups              []string // as tags
 	// credentials has the entries of each of the credentialLists.
 	credentials map[string][]*object
 }
@@ -36,16 +36,16 @@ func (c *converter) loadConsumers(file *object) {
 	for _, o := range file.children("consumers", "consumer") {
 		kongName := cmp.Or(o.text("username"), o.text("custom_id"))
 		if kongName == "" {
-			o.invalid("username", "or custom_id is required")
+			o.reportInvalid("username", "or custom_id is required")
 		}
 
 		cons := &consumer{object: o, name: c.consumerName(o, kongName), credentials: map[string][]*object{}}
 		o.label = "consumer " + cons.name
-		cons.headerValue = cons.name
+		cons.identityHeaderValue = cons.name
 		c.Usernames[cons.name] = kongName
 
-		o.checkFields("consumer")
-		c.register("consumer", cons, o, "username")
+		o.reportUnconvertedFields("consumer")
+		c.registerForReferences("consumer", cons, o, "username")
 		for _, list := range credentialLists {
 			cons.credentials[list] = o.children(list, o.label+": "+list)
 		}
@@ -76,14 +76,14 @@ func (c *converter) loadConsumers(file *object) {
 func (cons *consumer) checkCredentialFields() {
 	for _, list := range credentialLists {
 		for _, o := range cons.credentials[list] {
-			o.checkFields(list)
-			cons.blocks = append(cons.blocks, o.blocks...)
+			o.reportUnconvertedFields(list)
+			cons.blockingFindings = append(cons.blockingFindings, o.blockingFindings...)
 		}
 	}
 
-	if cons.blocks != nil {
-		cons.conv.report(
-			Omitted, cons.start, "the credentials of %s are left out, because of an unknown field", cons.label,
+	if cons.blockingFindings != nil {
+		cons.converter.report(
+			Omitted, cons.startLine, "the credentials of %s are left out, because of an unknown field", cons.label,
 		)
 		cons.credentials = map[string][]*object{aclList: cons.credentials[aclList]}
 	}
@@ -96,18 +96,18 @@ func (c *converter) convertConsumers() {
 	for _, cons := range c.consumers {
 		for _, o := range cons.credentials[aclList] {
 			if o.text("group") == "" {
-				o.invalid("group", "is required")
+				o.reportInvalid("group", "is required")
 			}
 			cons.groups = append(cons.groups, tagOf(o.text("group")))
-			c.groupsDiffer = c.groupsDiffer || len(cons.groups) > 1 || cons.groups[0] != o.text("group")
+			c.tagsDifferFromGroups = c.tagsDifferFromGroups || len(cons.groups) > 1 || cons.groups[0] != o.text("group")
 		}
 
 		c.addResource(
-			cons.start,
+			cons.startLine,
 			&resource.Consumer{Name: cons.name, Namespace: c.Namespace, Tags: slices.Clone(cons.groups)},
 		)
 		for _, o := range cons.credentials[keyList] {
-			c.rejectReference(o.line("key"), o.label+": key", o.credential("key"))
+			c.rejectUnexpandedReference(o.line("key"), o.label+": key", o.credential("key"))
 			c.convertKey(cons, o, o.credential("key"), keyLines)
 		}
 	}
@@ -119,7 +119,7 @@ func (c *converter) convertConsumers() {
 			// Kong compares all of Authorization with a key, and key-auth only the token.
 			scheme, token, _ := strings.Cut(o.credential("key").text, " ")
 			isAddedBearerKey := strings.EqualFold(scheme, "Bearer") && keyLines[scheme+" "+token] != 0
-			if !c.bearerKeys || !isAddedBearerKey {
+			if !c.readsKeysFromAuthorization || !isAddedBearerKey {
 				continue
 			}
 
@@ -129,7 +129,7 @@ func (c *converter) convertConsumers() {
 				c.convertKey(cons, o, expanded{text: strings.TrimSpace(token)}, keyLines)
 			case !slices.ContainsFunc(cons.credentials[keyList], isToken):
 				c.report(
-					Omitted, o.start,
+					Omitted, o.startLine,
 					"a key of consumer %s counts as the one at %s, from which it differs only by Bearer", cons.name,
 					c.formatLine(keyLines[strings.TrimSpace(token)]),
 				)
@@ -142,41 +142,41 @@ func (c *converter) convertConsumers() {
 // been added, by its value.
 func (c *converter) convertKey(cons *consumer, o *object, key expanded, keyLines map[string]int) {
 	switch {
-	case o.omitted != nil: // a field without an equivalent, which has been reported
-	case key.unset != "" && c.Project: // leaving the key out would delete it
+	case o.omittedFields != nil: // a field without an equivalent, which has been reported
+	case key.unsetVariable != "" && c.ForProject: // leaving the key out would delete it
 		c.addError(
 			o.line("key"), "the environment variable %s is not set; export it, or write ${%[1]s:-} for an optional key",
-			key.unset,
+			key.unsetVariable,
 		)
-	case key.unset != "":
-		c.UnsetKeys[cons.name] = key.unset
+	case key.unsetVariable != "":
+		c.UnsetKeyVariables[cons.name] = key.unsetVariable
 		c.report(
-			Omitted, o.start, "a key of consumer %s is left out, because the environment variable %s is not set",
-			cons.name, key.unset,
+			Omitted, o.startLine, "a key of consumer %s is left out, because the environment variable %s is not set",
+			cons.name, key.unsetVariable,
 		)
 	case key.text == "":
-		c.report(Omitted, o.start, "a key of consumer %s is left out, because it is empty", cons.name)
+		c.report(Omitted, o.startLine, "a key of consumer %s is left out, because it is empty", cons.name)
 	case keyLines[key.text] > 0:
-		c.addError(o.start, "%s: the same key is at %s", o.label, c.formatLine(keyLines[key.text]))
+		c.addError(o.startLine, "%s: the same key is at %s", o.label, c.formatLine(keyLines[key.text]))
 	default:
-		keyLines[key.text] = o.start
+		keyLines[key.text] = o.startLine
 		hash, err := resource.HashValue(key.text)
 		k := &resource.APIKey{Name: c.keyName(cons, key, hash), Namespace: c.Namespace, Consumer: cons.name, Hash: hash}
-		c.addResource(o.start, k)
+		c.addResource(o.startLine, k)
 
 		// HashValue also returns a hash for a key that it considers unsafe, together with an error.
 		if err == nil {
-			c.sources[k.Key()] = key.variable
+			c.sourceVariables[k.Key()] = key.variable
 		} else if len(key.text) < 16 && !resource.IsUnexpandedReference(key.text) {
 			c.report(
-				Differs, o.start,
+				Differs, o.startLine,
 				"a key of consumer %s works, but has fewer than 16 characters and could be guessed; replace it",
 				cons.name,
 			)
 		}
 		if resource.IsUnexpandedReference(key.text) {
 			c.report(
-				Differs, o.start,
+				Differs, o.startLine,
 				"a key of consumer %s works, but looks like an unexpanded variable and could be guessed; replace it",
 				cons.name,
 			)

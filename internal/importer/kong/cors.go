@@ -21,7 +21,7 @@ func convertCORS(p *plugin, result *conversion) {
 	for i, origin := range configured {
 		converted := convertOrigin(origin)
 		if converted == nil {
-			p.conv.report(
+			p.converter.report(
 				Omitted, config.line("origins"),
 				"%s: origin %d is not allowed here; write it as https://example.com or https://*.example.com", p.label,
 				i+1,
@@ -36,7 +36,7 @@ func convertCORS(p *plugin, result *conversion) {
 	credentials := config.boolean("credentials", false)
 	if credentials && slices.Contains(origins, "*") {
 		credentials = false
-		p.conv.report(
+		p.converter.report(
 			Omitted, config.line("credentials"),
 			"%s: credentials for any origin would let every site act as your users; list the origins to allow cookies",
 			p.label,
@@ -44,10 +44,10 @@ func convertCORS(p *plugin, result *conversion) {
 	}
 
 	corsOptions := options{{"origins", origins}}.
-		with("methods", config.texts("methods")).
-		with("headers", config.texts("headers")).
-		with("expose_headers", config.texts("exposed_headers")).
-		with("credentials", credentials)
+		withUnlessEmpty("methods", config.texts("methods")).
+		withUnlessEmpty("headers", config.texts("headers")).
+		withUnlessEmpty("expose_headers", config.texts("exposed_headers")).
+		withUnlessEmpty("credentials", credentials)
 	if age := config.number("max_age", 0); age > 0 {
 		corsOptions.set("max_age", formatSeconds(age))
 	}

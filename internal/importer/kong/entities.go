@@ -11,19 +11,19 @@ import (
 
 // entities are the contents of a file, with nested and top-level forms unified and references resolved.
 type entities struct {
-	legacyPaths        bool // before format 3.0, a regular expression has no prefix
+	hasUnmarkedRegexps bool // before format 3.0, a regular expression has no prefix
 	passwordsAreHashed bool // whether passwords are hashes
 
-	identifiesByHeader bool // whether a plugin identifies consumers only in identityHeader
-	bearerKeys         bool // whether a key-auth reads Authorization
-	groupsDiffer       bool // whether the tags of a consumer differ from Kong's X-Consumer-Groups
+	identifiesByHeader         bool // whether a plugin identifies consumers only in identityHeader
+	readsKeysFromAuthorization bool // whether a key-auth reads Authorization
+	tagsDifferFromGroups       bool // whether the tags of a consumer differ from Kong's X-Consumer-Groups
 
 	services        []*service
 	routes          []*route
 	consumers       []*consumer
 	consumersByList map[string][]*consumer // by each of the credentialLists, those with entries in it
 	upstreams       map[string]*upstream
-	enabled         []*plugin
+	enabledPlugins  []*plugin
 	plugins         map[scope][]*plugin // by route and service; they may also have a consumer
 
 	byName        map[[2]string]any // by kind, and name or ID
@@ -49,11 +49,11 @@ type scope struct {
 type plugin struct {
 	*object
 	scope
-	name   string
-	config *object
-	used   bool // whether a route is in its scope
+	name               string
+	config             *object
+	appliesToSomeRoute bool // whether a route is in its scope
 
-	converted *conversion // cached if it does not depend on the route
+	cachedConversion *conversion // cached if it does not depend on the route
 }
 
 // load reads all entities of a file, each kind after those that it can refer to. Problems are recorded in the
@@ -65,10 +65,10 @@ func (c *converter) load(file *object) {
 
 	switch version := file.text("_format_version"); version {
 	case "1.1", "2.1":
-		c.legacyPaths = true
+		c.hasUnmarkedRegexps = true
 	case "3.0", "3":
 	default:
-		file.invalid("_format_version", `must be "1.1", "2.1" or "3.0"`)
+		file.reportInvalid("_format_version", `must be "1.1", "2.1" or "3.0"`)
 	}
 
 	// With _transform: false, Kong stores the passwords as they are, so the file has their hashes.
@@ -76,12 +76,12 @@ func (c *converter) load(file *object) {
 	c.defaults = file.child("_info").child("defaults")
 	c.sharedConfigs = file.child("_plugin_configs")
 	if tags := file.child("_info").node("select_tags"); tags != nil && len(tags.Content) > 0 {
-		c.Team = validName("kong", c.expand(tags.Content[0]).text)
+		c.SuggestedProject = validName("kong", c.expand(tags.Content[0]).text)
 	}
 
 	for _, o := range file.children("certificates", "certificate") {
-		c.register("certificate", o, o) // the object itself serves as the entity
-		o.checkFields("certificate")
+		c.registerForReferences("certificate", o, o) // the object itself serves as the entity
+		o.reportUnconvertedFields("certificate")
 	}
 	if file.has("snis") {
 		c.report(Omitted, file.line("snis"), "snis has no equivalent; %s", serverCertificates)
@@ -121,36 +121,36 @@ func (c *converter) load(file *object) {
 	// Filter chains are treated as a global plugin that cannot be converted, so that they close every route: it
 	// responds with an error.
 	if file.has("filter_chains") {
-		file.start = file.line("filter_chains")
-		c.attachPlugin(&plugin{object: file, name: "filter_chains", config: c.object("", nil)})
-		file.blocks = []*Finding{
-			c.report(Blocked, file.start, "WebAssembly filters have no equivalent and may be guards"),
+		file.startLine = file.line("filter_chains")
+		c.attachPlugin(&plugin{object: file, name: "filter_chains", config: c.newObject("", nil)})
+		file.blockingFindings = []*Finding{
+			c.report(Blocked, file.startLine, "WebAssembly filters have no equivalent and may be guards"),
 		}
 	}
 }
 
 // reportUnusedPlugins reports the plugins that no imported route runs. They may be meant for those of another file.
 func (c *converter) reportUnusedPlugins() {
-	for _, p := range c.enabled {
+	for _, p := range c.enabledPlugins {
 		s := p.service
 		if p.route != nil {
 			s = p.route.service
 		}
-		if !p.used && (s == nil || s.enabled) {
+		if !p.appliesToSomeRoute && (s == nil || s.enabled) {
 			c.report(
-				Omitted, p.start,
+				Omitted, p.startLine,
 				"%s applies to no route; if its routes are in other files, pass all files to one import", p.label,
 			)
 		}
 	}
 }
 
-// register makes an entity known by its ID and by the values of some fields.
-func (c *converter) register(kind string, entity any, o *object, fields ...string) {
+// registerForReferences makes an entity known by its ID and by the values of some fields.
+func (c *converter) registerForReferences(kind string, entity any, o *object, fields ...string) {
 	for _, field := range append(fields, "id") {
 		key := [2]string{kind, o.text(field)}
 		if other := c.byName[key]; other != nil && other != entity {
-			o.invalid(field, "is already used by another "+kind)
+			o.reportInvalid(field, "is already used by another "+kind)
 		}
 		if key[1] != "" {
 			c.byName[key] = entity
@@ -161,7 +161,7 @@ func (c *converter) register(kind string, entity any, o *object, fields ...strin
 // resolveRef returns the entity that o refers to in the field that is named after its kind.
 func resolveRef[T any](o *object, kind string, required bool) (T, bool) {
 	if required && !o.has(kind) {
-		o.invalid(kind, "is required")
+		o.reportInvalid(kind, "is required")
 	}
 	return resolveRefField[T](o, kind, kind)
 }
@@ -180,15 +180,15 @@ func resolveRefField[T any](o *object, field, kind string) (entity T, ok bool) {
 		name = o.text(field)
 	}
 
-	if entity, ok = o.conv.byName[[2]string{kind, name}].(T); !ok {
-		o.invalid(field, fmt.Sprintf("refers to %.128q, but the file has no such %s", name, kind))
+	if entity, ok = o.converter.byName[[2]string{kind, name}].(T); !ok {
+		o.reportInvalid(field, fmt.Sprintf("refers to %.128q, but the file has no such %s", name, kind))
 	}
 	return entity, ok
 }
 
 // loadRoute reads a route. parent is the service in which it is nested, or nil.
 func (c *converter) loadRoute(o *object, parent *service) {
-	o.inherit(c.defaults.node("route"))
+	o.applyDefaults(c.defaults.node("route"))
 	r := &route{object: o, service: parent}
 	if s, ok := resolveRef[*service](o, "service", false); ok { // false: optional
 		r.service = s
@@ -197,12 +197,12 @@ func (c *converter) loadRoute(o *object, parent *service) {
 	if wanted := o.text("name"); wanted == "" && r.service != nil {
 		r.name = c.uniqueName("route", r.service.name)
 	} else {
-		r.name = c.uniqueNameReported("route", wanted, o.start)
+		r.name = c.uniqueNameReported("route", wanted, o.startLine)
 	}
 
 	o.label = "route " + r.name
-	o.checkFields("route")
-	c.register("route", r, o, "name")
+	o.reportUnconvertedFields("route")
+	c.registerForReferences("route", r, o, "name")
 	c.routes = append(c.routes, r)
 }
 
@@ -213,7 +213,7 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 	for _, o := range owner.children("plugins", "plugin") {
 		p := &plugin{object: o, scope: parent, name: o.text("name")}
 		if p.name == "" {
-			o.invalid("name", "is required")
+			o.reportInvalid("name", "is required")
 		}
 
 		o.label = fmt.Sprintf("plugin %.64s", p.name)
@@ -221,9 +221,9 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 		p.config.label = o.label
 		if name := o.text("_config"); name != "" { // a reference to a shared configuration of decK
 			if !c.sharedConfigs.has(name) {
-				o.invalid("_config", "is not in _plugin_configs")
+				o.reportInvalid("_config", "is not in _plugin_configs")
 			}
-			p.config.inherit(c.sharedConfigs.node(name))
+			p.config.applyDefaults(c.sharedConfigs.node(name))
 		}
 
 		p.resolveScope()
@@ -231,15 +231,15 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 			continue
 		}
 
-		o.checkFields("plugin")
+		o.reportUnconvertedFields("plugin")
 		if kongFields[o.label] != nil { // the plugin's schema is known
-			p.config.checkFields(o.label)
-			p.blocks = append(p.blocks, p.config.blocks...)
+			p.config.reportUnconvertedFields(o.label)
+			p.blockingFindings = append(p.blockingFindings, p.config.blockingFindings...)
 		}
 
 		if owner.label == "consumer group" {
-			p.blocks = append(p.blocks, c.report(
-				Blocked, o.start, "%s applies to a consumer group, which has no equivalent", o.label,
+			p.blockingFindings = append(p.blockingFindings, c.report(
+				Blocked, o.startLine, "%s applies to a consumer group, which has no equivalent", o.label,
 			))
 		}
 		if o.has("consumer_group") || owner.label == "consumer group" {
@@ -270,17 +270,17 @@ func (c *converter) attachPlugin(p *plugin) {
 	if p.consumer != nil && slices.Contains(pluginsBeforeIdentity, p.name) {
 		const problem = "%s cannot be applied to a consumer, also in Kong"
 		if p.route == nil && p.service == nil {
-			c.report(Omitted, p.start, problem, p.label)
+			c.report(Omitted, p.startLine, problem, p.label)
 			return
 		}
 		p.name += " for a consumer"
 		p.consumer = nil
-		p.blocks = append(p.blocks, c.report(Blocked, p.start, problem, p.label))
+		p.blockingFindings = append(p.blockingFindings, c.report(Blocked, p.startLine, problem, p.label))
 	}
 
 	c.identifiesByHeader = c.identifiesByHeader || p.name == "jwt" || p.name == "basic-auth" ||
 		(p.name == "key-auth" && p.config.text("anonymous") != "")
-	c.bearerKeys = c.bearerKeys ||
+	c.readsKeysFromAuthorization = c.readsKeysFromAuthorization ||
 		(p.name == "key-auth" && slices.ContainsFunc(p.config.texts("key_names"), func(name string) bool {
 			return strings.EqualFold(name, "Authorization")
 		}))
@@ -292,16 +292,16 @@ func (c *converter) attachPlugin(p *plugin) {
 		hasOwnConfig := !isEmpty(p.node("config")) || !isEmpty(twin.node("config"))
 		if hasOwnConfig || p.has("_config") || twin.has("_config") {
 			c.addError(
-				p.start, "%s is already configured for the same route, service and consumer at %s", p.label,
-				c.formatLine(twin.start),
+				p.startLine, "%s is already configured for the same route, service and consumer at %s", p.label,
+				c.formatLine(twin.startLine),
 			)
 		}
-		twin.blocks = append(twin.blocks, p.blocks...)
+		twin.blockingFindings = append(twin.blockingFindings, p.blockingFindings...)
 		return
 	}
 
 	c.byName[key] = p
-	c.enabled = append(c.enabled, p)
+	c.enabledPlugins = append(c.enabledPlugins, p)
 	at := scope{route: p.route, service: p.service}
 	c.plugins[at] = append(c.plugins[at], p)
 }

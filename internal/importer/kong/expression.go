@@ -65,7 +65,7 @@ func (c *converter) expressionMatches(ch *chain) (all []*match) {
 	parser := &exprParser{rest: expressionToken.FindAllString(r.text("expression"), -1)}
 	parsed := parser.expression()
 	if parser.failed || len(parser.rest) > 0 {
-		r.invalid("expression", "cannot be parsed")
+		r.reportInvalid("expression", "cannot be parsed")
 		return nil
 	}
 
@@ -73,7 +73,7 @@ func (c *converter) expressionMatches(ch *chain) (all []*match) {
 		m := &match{chain: ch, path: prefixRule("/"), rank: rank{expression: 1, priority: r.integer("priority", 0)}}
 		for _, p := range predicates {
 			if !m.addPredicate(p) {
-				m.inexact = c.report(
+				m.whyInexact = c.report(
 					Blocked, r.line("expression"), "%s: a part of the expression has no equivalent", r.label,
 				)
 			}
@@ -214,7 +214,7 @@ func (p predicate) toCondition(lower bool) string {
 	header, isHeader := strings.CutPrefix(p.field, "http.headers.")
 	comparison := comparisons[p.operator]
 	placeholder := placeholders[p.field]
-	pattern := anchored(comparison, literalRegexp(p.value))
+	pattern := withAnchors(comparison, literalRegexp(p.value))
 	if p.operator == "~" {
 		pattern = p.value
 		if p.field == "http.path" {

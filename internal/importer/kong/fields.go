@@ -23,8 +23,8 @@ type fieldRow struct {
 	advice string
 }
 
-// metadata are the fields that every entity can have.
-const metadata = "id tags created_at updated_at ws_id _comment _ignore"
+// metadataFields are the fields that every entity can have.
+const metadataFields = "id tags created_at updated_at ws_id _comment _ignore"
 
 // These are parts of the names in kongFields. Each begins with the space that separates names.
 const (
@@ -206,9 +206,9 @@ const (
 	serverCertificates = "Caddy obtains certificates for a site or domain, or a domain takes cert and key"
 )
 
-// topLevel lists the fields of a file. Those after plugins have no effect, because only settings that are reported
-// refer to them.
-const topLevel = "_format_version _transform _info _plugin_configs services routes upstreams targets certificates snis consumers " +
+// topLevelFields lists the fields of a file. Those after plugins have no effect, because only settings that are
+// reported refer to them.
+const topLevelFields = "_format_version _transform _info _plugin_configs services routes upstreams targets certificates snis consumers " +
 	"consumer_groups filter_chains acls keyauth_credentials jwt_secrets basicauth_credentials plugins " +
 	"_comment _ignore _workspace _konnect vaults parameters licenses workspaces ca_certificates rbac_roles keys key_sets partials " +
 	"custom_entities service_packages hmacauth_credentials oauth2_credentials mtls_auth_credentials"

@@ -49,7 +49,7 @@ func TestFieldsAreAccountedFor(t *testing.T) {
 	for kind, schema := range fieldsByKind() {
 		classes := map[string]fieldClass{"zzzzzzzz": blocking}
 		for path, f := range schema {
-			if f.record {
+			if f.isRecord {
 				classes[path+".zzzzzzzz"] = blocking
 			} else if f.class != equivalent {
 				classes[path] = f.class
@@ -72,7 +72,7 @@ func TestFieldsAreAccountedFor(t *testing.T) {
 
 			all := string(toJSON(result.Objects))
 			closed := strings.Contains(all, `\" 501`) || (!strings.Contains(all, `"hash"`) && path != "ttl")
-			if named != (class >= omitted) || named != (result.Incomplete() > 0) ||
+			if named != (class >= omitted) || named != (result.CountUnconverted() > 0) ||
 				closed != (class == blocking && kind != "certificate") {
 				t.Errorf("%s: %s: named %v, closed %v: %v", kind, path, named, closed, result.Findings)
 			}
@@ -96,7 +96,7 @@ func TestDefaultsAreConverted(t *testing.T) {
 	} {
 		if result, err := Convert(
 			withField(c[0], c[1], c[2]), Options{Namespace: "default"},
-		); err != nil || result.Incomplete() > 0 {
+		); err != nil || result.CountUnconverted() > 0 {
 			t.Errorf("%s: %v, %v", c, result, err)
 		}
 	}

@@ -20,8 +20,8 @@ type Position struct {
 // position returns the file and line for a line number. During a conversion, lines are numbered consecutively through
 // all files.
 func (c *converter) position(line int) Position {
-	i, _ := slices.BinarySearchFunc(c.offsets, line, func(p Position, line int) int { return p.Line - line })
-	file := c.offsets[max(i-1, 0)]
+	i, _ := slices.BinarySearchFunc(c.fileOffsets, line, func(p Position, line int) int { return p.Line - line })
+	file := c.fileOffsets[max(i-1, 0)]
 	return Position{File: file.File, Line: line - file.Line}
 }
 
@@ -35,13 +35,13 @@ func (c *converter) formatLine(line int) string {
 // joined, and their defaults and shared configurations apply to all. It returns an error only if a file cannot be
 // parsed. Other problems are recorded in c.
 func (c *converter) readFiles(files []File) (*object, error) {
-	all := c.object("the file", nil)
+	all := c.newObject("the file", nil)
 	offset := 0 // the number of lines in the preceding files
-	known := strings.Fields(topLevel)
+	known := strings.Fields(topLevelFields)
 
 	for _, f := range files {
-		c.offsets = append(c.offsets, Position{File: f.Name, Line: offset})
-		if len(files) > 1 && !hasContent.Match(f.Content) {
+		c.fileOffsets = append(c.fileOffsets, Position{File: f.Name, Line: offset})
+		if len(files) > 1 && !nonCommentLine.Match(f.Content) {
 			continue // a file with only comments is skipped, unless it is the only one
 		}
 
@@ -56,7 +56,7 @@ func (c *converter) readFiles(files []File) (*object, error) {
 		}
 		offset += lines
 
-		file := c.object("the file", root)
+		file := c.newObject("the file", root)
 		for _, key := range file.keys {
 			name := key.Value
 			// A field that several files have is joined if it is a list, merged if it is a mapping other than _konnect,
@@ -77,19 +77,19 @@ func (c *converter) readFiles(files []File) (*object, error) {
 				if name == "_workspace" {
 					advice = "; import each workspace into its own namespace"
 				}
-				file.invalid(name, "differs from that at "+c.formatLine(all.line(name))+advice)
+				file.reportInvalid(name, "differs from that at "+c.formatLine(all.line(name))+advice)
 			}
 		}
 	}
 	return all, nil
 }
 
-// inherit fills in the fields that an object lacks, also within its records.
-func (o *object) inherit(defaults *yaml.Node) {
+// applyDefaults fills in the fields that an object lacks, also within its records.
+func (o *object) applyDefaults(defaults *yaml.Node) {
 	isRecord := func(n *yaml.Node) bool { return n != nil && n.Kind == yaml.MappingNode }
-	for name, value := range o.conv.object(o.label+": its defaults", defaults).values {
+	for name, value := range o.converter.newObject(o.label+": its defaults", defaults).values {
 		if own := o.values[name]; isRecord(own) && isRecord(value) {
-			o.values[name] = o.conv.mergeDefaults(own, value)
+			o.values[name] = o.converter.mergeDefaults(own, value)
 		}
 	}
 	o.merge(defaults)
@@ -97,9 +97,9 @@ func (o *object) inherit(defaults *yaml.Node) {
 
 // mergeDefaults returns a copy of a mapping in which defaults fill in the missing fields.
 func (c *converter) mergeDefaults(own, defaults *yaml.Node) *yaml.Node {
-	o := c.object("the file", own)
+	o := c.newObject("the file", own)
 	merged := &yaml.Node{Kind: yaml.MappingNode, Line: own.Line}
-	o.inherit(defaults)
+	o.applyDefaults(defaults)
 	for _, key := range o.keys {
 		merged.Content = append(merged.Content, key, o.values[key.Value])
 	}

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// forwardedHeaders sets the headers that Kong overwrites and Caddy does not. An upstream may trust them.
-const forwardedHeaders = `request_header X-Real-IP {client_ip}
+// forwardedHeadersDirectives sets the headers that Kong overwrites and Caddy does not. An upstream may trust them.
+const forwardedHeadersDirectives = `request_header X-Real-IP {client_ip}
 request_header X-Forwarded-Path {http.request.orig_uri}
 request_header X-Forwarded-Path [?].* ""
 `
@@ -14,11 +14,12 @@ request_header X-Forwarded-Path [?].* ""
 // trustedProxy is the condition that the peer is one of trusted_proxies, which correspond to Kong's trusted_ips.
 const trustedProxy = "{vars.trusted_proxy} == true"
 
-// forwardedSteps returns the steps that set forwardedHeaders, and X-Forwarded-Port unless a trusted proxy has sent it.
-func forwardedSteps() []step {
+// forwardedHeaderSteps returns the steps that set forwardedHeadersDirectives, and X-Forwarded-Port unless a trusted
+// proxy has sent it.
+func forwardedHeaderSteps() []step {
 	port := caddyStep("request_header X-Forwarded-Port {http.request.local.port}")
 	return []step{
-		{policy: "caddy", options: forwardedHeaders},
+		{policy: "caddy", options: forwardedHeadersDirectives},
 		port.onlyIf(not(and(trustedProxy, "header({'X-Forwarded-Port': '*'})"))),
 	}
 }
@@ -27,7 +28,7 @@ func forwardedSteps() []step {
 // underscore or a dot in their names.
 func (o *object) reportHeadersDroppedByCaddy(field string, headers ...string) {
 	if strings.ContainsAny(strings.Join(headers, ""), "_.") {
-		o.conv.report(
+		o.converter.report(
 			Omitted, o.line(field), "%s: %s has a header that Caddy drops, unless the global option servers lists it "+
 				"in expected_underscore_headers or expected_dot_headers", o.label, field,
 		)
@@ -42,28 +43,28 @@ type consumerHeaders struct{ ids, groups, username []step }
 
 // addConsumerHeaderSteps adds the steps of [consumerHeaders] to the chain. They are built once for all routes.
 func (ch *chain) addConsumerHeaderSteps(rules acl) {
-	c := ch.route.conv
-	if ch.identity.namePlaceholder == "" {
+	c := ch.route.converter
+	if ch.identity.consumerNamePlaceholder == "" {
 		return
 	}
 
-	if c.headers == nil {
-		c.headers = &consumerHeaders{username: c.restoreUsernames(), ids: slices.Concat(
+	if c.consumerHeaderSteps == nil {
+		c.consumerHeaderSteps = &consumerHeaders{username: c.restoreUsernames(), ids: slices.Concat(
 			c.mapHeader("X-Consumer-ID", "id", func(u *consumer) string { return u.text("id") }),
 			c.mapHeader("X-Consumer-Custom-ID", "custom_id", func(u *consumer) string { return u.text("custom_id") }),
 		)}
 	}
 
 	// The groups need steps of their own, unless key-auth sends the consumer's tags and those equal the groups.
-	if rules.sendGroups && (c.groupsDiffer || ch.identity.namePlaceholder != userPlaceholder) {
-		if c.headers.groups == nil {
-			c.headers.groups = c.mapHeader("X-Consumer-Groups", aclList, func(u *consumer) string {
-				return unescape(strings.Join(u.groups, ", "))
+	if rules.sendGroups && (c.tagsDifferFromGroups || ch.identity.consumerNamePlaceholder != userPlaceholder) {
+		if c.consumerHeaderSteps.groups == nil {
+			c.consumerHeaderSteps.groups = c.mapHeader("X-Consumer-Groups", aclList, func(u *consumer) string {
+				return percentDecode(strings.Join(u.groups, ", "))
 			})
 		}
-		ch.steps = append(ch.steps, c.headers.groups...)
+		ch.steps = append(ch.steps, c.consumerHeaderSteps.groups...)
 	}
-	ch.steps = slices.Concat(ch.steps, c.headers.ids, c.headers.username)
+	ch.steps = slices.Concat(ch.steps, c.consumerHeaderSteps.ids, c.consumerHeaderSteps.username)
 }
 
 // mapHeader returns the steps that set a header to a field of the authenticated consumer. If the values cannot be
@@ -102,7 +103,7 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 
 	// The header first gets = and the consumer's name, which is then replaced by the value. No value begins with =, so
 	// only one replacement applies. If none has, the last step removes the header.
-	lines := []string{"request_header " + header + " =" + headerPlaceholder}
+	lines := []string{"request_header " + header + " =" + identityHeaderPlaceholder}
 	for _, value := range values {
 		lines = append(lines, "request_header "+header+" `^=("+strings.Join(namePatternsByValue[value], "|")+")$` "+value)
 	}
@@ -135,7 +136,7 @@ func (c *converter) restoreUsernames() []step {
 			continue
 		}
 		lines = append(lines, line)
-		cons.headerValue = username
+		cons.identityHeaderValue = username
 	}
 
 	if lines == nil {

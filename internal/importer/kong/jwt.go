@@ -16,11 +16,11 @@ import (
 // close the route are added to result.
 func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (method authMethod) {
 	config := p.config
-	c := p.conv
+	c := p.converter
 	keyClaim := cmp.Or(config.text("key_claim_name"), "iss")
 	const kidNotCompared = "%s: kid is not compared; a token is accepted if the key of any permitted consumer has signed it"
 	if keyClaim == "kid" && len(rules.allow)+len(rules.deny) > 0 { // consumers may share a key
-		result.blocks = append(result.blocks, c.report(Blocked, config.line("key_claim_name"), kidNotCompared, p.label))
+		result.blockers = append(result.blockers, c.report(Blocked, config.line("key_claim_name"), kidNotCompared, p.label))
 	} else if keyClaim == "kid" {
 		c.report(Omitted, config.line("key_claim_name"), kidNotCompared, p.label)
 	}
@@ -29,7 +29,7 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 	if !slices.Contains(config.texts("claims_to_verify"), "exp") {
 		leeway = ""
 		c.report(
-			Differs, p.start, "%s: a token needs an exp claim that has not passed, which Kong did not check", p.label,
+			Differs, p.startLine, "%s: a token needs an exp claim that has not passed, which Kong did not check", p.label,
 		)
 	}
 
@@ -65,7 +65,7 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 			}
 			if problem != "" {
 				unusable = append(unusable, c.report(
-					Omitted, cred.start, "the JWT credential of consumer %s %s", owner.name, problem,
+					Omitted, cred.startLine, "the JWT credential of consumer %s %s", owner.name, problem,
 				))
 				continue
 			}
@@ -79,9 +79,9 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 				claimOptions = options{{"claims", options{{keyClaim, claimValue}}}}
 			}
 
-			method.verify = append(method.verify, step{
+			method.verifySteps = append(method.verifySteps, step{
 				policy:  "jwt",
-				options: append(claimOptions, keyOption()).with("cookie", firstCookie).with("leeway", leeway),
+				options: append(claimOptions, keyOption()).withUnlessEmpty("cookie", firstCookie).withUnlessEmpty("leeway", leeway),
 			})
 			logins = append(logins, login{claimValue, owner})
 		}
@@ -90,24 +90,24 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 	// Add the step that names the consumer in identityHeader, if the consumer can be determined.
 	switch {
 	// No credential is usable and there is no other way in, so the route is closed.
-	case method.verify == nil && unusable != nil && soleMethod:
+	case method.verifySteps == nil && unusable != nil && soleMethod:
 		for _, f := range unusable {
 			f.Severity = Blocked
 		}
-		result.blocks = append(result.blocks, unusable...)
-	case method.verify == nil: // the method admits nobody
-	case len(method.verify) >= resource.MaxSteps:
-		result.blocks = append(result.blocks, c.report(
-			Blocked, p.start, "%s has more than %d credentials; use one issuer with a JWKS", p.label,
+		result.blockers = append(result.blockers, unusable...)
+	case method.verifySteps == nil: // the method admits nobody
+	case len(method.verifySteps) >= resource.MaxSteps:
+		result.blockers = append(result.blockers, c.report(
+			Blocked, p.startLine, "%s has more than %d credentials; use one issuer with a JWKS", p.label,
 			resource.MaxSteps-1,
 		))
-		method.verify = method.verify[:1] // the route is closed anyway
+		method.verifySteps = method.verifySteps[:1] // the route is closed anyway
 	case keyClaim == "iss" && !soleMethod: // another method may have accepted the request, and set no issuer
-		method.identify = []step{identifyBy("{http.auth.user.iss}", logins).onlyIf("{http.auth.user.iss} != ''")}
+		method.identifySteps = []step{identifyBy("{http.auth.user.iss}", logins).onlyIf("{http.auth.user.iss} != ''")}
 		// The issuer identifies the consumer, or there is only one consumer.
 	case keyClaim == "iss" ||
 		(soleMethod && !slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer })):
-		method.identify = []step{identifyBy("{http.auth.user.iss}", logins)}
+		method.identifySteps = []step{identifyBy("{http.auth.user.iss}", logins)}
 	default:
 		method.lacksIdentityHeader = true
 		c.report(
@@ -134,7 +134,7 @@ func (c *converter) jwtKey(owner *consumer, cred *object, secretIsBase64 bool) (
 	var secret expanded
 	if node := cred.scalar("secret"); node != nil {
 		secret = c.expandRequired(node)
-		c.rejectReference(node.Line, cred.label+": secret", secret)
+		c.rejectUnexpandedReference(node.Line, cred.label+": secret", secret)
 	}
 	if secretIsBase64 {
 		text := strings.NewReplacer("-", "+", "_", "/", "=", "").Replace(secret.text)
@@ -150,6 +150,6 @@ func (c *converter) jwtKey(owner *consumer, cred *object, secretIsBase64 bool) (
 			", which RFC 7518 forbids; replace it here and at the issuer"
 	}
 	return func() option {
-		return option{"secret", c.ensureSecret(cred.start, owner.name+"-jwt", secret.text, secret.variable)}
+		return option{"secret", c.ensureSecret(cred.startLine, owner.name+"-jwt", secret.text, secret.variable)}
 	}, ""
 }

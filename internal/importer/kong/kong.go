@@ -41,13 +41,13 @@ type Options struct {
 	DenyByDefault bool
 	// PreserveHost says that the namespace may have that setting, which routes without preserve_host must override.
 	PreserveHost bool
-	// Project converts for a project: the names of consumers and keys do not depend on their order, and a reference in
-	// place of a credential, or a workspace other than Namespace, is an error.
-	Project bool
+	// ForProject converts for a project: the names of consumers and keys do not depend on their order, and a reference
+	// in place of a credential, or a workspace other than Namespace, is an error.
+	ForProject bool
 
-	// passwordHashes has the stored bcrypt hashes by user name. One that still matches is reused, so that repeating
-	// an import changes nothing.
-	passwordHashes map[string][]string
+	// earlierHashesByUser has the stored bcrypt hashes by user name. One that still matches is reused, so that
+	// repeating an import changes nothing.
+	earlierHashesByUser map[string][]string
 }
 
 // Severity says what a [Finding] means for the imported routes.
@@ -107,20 +107,20 @@ type Result struct {
 	Findings []*Finding
 	// Positions says where each resource comes from.
 	Positions map[resource.Object]Position
-	// UnsetKeys has, by consumer, a variable without a value that should hold one of its keys.
-	UnsetKeys map[string]string
+	// UnsetKeyVariables has, by consumer, a variable without a value that should hold one of its keys.
+	UnsetKeyVariables map[string]string
 	// Usernames has the username, or else the custom ID, of each consumer, by its name.
 	Usernames map[string]string
 	// Workspace is the value of _workspace, or "".
 	Workspace string
-	// Team is a valid name for a project, made from the first of decK's select_tags, or "".
-	Team string
+	// SuggestedProject is a valid name for a project, made from the first of decK's select_tags, or "".
+	SuggestedProject string
 
-	sources map[resource.Key]string // the variable that holds the whole value of a key or secret
+	sourceVariables map[resource.Key]string // the variable that holds the whole value of a key or secret
 }
 
-// Incomplete counts the findings that need manual work.
-func (r *Result) Incomplete() (n int) {
+// CountUnconverted counts the findings that need manual work.
+func (r *Result) CountUnconverted() (n int) {
 	for _, f := range r.Findings {
 		if f.Severity > Differs {
 			n++
@@ -135,19 +135,19 @@ type converter struct {
 	*Result
 	entities
 
-	offsets       []Position // for each file, the number of lines before it
-	variables     []variable
-	rendered      map[string]string // the variables of decK's templates, by value
-	renderedLines map[int]bool
-	headers       *consumerHeaders
+	fileOffsets             []Position // for each file, the number of lines before it
+	variables               []variable
+	variableByRenderedValue map[string]string // the variables of decK's templates, by value
+	linesWithRenderedValues map[int]bool
+	consumerHeaderSteps     *consumerHeaders
 
-	errs         []*manifest.Error
-	seenErrors   map[messageKey]bool
-	seenFindings map[messageKey]*Finding
-	nameRequests map[resource.Key]int // how often each name was requested
-	secrets      map[string]string    // names by value
-	modules      map[string]string    // names by source
-	hashes       map[[2]string]string // by user name and password
+	errs                []*manifest.Error
+	seenErrors          map[messageKey]bool
+	seenFindings        map[messageKey]*Finding
+	nameRequests        map[resource.Key]int // how often each name was requested
+	secrets             map[string]string    // names by value
+	moduleNamesBySource map[string]string    // names by source
+	hashesByLogin       map[[2]string]string // by user name and password
 }
 
 // messageKey identifies an error or a finding, which is reported once however many routes it affects.
@@ -169,25 +169,25 @@ func Detect(text []byte) bool {
 	if err != nil {
 		return versionKey.Match(text)
 	}
-	return c.object("the file", root).values["_format_version"] != nil
+	return c.newObject("the file", root).values["_format_version"] != nil
 }
 
 func newConverter(options Options) *converter {
 	return &converter{
 		Options: options,
 		Result: &Result{
-			Positions: map[resource.Object]Position{},
-			UnsetKeys: map[string]string{},
-			sources:   map[resource.Key]string{},
+			Positions:         map[resource.Object]Position{},
+			UnsetKeyVariables: map[string]string{},
+			sourceVariables:   map[resource.Key]string{},
 		},
-		seenErrors:    map[messageKey]bool{},
-		seenFindings:  map[messageKey]*Finding{},
-		nameRequests:  map[resource.Key]int{},
-		rendered:      map[string]string{},
-		renderedLines: map[int]bool{},
-		secrets:       map[string]string{},
-		modules:       map[string]string{},
-		hashes:        map[[2]string]string{},
+		seenErrors:              map[messageKey]bool{},
+		seenFindings:            map[messageKey]*Finding{},
+		nameRequests:            map[resource.Key]int{},
+		variableByRenderedValue: map[string]string{},
+		linesWithRenderedValues: map[int]bool{},
+		secrets:                 map[string]string{},
+		moduleNamesBySource:     map[string]string{},
+		hashesByLogin:           map[[2]string]string{},
 	}
 }
 
@@ -277,11 +277,11 @@ func (c *converter) addResource(line int, obj resource.Object) {
 	c.Positions[obj] = Position{Line: line}
 }
 
-var notInNames = regexp.MustCompile(`[^A-Za-z0-9._-]+`)
+var invalidNameChars = regexp.MustCompile(`[^A-Za-z0-9._-]+`)
 
 // validName returns a valid name that leaves room for a number.
 func validName(kind, wanted string) string {
-	name := cmp.Or(strings.TrimLeft(notInNames.ReplaceAllString(wanted, "-"), "._-"), kind)
+	name := cmp.Or(strings.TrimLeft(invalidNameChars.ReplaceAllString(wanted, "-"), "._-"), kind)
 	return name[:min(len(name), resource.MaxNameLength-16)]
 }
 
@@ -317,7 +317,7 @@ func (c *converter) ensureSecret(line int, name, value, variable string) string 
 		s := &resource.Secret{Name: c.uniqueName("secret", name), Namespace: c.Namespace, Data: value}
 		c.addResource(line, s)
 		c.secrets[value] = s.Name
-		c.sources[s.Key()] = variable
+		c.sourceVariables[s.Key()] = variable
 	}
 	return c.secrets[value]
 }

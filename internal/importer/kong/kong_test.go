@@ -140,7 +140,7 @@ func TestInexactMatch(t *testing.T) {
 			"{name: outer, paths: [/]}",
 		))
 		if got := routes(result); !cmp.Equal(got, []string{"r [/a/*] strip", "outer [/*]"}) ||
-			!strings.HasSuffix(steps(result, "r")[0], " 501") || result.Incomplete() != 2 {
+			!strings.HasSuffix(steps(result, "r")[0], " 501") || result.CountUnconverted() != 2 {
 			t.Errorf("%s: %q\n%s", match, got, findings(result))
 		}
 	}

@@ -17,11 +17,11 @@ type match struct {
 	methods    []string
 	conditions []string
 	rank       rank
-	// inexact says why it matches more requests than in Kong. It then responds 501.
-	inexact *Finding
+	// whyInexact says why it matches more requests than in Kong. It then responds 501.
+	whyInexact *Finding
 
 	exclusions []string // conditions that leave requests to matches with a higher rank
-	shadowed   bool     // a match with a higher rank takes all its requests
+	isShadowed bool     // a match with a higher rank takes all its requests
 }
 
 // rank orders matches as Kong's default router does. Higher elements win, from left to right.
@@ -54,7 +54,7 @@ func (c *converter) matchesOf(ch *chain) (all []*match) {
 	for _, method := range r.texts("methods") {
 		method = strings.ToUpper(method)
 		if !methodName.MatchString(method) {
-			r.invalid("methods", "must list methods such as GET")
+			r.reportInvalid("methods", "must list methods such as GET")
 		}
 		base.methods = append(base.methods, method)
 	}
@@ -73,7 +73,7 @@ func (c *converter) matchesOf(ch *chain) (all []*match) {
 		}
 	}
 	if base.rank.criteria == 0 {
-		r.invalid("paths", "or one of hosts, methods, headers and snis is required")
+		r.reportInvalid("paths", "or one of hosts, methods, headers and snis is required")
 	}
 
 	for _, path := range r.texts("paths") {
@@ -90,14 +90,14 @@ func (c *converter) matchesOf(ch *chain) (all []*match) {
 // readPath sets the path of the match, and its rank, from one of the route's paths.
 func (m *match) readPath(path string) {
 	r := m.route
-	c := m.route.conv
+	c := m.route.converter
 	expr, isRegexp := strings.CutPrefix(path, "~")
 	// Before Kong's format 3.0, a regular expression has no ~, and is recognized by its characters.
 	switch {
-	case isRegexp || (c.legacyPaths && !legacyPrefix.MatchString(path)):
+	case isRegexp || (c.hasUnmarkedRegexps && !legacyPrefix.MatchString(path)):
 		var ok bool
 		if m.path, ok = regexpRule(expr); !ok {
-			m.inexact = c.report(
+			m.whyInexact = c.report(
 				Blocked, r.line("paths"),
 				"%s: the regular expression of a path is invalid in RE2, too complex, or has a percent-escape", r.label,
 			)
@@ -105,7 +105,7 @@ func (m *match) readPath(path string) {
 		m.rank.regexp = 1
 		m.rank.priority = r.integer("regex_priority", 0)
 	case !strings.HasPrefix(path, "/"):
-		r.invalid("paths", "must begin with / or, for a regular expression, with ~/")
+		r.reportInvalid("paths", "must begin with / or, for a regular expression, with ~/")
 	default:
 		m.path = prefixRule(path)
 		m.rank.length = len(m.path.literalPrefix)
@@ -124,10 +124,10 @@ func (m *match) readHosts() {
 	r := m.route
 	for _, host := range r.texts("hosts") {
 		if strings.ContainsAny(host, " \t/") {
-			r.invalid("hosts", "must be host names, such as api.example.com or *.example.com")
+			r.reportInvalid("hosts", "must be host names, such as api.example.com or *.example.com")
 		}
 		if hostPort.MatchString(host) {
-			r.conv.report(
+			r.converter.report(
 				Omitted, r.line("hosts"), "%s: a port in hosts has no equivalent; they match on every port", r.label,
 			)
 		}
@@ -186,13 +186,13 @@ func (m *match) readHeaders() {
 		expr, ok := withoutRegexpBraces("(?i)" + strings.Join(alternatives, "|"))
 		switch {
 		case sensitiveName.MatchString(key.Value):
-			m.inexact = r.conv.report(
+			m.whyInexact = r.converter.report(
 				Blocked, key.Line,
 				"%s matches the header %.64s, whose value may be a secret that a condition would show; use key-auth",
 				r.label, key.Value,
 			)
 		case !ok || !headerName.MatchString(key.Value):
-			m.inexact = r.conv.report(
+			m.whyInexact = r.converter.report(
 				Blocked, key.Line, "%s: the match on the header %.64s has no equivalent", r.label, key.Value,
 			)
 		default:

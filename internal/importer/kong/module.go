@@ -54,7 +54,7 @@ func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []
 		if e.action != "remove" && e.action != "rename" {
 			code, ok := c.compileTemplate(owner, e)
 			if !ok {
-				result.blocks = append(result.blocks, c.report(
+				result.blockers = append(result.blockers, c.report(
 					Blocked, e.value.line, "%s: the Lua template for %.64s is too complex; rewrite it as a module",
 					p.label, e.name,
 				))
@@ -98,17 +98,17 @@ func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []
 	source += "\nexport const requestModifier: DGate.RequestModifier = (ctx) => {\n  const { " +
 		strings.Join(usedParts, ", ") + " } = ctx.request();\n  " + body + "\n};\n"
 
-	if c.modules[source] == "" {
+	if c.moduleNamesBySource[source] == "" {
 		m := &resource.Module{
 			Name:      c.uniqueName("module", owner+"-transformer"),
 			Namespace: c.Namespace,
 			Payload:   []byte(source),
 			Type:      resource.TypeScript,
 		}
-		c.addResource(p.start, m)
-		c.modules[source] = m.Name
+		c.addResource(p.startLine, m)
+		c.moduleNamesBySource[source] = m.Name
 	}
-	result.steps = append(result.steps, step{policy: "module", options: c.modules[source], local: true})
+	result.steps = append(result.steps, step{policy: "module", options: c.moduleNamesBySource[source], staysOnRoute: true})
 }
 
 var (
@@ -134,7 +134,7 @@ func (c *converter) compileTemplate(owner string, e edit) (code string, ok bool)
 	}
 
 	if !strings.Contains(e.value.text, "$(") { // $( begins Lua here, not a reference
-		c.rejectReference(e.value.line, "the value of "+e.name, e.value.expanded)
+		c.rejectUnexpandedReference(e.value.line, "the value of "+e.name, e.value.expanded)
 	}
 	// The template compiles, so compile it again and store its strings as secrets, which are now certain to be used.
 	l.literal = func(text string) string {

@@ -13,16 +13,16 @@ import (
 // object reads the fields of a YAML mapping. A field that is null counts as absent. Its methods record an error in the
 // converter if a field has the wrong type, and then return a default.
 type object struct {
-	conv   *converter
-	label  string // names the object in messages
-	start  int    // the line on which it begins
-	keys   []*yaml.Node
-	values map[string]*yaml.Node
-	lines  map[string]int
+	converter *converter
+	label     string // names the object in messages
+	startLine int    // the line on which it begins
+	keys      []*yaml.Node
+	values    map[string]*yaml.Node
+	lines     map[string]int
 
-	// These are set by checkFields.
-	blocks  []*Finding // findings for which the routes that depend on the object are closed
-	omitted []string   // paths of fields
+	// These are set by reportUnconvertedFields.
+	blockingFindings []*Finding // findings for which the routes that depend on the object are closed
+	omittedFields    []string   // paths of fields
 }
 
 // resolveAlias follows aliases, and returns nil for null.
@@ -36,15 +36,15 @@ func resolveAlias(node *yaml.Node) *yaml.Node {
 	return node
 }
 
-// object reads a mapping, which may be nil.
-func (c *converter) object(label string, node *yaml.Node) *object {
-	o := &object{conv: c, label: label, values: map[string]*yaml.Node{}, lines: map[string]int{}}
+// newObject reads a mapping, which may be nil.
+func (c *converter) newObject(label string, node *yaml.Node) *object {
+	o := &object{converter: c, label: label, values: map[string]*yaml.Node{}, lines: map[string]int{}}
 	node = resolveAlias(node)
 	if node == nil {
 		return o
 	}
 
-	o.start = node.Line
+	o.startLine = node.Line
 	if node.Kind != yaml.MappingNode && !isEmpty(node) {
 		c.addError(node.Line, "%s must be a mapping", label)
 	}
@@ -110,19 +110,19 @@ func (o *object) line(name string) int {
 	if line := o.lines[name]; line > 0 {
 		return line
 	}
-	return o.start
+	return o.startLine
 }
 
-// invalid records an error about a field. problem continues a sentence that begins with the field's name.
-func (o *object) invalid(name, problem string) {
-	o.conv.addError(o.line(name), "%s: %s %s", o.label, name, problem)
+// reportInvalid records an error about a field. problem continues a sentence that begins with the field's name.
+func (o *object) reportInvalid(name, problem string) {
+	o.converter.addError(o.line(name), "%s: %s %s", o.label, name, problem)
 }
 
 // scalar returns a field that must be a single value, or nil.
 func (o *object) scalar(name string) *yaml.Node {
 	node := o.node(name)
 	if node != nil && node.Kind != yaml.ScalarNode {
-		o.invalid(name, "must be a single value")
+		o.reportInvalid(name, "must be a single value")
 		return nil
 	}
 	return node
@@ -131,7 +131,7 @@ func (o *object) scalar(name string) *yaml.Node {
 // text reads a string, with its variables expanded. They must be set.
 func (o *object) text(name string) string {
 	if node := o.scalar(name); node != nil {
-		return o.conv.expandRequired(node).text
+		return o.converter.expandRequired(node).text
 	}
 	return ""
 }
@@ -139,7 +139,7 @@ func (o *object) text(name string) string {
 // credential reads a field whose variable may be unset.
 func (o *object) credential(name string) expanded {
 	if node := o.scalar(name); node != nil {
-		return o.conv.expand(node)
+		return o.converter.expand(node)
 	}
 	return expanded{}
 }
@@ -148,7 +148,7 @@ func (o *object) credential(name string) expanded {
 func (o *object) choice(name string, values ...string) string {
 	text := o.text(name)
 	if text != "" && !slices.Contains(values, text) {
-		o.invalid(name, "must be one of "+strings.Join(values, ", "))
+		o.reportInvalid(name, "must be one of "+strings.Join(values, ", "))
 	}
 	return values[max(slices.Index(values, text), 0)]
 }
@@ -163,7 +163,7 @@ func (o *object) boolean(name string, fallback bool) bool {
 	case "false", "no", "off":
 		return false
 	}
-	o.invalid(name, "must be true or false")
+	o.reportInvalid(name, "must be true or false")
 	return fallback
 }
 
@@ -173,7 +173,7 @@ func (o *object) number(name string, fallback float64) float64 {
 	}
 	n, err := strconv.ParseFloat(o.text(name), 64)
 	if err != nil || !(math.Abs(n) < 1<<47) { // also rejects NaN
-		o.invalid(name, "must be a number")
+		o.reportInvalid(name, "must be a number")
 		return fallback
 	}
 	return n
@@ -190,14 +190,14 @@ func (o *object) items(name string) (all []*yaml.Node) {
 		return nil
 	}
 	if node.Kind != yaml.SequenceNode {
-		o.invalid(name, "must be a list")
+		o.reportInvalid(name, "must be a list")
 		return nil
 	}
 
 	for _, item := range node.Content {
 		item = resolveAlias(item)
 		if item != nil {
-			all = append(all, o.conv.expandListItem(node, item)...)
+			all = append(all, o.converter.expandListItem(node, item)...)
 		}
 	}
 	return all
@@ -207,7 +207,7 @@ func (o *object) items(name string) (all []*yaml.Node) {
 func (o *object) scalars(name string) []*yaml.Node {
 	return slices.DeleteFunc(o.items(name), func(item *yaml.Node) bool {
 		if item.Kind != yaml.ScalarNode {
-			o.conv.addError(
+			o.converter.addError(
 				item.Line, "%s: %s must be a list of strings; put a value with a colon in quotes", o.label, name,
 			)
 		}
@@ -217,14 +217,14 @@ func (o *object) scalars(name string) []*yaml.Node {
 
 // texts reads a list of strings. A variable may stand for the whole list.
 func (o *object) texts(name string) (all []string) {
-	if node := o.node(name); node != nil && marker.MatchString(node.Value) {
-		if yaml.Unmarshal([]byte(o.conv.expandRequired(node).text), &all) != nil {
-			o.invalid(name, "must be a list")
+	if node := o.node(name); node != nil && markerPattern.MatchString(node.Value) {
+		if yaml.Unmarshal([]byte(o.converter.expandRequired(node).text), &all) != nil {
+			o.reportInvalid(name, "must be a list")
 		}
 		return all
 	}
 	for _, item := range o.scalars(name) {
-		all = append(all, o.conv.expandRequired(item).text)
+		all = append(all, o.converter.expandRequired(item).text)
 	}
 	return all
 }
@@ -233,7 +233,7 @@ func (o *object) integers(name string) (all []int) {
 	for _, text := range o.texts(name) {
 		n, err := strconv.Atoi(text)
 		if err != nil {
-			o.invalid(name, "must be a list of integers")
+			o.reportInvalid(name, "must be a list of integers")
 		}
 		all = append(all, n)
 	}
@@ -242,15 +242,15 @@ func (o *object) integers(name string) (all []int) {
 
 // child returns a nested mapping, which is empty if the field is absent.
 func (o *object) child(name string) *object {
-	child := o.conv.object(o.label+": "+name, o.node(name))
-	child.start = cmp.Or(child.start, o.start)
+	child := o.converter.newObject(o.label+": "+name, o.node(name))
+	child.startLine = cmp.Or(child.startLine, o.startLine)
 	return child
 }
 
 // children returns the mappings in a list. label names each of them in messages.
 func (o *object) children(name, label string) (all []*object) {
 	for _, item := range o.items(name) {
-		all = append(all, o.conv.object(label, item))
+		all = append(all, o.converter.newObject(label, item))
 	}
 	return all
 }

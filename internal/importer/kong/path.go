@@ -22,26 +22,26 @@ type pathRule struct {
 	exact          bool   // whether the rule matches only the literal
 
 	// These are set for a regular expression.
-	regexp     string
-	params     map[string]string // the pattern's parameters, by the name and number of their group
-	coversRest bool              // whether the expression covers what the wildcard matches
+	regexp                 string
+	paramsByGroup          map[string]string // the pattern's parameters, by the name and number of their group
+	regexpMatchesWholePath bool              // whether the expression covers what the wildcard matches
 	// encodedOnlyChars has the reserved characters that the expression matches only when percent-encoded. Kong leaves
 	// those encoded, so the condition, which sees the decoded path, misses paths that Kong matches.
 	encodedOnlyChars string
 }
 
 var (
-	slashes       = regexp.MustCompile(`//+`)
-	percentEscape = regexp.MustCompile(`%[0-9A-Fa-f]{2}`)
-	patternEscape = strings.NewReplacer("{", "%7B", "}", "%7D", "*", "%2A")
+	slashes        = regexp.MustCompile(`//+`)
+	percentEscape  = regexp.MustCompile(`%[0-9A-Fa-f]{2}`)
+	patternEscaper = strings.NewReplacer("{", "%7B", "}", "%7D", "*", "%2A")
 )
 
 // prefixRule returns the rule for paths that begin with prefix.
 func prefixRule(prefix string) pathRule {
 	literal := urlpath.Normalize(slashes.ReplaceAllString(prefix, "/"))
-	rule := pathRule{literalPrefix: literal, pattern: patternEscape.Replace(literal) + "*"}
+	rule := pathRule{literalPrefix: literal, pattern: patternEscaper.Replace(literal) + "*"}
 	if literal != "/" {
-		rule.condition = compare("{path}", "startsWith", unescape(literal))
+		rule.condition = compare("{path}", "startsWith", percentDecode(literal))
 	}
 	return rule
 }
@@ -51,13 +51,13 @@ func exactRule(path string) pathRule {
 	literal := urlpath.Normalize(path)
 	return pathRule{
 		literalPrefix: literal,
-		pattern:       patternEscape.Replace(literal),
-		condition:     compare("{path}", "==", unescape(literal)),
+		pattern:       patternEscaper.Replace(literal),
+		condition:     compare("{path}", "==", percentDecode(literal)),
 		exact:         true,
 	}
 }
 
-func unescape(path string) string {
+func percentDecode(path string) string {
 	if decoded, err := url.PathUnescape(path); err == nil {
 		return decoded
 	}
@@ -69,14 +69,14 @@ func (p pathRule) isPrefix() bool { return p.regexp == "" && !p.exact }
 // mayMatch reports whether the pattern may match a path.
 func (p pathRule) mayMatch(path string) bool {
 	if p.regexp != "" && !p.needsCondition {
-		return regexp.MustCompile(p.regexp).MatchString(unescape(path))
+		return regexp.MustCompile(p.regexp).MatchString(percentDecode(path))
 	}
 	return strings.HasPrefix(path, p.literalPrefix)
 }
 
 // isPlainWildcard reports whether the pattern is the literal followed by *.
 func (p pathRule) isPlainWildcard() bool {
-	return p.pattern == patternEscape.Replace(p.literalPrefix)+"*"
+	return p.pattern == patternEscaper.Replace(p.literalPrefix)+"*"
 }
 
 // leadingLiteral matches the part of any regular expression that needs no parser.
@@ -112,7 +112,7 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 	}
 	rule.regexp = braceFreeExpr
 	rule.condition = "{path}.matches(" + quote(braceFreeExpr) + ")"
-	rule.needsCondition = !rule.trySetPattern(parts)
+	rule.needsCondition = !rule.setPatternIfPossible(parts)
 
 	// Note which of the characters that are reserved in URLs the expression matches only when they are encoded.
 	for _, r := range "/!*'();:@&=+$,[]" {
@@ -211,7 +211,7 @@ func isLiteral(re *syntax.Regexp) bool {
 
 // setPatternIfPossible sets the pattern from the parts of a regular expression, and reports whether it could. That
 // requires each variable part to be a whole segment, or the rest of the path.
-func (p *pathRule) trySetPattern(parts []*syntax.Regexp) bool {
+func (p *pathRule) setPatternIfPossible(parts []*syntax.Regexp) bool {
 	pattern := ""
 	params := map[string]string{}
 	coversRest := false
@@ -238,7 +238,7 @@ func (p *pathRule) trySetPattern(parts []*syntax.Regexp) bool {
 
 		switch {
 		case isLiteral(part):
-			pattern += patternEscape.Replace(string(part.Rune))
+			pattern += patternEscaper.Replace(string(part.Rune))
 			continue
 		case isLast && inner.Op == syntax.OpStar && inner.Sub[0].Op == syntax.OpAnyChar: // a final .*
 			name = "*"
@@ -271,8 +271,8 @@ func (p *pathRule) trySetPattern(parts []*syntax.Regexp) bool {
 	}
 
 	p.pattern = pattern
-	p.params = params
-	p.coversRest = coversRest
+	p.paramsByGroup = params
+	p.regexpMatchesWholePath = coversRest
 	return true
 }
 

@@ -43,13 +43,13 @@ func convertIPRestriction(p *plugin, result *conversion) {
 	for _, names := range [][2]string{{"allow", "whitelist"}, {"deny", "blacklist"}} {
 		ranges := slices.Concat(p.config.texts(names[0]), p.config.texts(names[1]))
 		if slices.ContainsFunc(ranges, func(r string) bool { return !validRange(r) }) {
-			p.config.invalid(names[0], "must list IP addresses or CIDR ranges")
+			p.config.reportInvalid(names[0], "must list IP addresses or CIDR ranges")
 		}
 		o.set(names[0], ranges)
 	}
 
 	if o == nil {
-		p.config.invalid("allow", "or deny is required")
+		p.config.reportInvalid("allow", "or deny is required")
 	}
 	result.steps = []step{{policy: "ip", options: o, guard: len(o) > 0 && o[0].name == "allow"}}
 }
@@ -94,20 +94,20 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 	case limitBy == "header" && headerName.MatchString(config.text("header_name")):
 		config.reportHeadersDroppedByCaddy("header_name", config.text("header_name"))
 		by = "{header." + config.text("header_name") + "}"
-	case limitBy == "credential" && ch.identity.namePlaceholder == userPlaceholder:
+	case limitBy == "credential" && ch.identity.consumerNamePlaceholder == userPlaceholder:
 		by = "{http.auth.user.key}"
 	case limitBy != "consumer" && limitBy != "credential":
 		by = "{client_ip}"
-		p.conv.report(
+		p.converter.report(
 			Omitted, config.line("limit_by"), "%s: limit_by %s; requests count by client address", p.label, limitBy,
 		)
-	case ch.identity.namePlaceholder == headerPlaceholder,
-		ch.identity.namePlaceholder != "" && p.route == nil && p.conv.identifiesByHeader:
+	case ch.identity.consumerNamePlaceholder == identityHeaderPlaceholder,
+		ch.identity.consumerNamePlaceholder != "" && p.route == nil && p.converter.identifiesByHeader:
 		// The consumer's name is taken from the identity header: on this route, or on another one that shares the
 		// limit.
-		by = headerPlaceholder
+		by = identityHeaderPlaceholder
 		if limitBy == "credential" {
-			p.conv.report(
+			p.converter.report(
 				Omitted, config.line("limit_by"),
 				"%s: limit_by credential needs key-auth alone; requests count by consumer", p.label,
 			)
@@ -123,16 +123,16 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 
 		limit := config.integer(period.field, 0)
 		if limit < 1 {
-			config.invalid(period.field, "must be at least 1")
+			config.reportInvalid(period.field, "must be at least 1")
 		}
-		o := options{{"limit", limit}, {"window", period.window}}.with("by", by).with("name", name)
+		o := options{{"limit", limit}, {"window", period.window}}.withUnlessEmpty("by", by).withUnlessEmpty("name", name)
 		result.steps = append(result.steps, step{policy: "rate-limit", options: o})
 	}
 
 	if result.steps == nil && config.has("year") {
 		p.reportUnsupported(result, mayRestrictRequests, "year")
 	} else if result.steps == nil {
-		config.invalid("minute", "or another period is required")
+		config.reportInvalid("minute", "or another period is required")
 	}
 }
 
@@ -147,7 +147,7 @@ func convertTermination(p *plugin, result *conversion) {
 	body := config.text("body")
 	contentType := config.text("content_type")
 	if status < 200 || status > 599 {
-		config.invalid("status_code", "must be from 200 to 599")
+		config.reportInvalid("status_code", "must be from 200 to 599")
 	}
 
 	message := config.text("message")
@@ -163,8 +163,8 @@ func convertTermination(p *plugin, result *conversion) {
 
 	quotedType, ok := caddyfileToken(cmp.Or(contentType, "application/json"))
 	if !ok || placeholderLike.MatchString(body) {
-		p.conv.report(
-			Omitted, p.start, "%s: the body has braces that Caddy reads as a placeholder; only the status is sent",
+		p.converter.report(
+			Omitted, p.startLine, "%s: the body has braces that Caddy reads as a placeholder; only the status is sent",
 			p.label,
 		)
 		body = ""
@@ -182,7 +182,7 @@ func convertTermination(p *plugin, result *conversion) {
 
 	switch trigger := config.text("trigger"); {
 	case trigger == "":
-		result.responds = true
+		result.alwaysResponds = true
 		respond.guard = status >= 400
 	case headerName.MatchString(trigger): // it responds only if a header or query parameter has that name
 		config.reportHeadersDroppedByCaddy("trigger", trigger)
@@ -200,7 +200,7 @@ func convertRedirect(p *plugin, result *conversion) {
 	suffix := ""
 	u, err := url.Parse(location)
 	if err != nil || u.Scheme == "" || u.Host == "" {
-		p.config.invalid("location", "must be an absolute URL")
+		p.config.reportInvalid("location", "must be an absolute URL")
 		return
 	}
 
@@ -217,7 +217,7 @@ func convertRedirect(p *plugin, result *conversion) {
 		return
 	}
 	result.steps = []step{caddyStep("redir " + location + suffix + " " + strconv.Itoa(status))}
-	result.responds = true
+	result.alwaysResponds = true
 }
 
 var (
@@ -255,12 +255,12 @@ func convertFunction(p *plugin, result *conversion) {
 					result.steps, caddyStep("request_header -"+header).onlyIf("{header."+header+`}.matches('^\\s*$')`),
 				)
 			case phase.Value == "log",
-				phase.Value == "header_filter" && !mayReject.MatchString(code) && !marker.MatchString(code):
+				phase.Value == "header_filter" && !mayReject.MatchString(code) && !markerPattern.MatchString(code):
 				// This code cannot reject a request. In header_filter, that is known only if it has no variable
 				// (marker) either.
-				p.conv.report(Omitted, node.Line, "%s: Lua in the phase %s; rewrite it as a module", p.label, phase.Value)
+				p.converter.report(Omitted, node.Line, "%s: Lua in the phase %s; rewrite it as a module", p.label, phase.Value)
 			default:
-				result.blocks = append(result.blocks, p.conv.report(
+				result.blockers = append(result.blockers, p.converter.report(
 					Blocked, node.Line, "%s: Lua in the phase %.64s may be a guard; rewrite it as a module", p.label,
 					phase.Value,
 				))

@@ -21,7 +21,7 @@ const demotedRank = -1
 // prioritize makes the gateway choose the same match as Kong for every request.
 func (c *converter) prioritize(matches []*match) {
 	for _, m := range matches {
-		if m.inexact != nil && !m.guarded {
+		if m.whyInexact != nil && !m.guarded {
 			// The match could not be converted exactly, and responds with 501. Without a guard it protects nothing, so
 			// it need not take requests from routes that work.
 			m.rank = rank{expression: demotedRank}
@@ -39,7 +39,7 @@ func (c *converter) prioritize(matches []*match) {
 		var winnersIfConditional []*match
 		for _, j := range slices.Compact(slices.Sorted(slices.Values(rivals[i]))) {
 			switch winner := ordered[j]; {
-			case m.shadowed || winner.shadowed || !mayOverlap(winner, m): // they share no request
+			case m.isShadowed || winner.isShadowed || !mayOverlap(winner, m): // they share no request
 			case winner.rank == m.rank && !matchAlike(winner, m): // Kong may pick either
 			case servesAlike(winner, m) && !samePattern(winner, m): // it makes no difference
 			case isTriedFirst(winner, m):
@@ -64,7 +64,7 @@ func (c *converter) prioritize(matches []*match) {
 
 		if len(m.when()) > resource.MaxWhen {
 			c.addError(
-				m.route.start,
+				m.route.startLine,
 				"%s overlaps too many routes that take precedence in Kong; give it more specific paths or hosts",
 				m.route.label,
 			)
@@ -132,7 +132,7 @@ func matchAlike(a, b *match) bool {
 
 // servesAlike reports whether it makes no difference to a request that m serves it instead of winner.
 func servesAlike(winner, m *match) bool {
-	return winner.chain == m.chain && !m.stripsPath && m.uri == nil
+	return winner.chain == m.chain && !m.stripsPath && m.upstreamPath == nil
 }
 
 // mayOverlap reports whether a request may match both a and b, given that the literal of one is a prefix of the
@@ -156,9 +156,9 @@ func mayOverlap(a, b *match) bool {
 func patternsOverlap(a, b *match) bool {
 	budget := overlap.Budget(100_000)
 	sets := [2]*overlap.Set{
-		overlap.Path(resource.ParsePattern(a.path.pattern)), overlap.Path(resource.ParsePattern(b.path.pattern)),
+		overlap.PathsOf(resource.ParsePattern(a.path.pattern)), overlap.PathsOf(resource.ParsePattern(b.path.pattern)),
 	}
-	example, found := overlap.Find(sets[0], sets[1], &budget, func(string) *overlap.Set { return nil })
+	example, found := overlap.FindExample(sets[0], sets[1], &budget, func(string) *overlap.Set { return nil })
 	return budget.Exhausted() || (found && a.path.mayMatch(example) && b.path.mayMatch(example))
 }
 
@@ -242,20 +242,20 @@ func (c *converter) yieldTo(m, winner *match) {
 	}
 
 	switch {
-	case winner.inexact != nil && required == nil && winner.methods == nil: // in Kong it may take fewer requests
-		m.shadowed = true
+	case winner.whyInexact != nil && required == nil && winner.methods == nil: // in Kong it may take fewer requests
+		m.isShadowed = true
 		c.report(
-			Omitted, m.route.start, "%s is left out for %s, because route %s may take its requests", m.route.label,
+			Omitted, m.route.startLine, "%s is left out for %s, because route %s may take its requests", m.route.label,
 			m.path.pattern, winner.route.name,
 		)
 		return
 	case required == nil && winner.methods == nil: // the winner takes all of m's requests
-		m.shadowed = true
+		m.isShadowed = true
 	case required == nil && m.methods != nil: // only the methods differ
 		m.methods = slices.DeleteFunc(slices.Clone(m.methods), func(method string) bool {
 			return slices.Contains(winner.methods, method)
 		})
-		m.shadowed = len(m.methods) == 0
+		m.isShadowed = len(m.methods) == 0
 	default:
 		if winner.methods != nil {
 			required = append(required, "method("+quoteAll(winner.methods)+")")
@@ -265,25 +265,25 @@ func (c *converter) yieldTo(m, winner *match) {
 
 	switch {
 	case m.chain == winner.chain: // both run the same steps, so there is nothing to report
-	case m.shadowed && m.rank.expression == demotedRank:
+	case m.isShadowed && m.rank.expression == demotedRank:
 		c.report(
-			Omitted, m.route.start, "%s is left out for %s; route %s gets its requests", m.route.label, m.path.pattern,
+			Omitted, m.route.startLine, "%s is left out for %s; route %s gets its requests", m.route.label, m.path.pattern,
 			winner.route.name,
 		)
-	case m.shadowed && winner.rank == m.rank:
+	case m.isShadowed && winner.rank == m.rank:
 		c.report(
-			Differs, m.route.start,
+			Differs, m.route.startLine,
 			"%s is left out for %s, because route %s matches the same requests; Kong would use either", m.route.label,
 			m.path.pattern, winner.route.name,
 		)
-	case m.shadowed:
+	case m.isShadowed:
 		c.report(
-			Differs, m.route.start, "%s is left out for %s, because route %s takes all its requests in Kong",
+			Differs, m.route.startLine, "%s is left out for %s, because route %s takes all its requests in Kong",
 			m.route.label, m.path.pattern, winner.route.name,
 		)
 	case m.guarded && !winner.guarded && patternsOverlap(m, winner):
 		c.report(
-			Differs, m.route.start, "route %s has no guard and takes requests from the guarded %s, as in Kong",
+			Differs, m.route.startLine, "route %s has no guard and takes requests from the guarded %s, as in Kong",
 			winner.route.name, m.route.label,
 		)
 	}

@@ -14,23 +14,23 @@ import (
 // cannot pass the keys from key create, or the usage, to someone else.
 func (c *converter) consumerName(o *object, wanted string) string {
 	hasValidName := o.text("username") == validName("consumer", wanted)
-	if !c.Project || hasValidName {
-		return c.uniqueNameReported("consumer", wanted, o.start)
+	if !c.ForProject || hasValidName {
+		return c.uniqueNameReported("consumer", wanted, o.startLine)
 	}
 
 	// A custom ID may equal the username of another consumer.
 	name := withDigest(validName("consumer", wanted), cmp.Or(o.text("username"), "\x00"+wanted))
 	if c.uniqueName("consumer", name) != name {
-		o.invalid("custom_id", "or username is already used by another consumer")
+		o.reportInvalid("custom_id", "or username is already used by another consumer")
 	}
-	c.report(Differs, o.start, "consumer %.128q is named %s here", wanted, name)
+	c.report(Differs, o.startLine, "consumer %.128q is named %s here", wanted, name)
 	return name
 }
 
 // keyName names a key. In a project, it is not numbered, because a number may be the name of a key from key create,
 // which the project would replace. The name of a key from a variable reveals nothing about its value.
 func (c *converter) keyName(cons *consumer, key expanded, hash string) string {
-	if c.Project {
+	if c.ForProject {
 		return c.uniqueName("key", withDigest(cons.name, cmp.Or(key.variable, hash)))
 	}
 	return c.uniqueName("key", cons.name)
@@ -46,10 +46,10 @@ var foreignReference = regexp.MustCompile(
 	`^([\w+.-]+://.*|(vault|arn):.+|\$[\w.-]+|%\w+%|ENC\[.*\]|<.+>|#\{.+\}#?|\(\(.+\)\)|__\w+__)$`,
 )
 
-// rejectReference fails in a project if the file has an unexpanded reference in place of a credential. Anyone could
-// guess such a value, and that can no longer be noticed once it has been converted to a hash or a secret.
-func (c *converter) rejectReference(line int, what string, value expanded) {
-	if !c.Project || value.external || value.variable != "" {
+// rejectUnexpandedReference fails in a project if the file has an unexpanded reference in place of a credential. Anyone
+// could guess such a value, and that can no longer be noticed once it has been converted to a hash or a secret.
+func (c *converter) rejectUnexpandedReference(line int, what string, value expanded) {
+	if !c.ForProject || value.fromEnvironment || value.variable != "" {
 		return
 	}
 

@@ -30,7 +30,7 @@ func (c *converter) convertRoutes() {
 				r.service.label,
 			)
 		case !servesHTTP(r.texts("protocols")) || (r.service != nil && r.service.scheme == ""): // "" unless HTTP
-			c.report(Omitted, r.start, "%s is for TCP or UDP; only HTTP is proxied", r.label)
+			c.report(Omitted, r.startLine, "%s is for TCP or UDP; only HTTP is proxied", r.label)
 		default:
 			ch := c.newChain(r)
 			chains = append(chains, ch)
@@ -51,13 +51,13 @@ func (c *converter) convertRoutes() {
 	outputByContent := map[string]*pendingRoute{}
 	isNameTaken := map[*route]bool{}
 	for _, m := range matches {
-		if m.shadowed {
+		if m.isShadowed {
 			continue
 		}
 
 		out, variant, blockers := c.convertMatch(m)
 		key := fmt.Sprintf("%p %s %s", m.route, toJSON(out.Route), toJSON(out.steps))
-		maxPaths := min(resource.MaxPaths, resource.MaxHostPaths/max(len(m.hosts), 1))
+		maxPaths := min(resource.MaxPaths, resource.MaxHostPathPairs/max(len(m.hosts), 1))
 		if twin := outputByContent[key]; twin != nil && len(twin.Paths) < maxPaths {
 			twin.Paths = append(twin.Paths, m.path.pattern)
 			continue
@@ -78,7 +78,7 @@ func (c *converter) convertRoutes() {
 		if variant != nil {
 			variant.routes = append(variant.routes, out)
 		}
-		c.addResource(m.route.start, out.Route)
+		c.addResource(m.route.startLine, out.Route)
 	}
 
 	// A variant is a DGate service. A Kong service needs several if its routes need different paths or hosts upstream.
@@ -109,9 +109,9 @@ func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceV
 		steps: slices.Clone(m.steps),
 	}
 
-	blockers = slices.Clone(m.blocks)
-	if m.inexact != nil {
-		blockers = append(blockers, m.inexact)
+	blockers = slices.Clone(m.blockers)
+	if m.whyInexact != nil {
+		blockers = append(blockers, m.whyInexact)
 	}
 
 	switch {
@@ -123,19 +123,19 @@ func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceV
 		variant = r.service.ensureVariant(path, m.preserveHost)
 		out.Service = variant.Name
 		if m.preserveHost {
-			out.PreserveHost = resource.On
+			out.PreserveHost = resource.ToggleOn
 		} else if c.PreserveHost {
-			out.PreserveHost = resource.Off
+			out.PreserveHost = resource.ToggleOff
 		}
-	case !m.responds:
-		c.report(Differs, r.start, "%s has no upstream and responds 503, as in Kong", r.label)
+	case !m.alwaysResponds:
+		c.report(Differs, r.startLine, "%s has no upstream and responds 503, as in Kong", r.label)
 		out.steps = append(out.steps, guardStep("error 503"))
 	}
 
 	const blockingStepBytes = 1024 // room for the step that closes the route
 	if len(out.steps) >= resource.MaxSteps || len(toJSON(out.steps)) > resource.MaxUseSize-blockingStepBytes {
 		blockers = append(
-			blockers, c.report(Blocked, r.start, "%s needs more steps than a route can have", r.label),
+			blockers, c.report(Blocked, r.startLine, "%s needs more steps than a route can have", r.label),
 		)
 		out.steps = nil
 	}
@@ -143,7 +143,7 @@ func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceV
 		out.steps = slices.Insert(out.steps, 0, c.blockingStep(blockers))
 	}
 
-	hasOpenPreflights := m.openPreflights && (m.methods == nil || slices.Contains(m.methods, "OPTIONS"))
+	hasOpenPreflights := m.skipsAuthOnPreflight && (m.methods == nil || slices.Contains(m.methods, "OPTIONS"))
 	admitsGuests := hasOpenPreflights || !slices.ContainsFunc(out.steps, func(s step) bool { return s.guard })
 	out.Public = c.DenyByDefault && blockers == nil && admitsGuests
 	// Only caddy steps need guard: true, and only under denyByDefault. The server knows which other policies are
@@ -168,9 +168,9 @@ func (c *converter) blockingStep(blockers []*Finding) step {
 	lines = slices.Compact(slices.Sorted(slices.Values(lines)))
 	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(lines[:min(len(lines), 10)]), "[]"), " ", ", ")
 	s := guardStep(fmt.Sprintf(
-		`error "not converted from %s, line %s" 501`, notInNames.ReplaceAllString(filepath.Base(file), "-"), list,
+		`error "not converted from %s, line %s" 501`, invalidNameChars.ReplaceAllString(filepath.Base(file), "-"), list,
 	))
-	s.local = true
+	s.staysOnRoute = true
 	return s
 }
 
@@ -181,47 +181,47 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 	rule := m.path
 	basePath := m.route.service.path
 	isRootPrefix := rule.condition == "" // the prefix /, of which there is nothing to strip with path_handling v0
-	strips := m.stripsPath && (!isRootPrefix || m.concatenates)
+	strips := m.stripsPath && (!isRootPrefix || m.concatenatesPaths)
 
 	// X-Forwarded-Prefix names the prefix that is stripped, if that is fixed. Otherwise the client's value is removed.
 	prefixStep := caddyStep("request_header -X-Forwarded-Prefix")
 	stripsFixedPrefix := strips && rule.regexp == "" && rule.literalPrefix != "/"
-	if prefix, ok := caddyfileToken(patternEscape.Replace(rule.literalPrefix)); ok && stripsFixedPrefix {
+	if prefix, ok := caddyfileToken(patternEscaper.Replace(rule.literalPrefix)); ok && stripsFixedPrefix {
 		prefixStep = caddyStep("request_header X-Forwarded-Prefix " + prefix)
-		prefixStep.local = true
+		prefixStep.staysOnRoute = true
 	}
 	out.steps = slices.Insert(out.steps, 0, prefixStep)
 
 	switch {
-	case m.uri != nil:
-		if !out.replaceURI(rule, m.uri.text) {
-			return basePath, r.conv.report(
+	case m.upstreamPath != nil:
+		if !out.replaceURI(rule, m.upstreamPath.text) {
+			return basePath, r.converter.report(
 				Blocked,
-				m.uri.line,
+				m.upstreamPath.line,
 				"plugin request-transformer: replace.uri can use only fixed text and the route's uri_captures, and no query",
 			)
 		}
 		return "", nil
-	case m.concatenates && basePath != "" && !strings.HasSuffix(basePath, "/"): // the path is appended without a slash
+	case m.concatenatesPaths && basePath != "" && !strings.HasSuffix(basePath, "/"): // the path is appended without a slash
 		if !rule.isPrefix() {
-			return basePath, r.conv.report(
+			return basePath, r.converter.report(
 				Blocked, r.line("path_handling"), "%s: path_handling v1 is converted only for prefixes", r.label,
 			)
 		}
 		if !strips {
 			basePath += rule.literalPrefix[1:]
 		}
-		out.Rewrite = patternEscape.Replace(basePath) + "{*}"
+		out.Rewrite = patternEscaper.Replace(basePath) + "{*}"
 		return "", nil
 	case !strips:
 		return basePath, nil
 	case rule.needsCondition: // the route's pattern cannot express the regular expression
 		if !out.replacePath(rule, "/?", "/") { // an optional slash after the match is replaced too
-			return basePath, r.conv.report(
+			return basePath, r.converter.report(
 				Blocked, r.line("paths"), "%s: strip_path cannot be converted for this regular expression", r.label,
 			)
 		}
-	case rule.coversRest:
+	case rule.regexpMatchesWholePath:
 		out.Rewrite = "/"
 	default:
 		out.StripPath = true
@@ -230,9 +230,9 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 	// If nothing remains of the request's path, Kong keeps the request's trailing slash, but DGate keeps that of the
 	// service's URL. So give the URL a trailing slash exactly if the stripped prefix has one.
 	switch trimmed := strings.TrimSuffix(basePath, "/"); {
-	case basePath == "" || m.concatenates:
+	case basePath == "" || m.concatenatesPaths:
 		return basePath, nil
-	case strings.HasSuffix(strings.TrimSuffix(rule.pattern, "*"), "/") && !rule.needsCondition && !rule.coversRest:
+	case strings.HasSuffix(strings.TrimSuffix(rule.pattern, "*"), "/") && !rule.needsCondition && !rule.regexpMatchesWholePath:
 		return trimmed + "/", nil
 	default:
 		return trimmed, nil
@@ -257,7 +257,7 @@ func (out *pendingRoute) replacePath(rule pathRule, suffix, replacement string) 
 			`error "ambiguous percent-encoding in the path" 400`,
 		).onlyIf(and("{uri}.contains('%')", rule.condition, not(encoded)))
 		s := caddyStep("uri path_regexp "+find+" "+replace, dropParents)
-		s.local = true
+		s.staysOnRoute = true
 		out.steps = slices.Concat([]step{reject}, out.steps, []step{s})
 	}
 	return ok && replaceOK
@@ -293,8 +293,8 @@ func (out *pendingRoute) replaceURI(rule pathRule, template string) bool {
 	// The route's rewrite suffices if its pattern expresses the rule exactly, or if the template has no captures.
 	if !rule.needsCondition || withoutCaptures == template {
 		rewrite := substitute(func(group, _ string) string {
-			convertible = convertible && rule.params[group] != ""
-			return "{" + rule.params[group] + "}"
+			convertible = convertible && rule.paramsByGroup[group] != ""
+			return "{" + rule.paramsByGroup[group] + "}"
 		})
 		if convertible {
 			out.Rewrite = rewrite
@@ -325,7 +325,7 @@ func (v *serviceVariant) hoistSteps() {
 		encoded := toJSON(last)
 		endsDifferently := func(out *pendingRoute) bool {
 			n := len(out.steps)
-			return n == 0 || out.steps[n-1].local || !bytes.Equal(toJSON(out.steps[n-1]), encoded)
+			return n == 0 || out.steps[n-1].staysOnRoute || !bytes.Equal(toJSON(out.steps[n-1]), encoded)
 		}
 		if slices.ContainsFunc(v.routes, endsDifferently) {
 			break

@@ -45,17 +45,17 @@ var schemes = map[string]string{
 
 // loadService reads a service and the routes that are nested in it.
 func (c *converter) loadService(o *object) {
-	o.inherit(c.defaults.node("service"))
+	o.applyDefaults(c.defaults.node("service"))
 	s := &service{object: o}
-	s.name = c.uniqueNameReported("service", o.text("name"), o.start)
+	s.name = c.uniqueNameReported("service", o.text("name"), o.startLine)
 	o.label = "service " + s.name
 	s.enabled = o.boolean("enabled", true)
 
-	o.checkFields("service")
+	o.reportUnconvertedFields("service")
 	s.readAddress()
 	s.readSettings()
 
-	c.register("service", s, o, "name")
+	c.registerForReferences("service", s, o, "name")
 	c.services = append(c.services, s)
 	for _, r := range o.children("routes", "route") {
 		c.loadRoute(r, s)
@@ -70,18 +70,18 @@ func (s *service) readAddress() {
 	s.path = s.text("path")
 
 	if s.has("url") {
-		errsBefore := len(s.conv.errs)
+		errsBefore := len(s.converter.errs)
 		u, err := url.Parse(s.text("url"))
 		if err != nil || u.Hostname() == "" {
 			// If url has an unset variable, reading it has already added an error.
-			if len(s.conv.errs) == errsBefore {
-				s.invalid("url", "must be an absolute URL such as http://orders:8080")
+			if len(s.converter.errs) == errsBefore {
+				s.reportInvalid("url", "must be an absolute URL such as http://orders:8080")
 			}
 			return
 		}
 
 		if u.User != nil || u.RawQuery != "" {
-			s.conv.report(Differs, s.line("url"), "%s: the user and the query of url are left out, as in Kong", s.label)
+			s.converter.report(Differs, s.line("url"), "%s: the user and the query of url are left out, as in Kong", s.label)
 		}
 		protocol = u.Scheme
 		s.host = u.Hostname()
@@ -94,13 +94,13 @@ func (s *service) readAddress() {
 	var known bool
 	s.scheme, known = schemes[protocol]
 	if !known {
-		s.invalid("protocol", "must be http, https, grpc, grpcs, ws or wss")
+		s.reportInvalid("protocol", "must be http, https, grpc, grpcs, ws or wss")
 	}
 	if s.host == "" {
-		s.invalid("url", "or host is required")
+		s.reportInvalid("url", "or host is required")
 	}
 	if s.path != "" && (s.path[0] != '/' || strings.ContainsAny(s.path, "?#")) {
-		s.invalid("path", "must begin with a slash and have no query")
+		s.reportInvalid("path", "must begin with a slash and have no query")
 	}
 
 	if s.path == "/" {
@@ -126,14 +126,14 @@ func (s *service) readSettings() {
 	s.settings.Retries = s.integer("retries", 5) // 5 is Kong's default
 	if s.settings.Retries > resource.MaxRetries {
 		s.settings.Retries = resource.MaxRetries
-		s.conv.report(Omitted, s.line("retries"), "%s: retries above %d", s.label, resource.MaxRetries)
+		s.converter.report(Omitted, s.line("retries"), "%s: retries above %d", s.label, resource.MaxRetries)
 	}
 
 	s.settings.RequestTimeout = milliseconds(s.integer("read_timeout", defaultTimeout))
 	s.settings.ConnectTimeout = milliseconds(s.integer("connect_timeout", defaultTimeout))
 	writeTimeout := s.integer("write_timeout", defaultTimeout)
 	if writeTimeout != defaultTimeout && milliseconds(writeTimeout) != s.settings.RequestTimeout {
-		s.conv.report(
+		s.converter.report(
 			Omitted, s.line("write_timeout"),
 			"%s: write_timeout differs from read_timeout, which also limits uploads here", s.label,
 		)
@@ -141,20 +141,20 @@ func (s *service) readSettings() {
 
 	s.settings.TLSSkipVerify = !s.boolean("tls_verify", true) && s.scheme == "https"
 	// If the host names an upstream entity of Kong, whatever closes that entity's routes closes the service's too.
-	if u := s.conv.upstreams[s.host]; u != nil {
-		s.blocks = append(s.blocks, u.blocks...)
+	if u := s.converter.upstreams[s.host]; u != nil {
+		s.blockingFindings = append(s.blockingFindings, u.blockingFindings...)
 	}
 
 	if cert, ok := resolveRefField[*object](s.object, "client_certificate", "certificate"); ok {
 		pair := strings.TrimSpace(cert.text("cert")) + "\n" + strings.TrimSpace(cert.text("key"))
 		// The secret comes from no environment variable ("").
-		s.settings.ClientCertificate = s.conv.ensureSecret(cert.start, s.name+"-client", pair, "")
+		s.settings.ClientCertificate = s.converter.ensureSecret(cert.startLine, s.name+"-client", pair, "")
 	}
 }
 
 // addresses returns the hosts and ports of the upstreams.
 func (s *service) addresses() []string {
-	if u := s.conv.upstreams[s.host]; u != nil {
+	if u := s.converter.upstreams[s.host]; u != nil {
 		return u.addresses
 	}
 	return []string{net.JoinHostPort(s.host, strconv.Itoa(s.port))}
@@ -163,7 +163,7 @@ func (s *service) addresses() []string {
 // ensureVariant returns the resource whose URLs have the given path, and creates it on first use. With preserveHost,
 // the resource leaves out the host_header of Kong's upstream entity, so that it does not replace the client's Host.
 func (s *service) ensureVariant(path string, preserveHost bool) *serviceVariant {
-	upstreamEntity := s.conv.upstreams[s.host]
+	upstreamEntity := s.converter.upstreams[s.host]
 	preserveHost = preserveHost && upstreamEntity != nil && upstreamEntity.has("host_header")
 	isWanted := func(v *serviceVariant) bool { return v.path == path && v.preserveHost == preserveHost }
 	if i := slices.IndexFunc(s.variants, isWanted); i >= 0 {
@@ -172,9 +172,9 @@ func (s *service) ensureVariant(path string, preserveHost bool) *serviceVariant 
 
 	variant := &serviceVariant{Service: new(s.settings), path: path, preserveHost: preserveHost}
 	variant.Name = s.name
-	variant.Namespace = s.conv.Namespace
+	variant.Namespace = s.converter.Namespace
 	if len(s.variants) > 0 {
-		variant.Name = s.conv.uniqueName("service", s.name)
+		variant.Name = s.converter.uniqueName("service", s.name)
 	}
 
 	for _, address := range s.addresses() {
@@ -186,6 +186,6 @@ func (s *service) ensureVariant(path string, preserveHost bool) *serviceVariant 
 	}
 
 	s.variants = append(s.variants, variant)
-	s.conv.addResource(s.start, variant.Service)
+	s.converter.addResource(s.startLine, variant.Service)
 	return variant
 }

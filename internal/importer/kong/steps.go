@@ -20,8 +20,8 @@ type option struct {
 	value any
 }
 
-// with adds a member unless its value is zero or empty.
-func (o options) with(name string, value any) options {
+// withUnlessEmpty adds a member unless its value is zero or empty.
+func (o options) withUnlessEmpty(name string, value any) options {
 	if v := reflect.ValueOf(value); v.IsZero() || (v.Kind() == reflect.Slice && v.Len() == 0) {
 		return o
 	}
@@ -29,7 +29,7 @@ func (o options) with(name string, value any) options {
 }
 
 // set is like with, but changes o.
-func (o *options) set(name string, value any) { *o = o.with(name, value) }
+func (o *options) set(name string, value any) { *o = o.withUnlessEmpty(name, value) }
 
 // MarshalJSON implements [json.Marshaler].
 func (o options) MarshalJSON() ([]byte, error) {
@@ -51,16 +51,16 @@ func toJSON(value any) json.RawMessage {
 
 // step is an element of a `use` list.
 type step struct {
-	policy  string
-	options any
-	when    string
-	guard   bool // whether it admits only some clients
-	local   bool // whether it belongs on the route, even if the other routes of the service have it too
+	policy       string
+	options      any
+	when         string
+	guard        bool // whether it admits only some clients
+	staysOnRoute bool // whether it belongs on the route, even if the other routes of the service have it too
 }
 
 // MarshalJSON implements [json.Marshaler].
 func (s step) MarshalJSON() ([]byte, error) {
-	return options{{s.policy, s.options}}.with("when", s.when).with("guard", s.guard).MarshalJSON()
+	return options{{s.policy, s.options}}.withUnlessEmpty("when", s.when).withUnlessEmpty("guard", s.guard).MarshalJSON()
 }
 
 // caddyStep returns a caddy step.
@@ -143,7 +143,7 @@ func withoutRegexpBraces(expr string) (string, bool) {
 // compare returns a condition on a placeholder with the operator ==, startsWith, endsWith or contains.
 func compare(placeholder, operator, text string) string {
 	if strings.ContainsAny(text, "{}") {
-		return placeholder + ".matches(" + quote(anchored(operator, literalRegexp(text))) + ")"
+		return placeholder + ".matches(" + quote(withAnchors(operator, literalRegexp(text))) + ")"
 	}
 	if operator == "==" {
 		return placeholder + " == " + quote(text)
@@ -151,8 +151,8 @@ func compare(placeholder, operator, text string) string {
 	return placeholder + "." + operator + "(" + quote(text) + ")"
 }
 
-// anchored adds the anchors to a regular expression that make it act like the given operator of [compare].
-func anchored(operator, expr string) string {
+// withAnchors adds the anchors to a regular expression that make it act like the given operator of [compare].
+func withAnchors(operator, expr string) string {
 	if operator == "==" || operator == "startsWith" {
 		expr = "^" + expr
 	}

@@ -23,7 +23,7 @@ var (
 // isSecret reports whether the value must not appear in a resource that any reader can see.
 func (e edit) isSecret() bool {
 	setsValue := e.action != "remove" && e.action != "rename"
-	return setsValue && (e.value.external || sensitiveName.MatchString(e.name))
+	return setsValue && (e.value.fromEnvironment || sensitiveName.MatchString(e.name))
 }
 
 // readEdits reads the entries of a transformer for the given targets, in the order in which Kong applies them.
@@ -32,8 +32,8 @@ func readEdits(p *plugin, result *conversion, targets ...string) (edits []edit) 
 		section := p.config.child(action)
 		for _, target := range targets {
 			for _, node := range section.scalars(target) {
-				e := edit{action: action, target: target, value: template{p.conv.expandRequired(node), node.Line}}
-				e.value.external = e.value.external || p.conv.hasRendered(node)
+				e := edit{action: action, target: target, value: template{p.converter.expandRequired(node), node.Line}}
+				e.value.fromEnvironment = e.value.fromEnvironment || p.converter.mayContainRenderedVariable(node)
 				// An entry is "name:value". For rename, the value is the new name.
 				name, value, _ := strings.Cut(e.value.text, ":")
 				e.name = strings.TrimSpace(name)
@@ -46,15 +46,15 @@ func readEdits(p *plugin, result *conversion, targets ...string) (edits []edit) 
 					(action != "rename" || headerName.MatchString(e.value.text))
 				switch {
 				case target == "headers" && !validNames:
-					result.blocks = append(result.blocks, p.conv.report(
+					result.blockers = append(result.blockers, p.converter.report(
 						Blocked, node.Line, "%s: a header name has unsupported characters", section.label,
 					))
 				case action == "remove" || e.value.text != "":
 					edits = append(edits, e)
 				case (action != "add" && action != "append") || target != "headers":
 					// The entry has no value. That is harmless only for a header to add or append, which Kong skips.
-					result.blocks = append(
-						result.blocks, p.conv.report(Blocked, node.Line, "%s: an entry has no value", section.label),
+					result.blockers = append(
+						result.blockers, p.converter.report(Blocked, node.Line, "%s: an entry has no value", section.label),
 					)
 				}
 			}
@@ -73,13 +73,13 @@ func readURI(p *plugin, result *conversion, section *object) {
 		return
 	}
 	// A variable in lower case is a common misspelling of a capture.
-	if unset := p.conv.expand(node).unset; unset != strings.ToUpper(unset) {
-		result.blocks = append(result.blocks, p.conv.report(
+	if unset := p.converter.expand(node).unsetVariable; unset != strings.ToUpper(unset) {
+		result.blockers = append(result.blockers, p.converter.report(
 			Blocked, node.Line, "%s: uri has ${%s}, which Kong does not replace; write $(uri_captures.%[2]s)",
 			section.label, unset,
 		))
-	} else if uri := p.conv.expandRequired(node); uri.text != "" {
-		result.uri = &template{uri, node.Line}
+	} else if uri := p.converter.expandRequired(node); uri.text != "" {
+		result.upstreamPath = &template{uri, node.Line}
 	}
 }
 
@@ -89,7 +89,7 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 	if method := p.config.text("http_method"); method != "" {
 		method = strings.ToUpper(method)
 		if !methodName.MatchString(method) {
-			p.config.invalid("http_method", "must be a method such as POST")
+			p.config.reportInvalid("http_method", "must be a method such as POST")
 		}
 		result.steps = append(result.steps, caddyStep("method "+method))
 	}
@@ -110,7 +110,7 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 			result.steps = append(result.steps, caddyStep("request_header Host "+host))
 			result.preserveHost = true
 		} else if e.action == "replace" || e.action == "append" {
-			result.blocks = append(result.blocks, p.conv.report(
+			result.blockers = append(result.blockers, p.converter.report(
 				Blocked, e.value.line, "%s: Host can only be replaced by a fixed value", p.label,
 			))
 		}
@@ -124,7 +124,7 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 		return !hasDirective || !plainValue
 	}
 	if slices.ContainsFunc(edits, needsModule) {
-		p.conv.addTransformerModule(p, result, edits)
+		p.converter.addTransformerModule(p, result, edits)
 		return
 	}
 
@@ -185,7 +185,7 @@ func convertResponseTransformer(p *plugin, result *conversion) {
 		case e.action == "remove" || e.action == "rename":
 			lines = append(lines, "header -"+e.name)
 		case !ok:
-			p.conv.report(Omitted, e.value.line, "%s: this entry for the header %s has no equivalent", p.label, e.name)
+			p.converter.report(Omitted, e.value.line, "%s: this entry for the header %s has no equivalent", p.label, e.name)
 			if e.action == "replace" { // the upstream's value stays hidden
 				lines = append(lines, "header -"+e.name)
 			}

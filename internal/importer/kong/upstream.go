@@ -19,16 +19,16 @@ type upstream struct {
 
 // loadUpstream reads an upstream and the targets that are nested in it.
 func (c *converter) loadUpstream(o *object) {
-	o.inherit(c.defaults.node("upstream"))
+	o.applyDefaults(c.defaults.node("upstream"))
 	u := &upstream{object: o}
 	name := o.text("name")
 	if name == "" {
-		o.invalid("name", "is required")
+		o.reportInvalid("name", "is required")
 	}
 
 	o.label = "upstream " + name
-	o.checkFields("upstream")
-	c.register("upstream", u, o, "name")
+	o.reportUnconvertedFields("upstream")
+	c.registerForReferences("upstream", u, o, "name")
 	c.upstreams[name] = u
 	for _, target := range o.children("targets", o.label+": target") {
 		u.addTarget(target)
@@ -37,19 +37,19 @@ func (c *converter) loadUpstream(o *object) {
 
 // addTarget adds a target, unless it is omitted, has no weight, or is listed already. The default port is Kong's.
 func (u *upstream) addTarget(o *object) {
-	o.inherit(u.conv.defaults.node("target"))
+	o.applyDefaults(u.converter.defaults.node("target"))
 	address := o.text("target")
 	weight := o.integer("weight", 100)
 	if address == "" {
-		o.invalid("target", "is required")
+		o.reportInvalid("target", "is required")
 	}
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		address = net.JoinHostPort(strings.Trim(address, "[]"), "8000")
 	}
 
-	o.checkFields("target")
-	u.blocks = append(u.blocks, o.blocks...)
-	if o.omitted == nil && weight > 0 && !slices.Contains(u.addresses, address) {
+	o.reportUnconvertedFields("target")
+	u.blockingFindings = append(u.blockingFindings, o.blockingFindings...)
+	if o.omittedFields == nil && weight > 0 && !slices.Contains(u.addresses, address) {
 		u.addresses = append(u.addresses, address)
 		u.weights = append(u.weights, weight)
 	}
@@ -64,17 +64,17 @@ func (u *upstream) proxyField(scheme string, preserveHost bool) json.RawMessage 
 		if selection == nil {
 			selection = u.weightedPolicy()
 		} else {
-			u.conv.report(Omitted, u.line("targets"), "%s: the weight of targets counts only for round-robin", u.label)
+			u.converter.report(Omitted, u.line("targets"), "%s: the weight of targets counts only for round-robin", u.label)
 		}
 	}
 
-	proxy.set("load_balancing", options{}.with("selection_policy", selection))
+	proxy.set("load_balancing", options{}.withUnlessEmpty("selection_policy", selection))
 	if name := u.text("host_header"); name != "" {
 		hostHeader = options{{"Host", []string{name}}}
 	}
 
 	if checks := u.activeChecks(scheme); checks != nil {
-		proxy.set("health_checks", options{{"active", checks.with("headers", hostHeader)}})
+		proxy.set("health_checks", options{{"active", checks.withUnlessEmpty("headers", hostHeader)}})
 	}
 	if hostHeader != nil && !preserveHost {
 		proxy.set("headers", options{{"request", options{{"set", hostHeader}}}})
@@ -97,10 +97,10 @@ func (u *upstream) selectionPolicy() options {
 	case algorithm == "least-connections":
 		return options{{"policy", "least_conn"}}
 	case algorithm == "latency":
-		u.conv.report(Omitted, u.line("algorithm"), "%s: the algorithm latency becomes least_conn", u.label)
+		u.converter.report(Omitted, u.line("algorithm"), "%s: the algorithm latency becomes least_conn", u.label)
 		return options{{"policy", "least_conn"}}
 	case algorithm == "sticky-sessions":
-		return options{{"policy", "cookie"}}.with("name", u.text("sticky_sessions_cookie"))
+		return options{{"policy", "cookie"}}.withUnlessEmpty("name", u.text("sticky_sessions_cookie"))
 	case hashOn == "ip":
 		return options{{"policy", "client_ip_hash"}}
 	case hashOn == "header":
@@ -109,7 +109,7 @@ func (u *upstream) selectionPolicy() options {
 	case hashOn == "consumer":
 		return options{{"policy", "header"}, {"field", identityHeader}}
 	case hashOn == "cookie":
-		u.conv.report(
+		u.converter.report(
 			Omitted, u.line("hash_on"),
 			"%s: hash_on cookie; clients stay with an upstream by the cookie lb, which the gateway sets", u.label,
 		)
@@ -118,7 +118,7 @@ func (u *upstream) selectionPolicy() options {
 	case hashOn == "query_arg":
 		return options{{"policy", "query"}, {"key", u.text("hash_on_query_arg")}}
 	case hashOn != "none":
-		u.conv.report(
+		u.converter.report(
 			Omitted, u.line("hash_on"), "%s: hash_on %s becomes uri_hash, which hashes the whole path and the query",
 			u.label, hashOn,
 		)
@@ -158,10 +158,10 @@ func (u *upstream) activeChecks(scheme string) options {
 	switch {
 	case interval <= 0 || max(fails, unhealthy.integer("tcp_failures", 0), unhealthy.integer("timeouts", 0)) <= 0:
 		return nil // Kong would never mark a target as unhealthy
-	case slices.ContainsFunc(u.omitted, isActiveCheckField):
+	case slices.ContainsFunc(u.omittedFields, isActiveCheckField):
 		return nil // one of the settings has no equivalent
 	case cmp.Or(active.text("type"), "http") != scheme || fails <= 0:
-		u.conv.report(
+		u.converter.report(
 			Omitted, active.line("type"), "%s needs http_failures, and the service's protocol as its type; %s", active.label,
 			noActiveChecks,
 		)
@@ -176,7 +176,7 @@ func (u *upstream) activeChecks(scheme string) options {
 			used = interval
 		}
 		if n := unhealthy.number(name, 0); n != 0 && n != used {
-			u.conv.report(
+			u.converter.report(
 				Omitted, unhealthy.line(name),
 				"%s: %s is %v here, because there is one interval and one limit of failures", unhealthy.label, name,
 				used,
@@ -184,13 +184,13 @@ func (u *upstream) activeChecks(scheme string) options {
 		}
 	}
 
-	u.conv.report(Differs, active.start, "%s: a check fails unless http_path responds with 2xx", active.label)
+	u.converter.report(Differs, active.startLine, "%s: a check fails unless http_path responds with 2xx", active.label)
 	return options{
 		{"uri", cmp.Or(active.text("http_path"), "/")},
 		{"interval", formatSeconds(max(interval, 0.1))},
 		{"timeout", formatSeconds(active.number("timeout", 1))},
 		{"fails", fails},
-	}.with("passes", healthy.integer("successes", 0))
+	}.withUnlessEmpty("passes", healthy.integer("successes", 0))
 }
 
 // formatSeconds formats a number of seconds as a duration without trailing zero units, such as 1m.

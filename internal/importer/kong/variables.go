@@ -33,8 +33,8 @@ var (
 	deckEnv = regexp.MustCompile(
 		`^\$\{\{-?\s*env\s+\\?["\x60](\w+)\\?["\x60]\s*((?:\|\s*(?:toBool|toInt|toFloat|indent\s+\d{1,3})\s*)*)-?\}\}$`,
 	)
-	hasContent = regexp.MustCompile(`(?m)^\s*[^\s#]`)
-	marker     = regexp.MustCompile(markerStart + `(\d+)` + markerEnd)
+	nonCommentLine = regexp.MustCompile(`(?m)^\s*[^\s#]`)
+	markerPattern  = regexp.MustCompile(markerStart + `(\d+)` + markerEnd)
 	// lowerCaseVariable is a variable only as a whole value. Within a string, it is more likely a literal.
 	lowerCaseVariable = regexp.MustCompile(`^\$(\$?)([A-Z_][A-Z0-9_]*[a-z]\w*|[a-z]\w*)$`)
 	vaultEnv          = regexp.MustCompile(`^\{vault://env/([\w-]+)\}$`)
@@ -52,9 +52,9 @@ func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, 
 		lines++
 		markedLine := variableReference.ReplaceAllFunc(line, c.markVariable)
 		renderedLine := markedLine
-		if hasContent.Match(markedLine) {
+		if nonCommentLine.Match(markedLine) {
 			render := func(found []byte) []byte { return c.renderDeckTemplate(found, offset+lines) }
-			renderedLine = marker.ReplaceAllFunc(markedLine, render)
+			renderedLine = markerPattern.ReplaceAllFunc(markedLine, render)
 		}
 
 		rendered = append(rendered, renderedLine...)
@@ -121,8 +121,8 @@ func (c *converter) renderDeckTemplate(found []byte, line int) []byte {
 
 	v := c.variables[i]
 	value := c.Getenv(v.name)
-	c.rendered[value] = v.name
-	c.renderedLines[line] = true
+	c.variableByRenderedValue[value] = v.name
+	c.linesWithRenderedValues[line] = true
 
 	for _, command := range v.pipeline[1:] {
 		switch words := strings.Fields(command); words[0] {
@@ -146,7 +146,7 @@ func (c *converter) expandListItem(list, item *yaml.Node) []*yaml.Node {
 	}
 
 	e := c.expand(item)
-	if !e.external || e.unset != "" || !strings.ContainsAny(e.text, `,"'`) {
+	if !e.fromEnvironment || e.unsetVariable != "" || !strings.ContainsAny(e.text, `,"'`) {
 		return []*yaml.Node{item}
 	}
 
@@ -159,19 +159,20 @@ func (c *converter) expandListItem(list, item *yaml.Node) []*yaml.Node {
 		return nil
 	}
 
-	c.renderedLines[item.Line] = true
+	c.linesWithRenderedValues[item.Line] = true
 	renumber(parsed, func(int) int { return item.Line })
 	return parsed.Content
 }
 
-// hasRendered reports whether a scalar may contain the value of a variable that was replaced before parsing.
-func (c *converter) hasRendered(node *yaml.Node) bool {
-	for value := range c.rendered {
+// mayContainRenderedVariable reports whether a scalar may contain the value of a variable that was replaced before
+// parsing.
+func (c *converter) mayContainRenderedVariable(node *yaml.Node) bool {
+	for value := range c.variableByRenderedValue {
 		if strings.Contains(node.Value, strings.TrimSpace(value)) { // also on a later line of the scalar
 			return true
 		}
 	}
-	return c.renderedLines[node.Line]
+	return c.linesWithRenderedValues[node.Line]
 }
 
 // parseYAML returns the root node of a document in YAML or JSON, with line numbers where possible.
@@ -195,17 +196,17 @@ func parseYAML(text []byte) (*yaml.Node, error) {
 
 // expanded is a scalar with the values of its variables.
 type expanded struct {
-	text     string
-	external bool   // whether any of it comes from the environment
-	variable string // the variable that is all of it, if any
-	unset    string // the first variable without a value
+	text            string
+	fromEnvironment bool   // whether any of it comes from the environment
+	variable        string // the variable that is all of it, if any
+	unsetVariable   string // the first variable without a value
 }
 
 // expand returns the value of a scalar, with its variables and its references to Kong's "env" vault replaced. A
 // variable without a value is noted in the result, and is no error.
 func (c *converter) expand(node *yaml.Node) (e expanded) {
 	// The whole value comes from a decK template, which was replaced before parsing.
-	if name := c.rendered[node.Value]; name != "" && c.renderedLines[node.Line] &&
+	if name := c.variableByRenderedValue[node.Value]; name != "" && c.linesWithRenderedValues[node.Line] &&
 		!strings.HasPrefix(node.Value, "{vault://") {
 		return expanded{text: node.Value, variable: name}
 	}
@@ -223,9 +224,9 @@ func (c *converter) expand(node *yaml.Node) (e expanded) {
 
 	if name != "" {
 		if value := c.Getenv(name); value != "" {
-			return expanded{text: value, external: true, variable: name}
+			return expanded{text: value, fromEnvironment: true, variable: name}
 		}
-		return expanded{unset: name}
+		return expanded{unsetVariable: name}
 	}
 
 	if strings.HasPrefix(node.Value, "{vault://") {
@@ -233,7 +234,7 @@ func (c *converter) expand(node *yaml.Node) (e expanded) {
 	}
 
 	// Any other variables are markers by now, each with its index in c.variables.
-	e.text = marker.ReplaceAllStringFunc(node.Value, func(found string) string {
+	e.text = markerPattern.ReplaceAllStringFunc(node.Value, func(found string) string {
 		i, err := strconv.Atoi(strings.Trim(found, markerStart+markerEnd))
 		if err != nil || i >= len(c.variables) {
 			return found
@@ -244,13 +245,13 @@ func (c *converter) expand(node *yaml.Node) (e expanded) {
 			return ""
 		}
 
-		e.external = true
+		e.fromEnvironment = true
 		value := c.Getenv(v.name)
 		switch {
 		case value == "" && v.hasDefault:
 			return v.fallback
 		case value == "":
-			e.unset = cmp.Or(e.unset, v.name)
+			e.unsetVariable = cmp.Or(e.unsetVariable, v.name)
 		case found == node.Value:
 			e.variable = v.name
 		}
@@ -262,11 +263,11 @@ func (c *converter) expand(node *yaml.Node) (e expanded) {
 // expandRequired is like expand, but a variable without a value is an error.
 func (c *converter) expandRequired(node *yaml.Node) expanded {
 	e := c.expand(node)
-	if e.unset != "" {
+	if e.unsetVariable != "" {
 		c.addError(
 			node.Line,
 			"the environment variable %s is not set; export it, or write $$ for a literal dollar sign",
-			e.unset,
+			e.unsetVariable,
 		)
 	}
 	return e

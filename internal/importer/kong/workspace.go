@@ -31,7 +31,7 @@ func (c *converter) convertWorkspace(file *object) {
 	const problem = "_workspace is %[1]s, but the namespace is %[2]s, whose keys would open its routes; " +
 		"import it into the namespace %[1]s, or remove _workspace"
 	line := file.line("_workspace")
-	if c.Project {
+	if c.ForProject {
 		c.addError(line, problem, c.Workspace, c.Namespace)
 		return
 	}

@@ -84,7 +84,7 @@ func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 // referToValue replaces the value of a secret or API key in item, the YAML of obj, with a reference: to its environment
 // variable if it came from one, and otherwise, for a secret, to a file. It returns that file, if there is one.
 func (r *Result) referToValue(obj resource.Object, item *yaml.Node) (files []File) {
-	variable := r.sources[obj.Key()]
+	variable := r.sourceVariables[obj.Key()]
 	for i := 0; i < len(item.Content); i += 2 {
 		key := item.Content[i]
 		value := item.Content[i+1]
@@ -156,9 +156,9 @@ func (l *layout) compactStep(s *yaml.Node) {
 	text := flowText(options)
 	anchorName := policy
 	switch {
-	case options.Value == clearIdentity:
+	case options.Value == clearIdentityDirectives:
 		anchorName = "drop-identity-headers"
-	case options.Value == forwardedHeaders:
+	case options.Value == forwardedHeadersDirectives:
 		anchorName = "forwarded-headers"
 	case len(text) < shortLine*2/3 || !slices.Contains([]string{"cors", "jwt", "auth"}, policy):
 		return

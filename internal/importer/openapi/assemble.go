@@ -29,10 +29,10 @@ type assembly struct {
 	// loose leaves out the keywords that would reject valid values if a subschema accepts too much.
 	loose bool
 
-	lossy     bool            // a schema accepts too much
-	truncated bool            // maxDepth has left something out
-	size      int             // a lower bound, in bytes; copying stops once it exceeds maxOptions
-	pending   [][]*definition // by level, the definitions that the copied schemas refer to
+	acceptsTooMuch bool            // a schema accepts too much
+	truncated      bool            // maxDepth has left something out
+	size           int             // a lower bound, in bytes; copying stops once it exceeds maxOptions
+	pending        [][]*definition // by level, the definitions that the copied schemas refer to
 }
 
 // standalone returns a copy of a schema that has all the definitions it needs in $defs.
@@ -101,7 +101,7 @@ func (a *assembly) copySchema(schema any, level int) any {
 		// lossyKeyword is the converter's own mark on a schema that accepts more than the description does.
 		switch {
 		case keyword == lossyKeyword:
-			a.lossy = true
+			a.acceptsTooMuch = true
 		case a.loose && needsExactSubschemas: // left out
 		case keyword == "discriminator" && level == a.maxDepth: // left out: it may depend on its property's schema
 		case keyword == "discriminator":

@@ -83,10 +83,10 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 	}
 
 	if !required && len(c.content) > 0 {
-		c.others["optional_body"] = true
+		c.otherOptions["optional_body"] = true
 	}
 	if schema := c.content[multipartForm]; schema != nil && schema != true {
-		c.others["max_body"] = maxUpload
+		c.otherOptions["max_body"] = maxUpload
 		r.warn(
 			lint.OpenAPIUnchecked,
 			place,
@@ -157,7 +157,7 @@ func (r *reader) addEncoding(c *checks, s source, media string, schema any, enco
 					style = object{"style": "json"}
 				}
 			case media == urlEncoded || encoding.Style != "" || encoding.Explode != nil:
-				_, style = r.styleOf(
+				_, style = r.schemaAndStyleOf(
 					source{place: s.place + ".encoding." + name}, "body", encoding.Style, encoding.Explode, property,
 				)
 			}
@@ -179,7 +179,7 @@ func (r *reader) addSwaggerForm(c *checks, content openapi3.Content, form *opena
 	for _, name := range slices.Sorted(maps.Keys(form.Properties)) {
 		s, _ := r.sourceOf(form.Properties[name].Value.Extensions)
 		// Swagger has neither style nor explode. Its collectionFormat, which s has, decides instead.
-		schema, style := r.styleOf(s, "body", "", nil, r.convertSchema(s.schema, nil))
+		schema, style := r.schemaAndStyleOf(s, "body", "", nil, r.convertSchema(s.schema, nil))
 		if isBinary(schema) {
 			style = nil
 		}

@@ -36,7 +36,7 @@ func eachValue(value any, path string, visit func(path string, old any, set func
 // No wrong value causes a panic, and one in a schema leaves the operation with its route and its other checks.
 func TestDamagedDescriptions(t *testing.T) {
 	options := withFiles(t, nil)
-	options.Security = true
+	options.ImportSecurity = true
 	wrong, _ := decode([]byte(`[null, true, -1.5, "(", [], [null], {}, {"$ref": "#"}]`))
 	for _, yaml := range []string{damagedV3, damagedV2} {
 		root, _ := decode(jsonOf(t, strings.ReplaceAll(yaml, "#/S/", "#/components/schemas/")))

@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// closedByScheme is the first step of a route whose security requirements have no policy.
-	closedByScheme = `error "the security scheme was not imported" 501`
-	// closedByDefault is the first step of a route that denyByDefault would reject. If the route were left out instead,
-	// a wider one could get its requests.
-	closedByDefault = `error "the route has no guard and is not public" 501`
+	// closedBySchemeDirective is the first step of a route whose security requirements have no policy.
+	closedBySchemeDirective = `error "the security scheme was not imported" 501`
+	// closedByDefaultDirective is the first step of a route that denyByDefault would reject. If the route were left out
+	// instead, a wider one could get its requests.
+	closedByDefaultDirective = `error "the route has no guard and is not public" 501`
 	// publicTag marks a route that an import has made public.
 	publicTag = "import-public"
 )
@@ -39,14 +39,14 @@ func HasGuard(holder resource.PolicyHolder) bool {
 //
 // serviceHasGuard reports whether a service or its namespace has a guard. It is nil if that is unknown, as when the
 // import only writes files. No route is closed then.
-func (f *Found) AdaptToDenyByDefault(serviceHasGuard func(service string) bool) {
+func (f *Result) AdaptToDenyByDefault(serviceHasGuard func(service string) bool) {
 	guardsAreKnown := serviceHasGuard != nil
 	for _, route := range f.Routes {
 		// The import has already closed some routes, whose authentication it could not convert. The step that does so
 		// admits nobody, so it is marked as their guard.
 		steps := stepsOf(route.Use)
 		for _, s := range steps {
-			if isDirective(closedByScheme)(s) || isDirective(closedByKong)(s) {
+			if isDirective(closedBySchemeDirective)(s) || isDirective(closedByKongDirective)(s) {
 				s["guard"] = encode(true)
 				route.Use = encode(steps)
 			}
@@ -66,11 +66,11 @@ func (f *Found) AdaptToDenyByDefault(serviceHasGuard func(service string) bool) 
 
 // closeUnguardedRoute puts a step that responds with 501 in front of steps, those of the route. It warns about that,
 // and marks the import as incomplete.
-func (f *Found) closeUnguardedRoute(route *resource.Route, steps []step) {
+func (f *Result) closeUnguardedRoute(route *resource.Route, steps []step) {
 	route.Use = encode(slices.Insert(steps, 0, step{
-		"caddy": encode(closedByDefault), "guard": encode(true),
+		"caddy": encode(closedByDefaultDirective), "guard": encode(true),
 	}))
-	f.Incomplete = true
+	f.IsIncomplete = true
 	f.Warnings = append(f.Warnings, Warning{
 		Rule: lint.DeniedByDefault, Place: "paths." + route.Paths[0], Resource: route.Key(),
 		Problem: "responds 501, because the namespace has denyByDefault; " +

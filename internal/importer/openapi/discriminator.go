@@ -20,7 +20,7 @@ func (r *reader) convertDiscriminator(schema node, definedAt *target, converted 
 
 	mapping := object{}
 	for _, entry := range r.mappingOf(schema) {
-		def := r.define(entry.node, entry.ref, wholeSchema)
+		def := r.ensureDefinition(entry.node, entry.ref, wholeSchema)
 		if def == nil { // the reference is broken
 			converted[lossyKeyword] = true // the result accepts more than the description does
 			return
@@ -38,10 +38,10 @@ func (r *reader) convertDiscriminator(schema node, definedAt *target, converted 
 				continue
 			}
 			seen[name] = true
-			subtype, subtypeTarget, _ := r.lookup("", r.refToNamed(name))
+			subtype, subtypeTarget, _ := r.resolveRef("", r.refToNamed(name))
 			queue = append(queue, r.schemas.subtypes[subtypeTarget]...)
 			if value := discriminatorValue(subtype, name); mapping[value] == nil {
-				mapping[value] = r.define(subtype, r.refToNamed(name), wholeSchema)
+				mapping[value] = r.ensureDefinition(subtype, r.refToNamed(name), wholeSchema)
 			}
 		}
 	}
@@ -79,7 +79,7 @@ func (r *reader) mappingOf(schema node) (entries []mappingEntry) {
 	for _, value := range slices.Sorted(maps.Keys(mapping.object())) {
 		entry := mapping.member(value)
 		ref := entry.text()
-		if _, _, err := r.lookup("", r.refToNamed(ref)); err == nil || !strings.ContainsAny(ref, "#/.") {
+		if _, _, err := r.resolveRef("", r.refToNamed(ref)); err == nil || !strings.ContainsAny(ref, "#/.") {
 			ref = r.refToNamed(ref)
 			entry.file = ""
 		}
@@ -96,14 +96,14 @@ func (r *reader) inheritDiscriminator(schema node, converted object) {
 	mapping := object{}
 	for _, alternative := range schema.member("oneOf").items() {
 		ref := alternative.member("$ref").text()
-		subtype, subtypeTarget, err := r.lookup(alternative.file, ref)
+		subtype, subtypeTarget, err := r.resolveRef(alternative.file, ref)
 		parent := r.nearestWithDiscriminator(subtype)
 		isSubtype := ref != "" && err == nil && parent.value != nil
 		if !isSubtype || (property != "" && property != discriminatorProperty(parent)) {
 			return
 		}
 
-		d := r.define(alternative, ref, wholeSchema)
+		d := r.ensureDefinition(alternative, ref, wholeSchema)
 		property = discriminatorProperty(parent)
 		subtypeName := d.name[strings.LastIndexByte(d.name, '/')+1:]
 		if value := discriminatorValue(subtype, subtypeName); mapping[value] == nil {
@@ -111,7 +111,7 @@ func (r *reader) inheritDiscriminator(schema node, converted object) {
 		}
 		// The parent's mapping may select this subtype by other values too.
 		for _, entry := range r.mappingOf(parent) {
-			if _, entryTarget, _ := r.lookup(entry.node.file, entry.ref); entryTarget == subtypeTarget {
+			if _, entryTarget, _ := r.resolveRef(entry.node.file, entry.ref); entryTarget == subtypeTarget {
 				mapping[entry.value] = d
 			}
 		}
@@ -133,7 +133,7 @@ func (r *reader) nearestWithDiscriminator(schema node) node {
 		}
 		queue = append(queue, n.member("allOf").items()...)
 		if ref := n.member("$ref").text(); ref != "" {
-			if parent, at, err := r.lookup(n.file, ref); err == nil && !seen[at] {
+			if parent, at, err := r.resolveRef(n.file, ref); err == nil && !seen[at] {
 				queue = append(queue, parent)
 				seen[at] = true
 			}

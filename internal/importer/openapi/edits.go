@@ -33,8 +33,8 @@ func recordedDigest(tags []string) string {
 	return ""
 }
 
-// withDigest returns tags with the digest of written in place of the previous one. It does not modify tags.
-func withDigest[T any](tags []string, written []T) []string {
+// withDigestTag returns tags with the digest of written in place of the previous one. It does not modify tags.
+func withDigestTag[T any](tags []string, written []T) []string {
 	old := recordedDigest(tags)
 	next := digestOf(written)
 	if old == next {
@@ -45,7 +45,7 @@ func withDigest[T any](tags []string, written []T) []string {
 
 // MergeService returns the service to store in place of an existing one, which may be nil. It keeps the existing URLs,
 // unless prune is set and the user has not edited them.
-func (f *Found) MergeService(old, imported *resource.Service, prune bool) *resource.Service {
+func (f *Result) MergeService(old, imported *resource.Service, prune bool) *resource.Service {
 	merged := *cmp.Or(old, imported)
 	urlsChanged := imported.URLs != nil && !slices.Equal(merged.URLs, imported.URLs)
 	// If the recorded digest still fits the URLs, the user has not edited them.
@@ -61,14 +61,14 @@ func (f *Found) MergeService(old, imported *resource.Service, prune bool) *resou
 	}
 
 	if slices.Equal(merged.URLs, imported.URLs) {
-		merged.Tags = withDigest(merged.Tags, merged.URLs)
+		merged.Tags = withDigestTag(merged.Tags, merged.URLs)
 	}
 	return &merged
 }
 
 // HasUserEdits reports whether a service has steps or URLs from the user, which its routes would lose with another
 // service.
-func (f *Found) HasUserEdits(service *resource.Service) bool {
+func (f *Result) HasUserEdits(service *resource.Service) bool {
 	return len(service.Steps()) > 0 ||
 		(recordedDigest(service.Tags) != digestOf(service.URLs) && !slices.Equal(service.URLs, f.Service.URLs))
 }
@@ -78,11 +78,11 @@ var authenticators = []string{"key-auth", "jwt", "auth", "oidc"}
 // CheckSecurity returns an error if an earlier import has enforced the API's security requirements, and this one, run
 // without --security, would leave a route unguarded. owns reports whether the earlier import has created a route. Call
 // it after Merge.
-func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key) bool) error {
+func (f *Result) CheckSecurity(existing []*resource.Route, owns func(resource.Key) bool) error {
 	stored := map[string]bool{}
 	wasSecured := false
 	// The step that blocks a route with an unconverted Kong extension is written even without --security.
-	kongOnlyDigest := digestOf([]step{{"caddy": encode(closedByKong)}})
+	kongOnlyDigest := digestOf([]step{{"caddy": encode(closedByKongDirective)}})
 	for _, route := range existing {
 		stored[route.Name] = true
 		if digest := recordedDigest(route.Tags); owns(route.Key()) && digest != "" && digest != kongOnlyDigest {
@@ -91,7 +91,7 @@ func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key
 		}
 	}
 
-	flagForgotten := wasSecured && !f.securityFlag
+	flagForgotten := wasSecured && !f.enforcesSecurity
 	if !flagForgotten {
 		return nil
 	}
@@ -113,8 +113,8 @@ func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key
 // isImportedGuardKind reports whether a step is of a kind that an import writes for access: authentication, or a
 // response with 501.
 func isImportedGuardKind(s step) bool {
-	return indexOfPolicy([]step{s}, authenticators...) == 0 || isDirective(closedByScheme)(s) ||
-		isDirective(closedByKong)(s)
+	return indexOfPolicy([]step{s}, authenticators...) == 0 || isDirective(closedBySchemeDirective)(s) ||
+		isDirective(closedByKongDirective)(s)
 }
 
 // guardsOf returns the steps of the kinds that an import writes for access.
@@ -131,7 +131,7 @@ func guardsOf(use json.RawMessage) (guards []step) {
 // updateGuards merges the imported guards into a stored route. It adds them if the route has none, and replaces those
 // of an earlier import unless the user has edited them. It removes a route's last guards only with prune. place is the
 // location in the OpenAPI description, for warnings.
-func (f *Found) updateGuards(place string, route *resource.Route, imported []step, prune bool) {
+func (f *Result) updateGuards(place string, route *resource.Route, imported []step, prune bool) {
 	steps := stepsOf(route.Use)
 	recorded := recordedDigest(route.Tags) // of the guards that the last import wrote
 	descriptionChanged := recorded != digestOf(imported)
@@ -152,7 +152,7 @@ func (f *Found) updateGuards(place string, route *resource.Route, imported []ste
 	outdatedImport := descriptionChanged && routeUnedited && recorded != ""
 	switch {
 	// Without --security, imported has no authentication, so it must not replace any.
-	case outdatedImport && (f.securityFlag || indexOfPolicy(steps, authenticators...) < 0):
+	case outdatedImport && (f.enforcesSecurity || indexOfPolicy(steps, authenticators...) < 0):
 		if imported == nil && !prune {
 			f.Warnings = append(f.Warnings, Warning{
 				Rule: lint.ImportKeepsEdit, Place: place, Resource: route.Key(),
@@ -166,10 +166,10 @@ func (f *Found) updateGuards(place string, route *resource.Route, imported []ste
 		return
 	case !guarded:
 		steps = slices.Insert(steps, position, imported...)
-	case descriptionChanged && slices.ContainsFunc(imported, isDirective(closedByKong)) &&
-		!slices.ContainsFunc(steps, isDirective(closedByKong)):
+	case descriptionChanged && slices.ContainsFunc(imported, isDirective(closedByKongDirective)) &&
+		!slices.ContainsFunc(steps, isDirective(closedByKongDirective)):
 		// The description has gained a Kong guard that cannot be converted, so make the route respond with 501.
-		steps = slices.Insert(steps, 0, step{"caddy": encode(closedByKong)})
+		steps = slices.Insert(steps, 0, step{"caddy": encode(closedByKongDirective)})
 	case slices.ContainsFunc(imported, func(want step) bool {
 		return !slices.ContainsFunc(steps, func(s step) bool { return stepIncludes(s, want) })
 	}):
@@ -178,12 +178,12 @@ func (f *Found) updateGuards(place string, route *resource.Route, imported []ste
 		f.Warnings = append(f.Warnings, Warning{
 			Rule: lint.ImportKeepsEdit, Place: place, Problem: problem, Resource: route.Key(),
 		})
-		f.Incomplete = f.Incomplete || (descriptionChanged && recorded != "")
+		f.IsIncomplete = f.IsIncomplete || (descriptionChanged && recorded != "")
 		return
 	}
 
 	route.Use = encode(steps)
-	route.Tags = withDigest(route.Tags, imported)
+	route.Tags = withDigestTag(route.Tags, imported)
 	if len(steps) == 0 {
 		route.Use = nil
 	}

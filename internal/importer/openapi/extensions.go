@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// closedByKong is the first step of a route whose description has a guard for Kong.
-const closedByKong = `error "an x-kong extension was not imported" 501`
+// closedByKongDirective is the first step of a route whose description has a guard for Kong.
+const closedByKongDirective = `error "an x-kong extension was not imported" 501`
 
 var (
 	// kongLabels are the extensions of openapi2kong that do not affect requests.
@@ -61,7 +61,7 @@ func (r *reader) reportKongExtensions(objects ...node) (mayGuard bool) {
 
 // access is what a description says about the clients of an operation.
 type access struct {
-	open            bool // it admits everyone on purpose
+	admitsEveryone  bool // it admits everyone on purpose
 	hasKongGuard    bool
 	hasRequirements bool
 }
@@ -75,7 +75,7 @@ func (r *reader) readAccess(op node, enclosing ...node) (a access) {
 	root := node{value: r.files[""].root} // "" is the main file
 	schemes := root.member("components").member("securitySchemes")
 	requirements := op.member("security")
-	if r.swagger {
+	if r.isSwagger {
 		schemes = root.member("securityDefinitions")
 	}
 	if requirements.value == nil {
@@ -84,13 +84,13 @@ func (r *reader) readAccess(op node, enclosing ...node) (a access) {
 
 	list, isList := requirements.value.([]any)
 	declaredOpen := isList && len(list) == 0 // security: []
-	a.open = declaredOpen || (requirements.value == nil && r.options.Security)
+	a.admitsEveryone = declaredOpen || (requirements.value == nil && r.options.ImportSecurity)
 	a.hasRequirements = len(list) > 0
 
 	objects := append([]node{root, op}, enclosing...)
 	for _, requirement := range requirements.items() {
 		// An empty requirement, {}, makes authentication optional.
-		a.open = a.open || (requirement.object() != nil && len(requirement.object()) == 0)
+		a.admitsEveryone = a.admitsEveryone || (requirement.object() != nil && len(requirement.object()) == 0)
 		for _, name := range slices.Sorted(maps.Keys(requirement.object())) {
 			scheme := schemes.member(name)
 			// Follow the chain of references, since each link may have extensions. A broken reference just ends the
@@ -102,7 +102,7 @@ func (r *reader) readAccess(op node, enclosing ...node) (a access) {
 					break
 				}
 				var err error
-				if scheme, _, err = r.lookup(scheme.file, ref); err != nil {
+				if scheme, _, err = r.resolveRef(scheme.file, ref); err != nil {
 					break
 				}
 			}
@@ -110,6 +110,6 @@ func (r *reader) readAccess(op node, enclosing ...node) (a access) {
 	}
 
 	a.hasKongGuard = r.reportKongExtensions(objects...)
-	a.open = a.open && !a.hasKongGuard
+	a.admitsEveryone = a.admitsEveryone && !a.hasKongGuard
 	return a
 }

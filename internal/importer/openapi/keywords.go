@@ -10,8 +10,8 @@ import (
 )
 
 var (
-	types   = []string{"string", "number", "integer", "boolean", "array", "object", "null"}
-	numeric = []string{"minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum", "multipleOf"}
+	schemaTypes     = []string{"string", "number", "integer", "boolean", "array", "object", "null"}
+	numericKeywords = []string{"minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum", "multipleOf"}
 
 	// checkedFormats are those that validate asserts.
 	checkedFormats = []string{
@@ -52,7 +52,7 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 		}
 		listed, ok := distinctStrings(value)
 		isUnknown := func(typ any) bool {
-			return !slices.Contains(types, typ.(string)) //nolint:forcetypeassert // distinctStrings returns strings
+			return !slices.Contains(schemaTypes, typ.(string)) //nolint:forcetypeassert // distinctStrings returns strings
 		}
 		isValid := ok && len(listed) > 0 && !slices.ContainsFunc(listed, isUnknown)
 		problem = problemUnless(isValid, "it is not a type of JSON Schema")
@@ -141,7 +141,7 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 		problem = "it must hold schemas"
 	}
 
-	if (from["type"] == "string" || from["type"] == "array") && slices.Contains(numeric, keyword) {
+	if (from["type"] == "string" || from["type"] == "array") && slices.Contains(numericKeywords, keyword) {
 		return "it applies only to numbers"
 	}
 	if isBinary && slices.Contains([]string{"minLength", "maxLength", "pattern"}, keyword) {
@@ -189,7 +189,7 @@ func distinctStrings(value any) (unique []any, ok bool) {
 // fitsType reports whether a value of an enum has the schema's type. If not, no request could use it.
 func fitsType(value, typ any) bool {
 	name, _ := typ.(string)
-	if !slices.Contains(types, name) {
+	if !slices.Contains(schemaTypes, name) {
 		return true
 	}
 

@@ -18,7 +18,7 @@ type step = map[string]json.RawMessage
 // route for the same requests, if there is one. The copy's first validate step follows the description, and so does its
 // authentication unless the user has edited it. The resources for which followsDescription is true can also lose their
 // authentication, or get another service. Merge reports whether any route exists already.
-func (f *Found) Merge(existing []*resource.Route, followsDescription func(resource.Key) bool) (anyExists bool) {
+func (f *Result) Merge(existing []*resource.Route, followsDescription func(resource.Key) bool) (anyExists bool) {
 	// A claim stands for the requests that one pattern of a route matches. Routes for the same requests have equal
 	// tokens.
 	byClaim := map[string]*resource.Route{}
@@ -65,7 +65,7 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 				old.Name = route.Name
 				old.When = route.When
 				if nameInUse[route.Name] {
-					old.Name = takenNames.unique(route.Name)
+					old.Name = takenNames.reserveUnique(route.Name)
 				}
 				// A condition that the user has written is kept.
 				if base.When != "" && !variantCondition.MatchString(base.When) {
@@ -78,10 +78,10 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 		case old == nil:
 			// A new route. A tag records its imported guards, so that a later import can tell whether the user has
 			// edited them.
-			route.Tags = withDigest(route.Tags, guardsOf(route.Use))
+			route.Tags = withDigestTag(route.Tags, guardsOf(route.Use))
 			if nameInUse[route.Name] {
 				namesake := byName[route.Name]
-				route.Name = takenNames.unique(route.Name)
+				route.Name = takenNames.reserveUnique(route.Name)
 				if namesake.Service == route.Service {
 					f.Warnings = append(f.Warnings, Warning{
 						Rule: lint.ImportChangesAccess, Place: place, Resource: route.Key(),
@@ -100,8 +100,8 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 				Problem: "is skipped, because the route " + old.Name + " also covers other paths or methods",
 			})
 			f.Routes[i] = nil // removed below
-			f.Incomplete = f.Incomplete || guardsOf(route.Use) != nil
-			f.Kept = append(f.Kept, old.Key())
+			f.IsIncomplete = f.IsIncomplete || guardsOf(route.Use) != nil
+			f.UnchangedRoutes = append(f.UnchangedRoutes, old.Key())
 		default:
 			merged := *old
 			if follows &&
@@ -117,9 +117,9 @@ func (f *Found) Merge(existing []*resource.Route, followsDescription func(resour
 	return anyExists
 }
 
-// SkipForeign leaves out the operations whose requests another import sends to another service. Merge would give their
-// checks and authentication to the routes of that API.
-func (f *Found) SkipForeign(existing []*resource.Route, foreign func(resource.Key) bool) {
+// SkipForeignOperations leaves out the operations whose requests another import sends to another service. Merge would
+// give their checks and authentication to the routes of that API.
+func (f *Result) SkipForeignOperations(existing []*resource.Route, foreign func(resource.Key) bool) {
 	byClaim := map[string]*resource.Route{}
 	for _, route := range existing {
 		byClaim[route.Claims()[0].Token] = route
@@ -135,25 +135,26 @@ func (f *Found) SkipForeign(existing []*resource.Route, foreign func(resource.Ke
 			Problem: "is skipped, because another import has a route for it; " +
 				"use another namespace or, if this is the same API, pass --service " + old.Service,
 		})
-		f.Incomplete = true
+		f.IsIncomplete = true
 		return true
 	})
 }
 
-// variantCondition matches the conditions that separateVariants writes, for operations that differ only by a query.
+// variantCondition matches the conditions that separateQueryVariants writes, for operations that differ only by a
+// query.
 var variantCondition = regexp.MustCompile(`^(query\(\{'[^']+': '[^']+'\}\)| && |!\(|\))+$`)
 
 // updatedRoute returns route, a copy of an existing one, with the changes that the imported route brings. place is the
 // operation's position in the description, for warnings. Only with mayLoseGuards are guards removed.
-func (f *Found) updatedRoute(place string, route resource.Route, imported *resource.Route, mayLoseGuards bool) *resource.Route {
+func (f *Result) updatedRoute(place string, route resource.Route, imported *resource.Route, mayLoseGuards bool) *resource.Route {
 	// A step by which an earlier import has closed the route for denyByDefault is removed. It is added again if needed.
 	route.Use = replaceValidateStep(
-		encode(slices.DeleteFunc(stepsOf(route.Use), isDirective(closedByDefault))),
+		encode(slices.DeleteFunc(stepsOf(route.Use), isDirective(closedByDefaultDirective))),
 		withParameterNames(imported, route.Paths[0]),
 	)
 
 	// A condition that the user has written is kept.
-	if route.When == "" || (variantCondition.MatchString(route.When) && f.hasQuery[imported]) {
+	if route.When == "" || (variantCondition.MatchString(route.When) && f.hasQueryInTemplate[imported]) {
 		route.When = imported.When
 	}
 	// f.Service is the description's main server. An operation with another service has a server of its own.

@@ -71,7 +71,7 @@ func TestMergeSteps(t *testing.T) {
 		route := func(use string) []*resource.Route {
 			return []*resource.Route{{Name: "a", Paths: []string{"/a"}, Methods: []string{"GET"}, Use: jsonOf(t, use)}}
 		}
-		found := &Found{
+		found := &Result{
 			Routes: route(
 				tt.imported,
 			),
@@ -95,7 +95,7 @@ func TestMergeKeepsHosts(t *testing.T) {
 
 // A renamed path parameter stays checked under the name that the route has, and a new path gets a warning.
 func TestMergeChangedPaths(t *testing.T) {
-	describe := func(path, name string) *Found {
+	describe := func(path, name string) *Result {
 		return read(
 			t,
 			"3.1.0",

@@ -32,7 +32,7 @@ type source struct {
 }
 
 // parameterFields, encodingFields and schemeFields have the fields that the library reads, each with a value of its
-// type. knownOperationFields and knownParameterFields list the fields that cause no warning as unknown.
+// type. otherOperationFields and otherParameterFields list the fields that cause no warning as unknown.
 var (
 	parameterFields = map[string]any{
 		"name":            "",
@@ -105,15 +105,15 @@ func (r *reader) sourceOf(extensions map[string]any) (s source, ok bool) {
 func (r *reader) readSecurityAndServer(root node) (*openapi3.T, error) {
 	schemes := object{}
 	schemesNode := root.member("components").member("securitySchemes")
-	if r.swagger {
+	if r.isSwagger {
 		schemesNode = root.member("securityDefinitions")
 	}
 
 	var security any
-	if r.options.Security {
+	if r.options.ImportSecurity {
 		security = root.member("security").value
 		for _, name := range slices.Sorted(maps.Keys(schemesNode.object())) {
-			scheme := r.pickFields(r.follow(schemesNode.member(name), remoteIsWarning), schemeFields)
+			scheme := r.pickFields(r.followReferences(schemesNode.member(name), remoteIsWarning), schemeFields)
 			scheme["flow"] = "implicit" // the flow does not matter, but the library needs one
 			schemes[name] = scheme
 		}
@@ -123,7 +123,7 @@ func (r *reader) readSecurityAndServer(root node) (*openapi3.T, error) {
 		)
 	}
 
-	if !r.swagger {
+	if !r.isSwagger {
 		doc := new(openapi3.T)
 		return doc, json.Unmarshal(encode(object{
 			"security": security, "components": object{"securitySchemes": schemes},
@@ -164,7 +164,7 @@ func stringsIn(list node) (values []string) {
 func (r *reader) operationModel(op, pathParameters node) (*openapi3.Operation, error) {
 	r.warnOfUnknownFields(op, otherOperationFields)
 	outline := object{"operationId": op.member("operationId").text()}
-	if r.options.Security {
+	if r.options.ImportSecurity {
 		outline["security"] = op.member("security").value
 	}
 
@@ -176,7 +176,7 @@ func (r *reader) operationModel(op, pathParameters node) (*openapi3.Operation, e
 			r.warn(lint.OpenAPIIgnored, list.place, "is ignored: it must be a list")
 		}
 		for _, n := range list.items() {
-			parameter := r.parameterOutline(r.follow(n, remoteIsWarning))
+			parameter := r.parameterOutline(r.followReferences(n, remoteIsWarning))
 			if parameter == nil {
 				continue
 			}
@@ -193,11 +193,11 @@ func (r *reader) operationModel(op, pathParameters node) (*openapi3.Operation, e
 	}
 
 	outline["parameters"] = parameters
-	if r.swagger {
+	if r.isSwagger {
 		return r.swaggerOperation(op, outline)
 	}
 	if body := op.member("requestBody"); body.value != nil {
-		body = r.follow(body, remoteIsWarning)
+		body = r.followReferences(body, remoteIsWarning)
 		if body.value != nil {
 			outline["requestBody"] = r.requestBodyOutline(body)
 		}
@@ -224,13 +224,13 @@ func (r *reader) swaggerOperation(op node, outline object) (*openapi3.Operation,
 	}
 
 	v2.Consumes = stringsIn(op.member("consumes"))
-	model, err := openapi2conv.ToV3Operation(new(openapi3.Components), nil, &v2, r.consumes)
+	model, err := openapi2conv.ToV3Operation(new(openapi3.Components), nil, &v2, r.defaultMediaTypes)
 	if err != nil {
 		r.warn(lint.OpenAPIUnchecked, op.place, "has a body that is not checked: "+err.Error())
 		v2.Parameters = slices.DeleteFunc(v2.Parameters, func(p *openapi2.Parameter) bool {
 			return p.In == "body" || p.In == "formData"
 		})
-		return openapi2conv.ToV3Operation(new(openapi3.Components), nil, &v2, r.consumes)
+		return openapi2conv.ToV3Operation(new(openapi3.Components), nil, &v2, r.defaultMediaTypes)
 	}
 	return model, nil
 }
@@ -244,7 +244,7 @@ func (r *reader) parameterOutline(n node) object {
 	outline := r.pickFields(n, parameterFields)
 
 	locations := []string{"query", "header", "path", "cookie"}
-	if r.swagger {
+	if r.isSwagger {
 		locations = []string{"query", "header", "path", "body", "formData"}
 	}
 	switch in := n.member("in").text(); {
@@ -252,7 +252,7 @@ func (r *reader) parameterOutline(n node) object {
 		r.warn(
 			lint.OpenAPIUnchecked,
 			n.place,
-			"is not checked: its field in is invalid"+resource.Hint(in, "the locations are", locations),
+			"is not checked: its field in is invalid"+resource.SuggestionSuffix(in, "the locations are", locations),
 		)
 		return nil
 	case n.member("name").text() == "" && in != "body":
@@ -262,14 +262,14 @@ func (r *reader) parameterOutline(n node) object {
 
 	src := source{place: n.place, schema: n.member("schema")}
 	switch {
-	case r.swagger && outline["in"] == "body":
+	case r.isSwagger && outline["in"] == "body":
 		outline["schema"] = r.addSource(src)
-	case r.swagger && src.schema.value == nil: // the parameter is its own schema
+	case r.isSwagger && src.schema.value == nil: // the parameter is its own schema
 		keywords := maps.Clone(n.object())
 		maps.DeleteFunc(keywords, func(name string, _ any) bool { return slices.Contains(otherParameterFields, name) })
 		src.schema = node{value: keywords, file: n.file, place: n.place}
 		src.collectionFormat = cmp.Or(n.member("collectionFormat").text(), "csv")
-	case !r.swagger:
+	case !r.isSwagger:
 		r.warnOfUnknownFields(n, otherParameterFields)
 		if content := n.member("content"); src.schema.value == nil && content.value != nil {
 			outline["content"] = r.contentOutline(content)

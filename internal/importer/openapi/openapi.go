@@ -37,31 +37,31 @@ type Options struct {
 	Load func(path string) (json.RawMessage, error)
 	// Service is an existing service for all routes. Default: one for each server.
 	Service string
-	// Security turns security requirements into authentication steps.
-	Security bool
+	// ImportSecurity turns security requirements into authentication steps.
+	ImportSecurity bool
 	// Issuer and Audience are the options of jwt steps. Without Issuer, only openIdConnect schemes have one.
 	Issuer, Audience string
 }
 
-// Found is the result of an import.
-type Found struct {
+// Result is the result of an import.
+type Result struct {
 	// Service leads to the first server. It has no URLs if the description names no host.
 	Service *resource.Service
 	// Others lead to the other hosts that paths and operations have.
 	Others []*resource.Service
 	// Routes have one method each, and are in the order of their paths.
 	Routes []*resource.Route
-	// Kept are the existing routes that Merge has left as they are, although they serve operations.
-	Kept []resource.Key
+	// UnchangedRoutes are the existing routes that Merge has left as they are, although they serve operations.
+	UnchangedRoutes []resource.Key
 	// Warnings say what is not checked or not imported.
 	Warnings []Warning
-	// Incomplete is true if an operation has no route or one that responds 501, or if an extension is not converted.
-	Incomplete bool
+	// IsIncomplete is true if an operation has no route or one that responds 501, or if an extension is not converted.
+	IsIncomplete bool
 
-	securityFlag    bool                     // Options.Security
-	openToEveryone  map[*resource.Route]bool // those that admit everyone on purpose
-	hasRequirements map[*resource.Route]bool // those with security requirements
-	hasQuery        map[*resource.Route]bool // those with a query in their path template
+	enforcesSecurity   bool                     // Options.ImportSecurity
+	openToEveryone     map[*resource.Route]bool // those that admit everyone on purpose
+	hasRequirements    map[*resource.Route]bool // those with security requirements
+	hasQueryInTemplate map[*resource.Route]bool // those with a query in their path template
 }
 
 // Warning is about one place of a description.
@@ -85,29 +85,29 @@ var otherPathFields = []string{"$ref", "summary", "description", "servers", "par
 
 // reader holds the state of one call of [Read].
 type reader struct {
-	options     Options
-	swagger     bool     // version 2.0
-	isVersion31 bool     // or later, where keywords beside $ref count
-	consumes    []string // the default media types of Swagger 2.0
-	doc         *openapi3.T
-	files       map[string]file
-	sources     []source
-	schemas     schemas
+	options           Options
+	isSwagger         bool     // version 2.0
+	isVersion31       bool     // or later, where keywords beside $ref count
+	defaultMediaTypes []string // the default media types of Swagger 2.0
+	doc               *openapi3.T
+	files             map[string]file
+	sources           []source
+	schemas           schemas
 
-	origin, base string            // of the description's own server
-	services     map[string]string // names by origin
-	serviceNames nameSet
+	origin, base         string            // of the description's own server
+	serviceNamesByOrigin map[string]string // names by origin
+	serviceNames         nameSet
 
-	found      *Found
-	drafts     []routeDraft
-	routeNames nameSet
-	claimed    map[string]*resource.Route // by the token of a claim: the requests that a pattern matches
-	reported   map[Warning]bool
-	errs       []error
+	result        *Result
+	drafts        []routeDraft
+	routeNames    nameSet
+	routesByClaim map[string]*resource.Route // by the token of a claim: the requests that a pattern matches
+	reported      map[Warning]bool
+	errs          []error
 }
 
 // Read converts a description, given as JSON, to services and routes. It reports all errors that it finds together.
-func Read(data json.RawMessage, options Options) (*Found, error) {
+func Read(data json.RawMessage, options Options) (*Result, error) {
 	value, _ := decode(data) // invalid JSON gives nil, which is rejected below
 	root := node{value: value}
 	if root.object() == nil {
@@ -116,24 +116,24 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 
 	r := &reader{
 		options: options, files: map[string]file{"": {root: value}}, // "" is the main file
-		found: &Found{
-			securityFlag:    options.Security,
-			openToEveryone:  map[*resource.Route]bool{},
-			hasRequirements: map[*resource.Route]bool{},
-			hasQuery:        map[*resource.Route]bool{},
+		result: &Result{
+			enforcesSecurity:   options.ImportSecurity,
+			openToEveryone:     map[*resource.Route]bool{},
+			hasRequirements:    map[*resource.Route]bool{},
+			hasQueryInTemplate: map[*resource.Route]bool{},
 		},
-		services: map[string]string{}, serviceNames: nameSet{},
-		routeNames: nameSet{}, claimed: map[string]*resource.Route{}, reported: map[Warning]bool{},
+		serviceNamesByOrigin: map[string]string{}, serviceNames: nameSet{},
+		routeNames: nameSet{}, routesByClaim: map[string]*resource.Route{}, reported: map[Warning]bool{},
 	}
 
 	switch version := fmt.Sprint(root.member("openapi").value); {
 	case strings.HasPrefix(version, "3."):
 		r.isVersion31 = !strings.HasPrefix(version, "3.0")
 	case slices.Contains([]string{"2.0", "2"}, fmt.Sprint(root.member("swagger").value)):
-		r.swagger = true
-		r.consumes = stringsIn(root.member("consumes"))
-		if r.consumes == nil {
-			r.consumes = []string{"application/json"}
+		r.isSwagger = true
+		r.defaultMediaTypes = stringsIn(root.member("consumes"))
+		if r.defaultMediaTypes == nil {
+			r.defaultMediaTypes = []string{"application/json"}
 		}
 	default:
 		return nil, errors.New(`not an OpenAPI document: it needs openapi: 3.0.x or 3.1.x, or swagger: "2.0"`)
@@ -149,7 +149,7 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 
 	paths := root.member("paths")
 	if paths.member("$ref").value != nil {
-		paths = r.follow(paths, remoteIsError)
+		paths = r.followReferences(paths, remoteIsError)
 	}
 	if len(paths.object()) == 0 {
 		r.addError("paths", "is missing or empty, so there is nothing to import")
@@ -167,11 +167,11 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 		}
 	}
 
-	r.separateVariants()
+	r.separateQueryVariants()
 	for _, draft := range r.drafts {
-		r.addUnlessClaimed(draft.place, draft.Route)
+		r.addOrMergeRoute(draft.place, draft.Route)
 	}
-	return r.found, errors.Join(r.errs...)
+	return r.result, errors.Join(r.errs...)
 }
 
 // addError records an error that prevents the import, because routes would be missing or unguarded.
@@ -185,14 +185,14 @@ func (r *reader) addError(place, problem string) {
 // warn records a warning, unless it has been recorded before.
 func (r *reader) warn(rule lint.Rule, place, problem string) {
 	if w := (Warning{Rule: rule, Place: place, Problem: problem}); !r.reported[w] {
-		r.found.Warnings = append(r.found.Warnings, w)
+		r.result.Warnings = append(r.result.Warnings, w)
 		r.reported[w] = true
 	}
 }
 
 // readPath makes a route for each operation of a path item.
 func (r *reader) readPath(path string, pathNode node) {
-	item := r.follow(pathNode, remoteIsError) // the same as pathNode, unless that has a $ref
+	item := r.followReferences(pathNode, remoteIsError) // the same as pathNode, unless that has a $ref
 	// Fields beside $ref take precedence.
 	field := func(name string) node {
 		if own := pathNode.member(name); own.value != nil {
@@ -204,7 +204,7 @@ func (r *reader) readPath(path string, pathNode node) {
 	for _, name := range slices.Sorted(maps.Keys(item.object())) {
 		isKnown := slices.Contains(methods, name) || slices.Contains(otherPathFields, name)
 		if !isKnown && !strings.HasPrefix(name, "x-") {
-			r.addError(item.member(name).place, "is not a method"+resource.Hint(name, "the methods are", methods))
+			r.addError(item.member(name).place, "is not a method"+resource.SuggestionSuffix(name, "the methods are", methods))
 		}
 	}
 
@@ -212,7 +212,7 @@ func (r *reader) readPath(path string, pathNode node) {
 		if field(method).value == nil {
 			continue
 		}
-		op := r.follow(field(method), remoteIsError)
+		op := r.followReferences(field(method), remoteIsError)
 		if op.value == nil {
 			continue
 		}
@@ -224,10 +224,10 @@ func (r *reader) readPath(path string, pathNode node) {
 			continue
 		}
 
-		name := nameFrom(model.OperationID, nameFrom(method+path, method))
+		name := resourceNameOr(model.OperationID, resourceNameOr(method+path, method))
 		service, basePath := r.serverOf(op.member("servers"), field("servers"))
 		route := &resource.Route{
-			Name:      r.routeNames.unique(name),
+			Name:      r.routeNames.reserveUnique(name),
 			Namespace: r.options.Namespace,
 			Service:   service,
 			Methods:   []string{strings.ToUpper(method)},
@@ -247,10 +247,10 @@ func (r *reader) completeRoute(place, template string, route *resource.Route, op
 	}
 
 	steps, credentialFields := r.authenticationSteps(place, op)
-	r.found.openToEveryone[route] = access.open
-	r.found.hasRequirements[route] = access.hasRequirements
+	r.result.openToEveryone[route] = access.admitsEveryone
+	r.result.hasRequirements[route] = access.hasRequirements
 	if access.hasKongGuard {
-		steps = slices.Insert(steps, 0, object{"caddy": closedByKong})
+		steps = slices.Insert(steps, 0, object{"caddy": closedByKongDirective})
 	}
 
 	if options := r.validateOptions(place, op, pathParams, credentialFields); options != nil {
@@ -269,48 +269,48 @@ func (r *reader) completeRoute(place, template string, route *resource.Route, op
 	afterPath := template[len(withoutQuery(template)):]
 	query, _, _ := strings.Cut(strings.TrimPrefix(afterPath, "?"), "#")
 	r.drafts = append(r.drafts, routeDraft{Route: route, place: place, query: query})
-	r.found.hasQuery[route] = query != ""
+	r.result.hasQueryInTemplate[route] = query != ""
 }
 
 // addOrMergeRoute adds a route to the result, or merges it into an earlier one that matches the same requests. A route
 // has one claim for each of its patterns, and two claims have the same token if they match the same requests. A second
 // pattern is only a fallback, and is dropped if another route has it.
-func (r *reader) addUnlessClaimed(place string, route *resource.Route) {
+func (r *reader) addOrMergeRoute(place string, route *resource.Route) {
 	claims := route.Claims()
-	if first := r.claimed[claims[0].Token]; first != nil {
-		r.shareRoute(place, first, route)
+	if first := r.routesByClaim[claims[0].Token]; first != nil {
+		r.mergeCollidingRoutes(place, first, route)
 		return
 	}
 
-	r.claimed[claims[0].Token] = route
-	if len(claims) > 1 && r.claimed[claims[1].Token] != nil {
+	r.routesByClaim[claims[0].Token] = route
+	if len(claims) > 1 && r.routesByClaim[claims[1].Token] != nil {
 		route.Paths = route.Paths[:1]
 	} else if len(claims) > 1 {
-		r.claimed[claims[1].Token] = route
+		r.routesByClaim[claims[1].Token] = route
 	}
-	r.found.Routes = append(r.found.Routes, route)
+	r.result.Routes = append(r.result.Routes, route)
 }
 
 // warnNotImported warns about something that is not imported, and marks the import as incomplete.
 func (r *reader) warnNotImported(place, problem string) {
 	r.warn(lint.OpenAPIIgnored, place, problem)
-	r.found.Incomplete = true
+	r.result.IsIncomplete = true
 }
 
 // mergeCollidingRoutes handles two operations that match the same requests, such as /a/{id} and /a/{name}. Only the
 // first route remains. Unless the steps of both are equal, it gets the guards of both, and no validate step.
-func (r *reader) shareRoute(place string, first, second *resource.Route) {
+func (r *reader) mergeCollidingRoutes(place string, first, second *resource.Route) {
 	// The two collide only through the fallback pattern of the first, so each keeps just its own pattern.
 	if len(first.Paths) > 1 &&
 		!resource.ParsePattern(first.Paths[0]).Equivalent(resource.ParsePattern(second.Paths[0])) {
 		first.Paths = first.Paths[:1]
-		r.claimed[second.Claims()[0].Token] = second
+		r.routesByClaim[second.Claims()[0].Token] = second
 		second.Paths = second.Paths[:1]
-		r.found.Routes = append(r.found.Routes, second)
+		r.result.Routes = append(r.result.Routes, second)
 		return
 	}
 
-	r.found.openToEveryone[first] = r.found.openToEveryone[first] && r.found.openToEveryone[second]
+	r.result.openToEveryone[first] = r.result.openToEveryone[first] && r.result.openToEveryone[second]
 	if first.Service != second.Service {
 		r.warnNotImported(place, "matches the same requests as an operation of another server, which gets them")
 	}

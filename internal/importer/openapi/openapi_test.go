@@ -32,7 +32,7 @@ func withFiles(t testing.TB, files map[string]string) Options {
 	}}
 }
 
-func readWith(t *testing.T, options Options, yaml string) *Found {
+func readWith(t *testing.T, options Options, yaml string) *Result {
 	t.Helper()
 	found, err := Read(jsonOf(t, yaml), options)
 	if err != nil {
@@ -42,7 +42,7 @@ func readWith(t *testing.T, options Options, yaml string) *Found {
 }
 
 // read reads a description in YAML that has the usual head.
-func read(t *testing.T, version, rest string) *Found {
+func read(t *testing.T, version, rest string) *Result {
 	t.Helper()
 	head := "openapi: "
 	if version == "2.0" {
@@ -52,7 +52,7 @@ func read(t *testing.T, version, rest string) *Found {
 }
 
 // checkUse compares the steps of the first route with some in YAML, and the warnings with a part of them.
-func checkUse(t *testing.T, what string, found *Found, use, warning string) {
+func checkUse(t *testing.T, what string, found *Result, use, warning string) {
 	t.Helper()
 	got, _ := decode(found.Routes[0].Use)
 	want, _ := decode(jsonOf(t, use))
@@ -387,7 +387,7 @@ func TestPaths(t *testing.T) {
 	)
 
 	checkUse(t, "one pattern", found, "null", "they share a route that checks neither")
-	if !found.Incomplete || !strings.Contains(found.Warnings[0].Problem, "cannot be a route") {
+	if !found.IsIncomplete || !strings.Contains(found.Warnings[0].Problem, "cannot be a route") {
 		t.Errorf("got %+v", found)
 	}
 }

@@ -17,10 +17,10 @@ import (
 
 // checks are the options of validate for an operation, with converted schemas.
 type checks struct {
-	schemas map[string]any // by option
-	content map[string]any // by media type: a schema, or sameAsBody
-	styles  object
-	others  object
+	schemas      map[string]any // by option
+	content      map[string]any // by media type: a schema, or sameAsBody
+	styles       object
+	otherOptions object
 }
 
 // optionOf has the option of validate for each location of parameters.
@@ -42,7 +42,7 @@ var collectionFormats = map[string]string{"ssv": "spaceDelimited", "pipes": "pip
 func (r *reader) validateOptions(
 	place string, op *openapi3.Operation, inPath, credentials map[string]bool,
 ) json.RawMessage {
-	c := &checks{schemas: object{}, content: object{}, styles: object{}, others: object{}}
+	c := &checks{schemas: object{}, content: object{}, styles: object{}, otherOptions: object{}}
 	for _, ref := range op.Parameters {
 		p := ref.Value
 		option := optionOf[p.In]
@@ -67,7 +67,7 @@ func (r *reader) validateOptions(
 	}
 
 	// validate requires the body of a DELETE request only if it has the option openapi.
-	deleteNeedsBody := strings.HasSuffix(place, ".delete") && op.RequestBody != nil && c.others["optional_body"] == nil
+	deleteNeedsBody := strings.HasSuffix(place, ".delete") && op.RequestBody != nil && c.otherOptions["optional_body"] == nil
 	return r.assemble(place, c, deleteNeedsBody)
 }
 
@@ -89,7 +89,7 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 			schema = true
 		}
 	} else {
-		schema, style = r.styleOf(paramSource, option, p.Style, p.Explode, schema)
+		schema, style = r.schemaAndStyleOf(paramSource, option, p.Style, p.Explode, schema)
 	}
 
 	if option == "path" && style == nil && acceptsAnyString(schema) {
@@ -137,17 +137,17 @@ func mergeInto(a, b object) object {
 	return b
 }
 
-// styleOf returns the schema to check a field with, and the field's entry in the option styles, or nil if it needs
-// none. A style says how a value is serialized. If OpenAPI defines no serialization for the field, the returned schema
-// is true, which accepts everything.
-func (r *reader) styleOf(s source, option, styleName string, explode *bool, schema any) (any, object) {
+// schemaAndStyleOf returns the schema to check a field with, and the field's entry in the option styles, or nil if it
+// needs none. A style says how a value is serialized. If OpenAPI defines no serialization for the field, the returned
+// schema is true, which accepts everything.
+func (r *reader) schemaAndStyleOf(s source, option, styleName string, explode *bool, schema any) (any, object) {
 	defaultStyle := stylesOf[option][0]
 	styleName = cmp.Or(styleName, defaultStyle)
 	if !slices.Contains(stylesOf[option], styleName) {
 		r.warn(
 			lint.OpenAPIUnchecked,
 			s.place,
-			"is not checked: its style is invalid"+resource.Hint(styleName, "the styles are", stylesOf[option]),
+			"is not checked: its style is invalid"+resource.SuggestionSuffix(styleName, "the styles are", stylesOf[option]),
 		)
 		return true, nil
 	}
@@ -188,7 +188,7 @@ func (r *reader) assemble(place string, c *checks, needsDialect bool) json.RawMe
 	options := c.encode(attempt)
 	// If a subschema accepts more than the document says, keywords such as not and oneOf could reject valid values. A
 	// loose assembly leaves those keywords out.
-	if options != nil && attempt.lossy {
+	if options != nil && attempt.acceptsTooMuch {
 		options = c.encode(&assembly{maxDepth: unlimited, loose: true})
 	}
 
@@ -247,7 +247,7 @@ type encodedOptions struct {
 
 // encode assembles and encodes each schema of the options. It returns nil if the options are too large.
 func (c *checks) encode(a *assembly) *encodedOptions {
-	e := &encodedOptions{all: maps.Clone(c.others)}
+	e := &encodedOptions{all: maps.Clone(c.otherOptions)}
 	content := object{}
 	// Encode the schemas of the options into e.all, and those of the media types into content.
 	for _, part := range []struct{ from, to object }{{c.schemas, e.all}, {c.content, content}} {

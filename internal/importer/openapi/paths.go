@@ -22,8 +22,8 @@ var (
 	wildcards = strings.NewReplacer("[^/]+", "*", ".+", "**", ".*", "**")
 )
 
-// nameFrom makes a resource name of a text.
-func nameFrom(text, fallback string) string {
+// resourceNameOr makes a resource name of a text.
+func resourceNameOr(text, fallback string) string {
 	name := strings.Trim(nonNameCharacters.ReplaceAllString(text, "-"), "-_")
 	return cmp.Or(name[:min(len(name), resource.MaxNameLength-4)], fallback) // leaves room for a number
 }
@@ -31,8 +31,8 @@ func nameFrom(text, fallback string) string {
 // nameSet has the names that are taken, each with the last number that was appended to it.
 type nameSet map[string]int
 
-// unique reserves and returns a name, or a numbered form of it if it is taken.
-func (n nameSet) unique(name string) string {
+// reserveUnique reserves and returns a name, or a numbered form of it if it is taken.
+func (n nameSet) reserveUnique(name string) string {
 	free := name
 	for n[free] > 0 {
 		n[name]++
@@ -100,7 +100,7 @@ func (r *reader) routePatterns(
 		innerWildcard := strings.HasSuffix(segments, "**") && end < len(template)
 		if segments == "*" || !multiSegmentValue.MatchString(segments) || innerWildcard {
 			pathParams[name] = true
-			pattern.WriteString("{" + taken.unique(name) + "}")
+			pattern.WriteString("{" + taken.reserveUnique(name) + "}")
 			continue
 		}
 
@@ -109,7 +109,7 @@ func (r *reader) routePatterns(
 		for i, part := range parts {
 			switch part {
 			case "*":
-				parts[i] = "{" + taken.unique(name+"-part") + "}"
+				parts[i] = "{" + taken.reserveUnique(name+"-part") + "}"
 			case "**":
 				parts[i] = "*"
 			}

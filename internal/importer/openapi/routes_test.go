@@ -45,7 +45,7 @@ func TestServersAndVariants(t *testing.T) {
 }
 
 func TestKongExtensions(t *testing.T) {
-	closed := "[{caddy: '" + closedByKong + "'}]"
+	closed := "[{caddy: '" + closedByKongDirective + "'}]"
 	for _, c := range []struct{ extension, use, warning string }{
 		{"x-kong-plugin-key-auth: null", closed, "x-kong-plugin-key-auth is not converted and may be a guard"},
 		{"x-kong-route-defaults: {protocols: [https]}", closed, "may be a guard"},
@@ -59,8 +59,8 @@ func TestKongExtensions(t *testing.T) {
 			text := "{openapi: 3.0.3, " + fmt.Sprintf(form, c.extension) + "}"
 			found := readWith(t, withFiles(t, nil), text)
 			checkUse(t, text, found, c.use, c.warning)
-			if found.Incomplete != (c.warning != "") {
-				t.Errorf("%s: incomplete is %v", text, found.Incomplete)
+			if found.IsIncomplete != (c.warning != "") {
+				t.Errorf("%s: incomplete is %v", text, found.IsIncomplete)
 			}
 		}
 	}
@@ -69,7 +69,7 @@ func TestKongExtensions(t *testing.T) {
 func TestKongExtensionOfReferencedScheme(t *testing.T) {
 	found := readWith(t, withFiles(t, nil), `{openapi: 3.0.3, paths: {/a: {get: {security: [{k: []}]}}},
   components: {securitySchemes: {k: {$ref: '#/x-scheme'}}}, x-scheme: {type: http, scheme: basic, x-kong-security-basic-auth: {}}}`)
-	if !found.Incomplete {
+	if !found.IsIncomplete {
 		t.Errorf("the extension is not reported: %v", found.Warnings)
 	}
 }

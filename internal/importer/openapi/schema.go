@@ -53,25 +53,25 @@ type definitionKey struct {
 
 // schemas is the state of the conversion of schemas. Each definition is converted once, whichever operations use it.
 type schemas struct {
-	defs     map[definitionKey]*definition
-	named    map[string]int      // how many definitions have a name
-	prefix   string              // of references to the named schemas of the main file
-	subtypes map[target][]string // the named schemas that include a schema with allOf
-	patterns map[string]error
+	defs       map[definitionKey]*definition
+	nameCounts map[string]int      // how many definitions have a name
+	prefix     string              // of references to the named schemas of the main file
+	subtypes   map[target][]string // the named schemas that include a schema with allOf
+	patterns   map[string]error
 }
 
 // indexSchemas initializes r.schemas, and records which named schemas include which others with allOf.
 func (r *reader) indexSchemas(root node) {
 	r.schemas = schemas{
-		defs:     map[definitionKey]*definition{},
-		named:    map[string]int{},
-		prefix:   "#/components/schemas/",
-		subtypes: map[target][]string{},
-		patterns: map[string]error{},
+		defs:       map[definitionKey]*definition{},
+		nameCounts: map[string]int{},
+		prefix:     "#/components/schemas/",
+		subtypes:   map[target][]string{},
+		patterns:   map[string]error{},
 	}
 
 	definitions := root.member("components").member("schemas")
-	if r.swagger {
+	if r.isSwagger {
 		definitions = root.member("definitions")
 		r.schemas.prefix = "#/definitions/"
 	}
@@ -79,7 +79,7 @@ func (r *reader) indexSchemas(root node) {
 	for _, name := range slices.Sorted(maps.Keys(definitions.object())) {
 		for _, part := range definitions.member(name).member("allOf").items() {
 			const mainFile = ""
-			if _, parent, err := r.lookup(mainFile, part.member("$ref").text()); err == nil && parent != (target{}) {
+			if _, parent, err := r.resolveRef(mainFile, part.member("$ref").text()); err == nil && parent != (target{}) {
 				r.schemas.subtypes[parent] = append(r.schemas.subtypes[parent], name)
 			}
 		}
@@ -91,19 +91,19 @@ func (r *reader) refToNamed(name string) string {
 	return r.schemas.prefix + url.PathEscape(strings.NewReplacer("~", "~0", "/", "~1").Replace(name))
 }
 
-// Values of the parameter inherits of [reader.define].
+// Values of the parameter inherits of [reader.ensureDefinition].
 const (
 	wholeSchema   = false
 	inheritedPart = true
 )
 
-// define returns the definition for the schema that ref points to, and converts that schema on first use. from is the
-// node that has the reference. If the reference is broken, define warns and returns nil.
+// ensureDefinition returns the definition for the schema that ref points to, and converts that schema on first use.
+// from is the node that has the reference. If the reference is broken, define warns and returns nil.
 //
 // inherits is true if the reference is that of a subtype to its parent. The parent's discriminator is then left out,
 // because it would bring all other subtypes along.
-func (r *reader) define(from node, ref string, inherits bool) *definition {
-	schema, location, err := r.lookup(from.file, ref)
+func (r *reader) ensureDefinition(from node, ref string, inherits bool) *definition {
+	schema, location, err := r.resolveRef(from.file, ref)
 	if err != nil {
 		r.warn(lint.OpenAPIUnchecked, from.place, "is not checked: it "+err.Error())
 		return nil
@@ -125,11 +125,11 @@ func (r *reader) define(from node, ref string, inherits bool) *definition {
 	// Make the name unique with a number, as in "2/Pet". It goes in front, because a discriminator reads the last
 	// segment.
 	baseName := d.name
-	for r.schemas.named[d.name] > 0 {
-		d.name = strconv.Itoa(r.schemas.named[baseName]+1) + "/" + baseName
-		r.schemas.named[baseName]++
+	for r.schemas.nameCounts[d.name] > 0 {
+		d.name = strconv.Itoa(r.schemas.nameCounts[baseName]+1) + "/" + baseName
+		r.schemas.nameCounts[baseName]++
 	}
-	r.schemas.named[d.name] = 1
+	r.schemas.nameCounts[d.name] = 1
 	r.schemas.defs[key] = d // before the conversion, because a schema may refer to itself
 
 	if key.inheritedOnly {
@@ -165,7 +165,7 @@ func (r *reader) convertSchema(n node, definedAt *target) any {
 	}
 
 	if ref, ok := source["$ref"].(string); ok {
-		if d := r.define(n, ref, wholeSchema); d != nil {
+		if d := r.ensureDefinition(n, ref, wholeSchema); d != nil {
 			converted["$ref"] = d
 		} else {
 			converted[lossyKeyword] = true
@@ -227,7 +227,7 @@ func (r *reader) convertList(list node, inherits bool) (converted []any) {
 // convertReference is like convertSchema. With inherits, a plain reference leads only to what a subtype inherits.
 func (r *reader) convertReference(n node, inherits bool) any {
 	if ref := n.member("$ref").text(); inherits && ref != "" && len(n.object()) == 1 {
-		if d := r.define(n, ref, inheritedPart); d != nil {
+		if d := r.ensureDefinition(n, ref, inheritedPart); d != nil {
 			return object{"$ref": d}
 		}
 	}

@@ -69,7 +69,7 @@ func (r *reader) authenticationSteps(
 		r.warnNotImported(
 			place, "responds 501: no policy can enforce its security requirements; replace the first step of its route",
 		)
-		steps = []object{{"caddy": closedByScheme}}
+		steps = []object{{"caddy": closedBySchemeDirective}}
 	}
 
 	// key-auth removes the key from a request, so validate must not require it.
@@ -92,7 +92,7 @@ func (r *reader) authenticationSteps(
 // other tokens. If no policy fits, it adds a warning or an error, and returns nil.
 func (r *reader) stepForScheme(name string, scopes []string) object {
 	place := "components.securitySchemes." + name
-	if r.swagger {
+	if r.isSwagger {
 		place = "securityDefinitions." + name
 	}
 

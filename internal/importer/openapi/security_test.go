@@ -12,7 +12,7 @@ func TestSecurity(t *testing.T) {
 	options := withFiles(t, nil)
 	checkUse(t, "without the option", readWith(t, options, head+"{}}}}"), "null", "pass --security")
 
-	options.Security, options.Audience = true, "shop"
+	options.ImportSecurity, options.Audience = true, "shop"
 	for _, tt := range []struct{ operation, use, warning string }{
 		{`{parameters: [{name: x-key, in: header, required: true}]}`, "[" + key + "]", ""},
 		{`{security: []}`, "null", ""},
@@ -33,7 +33,7 @@ func TestSecurity(t *testing.T) {
 
 	if found := readWith(
 		t, options, head+"{security: [{basic: [], key: []}]}}}}",
-	); !strings.HasSuffix(string(found.Routes[0].Use), ` 501"}]`) || !found.Incomplete {
+	); !strings.HasSuffix(string(found.Routes[0].Use), ` 501"}]`) || !found.IsIncomplete {
 		t.Errorf("a requirement that cannot be enforced: %+v", found)
 	}
 

@@ -66,25 +66,25 @@ func (r *reader) firstServer(list node) (origin, basePath string) {
 // addMainService creates the service of the description's own server.
 func (r *reader) addMainService(root node) {
 	list := root.member("servers")
-	if r.swagger {
+	if r.isSwagger {
 		list.value = nil
 		if len(r.doc.Servers) > 0 {
 			list.value = []any{object{"url": r.doc.Servers[0].URL}}
 		}
 	}
 
-	name := cmp.Or(r.options.Service, nameFrom(root.member("info").member("title").text(), "api"))
-	r.found.Service = &resource.Service{Name: name, Namespace: r.options.Namespace, Retries: 3}
+	name := cmp.Or(r.options.Service, resourceNameOr(root.member("info").member("title").text(), "api"))
+	r.result.Service = &resource.Service{Name: name, Namespace: r.options.Namespace, Retries: 3}
 	r.origin, r.base = r.firstServer(list)
 	if r.origin != "" && r.options.Service == "" {
-		r.found.Service.URLs = []string{r.origin}
+		r.result.Service.URLs = []string{r.origin}
 	}
 }
 
 // serverOf returns the name of the service and the base path of an operation. lists are the lists of servers that may
 // apply to it, and the first that is not empty counts. Without one, the description's own server applies.
 func (r *reader) serverOf(lists ...node) (service, base string) {
-	mainName := r.found.Service.Name
+	mainName := r.result.Service.Name
 	i := slices.IndexFunc(lists, func(list node) bool { return len(list.items()) > 0 })
 	if i < 0 { // no list has a server
 		return mainName, r.base
@@ -97,20 +97,20 @@ func (r *reader) serverOf(lists ...node) (service, base string) {
 	case r.options.Service != "":
 		r.warn(lint.OpenAPIServer, lists[i].place, "has another host, but its routes lead to the service "+mainName)
 		return mainName, base
-	case r.services[origin] == "": // the first operation of another host creates its service
+	case r.serviceNamesByOrigin[origin] == "": // the first operation of another host creates its service
 		_, host, _ := strings.Cut(origin, "://")
 		const maxPrefix = 64 // bytes of mainName in the new name
-		name := nameFrom(mainName[:min(len(mainName), maxPrefix)]+"-"+host, mainName)
-		r.services[origin] = r.serviceNames.unique(name)
-		r.found.Others = append(r.found.Others, &resource.Service{
-			Name: r.services[origin], Namespace: r.options.Namespace, URLs: []string{origin}, Retries: 3,
+		name := resourceNameOr(mainName[:min(len(mainName), maxPrefix)]+"-"+host, mainName)
+		r.serviceNamesByOrigin[origin] = r.serviceNames.reserveUnique(name)
+		r.result.Others = append(r.result.Others, &resource.Service{
+			Name: r.serviceNamesByOrigin[origin], Namespace: r.options.Namespace, URLs: []string{origin}, Retries: 3,
 		})
 	}
-	return r.services[origin], base
+	return r.serviceNamesByOrigin[origin], base
 }
 
 // Services returns the services that routes lead to.
-func (f *Found) Services() []*resource.Service {
+func (f *Result) Services() []*resource.Service {
 	usesMain := func(r *resource.Route) bool { return r.Service == f.Service.Name }
 	if f.Others != nil && !slices.ContainsFunc(f.Routes, usesMain) {
 		return f.Others

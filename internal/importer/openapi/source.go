@@ -71,9 +71,9 @@ func decode(data json.RawMessage) (root any, err error) {
 	return root, err
 }
 
-// lookup returns what a reference such as "pets.yaml#/components/schemas/Pet" points to: its value, and its identity.
-// from is the file that has the reference, and "" stands for the main file.
-func (r *reader) lookup(from, ref string) (node, target, error) {
+// resolveRef returns what a reference such as "pets.yaml#/components/schemas/Pet" points to: its value, and its
+// identity. from is the file that has the reference, and "" stands for the main file.
+func (r *reader) resolveRef(from, ref string) (node, target, error) {
 	name, pointer, _ := strings.Cut(ref, "#")
 	for _, part := range []*string{&name, &pointer} {
 		if plain, err := url.PathUnescape(*part); err == nil {
@@ -154,15 +154,15 @@ func resolvePointer(root any, pointer string) (value any, tokens []string) {
 // maxReferences bounds a chain of references to references.
 const maxReferences = 32
 
-// Values of the parameter tolerateRemote of [reader.follow].
+// Values of the parameter tolerateRemote of [reader.followReferences].
 const (
 	remoteIsError   = false
 	remoteIsWarning = true
 )
 
-// follow resolves the chain of references that begins at n, which is an object other than a schema. If it reports a
-// problem, the result's value is nil. With tolerateRemote, a reference to the network causes only a warning.
-func (r *reader) follow(n node, tolerateRemote bool) node {
+// followReferences resolves the chain of references that begins at n, which is an object other than a schema. If it
+// reports a problem, the result's value is nil. With tolerateRemote, a reference to the network causes only a warning.
+func (r *reader) followReferences(n node, tolerateRemote bool) node {
 	place := n.place
 	for range maxReferences {
 		ref, isRef := n.object()["$ref"].(string)
@@ -175,7 +175,7 @@ func (r *reader) follow(n node, tolerateRemote bool) node {
 		}
 
 		var err error
-		n, _, err = r.lookup(n.file, ref)
+		n, _, err = r.resolveRef(n.file, ref)
 		if tolerateRemote && errors.Is(err, errRemote) {
 			r.warn(lint.OpenAPIUnchecked, place, "is not checked: it "+err.Error())
 			return node{}

@@ -40,9 +40,9 @@ func (c routeDraft) conditions() (conditions []string) {
 	return conditions
 }
 
-// separateVariants gives conditions to variants: operations that differ only by a query in their path templates. The
-// most specific query wins.
-func (r *reader) separateVariants() {
+// separateQueryVariants gives conditions to variants: operations that differ only by a query in their path templates.
+// The most specific query wins.
+func (r *reader) separateQueryVariants() {
 	conditionsByClaim := map[string][][]string{}
 	for _, draft := range r.drafts {
 		token := draft.Claims()[0].Token // equal for routes that match the same requests
@@ -82,7 +82,7 @@ const isPreflight = "header({'Origin': '*', 'Access-Control-Request-Method': '*'
 
 // AddPreflights adds, for each path, a route that passes CORS preflight requests to the upstream. These routes have no
 // guard, because such requests have no credentials. existing are the routes that are stored already.
-func (f *Found) AddPreflights(existing []*resource.Route) {
+func (f *Result) AddPreflights(existing []*resource.Route) {
 	// The token of a route's claim is equal for routes that match the same requests.
 	routesByClaim := map[string]*resource.Route{}
 	takenNames := nameSet{}
@@ -112,7 +112,7 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 		added := preflight(route)
 		token := added.Claims()[0].Token
 		// A route that only responds with 501, in place of a guard for Kong, needs no preflight.
-		if claimsWithPreflight[token] || slices.ContainsFunc(stepsOf(route.Use), isDirective(closedByKong)) {
+		if claimsWithPreflight[token] || slices.ContainsFunc(stepsOf(route.Use), isDirective(closedByKongDirective)) {
 			continue
 		}
 		claimsWithPreflight[token] = true
@@ -124,7 +124,7 @@ func (f *Found) AddPreflights(existing []*resource.Route) {
 				added.Service = route.Service
 			}
 		} else {
-			added.Name = takenNames.unique(nameFrom(route.Name+"-preflight", ""))
+			added.Name = takenNames.reserveUnique(resourceNameOr(route.Name+"-preflight", ""))
 		}
 
 		f.Routes = append(f.Routes, added)

@@ -14,7 +14,7 @@ import (
 // resource, of a different resource from another import, or of a consumer whose keys were created elsewhere.
 func (p *planner) checkNames(imported []resource.Object) error {
 	for _, obj := range imported {
-		if old := p.byKey[obj.Key()]; p.format == Kong && old != nil && old.Metadata().Project != "" {
+		if old := p.storedByKey[obj.Key()]; p.format == Kong && old != nil && old.Metadata().Project != "" {
 			return fmt.Errorf(
 				"%s belongs to the project %s; pass --project, or use another name", old.Key(), old.Metadata().Project,
 			)
@@ -22,7 +22,7 @@ func (p *planner) checkNames(imported []resource.Object) error {
 		if key := obj.Key(); p.format == Kong && p.IsFromOtherImport(key) && p.conflictsWithStored(obj) {
 			return fmt.Errorf(
 				"%s would replace a different one of the import %s; pass the files of both to one import, "+
-					"or use other names or another namespace", key, importNameOf(p.byKey[key]),
+					"or use other names or another namespace", key, importNameOf(p.storedByKey[key]),
 			)
 		}
 	}
@@ -46,9 +46,9 @@ func (p *planner) checkNames(imported []resource.Object) error {
 // conflictsWithStored reports whether an imported resource differs so much from the stored one of its name that it
 // cannot replace it.
 func (p *planner) conflictsWithStored(obj resource.Object) bool {
-	switch old := p.byKey[obj.Key()].(type) {
+	switch old := p.storedByKey[obj.Key()].(type) {
 	case *resource.Route:
-		return slices.ContainsFunc(old.Claims(), func(c resource.Claim) bool { return p.claimed[c.Token] == nil })
+		return slices.ContainsFunc(old.Claims(), func(c resource.Claim) bool { return p.routesByClaim[c.Token] == nil })
 	case *resource.Service:
 		next, ok := obj.(*resource.Service)
 		return ok && !slices.Equal(old.URLs, next.URLs)
@@ -64,7 +64,7 @@ func (p *planner) conflictsWithStored(obj resource.Object) bool {
 
 // changesUsername reports whether the name of a stored consumer passes to another username.
 func (p *planner) changesUsername(key resource.Key) bool {
-	old, stored := p.byKey[key].(*resource.Consumer)
+	old, stored := p.storedByKey[key].(*resource.Consumer)
 	username, imported := p.Usernames[key.Name]
 	return stored && imported && cmp.Or(usernameOf(old), username) != username
 }

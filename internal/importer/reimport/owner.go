@@ -36,9 +36,9 @@ var notInNames = regexp.MustCompile(`[^\w./-]+`)
 type Import struct {
 	format, name string // name is what the import marks its resources with
 	stored       []resource.Object
-	byKey        map[resource.Key]resource.Object
+	storedByKey  map[resource.Key]resource.Object
 	owned        map[resource.Key]bool
-	shared       map[resource.Key]bool // the stored resources that the files also have
+	alsoInFiles  map[resource.Key]bool // the stored resources that the files also have
 	doubtful     map[resource.Key]bool // those that may or may not be from an earlier version of the files
 }
 
@@ -68,8 +68,8 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	label = format + ":" + label[max(len(label)-maxLabelLength, 0):] + ":"
 	im := &Import{
 		format: format, name: fmt.Sprintf("%s%.4x", label, sha256.Sum256(identity)), stored: stored,
-		byKey: indexByKey(stored),
-		owned: map[resource.Key]bool{}, doubtful: map[resource.Key]bool{},
+		storedByKey: indexByKey(stored),
+		owned:       map[resource.Key]bool{}, doubtful: map[resource.Key]bool{},
 	}
 
 	im.findShared(imported)
@@ -102,7 +102,7 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 
 	// Releases before 0.4.0 did not mark what they imported.
 	sharesUnmarked := slices.ContainsFunc(byImportName[""], func(obj resource.Object) bool {
-		return im.shared[obj.Key()] && (format == Kong || obj.Key().Kind == "route")
+		return im.alsoInFiles[obj.Key()] && (format == Kong || obj.Key().Kind == "route")
 	})
 
 	// Adopt the name and the resources of an earlier import that is ours. Any other resource is doubtful if it comes
@@ -157,7 +157,7 @@ func (im *Import) findShared(imported []resource.Object) {
 		OfType[*resource.APIKey](imported), func(k *resource.APIKey) string { return k.Hash },
 	)
 
-	im.shared = map[resource.Key]bool{}
+	im.alsoInFiles = map[resource.Key]bool{}
 	for _, obj := range im.stored {
 		shared := importedByKey[obj.Key()] != nil
 		switch old := obj.(type) {
@@ -168,7 +168,7 @@ func (im *Import) findShared(imported []resource.Object) {
 		case *resource.APIKey:
 			shared = hashes[old.Hash] != nil
 		}
-		im.shared[obj.Key()] = shared
+		im.alsoInFiles[obj.Key()] = shared
 	}
 }
 
@@ -178,7 +178,7 @@ func (im *Import) countShared(previous []resource.Object) (shared, total int) {
 	isRelated := OfType[*resource.Route](previous) == nil
 	for _, obj := range previous {
 		route, isRoute := obj.(*resource.Route)
-		if im.shared[obj.Key()] {
+		if im.alsoInFiles[obj.Key()] {
 			shared++
 			isRelated = isRelated || isRoute || obj.Key().Kind == "service"
 		} else if isRoute && route.When != "" && slices.Equal(route.Methods, []string{"OPTIONS"}) {
@@ -198,14 +198,14 @@ func (im *Import) Owns(key resource.Key) bool { return im.owned[key] }
 
 // IsFromOtherImport reports whether another import has made a stored resource.
 func (im *Import) IsFromOtherImport(key resource.Key) bool {
-	return !im.owned[key] && importNameOf(im.byKey[key]) != ""
+	return !im.owned[key] && importNameOf(im.storedByKey[key]) != ""
 }
 
 // Disown makes the import treat a resource like one that it has not made.
 func (im *Import) Disown(key resource.Key) { delete(im.owned, key) }
 
-// Stored returns a stored resource, or nil.
-func (im *Import) Stored(key resource.Key) resource.Object { return im.byKey[key] }
+// StoredResource returns a stored resource, or nil.
+func (im *Import) StoredResource(key resource.Key) resource.Object { return im.storedByKey[key] }
 
 // Others names the other imports of the same format in the namespace.
 func (im *Import) Others() (sources []string) {
@@ -249,8 +249,8 @@ func importNameOf(obj resource.Object) string {
 	return data.Import
 }
 
-// Mark records that the import has made a resource.
-func (im *Import) Mark(obj resource.Object) {
+// MarkOwned records that the import has made a resource.
+func (im *Import) MarkOwned(obj resource.Object) {
 	if consumer, ok := obj.(*resource.Consumer); ok {
 		setData(consumer, "import", im.name)
 	}

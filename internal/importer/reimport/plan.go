@@ -29,10 +29,10 @@ type Plan struct {
 	Put      []resource.Object
 	Delete   []resource.Key
 	Warnings lint.Findings
-	// Doubtful names the routes and keys that stay, although they may be from an earlier version of the files.
-	Doubtful []string
-	// Closes is true if a route that is not imported begins to respond 501.
-	Closes bool
+	// OfUncertainOrigin names the routes and keys that stay, although they may be from an earlier version of the files.
+	OfUncertainOrigin []string
+	// BlocksRoute is true if a route that is not imported begins to respond 501.
+	BlocksRoute bool
 }
 
 // planner holds the state of one call of [Import.Plan].
@@ -41,12 +41,12 @@ type planner struct {
 	Options
 	plan Plan
 
-	imported     map[resource.Key]resource.Object
-	claimed      map[string]*resource.Route // the imported routes, by each set of requests that they match
-	used         map[resource.Key]bool      // by the resources that are not leftovers
-	vacated      []string                   // beginnings of the paths that a stored route gives up
-	grantsAccess bool                       // whether a key is new, or has other groups
-	revoked      map[login]bool
+	imported        map[resource.Key]resource.Object
+	routesByClaim   map[string]*resource.Route // the imported routes, by each set of requests that they match
+	used            map[resource.Key]bool      // by the resources that are not leftovers
+	vacatedPrefixes []string                   // beginnings of the paths that a stored route gives up
+	admitsNewKeys   bool                       // whether a key is new, or has other groups
+	revokedLogins   map[login]bool
 }
 
 // Plan marks the imported resources as this import's, and returns what to store and delete. It modifies stored
@@ -54,11 +54,11 @@ type planner struct {
 // have) admits a request that was rejected before.
 func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, error) {
 	p := &planner{
-		Import:  im,
-		Options: options,
-		plan:    Plan{Put: slices.Clone(imported)},
-		claimed: indexByClaim(imported),
-		used:    map[resource.Key]bool{},
+		Import:        im,
+		Options:       options,
+		plan:          Plan{Put: slices.Clone(imported)},
+		routesByClaim: indexByClaim(imported),
+		used:          map[resource.Key]bool{},
 	}
 
 	p.nameKeys(imported)
@@ -73,7 +73,7 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 
 	// Record what the imported resources use, and how they differ from the stored ones.
 	for _, obj := range imported {
-		old := p.byKey[obj.Key()]
+		old := p.storedByKey[obj.Key()]
 		if p.IsFromOtherImport(obj.Key()) && p.format == Kong {
 			p.warn(
 				lint.ImportConflict, obj.Key(), "is taken over from the import %s, whose other resources stay",
@@ -81,7 +81,7 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 			)
 		}
 		if old == nil || p.owned[obj.Key()] || p.format == Kong { // OpenAPI also edits routes that it has not made
-			p.Mark(obj)
+			p.MarkOwned(obj)
 		}
 		p.markUsed(obj)
 		p.recordEffectsOnLeftovers(old, obj)
@@ -105,7 +105,7 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 			}
 			p.markUsed(obj)
 			if p.doubtful[key] && (key.Kind == "route" || key.Kind == "key") {
-				p.plan.Doubtful = append(p.plan.Doubtful, key.String())
+				p.plan.OfUncertainOrigin = append(p.plan.OfUncertainOrigin, key.String())
 			}
 		case p.used[key]:
 			p.markUsed(obj)
@@ -151,28 +151,28 @@ func (p *planner) nameKeys(imported []resource.Object) {
 	}
 }
 
-// revokedAt is the expiry, in Unix time, with which an import revokes a leftover key. Any other expiry was set by the
-// user.
-const revokedAt = 1
+// importRevocationTime is the expiry, in Unix time, with which an import revokes a leftover key. Any other expiry was
+// set by the user.
+const importRevocationTime = 1
 
-const staysExpired = "stays expired; remove it from the file, or clear its expiresAt"
+const staysExpiredMessage = "stays expired; remove it from the file, or clear its expiresAt"
 
 // copyStoredSettings gives imported keys and consumers the fields of the stored ones that no file can set. A consumer
 // whose name now stands for someone else does not inherit the plan and data.
 func (p *planner) copyStoredSettings(imported []resource.Object) {
 	reassigned := map[string]bool{} // a numbered name can pass to another username
 	for _, k := range OfType[*resource.APIKey](imported) {
-		if old, ok := p.byKey[k.Key()].(*resource.APIKey); ok && old.ExpiresAt.Unix() != revokedAt {
+		if old, ok := p.storedByKey[k.Key()].(*resource.APIKey); ok && old.ExpiresAt.Unix() != importRevocationTime {
 			reassigned[k.Consumer] = reassigned[k.Consumer] || old.Consumer != k.Consumer
 			k.ExpiresAt = old.ExpiresAt
-			if k.ExpiresAt.Passed(time.Now()) {
-				p.warn(lint.ImportKeepsRevocation, k.Key(), staysExpired)
+			if k.ExpiresAt.HasPassed(time.Now()) {
+				p.warn(lint.ImportKeepsRevocation, k.Key(), staysExpiredMessage)
 			}
 		}
 	}
 
 	for _, c := range OfType[*resource.Consumer](imported) {
-		old, isStored := p.byKey[c.Key()].(*resource.Consumer)
+		old, isStored := p.storedByKey[c.Key()].(*resource.Consumer)
 		switch {
 		case isStored && reassigned[c.Name]:
 			p.warn(lint.ImportResetsConsumer, c.Key(), "gets a key of another consumer, so its plan and data are reset")
@@ -201,10 +201,10 @@ func (p *planner) recordEffectsOnLeftovers(old, obj resource.Object) {
 	case *resource.APIKey:
 		before, ok := old.(*resource.APIKey)
 		sameAccess := ok && before.Consumer == obj.Consumer && before.ExpiresAt.Equal(obj.ExpiresAt.Time)
-		p.grantsAccess = p.grantsAccess || !sameAccess
+		p.admitsNewKeys = p.admitsNewKeys || !sameAccess
 	case *resource.Consumer:
 		before, ok := old.(*resource.Consumer)
-		p.grantsAccess = p.grantsAccess || (ok && !slices.Equal(before.Tags, obj.Tags))
+		p.admitsNewKeys = p.admitsNewKeys || (ok && !slices.Equal(before.Tags, obj.Tags))
 	case *resource.Route:
 		if before, ok := old.(*resource.Route); ok {
 			p.recordVacatedPaths(before, before.Paths)
@@ -233,7 +233,7 @@ func (p *planner) protectForeignRoute(route *resource.Route) {
 
 	if p.admitsRevokedLogin(route) && !bytes.Contains(route.Use, []byte(closedMessage)) {
 		changed = true
-		p.plan.Closes = true
+		p.plan.BlocksRoute = true
 		p.closeRoute(route)
 		p.warn(
 			lint.ImportChangesAccess, route.Key(),
@@ -253,8 +253,8 @@ func (p *planner) keepLeftover(obj resource.Object) {
 	switch obj := obj.(type) {
 	case *resource.APIKey: // it would be valid for every new route
 		stateNote = ", and is revoked"
-		if !obj.ExpiresAt.Passed(time.Now()) {
-			obj.ExpiresAt = resource.Time{Time: time.Unix(revokedAt, 0).UTC()}
+		if !obj.ExpiresAt.HasPassed(time.Now()) {
+			obj.ExpiresAt = resource.Time{Time: time.Unix(importRevocationTime, 0).UTC()}
 			changed = true
 		}
 	case *resource.Route:
@@ -269,12 +269,12 @@ func (p *planner) keepLeftover(obj resource.Object) {
 			stateNote = ", and responds 501"
 		} else if reason := p.weakeningReason(obj); reason != "" {
 			stateNote = ", and now responds 501, because " + reason
-			p.plan.Closes = true
+			p.plan.BlocksRoute = true
 			p.closeRoute(obj)
 		}
 	}
 
-	p.Mark(obj)
+	p.MarkOwned(obj)
 	if changed {
 		p.plan.Put = append(p.plan.Put, obj)
 	}

@@ -33,11 +33,11 @@ func CopyStoredSettings(stored, imported []resource.Object, usernames map[string
 		if !derivedKeyName.MatchString(old.Name) {
 			k.Name = old.Name
 		}
-		if old.ExpiresAt.Unix() != revokedAt { // an import's own revocation is undone
+		if old.ExpiresAt.Unix() != importRevocationTime { // an import's own revocation is undone
 			k.ExpiresAt = old.ExpiresAt
 		}
-		if k.ExpiresAt.Passed(time.Now()) {
-			warnings = append(warnings, lint.ImportKeepsRevocation.At(k.Key(), "", "%s %s", k.Key(), staysExpired))
+		if k.ExpiresAt.HasPassed(time.Now()) {
+			warnings = append(warnings, lint.ImportKeepsRevocation.At(k.Key(), "", "%s %s", k.Key(), staysExpiredMessage))
 		}
 	}
 

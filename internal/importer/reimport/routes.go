@@ -21,7 +21,7 @@ func (p *planner) countClaimsOn(route resource.Route, path string) (taken, total
 	route.Paths = []string{path}
 	for _, claim := range route.Claims() {
 		total++
-		if p.claimed[claim.Token] != nil {
+		if p.routesByClaim[claim.Token] != nil {
 			taken++
 		}
 	}
@@ -44,7 +44,7 @@ func (p *planner) dropReplacedPaths(route *resource.Route) {
 func (p *planner) recordVacatedPaths(route *resource.Route, paths []string) {
 	for _, path := range paths {
 		if taken, total := p.countClaimsOn(*route, path); taken < total {
-			p.vacated = append(p.vacated, literalPrefix(path))
+			p.vacatedPrefixes = append(p.vacatedPrefixes, literalPrefix(path))
 		}
 	}
 }
@@ -64,7 +64,7 @@ func (p *planner) weakeningReason(obj resource.Object) string {
 		}
 		for _, path := range old.Paths {
 			own := literalPrefix(path)
-			if slices.ContainsFunc(p.vacated, func(other string) bool {
+			if slices.ContainsFunc(p.vacatedPrefixes, func(other string) bool {
 				return strings.HasPrefix(other, own) || strings.HasPrefix(own, other)
 			}) {
 				return "it may get the requests of a route that has changed"
@@ -85,13 +85,13 @@ func (p *planner) weakeningReason(obj resource.Object) string {
 		return s.Policy == "key-auth" || (s.Policy == "auth" && bytes.Contains(s.Options, []byte(`"key-auth"`)))
 	}
 	holder, ok := obj.(resource.PolicyHolder)
-	if ok && p.grantsAccess && slices.ContainsFunc(holder.Steps(), checksKeys) {
+	if ok && p.admitsNewKeys && slices.ContainsFunc(holder.Steps(), checksKeys) {
 		return "it would admit new keys or groups"
 	}
 
 	// Check the resources that obj uses, such as a route's service, but not those of its own kind.
 	for _, key := range dependenciesOf(obj) {
-		if used := p.byKey[key]; used != nil && used.Key().Kind != obj.Key().Kind {
+		if used := p.storedByKey[key]; used != nil && used.Key().Kind != obj.Key().Kind {
 			if reason := p.weakeningReason(used); reason != "" {
 				return reason
 			}
@@ -135,15 +135,15 @@ func loginsOf(obj resource.Object) (logins []login) {
 
 // recordRevokedLogins notes the logins that only an earlier import of Kong files has. Unlike keys, they cannot expire.
 func (p *planner) recordRevokedLogins(imported []resource.Object) {
-	p.revoked = map[login]bool{}
+	p.revokedLogins = map[login]bool{}
 	for _, obj := range p.stored {
 		for _, l := range loginsOf(obj) {
-			p.revoked[l] = p.revoked[l] || (p.owned[obj.Key()] && p.format == Kong)
+			p.revokedLogins[l] = p.revokedLogins[l] || (p.owned[obj.Key()] && p.format == Kong)
 		}
 	}
 	for _, obj := range imported {
 		for _, l := range loginsOf(obj) {
-			delete(p.revoked, l)
+			delete(p.revokedLogins, l)
 		}
 	}
 }
@@ -154,11 +154,11 @@ func (p *planner) admitsRevokedLogin(route *resource.Route) bool {
 		return slices.ContainsFunc(splitEntriesAsRoutes(route), p.admitsRevokedLogin)
 	}
 
-	logins := loginsOf(cmp.Or(p.imported[serviceOf(route)], p.byKey[serviceOf(route)]))
+	logins := loginsOf(cmp.Or(p.imported[serviceOf(route)], p.storedByKey[serviceOf(route)]))
 	if logins == nil { // otherwise the service's own steps have the last word
 		logins = loginsOf(route)
 	}
-	return slices.ContainsFunc(logins, func(l login) bool { return p.revoked[l] })
+	return slices.ContainsFunc(logins, func(l login) bool { return p.revokedLogins[l] })
 }
 
 // consumerList matches the beginning of the directives that change with Kong's consumers.
@@ -180,7 +180,7 @@ var modernizeIdentityDirective = strings.NewReplacer(
 // made the route, new settings of limits and CORS, and new passwords, do not count as a loss.
 func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 	key := serviceOf(route)
-	old, stored := p.byKey[key].(*resource.Service)
+	old, stored := p.storedByKey[key].(*resource.Service)
 	next, imported := p.imported[key].(*resource.Service)
 	if !stored || !imported || bytes.Equal(old.Use, next.Use) {
 		return false

@@ -33,7 +33,7 @@ func TestImportDoesNotOpenSplit(t *testing.T) {
 		}
 
 		got := plan(append([]resource.Object{route}, plan(nil, []byte("["+guard+"]")).Put...), nil)
-		if len(got.Put) != 2 || string(route.Split) != before+","+guard+after || got.Closes != closes {
+		if len(got.Put) != 2 || string(route.Split) != before+","+guard+after || got.BlocksRoute != closes {
 			t.Errorf("%s: split %s after %+v", guard, route.Split, got)
 		}
 	}

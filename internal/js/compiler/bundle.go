@@ -33,30 +33,30 @@ type bundler struct {
 	async          bool // a module uses top-level await
 	keepAllExports bool // keep all exports of the entry module
 	allowAbsent    bool // resolve missing import() and require() targets to modules that throw; see notFound
-	tsx            bool // parse TypeScript with JSX, which rules out <T>x casts
+	parseAsTSX     bool // parse TypeScript with JSX, which rules out <T>x casts
 
 	// esbuild resolves and loads modules concurrently, so stubbed is atomic and mu guards the maps below.
-	stubbed  atomic.Bool
-	mu       sync.Mutex
-	imported map[string]bool
-	loaded   map[string]*loadedSource
-	// unresolved holds the error message for each import() or require() call that could not be resolved.
-	unresolved map[importSite]string
+	stubbed         atomic.Bool
+	mu              sync.Mutex
+	importedModules map[string]bool
+	loadedSources   map[string]*loadedSource
+	// unresolvedImports holds the error message for each import() or require() call that could not be resolved.
+	unresolvedImports map[importSite]string
 }
 
 type bundleOutput struct {
-	code     []byte
-	srcMap   []byte
-	files    map[string]string // maps the file names in source positions to module names
-	original originalFiles
+	code          []byte
+	srcMap        []byte
+	moduleByFile  map[string]string // maps the file names in source positions to module names
+	originalFiles originalFiles
 }
 
 func newBundler(sources []Source, o Options) *bundler {
 	b := &bundler{
-		Options: o, byName: make(map[string]Source, len(sources)), entry: sources[0], imported: map[string]bool{},
+		Options: o, byName: make(map[string]Source, len(sources)), entry: sources[0], importedModules: map[string]bool{},
 	}
-	b.unresolved = map[importSite]string{}
-	b.loaded = map[string]*loadedSource{}
+	b.unresolvedImports = map[importSite]string{}
+	b.loadedSources = map[string]*loadedSource{}
 
 	for _, s := range sources {
 		b.byName[s.Name] = s
@@ -83,12 +83,12 @@ func (b *bundler) bundle() (*bundleOutput, error) {
 		return nil, b.convertErrors(result.Errors)
 	}
 	// Some import() or require() targets are missing. Build again with modules that throw when they are loaded.
-	if !b.allowAbsent && len(b.unresolved) > 0 {
+	if !b.allowAbsent && len(b.unresolvedImports) > 0 {
 		b.allowAbsent = true
 		return b.bundle()
 	}
 
-	out := &bundleOutput{files: map[string]string{}, original: originalOf(b.loaded[b.entry.Name])}
+	out := &bundleOutput{moduleByFile: map[string]string{}, originalFiles: originalFilesOf(b.loadedSources[b.entry.Name])}
 	for _, f := range result.OutputFiles {
 		if strings.HasSuffix(f.Path, ".map") {
 			out.srcMap = f.Contents
@@ -97,9 +97,9 @@ func (b *bundler) bundle() (*bundleOutput, error) {
 		}
 	}
 
-	for name, s := range b.loaded {
+	for name, s := range b.loadedSources {
 		for _, file := range s.files() {
-			out.files[file] = name
+			out.moduleByFile[file] = name
 		}
 	}
 
@@ -164,7 +164,7 @@ func (b *bundler) options() api.BuildOptions {
 func (b *bundler) entryCode() string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "import * as entry from %q;\n%s.exported = {", "entry", runtimeParam)
-	for _, name := range slices.Concat(b.Hooks, b.Data) {
+	for _, name := range slices.Concat(b.Hooks, b.DataExports) {
 		fmt.Fprintf(&s, "%s: entry.%[1]s, ", name)
 	}
 
@@ -180,7 +180,7 @@ func (b *bundler) entryCode() string {
 // module. A hook name that does not occur in the entry module is omitted: esbuild would take it for a global, and
 // rename other modules' variables of that name.
 func (b *bundler) declaredHooksCode(entry *loadedSource) string {
-	text := string(entry.script)
+	text := string(entry.codeWithoutMap)
 	var s strings.Builder
 
 	for _, name := range b.Hooks {
@@ -195,8 +195,8 @@ func (b *bundler) declaredHooksCode(entry *loadedSource) string {
 	// If the module assigns to exports itself, pass that object too. A source map with several sources shows that the
 	// module is already a bundle, in which the assignment may belong to any of its parts.
 	extra := ""
-	isSingleSource := entry.inline == nil || len(entry.inline.Sources) == 1
-	if isSingleSource && assignsExports(entry.script) {
+	isSingleSource := entry.inlineSourceMap == nil || len(entry.inlineSourceMap.Sources) == 1
+	if isSingleSource && assignsExports(entry.codeWithoutMap) {
 		extra = "exports: typeof exports === \"undefined\" ? undefined : exports, "
 	}
 	return fmt.Sprintf("\n;%s.declared = {%s%s};", runtimeParam, s.String(), extra)
@@ -221,10 +221,10 @@ func (b *bundler) resolve(args api.OnResolveArgs) (api.OnResolveResult, error) {
 	}
 
 	spec := strings.TrimPrefix(args.Path, "node:")
-	if m, ok := b.Host[spec]; ok && (isReserved(spec) || !b.hasSource(spec)) {
-		if m.Unavailable != "" {
+	if m, ok := b.HostModules[spec]; ok && (isReserved(spec) || !b.hasSource(spec)) {
+		if m.UnavailableReason != "" {
 			return api.OnResolveResult{
-				Errors: []api.Message{{Text: fmt.Sprintf("module %q: %s", spec, m.Unavailable)}},
+				Errors: []api.Message{{Text: fmt.Sprintf("module %q: %s", spec, m.UnavailableReason)}},
 			}, nil
 		}
 		if args.Kind == api.ResolveJSImportStatement {
@@ -237,7 +237,7 @@ func (b *bundler) resolve(args api.OnResolveArgs) (api.OnResolveResult, error) {
 		return api.OnResolveResult{Path: name, Namespace: nsUser}, nil
 	}
 
-	if b.StubMissing && !isReserved(spec) {
+	if b.StubMissingImports && !isReserved(spec) {
 		b.stubbed.Store(true)
 		return api.OnResolveResult{Path: spec, Namespace: nsStub}, nil
 	}

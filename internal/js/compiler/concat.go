@@ -63,7 +63,7 @@ func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guard
 			} else if isSum(e) && !needsNoCheck[e] && countLongOperands(e) > 1 {
 				needsNoCheck[e] = true // the walk meets e again, inside the call
 				guarded = true
-				*node = callParam(concatParam, e.Idx0(), e)
+				*node = callOfBundleParam(concatParam, e.Idx0(), e)
 			}
 		}
 	})
@@ -89,17 +89,17 @@ func templateCall(t *ast.TemplateLiteral) ast.Expression {
 		}
 		switch {
 		case i < last:
-			parts = append(parts, callParam(templateParam, t.Expressions[i].Idx0(), t.Expressions[i]))
+			parts = append(parts, callOfBundleParam(templateParam, t.Expressions[i].Idx0(), t.Expressions[i]))
 		case i == last:
 			parts = append(parts, t.Expressions[i])
 		}
 	}
-	return callParam(templateParam, t.Expressions[last].Idx0(), parts...)
+	return callOfBundleParam(templateParam, t.Expressions[last].Idx0(), parts...)
 }
 
 // callOfBundleParam returns a call of a parameter of the bundle's outermost function. Its errors have the given
 // position.
-func callParam(name unistring.String, at file.Idx, args ...ast.Expression) ast.Expression {
+func callOfBundleParam(name unistring.String, at file.Idx, args ...ast.Expression) ast.Expression {
 	return &ast.CallExpression{
 		Callee: &ast.Identifier{Name: name, Idx: at}, LeftParenthesis: at, ArgumentList: args, RightParenthesis: at,
 	}

@@ -97,7 +97,7 @@ func findConstantTests(node any, hasStandardObjects bool, report func(lint.Rule,
 		finder.members = standardMembers
 	}
 	finder.bindParameters(definition, paramKinds...)
-	visitor(finder.visit).node(definition)
+	visitor(finder.visit).walkNode(definition)
 }
 
 // bindParameters records that the parameters of the function fn have the given kinds, in order.

@@ -23,7 +23,7 @@ func hookServingContent(node any) (hook string, found bool) {
 		case *ast.ExpressionBody:
 			found = found || isContent(n.Expression)
 		}
-	}).node(definition)
+	}).walkNode(definition)
 	return name.String(), found
 }
 
@@ -33,10 +33,10 @@ func isContent(e ast.Expression) bool {
 	case *ast.ConditionalExpression:
 		return isContent(e.Consequent) || isContent(e.Alternate)
 	case *ast.NewExpression:
-		return isNamed(e.Callee, "Response") && describesContent(e.ArgumentList)
+		return isIdentifierNamed(e.Callee, "Response") && describesContent(e.ArgumentList)
 	case *ast.CallExpression:
 		dot, ok := e.Callee.(*ast.DotExpression)
-		return ok && isNamed(dot.Left, "Response") && dot.Identifier.Name == "json" && describesContent(e.ArgumentList)
+		return ok && isIdentifierNamed(dot.Left, "Response") && dot.Identifier.Name == "json" && describesContent(e.ArgumentList)
 	}
 	return false
 }

@@ -66,7 +66,7 @@ func (b *bundler) convertErrors(msgs []api.Message) error {
 
 		if location := m.Location; location != nil {
 			// For an import() or require() that could not be resolved, use the message that the resolver has saved.
-			if message, ok := b.unresolved[importSite{location.File, m.Text}]; ok {
+			if message, ok := b.unresolvedImports[importSite{location.File, m.Text}]; ok {
 				e.Kind = Import
 				e.Message = message
 			}

@@ -19,11 +19,11 @@ type Reference struct {
 // not be tracked, because esbuild renames any local variable whose name collides with a referenced global.
 type globals struct {
 	*tree
-	exists func(string) bool
+	runtimeDefines func(string) bool
 
-	defined map[string]bool // names that the bundle declares or assigns
-	uses    []mention
-	tests   []mention // feature tests: typeof x, "x" in globalThis and globalThis.x
+	defined      map[string]bool // names that the bundle declares or assigns
+	uses         []mention
+	featureTests []mention // feature tests: typeof x, "x" in globalThis and globalThis.x
 	// conditions holds the condition of each branch in the bundle, with the end position of the code that it controls.
 	conditions []condition
 }
@@ -84,15 +84,15 @@ func (g *globals) collectFeatureTest(node any) {
 	switch n := node.(type) {
 	case *ast.UnaryExpression:
 		if id, ok := n.Operand.(*ast.Identifier); ok && n.Operator == jstoken.TYPEOF {
-			g.tests = append(g.tests, mention{name: id.Name.String(), at: id.Idx})
+			g.featureTests = append(g.featureTests, mention{name: id.Name.String(), at: id.Idx})
 		}
 	case *ast.DotExpression:
 		if isGlobalObject(n.Left) {
-			g.tests = append(g.tests, mention{name: n.Identifier.Name.String(), at: n.Identifier.Idx})
+			g.featureTests = append(g.featureTests, mention{name: n.Identifier.Name.String(), at: n.Identifier.Idx})
 		}
 	case *ast.BinaryExpression:
 		if key, ok := n.Left.(*ast.StringLiteral); ok && n.Operator == jstoken.IN && isGlobalObject(n.Right) {
-			g.tests = append(g.tests, mention{name: key.Value.String(), at: key.Idx})
+			g.featureTests = append(g.featureTests, mention{name: key.Value.String(), at: key.Idx})
 		}
 		if n.Operator == jstoken.LOGICAL_AND || n.Operator == jstoken.LOGICAL_OR {
 			g.conditions = append(g.conditions, condition{test: n.Left, end: n.Idx1()})
@@ -122,7 +122,7 @@ func alwaysExits(s ast.Statement) bool {
 }
 
 func isGlobalObject(e ast.Expression) bool {
-	return isNamed(e, "globalThis") || isNamed(e, "self") || isNamed(e, "global")
+	return isIdentifierNamed(e, "globalThis") || isIdentifierNamed(e, "self") || isIdentifierNamed(e, "global")
 }
 
 // declare records the names that a binding target declares.
@@ -147,13 +147,13 @@ func (g *globals) declareKeys(e ast.Expression) {
 // locateIfUndefined returns the source position of m. It returns false if m needs no warning: the bundle or the runtime
 // defines the name, or m is in a third-party package.
 func (g *globals) locateIfUndefined(m mention) (Reference, bool) {
-	if g.defined[m.name] || g.exists(m.name) {
+	if g.defined[m.name] || g.runtimeDefines(m.name) {
 		return Reference{}, false
 	}
 
 	p := g.position(m.at)
 	ref := Reference{Name: strings.Clone(m.name), File: p.Filename, Line: p.Line, Column: p.Column}
-	return ref, g.files[p.Filename] != ""
+	return ref, g.moduleByFile[p.Filename] != ""
 }
 
 // unguardedUses returns the first use of each undefined global, up to limit, skipping uses that a feature test guards.
@@ -163,7 +163,7 @@ func (g *globals) locateIfUndefined(m mention) (Reference, bool) {
 func (g *globals) unguardedUses(limit int) (found []Reference) {
 	testedInFile := map[Reference]bool{} // only Name and File are set
 	var testPositions []file.Idx
-	for _, test := range g.tests {
+	for _, test := range g.featureTests {
 		if ref, ok := g.locateIfUndefined(test); ok {
 			testedInFile[Reference{Name: ref.Name, File: ref.File}] = true
 			testPositions = append(testPositions, test.at)

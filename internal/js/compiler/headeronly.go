@@ -25,7 +25,7 @@ var exportList = regexp.MustCompile(`\nexport \{[^}]*\};\n$`)
 // Guards depend on the result, so only a small subset of the language is accepted: no imports, branches, or calls
 // other than those in harmlessMembers.
 func OnlyEditsHeaders(src Source) (requestHeaders []string, ok bool) {
-	if len(src.Code) > maxHeaderOnly || Precheck(src) != nil {
+	if len(src.Code) > maxHeaderOnly || CheckSizeAndNesting(src) != nil {
 		return nil, false
 	}
 

@@ -16,13 +16,13 @@ import (
 type Unexported struct {
 	// Position is where the variable is declared. It is empty for a declaration in a third-party package.
 	Position string
-	// Foreign is true if the variable is declared outside the entry module's own file.
-	Foreign bool
-	// Used is true if other code calls the variable or passes its value on.
-	Used bool
-	// Bundled is true if the bundler in internal/js/npm, not the author, exported the variable. It does so to keep tree
-	// shaking from removing a possible hook.
-	Bundled bool
+	// InOtherFile is true if the variable is declared outside the entry module's own file.
+	InOtherFile bool
+	// UsedByOtherCode is true if other code calls the variable or passes its value on.
+	UsedByOtherCode bool
+	// ExportedByBundler is true if the bundler in internal/js/npm, not the author, exported the variable. It does so to
+	// keep tree shaking from removing a possible hook.
+	ExportedByBundler bool
 }
 
 // Helper describes a method that has the same name as a hook. The class or object that defines the method also calls
@@ -30,26 +30,26 @@ type Unexported struct {
 type Helper struct {
 	// Position is where the class or object is defined. It is empty for a definition in a third-party package.
 	Position string
-	// InLiteral is true if some other object literal also defines a method with the hook's name, and does not call it.
-	// That other method may be the real hook.
-	InLiteral bool
+	// AlsoInOtherLiteral is true if some other object literal also defines a method with the hook's name, and does not
+	// call it. That other method may be the real hook.
+	AlsoInOtherLiteral bool
 }
 
 // findHooks sets s.ESModule, s.Unexported and s.Helpers. The runtime uses them to distinguish hooks from unrelated
 // functions with the same names.
 func (s *Script) findHooks(t *tree, hooks []string) {
 	f := &hookFinder{
-		tree:        t,
-		hooks:       hooks,
-		ignored:     map[ast.Expression]bool{},
-		definitions: map[string][]span{},
-		uses:        map[string][]file.Idx{},
-		imports:     map[string][]file.Idx{},
-		owners:      map[string][]span{},
-		selfReads:   map[string][]file.Idx{},
-		literals:    map[span]bool{},
-		assigned:    map[unistring.String]span{},
-		objects:     map[unistring.String]span{},
+		tree:               t,
+		hooks:              hooks,
+		ignoredRefs:        map[ast.Expression]bool{},
+		definitions:        map[string][]span{},
+		uses:               map[string][]file.Idx{},
+		commonJSImportUses: map[string][]file.Idx{},
+		ownersByMember:     map[string][]span{},
+		selfReads:          map[string][]file.Idx{},
+		isObjectLiteral:    map[span]bool{},
+		lastAssignments:    map[unistring.String]span{},
+		objectLiteralOf:    map[unistring.String]span{},
 	}
 
 	walk(t.Program, f.visit)
@@ -77,34 +77,34 @@ func (f *hookFinder) describeUnexported(name string) (result Unexported, ok bool
 		value = test.Alternate
 	}
 	// If the entry module was bundled earlier, that bundler has added an export for the variable.
-	if id, ok := f.exported[name].(*ast.Identifier); ok && slices.Contains(f.original.unexported, name) {
+	if id, ok := f.exported[name].(*ast.Identifier); ok && slices.Contains(f.originalFiles.unexported, name) {
 		value = id
-		result.Bundled = true
+		result.ExportedByBundler = true
 	}
 
 	id, ok := value.(*ast.Identifier)
 	if !ok { // an import from a CommonJS module, or a constant
 		if dot, ok := value.(*ast.DotExpression); ok {
-			result.Foreign = true
+			result.InOtherFile = true
 			// A variable that was imported under a name other than a hook's has no recorded uses, and counts as used.
-			result.Used = len(f.imports[string(dot.Identifier.Name)]) > 0 || !f.isHookName(dot.Identifier.Name)
+			result.UsedByOtherCode = len(f.commonJSImportUses[string(dot.Identifier.Name)]) > 0 || !f.isHookName(dot.Identifier.Name)
 		}
 		return result, value != nil
 	}
 
 	// Look for a definition in the entry file. Without one, the variable comes from an import, or is a global.
 	definitions := f.definitions[string(id.Name)]
-	definitionIndex := slices.IndexFunc(definitions, func(s span) bool { return result.Bundled || f.isInEntryFile(s.from) })
+	definitionIndex := slices.IndexFunc(definitions, func(s span) bool { return result.ExportedByBundler || f.isInEntryFile(s.from) })
 	if definitionIndex < 0 {
-		result.Foreign = len(definitions) > 0
-		result.Used = len(f.uses[string(id.Name)]) > 0
+		result.InOtherFile = len(definitions) > 0
+		result.UsedByOtherCode = len(f.uses[string(id.Name)]) > 0
 		return result, true
 	}
 
 	result.Position = f.editablePosition(definitions[definitionIndex].from)
 	// The variable is used if it is exported under another name, or read outside of its own definition.
 	for other, e := range f.exported {
-		result.Used = result.Used || (other != name && isNamed(e, id.Name))
+		result.UsedByOtherCode = result.UsedByOtherCode || (other != name && isIdentifierNamed(e, id.Name))
 	}
 
 	for _, at := range f.uses[string(id.Name)] {
@@ -113,7 +113,7 @@ func (f *hookFinder) describeUnexported(name string) (result Unexported, ok bool
 			return int(s.from - at - 1) // finds the first definition that begins after the use
 		})
 		inside := next > 0 && definitions[next-1].contains(at)
-		result.Used = result.Used || (!inside && (result.Bundled || f.isInEntryFile(at)))
+		result.UsedByOtherCode = result.UsedByOtherCode || (!inside && (result.ExportedByBundler || f.isInEntryFile(at)))
 	}
 	return result, true
 }
@@ -121,15 +121,15 @@ func (f *hookFinder) describeUnexported(name string) (result Unexported, ok bool
 // isInEntryFile reports whether a position is in the entry module's source file, as opposed to a file that it imports.
 func (f *hookFinder) isInEntryFile(at file.Idx) bool {
 	name := f.position(at).Filename
-	if name != f.entryFile || !f.original.mapped {
+	if name != f.entryFile || !f.originalFiles.hasSourceMap {
 		return name == f.entryFile
 	}
 	// The entry module was itself bundled from several files, and f.entryFile names the last of them. Normally that is
 	// the author's entry file. However, an entry file that only re-exports contributes no code, and f.entryFile then
 	// names an imported file. To detect this, also compare name with the entry file embedded in the source map,
-	// f.original.file.
+	// f.originalFiles.file.
 	return !strings.Contains(name, packagesDir) &&
-		(f.original.file == "" || path.Base(name) == path.Base(f.original.file))
+		(f.originalFiles.file == "" || path.Base(name) == path.Base(f.originalFiles.file))
 }
 
 // describeHelper reports whether the method with the given hook name looks like an internal helper, because its own
@@ -137,14 +137,14 @@ func (f *hookFinder) isInEntryFile(at file.Idx) bool {
 // method or assigned member of the same name that its owner does not call.
 func (f *hookFinder) describeHelper(name string) (h Helper, ok bool) {
 	reads := slices.Sorted(slices.Values(f.selfReads[name]))
-	for _, owner := range f.owners[name] {
+	for _, owner := range f.ownersByMember[name] {
 		switch i, _ := slices.BinarySearch(reads, owner.from); {
 		case i < len(reads) && owner.contains(reads[i]): // the owner calls it
 			h.Position = cmp.Or(f.editablePosition(owner.from), h.Position)
-		case f.literals[owner]:
-			h.InLiteral = true
+		case f.isObjectLiteral[owner]:
+			h.AlsoInOtherLiteral = true
 		// defined in the author's code, not in a third-party package
-		case f.files[f.position(owner.from).Filename] != "":
+		case f.moduleByFile[f.position(owner.from).Filename] != "":
 			return h, false
 		}
 	}

@@ -25,19 +25,19 @@ type hookFinder struct {
 
 	exported, declared map[string]ast.Expression // members of __dgate__.exported and __dgate__.declared, by name
 	entryFile          string                    // name of the entry module's source file
-	generated          span                      // the generated code visited last; hook names inside it are ignored
-	ignored            map[ast.Expression]bool   // references that do not count as uses, as in typeof x
+	generatedSpan      span                      // the generated code visited last; hook names inside it are ignored
+	ignoredRefs        map[ast.Expression]bool   // references that do not count as uses, as in typeof x
 
-	definitions map[string][]span // where each variable or global is defined
-	uses        map[string][]file.Idx
-	imports     map[string][]file.Idx // positions of x.name, the form that esbuild gives to CommonJS imports
+	definitions        map[string][]span // where each variable or global is defined
+	uses               map[string][]file.Idx
+	commonJSImportUses map[string][]file.Idx // positions of x.name, the form that esbuild gives to CommonJS imports
 
-	classes   []span                    // the classes that enclose the current node
-	owners    map[string][]span         // maps a member name to the classes and objects that define the member
-	literals  map[span]bool             // which spans in owners are object literals
-	selfReads map[string][]file.Idx     // positions of this.name expressions, by name
-	assigned  map[unistring.String]span // maps a member name to the last assignment to that member so far
-	objects   map[unistring.String]span // the object literal that a variable holds
+	classes         []span                    // the classes that enclose the current node
+	ownersByMember  map[string][]span         // maps a member name to the classes and objects that define the member
+	isObjectLiteral map[span]bool             // which spans in owners are object literals
+	selfReads       map[string][]file.Idx     // positions of this.name expressions, by name
+	lastAssignments map[unistring.String]span // maps a member name to the last assignment to that member so far
+	objectLiteralOf map[unistring.String]span // the object literal that a variable holds
 }
 
 // isHookName reports whether name may belong to a hook. A prefix is enough, because esbuild appends numbers to names.
@@ -47,7 +47,7 @@ func (f *hookFinder) isHookName(name unistring.String) bool {
 
 // recordSpan adds the span of n to byName, if name may be a hook's and n is not generated code.
 func (f *hookFinder) recordSpan(byName map[string][]span, name unistring.String, n ast.Node) {
-	if f.isHookName(name) && !f.generated.contains(n.Idx0()) {
+	if f.isHookName(name) && !f.generatedSpan.contains(n.Idx0()) {
 		byName[string(name)] = append(byName[string(name)], spanOf(n))
 	}
 }
@@ -55,7 +55,7 @@ func (f *hookFinder) recordSpan(byName map[string][]span, name unistring.String,
 // recordUse adds the position of id to byName, if it may name a hook, unless the expression e is no use or is
 // generated.
 func (f *hookFinder) recordUse(byName map[string][]file.Idx, id *ast.Identifier, e ast.Expression) {
-	if f.isHookName(id.Name) && !f.ignored[e] && !f.generated.contains(id.Idx) {
+	if f.isHookName(id.Name) && !f.ignoredRefs[e] && !f.generatedSpan.contains(id.Idx) {
 		byName[string(id.Name)] = append(byName[string(id.Name)], id.Idx)
 	}
 }
@@ -68,7 +68,7 @@ func (f *hookFinder) ignoreAsUse(operands ...ast.Expression) {
 			id = &dot.Identifier
 		}
 		if id != nil && f.isHookName(id.Name) {
-			f.ignored[e] = true
+			f.ignoredRefs[e] = true
 		}
 	}
 }
@@ -78,7 +78,7 @@ func (f *hookFinder) define(target, whole ast.Node) {
 	eachBoundIdentifier(target, func(id *ast.Identifier) {
 		if assignment, ok := whole.(*ast.AssignExpression); ok {
 			if literal, ok := assignment.Right.(*ast.ObjectLiteral); ok {
-				f.objects[id.Name] = spanOf(literal)
+				f.objectLiteralOf[id.Name] = spanOf(literal)
 			}
 		}
 		f.ignoreAsUse(id)
@@ -126,15 +126,15 @@ func (f *hookFinder) visit(node any) {
 	case *ast.ObjectLiteral:
 		for _, property := range n.Value {
 			if name := memberName(property); f.isHookName(name) {
-				f.recordSpan(f.owners, name, n)
-				f.literals[spanOf(n)] = true
+				f.recordSpan(f.ownersByMember, name, n)
+				f.isObjectLiteral[spanOf(n)] = true
 			}
 		}
 	case *ast.ClassLiteral:
 		f.leaveClasses(n.Idx0())
 		f.classes = append(f.classes, spanOf(n))
 		for _, element := range n.Body {
-			f.recordSpan(f.owners, memberName(element), n)
+			f.recordSpan(f.ownersByMember, memberName(element), n)
 		}
 	}
 }
@@ -148,15 +148,15 @@ func (f *hookFinder) visitMemberAccess(n *ast.DotExpression) {
 
 	_, isSelf := n.Left.(*ast.ThisExpression)
 	if id, ok := n.Left.(*ast.Identifier); ok { // an object can also refer to itself by name
-		isSelf = f.objects[id.Name].contains(id.Idx)
+		isSelf = f.objectLiteralOf[id.Name].contains(id.Idx)
 	}
 
 	switch {
 	case isGlobalObject(n.Left):
 		f.recordUse(f.uses, &n.Identifier, n)
 	case !isSelf:
-		f.recordUse(f.imports, &n.Identifier, n)
-	case !f.assigned[name].contains(n.Identifier.Idx):
+		f.recordUse(f.commonJSImportUses, &n.Identifier, n)
+	case !f.lastAssignments[name].contains(n.Identifier.Idx):
 		// The object reads its own member. A read that only serves to reassign the member, as in this.hook =
 		// this.hook.bind(this), does not get here.
 		f.recordUse(f.selfReads, &n.Identifier, n)
@@ -186,18 +186,18 @@ func (f *hookFinder) visitAssignment(n *ast.AssignExpression) {
 	}
 
 	switch {
-	case isNamed(object, runtimeParam) && name == "exported":
-		f.generated = spanOf(n)
+	case isIdentifierNamed(object, runtimeParam) && name == "exported":
+		f.generatedSpan = spanOf(n)
 		f.exported = objectMembers(n.Right)
-	case isNamed(object, runtimeParam) && name == "declared":
+	case isIdentifierNamed(object, runtimeParam) && name == "declared":
 		// This assignment was appended to the entry module, so its source position identifies that module's file.
 		f.entryFile = f.position(n.Idx0()).Filename
-		f.generated = spanOf(n)
+		f.generatedSpan = spanOf(n)
 		f.declared = objectMembers(n.Right)
 	case !f.isHookName(name): // irrelevant
 	case isGlobalObject(object):
 		f.setGlobal(name, n.Right, n)
-		f.ignored[n.Left] = true
+		f.ignoredRefs[n.Left] = true
 	default:
 		// The member belongs to the outermost enclosing class. Outside of a class, the span of the assignment is
 		// recorded as its owner.
@@ -206,16 +206,16 @@ func (f *hookFinder) visitAssignment(n *ast.AssignExpression) {
 		if len(f.classes) > 0 {
 			owner = f.classes[0]
 		}
-		f.owners[string(name)] = append(f.owners[string(name)], owner)
-		f.ignored[n.Left] = true
-		f.assigned[name] = spanOf(n)
+		f.ownersByMember[string(name)] = append(f.ownersByMember[string(name)], owner)
+		f.ignoredRefs[n.Left] = true
+		f.lastAssignments[name] = spanOf(n)
 	}
 }
 
 // visitCall handles the calls that define globals, and those whose arguments do not count as uses: logging and
 // esbuild's helpers.
 func (f *hookFinder) visitCall(n *ast.CallExpression) {
-	if method, ok := n.Callee.(*ast.DotExpression); ok && isNamed(method.Left, "console") {
+	if method, ok := n.Callee.(*ast.DotExpression); ok && isIdentifierNamed(method.Left, "console") {
 		f.ignoreAsUse(n.ArgumentList...)
 	}
 	if len(n.ArgumentList) < 2 {
@@ -226,7 +226,7 @@ func (f *hookFinder) visitCall(n *ast.CallExpression) {
 	case id != nil && strings.HasPrefix(string(id.Name), "__name"): // esbuild's __name(fn, "name")
 		f.ignoreAsUse(n.ArgumentList[0])
 	case id != nil && strings.HasPrefix(string(id.Name), "__export"): // esbuild's list of a module's exports
-		f.generated = spanOf(n)
+		f.generatedSpan = spanOf(n)
 		// The call defines globals, as in Object.defineProperty(globalThis, "name", …) or Object.assign(globalThis,
 		// {…}).
 	case isGlobalObject(n.ArgumentList[0]):
@@ -239,7 +239,7 @@ func (f *hookFinder) visitCall(n *ast.CallExpression) {
 
 // setGlobal records that the node whole defines a global. Copying a variable of the same name is not a use of it.
 func (f *hookFinder) setGlobal(name unistring.String, value ast.Expression, whole ast.Node) {
-	if isNamed(value, name) {
+	if isIdentifierNamed(value, name) {
 		f.ignoreAsUse(value)
 	}
 	f.recordSpan(f.definitions, name, whole)

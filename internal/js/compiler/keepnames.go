@@ -61,7 +61,7 @@ func dropRedundantNameCalls(program *ast.Program, code string) {
 				helpers.dropNameBlock(node, node.Name.Name)
 			}
 		case *ast.ExpressionStatement: // __name(a, "a")
-			if f, name, ok := helpers.parseCall(node.Expression); ok && isNamed(f, name) {
+			if f, name, ok := helpers.parseCall(node.Expression); ok && isIdentifierNamed(f, name) {
 				node.Expression = &ast.NullLiteral{Idx: f.Idx0()}
 			}
 		case *ast.Expression:

@@ -21,8 +21,8 @@ type Findings struct {
 	// Patterns holds warnings about regular expressions, Cloudflare Workers features and tests with a constant result.
 	// Each warning includes its source position.
 	Patterns lint.Findings
-	// ContentHooks names the hooks that return a successful response, which is a bug if they run before a guard.
-	ContentHooks []string
+	// HooksServingContent names the hooks that return a successful response, which is a bug if they run before a guard.
+	HooksServingContent []string
 }
 
 // Lint returns the findings for all of src, including the exports that tree shaking has removed from s, because other
@@ -32,16 +32,16 @@ func (s *Script) Lint(src Source, o Options) Findings {
 	s.lintOnce.Do(func() {
 		s.fullFindings = s.Findings
 		isTreeShaken := func(name string) bool {
-			return name != "default" && !slices.Contains(o.Data, name) && !slices.Contains(o.Hooks, name)
+			return name != "default" && !slices.Contains(o.DataExports, name) && !slices.Contains(o.Hooks, name)
 		}
 		if !slices.ContainsFunc(exportsOf(string(src.Code)), isTreeShaken) {
 			return
 		}
 
-		o.StubMissing = true
+		o.StubMissingImports = true
 		b := newBundler([]Source{src}, o)
 		b.keepAllExports = true
-		b.tsx = s.tsx
+		b.parseAsTSX = s.tsx
 		if bundled, err := b.bundle(); err == nil {
 			if parsed, err := bundled.parse(); err == nil {
 				s.fullFindings = parsed.lint(src, o)
@@ -54,8 +54,8 @@ func (s *Script) Lint(src Source, o Options) Findings {
 // lint returns the findings for a parsed bundle. It walks the tree once, and shows each node to every check.
 func (t *tree) lint(entry Source, o Options) (found Findings) {
 	globalUses := &globals{
-		tree:   t,
-		exists: o.HasGlobal,
+		tree:           t,
+		runtimeDefines: o.HasGlobal,
 		// CommonJS and built-in names.
 		defined: map[string]bool{"arguments": true, "require": true, "module": true, "exports": true},
 	}
@@ -73,7 +73,7 @@ func (t *tree) lint(entry Source, o Options) (found Findings) {
 		globalUses.collect(node)
 		findConstantTests(node, entry.StandardObjects, add)
 		if hook, ok := hookServingContent(node); ok {
-			found.ContentHooks = append(found.ContentHooks, hook)
+			found.HooksServingContent = append(found.HooksServingContent, hook)
 		}
 
 		rule := lint.WorkersDifference
@@ -91,12 +91,12 @@ func (t *tree) lint(entry Source, o Options) (found Findings) {
 }
 
 // constantPattern returns the regular expression of a literal, or of a call of RegExp with string literals.
-func constantPattern(node any) (regex.Written, bool) {
+func constantPattern(node any) (regex.OriginalPattern, bool) {
 	var callee ast.Expression
 	var args []ast.Expression
 	switch n := node.(type) {
 	case *ast.RegExpLiteral:
-		return regex.Written{Source: n.Pattern, Flags: n.Flags}, true
+		return regex.OriginalPattern{Source: n.Pattern, Flags: n.Flags}, true
 	case *ast.NewExpression:
 		callee = n.Callee
 		args = n.ArgumentList
@@ -105,10 +105,10 @@ func constantPattern(node any) (regex.Written, bool) {
 		args = n.ArgumentList
 	}
 
-	if !isNamed(callee, "RegExp") || len(args) == 0 {
-		return regex.Written{}, false
+	if !isIdentifierNamed(callee, "RegExp") || len(args) == 0 {
+		return regex.OriginalPattern{}, false
 	}
-	w := regex.Written{Source: keyName(args[0]).String()}
+	w := regex.OriginalPattern{Source: keyName(args[0]).String()}
 	if len(args) > 1 {
 		w.Flags = keyName(args[1]).String()
 	}

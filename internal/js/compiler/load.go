@@ -19,25 +19,25 @@ const noSourceMap = "\n//# sourceMappingURL=none:"
 // loadUser returns a user module's code for esbuild, with generated code appended, and selects its loader.
 func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	src := &loadedSource{Source: b.byName[args.Path]}
-	src.script, src.inline = sourcemap.Split(src.Code)
+	src.codeWithoutMap, src.inlineSourceMap = sourcemap.SplitInline(src.Code)
 
 	b.mu.Lock()
-	b.loaded[args.Path] = src
+	b.loadedSources[args.Path] = src
 	if args.Path != b.entry.Name {
-		b.imported[args.Path] = true
+		b.importedModules[args.Path] = true
 	}
 	b.mu.Unlock()
 
-	code := string(src.script)
+	code := string(src.codeWithoutMap)
 	if src.isJSON() {
 		return api.OnLoadResult{Contents: &code, Loader: api.LoaderJSON}, nil
 	}
 
 	sourceMapComment := noSourceMap
 	// A source with an inline source map is itself a bundle.
-	if src.inline != nil {
-		code = pruneNamespaces(code)
-		sourceMapComment = "\n" + src.inline.Comment()
+	if src.inlineSourceMap != nil {
+		code = pruneUnusedExports(code)
+		sourceMapComment = "\n" + src.inlineSourceMap.Comment()
 	}
 
 	code += jsx.RuntimePragma(code) // a pragma, if the code chooses its own JSX runtime
@@ -50,7 +50,7 @@ func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	switch {
 	case src.Lang == JavaScript:
 		loader = api.LoaderJSX
-	case b.tsx || strings.EqualFold(path.Ext(src.Name), ".tsx") || strings.Contains(code, "@jsx"):
+	case b.parseAsTSX || strings.EqualFold(path.Ext(src.Name), ".tsx") || strings.Contains(code, "@jsx"):
 		loader = api.LoaderTSX
 	}
 	return api.OnLoadResult{Contents: &code, Loader: loader}, nil
@@ -61,7 +61,7 @@ func (b *bundler) loadUser(args api.OnLoadArgs) (api.OnLoadResult, error) {
 func (b *bundler) loadHost(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	var s strings.Builder
 	hasDefault := false
-	for _, name := range b.Host[args.Path].Exports {
+	for _, name := range b.HostModules[args.Path].Exports {
 		if name == "default" {
 			hasDefault = true
 			fmt.Fprintf(&s, "export default /* @__PURE__ */ %s.host(%q, \"default\");\n", runtimeParam, args.Path)
@@ -84,7 +84,7 @@ func (b *bundler) loadHost(args api.OnLoadArgs) (api.OnLoadResult, error) {
 // returns that export. Otherwise it returns an object that creates each export on first access.
 func (b *bundler) loadHostCJS(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	code := fmt.Sprintf("module.exports = %s.host(%q);", runtimeParam, args.Path)
-	if slices.Contains(b.Host[args.Path].Exports, "default") {
+	if slices.Contains(b.HostModules[args.Path].Exports, "default") {
 		code = fmt.Sprintf("module.exports = %s.host(%q, \"default\");", runtimeParam, args.Path)
 	}
 	return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, nil

@@ -2,9 +2,9 @@ package compiler
 
 import "github.com/dop251/goja/ast"
 
-// positionEmptyLoops adds a source position to loops such as for (;;) {}. goja records positions only for expressions,
-// so an interrupt in such a loop would be reported with a wrong or missing position.
-func positionEmptyLoops(program *ast.Program) {
+// addPositionsToEmptyLoops adds a source position to loops such as for (;;) {}. goja records positions only for
+// expressions, so an interrupt in such a loop would be reported with a wrong or missing position.
+func addPositionsToEmptyLoops(program *ast.Program) {
 	walk(program, func(node any) {
 		switch loop := node.(type) {
 		case *ast.WhileStatement:

@@ -16,8 +16,8 @@ type importSite struct{ file, text string }
 
 // notFound handles an import that matches no module. Such an import is an error, except for an import() or require()
 // whose failure the code catches. Only esbuild can tell whether the failure is caught, so the first build leaves these
-// calls unresolved, and esbuild rejects the uncaught ones. If that build succeeds, a second build (b.allowAbsent)
-// resolves the calls to modules that throw.
+// calls unresolvedImports, and esbuild rejects the uncaught ones. If that build succeeds, a second build
+// (b.allowAbsent) resolves the calls to modules that throw.
 func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 	message := b.notFoundMessage(args.Path, args.Importer)
 	isCall := args.Kind == api.ResolveJSDynamicImport || args.Kind == api.ResolveJSRequireCall
@@ -42,7 +42,7 @@ func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	site := importSite{file: nsUser + ":" + args.Importer, text: fmt.Sprintf("Could not resolve %q", args.Path)}
-	b.unresolved[site] = message
+	b.unresolvedImports[site] = message
 	return api.OnResolveResult{}
 }
 
@@ -67,8 +67,8 @@ func (b *bundler) notFoundMessage(spec, importer string) string {
 		msg += "; modules: " + strings.Join(names, ", ")
 	}
 
-	host := slices.DeleteFunc(slices.Sorted(maps.Keys(b.Host)), func(name string) bool {
-		return b.Host[name].Unavailable != ""
+	host := slices.DeleteFunc(slices.Sorted(maps.Keys(b.HostModules)), func(name string) bool {
+		return b.HostModules[name].UnavailableReason != ""
 	})
 	if len(host) > 0 {
 		msg += "; built in: " + strings.Join(host, ", ")

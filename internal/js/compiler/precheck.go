@@ -19,8 +19,9 @@ const (
 	maxGroups = 200 // nested groups in a regular expression
 )
 
-// Precheck rejects a source that would overflow a parser's stack or take too long to parse. It runs in linear time.
-func Precheck(src Source) error {
+// CheckSizeAndNesting rejects a source that would overflow a parser's stack or take too long to parse. It runs in
+// linear time.
+func CheckSizeAndNesting(src Source) error {
 	if len(src.Code) > MaxSource {
 		return src.errorAt(
 			TooLarge, 0, fmt.Sprintf("source is %d bytes, at most %d are allowed", len(src.Code), MaxSource),
@@ -29,7 +30,7 @@ func Precheck(src Source) error {
 
 	text := string(src.Code)
 	// Scan every possible tokenization. scan adds one to todo whenever it meets an ambiguous slash.
-	todo := []*tokenization{{scanner: &scanner{src: text}, frames: []frame{{sequence: true}}}}
+	todo := []*tokenization{{scanner: &scanner{src: text}, frames: []frame{{commaIsOperator: true}}}}
 	for forks := 1; len(todo) > 0; {
 		current := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
@@ -47,14 +48,14 @@ func Precheck(src Source) error {
 
 // frame holds the complexity counters for the code inside one open bracket, or for the top level.
 type frame struct {
-	sequence bool // whether a comma here is the comma operator rather than a list separator
-	labelled bool // whether the current element has a key or label followed by a colon
-	ternary  int  // number of ? operators whose colon has not been seen yet
-	ops      int  // operators in the current expression
-	arrows   int  // arrows, and "extends" clauses, in the current expression
-	elses    int  // else branches in the current statement
-	commas   int
-	cases    int // case clauses of a switch
+	commaIsOperator bool // whether a comma here is the comma operator rather than a list separator
+	hasLabel        bool // whether the current element has a key or label followed by a colon
+	openTernaries   int  // number of ? operators whose colon has not been seen yet
+	ops             int  // operators in the current expression
+	arrows          int  // arrows, and "extends" clauses, in the current expression
+	elses           int  // else branches in the current statement
+	commas          int
+	cases           int // case clauses of a switch
 }
 
 // tokenization is one possible tokenization of a source. There are several if a slash could be either a division or a
@@ -75,18 +76,18 @@ func (b *tokenization) top() *frame { return &b.frames[len(b.frames)-1] }
 func (b *tokenization) scan(src *Source, fork func(*tokenization) bool) error {
 	for {
 		prev := previousToken{
-			operand: b.operand,
-			ended:   b.tok == tokSemicolon || b.tok == tokClose,
-			control: b.tok == tokClose && !b.operand,
+			endedOperand:    b.afterOperand,
+			mayEndStatement: b.tok == tokSemicolon || b.tok == tokClose,
+			closedCondition: b.tok == tokClose && !b.afterOperand,
 		}
 		b.next()
 
 		// The scanner has met an ambiguous slash. Continue the other interpretation with its own copy of the counters.
-		if b.fork != nil {
+		if b.alternative != nil {
 			other := *b
-			other.scanner = b.fork
+			other.scanner = b.alternative
 			other.frames = append([]frame(nil), b.frames...)
-			b.fork = nil
+			b.alternative = nil
 			if !fork(&other) {
 				return src.errorAt(
 					TooLarge,
@@ -110,16 +111,16 @@ func (b *tokenization) scan(src *Source, fork func(*tokenization) bool) error {
 
 // previousToken describes the token before the current one.
 type previousToken struct {
-	operand bool // the token ended an operand
-	ended   bool // the token may have ended a statement
-	control bool // the token was the ) of if, while, for or with
+	endedOperand    bool // the token ended an operand
+	mayEndStatement bool // the token may have ended a statement
+	closedCondition bool // the token was the ) of if, while, for or with
 }
 
 // countAndCheck counts one token and checks the limits.
 func (b *tokenization) countAndCheck(src *Source, prev previousToken) error {
 	f := b.top()
 	// A chain of else branches ends with the first statement that is not followed by else.
-	if prev.ended && b.text != "else" && !prev.control {
+	if prev.mayEndStatement && b.text != "else" && !prev.closedCondition {
 		b.depth -= f.elses
 		f.elses = 0
 	}
@@ -127,11 +128,11 @@ func (b *tokenization) countAndCheck(src *Source, prev previousToken) error {
 	// An operand directly after another operand starts a new statement, by automatic semicolon insertion.
 	beginsOperand := b.tok == tokOperand && !b.isTemplate() // a template there is a tagged one
 	beginsStatement := b.tok == tokKeyword && b.startsStatement()
-	if prev.operand && (beginsOperand || beginsStatement) {
+	if prev.endedOperand && (beginsOperand || beginsStatement) {
 		b.endStatement(f)
 	}
 
-	if b.regex {
+	if b.isRegex {
 		if at := TooDeepGroupOffset(b.text); at >= 0 {
 			return src.errorAt(
 				TooLarge, b.start+at, fmt.Sprintf("groups of a regular expression nest deeper than %d", maxGroups),
@@ -146,7 +147,7 @@ func (b *tokenization) countAndCheck(src *Source, prev previousToken) error {
 
 	rest := b.src[b.start:]
 	opensComment := b.tok == tokOperator && strings.HasPrefix(rest, "<!--")
-	closesComment := b.tok == tokPostfix && b.newline && strings.HasPrefix(rest, "-->")
+	closesComment := b.tok == tokPostfix && b.followsNewline && strings.HasPrefix(rest, "-->")
 	if opensComment || closesComment {
 		return src.errorAt(Syntax, b.start, "HTML-like comments are not supported")
 	}
@@ -158,7 +159,7 @@ func (b *tokenization) countToken(prev previousToken) {
 	f := b.top()
 	switch b.tok {
 	case tokOperand:
-		if prev.operand && b.isTemplate() {
+		if prev.endedOperand && b.isTemplate() {
 			b.countOperator(f) // a tagged template counts as a call
 		}
 	case tokKeyword:
@@ -177,20 +178,20 @@ func (b *tokenization) countToken(prev previousToken) {
 	case tokOperator, tokPostfix:
 		b.countOperator(f)
 	case tokQuestion:
-		f.ternary++
+		f.openTernaries++
 		b.countOperator(f)
 	case tokColon:
-		if f.ternary > 0 {
-			f.ternary--
+		if f.openTernaries > 0 {
+			f.openTernaries--
 		} else {
-			f.labelled = true
+			f.hasLabel = true
 		}
 		b.countOperator(f)
 	case tokArrow:
 		f.arrows++
 		b.depth++
 	case tokComma:
-		if f.sequence && !f.labelled {
+		if f.commaIsOperator && !f.hasLabel {
 			f.commas++
 		}
 		b.endExpression(f)
@@ -207,16 +208,16 @@ func (b *tokenization) countToken(prev previousToken) {
 // is a single token, so in that case it first pops the frame of the previous substitution.
 func (b *tokenization) openBracket(prev previousToken) {
 	bracket := b.src[b.pos-1]
-	if b.firstByte == '}' {
+	if b.prevFirstByte == '}' {
 		b.closeBracket()
-	} else if prev.operand && (bracket != '{' || b.firstByte == '`') {
+	} else if prev.endedOperand && (bracket != '{' || b.prevFirstByte == '`') {
 		b.countOperator(b.top()) // a call, an index or a tagged template counts as an operator
 	}
 
-	isGrouping := bracket == '(' && !prev.operand // and not a call
-	isIndex := bracket == '[' && prev.operand     // and not an array literal
+	isGrouping := bracket == '(' && !prev.endedOperand // and not a call
+	isIndex := bracket == '[' && prev.endedOperand     // and not an array literal
 	sequence := bracket == '{' || isGrouping || isIndex
-	b.frames = append(b.frames, frame{sequence: sequence})
+	b.frames = append(b.frames, frame{commaIsOperator: sequence})
 }
 
 // closeBracket pops the innermost frame and adds its cost to the totals. An unmatched bracket is ignored.
@@ -242,7 +243,7 @@ func (b *tokenization) startsStatement() bool {
 		"unique":
 		return false
 	case "async", "await", "yield":
-		return b.newline
+		return b.followsNewline
 	}
 	return true
 }
@@ -259,8 +260,8 @@ func (b *tokenization) endExpression(f *frame) {
 	b.cubes += f.arrows * f.arrows * f.arrows
 	f.ops = 0
 	f.arrows = 0
-	f.ternary = 0
-	f.labelled = false
+	f.openTernaries = 0
+	f.hasLabel = false
 }
 
 // endStatement is like endExpression, but also ends a sequence of comma operators.

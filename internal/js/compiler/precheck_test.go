@@ -53,7 +53,7 @@ func TestPrecheckAccepts(t *testing.T) {
 
 	for name, code := range tests {
 		t.Run(name, func(t *testing.T) {
-			if err := Precheck(ts(code)); err != nil {
+			if err := CheckSizeAndNesting(ts(code)); err != nil {
 				t.Error(err)
 			}
 		})
@@ -117,7 +117,7 @@ var hostile = map[string]func(n int) string{
 func TestPrecheckRefuses(t *testing.T) {
 	for name, code := range hostile {
 		t.Run(name, func(t *testing.T) {
-			err := Precheck(ts(code(300000)))
+			err := CheckSizeAndNesting(ts(code(300000)))
 			if kindOf(err) != TooLarge {
 				t.Errorf("got %v, want kind too_large", err)
 			}
@@ -135,7 +135,7 @@ func TestPrecheckBounds(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			lo, hi := 1, 300000
 			for lo+1 < hi {
-				if mid := (lo + hi) / 2; Precheck(ts(code(mid))) == nil {
+				if mid := (lo + hi) / 2; CheckSizeAndNesting(ts(code(mid))) == nil {
 					lo = mid
 				} else {
 					hi = mid
@@ -172,7 +172,7 @@ func TestPrecheckPosition(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			if err := Precheck(ts(tt.code)); err == nil || err.Error() != tt.want {
+			if err := CheckSizeAndNesting(ts(tt.code)); err == nil || err.Error() != tt.want {
 				t.Errorf("got %v, want %s", err, tt.want)
 			}
 		})
@@ -184,7 +184,7 @@ func FuzzPrecheck(f *testing.F) {
 	f.Add("if (a) /`/.test(b)", "'")
 	f.Fuzz(func(t *testing.T, a, b string) {
 		// Nothing makes it panic or hang, and what is refused for its size stays refused when more follows.
-		if Precheck(ts(a)) != nil || strings.ContainsAny(a, "\"'`/\\#<") || strings.ContainsAny(b, "\"'`/\\#<") {
+		if CheckSizeAndNesting(ts(a)) != nil || strings.ContainsAny(a, "\"'`/\\#<") || strings.ContainsAny(b, "\"'`/\\#<") {
 			return
 		}
 
@@ -200,7 +200,7 @@ func FuzzPrecheck(f *testing.F) {
 			deep = max(deep, depth)
 		}
 
-		if err := Precheck(ts(a + b)); err == nil && deep > maxNesting {
+		if err := CheckSizeAndNesting(ts(a + b)); err == nil && deep > maxNesting {
 			t.Errorf("accepted at depth %d", deep)
 		}
 	})

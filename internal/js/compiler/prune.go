@@ -53,7 +53,7 @@ func usageOf(code string) *usage {
 
 	var tracker functionTracker
 	for s := (scanner{src: code}); s.next() != tokEOF; {
-		if s.fork != nil {
+		if s.alternative != nil {
 			return nil
 		}
 
@@ -77,7 +77,7 @@ func usageOf(code string) *usage {
 		}
 
 		u.whole[name]++
-		startsTopLevelLine := len(s.controlOpens) == 0 && strings.HasSuffix(code[:s.start], "\n")
+		startsTopLevelLine := len(s.bracketIsControl) == 0 && strings.HasSuffix(code[:s.start], "\n")
 		if startsTopLevelLine && (name == "__export" || name == "__name") {
 			u.calls = append(u.calls, s.start)
 		}
@@ -98,11 +98,11 @@ type functionTracker struct {
 // "this".
 func (t *functionTracker) follow(s *scanner, thisFree map[string]bool) {
 	text := s.src[s.start:s.pos]
-	depth := len(s.controlOpens)
+	depth := len(s.bracketIsControl)
 	switch {
 	case depth < t.nested: // the nested function has ended
 		t.nested = 0
-	case depth == 0 && s.newline && isWordByte(text[0]): // a new top-level statement
+	case depth == 0 && s.followsNewline && isWordByte(text[0]): // a new top-level statement
 		line, _, _ := strings.Cut(s.src[s.start:], "\n")
 		t.function = ""
 		if m := topFunction.FindStringSubmatch(line); m != nil {
@@ -125,10 +125,10 @@ func (t *functionTracker) follow(s *scanner, thisFree map[string]bool) {
 	t.previous = text
 }
 
-// pruneNamespaces removes the unused members of __export calls, and unneeded __name calls, from code, which is an
+// pruneUnusedExports removes the unused members of __export calls, and unneeded __name calls, from code, which is an
 // esbuild bundle. Both would prevent tree shaking. The lines are overwritten with spaces, so the source map stays
 // valid.
-func pruneNamespaces(code string) string {
+func pruneUnusedExports(code string) string {
 	if !strings.Contains(code, exportHelper) {
 		return code
 	}

@@ -9,11 +9,11 @@ import (
 // the choice affects later tokens, it sets s.alternative to a scanner that made the other choice.
 func (s *scanner) scanSlash() {
 	regexLen, risky := regexEnd(s.src[s.pos:])
-	isDivision := s.operand
-	mayStartStatement := s.operand && s.newline
+	isDivision := s.afterOperand
+	mayStartStatement := s.afterOperand && s.followsNewline
 	// The previous token may have ended an operand without looking like one, as in f<T> or i++.
-	mayFollowOperand := s.firstByte == '>' || s.firstByte == '+' || s.firstByte == '-' || s.tok == tokPostfix
-	couldBeEither := s.ambiguous || mayStartStatement || mayFollowOperand
+	mayFollowOperand := s.prevFirstByte == '>' || s.prevFirstByte == '+' || s.prevFirstByte == '-' || s.tok == tokPostfix
+	couldBeEither := s.afterOperandIsUncertain || mayStartStatement || mayFollowOperand
 
 	if regexLen > 0 && risky && couldBeEither {
 		other := s.clone()
@@ -22,7 +22,7 @@ func (s *scanner) scanSlash() {
 		} else {
 			other.takeDivision()
 		}
-		s.fork = other
+		s.alternative = other
 	}
 
 	if isDivision || regexLen == 0 {
@@ -47,7 +47,7 @@ func (s *scanner) takeRegex(end int) {
 		s.pos++
 	}
 	s.setToken(tokOperand, endsOperand, unambiguous)
-	s.regex = true
+	s.isRegex = true
 	s.text = s.src[s.start:s.pos]
 }
 
@@ -109,14 +109,14 @@ func (s *scanner) scanPunctuator(c byte) {
 		s.take(tokQuestion, 1)
 	case strings.HasPrefix(rest, "++"), strings.HasPrefix(rest, "--"):
 		// A postfix operator leaves an operand complete, and a prefix operator still awaits one.
-		operand := s.operand
+		operand := s.afterOperand
 		s.take(tokPostfix, 2)
-		s.operand = operand
-		s.ambiguous = true
-	case c == '!' && s.operand && !strings.HasPrefix(rest, "!="):
+		s.afterOperand = operand
+		s.afterOperandIsUncertain = true
+	case c == '!' && s.afterOperand && !strings.HasPrefix(rest, "!="):
 		s.take(tokPostfix, 1) // TypeScript's non-null assertion, x!
-		s.operand = true
-		s.ambiguous = true
+		s.afterOperand = true
+		s.afterOperandIsUncertain = true
 	case c == '.':
 		n := 1
 		if strings.HasPrefix(rest, "...") {

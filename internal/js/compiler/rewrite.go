@@ -31,7 +31,7 @@ func (s *Script) translateRegexes(program *ast.Program) (err error) {
 		}
 
 		s.UsesRegex = true
-		source, flags, translateErr := regex.Translate(regex.Written{Source: literal.Pattern, Flags: literal.Flags})
+		source, flags, translateErr := regex.Translate(regex.OriginalPattern{Source: literal.Pattern, Flags: literal.Flags})
 		if translateErr != nil {
 			err = errorAt(program, literal.Idx, "regular expression: "+translateErr.Error())
 			return
@@ -69,7 +69,7 @@ func (s *Script) guardBigInts(program *ast.Program) {
 			return right
 		}
 
-		s.UsesShift = true
+		s.NeedsShiftCheck = true
 		at := right.Idx0()
 		call := &ast.CallExpression{
 			Callee: runtimeFunc("shift"), LeftParenthesis: at, ArgumentList: []ast.Expression{right},
@@ -109,7 +109,7 @@ func (s *Script) guardBigInts(program *ast.Program) {
 			id, ok := node.Target.(*ast.Identifier)
 			if ok && strings.HasPrefix(id.Name.String(), "__pow") && isMathPow(node.Initializer) {
 				node.Initializer = runtimeFunc("pow")
-				s.UsesPow = true
+				s.NeedsPowCheck = true
 			}
 		}
 	})
@@ -136,5 +136,5 @@ func isBigInt(n *ast.NumberLiteral) bool {
 
 func isMathPow(e ast.Expression) bool {
 	dot, ok := e.(*ast.DotExpression)
-	return ok && dot.Identifier.Name == "pow" && isNamed(dot.Left, "Math")
+	return ok && dot.Identifier.Name == "pow" && isIdentifierNamed(dot.Left, "Math")
 }

@@ -13,7 +13,7 @@ const (
 	tokOperand        // identifier, number, string, template without substitutions, regular expression
 	tokKeyword        // a word that does not end an expression, such as typeof, in, if, class or async
 	tokOperator       // any punctuator that is not one of the following
-	tokPostfix        // ++, --, or ! after an operand; leaves scanner.operand unchanged
+	tokPostfix        // ++, --, or ! after an operand; leaves scanner.afterOperand unchanged
 	tokArrow
 	tokOpen  // ( [ { and the ${ of a template
 	tokClose // ) ] } and the } that ends a substitution
@@ -51,35 +51,35 @@ type scanner struct {
 	src string
 	pos int
 
-	tok     token
-	start   int    // offset of the token in src
-	text    string // text of the token, if it is a word or a regular expression
-	newline bool   // a line ended before the token
-	regex   bool   // the operand is a regular expression
+	tok            token
+	start          int    // offset of the token in src
+	text           string // text of the token, if it is a word or a regular expression
+	followsNewline bool   // a line ended before the token
+	isRegex        bool   // the operand is a regular expression
 
-	operand       bool // the previous token ended an operand
-	ambiguous     bool // it is unknown whether the previous token ended an operand
-	afterDot      bool // the previous token is . or ?.
-	firstByte     byte // first byte of the previous token
-	lastWord      string
-	controlOpens  []bool // for each open bracket, whether it is the ( of if, while, for or with
-	templateOpens []bool // for each open bracket, whether it is the ${ of a template
+	afterOperand            bool // the previous token ended an operand
+	afterOperandIsUncertain bool // it is unknown whether the previous token ended an operand
+	afterDot                bool // the previous token is . or ?.
+	prevFirstByte           byte // first byte of the previous token
+	lastWord                string
+	bracketIsControl        []bool // for each open bracket, whether it is the ( of if, while, for or with
+	templateOpens           []bool // for each open bracket, whether it is the ${ of a template
 
-	fork *scanner // set if a slash may be a division or a regular expression: a copy that made the other choice
+	alternative *scanner // set if a slash may be a division or a regular expression: a copy that made the other choice
 }
 
 func (s *scanner) clone() *scanner {
 	c := *s
-	c.controlOpens = append([]bool(nil), s.controlOpens...)
+	c.bracketIsControl = append([]bool(nil), s.bracketIsControl...)
 	c.templateOpens = append([]bool(nil), s.templateOpens...)
-	c.fork = nil
+	c.alternative = nil
 	return &c
 }
 
 // next advances to the next token and returns its class.
 func (s *scanner) next() token {
-	s.fork = nil
-	s.regex = false
+	s.alternative = nil
+	s.isRegex = false
 	s.text = ""
 
 	s.skipSpace()
@@ -103,7 +103,7 @@ func (s *scanner) next() token {
 	case c == '/':
 		s.scanSlash()
 	case strings.IndexByte("([{", c) >= 0:
-		s.scanOpen(c, c == '(' && s.isControl())
+		s.scanOpen(c, c == '(' && s.followsControlKeyword())
 	case strings.IndexByte(")]}", c) >= 0:
 		s.scanClose(c)
 	default:
@@ -123,20 +123,20 @@ const (
 // operand, and whether that is uncertain.
 func (s *scanner) setToken(tok token, operand, ambiguous bool) {
 	s.tok = tok
-	s.operand = operand
-	s.ambiguous = ambiguous
-	s.firstByte = s.src[s.start]
+	s.afterOperand = operand
+	s.afterOperandIsUncertain = ambiguous
+	s.prevFirstByte = s.src[s.start]
 	s.afterDot = false
 	s.lastWord = ""
 }
 
 // skipSpace skips white space and comments.
 func (s *scanner) skipSpace() {
-	s.newline = false
+	s.followsNewline = false
 	for s.pos < len(s.src) {
 		switch c := s.src[s.pos]; {
 		case c == '\n' || c == '\r':
-			s.newline = true
+			s.followsNewline = true
 			s.pos++
 		case c <= ' ':
 			s.pos++
@@ -149,12 +149,12 @@ func (s *scanner) skipSpace() {
 				return
 			}
 			if strings.ContainsAny(s.src[s.pos:s.pos+2+end], "\n\r\u2028\u2029") {
-				s.newline = true
+				s.followsNewline = true
 			}
 			s.pos += len("/*") + end + len("*/")
 		case c >= utf8.RuneSelf && s.atUnicodeSpace():
 			r, size := utf8.DecodeRuneInString(s.src[s.pos:])
-			s.newline = s.newline || r == '\u2028' || r == '\u2029'
+			s.followsNewline = s.followsNewline || r == '\u2028' || r == '\u2029'
 			s.pos += size
 		default:
 			return
@@ -296,9 +296,9 @@ func (s *scanner) scanTemplate() {
 	s.setToken(tokOperand, endsOperand, unambiguous)
 }
 
-// isControl reports whether a "(" at the current position follows if, while, for or with. If so, a slash after the
-// matching ")" begins a regular expression.
-func (s *scanner) isControl() bool {
+// followsControlKeyword reports whether a "(" at the current position follows if, while, for or with. If so, a slash
+// after the matching ")" begins a regular expression.
+func (s *scanner) followsControlKeyword() bool {
 	switch s.lastWord {
 	case "if", "while", "for", "with":
 		return s.tok == tokKeyword
@@ -310,7 +310,7 @@ func (s *scanner) isControl() bool {
 // for or with.
 func (s *scanner) scanOpen(c byte, control bool) {
 	s.pos++
-	s.controlOpens = append(s.controlOpens, control)
+	s.bracketIsControl = append(s.bracketIsControl, control)
 	s.templateOpens = append(s.templateOpens, c == '$')
 	s.setToken(tokOpen, endsNoOperand, unambiguous)
 }
@@ -319,10 +319,10 @@ func (s *scanner) scanOpen(c byte, control bool) {
 func (s *scanner) scanClose(c byte) {
 	s.pos++
 	wasControl := false
-	if innermost := len(s.controlOpens) - 1; innermost >= 0 {
+	if innermost := len(s.bracketIsControl) - 1; innermost >= 0 {
 		endsSubstitution := s.templateOpens[innermost]
-		wasControl = s.controlOpens[innermost]
-		s.controlOpens = s.controlOpens[:innermost]
+		wasControl = s.bracketIsControl[innermost]
+		s.bracketIsControl = s.bracketIsControl[:innermost]
 		s.templateOpens = s.templateOpens[:innermost]
 		if endsSubstitution && c == '}' {
 			s.scanTemplate()

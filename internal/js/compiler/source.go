@@ -71,7 +71,7 @@ const packagesDir = "node_modules/"
 
 // applySourceMap translates the position in e through the source's inline source map, if there is one.
 func (s Source) applySourceMap(e *Error) {
-	_, m := sourcemap.Split(s.Code)
+	_, m := sourcemap.SplitInline(s.Code)
 	if m == nil {
 		return
 	}
@@ -85,15 +85,15 @@ func (s Source) applySourceMap(e *Error) {
 // loadedSource is a source that is part of the bundle.
 type loadedSource struct {
 	Source
-	script []byte         // the code without its source map
-	inline *sourcemap.Map // the inline source map, or nil
+	codeWithoutMap  []byte         // the code without its source map
+	inlineSourceMap *sourcemap.Map // the inline source map, or nil
 }
 
 // files returns the source's file name and those in its source map, except for third-party files.
 func (s *loadedSource) files() []string {
 	files := []string{s.File()}
-	if s.inline != nil {
-		for _, file := range s.inline.Sources {
+	if s.inlineSourceMap != nil {
+		for _, file := range s.inlineSourceMap.Sources {
 			if !strings.HasPrefix(file, packagesDir) {
 				files = append(files, file)
 			}

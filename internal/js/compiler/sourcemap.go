@@ -39,7 +39,7 @@ func dropRepeats(mappings string) string {
 			// A repeat is one number, the column, followed by "AAA": three zero deltas for the source, line and column.
 			at := strings.LastIndexByte(line, ',')
 			column, same := strings.CutSuffix(line[at+1:], "AAA")
-			if at < 0 || !same || len(strings.TrimLeft(column, sourcemap.Continued)) != 1 {
+			if at < 0 || !same || len(strings.TrimLeft(column, sourcemap.ContinuationDigits)) != 1 {
 				break
 			}
 			line = line[:at]
@@ -66,7 +66,7 @@ func shiftColumns(mappings string) (string, error) {
 		// Decode only the segments that must change, and copy the rest of the line.
 		for isFirstInLine := true; line != "" && (isFirstInLine || !originalShifted); isFirstInLine = false {
 			segment, rest, more := strings.Cut(line, ",")
-			fields, err := sourcemap.Decode(segment)
+			fields, err := sourcemap.DecodeVLQ(segment)
 			if err != nil {
 				return "", err
 			}
@@ -78,7 +78,7 @@ func shiftColumns(mappings string) (string, error) {
 				originalShifted = true
 			}
 			for _, f := range fields {
-				sourcemap.Encode(&b, f)
+				sourcemap.EncodeVLQ(&b, f)
 			}
 			if more {
 				b.WriteByte(',')

@@ -86,7 +86,7 @@ func extractSloppy(statements []ast.Statement) (sloppy []ast.Expression) {
 		}
 		for _, b := range v.List {
 			call, ok := b.Initializer.(*ast.CallExpression)
-			if !ok || len(call.ArgumentList) == 0 || !isNamed(call.Callee, "__commonJS") {
+			if !ok || len(call.ArgumentList) == 0 || !isIdentifierNamed(call.Callee, "__commonJS") {
 				continue
 			}
 			module, ok := call.ArgumentList[0].(*ast.ObjectLiteral)
@@ -104,7 +104,7 @@ func extractSloppy(statements []ast.Statement) (sloppy []ast.Expression) {
 	return sloppy
 }
 
-func isNamed(e ast.Expression, name unistring.String) bool {
+func isIdentifierNamed(e ast.Expression, name unistring.String) bool {
 	id, ok := e.(*ast.Identifier)
 	return ok && id.Name == name
 }

@@ -36,7 +36,7 @@ func (out *bundleOutput) parse() (*tree, error) {
 func (t *tree) position(at file.Idx) file.Position {
 	p := t.File.Position(int(at) - t.File.Base())
 	// goja escapes the file name like a URL.
-	if name, err := url.PathUnescape(p.Filename); err == nil && t.files[name] != "" {
+	if name, err := url.PathUnescape(p.Filename); err == nil && t.moduleByFile[name] != "" {
 		p.Filename = name
 	}
 	return p
@@ -46,7 +46,7 @@ func (t *tree) position(at file.Idx) file.Position {
 // which the author cannot edit.
 func (t *tree) editablePosition(at file.Idx) string {
 	p := t.position(at)
-	if strings.Contains(p.Filename, packagesDir) || (!t.original.mapped && t.original.inPackage(p.Line)) {
+	if strings.Contains(p.Filename, packagesDir) || (!t.originalFiles.hasSourceMap && t.originalFiles.inPackage(p.Line)) {
 		return ""
 	}
 	return p.String()
@@ -54,10 +54,10 @@ func (t *tree) editablePosition(at file.Idx) string {
 
 // originalFiles describes the input files of an entry module that was already a bundle when this package received it.
 type originalFiles struct {
-	mapped     bool     // the module has a source map
-	file       string   // name of the source file embedded in the source map, if there is exactly one
-	unexported []string // the hooks that the file declares but does not export
-	sections   []section
+	hasSourceMap bool     // the module has a source map
+	file         string   // name of the source file embedded in the source map, if there is exactly one
+	unexported   []string // the hooks that the file declares but does not export
+	sections     []section
 }
 
 // section marks where the code of one input file begins in a bundle that has no source map.
@@ -70,16 +70,16 @@ type section struct {
 // wrangler have it too.
 var sectionComment = regexp.MustCompile(`^// \S+\.[cm]?[jt]sx?\n`)
 
-// originalOf describes the input files of the entry module, from its source map or else from esbuild's comments.
-func originalOf(entry *loadedSource) (files originalFiles) {
-	files.mapped = entry.inline != nil
+// originalFilesOf describes the input files of the entry module, from its source map or else from esbuild's comments.
+func originalFilesOf(entry *loadedSource) (files originalFiles) {
+	files.hasSourceMap = entry.inlineSourceMap != nil
 	// With a source map, the original code is known only if the map embeds it.
-	if files.mapped {
-		if text, ok := entry.inline.Embedded(); ok {
-			for i, content := range entry.inline.SourcesContent {
-				if content != nil && i < len(entry.inline.Sources) { // the one embedded source
-					files.file = entry.inline.Sources[i]
-					files.unexported = unexportedHooks(entry.inline.Sources[i], text)
+	if files.hasSourceMap {
+		if text, ok := entry.inlineSourceMap.OnlyEmbeddedSource(); ok {
+			for i, content := range entry.inlineSourceMap.SourcesContent {
+				if content != nil && i < len(entry.inlineSourceMap.Sources) { // the one embedded source
+					files.file = entry.inlineSourceMap.Sources[i]
+					files.unexported = unexportedHooks(entry.inlineSourceMap.Sources[i], text)
 				}
 			}
 		}
@@ -87,7 +87,7 @@ func originalOf(entry *loadedSource) (files originalFiles) {
 	}
 
 	lineNumber := 0
-	for line := range bytes.Lines(entry.script) {
+	for line := range bytes.Lines(entry.codeWithoutMap) {
 		lineNumber++
 		if sectionComment.Match(line) {
 			files.sections = append(files.sections, section{line: lineNumber, inPackage: bytes.Contains(line, []byte(packagesDir))})
@@ -103,9 +103,9 @@ func (o *originalFiles) inPackage(line int) bool {
 }
 
 // unexportedHooks returns the hooks that a source file declares without exporting them. Package npm adds exports for
-// these when it bundles the file. The result is nil if text fails [Precheck].
+// these when it bundles the file. The result is nil if text fails [CheckSizeAndNesting].
 func unexportedHooks(name, text string) []string {
-	if Precheck(Source{Code: []byte(text)}) != nil {
+	if CheckSizeAndNesting(Source{Code: []byte(text)}) != nil {
 		return nil
 	}
 	return npm.File{Path: name, Code: []byte(text)}.UnexportedHooks()

@@ -16,25 +16,25 @@ type visitor func(node any)
 
 func walkAll[T ast.Node](f visitor, nodes []T) {
 	for _, n := range nodes {
-		f.node(n)
+		f.walkNode(n)
 	}
 }
 
-func (f visitor) expr(e *ast.Expression) {
+func (f visitor) walkExpr(e *ast.Expression) {
 	if *e != nil {
 		f(e)
-		f.node(*e)
+		f.walkNode(*e)
 	}
 }
 
-func (f visitor) exprs(list []ast.Expression) {
+func (f visitor) walkExprs(list []ast.Expression) {
 	for i := range list {
-		f.expr(&list[i])
+		f.walkExpr(&list[i])
 	}
 }
 
-// node visits a node and then its children.
-func (f visitor) node(node any) {
+// walkNode visits a node and then its children.
+func (f visitor) walkNode(node any) {
 	switch node.(type) {
 	case nil, *ast.Identifier:
 		return
@@ -43,159 +43,159 @@ func (f visitor) node(node any) {
 	f(node)
 	switch n := node.(type) {
 	case *ast.ArrayLiteral:
-		f.exprs(n.Value)
+		f.walkExprs(n.Value)
 	case *ast.ArrayPattern:
-		f.exprs(n.Elements)
-		f.expr(&n.Rest)
+		f.walkExprs(n.Elements)
+		f.walkExpr(&n.Rest)
 	case *ast.ArrowFunctionLiteral:
-		f.node(n.ParameterList)
-		f.node(n.Body)
+		f.walkNode(n.ParameterList)
+		f.walkNode(n.Body)
 	case *ast.AssignExpression:
-		f.expr(&n.Left)
-		f.expr(&n.Right)
+		f.walkExpr(&n.Left)
+		f.walkExpr(&n.Right)
 	case *ast.AwaitExpression:
-		f.expr(&n.Argument)
+		f.walkExpr(&n.Argument)
 	case *ast.BinaryExpression:
-		f.expr(&n.Left)
-		f.expr(&n.Right)
+		f.walkExpr(&n.Left)
+		f.walkExpr(&n.Right)
 	case *ast.Binding:
-		f.node(n.Target)
-		f.expr(&n.Initializer)
+		f.walkNode(n.Target)
+		f.walkExpr(&n.Initializer)
 	case *ast.BlockStatement:
 		walkAll(f, n.List)
 	case *ast.BracketExpression:
-		f.expr(&n.Left)
-		f.expr(&n.Member)
+		f.walkExpr(&n.Left)
+		f.walkExpr(&n.Member)
 	case *ast.CallExpression:
-		f.expr(&n.Callee)
-		f.exprs(n.ArgumentList)
+		f.walkExpr(&n.Callee)
+		f.walkExprs(n.ArgumentList)
 	case *ast.CaseStatement:
-		f.expr(&n.Test)
+		f.walkExpr(&n.Test)
 		walkAll(f, n.Consequent)
 	case *ast.CatchStatement:
-		f.node(n.Parameter)
-		f.node(n.Body)
+		f.walkNode(n.Parameter)
+		f.walkNode(n.Body)
 	case *ast.ClassDeclaration:
-		f.node(n.Class)
+		f.walkNode(n.Class)
 	case *ast.ClassLiteral:
-		f.expr(&n.SuperClass)
+		f.walkExpr(&n.SuperClass)
 		walkAll(f, n.Body)
 	case *ast.ClassStaticBlock:
-		f.node(n.Block)
+		f.walkNode(n.Block)
 	case *ast.ConditionalExpression:
-		f.expr(&n.Test)
-		f.expr(&n.Consequent)
-		f.expr(&n.Alternate)
+		f.walkExpr(&n.Test)
+		f.walkExpr(&n.Consequent)
+		f.walkExpr(&n.Alternate)
 	case *ast.DoWhileStatement:
-		f.expr(&n.Test)
-		f.node(n.Body)
+		f.walkExpr(&n.Test)
+		f.walkNode(n.Body)
 	case *ast.DotExpression:
-		f.expr(&n.Left)
+		f.walkExpr(&n.Left)
 	case *ast.ExpressionBody:
-		f.expr(&n.Expression)
+		f.walkExpr(&n.Expression)
 	case *ast.ExpressionStatement:
-		f.expr(&n.Expression)
+		f.walkExpr(&n.Expression)
 	case *ast.FieldDefinition:
-		f.expr(&n.Key)
-		f.expr(&n.Initializer)
+		f.walkExpr(&n.Key)
+		f.walkExpr(&n.Initializer)
 	case *ast.ForDeclaration:
-		f.node(n.Target)
+		f.walkNode(n.Target)
 	case *ast.ForInStatement:
-		f.node(n.Into)
-		f.expr(&n.Source)
-		f.node(n.Body)
+		f.walkNode(n.Into)
+		f.walkExpr(&n.Source)
+		f.walkNode(n.Body)
 	case *ast.ForIntoExpression:
-		f.expr(&n.Expression)
+		f.walkExpr(&n.Expression)
 	case *ast.ForIntoVar:
-		f.node(n.Binding)
+		f.walkNode(n.Binding)
 	case *ast.ForLoopInitializerExpression:
-		f.expr(&n.Expression)
+		f.walkExpr(&n.Expression)
 	case *ast.ForLoopInitializerLexicalDecl:
 		walkAll(f, n.LexicalDeclaration.List)
 	case *ast.ForLoopInitializerVarDeclList:
 		walkAll(f, n.List)
 	case *ast.ForOfStatement:
-		f.node(n.Into)
-		f.expr(&n.Source)
-		f.node(n.Body)
+		f.walkNode(n.Into)
+		f.walkExpr(&n.Source)
+		f.walkNode(n.Body)
 	case *ast.ForStatement:
-		f.node(n.Initializer)
-		f.expr(&n.Update)
-		f.expr(&n.Test)
-		f.node(n.Body)
+		f.walkNode(n.Initializer)
+		f.walkExpr(&n.Update)
+		f.walkExpr(&n.Test)
+		f.walkNode(n.Body)
 	case *ast.FunctionDeclaration:
-		f.node(n.Function)
+		f.walkNode(n.Function)
 	case *ast.FunctionLiteral:
-		f.node(n.ParameterList)
-		f.node(n.Body)
+		f.walkNode(n.ParameterList)
+		f.walkNode(n.Body)
 	case *ast.IfStatement:
-		f.expr(&n.Test)
-		f.node(n.Consequent)
-		f.node(n.Alternate)
+		f.walkExpr(&n.Test)
+		f.walkNode(n.Consequent)
+		f.walkNode(n.Alternate)
 	case *ast.LabelledStatement:
-		f.node(n.Statement)
+		f.walkNode(n.Statement)
 	case *ast.LexicalDeclaration:
 		walkAll(f, n.List)
 	case *ast.MethodDefinition:
-		f.expr(&n.Key)
-		f.node(n.Body)
+		f.walkExpr(&n.Key)
+		f.walkNode(n.Body)
 	case *ast.NewExpression:
-		f.expr(&n.Callee)
-		f.exprs(n.ArgumentList)
+		f.walkExpr(&n.Callee)
+		f.walkExprs(n.ArgumentList)
 	case *ast.ObjectLiteral:
 		walkAll(f, n.Value)
 	case *ast.ObjectPattern:
 		walkAll(f, n.Properties)
-		f.expr(&n.Rest)
+		f.walkExpr(&n.Rest)
 	case *ast.Optional:
-		f.expr(&n.Expression)
+		f.walkExpr(&n.Expression)
 	case *ast.OptionalChain:
-		f.expr(&n.Expression)
+		f.walkExpr(&n.Expression)
 	case *ast.ParameterList:
 		walkAll(f, n.List)
-		f.expr(&n.Rest)
+		f.walkExpr(&n.Rest)
 	case *ast.PrivateDotExpression:
-		f.expr(&n.Left)
+		f.walkExpr(&n.Left)
 	case *ast.PropertyKeyed:
-		f.expr(&n.Key)
-		f.expr(&n.Value)
+		f.walkExpr(&n.Key)
+		f.walkExpr(&n.Value)
 	case *ast.PropertyShort:
-		f.expr(&n.Initializer)
+		f.walkExpr(&n.Initializer)
 	case *ast.ReturnStatement:
-		f.expr(&n.Argument)
+		f.walkExpr(&n.Argument)
 	case *ast.SequenceExpression:
-		f.exprs(n.Sequence)
+		f.walkExprs(n.Sequence)
 	case *ast.SpreadElement:
-		f.expr(&n.Expression)
+		f.walkExpr(&n.Expression)
 	case *ast.SwitchStatement:
-		f.expr(&n.Discriminant)
+		f.walkExpr(&n.Discriminant)
 		walkAll(f, n.Body)
 	case *ast.TemplateLiteral:
-		f.expr(&n.Tag)
+		f.walkExpr(&n.Tag)
 		walkAll(f, n.Elements)
-		f.exprs(n.Expressions)
+		f.walkExprs(n.Expressions)
 	case *ast.ThrowStatement:
-		f.expr(&n.Argument)
+		f.walkExpr(&n.Argument)
 	case *ast.TryStatement:
-		f.node(n.Body)
+		f.walkNode(n.Body)
 		if n.Catch != nil {
-			f.node(n.Catch)
+			f.walkNode(n.Catch)
 		}
 		if n.Finally != nil {
-			f.node(n.Finally)
+			f.walkNode(n.Finally)
 		}
 	case *ast.UnaryExpression:
-		f.expr(&n.Operand)
+		f.walkExpr(&n.Operand)
 	case *ast.VariableStatement:
 		walkAll(f, n.List)
 	case *ast.WhileStatement:
-		f.expr(&n.Test)
-		f.node(n.Body)
+		f.walkExpr(&n.Test)
+		f.walkNode(n.Body)
 	case *ast.WithStatement:
-		f.expr(&n.Object)
-		f.node(n.Body)
+		f.walkExpr(&n.Object)
+		f.walkNode(n.Body)
 	case *ast.YieldExpression:
-		f.expr(&n.Argument)
+		f.walkExpr(&n.Argument)
 	case *ast.BooleanLiteral, *ast.BranchStatement, *ast.DebuggerStatement, *ast.EmptyStatement, *ast.MetaProperty,
 		*ast.NullLiteral, *ast.NumberLiteral, *ast.PrivateIdentifier, *ast.RegExpLiteral, *ast.StringLiteral,
 		*ast.SuperExpression, *ast.TemplateElement, *ast.ThisExpression:

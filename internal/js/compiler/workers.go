@@ -102,17 +102,17 @@ func (w workerChecker) differenceWarning(node any) string {
 	var counter ast.Expression
 	switch n := node.(type) {
 	case *ast.NewExpression:
-		if isNamed(n.Callee, "CompressionStream") && strings.Contains(w.textOf(n), `"gzip"`) && w.setsGzipHeader {
+		if isIdentifierNamed(n.Callee, "CompressionStream") && strings.Contains(w.textOf(n), `"gzip"`) && w.setsGzipHeader {
 			return "Workers compresses gzip data again if a response has Content-Encoding: gzip, but DGate does not; set encodeBody: \"manual\" for the same result in both"
 		}
-		if isNamed(n.Callee, "ReadableStream") && failsBeforeFirstChunk(w.textOf(n)) {
+		if isIdentifierNamed(n.Callee, "ReadableStream") && failsBeforeFirstChunk(w.textOf(n)) {
 			return "if a response stream fails before its first chunk, the client gets 500, where Workers aborts a 200; enqueue a chunk first"
 		}
 	case *ast.CallExpression:
 		if hasNamePrefix(n.Callee, "waitUntil") && lateRead.MatchString(w.textOf(n)) {
 			return "reading the request in waitUntil delays the response until the upload ends, where Workers rejects the read; await the body first"
 		}
-		if isNamed(n.Callee, "fetch") && len(n.ArgumentList) == 2 {
+		if isIdentifierNamed(n.Callee, "fetch") && len(n.ArgumentList) == 2 {
 			options := objectMembers(n.ArgumentList[1])
 			body := options["body"]
 			// The body is that of a request if it is written like request.body.
@@ -150,7 +150,7 @@ func discardsTimerID(s ast.Statement) bool {
 		return false
 	}
 	call, ok := statement.Expression.(*ast.CallExpression)
-	return ok && (isNamed(call.Callee, "setTimeout") || isNamed(call.Callee, "setInterval"))
+	return ok && (isIdentifierNamed(call.Callee, "setTimeout") || isIdentifierNamed(call.Callee, "setInterval"))
 }
 
 // brotliWarning returns a warning if name and value are the header Content-Encoding: br, or else "".

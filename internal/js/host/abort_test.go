@@ -26,7 +26,7 @@ var abortHost = hosttest.Host{Globals: append(abort.Globals(),
 		abort.Listen(ctx, vm, abort.Signal(vm, "listen", call.Argument(0)), func(reason goja.Value) {
 			native.Invoke(told, goja.Undefined(), reason)
 		})
-		return vm.Func("stop", 0, func(goja.FunctionCall) goja.Value { stop(); return goja.Undefined() })
+		return vm.NewFunction("stop", 0, func(goja.FunctionCall) goja.Value { stop(); return goja.Undefined() })
 	}),
 	native.Function("state", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 		reason, aborted := abort.Aborted(abort.Signal(vm, "state", call.Argument(0)))

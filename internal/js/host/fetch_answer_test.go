@@ -298,7 +298,7 @@ func TestNewRequest(t *testing.T) {
 		"too large, by size": {
 			code:   `return request.text().catch(e => e.message)`,
 			want:   `"no more than that"`,
-			change: func(r *fetch.RequestInit) { r.Size, r.TooLarge = 1<<40, errors.New("no more than that") },
+			change: func(r *fetch.RequestInit) { r.Size, r.TooLargeError = 1<<40, errors.New("no more than that") },
 		},
 		"too large, when read": {
 			code:   `return request.text().catch(e => e.message)`,

@@ -48,7 +48,7 @@ var streamHost = hosttest.Host{
 			return io.MultiReader(strings.NewReader(text), iotest.ErrReader(errors.New("broken pipe")))
 		}),
 		native.Function("isStream", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			return vm.Runtime().ToValue(stream.Is(vm, call.Argument(0)))
+			return vm.Runtime().ToValue(stream.IsReadableStream(vm, call.Argument(0)))
 		}),
 		native.Function("take", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			r, ok := stream.TakeReader(vm, call.Argument(0).ToObject(vm.Runtime()))

@@ -247,12 +247,12 @@ func TestWebSocketNetworkRules(t *testing.T) {
 		"administrative address": {
 			Forbidden: []netip.AddrPort{netip.MustParseAddrPort(server.Listener.Addr().String())},
 		},
-		"offline":   {Network: offline{}},
+		"offline":   {FakeNetwork: offline{}},
 		"rehearsal": {},
 	} {
 		h, client := newWebSocketHost(t, server.URL, options)
 		if want == "rehearsal" {
-			client.Instead = offline{}
+			client.OverrideTransport = offline{}
 		}
 		got, err := h.Eval(t, `return talk("/?token=secret")`)
 		if err != nil || !strings.Contains(got, want) || strings.Contains(got, "secret") || reached.Load() > 0 {

@@ -108,7 +108,7 @@ func formatVerb(vm VM, verb byte, v goja.Value) string {
 		switch ex, failed := errors.AsType[*goja.Exception](err); {
 		case failed: // Node.js throws unless the value is circular, but logging should not fail a request
 			reason, _, _ := strings.Cut(Value(vm, ex.Value()), "\n")
-			if strings.HasSuffix(reason, jsjson.Circular) {
+			if strings.HasSuffix(reason, jsjson.CircularMessage) {
 				reason = "Circular"
 			}
 			return "[" + reason + "]"

@@ -29,8 +29,8 @@ type VM interface {
 	Runtime() *goja.Runtime
 	// Builtin returns an original global, even if the script has replaced it.
 	Builtin(name string) *goja.Object
-	// Bytes returns the contents of a typed array.
-	Bytes(v goja.Value) ([]byte, bool)
+	// BytesOf returns the contents of a typed array.
+	BytesOf(v goja.Value) ([]byte, bool)
 	// Stringify implements JSON.stringify.
 	Stringify(v goja.Value) ([]byte, error)
 	// InstanceData returns the Go data behind an instance of a host class, or nil.
@@ -351,7 +351,7 @@ func (in *inspector) writePromise(p *goja.Promise, depth int) {
 
 func (in *inspector) writeTypedArray(o *goja.Object, depth int) {
 	name := className(o)
-	if data, ok := in.vm.Bytes(o); ok && name == "Buffer" {
+	if data, ok := in.vm.BytesOf(o); ok && name == "Buffer" {
 		in.WriteString("<Buffer")
 		for _, b := range data[:min(len(data), maxBytes)] {
 			fmt.Fprintf(in, " %02x", b)

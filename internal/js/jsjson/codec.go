@@ -5,20 +5,20 @@ import "github.com/dop251/goja"
 // Host is the script engine, which enforces its limits on a Codec. Its methods throw by panicking, as native functions
 // do.
 type Host interface {
-	// Checkpoint stops the script if it has been interrupted.
-	Checkpoint()
-	// Grant reports whether parsing or writing size bytes may be exempt from the CPU limit.
-	Grant(size int) bool
+	// StopIfInterrupted stops the script if it has been interrupted.
+	StopIfInterrupted()
+	// MayExempt reports whether parsing or writing size bytes may be exempt from the CPU limit.
+	MayExempt(size int) bool
 	// SetExempt stops or resumes charging time to the script, and returns the previous setting.
 	SetExempt(exempt bool) (was bool)
-	// FieldRead reports that the script has read a field of a record, which may have to be parsed first.
-	FieldRead()
-	// CheckOutput is like Checkpoint, and also throws if size bytes of output are too many.
+	// NoteFieldRead reports that the script has read a field of a record, which may have to be parsed first.
+	NoteFieldRead()
+	// CheckOutput is like StopIfInterrupted, and also throws if size bytes of output are too many.
 	CheckOutput(size int)
 	// CheckLength throws if an array is too long for the function what.
 	CheckLength(what string, array goja.Value)
-	// AllowProxies prepares the runtime for values that are proxies, and reports whether that was possible.
-	AllowProxies() bool
+	// PrepareForProxies prepares the runtime for values that are proxies, and reports whether that was possible.
+	PrepareForProxies() bool
 	// Builtin returns one of goja's own global objects.
 	Builtin(name string) *goja.Object
 	// Throw throws a Go error, ThrowRange a RangeError, and ThrowType a TypeError.
@@ -31,9 +31,9 @@ type Host interface {
 
 // Codec parses and writes the JSON of one runtime. Like the runtime, it is not safe for concurrent use.
 type Codec struct {
-	// LazyFrom is the size in bytes from which an array or object is parsed on demand, and RecordFrom the size from
-	// which an item becomes a record. A smaller item takes less memory as an ordinary object.
-	LazyFrom, RecordFrom int
+	// MinLazySize is the size in bytes from which an array or object is parsed on demand, and MinRecordSize the size
+	// from which an item becomes a record. A smaller item takes less memory as an ordinary object.
+	MinLazySize, MinRecordSize int
 
 	rt              *goja.Runtime
 	host            Host
@@ -45,10 +45,10 @@ type Codec struct {
 	interned map[string]string // keys of objects
 	digits   digitTable
 
-	trapResult      *lazyValue // set by the Apply trap to return its value to lazyOf
-	reflection      *reflector
-	reflectionReady bool        // reflection has been initialized, possibly to nil
-	propertyOps     *properties // nil until a key has a lone surrogate
+	trapResult         *lazyValue // set by the Apply trap to return its value to lazyOf
+	reflection         *reflector
+	reflectionLookedUp bool        // reflection has been initialized, possibly to nil
+	propertyOps        *properties // nil until a key has a lone surrogate
 
 	shapes             shapeCache
 	signature, offsets []byte        // scratch space of parser.tryRecord
@@ -64,8 +64,8 @@ type recentValue struct {
 // New returns a Codec for rt.
 func New(rt *goja.Runtime, host Host) *Codec {
 	return &Codec{
-		LazyFrom:        lazySize,
-		RecordFrom:      lazySize / 8,
+		MinLazySize:     minLazySize,
+		MinRecordSize:   minLazySize / 8,
 		rt:              rt,
 		host:            host,
 		objectPrototype: rt.NewObject().Prototype(),
@@ -74,8 +74,8 @@ func New(rt *goja.Runtime, host Host) *Codec {
 	}
 }
 
-// recentSlotFor returns the cache slot for a literal.
-func (c *Codec) recentSlotFor(literal string) *recentValue {
+// literalCacheSlot returns the cache slot for a literal.
+func (c *Codec) literalCacheSlot(literal string) *recentValue {
 	if c.recent == nil {
 		c.recent = new([128]recentValue)
 	}

@@ -37,7 +37,7 @@ func boxOf(v goja.Value) *byte {
 
 // remember returns a copy of the number v that has a unique address, and records literal as its original text.
 func (t *digitTable) remember(v goja.Value, literal string) goja.Value {
-	t.sweep()
+	t.removeCollected()
 	if t.byBox == nil {
 		t.byBox = map[uintptr]digitEntry{}
 	}
@@ -65,8 +65,9 @@ func (t *digitTable) originalText(v goja.Value) string {
 	return ""
 }
 
-// sweep removes the entries of numbers that have been garbage collected. It does so at most once per GC cycle.
-func (t *digitTable) sweep() {
+// removeCollected removes the entries of numbers that have been garbage collected. It does so at most once per GC
+// cycle.
+func (t *digitTable) removeCollected() {
 	if len(t.byBox) == 0 || t.cycle.Value() != nil {
 		return
 	}

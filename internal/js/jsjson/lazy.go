@@ -24,13 +24,13 @@ type lazyValue struct {
 	traps   goja.ProxyTrapConfig
 
 	// The following fields are set by [lazyValue.locateEntries]. An entry is an array element or an object member.
-	values       []goja.Value     // value of each entry: nil if not yet parsed, or [absent] if deleted
-	elements     []uint32         // offset in src.text of each array element
-	members      []member         // the input's members in property order, then added ones
-	indexByKey   map[string]int32 // maps a key to its index in members; nil for small objects
-	unsorted     bool             // whether an integer key was added, so that members may be out of order
-	droppedBytes int              // bytes of text whose entries were replaced or deleted
-	materialized bool             // whether materialize has moved all entries to target
+	values        []goja.Value     // value of each entry: nil if not yet parsed, or [absent] if deleted
+	elements      []uint32         // offset in src.text of each array element
+	members       []member         // the input's members in property order, then added ones
+	indexByKey    map[string]int32 // maps a key to its index in members; nil for small objects
+	mayBeUnsorted bool             // whether an integer key was added, so that members may be out of order
+	droppedBytes  int              // bytes of text whose entries were replaced or deleted
+	materialized  bool             // whether materialize has moved all entries to target
 }
 
 // absent is the value of an entry that was deleted.
@@ -52,7 +52,7 @@ func newLazyValue(c *Codec, src source, span *jsonSpan) goja.Value {
 }
 
 // start returns the offset of the value in lv.src.text.
-func (lv *lazyValue) start() int { return lv.span.start - lv.src.base }
+func (lv *lazyValue) start() int { return lv.span.start - lv.src.offsetInOriginal }
 
 func (lv *lazyValue) parserAt(pos int) parser {
 	return parser{source: lv.src, codec: lv.codec, pos: pos, keepDigits: true}
@@ -64,14 +64,14 @@ func (lv *lazyValue) locateEntries() {
 		return
 	}
 
-	lv.codec.runExemptIf(lv.src.exempt, func() {
+	lv.codec.runExemptIf(lv.src.exemptFromCPULimit, func() {
 		p := lv.parserAt(lv.start())
 		const spare = 4 // extra capacity, so that adding an entry does not copy a huge slice
-		if lv.span.elements != nil {
+		if lv.span.elementOffsets != nil {
 			// The scanner has already noted where the elements are.
 			lv.elements = make([]uint32, lv.span.count)
-			for i, at := range lv.span.elements {
-				lv.elements[i] = at - uint32(lv.src.base)
+			for i, at := range lv.span.elementOffsets {
+				lv.elements[i] = at - uint32(lv.src.offsetInOriginal)
 			}
 		} else if lv.isArray {
 			lv.elements = make([]uint32, 0, lv.span.count)
@@ -83,8 +83,8 @@ func (lv *lazyValue) locateEntries() {
 			lv.members = p.members(make([]member, 0, lv.span.count+spare))
 			// If keys may be repeated or be integers, bring the members into the order that JavaScript gives
 			// properties.
-			if lv.span.quirks&quirkKeys != 0 {
-				lv.members = asProperties(lv.members)
+			if lv.span.quirks&quirkIrregularKeys != 0 {
+				lv.members = inPropertyOrder(lv.members)
 			}
 		}
 
@@ -111,8 +111,8 @@ func (lv *lazyValue) length() int {
 	return len(lv.values)
 }
 
-// existingIndex returns i if entry i exists, or -1 otherwise.
-func (lv *lazyValue) existingIndex(i int) int {
+// indexIfPresent returns i if entry i exists, or -1 otherwise.
+func (lv *lazyValue) indexIfPresent(i int) int {
 	lv.locateEntries()
 	if i < 0 || i >= len(lv.values) || lv.values[i] == absent {
 		return -1
@@ -124,10 +124,10 @@ func (lv *lazyValue) existingIndex(i int) int {
 func (lv *lazyValue) find(key string) int {
 	if !lv.isArray {
 		lv.locateEntries()
-		return lv.existingIndex(findMember(lv.members, lv.indexByKey, key))
+		return lv.indexIfPresent(findMember(lv.members, lv.indexByKey, key))
 	}
 	if i := arrayIndex(key); i >= 0 && i < int64(lv.length()) {
-		return lv.existingIndex(int(i))
+		return lv.indexIfPresent(int(i))
 	}
 	return -1
 }
@@ -146,10 +146,10 @@ func (lv *lazyValue) position(i int) int {
 // value returns entry i, and parses it on first access.
 func (lv *lazyValue) value(i int) goja.Value {
 	if lv.values[i] == nil {
-		lv.codec.runExemptIf(lv.src.exempt, func() {
+		lv.codec.runExemptIf(lv.src.exemptFromCPULimit, func() {
 			p := lv.parserAt(lv.position(i))
 			if lv.isArray {
-				p.records = recordOptions{levels: recordLevels, quirks: lv.span.quirks}
+				p.recordOptions = recordOptions{levelsLeft: recordLevels, quirks: lv.span.quirks}
 				lv.values[i] = p.value()
 			} else {
 				lv.values[i] = p.memberValue(lv.members[i].key)
@@ -199,7 +199,7 @@ func (lv *lazyValue) add(key string, v goja.Value) {
 	}
 
 	lv.members = append(lv.members, member{key: key})
-	lv.unsorted = lv.unsorted || arrayIndex(key) >= 0
+	lv.mayBeUnsorted = lv.mayBeUnsorted || arrayIndex(key) >= 0
 	if lv.indexByKey != nil {
 		lv.indexByKey[key] = int32(len(lv.members) - 1)
 	} else if len(lv.members) > maxCheckedKeys {
@@ -210,7 +210,7 @@ func (lv *lazyValue) add(key string, v goja.Value) {
 // truncate shortens an array.
 func (lv *lazyValue) truncate(length int) {
 	lv.locateEntries()
-	lv.codec.runExemptIf(lv.src.exempt, func() {
+	lv.codec.runExemptIf(lv.src.exemptFromCPULimit, func() {
 		for i := length; i < len(lv.elements); i++ {
 			lv.dropSourceOf(i)
 		}
@@ -230,14 +230,14 @@ func (lv *lazyValue) propertyOrder() []int32 {
 	for i, v := range lv.values {
 		switch {
 		case v == absent: // deleted
-		case lv.unsorted && arrayIndex(lv.members[i].key) < 0:
+		case lv.mayBeUnsorted && arrayIndex(lv.members[i].key) < 0:
 			nonIndexKeys = append(nonIndexKeys, int32(i))
 		default:
 			list = append(list, int32(i))
 		}
 	}
 
-	if lv.unsorted {
+	if lv.mayBeUnsorted {
 		slices.SortFunc(list, func(a, b int32) int { return compareIndexes(lv.members[a].key, lv.members[b].key) })
 	}
 	return append(list, nonIndexKeys...)
@@ -248,13 +248,13 @@ func (lv *lazyValue) propertyOrder() []int32 {
 // a proxy through it.
 func (lv *lazyValue) materialize() {
 	lv.locateEntries()
-	lv.codec.runExemptIf(lv.src.exempt, func() {
+	lv.codec.runExemptIf(lv.src.exemptFromCPULimit, func() {
 		// Remove the prototype for now, so that adding the entries runs no inherited setter.
 		prototype := lv.target.Prototype()
 		_ = lv.target.SetPrototype(nil)
 		if lv.isArray {
 			for i, v := range lv.values {
-				lv.codec.host.Checkpoint()
+				lv.codec.host.StopIfInterrupted()
 				if v != absent {
 					lv.codec.putWithoutPrototype(lv.target, strconv.Itoa(i), lv.value(i))
 				}

@@ -39,13 +39,13 @@ func (lv *lazyValue) setTraps() {
 
 	// The index traps are an optimization: they avoid converting the index to a string and back.
 	lv.traps.GetIdx = func(target *goja.Object, i int, receiver goja.Value) goja.Value {
-		if lv.existingIndex(i) >= 0 {
+		if lv.indexIfPresent(i) >= 0 {
 			return lv.value(i)
 		}
 		return lv.get(target, strconv.Itoa(i), receiver)
 	}
 	lv.traps.HasIdx = func(target *goja.Object, i int) bool {
-		return lv.existingIndex(i) >= 0 || lv.has(target, strconv.Itoa(i))
+		return lv.indexIfPresent(i) >= 0 || lv.has(target, strconv.Itoa(i))
 	}
 }
 
@@ -158,11 +158,11 @@ type reflector struct {
 // the check for prototype cycles. It returns nil if the script has frozen or removed the required built-ins, in which
 // case all JSON is parsed eagerly.
 func (c *Codec) reflector() *reflector {
-	if c.reflectionReady {
+	if c.reflectionLookedUp {
 		return c.reflection
 	}
 
-	c.reflectionReady = true
+	c.reflectionLookedUp = true
 	r := new(reflector)
 	builtin := c.host.Builtin("Reflect")
 	for name, f := range map[string]*jsval.Func{
@@ -176,7 +176,7 @@ func (c *Codec) reflector() *reflector {
 		*f = fn
 	}
 
-	if c.host.AllowProxies() {
+	if c.host.PrepareForProxies() {
 		c.reflection = r
 	}
 	return c.reflection
@@ -234,10 +234,10 @@ func ClassName(obj *goja.Object) string {
 	return obj.ClassName()
 }
 
-// Elements returns the ordinary array behind a lazy one, on which array methods run without the cost of traps. If fill
-// is true, it first parses all elements. It returns nil if obj is not a lazy array, or has unparsed elements. The
+// BackingArray returns the ordinary array behind a lazy one, on which array methods run without the cost of traps. If
+// fill is true, it first parses all elements. It returns nil if obj is not a lazy array, or has unparsed elements. The
 // result must not reach a script.
-func (c *Codec) Elements(obj *goja.Object, fill bool) *goja.Object {
+func (c *Codec) BackingArray(obj *goja.Object, fill bool) *goja.Object {
 	lv := c.lazyOf(obj)
 	if lv == nil || !lv.isArray {
 		return nil

@@ -25,7 +25,7 @@ func (p *parser) number() goja.Value {
 	}
 
 	codec := p.codec
-	cached := codec.recentSlotFor(literal)
+	cached := codec.literalCacheSlot(literal)
 	if cached.literal == literal {
 		return cached.value
 	}

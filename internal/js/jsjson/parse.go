@@ -31,14 +31,14 @@ func (c *Codec) Parse(data []byte, borrowed bool) (v goja.Value, err error) {
 	// Avoid copying the whole input. Parsed strings and lazy values make their own copies where necessary.
 	p.text = unsafe.String(unsafe.SliceData(data), len(data))
 	p.borrowed = borrowed
-	p.exempt = c.host.Grant(len(data)) // whether parsing is exempt from the CPU limit
+	p.exemptFromCPULimit = c.host.MayExempt(len(data)) // whether parsing is exempt from the CPU limit
 
-	c.runExemptIf(p.exempt, func() {
+	c.runExemptIf(p.exemptFromCPULimit, func() {
 		defer catchSyntax(&err)
 		// A span is the extent of a large array or object, which becomes a lazy value. Lazy values store offsets in 32
 		// bits, and need the built-in Reflect. Without spans, everything is parsed at once.
-		if len(data) >= c.LazyFrom && uint64(len(data)) <= math.MaxUint32 && c.reflector() != nil {
-			p.spans = scanJSON(c, p.text, c.LazyFrom)
+		if len(data) >= c.MinLazySize && uint64(len(data)) <= math.MaxUint32 && c.reflector() != nil {
+			p.spans = scanJSON(c, p.text, c.MinLazySize)
 		}
 		v = p.document()
 	})
@@ -47,7 +47,7 @@ func (c *Codec) Parse(data []byte, borrowed bool) (v goja.Value, err error) {
 
 // ParseText is JSON.parse without a reviver. It parses everything at once.
 func (c *Codec) ParseText(text string) (v goja.Value, err error) {
-	c.runExemptIf(c.host.Grant(len(text)), func() {
+	c.runExemptIf(c.host.MayExempt(len(text)), func() {
 		defer catchSyntax(&err)
 		p := parser{codec: c}
 		p.text = text
@@ -70,13 +70,13 @@ func catchSyntax(err *error) {
 // parser is a recursive-descent parser. Errors are panics with a *SyntaxError.
 type parser struct {
 	source
-	codec        *Codec
-	pos          int
-	depth        int
-	keepDigits   bool
-	records      recordOptions
-	sawSurrogate bool  // a string contained a lone surrogate
-	items        []any // elements of the arrays that are being parsed, innermost last
+	codec         *Codec
+	pos           int
+	depth         int
+	keepDigits    bool
+	recordOptions recordOptions
+	sawSurrogate  bool  // a string contained a lone surrogate
+	items         []any // elements of the arrays that are being parsed, innermost last
 }
 
 // document parses the entire input, which must be exactly one value.
@@ -122,18 +122,18 @@ func (p *parser) peek() byte {
 // value parses the next value. Where that applies, the result is a record, which is a compact form of an object, or a
 // lazy value, which is parsed on demand. The package comment explains both.
 func (p *parser) value() goja.Value {
-	if p.records.levels > 0 && p.peek() == '{' {
+	if p.recordOptions.levelsLeft > 0 && p.peek() == '{' {
 		if v := p.tryRecord(); v != nil {
 			return v
 		}
 		// This attempt has scanned the object too, so it counts as a level.
-		p.records.levels--
-		defer func() { p.records.levels++ }()
+		p.recordOptions.levelsLeft--
+		defer func() { p.recordOptions.levelsLeft++ }()
 	}
 
 	if c := p.peek(); c == '{' || c == '[' {
 		// The scanner has noted a span for each large array and object. An eager one must be parsed now all the same.
-		if span := p.spanAt(p.pos); span != nil && !span.eager {
+		if span := p.spanAt(p.pos); span != nil && !span.mustParseEagerly {
 			start := p.pos
 			p.pos += span.size
 			return newLazyValue(p.codec, p.subSource(start, span.size), span)
@@ -155,7 +155,7 @@ func (p *parser) memberValue(key string) goja.Value {
 // ordinaryValue parses the next value now, without wrapping it in a lazyValue proxy. Large arrays and objects nested in
 // it may still be parsed on demand.
 func (p *parser) ordinaryValue() goja.Value {
-	p.codec.host.Checkpoint()
+	p.codec.host.StopIfInterrupted()
 	switch c := p.peek(); {
 	case c == '{':
 		return p.object()

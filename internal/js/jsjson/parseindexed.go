@@ -18,7 +18,7 @@ func (c *Codec) withIndexed(rest *goja.Object, indexed []property) *goja.Object 
 	slices.SortStableFunc(indexed, func(a, b property) int { return compareIndexes(a.key, b.key) })
 	obj := c.rt.CreateObject(nil)
 	for _, prop := range indexed {
-		c.host.Checkpoint()
+		c.host.StopIfInterrupted()
 		c.putWithoutPrototype(obj, prop.key, prop.value)
 	}
 

@@ -32,19 +32,19 @@ type record struct {
 
 // recordText is the JSON from which a record was parsed.
 type recordText struct {
-	text       string
-	offsets    string       // start and end of each value in text, as two little-endian bytes each
-	parsed     []goja.Value // values that have been read; nil until one has to be kept
-	parseCount int          // how many values have been parsed
-	hasObjects bool         // whether parsed holds an array or object, which the script may have changed
-	exempt     bool         // whether parsing is exempt from the CPU limit
-	nested     recordOptions
+	text               string
+	offsets            string       // start and end of each value in text, as two little-endian bytes each
+	parsed             []goja.Value // values that have been read; nil until one has to be kept
+	parseCount         int          // how many values have been parsed
+	hasParsedObjects   bool         // whether parsed holds an array or object, which the script may have changed
+	exemptFromCPULimit bool         // whether parsing is exempt from the CPU limit
+	nestedOptions      recordOptions
 }
 
 // recordOptions tell a parser to parse objects into records. Its text must have been validated.
 type recordOptions struct {
-	levels uint8      // levels of nesting that may still become records; 0 for none
-	quirks jsonQuirks // unusual features that the scanner has found in the text
+	levelsLeft uint8      // levels of nesting that may still become records; 0 for none
+	quirks     jsonQuirks // unusual features that the scanner has found in the text
 }
 
 // literal returns the JSON text of the value in a slot, which is the value's index in the text.
@@ -55,7 +55,7 @@ func (t *recordText) literal(slot int) string {
 
 // tryRecord parses the object at p.pos into a record. If the object is unsuitable, it returns nil and consumes nothing.
 func (p *parser) tryRecord() goja.Value {
-	p.codec.host.Checkpoint()
+	p.codec.host.StopIfInterrupted()
 	codec := p.codec
 	text := p.text
 	start := p.pos
@@ -63,8 +63,8 @@ func (p *parser) tryRecord() goja.Value {
 	// Somewhere in the text, keys are repeated or out of JavaScript's order. To write such an object, copyObject needs
 	// to know where its nested values end. The scanner records that for large values, but a record does not keep it, so
 	// copyObject would scan them again and again. That is cheap only if the record is small.
-	if p.records.quirks&quirkKeys != 0 {
-		maxSize = lazySize
+	if p.recordOptions.quirks&quirkIrregularKeys != 0 {
+		maxSize = minLazySize
 	}
 
 	skipSpace := func(i int) int {
@@ -80,9 +80,9 @@ func (p *parser) tryRecord() goja.Value {
 	offsets := codec.offsets[:0]
 	i := skipSpace(start + 1)
 	for text[i] != '}' {
-		keyEnd := asciiEnd(text, i+1)
+		keyEnd := plainASCIIEnd(text, i+1)
 		// Give up on a key that is not plain ASCII or is too long, and on too many keys.
-		if text[keyEnd] != '"' || keyEnd-i > maxShapeKey || len(offsets) >= boundsSize*maxCheckedKeys {
+		if text[keyEnd] != '"' || keyEnd-i > maxShapeKeyLength || len(offsets) >= boundsSize*maxCheckedKeys {
 			return nil
 		}
 
@@ -103,7 +103,7 @@ func (p *parser) tryRecord() goja.Value {
 	// Keep the buffers for the next record.
 	codec.signature = signature
 	codec.offsets = offsets
-	if len(offsets) == 0 || i-start < codec.RecordFrom { // empty, or too small to be worth it
+	if len(offsets) == 0 || i-start < codec.MinRecordSize { // empty, or too small to be worth it
 		return nil
 	}
 	shape := codec.shapes.forSignature(signature)
@@ -115,15 +115,15 @@ func (p *parser) tryRecord() goja.Value {
 	// Copy the text, so that an item that the script keeps does not retain the whole body.
 	textAndOffsets := text[start:p.pos] + string(offsets)
 	size := p.pos - start
-	src := &recordText{text: textAndOffsets[:size], offsets: textAndOffsets[size:], exempt: p.exempt, nested: p.records}
-	src.nested.levels--
+	src := &recordText{text: textAndOffsets[:size], offsets: textAndOffsets[size:], exemptFromCPULimit: p.exemptFromCPULimit, nestedOptions: p.recordOptions}
+	src.nestedOptions.levelsLeft--
 	return (&record{codec: p.codec, shape: shape, src: src}).newProxy()
 }
 
 // value returns the value of the key with index i. It parses the value's text, unless the script has assigned the value
 // or it is cached in r.src.parsed.
 func (r *record) value(i int) goja.Value {
-	r.codec.host.FieldRead()
+	r.codec.host.NoteFieldRead()
 	slot := r.shape.slots[i]
 	source := r.src
 	if slot < 0 {
@@ -135,20 +135,20 @@ func (r *record) value(i int) goja.Value {
 
 	p := parser{codec: r.codec, keepDigits: true}
 	p.text = source.literal(slot)
-	p.exempt = source.exempt
-	isLarge := len(p.text) >= r.codec.RecordFrom
+	p.exemptFromCPULimit = source.exemptFromCPULimit
+	isLarge := len(p.text) >= r.codec.MinRecordSize
 	if isLarge {
-		p.records = source.nested
+		p.recordOptions = source.nestedOptions
 	}
 	var v goja.Value
-	r.codec.runExemptIf(source.exempt && isLarge, func() { v = p.value() })
+	r.codec.runExemptIf(source.exemptFromCPULimit && isLarge, func() { v = p.value() })
 
 	// An object must be cached, so that each read returns the same one. Short primitives are only worth caching if the
 	// script reads many.
 	const fewReads = 4
-	source.hasObjects = source.hasObjects || jsval.IsObject(v)
+	source.hasParsedObjects = source.hasParsedObjects || jsval.IsObject(v)
 	source.parseCount++
-	if source.hasObjects || isLarge || source.parseCount > fewReads {
+	if source.hasParsedObjects || isLarge || source.parseCount > fewReads {
 		if source.parsed == nil {
 			source.parsed = make([]goja.Value, len(source.offsets)/boundsSize)
 		}
@@ -176,8 +176,8 @@ func (r *record) Set(key string, v goja.Value) bool {
 	return r.add(assignKey, key, v)
 }
 
-// prepend has the effect of { key: v, ...r }. It reports false if a record cannot hold the property.
-func (r *record) prepend(key string, v goja.Value) bool {
+// tryPrepend has the effect of { key: v, ...r }. It reports false if a record cannot hold the property.
+func (r *record) tryPrepend(key string, v goja.Value) bool {
 	if !r.Has(key) {
 		return r.add(prependKey, key, v)
 	}

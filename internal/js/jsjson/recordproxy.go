@@ -56,8 +56,8 @@ func makeOrdinary(target *goja.Object) *Codec {
 	obj := c.rt.CreateObject(nil)
 
 	// A script can make any number of copies, so only the first conversion of a text is exempt from the CPU limit.
-	c.runExemptIf(r.src.exempt, func() { r.copyTo(obj) })
-	r.src.exempt = false
+	c.runExemptIf(r.src.exemptFromCPULimit, func() { r.copyTo(obj) })
+	r.src.exemptFromCPULimit = false
 
 	_ = obj.SetPrototype(c.objectPrototype)
 	*target = *obj
@@ -105,9 +105,9 @@ func (c *Codec) defineOnLookup(target *goja.Object, d goja.PropertyDescriptor) {
 	*target = *proxy
 }
 
-// List is a shortcut for Object.keys, Object.values and Object.entries, which are slow on a proxy. name selects the
-// function. It returns nil unless v is a record.
-func List(name string, v goja.Value) *goja.Object {
+// ListRecord is a shortcut for Object.keys, Object.values and Object.entries, which are slow on a proxy. name selects
+// the function. It returns nil unless v is a record.
+func ListRecord(name string, v goja.Value) *goja.Object {
 	r := recordOf(v)
 	if r == nil {
 		return nil

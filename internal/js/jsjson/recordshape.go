@@ -6,9 +6,9 @@ import (
 )
 
 const (
-	maxShapeKey  = 64   // length in bytes of the longest key in a shape
-	maxShapeKeys = 4096 // keys in all the shapes that a Codec caches
-	maxAssigned  = 24   // values that a script can assign to a record before it becomes an ordinary object
+	maxShapeKeyLength = 64   // length in bytes of the longest key in a shape
+	maxShapeKeys      = 4096 // keys in all the shapes that a Codec caches
+	maxAssigned       = 24   // values that a script can assign to a record before it becomes an ordinary object
 )
 
 // shape is the immutable list of keys that similar records share. A record is a parsed JSON object that keeps its
@@ -23,10 +23,10 @@ type shape struct {
 
 // isShapeKey reports whether a record can have key. Such a key needs no escaping and has no special meaning or order.
 func isShapeKey(key string) bool {
-	if len(key) > maxShapeKey || key == "__proto__" || key == "toJSON" {
+	if len(key) > maxShapeKeyLength || key == "__proto__" || key == "toJSON" {
 		return false
 	}
-	return asciiEnd(key, 0) == len(key) && arrayIndex(key) < 0
+	return plainASCIIEnd(key, 0) == len(key) && arrayIndex(key) < 0
 }
 
 // find returns the index of key, or -1.

@@ -46,7 +46,7 @@ func (c *objectCopier) spread(call goja.FunctionCall) goja.Value {
 	sourceRecord := recordOf(source)
 	// The usual cases, {...source} and {key: value, ...source}, need no ordinary draft.
 	if sourceRecord != nil && goja.IsNull(draft) && len(pairs) <= 2 {
-		if r := sourceRecord.clone(); len(pairs) == 0 || r.prepend(pairs[0].String(), pairs[1]) {
+		if r := sourceRecord.clone(); len(pairs) == 0 || r.tryPrepend(pairs[0].String(), pairs[1]) {
 			return r.newProxy()
 		}
 	}
@@ -85,7 +85,7 @@ func (r *record) setAll(draft *goja.Object) bool {
 // prependAll is like setAll, for a draft that precedes r.
 func (r *record) prependAll(draft *goja.Object) bool {
 	for _, key := range slices.Backward(draft.Keys()) {
-		if !r.prepend(key, draft.Get(key)) {
+		if !r.tryPrepend(key, draft.Get(key)) {
 			return false
 		}
 	}
@@ -141,7 +141,7 @@ func (c *objectCopier) rest(call goja.FunctionCall) goja.Value {
 	args := make([]goja.Value, 3) // object, key and value; one allocation serves all calls
 
 	for i := range keys.Get("length").ToInteger() {
-		c.codec.host.Checkpoint()
+		c.codec.host.StopIfInterrupted()
 		args[0] = source
 		args[1] = keys.GetIdx(i)
 		if slices.ContainsFunc(omitted, args[1].SameAs) {

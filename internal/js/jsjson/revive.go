@@ -19,7 +19,7 @@ func (c *Codec) Revive(v goja.Value, reviver goja.Callable) goja.Value {
 // reviveProperty applies a reviver to the property key of holder, and returns the result. Nested values are processed
 // first. Keys are in WTF-8, which extends UTF-8 so that it can hold the lone surrogates of JavaScript strings.
 func (c *Codec) reviveProperty(reviver goja.Callable, holder *goja.Object, key string) goja.Value {
-	c.host.Checkpoint()
+	c.host.StopIfInterrupted()
 	v := jsval.OrUndefined(c.getWTF8(holder, key))
 
 	if obj, ok := v.(*goja.Object); ok {

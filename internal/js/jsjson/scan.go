@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// lazySize is the size in bytes from which an array or object is parsed lazily. A nested lazy value counts as only
-	// lazySize/8 bytes toward the size of its container. As a result, a small object that wraps a long list is parsed
-	// eagerly.
-	lazySize = 512
+	// minLazySize is the size in bytes from which an array or object is parsed lazily. A nested lazy value counts as
+	// only minLazySize/8 bytes toward the size of its container. As a result, a small object that wraps a long list is
+	// parsed eagerly.
+	minLazySize = 512
 	// maxFlatArray is the maximum length of an array of primitives that is parsed eagerly. Scripts iterate over
 	// ordinary arrays faster than over lazy ones.
 	maxFlatArray = 250_000
@@ -24,9 +24,9 @@ const (
 type jsonQuirks uint8
 
 const (
-	quirkSpelling jsonQuirks = 1 << iota // white space, needless escapes, invalid UTF-8
-	quirkNumbers                         // numbers that JavaScript may format differently
-	quirkKeys                            // duplicate keys, or keys not in property order
+	quirkSpelling      jsonQuirks = 1 << iota // white space, needless escapes, invalid UTF-8
+	quirkNumbers                              // numbers that JavaScript may format differently
+	quirkIrregularKeys                        // duplicate keys, or keys not in property order
 )
 
 // scanner validates JSON without building values, and records the locations of large arrays and objects. For speed,
@@ -34,7 +34,7 @@ const (
 // errors are delegated to parser.
 type scanner struct {
 	parser
-	lazyFrom      int
+	minLazySize   int
 	quirks        jsonQuirks // quirks found so far in the innermost open array or object
 	deferredBytes int        // bytes scanned so far that lazy values will parse later
 	elements      []uint32   // offsets of the objects in the open arrays, innermost last
@@ -44,7 +44,7 @@ type scanner struct {
 // scanJSON returns the locations of the large arrays and objects in text. On invalid JSON, it fails exactly as
 // parser does.
 func scanJSON(c *Codec, text string, minLazySize int) []jsonSpan {
-	s := scanner{lazyFrom: minLazySize, keys: make([]string, 0, 32)}
+	s := scanner{minLazySize: minLazySize, keys: make([]string, 0, 32)}
 	s.codec = c
 	s.text = text
 	s.pos = s.scan(0)
@@ -79,7 +79,7 @@ func (s *scanner) scan(i int) int {
 	text := s.text
 	switch {
 	case c == '"':
-		i = asciiEnd(text, i+1)
+		i = plainASCIIEnd(text, i+1)
 		if byteAt(text, i) == '"' {
 			return i + 1
 		}
@@ -103,7 +103,7 @@ func (s *scanner) scan(i int) int {
 // scanContainer validates the array or object at start, and returns the offset at which it ends. If it is large, its
 // span (its location and size) is recorded.
 func (s *scanner) scanContainer(start int) (end int) {
-	s.codec.host.Checkpoint()
+	s.codec.host.StopIfInterrupted()
 	span := jsonSpan{start: start}
 	outerQuirks := s.quirks
 	deferredBefore := s.deferredBytes
@@ -123,7 +123,7 @@ func (s *scanner) scanContainer(start int) (end int) {
 	s.quirks |= outerQuirks
 
 	// Only the bytes that would be parsed eagerly count toward the size.
-	if span.size-(s.deferredBytes-deferredBefore) < s.lazyFrom {
+	if span.size-(s.deferredBytes-deferredBefore) < s.minLazySize {
 		return end
 	}
 
@@ -131,8 +131,8 @@ func (s *scanner) scanContainer(start int) (end int) {
 	// An array or object that will be parsed on demand counts as only minLazySize/8 bytes when its parent's size is
 	// compared with minLazySize. One that must be parsed eagerly counts in full, so that its parent is parsed on demand
 	// instead.
-	if !span.eager {
-		s.deferredBytes = deferredBefore + span.size - s.lazyFrom/8
+	if !span.mustParseEagerly {
+		s.deferredBytes = deferredBefore + span.size - s.minLazySize/8
 	}
 	return end
 }
@@ -160,11 +160,11 @@ func (s *scanner) scanArray(span *jsonSpan) int {
 	}
 
 	// Keep the offsets of the elements if the array is large and all of them are objects.
-	if i-span.start >= s.lazyFrom && len(s.elements)-firstElement == span.count {
-		span.elements = slices.Clone(s.elements[firstElement:])
+	if i-span.start >= s.minLazySize && len(s.elements)-firstElement == span.count {
+		span.elementOffsets = slices.Clone(s.elements[firstElement:])
 	}
 	s.elements = s.elements[:firstElement] // pop this array's offsets
-	span.eager = allPrimitive && span.count <= maxFlatArray
+	span.mustParseEagerly = allPrimitive && span.count <= maxFlatArray
 	return i + 1
 }
 
@@ -188,7 +188,7 @@ func (s *scanner) scanObject(span *jsonSpan) int {
 	for ; !isEmpty; i++ {
 		var key string
 		c, i = s.peekToken(i)
-		if end := asciiEnd(text, i+1); c == '"' && byteAt(text, end) == '"' {
+		if end := plainASCIIEnd(text, i+1); c == '"' && byteAt(text, end) == '"' {
 			key = text[i+1 : end]
 			i = end + 1
 		} else {
@@ -207,7 +207,7 @@ func (s *scanner) scanObject(span *jsonSpan) int {
 		duplicate := withinLimit && *word&bit != 0 && slices.Contains(s.keys[firstKey:], key)
 		// The keys of a very large object are not checked, so assume the worst.
 		if !withinLimit || reordered || duplicate {
-			s.quirks |= quirkKeys
+			s.quirks |= quirkIrregularKeys
 		} else {
 			*word |= bit
 			s.keys = append(s.keys, key)
@@ -238,7 +238,7 @@ func (s *scanner) scanKey(i int, object *jsonSpan) (key string, end int) {
 	// Parse the object eagerly if the key contains a lone surrogate or U+FFFD. The proxy traps of a lazy object receive
 	// keys as UTF-8, in which the two look the same.
 	if hasSurrogate(key) || strings.ContainsRune(key, utf8.RuneError) {
-		object.eager = true
+		object.mustParseEagerly = true
 	}
 	return key, s.scanRestOfString(i + 1)
 }

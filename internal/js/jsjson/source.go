@@ -10,32 +10,32 @@ import (
 
 // jsonSpan locates a large array or object in valid JSON.
 type jsonSpan struct {
-	start    int // offset in the original text
-	size     int
-	count    int      // number of elements or members
-	elements []uint32 // offsets in the original text, if all elements are objects
-	quirks   jsonQuirks
-	eager    bool // parse into an ordinary array or object despite its size, never into a lazyValue
+	start            int // offset in the original text
+	size             int
+	count            int      // number of elements or members
+	elementOffsets   []uint32 // offsets in the original text, if all elements are objects
+	quirks           jsonQuirks
+	mustParseEagerly bool // parse into an ordinary array or object despite its size, never into a lazyValue
 }
 
 // source is JSON input, or a part of it, together with the spans of its large arrays and objects. The spans let
-// valueEnd find the end of any array or object in fewer than lazySize steps.
+// valueEnd find the end of any array or object in fewer than minLazySize steps.
 type source struct {
-	text     string
-	spans    []jsonSpan // sorted by start
-	base     int        // where text starts in the original text
-	borrowed bool       // text aliases the slice passed to Parse, which the caller may modify later
-	exempt   bool       // whether parsing text is exempt from the CPU limit
+	text               string
+	spans              []jsonSpan // sorted by start
+	offsetInOriginal   int        // where text starts in the original text
+	borrowed           bool       // text aliases the slice passed to Parse, which the caller may modify later
+	exemptFromCPULimit bool       // whether parsing text is exempt from the CPU limit
 }
 
 // spansFrom returns the index of the first span at or after a position in text.
 func (s *source) spansFrom(pos int) int {
-	return sort.Search(len(s.spans), func(i int) bool { return s.spans[i].start >= s.base+pos })
+	return sort.Search(len(s.spans), func(i int) bool { return s.spans[i].start >= s.offsetInOriginal+pos })
 }
 
 // spanAt returns the span that starts at a position in text, or nil.
 func (s *source) spanAt(pos int) *jsonSpan {
-	if i := s.spansFrom(pos); i < len(s.spans) && s.spans[i].start == s.base+pos {
+	if i := s.spansFrom(pos); i < len(s.spans) && s.spans[i].start == s.offsetInOriginal+pos {
 		return &s.spans[i]
 	}
 	return nil
@@ -49,10 +49,10 @@ func (s *source) subSource(pos, size int) source {
 		return *s
 	}
 	return source{
-		text:   strings.Clone(s.text[pos : pos+size]),
-		spans:  slices.Clone(s.spans[s.spansFrom(pos):s.spansFrom(pos+size)]),
-		base:   s.base + pos,
-		exempt: s.exempt,
+		text:               strings.Clone(s.text[pos : pos+size]),
+		spans:              slices.Clone(s.spans[s.spansFrom(pos):s.spansFrom(pos+size)]),
+		offsetInOriginal:   s.offsetInOriginal + pos,
+		exemptFromCPULimit: s.exemptFromCPULimit,
 	}
 }
 
@@ -102,7 +102,7 @@ type member struct {
 // without parsing them.
 func (p *parser) members(list []member) []member {
 	for more := p.enterContainer('}'); more; more = p.nextEntry('}') {
-		p.codec.host.Checkpoint()
+		p.codec.host.StopIfInterrupted()
 		key, _ := p.parseString()
 		p.expectColon()
 		list = append(list, member{key: key, pos: uint32(p.pos)})
@@ -114,9 +114,9 @@ func (p *parser) members(list []member) []member {
 // fewMembers is the largest member count at which a linear search beats a map.
 const fewMembers = 24
 
-// asProperties rearranges members in place into property order: a duplicate key keeps its first position and its last
-// value, and array indexes come first, in ascending order.
-func asProperties(members []member) []member {
+// inPropertyOrder rearranges members in place into property order: a duplicate key keeps its first position and its
+// last value, and array indexes come first, in ascending order.
+func inPropertyOrder(members []member) []member {
 	var indexByKey map[string]int32
 	if len(members) > fewMembers {
 		indexByKey = make(map[string]int32, len(members))

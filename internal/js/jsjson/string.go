@@ -17,8 +17,9 @@ var plainByte = func() (table [256]bool) {
 	return table
 }()
 
-// asciiEnd returns the index of the first byte at or after i that is not in plainByte. It tests eight bytes at a time.
-func asciiEnd(text string, i int) int {
+// plainASCIIEnd returns the index of the first byte at or after i that is not in plainByte. It tests eight bytes at a
+// time.
+func plainASCIIEnd(text string, i int) int {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
 	for ; i+8 <= len(text); i += 8 {
 		b := text[i : i+8]
@@ -42,7 +43,7 @@ func asciiEnd(text string, i int) int {
 // len(text).
 func plainEnd(text string, i int) int {
 	for {
-		i = asciiEnd(text, i)
+		i = plainASCIIEnd(text, i)
 		if byteAt(text, i) < utf8.RuneSelf {
 			return i
 		}
@@ -70,7 +71,7 @@ func (p *parser) stringValue() goja.Value {
 	}
 
 	literal := p.text[start:p.pos]
-	cached := p.codec.recentSlotFor(literal)
+	cached := p.codec.literalCacheSlot(literal)
 	if cached.literal != literal {
 		literal = strings.Clone(literal)
 		withoutQuotes := literal[1 : len(literal)-1]
@@ -126,7 +127,7 @@ func (p *parser) writeRune(b *strings.Builder, r rune) {
 func stringEnd(text string, i int) int {
 	for ; i < len(text); i++ {
 		if plainByte[text[i]] {
-			i = asciiEnd(text, i)
+			i = plainASCIIEnd(text, i)
 		}
 		switch byteAt(text, i) {
 		case '"':
@@ -211,7 +212,7 @@ func (c *Codec) intern(s string) string {
 func (w *writer) writeQuoted(text string) {
 	w.buf = append(w.buf, '"')
 	start := 0
-	for i := asciiEnd(text, 0); i < len(text); i++ {
+	for i := plainASCIIEnd(text, 0); i < len(text); i++ {
 		switch c := text[i]; {
 		case plainByte[c]:
 		case c < ' ' || c == '"' || c == '\\':

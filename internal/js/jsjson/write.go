@@ -36,16 +36,16 @@ type writer struct {
 	indentStep     string                // indentation per level
 	indent         string
 
-	grantedBytes  int      // bytes of output already passed to Host.Grant
-	canCopyCached bool     // caches a true result of canCopy; cleared whenever a script may have run
+	grantedBytes  int      // bytes of output already passed to Host.MayExempt
+	canCopyCached bool     // caches a true result of canCopySourceText; cleared whenever a script may have run
 	members       []member // members of the objects that copyObject is writing, innermost last
 }
 
 // MinGrant is the least number of bytes that are worth exempting from the CPU limit.
 const MinGrant = 32 << 10
 
-// Circular is the message of the TypeError for a value that contains itself.
-const Circular = "Converting circular structure to JSON"
+// CircularMessage is the message of the TypeError for a value that contains itself.
+const CircularMessage = "Converting circular structure to JSON"
 
 // shallowDepth is the depth up to which cycles are detected by a linear search.
 const shallowDepth = 32
@@ -75,7 +75,7 @@ func (w *writer) marshal(v goja.Value) []byte {
 	w.codec.host.SetExempt(wasExempt)
 	defer w.codec.host.SetExempt(wasExempt)
 
-	w.codec.digits.sweep()
+	w.codec.digits.removeCollected()
 	w.buf = make([]byte, 0, 64) // fits many values, and skips the first reallocations
 	// The replacer is first called with the key "" on an object that holds v.
 	var holder *goja.Object
@@ -91,12 +91,12 @@ func (w *writer) marshal(v goja.Value) []byte {
 }
 
 // checkpoint checks for an interrupt and enforces the output limit, before size more bytes are written. Once the output
-// reaches MinGrant bytes, it also exempts the writing from the CPU limit, for as long as Host.Grant allows.
+// reaches MinGrant bytes, it also exempts the writing from the CPU limit, for as long as Host.MayExempt allows.
 func (w *writer) checkpoint(size int) {
 	w.codec.host.CheckOutput(len(w.buf))
 	if more := len(w.buf) + size - w.grantedBytes; more >= MinGrant {
 		w.grantedBytes += more
-		w.codec.host.SetExempt(w.codec.host.Grant(more))
+		w.codec.host.SetExempt(w.codec.host.MayExempt(more))
 	}
 	w.reserve(64) // append would grow a large buffer in many small steps
 }
@@ -249,10 +249,10 @@ func (w *writer) writeObject(obj *goja.Object, lazy *lazyValue) bool {
 		return true
 	}
 
-	w.enter(obj)
+	w.enterObject(obj)
 	outerIndent := w.indent
 	w.indent += w.indentStep
-	switch copying := lazy != nil && !lazy.materialized && w.canCopy(); {
+	switch copying := lazy != nil && !lazy.materialized && w.canCopySourceText(); {
 	case copying && lazy.isArray:
 		w.writeLazyElements(lazy)
 	case copying:
@@ -268,10 +268,10 @@ func (w *writer) writeObject(obj *goja.Object, lazy *lazyValue) bool {
 	return true
 }
 
-// enter marks obj as being written, and throws on a cycle.
-func (w *writer) enter(obj *goja.Object) {
+// enterObject marks obj as being written, and throws on a cycle.
+func (w *writer) enterObject(obj *goja.Object) {
 	if slices.Contains(w.open, obj) || w.deep[obj] {
-		w.codec.host.ThrowType(Circular)
+		w.codec.host.ThrowType(CircularMessage)
 	}
 
 	w.codec.enterNested("JSON.stringify")
@@ -285,7 +285,7 @@ func (w *writer) enter(obj *goja.Object) {
 	}
 }
 
-// leave undoes [writer.enter].
+// leave undoes [writer.enterObject].
 func (w *writer) leave(obj *goja.Object) {
 	if len(w.deep) > 0 {
 		delete(w.deep, obj)

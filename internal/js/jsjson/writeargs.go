@@ -36,7 +36,7 @@ func (w *writer) selectKeys(list *goja.Object) {
 
 	seen := map[string]bool{}
 	for i := range list.Get("length").ToInteger() {
-		w.codec.host.Checkpoint()
+		w.codec.host.StopIfInterrupted()
 		v := list.Get(strconv.FormatInt(i, 10))
 		if !isKey(v) {
 			continue

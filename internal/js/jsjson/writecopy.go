@@ -9,9 +9,9 @@ import (
 // If a script has not accessed a lazy JSON value, writer copies its source text to the output. The result is byte
 // for byte the same as parsing and serializing the value.
 
-// canCopy reports whether source text can be copied to the output. That requires no replacer, no indentation, and no
-// toJSON method on Array.prototype or Object.prototype.
-func (w *writer) canCopy() bool {
+// canCopySourceText reports whether source text can be copied to the output. That requires no replacer, no indentation,
+// and no toJSON method on Array.prototype or Object.prototype.
+func (w *writer) canCopySourceText() bool {
 	if !w.canCopyCached {
 		c := w.codec
 		defaultFormat := w.replacer == nil && !w.hasKeyList && w.indentStep == ""
@@ -29,9 +29,9 @@ func (c *Codec) hasToJSON(obj *goja.Object) bool {
 // copyIfUntouched copies the source text of lv to the output, and reports whether it did. It does nothing if a script
 // has accessed lv or if serializing lv could give different output.
 func (w *writer) copyIfUntouched(lv *lazyValue) bool {
-	w.canCopyCached = false // make canCopy check again
+	w.canCopyCached = false // make canCopySourceText check again
 	accessed := lv.materialized || lv.values != nil
-	if accessed || !w.canCopy() || w.codec.inherits(lv.target, "toJSON") {
+	if accessed || !w.canCopySourceText() || w.codec.inherits(lv.target, "toJSON") {
 		return false
 	}
 	w.copyValueAt(lv, lv.start())
@@ -81,7 +81,7 @@ func (w *writer) writeLazyMembers(lv *lazyValue) {
 // copyEntry copies the source text of entry i if the entry is still unparsed, and reports whether it did. The
 // conditions are checked for every entry, because a toJSON method or a getter may change lv or the prototypes.
 func (w *writer) copyEntry(lv *lazyValue, i int) bool {
-	if i >= len(lv.values) || lv.values[i] != nil || !w.canCopy() {
+	if i >= len(lv.values) || lv.values[i] != nil || !w.canCopySourceText() {
 		return false
 	}
 	w.copyValueAt(lv, lv.position(i))
@@ -92,8 +92,8 @@ func (w *writer) copyEntry(lv *lazyValue, i int) bool {
 // copies the text of all values that the script cannot have changed. It does nothing and returns false if text cannot
 // be copied.
 func (w *writer) tryWriteRecord(obj *goja.Object, r *record) bool {
-	w.canCopyCached = false             // make canCopy check again
-	if !w.canCopy() || r.shape == nil { // no shape: it has become an ordinary object
+	w.canCopyCached = false                       // make canCopySourceText check again
+	if !w.canCopySourceText() || r.shape == nil { // no shape: it has become an ordinary object
 		return false
 	}
 
@@ -102,12 +102,12 @@ func (w *writer) tryWriteRecord(obj *goja.Object, r *record) bool {
 	w.reserve(len(src.text))
 	// The whole text can be copied if no key was assigned or deleted, and the script has read no nested object, which
 	// it could have changed. Quirks are the ways in which the text differs from the output of JSON.stringify.
-	if shape.unchanged && !src.hasObjects {
-		w.copyText(src.text, src.nested.quirks)
+	if shape.unchanged && !src.hasParsedObjects {
+		w.copyText(src.text, src.nestedOptions.quirks)
 		return true
 	}
 
-	w.enter(obj)
+	w.enterObject(obj)
 	w.buf = append(w.buf, '{')
 	firstMemberStart := len(w.buf)
 	for i, key := range shape.keys {
@@ -119,10 +119,10 @@ func (w *writer) tryWriteRecord(obj *goja.Object, r *record) bool {
 		w.buf = append(append(append(w.buf, '"'), key...), '"', ':')
 
 		// The toJSON method of an earlier value may have changed the record or the prototypes.
-		isInSourceText := slot >= 0 && w.canCopy() && r.shape == shape
-		mayHaveChanged := isInSourceText && src.hasObjects && jsval.IsObject(src.parsed[slot])
+		isInSourceText := slot >= 0 && w.canCopySourceText() && r.shape == shape
+		mayHaveChanged := isInSourceText && src.hasParsedObjects && jsval.IsObject(src.parsed[slot])
 		if isInSourceText && !mayHaveChanged {
-			w.copyText(src.literal(slot), src.nested.quirks)
+			w.copyText(src.literal(slot), src.nestedOptions.quirks)
 		} else if !w.writeValue(obj, namedKey(key), obj.Get(key)) {
 			w.buf = w.buf[:memberStart] // the value has no JSON, so take the key back
 		}
@@ -163,7 +163,7 @@ func (w *writer) copyValueAt(lv *lazyValue, pos int) {
 // copyValue writes the value at p's position and advances past it. quirks must include every way in which the source
 // text may differ from the output of JSON.stringify.
 func (w *writer) copyValue(p *parser, quirks jsonQuirks) {
-	w.codec.host.Checkpoint()
+	w.codec.host.StopIfInterrupted()
 	c := p.peek()
 	isContainer := c == '{' || c == '['
 	if isContainer {
@@ -174,7 +174,7 @@ func (w *writer) copyValue(p *parser, quirks jsonQuirks) {
 	}
 
 	switch {
-	case !isContainer || quirks&quirkKeys == 0: // the order of the tokens can stay
+	case !isContainer || quirks&quirkIrregularKeys == 0: // the order of the tokens can stay
 		w.copyTokens(p, p.valueEnd(p.pos), quirks)
 	case c == '[':
 		w.buf = append(w.buf, '[')
@@ -199,7 +199,7 @@ func (w *writer) copyObject(p *parser, quirks jsonQuirks) {
 	end := p.pos
 
 	w.buf = append(w.buf, '{')
-	for i, m := range asProperties(w.members[firstMember:]) {
+	for i, m := range inPropertyOrder(w.members[firstMember:]) {
 		if i > 0 {
 			w.buf = append(w.buf, ',')
 		}

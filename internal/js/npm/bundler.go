@@ -16,18 +16,18 @@ import (
 
 // The esbuild namespaces of virtual modules.
 const (
-	nsRequired = "required" // built-in modules loaded with require()
-	nsMissing  = "missing"  // modules of Node.js that the engine lacks
+	nsRequiredBuiltIn   = "required" // built-in modules loaded with require()
+	nsMissingNodeModule = "missing"  // modules of Node.js that the engine lacks
 )
 
 // bundler runs esbuild for a file.
 type bundler struct {
 	File
-	resolveDir  string // the file's directory as given by the caller; the file's imports are resolved from here
-	dir         string // the same directory with symbolic links resolved, as in the paths that esbuild reports
-	packageJSON string // the nearest package.json above dir, or ""
-	tsconfig    string // the nearest tsconfig.json above the file, or ""
-	extra       string // code to append to the file
+	resolveDir   string // the file's directory as given by the caller; the file's imports are resolved from here
+	dir          string // the same directory with symbolic links resolved, as in the paths that esbuild reports
+	packageJSON  string // the nearest package.json above dir, or ""
+	tsconfig     string // the nearest tsconfig.json above the file, or ""
+	appendedCode string // code to append to the file
 
 	preserveSymlinks  bool // see [bundleDirectory]
 	changedByTSConfig bool // the tsconfig.json changes how the file itself is compiled
@@ -55,7 +55,7 @@ func newBundler(f File) *bundler {
 
 // build appends the extra code to the file's source and bundles the result.
 func (b *bundler) build(extra string) (*output, error) {
-	b.extra = extra
+	b.appendedCode = extra
 	b.recordAndWatch(b.Path)
 
 	opts := buildOptions()
@@ -113,12 +113,12 @@ func (b *bundler) setup(build api.PluginBuild) {
 
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: "file"}, b.load)
 	build.OnLoad(api.OnLoadOptions{
-		Filter: ".*", Namespace: nsRequired,
+		Filter: ".*", Namespace: nsRequiredBuiltIn,
 	}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
 		code := fmt.Sprintf("import whole from %q; module.exports = whole;", args.Path)
 		return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, nil
 	})
-	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsMissing}, loadMissing)
+	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsMissingNodeModule}, loadMissing)
 }
 
 // recordAndWatch records a file as an input of the bundle, and passes it to Watch, along with the configuration files
@@ -129,7 +129,7 @@ func (b *bundler) recordAndWatch(file string) {
 		return
 	}
 
-	if name := packageOf(file); name != "" {
+	if name := installedPackageOf(file); name != "" {
 		packages := file[:strings.LastIndex(filepath.ToSlash(file), packagesDir)+len(packagesDir)]
 		b.Watch(filepath.Join(packages, name, "package.json"))
 		return
@@ -170,7 +170,7 @@ func (b *bundler) convertErrors(messages []api.Message) error {
 func (b *bundler) explainUnresolved(quoted string, m api.Message) string {
 	path, _ := strconv.Unquote(quoted) // yields "" if the import is a glob pattern
 	subject := quoted
-	if importer := packageOf(m.Location.File); importer != "" {
+	if importer := installedPackageOf(m.Location.File); importer != "" {
 		subject = fmt.Sprintf("%s, which the package %s imports,", quoted, importer)
 	}
 

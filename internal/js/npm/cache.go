@@ -20,8 +20,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
 )
 
-// Cache reuses bundles whose inputs have not changed. A Cache checks each input file only once, so call [Cache.Next] to
-// detect later changes. The zero value is an empty cache. A Cache is not safe for concurrent use.
+// Cache reuses bundles whose inputs have not changed. A Cache checks each input file only once, so call
+// [Cache.NextGeneration] to detect later changes. The zero value is an empty cache. A Cache is not safe for concurrent
+// use.
 type Cache struct {
 	// Dir is the directory in which [Cache.Save] stores bundles for later processes. It may be empty.
 	Dir string
@@ -29,7 +30,7 @@ type Cache struct {
 	// from disk. Do not call Save if Digests is set.
 	Digests bool
 
-	earlier, used map[string]*cached // bundles inherited through Next, and those used since; keyed by file name in Dir
+	earlier, used map[string]*cached // bundles inherited through NextGeneration, and those used since; keyed by file name in Dir
 	checker       inputChecker
 }
 
@@ -43,8 +44,8 @@ type cached struct {
 	saved bool
 }
 
-// Next returns a cache for loading the files again. The new cache starts with the bundles that c has used.
-func (c *Cache) Next() *Cache { return &Cache{Dir: c.Dir, earlier: c.used} }
+// NextGeneration returns a cache for loading the files again. The new cache starts with the bundles that c has used.
+func (c *Cache) NextGeneration() *Cache { return &Cache{Dir: c.Dir, earlier: c.used} }
 
 // executableID identifies the running executable. It is part of the cache key, because another version may produce
 // different bundles.
@@ -64,7 +65,7 @@ var executableID = sync.OnceValue(func() string {
 // there was anything to bundle.
 func (c *Cache) bundle(f File) ([]byte, bool, error) {
 	dir, _ := filepath.EvalSymlinks(filepath.Dir(f.Path)) // if this fails, resolving imports fails too
-	key := fmt.Appendf(nil, "%s %q %q %d %s", executableID(), f.Path, dir, f.Limit, f.Code)
+	key := fmt.Appendf(nil, "%s %q %q %d %s", executableID(), f.Path, dir, f.MaxBundleSize, f.Code)
 	name := fmt.Sprintf("%x", sha256.Sum256(key))
 
 	entry := c.find(name)

@@ -31,7 +31,7 @@ func TestCacheFollowsInputs(t *testing.T) {
 		Code: []byte(
 			`import "p"; import "q"; import "./lib/a"; import "@/b"; import "../link/c"; import "./near"; import "./lib/class"`,
 		),
-		Module: func(path string) bool { return sibling && path == "./near" },
+		IsDGateModule: func(path string) bool { return sibling && path == "./near" },
 	}
 
 	var previous []byte

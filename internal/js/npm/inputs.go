@@ -19,7 +19,7 @@ type inputs struct {
 	Files map[string]string `json:"files"`
 	// Imports maps each import to the path that esbuild resolved. Relative imports inside packages are omitted.
 	Imports map[importKey]string `json:"imports"`
-	// Modules records the result of [File.Module] for each import path.
+	// Modules records the result of [File.IsDGateModule] for each import path.
 	Modules map[string]bool `json:"modules"`
 
 	mu         sync.Mutex
@@ -73,9 +73,9 @@ func recordInputs(f *File, checker *inputChecker) *inputs {
 		Modules: map[string]bool{},
 		checker: checker,
 	}
-	module := f.Module
+	module := f.IsDGateModule
 	f.inputs = in
-	f.Module = func(path string) bool {
+	f.IsDGateModule = func(path string) bool {
 		in.mu.Lock()
 		defer in.mu.Unlock()
 		in.Modules[path] = module(path)
@@ -107,7 +107,7 @@ func (in *inputs) addSource(path string) {
 
 	for dir := range ancestors(filepath.Dir(path)) {
 		in.addFile(filepath.Join(dir, "package.json"))
-		if packageOf(dir) == "" {
+		if installedPackageOf(dir) == "" {
 			in.addConfig(filepath.Join(dir, "tsconfig.json"))
 			in.addConfig(filepath.Join(dir, "jsconfig.json"))
 		}
@@ -171,7 +171,7 @@ func (in *inputs) addImport(build api.PluginBuild, args api.OnResolveArgs) {
 	}
 
 	importedByFile := args.Namespace == "file" && args.Kind != api.ResolveEntryPoint
-	withinPackage := isRelative(args.Path) && packageOf(args.Importer) != ""
+	withinPackage := isRelative(args.Path) && installedPackageOf(args.Importer) != ""
 	if !importedByFile || isBuiltIn(args.Path) || withinPackage {
 		return
 	}
@@ -187,7 +187,7 @@ func (in *inputs) addImport(build api.PluginBuild, args api.OnResolveArgs) {
 // cached bundle of f is valid.
 func (in *inputs) unchanged(f File, checker *inputChecker) bool {
 	for path, wasModule := range in.Modules {
-		if f.Module(path) != wasModule {
+		if f.IsDGateModule(path) != wasModule {
 			return false
 		}
 	}

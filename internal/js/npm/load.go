@@ -16,10 +16,10 @@ import (
 )
 
 // load is esbuild's OnLoad callback for files. It reads text files outside node_modules itself, to convert them to
-// UTF-8 with text.Decode, and lets esbuild read the rest.
+// UTF-8 with text.DecodeToUTF8, and lets esbuild read the rest.
 func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	if args.Path == b.Path { // the module's own file
-		code := string(b.Code) + b.extra
+		code := string(b.Code) + b.appendedCode
 		result, changed := b.applyTSConfig(args.Path, code+jsx.RuntimePragma(code), loaderFor(args.Path))
 		b.changedByTSConfig = changed
 		result.ResolveDir = b.resolveDir
@@ -39,7 +39,7 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 		}
 	}
 
-	if name := packageOf(args.Path); name != "" {
+	if name := installedPackageOf(args.Path); name != "" {
 		return loadFromPackage(name, args.Path)
 	}
 	if !textFile.MatchString(args.Path) {
@@ -50,7 +50,7 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	if err != nil {
 		return api.OnLoadResult{}, err
 	}
-	if data, err = text.Decode(data); err != nil {
+	if data, err = text.DecodeToUTF8(data); err != nil {
 		return api.OnLoadResult{}, fmt.Errorf("%s: %w", filepath.Base(args.Path), err)
 	}
 
@@ -86,8 +86,8 @@ func (b *bundler) applyTSConfig(path, code string, loader api.Loader) (result ap
 	}
 
 	plain, _ := b.transform(path, result, "") // a failure yields nil, which counts as different output
-	withConfig, sourceMap := sourcemap.Split(compiled)
-	withoutConfig, _ := sourcemap.Split(plain)
+	withConfig, sourceMap := sourcemap.SplitInline(compiled)
+	withoutConfig, _ := sourcemap.SplitInline(plain)
 	if strings.TrimPrefix(string(withConfig), useStrict) == strings.TrimPrefix(string(withoutConfig), useStrict) {
 		return result, false
 	}

@@ -36,11 +36,12 @@ type File struct {
 	Path string
 	// Code is the file's content.
 	Code []byte
-	// Module reports whether an import path, such as "./auth" or "../lib/auth.ts", refers to another DGate module,
-	// which is stored separately and must not be bundled. If nil, every path in the same directory counts as a module.
-	Module func(path string) bool
-	// Limit is the maximum size of the result, in bytes. Default: no limit.
-	Limit int
+	// IsDGateModule reports whether an import path, such as "./auth" or "../lib/auth.ts", refers to another DGate
+	// module, which is stored separately and must not be bundled. If nil, every path in the same directory counts as a
+	// module.
+	IsDGateModule func(path string) bool
+	// MaxBundleSize is the maximum size of the result, in bytes. Default: no limit.
+	MaxBundleSize int
 	// Watch, if not nil, is called with the path of each file that can affect the bundle, including files that do not
 	// exist yet. It is called even if bundling fails. Calls may be concurrent and may repeat a path.
 	Watch func(path string)
@@ -53,15 +54,15 @@ type File struct {
 // Bundle bundles the code with its imports into a JavaScript ES module with a source map. If there is nothing to
 // bundle, ok is false.
 func (f File) Bundle() (code []byte, ok bool, err error) {
-	if f.Module == nil {
-		f.Module = inSameDir
+	if f.IsDGateModule == nil {
+		f.IsDGateModule = inSameDir
 	}
 	if f.Path, err = filepath.Abs(f.Path); err != nil {
 		return nil, false, err
 	}
 
 	// A file with a source map is already a bundle.
-	if _, m := sourcemap.Split(f.Code); m != nil || (!hasJSX(f.Path) && !f.mayNeedBundling()) {
+	if _, m := sourcemap.SplitInline(f.Code); m != nil || (!hasJSX(f.Path) && !f.mayNeedBundling()) {
 		return nil, false, nil
 	}
 
@@ -90,15 +91,16 @@ func (f File) bundle() (code []byte, ok bool, err error) {
 		if out, err = b.build("\nexport { " + strings.Join(hooks, ", ") + " };"); err != nil {
 			return nil, false, err
 		}
-		// This File has no Limit, so the source is always embedded. The compiler needs it to find the unexported hooks.
-		out.code = File{Path: f.Path, Code: f.Code}.withSource(out.code)
+		// This File has no MaxBundleSize, so the source is always embedded. The compiler needs it to find the
+		// unexported hooks.
+		out.code = File{Path: f.Path, Code: f.Code}.embedSourceIn(out.code)
 	}
 
-	if f.Limit > 0 && len(out.code) > f.Limit {
+	if f.MaxBundleSize > 0 && len(out.code) > f.MaxBundleSize {
 		return nil, false, fmt.Errorf("is %s including imported packages, and the limit is %s; the largest are %s",
-			formatSize(len(out.code)), formatSize(f.Limit), out.largestPackages())
+			formatSize(len(out.code)), formatSize(f.MaxBundleSize), out.largestPackages())
 	}
-	return f.withSource(out.code), true, nil
+	return f.embedSourceIn(out.code), true, nil
 }
 
 // inSameDir reports whether path names a file in the same directory.
@@ -123,7 +125,7 @@ var wordEnd = regexp.MustCompile(`\w$`)
 // mayNeedBundling reports whether the file may have an import that needs bundling. This quick check avoids parsing most
 // modules.
 func (f File) mayNeedBundling() bool {
-	return f.importsAny(func(path string) bool { return !isBuiltIn(path) && !f.isModule(path) })
+	return f.importsAny(func(path string) bool { return !isBuiltIn(path) && !f.isStoredModule(path) })
 }
 
 // importsAny reports whether the file appears to import a path for which match returns true.
@@ -143,13 +145,13 @@ func (f File) importsAny(match func(path string) bool) bool {
 // "~/name".
 var moduleName = regexp.MustCompile(`^[A-Za-z0-9]`)
 
-// isModule reports whether an import path refers to another stored module. An installed package of the same name takes
-// precedence.
-func (f File) isModule(path string) bool {
+// isStoredModule reports whether an import path refers to another stored module. An installed package of the same name
+// takes precedence.
+func (f File) isStoredModule(path string) bool {
 	if isRelative(path) {
-		return f.Module(path)
+		return f.IsDGateModule(path)
 	}
-	return moduleName.MatchString(path) && f.Module("./"+path) && !f.isPackage(path)
+	return moduleName.MatchString(path) && f.IsDGateModule("./"+path) && !f.isPackage(path)
 }
 
 // isPackage reports whether an import path refers to an installed package.
@@ -253,7 +255,7 @@ var hookDeclaration = regexp.MustCompile(
 func (out *output) largestPackages() string {
 	sizes := map[string]int{}
 	for name, n := range out.meta.inputs() {
-		sizes[packageOf(name)] += n
+		sizes[installedPackageOf(name)] += n
 	}
 	delete(sizes, "")
 
@@ -276,8 +278,8 @@ func formatSize(n int) string {
 // packagesDir is the directory of installed packages.
 const packagesDir = "node_modules/"
 
-// packageOf returns the name of the package that contains file, or "".
-func packageOf(file string) string {
+// installedPackageOf returns the name of the package that contains file, or "".
+func installedPackageOf(file string) string {
 	i := strings.LastIndex(filepath.ToSlash(file), packagesDir)
 	if i < 0 {
 		return ""

@@ -113,7 +113,7 @@ func TestBundle(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			file := npm.File{Path: filepath.Join(dir, "src", "main.ts"), Code: []byte(tt.code), Limit: tt.limit}
+			file := npm.File{Path: filepath.Join(dir, "src", "main.ts"), Code: []byte(tt.code), MaxBundleSize: tt.limit}
 			code, ok, err := file.Bundle()
 			if problem := text(err); !strings.HasSuffix(problem, tt.problem) || (tt.problem == "" && problem != "") {
 				t.Fatalf("error %q, want %q", problem, tt.problem)
@@ -251,7 +251,7 @@ func TestPositions(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	code, m := sourcemap.Split(bundle)
+	code, m := sourcemap.SplitInline(bundle)
 	for word, want := range map[string]string{`"here"`: "main.ts:6", "text.toUpper": "node_modules/shout/index.js:1"} {
 		before, _, _ := strings.Cut(string(code), word)
 		line := strings.Count(before, "\n") + 1
@@ -294,13 +294,13 @@ func TestEmbedsSource(t *testing.T) {
 	} {
 		for limit, want := range map[int]string{0: comment + code, 8 << 10: ""} {
 			bundle, _, err := npm.File{
-				Path: filepath.Join(dir, "src", "main.ts"), Code: []byte(comment + code), Limit: limit,
+				Path: filepath.Join(dir, "src", "main.ts"), Code: []byte(comment + code), MaxBundleSize: limit,
 			}.Bundle()
 			if err != nil {
 				t.Fatal(err)
 			}
-			_, m := sourcemap.Split(bundle)
-			if got, _ := m.Embedded(); got != want {
+			_, m := sourcemap.SplitInline(bundle)
+			if got, _ := m.OnlyEmbeddedSource(); got != want {
 				t.Errorf("%s, limit %d: embedded %d bytes, want %d", code, limit, len(got), len(want))
 			}
 		}
@@ -319,7 +319,7 @@ func TestSourceNamesKeepDots(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, m := sourcemap.Split(bundle); m.Sources[0] != ".hidden/a.js" {
+	if _, m := sourcemap.SplitInline(bundle); m.Sources[0] != ".hidden/a.js" {
 		t.Errorf("sources: %q", m.Sources)
 	}
 }

@@ -34,10 +34,10 @@ func (b *bundler) resolve(build api.PluginBuild, args api.OnResolveArgs) api.OnR
 		return api.OnResolveResult{Path: args.Path, External: true}
 	case isBuiltIn(args.Path):
 		if args.Kind == api.ResolveJSRequireCall {
-			return api.OnResolveResult{Path: args.Path, Namespace: nsRequired}
+			return api.OnResolveResult{Path: args.Path, Namespace: nsRequiredBuiltIn}
 		}
 		return api.OnResolveResult{Path: args.Path, External: true, SideEffects: api.SideEffectsFalse}
-	case packageOf(args.Importer) != "":
+	case installedPackageOf(args.Importer) != "":
 		return resolveInPackage(build, args)
 	case isRelative(args.Path):
 		return b.resolveRelative(build, args)
@@ -48,7 +48,7 @@ func (b *bundler) resolve(build api.PluginBuild, args api.OnResolveArgs) api.OnR
 // resolveInPackage resolves an import in a file of an installed package. A Node.js module that the engine lacks becomes
 // a stub, unless the package is known not to work here, which is an error.
 func resolveInPackage(build api.PluginBuild, args api.OnResolveArgs) api.OnResolveResult {
-	importer := packageOf(args.Importer)
+	importer := installedPackageOf(args.Importer)
 	alternative, isUnsupported := alternatives[importer]
 	if isUnsupported && slices.Contains(addonLoaders, args.Path) {
 		return api.OnResolveResult{Errors: []api.Message{{Text: fmt.Sprintf(
@@ -64,7 +64,7 @@ func resolveInPackage(build api.PluginBuild, args api.OnResolveArgs) api.OnResol
 		return api.OnResolveResult{Errors: []api.Message{{Text: fmt.Sprintf(
 			"the package %s cannot run here: it needs the module %s of Node.js; %s", importer, name, alternative)}}}
 	}
-	return api.OnResolveResult{Path: name, Namespace: nsMissing}
+	return api.OnResolveResult{Path: name, Namespace: nsMissingNodeModule}
 }
 
 // resolveRelative resolves a relative import of a file outside node_modules. Another stored module stays external, and
@@ -86,7 +86,7 @@ func (b *bundler) resolveRelative(build api.PluginBuild, args api.OnResolveArgs)
 		importPath = "./" + importPath
 	}
 
-	if b.Module(importPath) {
+	if b.IsDGateModule(importPath) {
 		return b.markExternal(importPath, args)
 	}
 	// Whether the file exists matters only if it is to be watched, or could be a stored module.
@@ -111,13 +111,13 @@ func (b *bundler) resolveBare(build api.PluginBuild, args api.OnResolveArgs) api
 	switch name := strings.TrimPrefix(args.Path, "node:"); {
 	case b.findInstalledPackage(args.ResolveDir, packageName(args.Path)):
 		return api.OnResolveResult{}
-	case fromProject && b.isModule(args.Path):
+	case fromProject && b.isStoredModule(args.Path):
 		return b.markExternal(args.Path, args)
 	case isResolvable(build, args), strings.HasPrefix(args.Path, "#"):
 		// For a # import that cannot be resolved, esbuild gives the better error.
 		return api.OnResolveResult{}
 	case !fromProject && slices.Contains(nodeModules, name): // stub Node.js modules for symlinked packages too
-		return api.OnResolveResult{Path: name, Namespace: nsMissing}
+		return api.OnResolveResult{Path: name, Namespace: nsMissingNodeModule}
 	}
 	return b.markExternal(args.Path, args)
 }
@@ -133,7 +133,7 @@ func (b *bundler) markExternal(path string, args api.OnResolveArgs) api.OnResolv
 
 // inProject reports whether a file belongs to the same package as the module, and not to an installed or linked one.
 func (b *bundler) inProject(file string) bool {
-	return file == b.Path || (packageOf(file) == "" && findUpwards(filepath.Dir(file), "package.json") == b.packageJSON)
+	return file == b.Path || (installedPackageOf(file) == "" && findUpwards(filepath.Dir(file), "package.json") == b.packageJSON)
 }
 
 // isBuiltIn reports whether path imports a module that the engine provides.

@@ -128,7 +128,7 @@ func TestResolve(t *testing.T) {
 					file.Path = filepath.Join(dir, folder, tt.file)
 				}
 				if tt.noModules {
-					file.Module = func(string) bool { return false }
+					file.IsDGateModule = func(string) bool { return false }
 				}
 
 				code, ok, err := file.Bundle()
@@ -155,7 +155,7 @@ func TestPositionWithTSConfig(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	code, m := sourcemap.Split(bundle)
+	code, m := sourcemap.SplitInline(bundle)
 	before, _, _ := strings.Cut(string(code), "here)")
 	if name, line, column, _ := m.Find(
 		strings.Count(before, "\n")+1, len(before)-strings.LastIndex(before, "\n"),

@@ -17,7 +17,7 @@ func reduceSourceMap(data []byte) (*sourcemap.Map, error) {
 	if err := json.Unmarshal(data, m); err != nil {
 		return nil, err
 	}
-	lines, err := m.Segments()
+	lines, err := m.SegmentsByLine()
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +36,7 @@ func reduceSourceMap(data []byte) (*sourcemap.Map, error) {
 	for i, segments := range lines {
 		kept := segments[:0]
 		for j, s := range segments {
-			if !isPackage[s.Source] || j == 0 || segments[j-1].Source != s.Source {
+			if !isPackage[s.SourceIndex] || j == 0 || segments[j-1].SourceIndex != s.SourceIndex {
 				kept = append(kept, s)
 			}
 		}
@@ -48,17 +48,17 @@ func reduceSourceMap(data []byte) (*sourcemap.Map, error) {
 	return m, nil
 }
 
-// withSource embeds the file's source code in the bundle's source map, so that the console and diffs can show it. The
-// bundle is returned unchanged if the result would exceed f.Limit. Imported files are not embedded, because their
-// unused parts were never meant to be deployed.
-func (f File) withSource(bundle []byte) []byte {
-	script, m := sourcemap.Split(bundle)
+// embedSourceIn embeds the file's source code in the bundle's source map, so that the console and diffs can show it.
+// The bundle is returned unchanged if the result would exceed f.MaxBundleSize. Imported files are not embedded, because
+// their unused parts were never meant to be deployed.
+func (f File) embedSourceIn(bundle []byte) []byte {
+	script, m := sourcemap.SplitInline(bundle)
 	if m == nil {
 		return bundle
 	}
 
 	m.Embed(filepath.Base(f.Path), string(f.Code))
-	if embedded := slices.Concat(script, []byte(m.Comment())); f.Limit == 0 || len(embedded) <= f.Limit {
+	if embedded := slices.Concat(script, []byte(m.Comment())); f.MaxBundleSize == 0 || len(embedded) <= f.MaxBundleSize {
 		return embedded
 	}
 	return bundle

@@ -41,7 +41,7 @@ func bundleInVolume(t *testing.T, root, stamp, code string) string {
 
 	bundle, ok, err := npm.File{
 		Path: filepath.Join(root, "config", "main.ts"), Code: []byte(code),
-		Module: func(path string) bool { return path == "./stored" },
+		IsDGateModule: func(path string) bool { return path == "./stored" },
 	}.Bundle()
 	if err != nil || !ok {
 		t.Fatalf("%s is not bundled: %v", code, err)

@@ -79,10 +79,10 @@ func (t *translator) translateClass() error {
 // translatePlainClass translates a character class in a pattern that does not have the v flag. With the u flag, it
 // escapes a hyphen next to a class escape, so that the hyphen does not form a range.
 func (t *translator) translatePlainClass() error {
-	if !t.unicode { // no u flag either
+	if !t.unicodeMode { // no u flag either
 		start := t.pos
 		for t.pos < len(t.src) && !t.lookingAt("]") {
-			t.readRaw()
+			t.consumeRawCharacter()
 		}
 		t.pos = min(t.pos+1, len(t.src))
 		t.out.WriteString(t.rewriteSurrogateClass(t.src[start:t.pos]))

@@ -53,14 +53,14 @@ func quantifierLength(s string) int {
 	return len(s) - len(rest) + 1
 }
 
-// readRaw consumes a character or an escape, and returns it as it is written.
-func (t *translator) readRaw() string {
+// consumeRawCharacter consumes a character or an escape, and returns it as it is written.
+func (t *translator) consumeRawCharacter() string {
 	rest := t.src[t.pos:]
 	_, n := utf8.DecodeRuneInString(rest)
 	if rest[0] == '\\' && len(rest) > 1 {
 		_, escapedLen := utf8.DecodeRuneInString(rest[1:])
 		n += escapedLen
-		if t.unicode && strings.IndexByte("upP", rest[1]) >= 0 && strings.HasPrefix(rest[2:], "{") {
+		if t.unicodeMode && strings.IndexByte("upP", rest[1]) >= 0 && strings.HasPrefix(rest[2:], "{") {
 			if end := strings.IndexByte(rest, '}'); end > 0 {
 				n = end + 1
 			} else {
@@ -76,7 +76,7 @@ func (t *translator) readRaw() string {
 // readCharacter reads a character or an escape in a pattern with the flag u or v. It reports only errors for which it
 // can suggest a fix, and leaves other validation to goja.
 func (t *translator) readCharacter(inClass bool) (string, error) {
-	c := t.readRaw()
+	c := t.consumeRawCharacter()
 	if !isClassEscape(c) || len(c) == 2 {
 		return strictEscape(c, inClass), nil
 	}

@@ -24,7 +24,7 @@ const (
 // Only a pattern that risks exponential backtracking is translated: it must repeat a group that contains a quantifier
 // or an alternation. CompileLinear returns nil for other patterns, and for syntax that Go lacks or interprets
 // differently.
-func CompileLinear(w Written) *regexp.Regexp {
+func CompileLinear(w OriginalPattern) *regexp.Regexp {
 	source := linearSource(w)
 	if source == "" {
 		return nil
@@ -34,15 +34,15 @@ func CompileLinear(w Written) *regexp.Regexp {
 }
 
 // linearSource translates w to Go's syntax for [CompileLinear]. It returns "" if w is not eligible.
-func linearSource(w Written) string {
+func linearSource(w OriginalPattern) string {
 	repeatsGroup := strings.Contains(w.Source, ")*") || strings.Contains(w.Source, ")+") ||
 		strings.Contains(w.Source, "){")
-	if w.Has('v') || !repeatsGroup {
+	if w.HasFlag('v') || !repeatsGroup {
 		return ""
 	}
 
 	var out strings.Builder
-	if w.Has('i') {
+	if w.HasFlag('i') {
 		out.WriteString("(?i)")
 	}
 
@@ -56,7 +56,7 @@ func linearSource(w Written) string {
 		piece := rest[:1] // the translation of the consumed bytes
 		switch {
 		case c == '\\' || c >= utf8.RuneSelf:
-			piece, consumed = linearCharacter(rest, inClass, w.Has('i'))
+			piece, consumed = linearCharacter(rest, inClass, w.HasFlag('i'))
 			if consumed == 0 {
 				return ""
 			}
@@ -88,11 +88,11 @@ func linearSource(w Written) string {
 			hasChoice[len(hasChoice)-1] = hasChoice[len(hasChoice)-1] || groupHasChoice
 			isRepeated := len(rest) > 1 && strings.IndexByte("*+{", rest[1]) >= 0
 			mayBacktrackExponentially = mayBacktrackExponentially || (groupHasChoice && isRepeated)
-		case c == '.' && w.Has('s'):
+		case c == '.' && w.HasFlag('s'):
 			piece = "(?s:.)"
 		case c == '.':
 			piece = `[^\n\r\x{2028}\x{2029}]`
-		case (c == '^' || c == '$') && w.Has('m'):
+		case (c == '^' || c == '$') && w.HasFlag('m'):
 			return "" // Go has other line terminators
 		case c == '{' && leadingZero.MatchString(rest):
 			return "" // Go would take the count for a literal

@@ -20,14 +20,14 @@ import (
 	"strings"
 )
 
-// Written is a regular expression in its original, untranslated form.
-type Written struct{ Source, Flags string }
+// OriginalPattern is a regular expression in its original, untranslated form.
+type OriginalPattern struct{ Source, Flags string }
 
-// Has reports whether w has the flag.
-func (w Written) Has(flag byte) bool { return strings.IndexByte(w.Flags, flag) >= 0 }
+// HasFlag reports whether w has the flag.
+func (w OriginalPattern) HasFlag(flag byte) bool { return strings.IndexByte(w.Flags, flag) >= 0 }
 
 // Escaped returns the source, escaped for use in a literal.
-func (w Written) Escaped() string {
+func (w OriginalPattern) Escaped() string {
 	var b strings.Builder
 	inClass := false
 	for i := 0; i < len(w.Source); i++ {
@@ -62,8 +62,8 @@ const (
 )
 
 // Translate returns the source and flags to pass to goja. A pattern that goja supports is returned unchanged.
-func Translate(w Written) (source, flags string, err error) {
-	if w.Has('u') && w.Has('v') {
+func Translate(w OriginalPattern) (source, flags string, err error) {
+	if w.HasFlag('u') && w.HasFlag('v') {
 		return "", "", fmt.Errorf("invalid flags %q: u and v are mutually exclusive", w.Flags)
 	}
 	if strings.Count(w.Flags, "d") > 1 {
@@ -71,9 +71,9 @@ func Translate(w Written) (source, flags string, err error) {
 	}
 
 	repaired, _ := repairLegacySyntax(w)
-	t := translator{src: repaired, unicode: w.Has('u') || w.Has('v'), unicodeSets: w.Has('v')}
-	if !t.unicode && tellsSurrogatesApart(w.Source) {
-		t.tags = map[string]int{} // turns on the rewriting of surrogates
+	t := translator{src: repaired, unicodeMode: w.HasFlag('u') || w.HasFlag('v'), unicodeSets: w.HasFlag('v')}
+	if !t.unicodeMode && tellsSurrogatesApart(w.Source) {
+		t.surrogateTags = map[string]int{} // turns on the rewriting of surrogates
 	}
 	if err := t.translatePattern(); err != nil {
 		return "", "", err
@@ -87,8 +87,8 @@ func Translate(w Written) (source, flags string, err error) {
 	return t.out.String() + markerBegin + hex.EncodeToString([]byte(w.Flags+"/"+w.Source)) + markerEnd, flags, nil
 }
 
-// Original recovers the input of Translate from its output. ok is false if source was not translated.
-func Original(source string) (w Written, ok bool) {
+// RecoverOriginal recovers the input of Translate from its output. ok is false if source was not translated.
+func RecoverOriginal(source string) (w OriginalPattern, ok bool) {
 	at := strings.LastIndex(source, markerBegin)
 	if at < 0 {
 		return w, false
@@ -103,7 +103,7 @@ func Original(source string) (w Written, ok bool) {
 }
 
 // NeedsTranslation reports whether Translate changes or rejects an expression.
-func NeedsTranslation(w Written) bool {
+func NeedsTranslation(w OriginalPattern) bool {
 	source, _, err := Translate(w)
 	return err != nil || source != w.Source
 }
@@ -122,15 +122,15 @@ type translator struct {
 	src           string
 	pos           int
 	out           strings.Builder
-	unicode       bool // flag u or v
+	unicodeMode   bool // flag u or v
 	unicodeSets   bool // flag v
 	sawLookaround bool // or a backreference; see atNonstandardGroup
 
-	names             map[string]int // number of groups with each name
+	groupCountByName  map[string]int // number of groups with each name
 	hasDuplicateNames bool
 
 	// surrogateTags numbers the surrogate classes for translator.tagFor. It is nil if surrogates need no rewriting.
-	tags map[string]int
+	surrogateTags map[string]int
 }
 
 func (t *translator) lookingAt(s string) bool { return strings.HasPrefix(t.src[t.pos:], s) }
@@ -150,7 +150,7 @@ func (t *translator) translatePattern() error {
 		switch {
 		case t.atNonstandardGroup(): // a comment, an atomic group or a conditional
 			t.copyBytes(len("(?"))
-		case t.translateSurrogates(): // nothing more to do
+		case t.tryTranslateSurrogates(): // nothing more to do
 		case t.lookingAt(`\k<`) && t.hasDuplicateNames:
 			t.translateNamedReference()
 		case t.lookingAt(`\`):
@@ -174,7 +174,7 @@ func (t *translator) translatePattern() error {
 			t.copyBytes(end + 1)
 		case t.lookingAt("{") && quantifierLength(t.src[t.pos:]) > 0:
 			t.copyBytes(quantifierLength(t.src[t.pos:]))
-		case t.unicode && (t.lookingAt("{") || t.lookingAt("}") || t.lookingAt("]")):
+		case t.unicodeMode && (t.lookingAt("{") || t.lookingAt("}") || t.lookingAt("]")):
 			// The flag u requires stray brackets to be escaped.
 			t.out.WriteByte('\\')
 			t.copyBytes(1)
@@ -196,9 +196,9 @@ func validModifiers(s string) bool {
 	return s != "-"
 }
 
-// countGroups sets t.names and t.hasDuplicateNames, and returns the number of capturing groups.
+// countGroups sets t.groupCountByName and t.hasDuplicateNames, and returns the number of capturing groups.
 func (t *translator) countGroups() (groups int) {
-	t.names = map[string]int{}
+	t.groupCountByName = map[string]int{}
 
 	inClass := false
 	for i := 0; i < len(t.src); i++ {
@@ -212,8 +212,8 @@ func (t *translator) countGroups() (groups int) {
 		case !inClass && opensNamedGroup(rest):
 			name, _, _ := strings.Cut(rest[len("(?<"):], ">")
 			i += len(name)
-			t.names[name]++
-			t.hasDuplicateNames = t.hasDuplicateNames || t.names[name] > 1
+			t.groupCountByName[name]++
+			t.hasDuplicateNames = t.hasDuplicateNames || t.groupCountByName[name] > 1
 			groups++
 		case !inClass && rest[0] == '(' && !strings.HasPrefix(rest, "(?"):
 			groups++
@@ -242,7 +242,7 @@ func uniqueGroupName(name string, n int) string {
 func (t *translator) translateNamedReference() {
 	name := t.readName(len(`\k<`))
 	t.out.WriteString("(?:")
-	for i := range max(t.names[name], 1) {
+	for i := range max(t.groupCountByName[name], 1) {
 		t.out.WriteString(`\k<` + uniqueGroupName(name, i) + ">")
 	}
 	t.out.WriteString(")")
@@ -250,7 +250,7 @@ func (t *translator) translateNamedReference() {
 
 // translateEscape translates an escape outside of a class.
 func (t *translator) translateEscape() error {
-	if !t.unicode {
+	if !t.unicodeMode {
 		t.copyBytes(2)
 		return nil
 	}

@@ -40,7 +40,7 @@ func TestLinearAgreesWithBacktracking(t *testing.T) {
 	mark.Bulky(t)
 	r, compared := seedtest.Rand(1, 2), 0
 	for range 6000 {
-		w := Written{
+		w := OriginalPattern{
 			Source: pick(r, "", "^") + randomPattern(r, 1) + pick(r, "", "$"), Flags: pick(r, "", "i", "s", "m"),
 		}
 		linear := CompileLinear(w)
@@ -86,7 +86,7 @@ func TestSurrogatesAreLikeOtherCodeUnits(t *testing.T) {
 			) + pick(r, "", "", "", "+", "?", "|")
 		}
 
-		source, _, err := Translate(Written{Source: pattern})
+		source, _, err := Translate(OriginalPattern{Source: pattern})
 		if err != nil {
 			t.Fatal(err)
 		}

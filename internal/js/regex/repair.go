@@ -24,7 +24,7 @@ var (
 
 // Warning returns a warning if a pattern is not valid JavaScript or had a different meaning in earlier releases.
 // Otherwise it returns "".
-func Warning(w Written) string {
+func Warning(w OriginalPattern) string {
 	if _, problem := repairLegacySyntax(w); problem != "" {
 		return "regular expression: " + problem
 	}
@@ -34,7 +34,7 @@ func Warning(w Written) string {
 // repairLegacySyntax rewrites invalid syntax so that the pattern keeps the meaning that it had in earlier releases.
 // problem describes the first construct that is invalid in JavaScript or has changed its meaning, or is "" if there is
 // none.
-func repairLegacySyntax(w Written) (source, problem string) {
+func repairLegacySyntax(w OriginalPattern) (source, problem string) {
 	source, problem = rewriteInvalid(w, false /* posix */)
 
 	if problem != "" && strings.Contains(source, ":]") && len(source) <= maxTestedLen {
@@ -65,8 +65,8 @@ const hyphens = `\x2d\xad\u058a\u1806\u2010\u2011\u2e17\u30fb\ufe63\uff0d\uff65`
 
 // rewriteInvalid makes one pass of [repairLegacySyntax], and has the same results. If posix is true, it reads text such
 // as [:digit:] as a POSIX class.
-func rewriteInvalid(w Written, posix bool) (source, problem string) {
-	t := translator{src: w.Source, unicode: w.Has('u') || w.Has('v')}
+func rewriteInvalid(w OriginalPattern, posix bool) (source, problem string) {
+	t := translator{src: w.Source, unicodeMode: w.HasFlag('u') || w.HasFlag('v')}
 	groupCount := t.countGroups()
 
 	pieces := make([]string, 0, len(t.src)) // the output: one character or escape each, or its replacement
@@ -85,9 +85,9 @@ func rewriteInvalid(w Written, posix bool) (source, problem string) {
 			)
 		}
 
-		piece := t.readRaw()
+		piece := t.consumeRawCharacter()
 		switch {
-		case piece == "[" && (classDepth == 0 || w.Has('v')):
+		case piece == "[" && (classDepth == 0 || w.HasFlag('v')):
 			classDepth++
 		case piece == "[" && posix && posixClass.MatchString(rest):
 			class := posixClass.FindString(rest)
@@ -113,8 +113,8 @@ func rewriteInvalid(w Written, posix bool) (source, problem string) {
 			classDepth--
 		case classDepth == 0 && (piece == "^" || piece == "$" || piece == `\b` || piece == `\B`):
 			assertionStart = len(pieces)
-		case t.unicode && len(piece) == 2 && piece[0] == '\\':
-			if meant, n := invalidEscape(rest, classDepth > 0, groupCount, len(t.names) > 0); n > 0 {
+		case t.unicodeMode && len(piece) == 2 && piece[0] == '\\':
+			if meant, n := invalidEscape(rest, classDepth > 0, groupCount, len(t.groupCountByName) > 0); n > 0 {
 				problem = cmp.Or(
 					problem, rest[:n]+" is not valid JavaScript with the flag u, and is read as "+meant+"; write that",
 				)
@@ -126,7 +126,7 @@ func rewriteInvalid(w Written, posix bool) (source, problem string) {
 			openGroups = append(openGroups, -1)
 			lookbehind := t.lookingAt("?<=") || t.lookingAt("?<!")
 			lookahead := t.lookingAt("?=") || t.lookingAt("?!")
-			if lookbehind || (t.unicode && lookahead) { // without the flag u, a lookahead may be repeated
+			if lookbehind || (t.unicodeMode && lookahead) { // without the flag u, a lookahead may be repeated
 				openGroups[len(openGroups)-1] = len(pieces)
 			}
 		case piece == ")" && len(openGroups) > 0:

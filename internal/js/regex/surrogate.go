@@ -32,10 +32,10 @@ func tellsSurrogatesApart(source string) bool {
 // tagFor returns the unique character range that is added to class, so that regexp2 can distinguish it from other
 // classes.
 func (t *translator) tagFor(class string) string {
-	n, ok := t.tags[class]
+	n, ok := t.surrogateTags[class]
 	if !ok {
-		n = len(t.tags)
-		t.tags[class] = n
+		n = len(t.surrogateTags)
+		t.surrogateTags[class] = n
 	}
 	// The range starts at U+4E00, and ends at a character that is unique to the class, at most U+9EFF.
 	return fmt.Sprintf(`\u4e00-\u%04x`, 0x4f00+n%0x5000)
@@ -43,7 +43,7 @@ func (t *translator) tagFor(class string) string {
 
 // rewriteSurrogateClass rewrites a character class that may contain surrogates, so that regexp2 matches it correctly.
 func (t *translator) rewriteSurrogateClass(class string) string {
-	if t.tags == nil || !surrogate.MatchString(class) {
+	if t.surrogateTags == nil || !surrogate.MatchString(class) {
 		return class
 	}
 
@@ -55,10 +55,10 @@ func (t *translator) rewriteSurrogateClass(class string) string {
 		class + ")"
 }
 
-// translateSurrogates translates an escaped surrogate or a surrogate pair at the current position. It returns false if
-// there is neither.
-func (t *translator) translateSurrogates() bool {
-	if t.tags == nil {
+// tryTranslateSurrogates translates an escaped surrogate or a surrogate pair at the current position. It returns false
+// if there is neither.
+func (t *translator) tryTranslateSurrogates() bool {
+	if t.surrogateTags == nil {
 		return false
 	}
 

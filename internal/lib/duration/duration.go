@@ -93,8 +93,8 @@ func (f *Flag) String() string {
 // Type implements pflag.Value.
 func (*Flag) Type() string { return "duration" }
 
-// Join returns the value of an option from its arguments: one, or a number and its unit, as in 5 min.
-func Join(args []string) (value string, ok bool) {
+// JoinArgs returns the value of an option from its arguments: one, or a number and its unit, as in 5 min.
+func JoinArgs(args []string) (value string, ok bool) {
 	value = strings.Join(args, " ")
 	if len(args) != 2 {
 		return value, len(args) == 1

@@ -60,14 +60,14 @@ func rewriteForCron(text string) (string, error) {
 		}
 	}
 
-	if len(words) != len(fields) {
+	if len(words) != len(cronFields) {
 		return text, nil
 	}
 
 	// A step of exactly one cycle, such as */60 for minutes, selects only the field's first value. A longer one, such
 	// as */90, would not mean "every 90 minutes", and stays an error.
 	for i, word := range words {
-		switch fields[i].name + " " + word {
+		switch cronFields[i].name + " " + word {
 		case "minutes */60", "minutes 0/60", "minutes 0-59/60", "hours */24", "hours 0/24", "hours 0-23/24":
 			words[i] = "0"
 		case "months */12", "months 1/12", "months 1-12/12":

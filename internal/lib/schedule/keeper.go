@@ -31,26 +31,27 @@ type Job struct {
 type Keeper struct {
 	// Jobs returns the current jobs, and a channel that is closed when they may have changed.
 	Jobs func() ([]Job, <-chan struct{})
-	// Claimed reports whether a node is known to have claimed this run of a job or a later one. It may be out of date.
-	Claimed func(job, slot string) bool
-	// TryLock calls run while it holds the cluster's lock of a job, or reports that the lock is busy. The context
+	// IsSlotClaimed reports whether a node is known to have claimed this run of a job or a later one. It may be out of
+	// date.
+	IsSlotClaimed func(job, slot string) bool
+	// RunIfUnlocked calls run while it holds the cluster's lock of a job, or reports that the lock is busy. The context
 	// of run ends with ctx, or when the lock is lost.
-	TryLock func(ctx context.Context, job string, run func(context.Context)) (busy bool, err error)
-	// Once claims a run of a job. It reports whether this node is the first to claim that run or a later one.
-	Once func(ctx context.Context, job, slot string) (bool, error)
+	RunIfUnlocked func(ctx context.Context, job string, run func(context.Context)) (busy bool, err error)
+	// ClaimSlot claims a run of a job. It reports whether this node is the first to claim that run or a later one.
+	ClaimSlot func(ctx context.Context, job, slot string) (bool, error)
 	// Run runs a job that was due at a time.
 	Run func(ctx context.Context, job Job, due time.Time) error
-	// Ended receives the result of Run, after the lock is released.
-	Ended func(ctx context.Context, job Job, due time.Time, err error)
-	// Failed receives the reason why a job cannot run yet.
-	Failed func(job Job, err error)
+	// OnRunEnded receives the result of Run, after the lock is released.
+	OnRunEnded func(ctx context.Context, job Job, due time.Time, err error)
+	// OnStartFailed receives the reason why a job cannot run yet.
+	OnStartFailed func(job Job, err error)
 }
 
 // Slot names the run that is due at a time. The names sort in the order of their times.
 func Slot(due time.Time) string { return due.UTC().Format(time.RFC3339) }
 
-// Follow runs jobs until ctx ends, and then waits for the runs in progress.
-func (k *Keeper) Follow(ctx context.Context) {
+// RunJobs runs jobs until ctx ends, and then waits for the runs in progress.
+func (k *Keeper) RunJobs(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 
@@ -92,14 +93,14 @@ func (k *Keeper) Follow(ctx context.Context) {
 func (k *Keeper) runOnSchedule(ctx, whileScheduled context.Context, job Job) {
 	schedule, err := Parse(job.Schedule)
 	if err != nil {
-		k.Failed(job, err)
+		k.OnStartFailed(job, err)
 		return
 	}
 
 	lastHandled := job.Since
 	for {
 		// Make up for the latest missed run, if there is one.
-		due := schedule.Last(time.Now())
+		due := schedule.LastAtOrBefore(time.Now())
 		if !due.After(lastHandled) {
 			due = schedule.Next(time.Now())
 		}
@@ -115,14 +116,14 @@ func (k *Keeper) runOnSchedule(ctx, whileScheduled context.Context, job Job) {
 		switch {
 		case err != nil:
 			if whileScheduled.Err() == nil {
-				k.Failed(job, err)
+				k.OnStartFailed(job, err)
 			}
 			pause = retryPause
 		case busy:
 			pause = busyPause
 		default: // this node or another has taken the run
 			lastHandled = due
-			if schedule.Last(time.Now()).After(due) {
+			if schedule.LastAtOrBefore(time.Now()).After(due) {
 				pause = busyPause // a job that is always late must not starve a manual run
 			}
 		}
@@ -136,21 +137,21 @@ func (k *Keeper) runOnSchedule(ctx, whileScheduled context.Context, job Job) {
 // runIfUnclaimed runs a job unless another node has claimed the run, or the job is busy. It claims the run only while
 // it holds the lock, so a node that dies while it waits takes no run with it.
 func (k *Keeper) runIfUnclaimed(ctx context.Context, job Job, due time.Time) (busy bool, err error) {
-	if k.Claimed(job.Name, Slot(due)) {
+	if k.IsSlotClaimed(job.Name, Slot(due)) {
 		return false, nil
 	}
 
 	var claimed bool
 	var claimErr, runErr error
-	busy, err = k.TryLock(ctx, job.Name, func(locked context.Context) {
-		claimed, claimErr = k.Once(locked, job.Name, Slot(due))
+	busy, err = k.RunIfUnlocked(ctx, job.Name, func(locked context.Context) {
+		claimed, claimErr = k.ClaimSlot(locked, job.Name, Slot(due))
 		if claimed {
 			runErr = k.Run(locked, job, due)
 		}
 	})
 
 	if claimed {
-		k.Ended(ctx, job, due, runErr)
+		k.OnRunEnded(ctx, job, due, runErr)
 	}
 	return busy, errors.Join(err, claimErr)
 }

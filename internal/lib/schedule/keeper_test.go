@@ -38,12 +38,12 @@ func (c *cluster) node(name string) *Keeper {
 			defer c.mu.Unlock()
 			return c.jobs, c.change
 		},
-		Claimed: func(job, slot string) bool {
+		IsSlotClaimed: func(job, slot string) bool {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			return name != "b" && c.last[job] >= slot // b lags behind
 		},
-		TryLock: func(ctx context.Context, job string, run func(context.Context)) (bool, error) {
+		RunIfUnlocked: func(ctx context.Context, job string, run func(context.Context)) (bool, error) {
 			c.mu.Lock()
 			busy := c.locked[job]
 			c.locked[job] = true
@@ -58,7 +58,7 @@ func (c *cluster) node(name string) *Keeper {
 			c.locked[job] = false
 			return false, nil
 		},
-		Once: func(_ context.Context, job, slot string) (bool, error) {
+		ClaimSlot: func(_ context.Context, job, slot string) (bool, error) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			if c.down {
@@ -71,12 +71,12 @@ func (c *cluster) node(name string) *Keeper {
 			return true, nil
 		},
 		Run: func(context.Context, Job, time.Time) error { return nil },
-		Ended: func(_ context.Context, job Job, due time.Time, _ error) {
+		OnRunEnded: func(_ context.Context, job Job, due time.Time, _ error) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			c.runs = append(c.runs, fmt.Sprintf("%s %s", job.Name, due.Sub(start)))
 		},
-		Failed: func(Job, error) {},
+		OnStartFailed: func(Job, error) {},
 	}
 }
 
@@ -111,7 +111,7 @@ func TestKeeper(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			var following sync.WaitGroup
 			for _, name := range nodes {
-				following.Go(func() { c.node(name).Follow(ctx) })
+				following.Go(func() { c.node(name).RunJobs(ctx) })
 			}
 			return func() { cancel(); following.Wait() }
 		}
@@ -182,7 +182,7 @@ func TestRunsDoNotOverlap(t *testing.T) {
 			for _, name := range []string{"a", "b", "c"} {
 				keeper := c.node(name)
 				keeper.Run = run
-				following.Go(func() { keeper.Follow(ctx) })
+				following.Go(func() { keeper.RunJobs(ctx) })
 			}
 
 			for time.Since(start) < 10*time.Minute {

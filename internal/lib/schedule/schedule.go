@@ -57,8 +57,8 @@ func Parse(text string) (Schedule, error) {
 	return Schedule{}, errors.New("its run times would differ between nodes")
 }
 
-// fields are the five fields of a schedule, with their valid values for messages.
-var fields = [...]struct{ name, values string }{
+// cronFields are the five fields of a schedule, with their valid values for messages.
+var cronFields = [...]struct{ name, values string }{
 	{"minutes", "0 to 59"},
 	{"hours", "0 to 23"},
 	{"days", "1 to 31"},
@@ -70,8 +70,8 @@ var fields = [...]struct{ name, values string }{
 // Otherwise it returns the innermost cause of err.
 func explainParseError(parser cron.Parser, text string, err error) error {
 	_, words := cutZone(text)
-	if len(words) == len(fields) {
-		for i, field := range fields {
+	if len(words) == len(cronFields) {
+		for i, field := range cronFields {
 			onlyThisField := []string{"*", "*", "*", "*", "*"}
 			onlyThisField[i] = words[i]
 			if _, fieldErr := parser.Parse(strings.Join(onlyThisField, " ")); fieldErr == nil {
@@ -106,8 +106,8 @@ func (s Schedule) Next(t time.Time) time.Time {
 	return t
 }
 
-// Last returns the last run time at or before t. All times are whole seconds.
-func (s Schedule) Last(t time.Time) time.Time {
+// LastAtOrBefore returns the last run time at or before t. All times are whole seconds.
+func (s Schedule) LastAtOrBefore(t time.Time) time.Time {
 	t = s.times.Prev(t.UTC().Truncate(time.Second).Add(time.Second))
 	for s.isRepeated(t) {
 		t = s.times.Prev(t)

@@ -31,11 +31,11 @@ func TestTimes(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 			continue
 		}
-		if last, next := Slot(s.Last(now)), Slot(s.Next(now)); last != want.last || next != want.next {
+		if last, next := Slot(s.LastAtOrBefore(now)), Slot(s.Next(now)); last != want.last || next != want.next {
 			t.Errorf("%s: last %s, next %s, want %s and %s", text, last, next, want.last, want.next)
 		}
-		if next := s.Next(now); !s.Last(next).Equal(next) {
-			t.Errorf("%s: the last time until %v is %v", text, next, s.Last(next))
+		if next := s.Next(now); !s.LastAtOrBefore(next).Equal(next) {
+			t.Errorf("%s: the last time until %v is %v", text, next, s.LastAtOrBefore(next))
 		}
 	}
 
@@ -132,7 +132,7 @@ func TestClockChanges(t *testing.T) {
 	}
 }
 
-// A daily job runs 365 times a year in every zone, and Last and Next agree at any moment between two runs.
+// A daily job runs 365 times a year in every zone, and LastAtOrBefore and Next agree at any moment between two runs.
 func TestDailyRunsOnce(t *testing.T) {
 	mark.Bulky(t)
 	random := seedtest.Rand(1, 2)
@@ -151,9 +151,9 @@ func TestDailyRunsOnce(t *testing.T) {
 				for _, between := range []time.Time{
 					at, at.Add(time.Duration(random.Int64N(int64(next.Sub(at))))), next.Add(-time.Second),
 				} {
-					if !s.Last(between).Equal(at) || !s.Next(between).Equal(next) {
+					if !s.LastAtOrBefore(between).Equal(at) || !s.Next(between).Equal(next) {
 						t.Fatalf(
-							"%s: at %v, last %v and next %v, want %v and %v", text, between, s.Last(between),
+							"%s: at %v, last %v and next %v, want %v and %v", text, between, s.LastAtOrBefore(between),
 							s.Next(between), at, next,
 						)
 					}

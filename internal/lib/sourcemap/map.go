@@ -28,8 +28,8 @@ func (m *Map) Comment() string {
 	return commentPrefix + base64.StdEncoding.EncodeToString(data) + "\n"
 }
 
-// Split separates a script from the inline source map on its last line. The map is nil if there is none.
-func Split(code []byte) ([]byte, *Map) {
+// SplitInline separates a script from the inline source map on its last line. The map is nil if there is none.
+func SplitInline(code []byte) ([]byte, *Map) {
 	trimmed := bytes.TrimRight(code, "\r\n")
 	lastLineStart := bytes.LastIndexByte(trimmed, '\n') + 1
 	encoded, ok := bytes.CutPrefix(trimmed[lastLineStart:], []byte(commentPrefix))
@@ -55,8 +55,8 @@ func (m *Map) Embed(name, text string) {
 	m.SourcesContent[slices.Index(m.Sources, name)] = &text
 }
 
-// Embedded returns the text of the only embedded source. It returns false if there are none or several.
-func (m *Map) Embedded() (text string, ok bool) {
+// OnlyEmbeddedSource returns the text of the only embedded source. It returns false if there are none or several.
+func (m *Map) OnlyEmbeddedSource() (text string, ok bool) {
 	found := slices.DeleteFunc(slices.Clone(m.SourcesContent), func(text *string) bool { return text == nil })
 	if len(found) != 1 {
 		return "", false
@@ -65,10 +65,10 @@ func (m *Map) Embedded() (text string, ok bool) {
 }
 
 // Segment is one mapping, from a generated column to a source position. Lines and columns are 0-based.
-type Segment struct{ Column, Source, Line, Original int }
+type Segment struct{ Column, SourceIndex, SourceLine, SourceColumn int }
 
-// Segments returns the mappings of each line, omitting those without a source.
-func (m *Map) Segments() ([][]Segment, error) {
+// SegmentsByLine returns the mappings of each line, omitting those without a source.
+func (m *Map) SegmentsByLine() ([][]Segment, error) {
 	lines := strings.Split(m.Mappings, ";")
 	all := make([][]Segment, len(lines))
 	var current Segment
@@ -78,7 +78,7 @@ func (m *Map) Segments() ([][]Segment, error) {
 			if text == "" {
 				continue
 			}
-			fields, err := Decode(text)
+			fields, err := DecodeVLQ(text)
 			if err != nil {
 				return nil, err
 			}
@@ -88,9 +88,9 @@ func (m *Map) Segments() ([][]Segment, error) {
 			if len(fields) < 4 { // a segment without a source
 				continue
 			}
-			current.Source += fields[1]
-			current.Line += fields[2]
-			current.Original += fields[3]
+			current.SourceIndex += fields[1]
+			current.SourceLine += fields[2]
+			current.SourceColumn += fields[3]
 			all[i] = append(all[i], current)
 		}
 	}
@@ -110,10 +110,10 @@ func (m *Map) SetSegments(lines [][]Segment) {
 			if j > 0 {
 				b.WriteByte(',')
 			}
-			Encode(&b, s.Column-last.Column)
-			Encode(&b, s.Source-last.Source)
-			Encode(&b, s.Line-last.Line)
-			Encode(&b, s.Original-last.Original)
+			EncodeVLQ(&b, s.Column-last.Column)
+			EncodeVLQ(&b, s.SourceIndex-last.SourceIndex)
+			EncodeVLQ(&b, s.SourceLine-last.SourceLine)
+			EncodeVLQ(&b, s.SourceColumn-last.SourceColumn)
 			last = s
 		}
 	}
@@ -122,7 +122,7 @@ func (m *Map) SetSegments(lines [][]Segment) {
 
 // Find returns the source file and position for a position in the script. Here, lines and columns are 1-based.
 func (m *Map) Find(line, column int) (source string, srcLine, srcColumn int, ok bool) {
-	lines, err := m.Segments()
+	lines, err := m.SegmentsByLine()
 	if err != nil || line < 1 || line > len(lines) {
 		return "", 0, 0, false
 	}
@@ -130,8 +130,8 @@ func (m *Map) Find(line, column int) (source string, srcLine, srcColumn int, ok 
 	segments := lines[line-1]
 	// Find the last segment that begins at or before the column.
 	i := sort.Search(len(segments), func(i int) bool { return segments[i].Column > column-1 }) - 1
-	if i < 0 || segments[i].Source < 0 || segments[i].Source >= len(m.Sources) {
+	if i < 0 || segments[i].SourceIndex < 0 || segments[i].SourceIndex >= len(m.Sources) {
 		return "", 0, 0, false
 	}
-	return m.Sources[segments[i].Source], segments[i].Line + 1, segments[i].Original + 1, true
+	return m.Sources[segments[i].SourceIndex], segments[i].SourceLine + 1, segments[i].SourceColumn + 1, true
 }

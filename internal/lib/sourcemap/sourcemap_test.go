@@ -10,8 +10,8 @@ import (
 func TestVLQ(t *testing.T) {
 	for _, n := range []int{0, 1, -1, 15, 16, -16, 1000, -100000, 1 << 24} {
 		var b strings.Builder
-		sourcemap.Encode(&b, n)
-		if got, err := sourcemap.Decode(b.String()); err != nil || len(got) != 1 || got[0] != n {
+		sourcemap.EncodeVLQ(&b, n)
+		if got, err := sourcemap.DecodeVLQ(b.String()); err != nil || len(got) != 1 || got[0] != n {
 			t.Errorf("%d became %v, %v", n, got, err)
 		}
 	}
@@ -21,13 +21,13 @@ func TestVLQ(t *testing.T) {
 func TestMap(t *testing.T) {
 	lines := [][]sourcemap.Segment{
 		nil,
-		{{Column: 2, Source: 1, Line: 4, Original: 6}, {Column: 9, Source: 0, Line: 1, Original: 0}},
-		{{Source: 1}},
+		{{Column: 2, SourceIndex: 1, SourceLine: 4, SourceColumn: 6}, {Column: 9, SourceIndex: 0, SourceLine: 1, SourceColumn: 0}},
+		{{SourceIndex: 1}},
 	}
 
 	m := &sourcemap.Map{Version: 3, Sources: []string{"a.ts", "b.ts"}}
 	m.SetSegments(lines)
-	code, read := sourcemap.Split([]byte("one\n  two\nthree\n" + m.Comment()))
+	code, read := sourcemap.SplitInline([]byte("one\n  two\nthree\n" + m.Comment()))
 	if read == nil || string(code) != "one\n  two\nthree\n" {
 		t.Fatalf("got %q, %v", code, read)
 	}

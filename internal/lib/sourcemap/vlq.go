@@ -9,10 +9,10 @@ import (
 
 // digits is the base64 alphabet. A source map writes numbers as variable-length quantities (VLQs) of these digits, each
 // of which holds 5 bits of the number.
-const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdef" + Continued
+const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdef" + ContinuationDigits
 
-// Continued lists the VLQ digits that have the continuation bit set.
-const Continued = "ghijklmnopqrstuvwxyz0123456789+/"
+// ContinuationDigits lists the VLQ digits that have the continuation bit set.
+const ContinuationDigits = "ghijklmnopqrstuvwxyz0123456789+/"
 
 // The bits of a VLQ digit.
 const (
@@ -21,8 +21,8 @@ const (
 	continuationBit = 1 << dataBits // another digit follows
 )
 
-// Decode decodes the base64 VLQ fields of a segment.
-func Decode(s string) ([]int, error) {
+// DecodeVLQ decodes the base64 VLQ fields of a segment.
+func DecodeVLQ(s string) ([]int, error) {
 	fields := make([]int, 0, 5)
 	n := 0
 	shift := 0
@@ -56,8 +56,8 @@ func Decode(s string) ([]int, error) {
 	return fields, nil
 }
 
-// Encode writes n as a base64 VLQ.
-func Encode(b *strings.Builder, n int) {
+// EncodeVLQ writes n as a base64 VLQ.
+func EncodeVLQ(b *strings.Builder, n int) {
 	u := n << 1 // the lowest bit is the sign
 	if n < 0 {
 		u = -n<<1 | 1

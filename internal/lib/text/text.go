@@ -40,10 +40,10 @@ const utf8Mark = "\xef\xbb\xbf"
 // derPrefix is how a certificate, a key or an archive of both begins in its binary form, DER.
 const derPrefix = "\x30\x82"
 
-// Decode returns the text of a file as UTF-8 without a byte-order mark. The file may be UTF-8, UTF-16 or UTF-32.
+// DecodeToUTF8 returns the text of a file as UTF-8 without a byte-order mark. The file may be UTF-8, UTF-16 or UTF-32.
 // Nothing else is changed: line breaks stay as they are. For anything else, such as binary data or text in an older
 // encoding, it returns an [*Error].
-func Decode(data []byte) ([]byte, error) {
+func DecodeToUTF8(data []byte) ([]byte, error) {
 	for _, m := range byteOrderMarks {
 		if rest, ok := bytes.CutPrefix(data, []byte(m.bytes)); ok {
 			if decoded, ok := decode(m.encoding, rest); ok {
@@ -121,9 +121,9 @@ func (e *Error) Problem() string {
 }
 
 // CleanCredential cleans up a key or token. It removes surrounding space, a byte-order mark, and the quotes that
-// Docker's --env-file leaves around values. It decodes s as [Decode] does.
+// Docker's --env-file leaves around values. It decodes s as [DecodeToUTF8] does.
 func CleanCredential(s string) string {
-	if decoded, err := Decode([]byte(s)); err == nil {
+	if decoded, err := DecodeToUTF8([]byte(s)); err == nil {
 		s = string(decoded)
 	}
 

@@ -35,7 +35,7 @@ func TestDecode(t *testing.T) {
 			utf32.UTF32(utf32.BigEndian, utf32.UseBOM).NewEncoder().Bytes([]byte(sample)),
 		),
 	} {
-		if got, err := Decode([]byte(file)); err != nil || string(got) != sample {
+		if got, err := DecodeToUTF8([]byte(file)); err != nil || string(got) != sample {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
 	}
@@ -62,12 +62,12 @@ func TestDecode(t *testing.T) {
 			"\xff\xfe\x3d\xd8a\x00", "line 1: this is not valid UTF-8 (it has the byte 0xff); " + cure,
 		},
 	} {
-		if got, err := Decode([]byte(tt.file)); err == nil || err.Error() != tt.want {
+		if got, err := DecodeToUTF8([]byte(tt.file)); err == nil || err.Error() != tt.want {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
 	}
 
-	if got, err := Decode(nil); err != nil || len(got) != 0 {
+	if got, err := DecodeToUTF8(nil); err != nil || len(got) != 0 {
 		t.Errorf("nothing: %q, %v", got, err)
 	}
 }
@@ -78,7 +78,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte("a\x00\x00\xd8"))
 	f.Add([]byte("\ufeffé"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		got, err := Decode(data)
+		got, err := DecodeToUTF8(data)
 		if err != nil {
 			return
 		}

@@ -24,8 +24,8 @@ type Stamp struct {
 	size     int64
 }
 
-// Files returns the stamps of some files. If a file cannot be examined, its stamp has only the name.
-func Files(names []string) []Stamp {
+// StampsOf returns the stamps of some files. If a file cannot be examined, its stamp has only the name.
+func StampsOf(names []string) []Stamp {
 	stamps := make([]Stamp, len(names))
 	for i, name := range names {
 		stamps[i].name = name
@@ -36,9 +36,9 @@ func Files(names []string) []Stamp {
 	return stamps
 }
 
-// Below returns the stamps of the files in and below folders whose base names are wanted. It skips hidden files and
-// folders, and node_modules.
-func Below(wanted func(name string) bool, folders ...string) []Stamp {
+// StampsBelow returns the stamps of the files in and below folders whose base names are wanted. It skips hidden files
+// and folders, and node_modules.
+func StampsBelow(wanted func(name string) bool, folders ...string) []Stamp {
 	var names []string
 	for _, folder := range folders {
 		_ = filepath.WalkDir(folder, func(path string, entry os.DirEntry, err error) error {
@@ -55,7 +55,7 @@ func Below(wanted func(name string) bool, folders ...string) []Stamp {
 			return nil
 		})
 	}
-	return Files(names)
+	return StampsOf(names)
 }
 
 // Changed returns the names of the files that differ between two lists, or are in only one.
@@ -128,14 +128,14 @@ func (s *Set) Add(name string) {
 
 	s.known[name] = true
 	s.names = append(s.names, name)
-	s.initial = append(s.initial, Files([]string{name})...)
+	s.initial = append(s.initial, StampsOf([]string{name})...)
 }
 
 // Stamps returns the stamps of the files that changed since they were added. Adding a file is thus not a change.
 func (s *Set) Stamps() (changed []Stamp) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i, now := range Files(s.names) {
+	for i, now := range StampsOf(s.names) {
 		if now != s.initial[i] {
 			changed = append(changed, now)
 		}

@@ -22,7 +22,7 @@ type Namespace struct {
 	// Projects are those that require it. Files without a project count as the project "".
 	Projects []string
 	// ListedRoutes are the names of the routes that these projects list in it.
-	Routes map[string]bool
+	ListedRoutes map[string]bool
 }
 
 // Namespaces are all namespaces that a set of files requires.
@@ -49,7 +49,7 @@ func WithSafeDefaults(n resource.Namespace) (_ *resource.Namespace, missing []st
 		"denyByDefault: true": n.DenyByDefault,
 		"strictPaths: true":   n.StrictPaths,
 		"strictGuards: true":  n.StrictGuards,
-		"preserveHost: true":  n.PreserveHost != resource.Unset,
+		"preserveHost: true":  n.PreserveHost != resource.ToggleUnset,
 		"errors: json":        n.Errors != "",
 	} {
 		if !present {
@@ -61,18 +61,18 @@ func WithSafeDefaults(n resource.Namespace) (_ *resource.Namespace, missing []st
 	n.DenyByDefault = true
 	n.StrictPaths = true
 	n.StrictGuards = true
-	n.PreserveHost = cmp.Or(n.PreserveHost, resource.On)
+	n.PreserveHost = cmp.Or(n.PreserveHost, resource.ToggleOn)
 	n.Errors = cmp.Or(n.Errors, resource.ErrorsJSON)
 	return &n, missing
 }
 
 // RouteOwnersFunc returns the project of each stored route that will stay in a namespace, by the route's name.
-type Owners func() (map[string]string, error)
+type RouteOwnersFunc func() (map[string]string, error)
 
-// Meet returns the namespace to store so that the requirement is met, or nil if the stored one already meets it. The
-// result must be stored with exactly its project. stored is nil if there is none. Meet fails if the missing settings
-// would change the routes of another owner.
-func (n Namespace) Meet(stored *resource.Namespace, routeOwners Owners) (*resource.Namespace, error) {
+// UpdateToMeet returns the namespace to store so that the requirement is met, or nil if the stored one already meets
+// it. The result must be stored with exactly its project. stored is nil if there is none. UpdateToMeet fails if the
+// missing settings would change the routes of another owner.
+func (n Namespace) UpdateToMeet(stored *resource.Namespace, routeOwners RouteOwnersFunc) (*resource.Namespace, error) {
 	if stored == nil {
 		return resource.SafeNamespace(n.Name), nil
 	}
@@ -95,7 +95,7 @@ func (n Namespace) Meet(stored *resource.Namespace, routeOwners Owners) (*resour
 
 // checkNoForeignRoutes fails if the namespace has routes that the requiring projects neither list nor own, because
 // turning on the missing settings would affect them.
-func (n Namespace) checkNoForeignRoutes(stored *resource.Namespace, missing []string, routeOwners Owners) error {
+func (n Namespace) checkNoForeignRoutes(stored *resource.Namespace, missing []string, routeOwners RouteOwnersFunc) error {
 	owners, err := routeOwners()
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (n Namespace) checkNoForeignRoutes(stored *resource.Namespace, missing []st
 
 	var foreignRoutes []string
 	for name, owner := range owners {
-		if !n.Routes[name] && !n.RequiredBy(owner) {
+		if !n.ListedRoutes[name] && !n.RequiredBy(owner) {
 			foreignRoutes = append(foreignRoutes, name)
 		}
 	}
@@ -117,7 +117,7 @@ func (n Namespace) checkNoForeignRoutes(stored *resource.Namespace, missing []st
 	}
 
 	settings := strings.Join(missing, ", ")
-	fix := fmt.Sprintf(`run "dgate-cli namespace set %s %s"`, n.Name, toArguments.Replace(settings))
+	fix := fmt.Sprintf(`run "dgate-cli namespace set %s %s"`, n.Name, settingsToArguments.Replace(settings))
 	if stored.Project != "" && !n.RequiredBy(stored.Project) {
 		fix = fmt.Sprintf("add {%s} to its entry in project %s", settings, stored.Project)
 	}
@@ -125,14 +125,14 @@ func (n Namespace) checkNoForeignRoutes(stored *resource.Namespace, missing []st
 		resource.Conflict,
 		"%s: the edition needs the safe defaults in %s, which would change routes that these files do not own, "+
 			"such as %s; if those are ready, %s; otherwise, use another namespace, or list this one with {%s}",
-		n.Place, n.Key(), example, fix, turnedOff.Replace(settings),
+		n.Place, n.Key(), example, fix, settingsTurnedOff.Replace(settings),
 	)
 }
 
 // These rewrite a list of settings in YAML as arguments of a command, and as the values that turn them off.
 var (
-	toArguments = strings.NewReplacer(": ", "=", ", ", " ")
-	turnedOff   = strings.NewReplacer("preserveHost: true", "preserveHost: null", "true", "false", "json", "null")
+	settingsToArguments = strings.NewReplacer(": ", "=", ", ", " ")
+	settingsTurnedOff   = strings.NewReplacer("preserveHost: true", "preserveHost: null", "true", "false", "json", "null")
 )
 
 // Warnings reports the steps that stay although the project has removed the entry that listed them.

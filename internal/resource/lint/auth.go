@@ -67,7 +67,7 @@ func (k KeyAuth) Findings() (f Findings) {
 
 // checkConsumerFilter checks an option that admits only the consumers with certain plans or tags.
 func (fs *Findings) checkConsumerFilter(option string, list []string) {
-	fs.addIf(isEmptyList(list), EmptyOption, option,
+	fs.addIf(isExplicitlyEmpty(list), EmptyOption, option,
 		"admits every consumer, because %s is an empty list: add entries, or remove it", option)
 	for _, entry := range list {
 		fs.addIf(looksLikeList(entry), literalValue, option,
@@ -125,7 +125,7 @@ func (j JWT) Findings() Findings {
 
 	// The option resource sets an audience of its own, so with it, a missing audience accepts nothing extra.
 	if j.Resource == "" {
-		f.addIf(isEmptyList(j.Audience), anyAudience, "audience",
+		f.addIf(isExplicitlyEmpty(j.Audience), anyAudience, "audience",
 			"accepts any audience, because audience is an empty list: add entries, or remove it")
 		isSharedIssuer := j.Google || j.MultiTenant
 		f.addIf(j.Audience == nil && !requiresClaims && isSharedIssuer, anyAudience, "audience",
@@ -211,7 +211,7 @@ func (o OIDC) Findings() Findings {
 	isCognito := strings.HasPrefix(o.Issuer, "https://cognito-idp.")
 	f.addIf(isCognito && o.LoggedOut == "", brokenLogout, "logged_out",
 		"cannot log out of Amazon Cognito without logged_out: set it to a registered sign-out URL")
-	f.addIf(isEmptyList(o.Scopes), EmptyOption, "scopes",
+	f.addIf(isExplicitlyEmpty(o.Scopes), EmptyOption, "scopes",
 		"requests profile and email, because scopes is empty: write [openid] for neither")
 	for _, scope := range o.Scopes {
 		f.addIf(strings.Contains(scope, ","), literalValue, "scopes", "requests %q as one scope: write a list", scope)
@@ -222,7 +222,9 @@ func (o OIDC) Findings() Findings {
 }
 
 // isUnrouted reports whether a path is known to have no route.
-func (t Tokens) isUnrouted(path string) bool { return t.Place.Routed != nil && !t.Place.Routed(path) }
+func (t Tokens) isUnrouted(path string) bool {
+	return t.Place.HasRouteForPath != nil && !t.Place.HasRouteForPath(path)
+}
 
 // commonFindings returns the warnings about the options that the policies share.
 func (t Tokens) commonFindings() (f Findings) {

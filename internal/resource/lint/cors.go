@@ -29,9 +29,9 @@ func (c CORS) Findings() (f Findings) {
 	}
 
 	const useDefault = "uses the default %s, because the list is empty: add entries, or remove it"
-	f.addIf(isEmptyList(c.Methods), EmptyOption, "methods", useDefault, "methods")
+	f.addIf(isExplicitlyEmpty(c.Methods), EmptyOption, "methods", useDefault, "methods")
 	f.checkCORSNames("methods", c.Methods)
-	f.addIf(isEmptyList(c.Headers), EmptyOption, "headers", useDefault, "headers")
+	f.addIf(isExplicitlyEmpty(c.Headers), EmptyOption, "headers", useDefault, "headers")
 	f.checkCORSNames("headers", c.Headers)
 	f.checkCORSNames("expose_headers", c.ExposeHeaders)
 

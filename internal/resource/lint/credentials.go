@@ -41,8 +41,9 @@ var alreadyExpired = define("already-expired",
 	"`expiresAt` is in the past, so the resource has no effect.",
 	"Set a later time, or remove the resource.")
 
-// GuessableFindings reports a validated key, token or secret whose value is an unexpanded variable. obj may be nil.
-func GuessableFindings(obj resource.Object) Findings {
+// GuessableCredentialFindings reports a validated key, token or secret whose value is an unexpanded variable. obj may
+// be nil.
+func GuessableCredentialFindings(obj resource.Object) Findings {
 	field := "value"
 	guessable := false
 	switch obj := obj.(type) {
@@ -67,7 +68,7 @@ func GuessableFindings(obj resource.Object) Findings {
 func ExpiredFindings(obj resource.Object, now time.Time) Findings {
 	key := obj.Key()
 	kind, ok := resource.KindByName(key.Kind)
-	if !ok || !kind.ExpiresAt(obj).Passed(now) {
+	if !ok || !kind.ExpiresAt(obj).HasPassed(now) {
 		return nil
 	}
 

@@ -36,7 +36,7 @@ var (
 // gets the requests for a host, or returns "".
 func DomainFindings(d *resource.Domain, takenBy func(host string) string) Findings {
 	var findings Findings
-	storedCert := d.Leaf()
+	storedCert := d.ParseLeafCertificate()
 	for i, text := range d.Patterns {
 		pattern, err := resource.ParseHostPattern(text)
 		if err != nil {
@@ -74,7 +74,7 @@ func CertificateFindings(cert *x509.Certificate, now time.Time) (f Findings) {
 		f.Add(CertificateDates, "cert", "expired at %s", expiry)
 	case now.Before(cert.NotBefore):
 		f.Add(CertificateDates, "cert", "is not valid before %s", cert.NotBefore.UTC().Format(time.RFC3339))
-	case resource.EndsSoon(cert, now):
+	case resource.ExpiresSoon(cert, now):
 		f.Add(CertificateDates, "cert", "expires in %d days, at %s", int(cert.NotAfter.Sub(now)/(24*time.Hour)), expiry)
 	}
 	return f

@@ -54,7 +54,7 @@ func UnknownMembers(data []byte, names []string) Findings {
 	})
 	return unknownFieldFindings(
 		unknown,
-		func(name string) string { return resource.Hint(name, "the fields are", names) },
+		func(name string) string { return resource.SuggestionSuffix(name, "the fields are", names) },
 	)
 }
 

@@ -40,21 +40,22 @@ var ephemeralPlaceholders = []string{"http.request.remote", "http.request.remote
 
 // RateLimit has the options of the policy rate-limit or concurrency.
 type RateLimit struct {
-	By       string
-	Unset    []string // the placeholders in By that no request sets
-	Plans    []string
-	Calendar bool // the window is a calendar period
-	Named    bool // the option name is set
-	Nameless bool // the policy has no option called name
-	Place    Place
+	By                string
+	Unset             []string // the placeholders in By that no request sets
+	Plans             []string
+	HasCalendarWindow bool // the window is a calendar period
+	Named             bool // the option name is set
+	LacksNameOption   bool // the policy has no option called name
+	Place             Place
 }
 
 // Place says where a policy is used.
 type Place struct {
 	// Site is true for a directive in a Caddyfile.
 	Site bool
-	// Routed reports whether a route of the namespace matches a path. It is nil unless a route is being checked.
-	Routed func(path string) bool
+	// HasRouteForPath reports whether a route of the namespace matches a path. It is nil unless a route is being
+	// checked.
+	HasRouteForPath func(path string) bool
 }
 
 // Findings returns the warnings about the options. Most are about the option "by", the key by which the policy counts
@@ -75,7 +76,7 @@ func (l RateLimit) Findings() (f Findings) {
 	const unsetMessage = "ignores %s in by, because no request sets it: check its spelling"
 	missingMessage := "ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes, " +
 		"with a name to share the counters"
-	if l.Nameless {
+	if l.LacksNameOption {
 		missingMessage = "ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes"
 	}
 	for _, name := range keyInputs.Params {
@@ -84,7 +85,7 @@ func (l RateLimit) Findings() (f Findings) {
 
 		// A step of a namespace or service may run on routes without the parameter. That of a route is checked in
 		// routes.go.
-		isInherited := !l.Place.Site && l.Place.Routed == nil
+		isInherited := !l.Place.Site && l.Place.HasRouteForPath == nil
 		f.addIf(isInherited, missingParameter, "by", missingMessage, name)
 	}
 
@@ -102,9 +103,9 @@ func (l RateLimit) Findings() (f Findings) {
 			"does not limit clients, because {%s} changes with each connection: write {client_ip}",
 			ephemeralPlaceholders[i])
 	}
-	f.addIf(l.Calendar && keyReads("http.auth.user.id") && keyReads("http.auth.user.plan"), unstableLimitKey, "by",
+	f.addIf(l.HasCalendarWindow && keyReads("http.auth.user.id") && keyReads("http.auth.user.plan"), unstableLimitKey, "by",
 		"forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans")
-	f.addIf(l.Calendar && !l.Named, unnamedQuota, "name",
+	f.addIf(l.HasCalendarWindow && !l.Named, unnamedQuota, "name",
 		"has a calendar period but no name, so an edit or a rename can restart its counts at zero: set name")
 
 	for _, plan := range l.Plans {
@@ -120,7 +121,7 @@ func MisspelledPlanFindings(c *resource.Consumer, listed []string) (f Findings) 
 	if slices.Contains(listed, c.Plan) {
 		return nil
 	}
-	nearest := resource.Nearest(c.Plan, listed)
+	nearest := resource.ClosestMatch(c.Plan, listed)
 	f.addIf(nearest != "" && isMisspelling(c.Plan, nearest), misspelledPlan, "plan",
 		"no rate limit lists the plan %s, so it gets the default limit; did you mean %s?", c.Plan, nearest)
 	return f.AttributedTo(c.Key())

@@ -30,20 +30,20 @@ type Doc struct {
 	Risk, Fix string
 }
 
-var docs = map[Rule]Doc{}
+var docsByRule = map[Rule]Doc{}
 
 // define registers a rule for the reference. risk says what goes wrong, and fix what to do about it.
 func define(name Rule, risk, fix string) Rule {
-	if _, taken := docs[name]; taken {
+	if _, taken := docsByRule[name]; taken {
 		panic("lint: two rules are named " + name)
 	}
-	docs[name] = Doc{Rule: name, Risk: risk, Fix: fix}
+	docsByRule[name] = Doc{Rule: name, Risk: risk, Fix: fix}
 	return name
 }
 
 // Docs returns the explanations of all rules, sorted by name.
 func Docs() []Doc {
-	return slices.SortedFunc(maps.Values(docs), func(a, b Doc) int { return cmp.Compare(a.Rule, b.Rule) })
+	return slices.SortedFunc(maps.Values(docsByRule), func(a, b Doc) int { return cmp.Compare(a.Rule, b.Rule) })
 }
 
 // Finding is one warning.

@@ -18,8 +18,9 @@ var (
 		"Review the imported code, and give both modules the same `edition`.")
 )
 
-// EditionChange reports a module whose new edition gives its hooks different objects than before. old may be nil.
-func EditionChange(old, m *resource.Module) Findings {
+// EditionChangeFindings reports a module whose new edition gives its hooks different objects than before. old may be
+// nil.
+func EditionChangeFindings(old, m *resource.Module) Findings {
 	if old == nil || old.StandardObjects() == m.StandardObjects() {
 		return nil
 	}

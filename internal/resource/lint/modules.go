@@ -58,16 +58,16 @@ var (
 type Hooks struct {
 	// Entry is the name of the first module, whose hooks run.
 	Entry string
-	// All lists the hooks that a module can have.
-	All []string
+	// KnownNames lists the hooks that a module can have.
+	KnownNames []string
 	// Any, RequestHandler and RequestModifier say which hooks the entry has.
 	Any, RequestHandler, RequestModifier bool
-	// InFront is true if the entry is a Worker that runs in front of the service.
-	InFront bool
+	// IsWorkerInFront is true if the entry is a Worker that runs in front of the service.
+	IsWorkerInFront bool
 	// UnusedModules names the other modules that have hooks, but that nothing runs or imports.
-	Unused []string
-	// Cached is true if the route has a cache.
-	Cached bool
+	UnusedModules []string
+	// RouteHasCache is true if the route has a cache.
+	RouteHasCache bool
 	// RouteChanged and EntryChanged say what a change touches. Warnings about anything else were given earlier.
 	RouteChanged, EntryChanged bool
 }
@@ -80,11 +80,11 @@ func RouteHooks(route *resource.Route, hooks Hooks) (findings Findings) {
 	}
 
 	changed := hooks.RouteChanged || hooks.EntryChanged
-	replacesService := hooks.RequestHandler && !hooks.InFront
+	replacesService := hooks.RequestHandler && !hooks.IsWorkerInFront
 	hasOnlyModules := !route.HasUpstream() && len(route.Use) == 0
 	switch {
 	case changed && !hooks.Any:
-		add(noHooks, "modules", ": module %s has none of the hooks %s", hooks.Entry, strings.Join(hooks.All, ", "))
+		add(noHooks, "modules", ": module %s has none of the hooks %s", hooks.Entry, strings.Join(hooks.KnownNames, ", "))
 	case changed && hasOnlyModules && !hooks.RequestHandler:
 		add(
 			noTarget, "modules", " has no service, and module %s has no requestHandler, so its requests get 501",
@@ -94,7 +94,7 @@ func RouteHooks(route *resource.Route, hooks Hooks) (findings Findings) {
 		add(hookNotCalled, "service", " has a service, so requestHandler of module %s will not be called", hooks.Entry)
 	}
 
-	if hooks.RouteChanged && hooks.RequestModifier && hooks.Cached {
+	if hooks.RouteChanged && hooks.RequestModifier && hooks.RouteHasCache {
 		add(
 			cacheBypassed,
 			"modules",
@@ -102,14 +102,14 @@ func RouteHooks(route *resource.Route, hooks Hooks) (findings Findings) {
 			hooks.Entry,
 		)
 	}
-	if hooks.InFront && hooks.Cached {
+	if hooks.IsWorkerInFront && hooks.RouteHasCache {
 		add(
 			workerNotCached, "modules", ": cache stores nothing, because Worker %s may reject other clients",
 			hooks.Entry,
 		)
 	}
 
-	for _, name := range hooks.Unused {
+	for _, name := range hooks.UnusedModules {
 		add(
 			hookNotCalled,
 			"modules",

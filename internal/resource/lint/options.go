@@ -31,8 +31,8 @@ var (
 		"Write the start of the range, or the address without a length.")
 )
 
-// isEmptyList reports whether an option was given as a list without items.
-func isEmptyList(list []string) bool { return list != nil && len(list) == 0 }
+// isExplicitlyEmpty reports whether an option was given as a list without items.
+func isExplicitlyEmpty(list []string) bool { return list != nil && len(list) == 0 }
 
 // checkRanges warns about each CIDR range whose address is not the first of the range.
 func (fs *Findings) checkRanges(option string, list []string) {

@@ -62,7 +62,7 @@ func RouteFindings(r *resource.Route, readsOf func(condition string) policyinfo.
 		findings.checkParameters(r, readsOf(step.When), field+".when", field, " in when")
 
 		field += "." + step.Policy
-		optionReads := policyinfo.TraitsOf(step.Policy, step.Options).Reads
+		optionReads := policyinfo.TraitsOf(step.Policy, step.Options).PlaceholderReads
 		if step.Policy == "rate-limit" {
 			findings.checkParameters(r, optionReads, field+".by", field, " in by")
 		} else if step.Policy != "" {
@@ -76,13 +76,13 @@ func RouteFindings(r *resource.Route, readsOf func(condition string) policyinfo.
 // message names the field with subject and where, such as "use[0]" and " in when".
 func (fs *Findings) checkParameters(r *resource.Route, reads policyinfo.Reads, field, subject, where string) {
 	for _, name := range reads.Params {
-		pathWithoutParam := r.PathWithout(name)
+		pathWithoutParam := r.FirstPathWithoutParam(name)
 		fs.addIf(pathWithoutParam != "", missingParameter, field,
 			"%s ignores {path.%s}%s, because path %s has no parameter {%[2]s}", subject, name, where, pathWithoutParam)
 	}
 
 	for _, name := range []string{"dir", "file"} {
-		shadowed := slices.Contains(reads.Placeholders, policyinfo.PathPrefix+name) && r.PathWithout(name) == ""
+		shadowed := slices.Contains(reads.Placeholders, policyinfo.PathPrefix+name) && r.FirstPathWithoutParam(name) == ""
 		fs.addIf(shadowed, shadowedParameter, field,
 			"%s gets Caddy's {%s} for {path.%[2]s}%s, not the parameter: rename the parameter", subject, name, where)
 	}
@@ -98,7 +98,7 @@ func intendedMethod(method string) string {
 	case strings.Contains(method, "|"):
 		return "[" + strings.ReplaceAll(method, "|", ", ") + "]"
 	}
-	return resource.Nearest(method, resource.Methods)
+	return resource.ClosestMatch(method, resource.Methods)
 }
 
 // otherMethods are real methods that could be mistaken for misspellings of the usual ones: registered methods, and
@@ -136,7 +136,7 @@ func pathProblem(pattern string) string {
 		rest = rest[end:]
 		if rest != "" {
 			b.WriteString("{}")
-			rest = rest[resource.VariableLen(rest):]
+			rest = rest[resource.LeadingParamLen(rest):]
 		}
 	}
 	withoutParams := b.String()
@@ -146,7 +146,7 @@ func pathProblem(pattern string) string {
 		return "matches no URL with that query or fragment, because only the path is compared"
 	case joinedPaths.MatchString(withoutParams):
 		return "is a single pattern, not several; make each path an element of the list"
-	case urlpath.HasDots(withoutParams):
+	case urlpath.HasDotSegments(withoutParams):
 		return "matches nothing, because . and .. are resolved before matching"
 	case foreignModifier.MatchString(pattern):
 		return "matches exactly one segment in place of " + foreignModifier.FindString(pattern) +

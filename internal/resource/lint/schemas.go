@@ -45,9 +45,9 @@ var formats = []string{
 type Validate struct {
 	// Schemas has all schemas and subschemas, each before those that it contains.
 	Schemas []Schema
-	// Nesting lists the keywords that hold subschemas.
-	Nesting []string
-	OpenAPI bool
+	// SubschemaKeywords lists the keywords that hold subschemas.
+	SubschemaKeywords []string
+	OpenAPI           bool
 	// HasBodySchema is true with body or content, and HasBodyOptions with max_body or optional_body.
 	HasBodySchema, HasBodyOptions bool
 }
@@ -68,7 +68,7 @@ var uppercaseLetter = regexp.MustCompile(`(^|[^\\])[A-Z]`)
 
 // Findings returns the warnings about the options.
 func (v Validate) Findings() (f Findings) {
-	knownKeywords := slices.Concat(otherKeywords, numberKeywords, v.Nesting)
+	knownKeywords := slices.Concat(otherKeywords, numberKeywords, v.SubschemaKeywords)
 	hasTypeByPath := map[string]bool{}
 	for _, s := range v.Schemas {
 		hasOwnType := slices.ContainsFunc(typeKeywords, func(k string) bool { return s.Keywords[k] != nil })
@@ -118,12 +118,12 @@ func (v Validate) whyIgnored(s Schema, keyword string, knownKeywords []string, h
 	case keyword == "discriminator":
 		return "it needs openapi: true"
 	case !slices.Contains(knownKeywords, keyword):
-		if nearest := resource.Nearest(keyword, knownKeywords); nearest != "" {
+		if nearest := resource.ClosestMatch(keyword, knownKeywords); nearest != "" {
 			return "unknown keyword; did you mean " + nearest + "?"
 		}
 		return "unknown keyword; fields belong under properties"
 	case keyword == "format" && !slices.Contains(formats, format):
-		return "unknown format" + resource.Hint(format, "the formats are", formats)
+		return "unknown format" + resource.SuggestionSuffix(format, "the formats are", formats)
 	case forNumbers && s.Part != "body" && !hasType:
 		return "the value is a string unless its type is integer or number"
 	case forNumbers && (s.Keywords["type"] == "string" || s.Keywords["type"] == "array"):

@@ -26,11 +26,11 @@ var (
 		"Merge the steps, or give the first a `when`.")
 )
 
-// pluginPrefix begins the rule of a policy that is not built in.
-const pluginPrefix = "plugin-"
+// pluginRulePrefix begins the rule of a policy that is not built in.
+const pluginRulePrefix = "plugin-"
 
 // PluginRule returns the rule for the warnings of a policy from a plugin.
-func PluginRule(policy string) Rule { return Rule(pluginPrefix + policy) }
+func PluginRule(policy string) Rule { return Rule(pluginRulePrefix + policy) }
 
 // Linter is the handler of a built-in policy, whose warnings have rules of their own. For other handlers,
 // policy.Findings falls back to policy.Linter. Context is always policy.LintContext, which this package cannot import.
@@ -72,13 +72,13 @@ var orderRules = []struct {
 	},
 	{
 		stepBeforeAuthentication,
-		func(first, later *Step) bool { return first.Traits.NeedsIdentity && later.Traits.Identifies },
+		func(first, later *Step) bool { return first.Traits.NeedsIdentity && later.Traits.IdentifiesClients },
 		"%s does not know the user yet, because %s comes after it: move it after that step",
 	},
 	{
 		stepBeforeCORS,
 		func(first, later *Step) bool {
-			return first.Traits.InRejectingPhase && later.Traits.Preflights && !later.repeated
+			return first.Traits.InRejectingPhase && later.Traits.AnswersPreflights && !later.repeated
 		},
 		"%s rejects preflight requests before %s can respond to them: move it after that step",
 	},
@@ -102,7 +102,7 @@ func StepFindings(steps []*Step, onRoute bool) (findings Findings) {
 		findings = append(findings, step.attributeFindings("when", stepConditionFindings(step, onRoute, mayBeAuthenticated))...)
 
 		// A step such as a module is an UnknownGuard, and may authenticate too.
-		mayIdentify := step.Traits.Identifies || step.Traits.Guard == policyinfo.UnknownGuard
+		mayIdentify := step.Traits.IdentifiesClients || step.Traits.Guard == policyinfo.UnknownGuard
 		mayBeAuthenticated = mayBeAuthenticated || mayIdentify
 	}
 

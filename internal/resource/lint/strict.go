@@ -46,12 +46,12 @@ func CheckIgnore(entry string) error {
 	}
 
 	name, target, hasTarget := strings.Cut(entry, ":")
-	if _, isRule := docs[Rule(name)]; !isRule && !strings.HasPrefix(name, pluginPrefix) {
+	if _, isRule := docsByRule[Rule(name)]; !isRule && !strings.HasPrefix(name, pluginRulePrefix) {
 		var names []string
 		for _, doc := range Docs() {
 			names = append(names, string(doc.Rule))
 		}
-		if near := resource.Nearest(name, names); near != "" {
+		if near := resource.ClosestMatch(name, names); near != "" {
 			return fmt.Errorf("%q is not a rule; did you mean %s?", name, near) //nolint:staticcheck // it is a question
 		}
 		return fmt.Errorf("%q is not a rule of this release; a warning ends with the name of its rule", name)
@@ -91,15 +91,15 @@ func (o Options) Fails(f Finding) bool {
 	return covered && !o.Accepts(f)
 }
 
-// Failing returns the findings that fail a change.
-func (o Options) Failing(findings Findings) Findings {
+// FailingFindings returns the findings that fail a change.
+func (o Options) FailingFindings(findings Findings) Findings {
 	return slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool { return !o.Fails(f) })
 }
 
 // FailsStrict reports whether the rule fails --strict, and not only --strict=all. In 0.4.0, that included all warnings
 // of plugins. A finding without a rule comes from a server of that release or an earlier one.
 func (r Rule) FailsStrict() bool {
-	return r == "" || strings.HasPrefix(string(r), pluginPrefix) || slices.Contains(strictRules, r)
+	return r == "" || strings.HasPrefix(string(r), pluginRulePrefix) || slices.Contains(strictRules, r)
 }
 
 // IsNew reports whether the rule is newer than 0.4.0.

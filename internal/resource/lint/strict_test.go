@@ -36,7 +36,7 @@ func TestStrictFailsOnTheSameRulesForever(t *testing.T) {
 func TestRulesAreExplained(t *testing.T) {
 	name := regexp.MustCompile(`^[a-z]+(-[a-z]+)+$`)
 	for _, doc := range Docs() {
-		if !name.MatchString(string(doc.Rule)) || strings.HasPrefix(string(doc.Rule), pluginPrefix) {
+		if !name.MatchString(string(doc.Rule)) || strings.HasPrefix(string(doc.Rule), pluginRulePrefix) {
 			t.Errorf("%q is not a valid name", doc.Rule)
 		}
 		if !strings.HasSuffix(doc.Risk, ".") || !strings.HasSuffix(doc.Fix, ".") {

@@ -13,14 +13,14 @@ type Kind int
 
 // The kinds of endpoints.
 const (
-	Other       Kind = iota // unknown; it may read or change what the provider stores
-	Generates               // uses input and output tokens
-	Renders                 // like Generates, but the output is audio or images
-	Transcribes             // like Generates, but the input is audio
-	Embeds                  // uses only input tokens
-	Counts                  // uses no tokens unless it reports some; counting tokens is an example
-	Models                  // lists the models, or describes one
-	Stored                  // lists, reads, changes or deletes stored completions or responses
+	Other          Kind = iota // unknown; it may read or change what the provider stores
+	Generates                  // uses input and output tokens
+	Renders                    // like Generates, but the output is audio or images
+	Transcribes                // like Generates, but the input is audio
+	Embeds                     // uses only input tokens
+	Counts                     // uses no tokens unless it reports some; counting tokens is an example
+	ListsModels                // lists the models, or describes one
+	AccessesStored             // lists, reads, changes or deletes stored completions or responses
 )
 
 // kindsOfPOSTRequests has the kinds of POST requests, by the last segment of the path.
@@ -56,14 +56,14 @@ func KindOf(method, path string) Kind {
 	case method == http.MethodPost && kindsOfPOSTRequests[last] != Other:
 		return kindsOfPOSTRequests[last]
 	case isRead && last == "models":
-		return Models
+		return ListsModels
 	case slices.ContainsFunc(segments, isStoredCollection):
-		return Stored
+		return AccessesStored
 	case isRead && slices.Contains(segments, "models"):
-		return Models
+		return ListsModels
 	case method == http.MethodDelete && (slices.Contains(segments, "models") || last == "delete"):
 		// This deletes a fine-tuned model, or one of Ollama's.
-		return Stored
+		return AccessesStored
 	}
 	return Other
 }

@@ -19,20 +19,20 @@ type Access struct {
 	// Neutral names options that do not affect who is admitted.
 	Neutral []string
 
-	implied map[string][]any // the values of allow lists while they are empty; see [WithDefault]
+	valuesIfEmpty map[string][]any // the values of allow lists while they are empty; see [WithDefault]
 }
 
 // WithDefault returns a copy of a in which the list name allows only the given values while it is empty.
 func WithDefault(a Access, name string, values ...any) Access {
 	implied := map[string][]any{name: values}
-	maps.Copy(implied, a.implied)
-	a.implied = implied
+	maps.Copy(implied, a.valuesIfEmpty)
+	a.valuesIfEmpty = implied
 	return a
 }
 
 // admitsNoMore reports whether the allow list name admits no more clients after a change than before.
 func (a Access) admitsNoMore(name string, before, after any) bool {
-	implied, ok := a.implied[name]
+	implied, ok := a.valuesIfEmpty[name]
 	if !ok {
 		return allowsNoMore(before, after)
 	}

@@ -3,19 +3,19 @@ package policyinfo
 // The handlers of built-in policies implement these optional interfaces, to say what the public policy.Traits cannot.
 
 // ContentServer is a handler that knows whether it can respond with content, as those of caddy and redirect do. Other
-// handlers are assumed to be able to. See [Traits.NeverServes].
+// handlers are assumed to be able to. See [Traits.NeverServesContent].
 type ContentServer interface {
 	MayServe() bool
 }
 
 // Responder is a handler that knows whether it sends a successful response to some requests, as that of caddy does.
-// Other handlers are not known to. See [Traits.Serves].
+// Other handlers are not known to. See [Traits.ServesContent].
 type Responder interface {
 	Serves() bool
 }
 
 // Limiter is a handler that counts requests: that of rate-limit or concurrency. Other handlers have no counters of
-// their own. See [Traits.OwnCounters].
+// their own. See [Traits.HasOwnCounters].
 type Limiter interface {
 	// SharesCounters reports whether equal steps of different resources count together.
 	SharesCounters() bool
@@ -41,7 +41,7 @@ type HeaderSetter interface {
 }
 
 // LiteralHandler is a handler that expands no placeholders in its options: that of headers or redirect. The options of
-// other handlers are searched for placeholders. See [Traits.Reads].
+// other handlers are searched for placeholders. See [Traits.PlaceholderReads].
 type LiteralHandler interface {
 	HasLiteralOptions()
 }

@@ -20,15 +20,15 @@ type Entry struct {
 	Counters []Counter
 	// Traits classifies a step of the policy with the given options.
 	Traits func(options json.RawMessage) Traits
-	// Replaces is true for a plugin that has the name of a built-in policy.
-	Replaces bool
+	// ReplacesBuiltin is true for a plugin that has the name of a built-in policy.
+	ReplacesBuiltin bool
 }
 
 // Authenticate is the name of the policy that runs a module's hook authenticate.
 const Authenticate = "authenticate"
 
 // IsReplacedByPlugin reports whether a plugin takes the place of a built-in policy.
-func IsReplacedByPlugin(name string) bool { return registry[name].Replaces }
+func IsReplacedByPlugin(name string) bool { return registry[name].ReplacesBuiltin }
 
 // Counter is a metric that a policy declares.
 type Counter struct{ Name, Help, Label string }

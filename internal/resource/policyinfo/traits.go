@@ -20,10 +20,11 @@ const (
 // all use this one classification. The zero value describes a module.
 type Traits struct {
 	Guard Guard
-	// Admits is true if a request that passes the step has been accepted by a guard, for denyByDefault.
-	Admits bool
-	// Identifies is true if the step authenticates clients, so that later steps and the upstream can read who they are.
-	Identifies bool
+	// AdmitsAsGuard is true if a request that passes the step has been accepted by a guard, for denyByDefault.
+	AdmitsAsGuard bool
+	// IdentifiesClients is true if the step authenticates clients, so that later steps and the upstream can read who
+	// they are.
+	IdentifiesClients bool
 	// NeedsIdentity is true if the step reads who the client is, so that it belongs after authentication.
 	NeedsIdentity bool
 	// InRejectingPhase is true if the step belongs to a phase that admits or rejects requests: access, authentication,
@@ -34,22 +35,23 @@ type Traits struct {
 	// ChecksAddress is true if the step only admits or rejects requests, as a list of addresses does, and so learns
 	// nothing about the client that a later cache must respect.
 	ChecksAddress bool
-	// Limits is true if the step is a limit, which may count by user.
-	Limits bool
+	// IsLimit is true if the step is a limit, which may count by user.
+	IsLimit bool
 	// Exclusive is true if at most one step of the policy runs for a request.
 	Exclusive bool
 
 	// NeverRejects is true if the step is known to reject no request, so that avoiding it gains nothing.
 	NeverRejects bool
-	// NeverServes is true if a step that may be a guard is known to end requests only with errors and redirects.
-	NeverServes bool
-	// Serves is true if the step is known to send a successful response to some requests.
-	Serves bool
+	// NeverServesContent is true if a step that may be a guard is known to end requests only with errors and redirects.
+	NeverServesContent bool
+	// ServesContent is true if the step is known to send a successful response to some requests.
+	ServesContent bool
 
-	// RunsOnCopy is true if the step can judge a copy of another route's request.
-	RunsOnCopy bool
-	// OwnCounters is true if equal steps of different resources count separately, so that one cannot replace the other.
-	OwnCounters bool
+	// CanRunOnCopy is true if the step can judge a copy of another route's request.
+	CanRunOnCopy bool
+	// HasOwnCounters is true if equal steps of different resources count separately, so that one cannot replace the
+	// other.
+	HasOwnCounters bool
 	// NeedsAdmission is true if the step serves or copies admitted requests. Under denyByDefault, it is skipped before
 	// a guard.
 	NeedsAdmission bool
@@ -59,15 +61,16 @@ type Traits struct {
 
 	// Access says which changes to the options of a guard are harmless.
 	Access Access
-	// Reads is what the placeholders in the options read. It leaves out the step's condition.
-	Reads Reads
+	// PlaceholderReads is what the placeholders in the options read. It leaves out the step's condition.
+	PlaceholderReads Reads
 
-	// KeepsRequest is true if the step does not rewrite requests, so that it cannot steer one past a later guard.
-	KeepsRequest bool
+	// NeverRewritesRequest is true if the step does not rewrite requests, so that it cannot steer one past a later
+	// guard.
+	NeverRewritesRequest bool
 	// RewritesPath is true if the step is known to change the path.
 	RewritesPath bool
-	// Preflights is true if the step responds to CORS preflight requests.
-	Preflights bool
+	// AnswersPreflights is true if the step responds to CORS preflight requests.
+	AnswersPreflights bool
 
 	// IdentityHeaders are the request headers that the step keeps clients from forging.
 	IdentityHeaders []string
@@ -95,7 +98,7 @@ type Traits struct {
 // WithDeclaredGuard returns the traits of a step with the given value of its field guard.
 func (t Traits) WithDeclaredGuard(guard bool) Traits {
 	if guard && t.Guard == UnknownGuard {
-		t.Admits = true
+		t.AdmitsAsGuard = true
 		t.MayReachUpstream = false
 	}
 	return t
@@ -107,5 +110,5 @@ func TraitsOf(policy string, options json.RawMessage) Traits {
 	if traitsOf := registry[policy].Traits; traitsOf != nil {
 		return traitsOf(options)
 	}
-	return Traits{Reads: ReadsOf(string(options))}
+	return Traits{PlaceholderReads: ReadsOf(string(options))}
 }

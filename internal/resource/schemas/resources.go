@@ -18,7 +18,7 @@ const FileName = "dgate.schema.json"
 func File() ([]byte, error) {
 	s := NewSet("#/definitions/")
 	s.forFiles = true
-	if err := s.DefineSteps(); err != nil {
+	if err := s.DefineStepSchemas(); err != nil {
 		return nil, err
 	}
 
@@ -31,13 +31,13 @@ func File() ([]byte, error) {
 		"Defaults for this file: the safe defaults for namespaces, requestTimeout: 15m and retries: 1 for services, "+
 			"and standard objects for the hooks of modules. A written value wins.", "",
 	)
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		properties[kind.Plural] = withDescription(nullable(Array(s.InputResource(kind))), kind.Help, "")
 	}
 
 	root := nullable(Object(properties))
 	maps.Copy(root, Schema{
-		"$schema": "http://json-schema.org/draft-07/schema#", "title": "DGate resources", "definitions": s.Named,
+		"$schema": "http://json-schema.org/draft-07/schema#", "title": "DGate resources", "definitions": s.Definitions,
 	})
 	data, err := json.MarshalIndent(root, "", "  ")
 	return append(data, '\n'), err
@@ -47,12 +47,12 @@ func File() ([]byte, error) {
 func (s *Set) metadataProperties(kind *resource.Kind) Schema {
 	// The values are only examples, whose types the schemas describe.
 	properties := Schema{
-		"project": s.OutputOf(""), "version": s.OutputOf(0),
-		"createdAt": s.OutputOf(time.Time{}), "updatedAt": s.OutputOf(time.Time{}),
+		"project": s.OutputSchemaOf(""), "version": s.OutputSchemaOf(0),
+		"createdAt": s.OutputSchemaOf(time.Time{}), "updatedAt": s.OutputSchemaOf(time.Time{}),
 	}
 	if kind.Name == "route" {
-		properties[resource.HostMarker] = withDescription(
-			s.OutputOf(true),
+		properties[resource.PreserveHostMarker] = withDescription(
+			s.OutputSchemaOf(true),
 			"The route does not inherit preserveHost.",
 			"",
 		)
@@ -72,11 +72,11 @@ func (s *Set) StoredResource(kind *resource.Kind) Schema {
 				s.addField(properties, kind, f)
 			}
 		}
-		return withDescription(s.Struct(kind.New(), properties), kind.Help, "")
+		return withDescription(s.OutputSchemaWith(kind.New(), properties), kind.Help, "")
 	})
 }
 
-// InputResource describes a resource as users write it. It refers to the schemas of [Set.DefineSteps].
+// InputResource describes a resource as users write it. It refers to the schemas of [Set.DefineStepSchemas].
 func (s *Set) InputResource(kind *resource.Kind) Schema {
 	return s.Define(PascalCase(kind.Name)+"Input", func() Schema {
 		properties := Schema{}
@@ -174,8 +174,8 @@ func requireEach(names []string) (each []Schema) {
 	return each
 }
 
-// DefineSteps adds the schemas of the registered policies, and of an element of `use`.
-func (s *Set) DefineSteps() error {
+// DefineStepSchemas adds the schemas of the registered policies, and of an element of `use`.
+func (s *Set) DefineStepSchemas() error {
 	policies, err := policyinfo.List()
 	properties := Schema{
 		"module":  withDescription(s.optionSchema("string"), "Name of a module whose hooks run as this step.", ""),
@@ -222,7 +222,7 @@ func (s *Set) DefineSteps() error {
 		}
 	}
 	step["oneOf"] = choices
-	s.Named["Step"] = step
+	s.Definitions["Step"] = step
 	return err
 }
 
@@ -356,7 +356,7 @@ func (s *Set) valueSchema(typ string) Schema {
 	case "time":
 		return Schema{"type": "string", "description": "A date, or an RFC 3339 time."}
 	case "bytes":
-		return s.OutputOf([]byte{})
+		return s.OutputSchemaOf([]byte{})
 	}
 	return Schema{}
 }

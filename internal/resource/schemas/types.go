@@ -20,41 +20,41 @@ type Schema = map[string]any
 
 // Set collects the named schemas of one document.
 type Set struct {
-	// Named holds the targets of references.
-	Named Schema
+	// Definitions holds the targets of references.
+	Definitions Schema
 
 	prefix   string
 	forFiles bool // whether the schemas describe resource files, and not the admin API
 }
 
 // NewSet returns an empty set whose references begin with prefix.
-func NewSet(prefix string) *Set { return &Set{Named: Schema{}, prefix: prefix} }
+func NewSet(prefix string) *Set { return &Set{Definitions: Schema{}, prefix: prefix} }
 
 // Define returns a reference to a named schema, which it builds on first use.
 func (s *Set) Define(name string, build func() Schema) Schema {
-	if _, ok := s.Named[name]; !ok {
-		s.Named[name] = nil // ends the recursion of a type that contains itself
-		s.Named[name] = build()
+	if _, ok := s.Definitions[name]; !ok {
+		s.Definitions[name] = nil // ends the recursion of a type that contains itself
+		s.Definitions[name] = build()
 	}
 	return s.ref(name)
 }
 
 func (s *Set) ref(name string) Schema { return Schema{"$ref": s.prefix + name} }
 
-// OutputOf describes what encoding/json writes for the type of v. Objects allow further properties, because later
+// OutputSchemaOf describes what encoding/json writes for the type of v. Objects allow further properties, because later
 // releases add some.
-func (s *Set) OutputOf(v any) Schema { return s.schemaOfType(reflect.TypeOf(v)) }
+func (s *Set) OutputSchemaOf(v any) Schema { return s.schemaOfType(reflect.TypeOf(v)) }
 
-// Struct is like [Set.OutputOf] for a struct, but adds or replaces properties.
-func (s *Set) Struct(v any, properties Schema) Schema {
+// OutputSchemaWith is like [Set.OutputSchemaOf] for a struct, but adds or replaces properties.
+func (s *Set) OutputSchemaWith(v any, properties Schema) Schema {
 	schema := s.schemaOfStruct(reflect.Indirect(reflect.ValueOf(v)).Type())
 	maps.Copy(schema["properties"].(Schema), properties)
 	return schema
 }
 
-// Input is like [Set.Struct] for a request body, which needs only the given properties.
-func (s *Set) Input(v any, properties Schema, required ...string) Schema {
-	return Object(s.Struct(v, properties)["properties"].(Schema), required...)
+// InputSchemaOf is like [Set.OutputSchemaWith] for a request body, which needs only the given properties.
+func (s *Set) InputSchemaOf(v any, properties Schema, required ...string) Schema {
+	return Object(s.OutputSchemaWith(v, properties)["properties"].(Schema), required...)
 }
 
 // schemaOfType returns the schema of a Go type's JSON. A named struct becomes a named schema, and the result refers to

@@ -19,7 +19,7 @@ func addressTestOf(e ast.Expr) *policyinfo.AddressTest {
 	}
 
 	test.Matcher = e.AsCall().FunctionName()
-	if matchers[test.Matcher] != policyinfo.Client || e.AsCall().IsMemberFunction() {
+	if partsReadByMatcher[test.Matcher] != policyinfo.Client || e.AsCall().IsMemberFunction() {
 		return nil
 	}
 

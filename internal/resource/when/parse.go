@@ -21,8 +21,8 @@ const (
 	PlaceholderFunc = "ph"
 )
 
-// matchers maps each request matcher to the parts of the request that it reads.
-var matchers = map[string]policyinfo.Parts{
+// partsReadByMatcher maps each request matcher to the parts of the request that it reads.
+var partsReadByMatcher = map[string]policyinfo.Parts{
 	"method":        policyinfo.Method,
 	"host":          policyinfo.Host,
 	"path":          policyinfo.Path,
@@ -44,7 +44,7 @@ var ErrBrace = errors.New(
 // [RequestVar].
 var parserEnv = sync.OnceValues(func() (*cel.Env, error) {
 	options := []cel.EnvOption{cel.ClearMacros()}
-	for name := range matchers {
+	for name := range partsReadByMatcher {
 		withRequest := func(f cel.MacroExprFactory, _ ast.Expr, args []ast.Expr) (ast.Expr, *cel.Error) {
 			return f.NewCall(name, f.NewIdent(RequestVar), f.NewList(args...)), nil
 		}

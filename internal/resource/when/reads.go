@@ -105,7 +105,7 @@ func (a *analysis) visitCall(e ast.Expr) {
 	args := e.AsCall().Args()
 	if e.AsCall().IsMemberFunction() { // a.matches(b) is matches(a, b)
 		args = append([]ast.Expr{e.AsCall().Target()}, args...)
-	} else if matchers[function] != 0 {
+	} else if partsReadByMatcher[function] != 0 {
 		a.visitMatcher(function, args[1].AsList().Elements()) // args[0] is the request
 		return
 	}
@@ -143,7 +143,7 @@ func (a *analysis) visitCall(e ast.Expr) {
 
 // visitMatcher records what a call of a request matcher reads.
 func (a *analysis) visitMatcher(name string, args []ast.Expr) {
-	a.Parts |= matchers[name]
+	a.Parts |= partsReadByMatcher[name]
 	if len(args) == 0 {
 		return // Compile rejects it
 	}
@@ -153,11 +153,11 @@ func (a *analysis) visitMatcher(name string, args []ast.Expr) {
 	switch name {
 	case "path", "host":
 		for _, arg := range args {
-			a.addComparisons(name, matchers[name], stringLiteralsOf(arg), whole)
+			a.addComparisons(name, partsReadByMatcher[name], stringLiteralsOf(arg), whole)
 		}
 	case "path_regexp":
 		a.SetsCaptures = true
-		a.addComparisons(name, matchers[name], wildcardFormsOf(stringLiteralsOf(last)), whole)
+		a.addComparisons(name, partsReadByMatcher[name], wildcardFormsOf(stringLiteralsOf(last)), whole)
 	case "header_regexp":
 		a.SetsCaptures = true
 		a.addName(a.AddHeader, args[max(len(args)-2, 0)]) // the header precedes the expression

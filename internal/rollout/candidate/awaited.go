@@ -15,15 +15,15 @@ func (c Calls) plus(other Calls) Calls {
 
 // areSufficient reports whether the calls have tested an address or a credential. One success shows that it works. A
 // single error or redirect proves nothing either way, so it takes enough of those for the [Judge] to decide.
-func (c Calls) areSufficient() bool { return c.Succeeded > 0 || c.Requests >= finalFailures }
+func (c Calls) areSufficient() bool { return c.Succeeded > 0 || c.Requests >= minFinalTestFailures }
 
 // stillAwaited returns the awaited changes that do not have sufficient calls yet.
 func (r *Record) stillAwaited(calls map[string]Calls) []string {
 	return slices.DeleteFunc(slices.Clone(r.Awaited), func(name string) bool { return calls[name].areSufficient() })
 }
 
-// Called counts a request of the canary for each of the named changes.
-func (t *Tally) Called(names []string, succeeded bool) {
+// CountUpstreamCall counts a request of the canary for each of the named changes.
+func (t *Tally) CountUpstreamCall(names []string, succeeded bool) {
 	one := Calls{Requests: 1}
 	if succeeded {
 		one.Succeeded = 1

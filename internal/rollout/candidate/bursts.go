@@ -33,11 +33,11 @@ func firstBurstLevel(usual int) int { return max(usual+2, 3) }
 
 // hypothesis is one way to divide the requests so far into usual ones and bursts.
 type hypothesis struct {
-	cost  float64 // its negative log-likelihood
-	usual pair    // the requests outside bursts
+	cost          float64    // its negative log-likelihood
+	outsideBursts samplePair // the requests outside bursts
 
 	// burst has the requests of the burst in progress, if any, and seconds is its length.
-	burst   pair
+	burst   samplePair
 	seconds int
 }
 
@@ -50,23 +50,23 @@ type burstFilter struct {
 	hypotheses [len(errorLevels)][]hypothesis
 
 	lastSecond int        // the last second with requests
-	best       hypothesis // the most likely hypothesis
+	likeliest  hypothesis // the most likely hypothesis
 }
 
 // add updates the hypotheses with the requests of one second, and selects the most likely one. requestsByGroup has the
 // requests and failures of the baseline and of the canary. second is the number of that second.
-func (f *burstFilter) add(requestsByGroup pair, second int) {
+func (f *burstFilter) add(requestsByGroup samplePair, second int) {
 	both := requestsByGroup.sum()
-	if both.n == 0 {
+	if both.requests == 0 {
 		return
 	}
 
 	// The cost of this second at each level.
 	var costs [len(errorLevels)]float64
-	weighted := both.times(min(1, maxWeight/both.n))
+	weighted := both.scaledBy(min(1, maxWeight/both.requests))
 	for i, c := range levelCosts() {
 		successCost, failureCost := c[0], c[1]
-		costs[i] = (weighted.n-weighted.failed)*successCost + weighted.failed*failureCost
+		costs[i] = (weighted.requests-weighted.failed)*successCost + weighted.failed*failureCost
 	}
 
 	elapsed := second - f.lastSecond
@@ -83,7 +83,7 @@ func (f *burstFilter) add(requestsByGroup pair, second int) {
 		// states[0] ends outside a burst, and states[1+i] in a burst of the i-th possible level. Each state either
 		// continues, or is entered from the cheapest one.
 		cheapestSoFar := cheapest(states)
-		states[0] = hypothesis{cost: cheapestSoFar.cost + costs[usualLevel], usual: cheapestSoFar.usual.plus(requestsByGroup)}
+		states[0] = hypothesis{cost: cheapestSoFar.cost + costs[usualLevel], outsideBursts: cheapestSoFar.outsideBursts.plus(requestsByGroup)}
 		for i, cost := range burstLevelCosts {
 			state := &states[1+i]
 			state.cost += burstSecondCost * float64(elapsed)
@@ -100,7 +100,7 @@ func (f *burstFilter) add(requestsByGroup pair, second int) {
 
 		for i := range states {
 			if cost := states[i].cost - hysteresis(states[i].seconds); cost < lowestCost {
-				f.best = states[i]
+				f.likeliest = states[i]
 				lowestCost = cost
 			}
 		}
@@ -114,7 +114,7 @@ func hysteresis(seconds int) float64 { return float64(min(seconds, 25)) / 5 }
 // but from 20 to 90 seconds.
 func (f *burstFilter) isLasting() bool {
 	const shortest, longest = 20, 90
-	return f.best.seconds >= min(max(f.lastSecond-f.best.seconds, shortest), longest)
+	return f.likeliest.seconds >= min(max(f.lastSecond-f.likeliest.seconds, shortest), longest)
 }
 
 func cheapest(all []hypothesis) hypothesis {

@@ -51,7 +51,7 @@ func rollOutByRequest(t *testing.T, random *rand.Rand, clients int, rate float64
 	state, _ := r.play(3*((1+extraSteps)*step+int(maxWait.Seconds())), func(int) {
 		for at := random.ExpFloat64(); at < rate; at += random.ExpFloat64() {
 			i := int(math.Pow(random.Float64(), skew) * float64(clients))
-			request, c, status := Open{Route: Route{Namespace: "n", Name: "r"}}, callers[i], http.StatusOK
+			request, c, status := OpenRequest{Route: Route{Namespace: "n", Name: "r"}}, callers[i], http.StatusOK
 			r.rec.assign(&request, strconv.Itoa(i), random.Float64)
 			assigned[r.rec.Share] = assigned[r.rec.Share].plus(sampleOf(oneRequest(request.InCanary)))
 			took := time.Duration(c.median * math.Exp(random.NormFloat64()/2) * float64(time.Millisecond))
@@ -71,8 +71,8 @@ func rollOutByRequest(t *testing.T, random *rand.Rand, clients int, rate float64
 	})
 
 	for share, s := range assigned {
-		if math.Abs(s.failed-share*s.n) > 3+6*math.Sqrt(s.n*share*(1-share)) {
-			t.Errorf("the step of %s served %v of %v requests", Percent(share), s.failed, s.n)
+		if math.Abs(s.failed-share*s.requests) > 3+6*math.Sqrt(s.requests*share*(1-share)) {
+			t.Errorf("the step of %s served %v of %v requests", Percent(share), s.failed, s.requests)
 		}
 	}
 	if state == Aborted && added == (regression{}) {
@@ -129,13 +129,13 @@ func TestLatencyLimit(t *testing.T) {
 	} {
 		r := newRun(1, time.Minute, tt.share)
 		r.rec.MaxLatency = tt.limit
-		r.nodes[0].SetEarlier(map[Route]Earlier{
+		r.nodes[0].SetEarlierTraffic(map[Route]EarlierTraffic{
 			route: {Group{Served: Served{Requests: 500}}, Latency{P50: 10 * ms, P95: 10 * ms}},
 		})
 
 		state, _ := r.play(1000, func(second int) {
 			for i := range 20 {
-				request, took := Open{Route: route, InCanary: i%2 == 0 || tt.share == 1, maxLatency: tt.limit}, tt.live
+				request, took := OpenRequest{Route: route, InCanary: i%2 == 0 || tt.share == 1, maxLatency: tt.limit}, tt.live
 				if second < 20 {
 					took = 10 * ms
 				} else if request.InCanary {
@@ -157,7 +157,7 @@ func TestEmptyStepsAreReported(t *testing.T) {
 	r := newRun(1, 2*time.Second, 0.05, 0.25, 0.5, 1)
 	r.play(6, func(second int) { r.send("r", second == 2, 5, 0, 0) })
 	report := NewReport(r.rec, r.now)
-	r.judge.Describe(report)
+	r.judge.CompleteReport(report)
 	if !slices.Equal(report.EmptySteps, []float64{0.05, 0.5}) {
 		t.Errorf("got %v", report.EmptySteps)
 	}

@@ -67,7 +67,7 @@ func TestOver(t *testing.T) {
 		{Record{Ends: now.Add(1)}, false},
 		{Record{Aborted: "it fails"}, true},
 	} {
-		if tt.r.Over(now) != tt.want {
+		if tt.r.HasEndedBy(now) != tt.want {
 			t.Errorf("%+v is over: %t", tt.r, !tt.want)
 		}
 	}

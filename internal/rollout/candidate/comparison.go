@@ -1,10 +1,11 @@
 package candidate
 
 const (
-	// Enough is how many requests a group needs before its totals are compared.
-	Enough = 20
-	// enoughFailures is how many failures a sequential test needs, and finalFailures how many the final one does.
-	enoughFailures, finalFailures = 5, 3
+	// EnoughRequests is how many requests a group needs before its totals are compared.
+	EnoughRequests = 20
+	// enoughFailures is how many failures a sequential test needs, and minFinalTestFailures how many the final one
+	// does.
+	enoughFailures, minFinalTestFailures = 5, 3
 	// seriousRise is a rise of the rate, beyond the margin, that would be serious: 10 percentage points. A canary above
 	// its limit counts as elevated until it has served enough requests to rule out such a rise.
 	seriousRise = 0.1
@@ -16,11 +17,11 @@ const (
 type comparison struct {
 	concurrent         concurrentTest
 	filter             burstFilter
-	all                pair
+	all                samplePair
 	seconds            [2]int // for each group, the number of seconds with requests
 	hasRunAlone        bool   // whether the canary has had requests in a second in which the baseline had none
 	concurrentBaseline sample // the baseline in the seconds in which the canary had requests
-	earlier            sample // the route's requests before the canary began
+	beforeCanary       sample // the route's requests before the canary began
 
 	// unfiltered is the concurrent test at the canary's last and largest share of the traffic. It includes the worst
 	// clients, whom the tally leaves out, and so catches a canary that has hardly any other clients. served counts the
@@ -33,8 +34,8 @@ type comparison struct {
 type limits struct {
 	// margin is by how much the canary's rate may exceed the baseline's.
 	margin float64
-	// tests is the number of comparisons among which the probability of a false alarm is divided.
-	tests float64
+	// numTests is the number of comparisons among which the probability of a false alarm is divided.
+	numTests float64
 	// usualRate is the baseline's rate on all routes.
 	usualRate float64
 	// harmlessRate is the rate that is harmless even if the baseline's is lower.
@@ -44,16 +45,16 @@ type limits struct {
 }
 
 // add records a second. During an outage of all routes, only the concurrent test learns from it.
-func (c *comparison) add(p pair, second int, margin float64, outage bool) {
+func (c *comparison) add(p samplePair, second int, margin float64, outage bool) {
 	c.concurrent.add(p, margin)
 	c.all = c.all.plus(p)
-	if p[canary].n > 0 {
+	if p[canary].requests > 0 {
 		c.concurrentBaseline = c.concurrentBaseline.plus(p[baseline])
 	}
-	c.hasRunAlone = c.hasRunAlone || (p[canary].n > 0 && p[baseline].n == 0)
+	c.hasRunAlone = c.hasRunAlone || (p[canary].requests > 0 && p[baseline].requests == 0)
 
 	for group, s := range p {
-		if s.n > 0 {
+		if s.requests > 0 {
 			c.seconds[group]++
 		}
 	}
@@ -64,15 +65,15 @@ func (c *comparison) add(p pair, second int, margin float64, outage bool) {
 
 // addUnfiltered records a second at the canary's last share of the traffic, with all clients and with only the judged
 // ones.
-func (c *comparison) addUnfiltered(all, judged pair, margin float64) {
+func (c *comparison) addUnfiltered(all, judged samplePair, margin float64) {
 	c.unfiltered.add(all, margin)
-	c.served += all[canary].n
-	c.judged += judged[canary].n
+	c.served += all[canary].requests
+	c.judged += judged[canary].requests
 }
 
 // inOutage reports whether a strong burst is in progress, which quiet routes cannot recognize by themselves.
 func (c *comparison) inOutage() bool {
-	return c.filter.best.burst.sum().rate() > 0.25 && !c.filter.isLasting()
+	return c.filter.likeliest.burst.sum().rate() > 0.25 && !c.filter.isLasting()
 }
 
 // hasLittleHistory reports whether there is too little history to tell a burst from the usual rate: the baseline has
@@ -83,40 +84,40 @@ func (c *comparison) hasLittleHistory() bool {
 }
 
 // totals returns the samples by which to compare the groups: their requests outside bursts of failures. If that leaves
-// the baseline with fewer than [Enough] requests, it uses the first of these that is large enough: the baseline
+// the baseline with fewer than [EnoughRequests] requests, it uses the first of these that is large enough: the baseline
 // including bursts, or the baseline plus the route's requests from before the canary. The last resort is an assumed
 // rate, based on that of all routes.
-func (c *comparison) totals(l limits) pair {
+func (c *comparison) totals(l limits) samplePair {
 	// certainSize is so large a sample size that an assumed rate has almost no sampling error.
 	const certainSize = 1e6
-	p := c.filter.best.usual
+	p := c.filter.likeliest.outsideBursts
 	if l.hasLittleHistory {
 		p = c.all
 	}
 
 	switch measured := p[baseline]; {
-	case measured.n >= Enough: // the baseline is large enough as it is
-	case c.all[baseline].n >= Enough: // the baseline was failing throughout, as when the change is a repair
+	case measured.requests >= EnoughRequests: // the baseline is large enough as it is
+	case c.all[baseline].requests >= EnoughRequests: // the baseline was failing throughout, as when the change is a repair
 		p[baseline] = c.all[baseline]
-	case c.earlier.n >= Enough:
-		p[baseline] = measured.plus(c.earlier)
-	case measured.n > 0: // too few requests, so give the canary the benefit of seriousRise
-		p[baseline] = sample{n: 1, failed: min(1, max(measured.rate(), l.usualRate)+seriousRise)}.times(certainSize)
+	case c.beforeCanary.requests >= EnoughRequests:
+		p[baseline] = measured.plus(c.beforeCanary)
+	case measured.requests > 0: // too few requests, so give the canary the benefit of seriousRise
+		p[baseline] = sample{requests: 1, failed: min(1, max(measured.rate(), l.usualRate)+seriousRise)}.scaledBy(certainSize)
 	default:
-		p[baseline] = sample{n: 1, failed: l.usualRate}.times(certainSize)
+		p[baseline] = sample{requests: 1, failed: l.usualRate}.scaledBy(certainSize)
 	}
 
 	// A baseline that is better than harmlessRate must not make a harmless rate look like a regression.
-	p[baseline].failed = max(p[baseline].failed, l.harmlessRate*p[baseline].n)
+	p[baseline].failed = max(p[baseline].failed, l.harmlessRate*p[baseline].requests)
 	return p
 }
 
 // burst returns the canary's part of the burst in progress, paired with the usual baseline. If the baseline shares the
 // burst, it is paired with the baseline's part instead.
-func (c *comparison) burst(l limits) pair {
-	p := c.filter.best.burst
+func (c *comparison) burst(l limits) samplePair {
+	p := c.filter.likeliest.burst
 	usual := c.totals(l)[baseline]
-	if p[baseline].n < Enough || excessZScore(p[baseline], usual, 0) < 3 {
+	if p[baseline].requests < EnoughRequests || excessZScore(p[baseline], usual, 0) < 3 {
 		p[baseline] = usual
 	}
 	return p
@@ -127,19 +128,19 @@ func (c *comparison) burst(l limits) pair {
 func (c *comparison) showsCanaryWorse(l limits, requests uint64) bool {
 	// The canary may have hardly any clients but the worst ones, whom the other tests leave out. It is at its last
 	// share, so no other clients will come.
-	mostlyLeftOut := c.served >= Enough && c.judged <= c.served/4
+	mostlyLeftOut := c.served >= EnoughRequests && c.judged <= c.served/4
 	switch {
-	case mostlyLeftOut && c.unfiltered.showsCanaryWorse(l.margin, alphaConcurrent/l.tests):
+	case mostlyLeftOut && c.unfiltered.showsCanaryWorse(l.margin, alphaConcurrent/l.numTests):
 		return true
 	case c.all[canary].failed < enoughFailures:
 		return false
-	case c.concurrent.showsCanaryWorse(l.margin, alphaConcurrent/l.tests):
+	case c.concurrent.showsCanaryWorse(l.margin, alphaConcurrent/l.numTests):
 		return true
-	case !c.hasRunAlone || requests < Enough: // the concurrent test has seen all there is, or too little is known
+	case !c.hasRunAlone || requests < EnoughRequests: // the concurrent test has seen all there is, or too little is known
 		return false
 	}
 
-	alpha := alphaTotals / l.tests
+	alpha := alphaTotals / l.numTests
 	return c.totals(l).showsCanaryWorse(l.margin, alpha) ||
 		(c.filter.isLasting() && c.burst(l).showsCanaryWorse(l.margin, alpha))
 }
@@ -152,47 +153,47 @@ func (c *comparison) isElevated(l limits) bool {
 	p := c.totals(l)
 
 	// If over a quarter of the canary's requests were set aside as bursts, judge it by all of them.
-	muchSetAside := p[canary].n < c.all[canary].n*3/4
+	muchSetAside := p[canary].requests < c.all[canary].requests*3/4
 	if muchSetAside && excessZScore(c.all[canary], p[baseline], l.margin) > 2 {
 		return true
 	}
 
 	// Include the burst in progress. With little history, the totals already have it.
 	if !l.hasLittleHistory {
-		p = p.plus(c.filter.best.burst)
+		p = p.plus(c.filter.likeliest.burst)
 	}
 
 	zScore := p.excessZScore(l.margin)
-	aboveLimit := zScore > 1 || (zScore > 0 && p[canary].n >= busyRequests)
+	aboveLimit := zScore > 1 || (zScore > 0 && p[canary].requests >= busyRequests)
 
 	// A serious rise is ruled out if the canary is four standard errors below it.
-	seriouslyRisen := sample{n: 1, failed: min(1, p[baseline].rate()+l.margin+seriousRise)}.times(p[baseline].n)
+	seriouslyRisen := sample{requests: 1, failed: min(1, p[baseline].rate()+l.margin+seriousRise)}.scaledBy(p[baseline].requests)
 	return aboveLimit && excessZScore(seriouslyRisen, p[canary], 0) < 4
 }
 
-// isFailing reports whether the canary is in what may be a burst or the beginning of lasting harm.
-func (c *comparison) isFailing(l limits) bool {
+// mayBeInBurst reports whether the canary is in what may be a burst or the beginning of lasting harm.
+func (c *comparison) mayBeInBurst(l limits) bool {
 	p := c.burst(l)
-	return p[canary].failed >= finalFailures && p.excessZScore(l.margin) > 3
+	return p[canary].failed >= minFinalTestFailures && p.excessZScore(l.margin) > 3
 }
 
 // showsCanaryWorseAtEnd reports whether the canary is above its limit, when no more requests will be awaited. A burst
 // from which the canary has not recovered counts against it.
 func (c *comparison) showsCanaryWorseAtEnd(l limits) bool {
 	p := c.totals(l)
-	if p[canary].failed == p[canary].n && c.all[canary].n >= Enough { // only the baseline has succeeded outside bursts
+	if p[canary].failed == p[canary].requests && c.all[canary].requests >= EnoughRequests { // only the baseline has succeeded outside bursts
 		p[canary] = c.all[canary]
 		if c.concurrentBaseline.failed >= enoughFailures && c.concurrentBaseline.rate() > p[baseline].rate() {
 			p[baseline] = c.concurrentBaseline
 		}
 	}
 
-	clearlyWorse := p[canary].failed >= finalFailures && p.showsCanaryWorseOnce(alphaFinal/l.tests) &&
+	clearlyWorse := p[canary].failed >= minFinalTestFailures && p.showsCanaryWorseOnce(alphaFinal/l.numTests) &&
 		p.excessZScore(l.margin) > 2
-	return clearlyWorse || c.isFailing(l)
+	return clearlyWorse || c.mayBeInBurst(l)
 }
 
 // recentRate returns the canary's rate in the latest seconds.
 func (c *comparison) recentRate() float64 {
-	return max(c.filter.best.burst[canary].rate(), c.concurrent.recent[canary].rate())
+	return max(c.filter.likeliest.burst[canary].rate(), c.concurrent.recent[canary].rate())
 }

@@ -24,8 +24,8 @@ type Coverage struct {
 	Routes map[string]uint64 `json:"routes,omitempty"`
 }
 
-// plus returns the union of two coverages, each of which may be nil.
-func (c *Coverage) plus(other *Coverage) *Coverage {
+// union returns the union of two coverages, each of which may be nil.
+func (c *Coverage) union(other *Coverage) *Coverage {
 	if c == nil {
 		return other
 	}
@@ -60,8 +60,8 @@ func (t *Tally) SetCoverage(c Coverage) {
 	t.coverage = &c
 }
 
-// Reached notes that a request which cannot be decided may use the changes at these positions.
-func (t *Tally) Reached(positions []int) {
+// MarkReached notes that a request which cannot be decided may use the changes at these positions.
+func (t *Tally) MarkReached(positions []int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, i := range positions {
@@ -69,9 +69,9 @@ func (t *Tally) Reached(positions []int) {
 	}
 }
 
-// Rehearsed counts a request for [Coverage.Requests] and [Coverage.Routes]. positions are the changes that it has
+// CountCoverage counts a request for [Coverage.Requests] and [Coverage.Routes]. positions are the changes that it has
 // reached.
-func (t *Tally) Rehearsed(route Route, positions []int) {
+func (t *Tally) CountCoverage(route Route, positions []int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i := range setOf(positions) {

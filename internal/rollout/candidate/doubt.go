@@ -19,15 +19,15 @@ func (j *Judge) describeDoubt(hasEvidence evidenceTest) string {
 	for route, signal := range j.comparisons {
 		limit := j.limits[signal]
 		if isLatency(signal) {
-			if route.Canary.Slow[signal].Rate() > limit.harmlessRate+limit.margin {
+			if route.Canary.Slow[signal].FailureRate() > limit.harmlessRate+limit.margin {
 				return route.describeSlow(signal)
 			}
 			continue
 		}
 
 		baseline := route.Live.sample(signal)
-		if baseline.n < Enough { // too small a baseline: add the requests from before the canary
-			baseline = baseline.plus(route.bySignal[signal].earlier)
+		if baseline.requests < EnoughRequests { // too small a baseline: add the requests from before the canary
+			baseline = baseline.plus(route.bySignal[signal].beforeCanary)
 		}
 		if route.Canary.sample(signal).rate() > baseline.rate()+limit.margin {
 			return route.describe(signal)
@@ -85,7 +85,7 @@ func (j *Judge) isBaselineDown(r *judgedRoute, signal int) bool {
 	}
 	if signal == sigRedirects {
 		// Many routes exist to redirect, so the rate of the others cannot stand in for a missing baseline.
-		return r.Canary.Redirected > 0 && r.Live.sample(signal).n+r.bySignal[signal].earlier.n == 0
+		return r.Canary.Redirected > 0 && r.Live.sample(signal).requests+r.bySignal[signal].beforeCanary.requests == 0
 	}
 
 	baseline := r.Live.Served
@@ -93,5 +93,5 @@ func (j *Judge) isBaselineDown(r *judgedRoute, signal int) bool {
 		baseline.add(j.earlier[r.withoutIndirect()].Served)
 	}
 	responses := baseline.Requests - baseline.Failures
-	return responses < Enough && baseline.Failures >= max(enoughFailures, responses)
+	return responses < EnoughRequests && baseline.Failures >= max(enoughFailures, responses)
 }

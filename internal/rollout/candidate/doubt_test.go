@@ -41,8 +41,8 @@ func TestDoubt(t *testing.T) {
 		for _, conclusive := range []bool{false, true} {
 			r, route := newRun(1, time.Duration(tt.n)*time.Second, 0.5), Route{Namespace: "n", Name: "r"}
 			r.rec.Max4xx, r.rec.MaxLatency, r.rec.Conclusive = new(0.05), 200*time.Millisecond, conclusive
-			earlier := map[Route]Earlier{route: {Group{Served: tt.earlier}, quick}}
-			r.nodes[0].SetEarlier(earlier)
+			earlier := map[Route]EarlierTraffic{route: {Group{Served: tt.earlier}, quick}}
+			r.nodes[0].SetEarlierTraffic(earlier)
 			r.judge.setEarlier(earlier)
 
 			state, _ := r.play(5000, func(second int) {
@@ -51,12 +51,12 @@ func TestDoubt(t *testing.T) {
 						continue
 					}
 					one := responses[second%len(responses)]
-					request := Open{
+					request := OpenRequest{
 						Route: route, InCanary: group == canary, maxLatency: r.rec.MaxLatency,
 						HasCache: one.cache != "", CacheHit: one == hit,
 					}
 					if one == hit {
-						request.Saved = time.Duration(miss.ms) * time.Millisecond
+						request.TimeSavedByCache = time.Duration(miss.ms) * time.Millisecond
 					}
 
 					request.latency.Store(int64(one.ms) * int64(time.Millisecond))
@@ -66,7 +66,7 @@ func TestDoubt(t *testing.T) {
 
 			report := NewReport(r.rec, r.now)
 			report.Conclude(r.rec, r.now)
-			r.judge.Describe(report)
+			r.judge.CompleteReport(report)
 			got, want := state+report.Verdict, Promoted
 			if conclusive && tt.doubt != "" {
 				want = Aborted + Inconclusive

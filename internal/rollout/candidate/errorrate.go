@@ -10,21 +10,25 @@ const (
 )
 
 // sample is a number of requests and of the failures among them. They are fractions once they have been weighted.
-type sample struct{ n, failed float64 }
+type sample struct{ requests, failed float64 }
 
-func sampleOf(s Served) sample { return sample{n: float64(s.Requests), failed: float64(s.Failures)} }
+func sampleOf(s Served) sample {
+	return sample{requests: float64(s.Requests), failed: float64(s.Failures)}
+}
 
-func (s sample) plus(o sample) sample { return sample{n: s.n + o.n, failed: s.failed + o.failed} }
+func (s sample) plus(o sample) sample {
+	return sample{requests: s.requests + o.requests, failed: s.failed + o.failed}
+}
 
-func (s sample) times(weight float64) sample {
-	return sample{n: s.n * weight, failed: s.failed * weight}
+func (s sample) scaledBy(weight float64) sample {
+	return sample{requests: s.requests * weight, failed: s.failed * weight}
 }
 
 func (s sample) rate() float64 {
-	if s.n == 0 {
+	if s.requests == 0 {
 		return 0
 	}
-	return s.failed / s.n
+	return s.failed / s.requests
 }
 
 // logLikelihood returns the log-likelihood of the sample at its own rate.
@@ -33,52 +37,54 @@ func (s sample) logLikelihood() float64 {
 	if p <= 0 || p >= 1 {
 		return 0
 	}
-	return s.failed*math.Log(p) + (s.n-s.failed)*math.Log1p(-p)
+	return s.failed*math.Log(p) + (s.requests-s.failed)*math.Log1p(-p)
 }
 
 // excessZScore returns the number of standard errors by which the rate of a exceeds that of b plus a margin, or 0. It
 // is the root of the G statistic, which is close to normal also for few failures.
 func excessZScore(a, b sample, margin float64) float64 {
-	if b.n == 0 || a.rate() <= b.rate()+margin {
+	if b.requests == 0 || a.rate() <= b.rate()+margin {
 		return 0
 	}
-	b.failed += margin * b.n
+	b.failed += margin * b.requests
 	return math.Sqrt(max(0, 2*(a.logLikelihood()+b.logLikelihood()-a.plus(b).logLikelihood())))
 }
 
-// The indexes of a [pair].
+// The indexes of a [samplePair].
 const (
 	baseline = iota
 	canary
 )
 
-// pair has a sample of each group.
-type pair [2]sample
+// samplePair has a sample of each group.
+type samplePair [2]sample
 
-func (p pair) plus(o pair) pair { return pair{p[0].plus(o[0]), p[1].plus(o[1])} }
+func (p samplePair) plus(o samplePair) samplePair {
+	return samplePair{p[0].plus(o[0]), p[1].plus(o[1])}
+}
 
-func (p pair) sum() sample { return p[0].plus(p[1]) }
+func (p samplePair) sum() sample { return p[0].plus(p[1]) }
 
-func (p pair) excessZScore(margin float64) float64 {
+func (p samplePair) excessZScore(margin float64) float64 {
 	return excessZScore(p[canary], p[baseline], margin)
 }
 
 // showsCanaryWorse is the mixture sequential probability ratio test (mSPRT) with a normal prior. However often it is
 // evaluated on growing samples, the probability that it ever rejects a difference within the margin is about alpha at
 // most.
-func (p pair) showsCanaryWorse(margin, alpha float64) bool {
+func (p samplePair) showsCanaryWorse(margin, alpha float64) bool {
 	const priorRequests = 10 // the precision of the prior
 	z := p.excessZScore(margin)
 	if z == 0 {
 		return false
 	}
 
-	n := 1 / (1/p[canary].n + 1/p[baseline].n)
+	n := 1 / (1/p[canary].requests + 1/p[baseline].requests)
 	return z*z*n/(n+priorRequests)-math.Log1p(n/priorRequests) > -2*math.Log(alpha)
 }
 
 // showsCanaryWorseOnce is the one-sided G-test, which may be evaluated only once.
-func (p pair) showsCanaryWorseOnce(alpha float64) bool {
+func (p samplePair) showsCanaryWorseOnce(alpha float64) bool {
 	return p.excessZScore(0) > math.Sqrt2*math.Erfcinv(2*alpha)
 }
 
@@ -91,20 +97,20 @@ var riskRatios = [...]float64{1.5, 3, 20}
 type concurrentTest struct {
 	ratios    [len(riskRatios)]float64 // likelihood ratios
 	intervals float64
-	recent    pair // decays over about a minute
+	recent    samplePair // decays over about a minute
 }
 
 // add records one interval. It is skipped unless both groups have had requests.
-func (t *concurrentTest) add(p pair, margin float64) {
+func (t *concurrentTest) add(p samplePair, margin float64) {
 	const decay, maxLog = 1 - 1.0/60, 40
-	if p[canary].n == 0 || p[baseline].n == 0 {
+	if p[canary].requests == 0 || p[baseline].requests == 0 {
 		return
 	}
 
 	t.intervals++
-	t.recent = pair{t.recent[0].times(decay), t.recent[1].times(decay)}.plus(p)
-	canaryFraction := p[canary].n / (p[canary].n + p[baseline].n)
-	failed := p[canary].failed - margin*p[canary].n
+	t.recent = samplePair{t.recent[0].scaledBy(decay), t.recent[1].scaledBy(decay)}.plus(p)
+	canaryFraction := p[canary].requests / (p[canary].requests + p[baseline].requests)
+	failed := p[canary].failed - margin*p[canary].requests
 	prior := 1 / (t.intervals * (t.intervals + 1)) // these add up to 1
 
 	for i, risk := range riskRatios {

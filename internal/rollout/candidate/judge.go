@@ -22,8 +22,8 @@ const (
 
 // Decision is what to do with a canary.
 type Decision struct {
-	// Abort is the reason to abort it, if there is one.
-	Abort string
+	// AbortReason is the reason to abort it, if there is one.
+	AbortReason string
 	// Advance is set if its step is over.
 	Advance bool
 }
@@ -44,12 +44,12 @@ type Decision struct {
 //
 //  1. Abort on strong evidence, which as a rule takes at least 5 failures. The concurrent test compares the groups
 //     within each second, so an outage that hits both alike is no evidence. If the canary has had seconds without
-//     baseline requests, as at a share of 100%, and has served [Enough] requests, the totals are compared too. These
+//     baseline requests, as at a share of 100%, and has served [EnoughRequests] requests, the totals are compared too. These
 //     leave out a burst of failures, until it has lasted as long as the run before it (20 to 90 seconds).
 //  2. Continue if the step is not due yet. A canary without a [Schedule] never gets past this stage.
 //  3. Hold the step while there is doubt. Too many unanswered requests hold it for up to 5 minutes, a rate that looks
 //     elevated for up to 4 more step durations, and a burst in progress for the sum of both. The last step also waits,
-//     without a time limit, for [Schedule.MinRequests], for [Record.Awaited], and for [Enough] requests if its rate
+//     without a time limit, for [Schedule.MinRequests], for [Record.Awaited], and for [EnoughRequests] requests if its rate
 //     is elevated. Earlier steps advance even without any request, because a small share may have no clients.
 //  4. Abort if too many requests are still unanswered, and one of them has waited for 5 minutes. After the last step,
 //     also abort if a burst has not ended, or if a final test finds the canary worse. That test is made only once, so
@@ -64,7 +64,7 @@ type Decision struct {
 // 90 failed each second too, the canary would have had just its share of the failures, and continued.
 type Judge struct {
 	mu             sync.Mutex
-	earlier        map[Route]Earlier // the traffic of each route before the canary began
+	earlier        map[Route]EarlierTraffic // the traffic of each route before the canary began
 	byRoute        map[Route]*judgedRoute
 	routes         []*judgedRoute // the total first
 	nodes          int            // the number of nodes in the last observation
@@ -92,7 +92,7 @@ type judgedRoute struct {
 	bySignal    [numSignals]comparison
 }
 
-func (j *Judge) setEarlier(routes map[Route]Earlier) {
+func (j *Judge) setEarlier(routes map[Route]EarlierTraffic) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.earlier = routes
@@ -123,7 +123,7 @@ func (j *Judge) Observe(rec *Record, sum Counts, nodes int, now time.Time) Decis
 		return c.showsCanaryWorse(l, r.Canary.Requests)
 	})
 	if reason != "" {
-		return Decision{Abort: reason}
+		return Decision{AbortReason: reason}
 	}
 
 	if rec.Schedule == nil || now.Before(rec.Schedule.Due) {
@@ -139,7 +139,7 @@ func (j *Judge) Observe(rec *Record, sum Counts, nodes int, now time.Time) Decis
 	}
 
 	reason = j.finalReason(rec)
-	return Decision{Abort: reason, Advance: reason == ""}
+	return Decision{AbortReason: reason, Advance: reason == ""}
 }
 
 // setMargins copies the limits of a canary from its record. The margin of a signal is how far the canary's rate may
@@ -215,11 +215,11 @@ func (j *Judge) recordRoute(rec *Record, counts RouteCounts, isBacklog bool, now
 		}
 
 		// The judged requests leave out those of the clients with the most failures.
-		judged := pair{sampleOf(live.Judged[signal]), sampleOf(canaryGroup.Judged[signal])}
+		judged := samplePair{sampleOf(live.Judged[signal]), sampleOf(canaryGroup.Judged[signal])}
 		allRoutesFail := r != total && total.bySignal[signal].inOutage()
 		r.bySignal[signal].add(judged, j.second, l.margin, allRoutesFail)
 		if !rec.hasWiderShare() {
-			all := pair{live.sample(signal), canaryGroup.sample(signal)}
+			all := samplePair{live.sample(signal), canaryGroup.sample(signal)}
 			r.bySignal[signal].addUnfiltered(all, judged, l.margin)
 		}
 	}
@@ -253,9 +253,9 @@ func (j *Judge) findOrAddRoute(route Route) *judgedRoute {
 		if signal == sigRejections || signal == sigRedirects { // these rates leave out failed requests
 			n -= float64(earlier.Failures)
 		}
-		earlierSample := sample{n: n, failed: min(float64(failed), n*maxUsualRate[signal])}
+		earlierSample := sample{requests: n, failed: min(float64(failed), n*maxUsualRate[signal])}
 		total := &j.routes[0].bySignal[signal]
-		r.bySignal[signal].earlier, total.earlier = earlierSample, total.earlier.plus(earlierSample) // r may be the total itself
+		r.bySignal[signal].beforeCanary, total.beforeCanary = earlierSample, total.beforeCanary.plus(earlierSample) // r may be the total itself
 	}
 	return r
 }
@@ -274,7 +274,7 @@ func (j *Judge) judgedRoutes() []*judgedRoute {
 func (j *Judge) updateLimits() {
 	tests := 0.0
 	j.describeFirst(func(_ *judgedRoute, c *comparison, _ limits) bool {
-		if c.all[canary].failed >= finalFailures {
+		if c.all[canary].failed >= minFinalTestFailures {
 			tests++
 		}
 		return false // visit all comparisons
@@ -283,8 +283,8 @@ func (j *Judge) updateLimits() {
 	for signal := range j.limits {
 		l := &j.limits[signal]
 		l.hasLittleHistory = j.routes[0].bySignal[signal].hasLittleHistory()
-		l.tests = max(tests, 1)
-		l.usualRate = min(j.routes[0].Live.Judged[signal].Rate(), maxUsualRate[signal])
+		l.numTests = max(tests, 1)
+		l.usualRate = min(j.routes[0].Live.Judged[signal].FailureRate(), maxUsualRate[signal])
 	}
 }
 
@@ -332,7 +332,7 @@ func (r *judgedRoute) describe(signal int) string {
 	text += r.routeSuffix()
 
 	overall := Served{Requests: r.Canary.Requests, Failures: canaryBad}
-	if recent := r.bySignal[signal].recentRate(); recent > 2*overall.Rate() {
+	if recent := r.bySignal[signal].recentRate(); recent > 2*overall.FailureRate() {
 		text += fmt.Sprintf("; the canary's rate has risen to %.1f%%", 100*recent)
 	}
 	return text
@@ -377,13 +377,13 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 	}
 
 	// Hold for a limited time while a rate looks elevated, and for longer while a burst of failures is in progress.
-	mayExtend := held < extraSteps*rec.Schedule.Step || (!hasFurtherStep && total.Requests+total.Overdue < Enough)
+	mayExtend := held < extraSteps*rec.Schedule.Step || (!hasFurtherStep && total.Requests+total.Overdue < EnoughRequests)
 	mayAwaitRecovery := held < extraSteps*rec.Schedule.Step+maxWait
 	for r, signal := range j.comparisons {
 		c := &r.bySignal[signal]
 		l := j.limits[signal]
-		elevated := c.isElevated(l) && !j.isOneOfMany(r, signal)
-		if (mayExtend && elevated) || (mayAwaitRecovery && c.isFailing(l)) {
+		elevated := c.isElevated(l) && !j.isExpectedAmongManyRoutes(r, signal)
+		if (mayExtend && elevated) || (mayAwaitRecovery && c.mayBeInBurst(l)) {
 			return "waiting for more requests, because " + r.describe(signal)
 		}
 	}
@@ -405,7 +405,7 @@ func (j *Judge) hangingRoute(rec *Record, overdue bool) *judgedRoute {
 		if r.Name != "" { // among many routes, a quiet one always has a request in progress
 			margin += seriousRise
 		}
-		if unanswered(r.Canary).Rate() > unanswered(r.Live).Rate()+margin && (!overdue || r.Canary.Overdue > 0) {
+		if unanswered(r.Canary).FailureRate() > unanswered(r.Live).FailureRate()+margin && (!overdue || r.Canary.Overdue > 0) {
 			return r
 		}
 	}
@@ -431,9 +431,9 @@ func (j *Judge) finalReason(rec *Record) string {
 	return reason
 }
 
-// Describe adds what the judge knows to a report whose state is already set. It also reduces the report's routes to
-// those where the canary has added the most failures.
-func (j *Judge) Describe(r *Report) {
+// CompleteReport adds what the judge knows to a report whose state is already set. It also reduces the report's routes
+// to those where the canary has added the most failures.
+func (j *Judge) CompleteReport(r *Report) {
 	// A route without a name is the total. Only a canary's report lists routes.
 	r.Routes = slices.DeleteFunc(r.Routes, func(c RouteCounts) bool { return c.Name == "" || r.Mode != Canary })
 	// Nodes count the requests that a change reaches only indirectly apart from the others. Merge the two for each
@@ -444,7 +444,7 @@ func (j *Judge) Describe(r *Report) {
 	r.Routes = mergeRoutes(r.Routes)
 
 	addedFailures := func(c RouteCounts) float64 {
-		return float64(c.Canary.Failures) * max(0, c.Canary.Rate()-c.Live.Rate())
+		return float64(c.Canary.Failures) * max(0, c.Canary.FailureRate()-c.Live.FailureRate())
 	}
 	slices.SortStableFunc(r.Routes, func(a, b RouteCounts) int {
 		return cmp.Or(
@@ -471,7 +471,7 @@ func (j *Judge) Describe(r *Report) {
 		r.Doubts = []string{doubt}
 	}
 	r.Warning = j.describeFirst(func(_ *judgedRoute, c *comparison, l limits) bool {
-		return c.isElevated(l) || c.isFailing(l)
+		return c.isElevated(l) || c.mayBeInBurst(l)
 	})
 	if r.Schedule != nil && r.Schedule.Due.Equal(j.due) {
 		r.Waiting = j.waiting

@@ -13,7 +13,7 @@ import (
 // send serves n requests of as many clients, of which the first bad get a status.
 func (r *run) send(route string, inCanary bool, n, bad, status int) {
 	for i := range n {
-		request, got := Open{
+		request, got := OpenRequest{
 			InCanary: inCanary,
 			Route:    Route{Namespace: "n", Name: route},
 			Client:   fmt.Sprint(r.now.Unix()*1000 + int64(i)),
@@ -43,7 +43,7 @@ func TestJudge(t *testing.T) {
 	staged := func(seconds int) *run { return newRun(2, time.Duration(seconds)*time.Second, 0.2, 1) }
 	afterErrors := func(failed uint64) *run {
 		r := newRun(1, time.Minute, 1)
-		r.judge.setEarlier(map[Route]Earlier{{Namespace: "n", Name: "r"}: {Group: Group{Served: Served{1000, failed}}}})
+		r.judge.setEarlier(map[Route]EarlierTraffic{{Namespace: "n", Name: "r"}: {Group: Group{Served: Served{1000, failed}}}})
 		return r
 	}
 
@@ -54,7 +54,7 @@ func TestJudge(t *testing.T) {
 			r.send("r", true, healthy, 0, 0)
 			for _, client := range []string{"a", "b"} {
 				r.nodes[0].CountResponse(
-					&Open{InCanary: true, Route: Route{Namespace: "n", Name: "r"}, Client: client},
+					&OpenRequest{InCanary: true, Route: Route{Namespace: "n", Name: "r"}, Client: client},
 					status,
 					status >= 500,
 				)
@@ -97,7 +97,7 @@ func TestJudge(t *testing.T) {
 		}, Aborted, 1, 100, "on route n/quiet"},
 		"one client is all": {
 			newRun(1, 0, 1),
-			func(r *run, s int) { r.nodes[0].CountResponse(&Open{InCanary: true}, 200, s%3 == 0) },
+			func(r *run, s int) { r.nodes[0].CountResponse(&OpenRequest{InCanary: true}, 200, s%3 == 0) },
 			Aborted,
 			20,
 			20,
@@ -166,7 +166,7 @@ func TestHangingRequestsEndCanary(t *testing.T) {
 			r := newRun(1, time.Second, 1)
 			state, _ := r.play(400, func(int) {
 				r.send("r", true, healthy, 0, 0)
-				r.nodes[0].Open(&Open{
+				r.nodes[0].RegisterRequest(&OpenRequest{
 					InCanary: true, Route: Route{Namespace: "n", Name: "hangs"}, Affected: func() bool { return true },
 				})
 				time.Sleep(time.Second)
@@ -203,7 +203,7 @@ func TestFaultsPromoteNoBrokenCanary(t *testing.T) {
 			sum.Restarted, r.now = restarted, r.now.Add(time.Second)
 			d = r.judge.Observe(r.rec, sum, len(reached), r.now)
 		}
-		if d.Abort == "" {
+		if d.AbortReason == "" {
 			t.Errorf("history %d: %+v", i, d)
 		}
 	}
@@ -211,7 +211,7 @@ func TestFaultsPromoteNoBrokenCanary(t *testing.T) {
 
 func TestCountsOfOlderNode(t *testing.T) {
 	r := newRun(1, 0, 1)
-	if d := r.judge.Observe(r.rec, Sum(r.nodes[0].Counts(), Counts{Canary: Served{20, 20}}), 2, r.now); d.Abort == "" {
+	if d := r.judge.Observe(r.rec, Sum(r.nodes[0].Counts(), Counts{Canary: Served{20, 20}}), 2, r.now); d.AbortReason == "" {
 		t.Error("its failures are ignored")
 	}
 }
@@ -230,7 +230,7 @@ func TestReportIsBounded(t *testing.T) {
 		t.Errorf("%d routes and %+v", len(report.Routes), report.Live)
 	}
 
-	r.judge.Describe(report)
+	r.judge.CompleteReport(report)
 	var sum Groups
 	for _, p := range report.Timeline.Points {
 		sum.add(p.Groups)

@@ -84,9 +84,9 @@ var percentiles = [...]struct {
 	sigAboveP95:    {"95th percentile", 0.05, 100},
 }
 
-// threshold returns the latency above which a request of the baseline h counts for a signal, or 0 if that is not known
-// yet. It errs on the high side by three standard errors, because at a share of 100% no new request corrects it.
-func (h *histogram) threshold(signal int, earlier Earlier) time.Duration {
+// slowThreshold returns the latency above which a request of the baseline h counts for a signal, or 0 if that is not
+// known yet. It errs on the high side by three standard errors, because at a share of 100% no new request corrects it.
+func (h *histogram) slowThreshold(signal int, earlier EarlierTraffic) time.Duration {
 	switch p := percentiles[signal]; {
 	case h.n >= p.minRequests:
 		return h.nthFastest(h.n*(1-p.fractionAbove) + 3*math.Sqrt(h.n*p.fractionAbove*(1-p.fractionAbove)))
@@ -98,9 +98,9 @@ func (h *histogram) threshold(signal int, earlier Earlier) time.Duration {
 	return earlier.P95
 }
 
-// lowerBound returns the percentile of the baseline h. With too few requests it errs on the low side, down to 0, so
-// that it can show a canary to be within its limit, but not to be above it.
-func (h *histogram) lowerBound(signal int, earlier Earlier) (low time.Duration) {
+// percentileLowerBound returns the percentile of the baseline h. With too few requests it errs on the low side, down to
+// 0, so that it can show a canary to be within its limit, but not to be above it.
+func (h *histogram) percentileLowerBound(signal int, earlier EarlierTraffic) (low time.Duration) {
 	const fewest = 3 // so that one slow request is not the median
 	if p := percentiles[signal]; h.n >= p.minRequests {
 		return h.nthFastest(h.n * (1 - p.fractionAbove))
@@ -111,5 +111,5 @@ func (h *histogram) lowerBound(signal int, earlier Earlier) (low time.Duration) 
 	} else if earlier.Requests >= fewest {
 		low = earlier.P50
 	}
-	return max(low, h.threshold(signal, earlier))
+	return max(low, h.slowThreshold(signal, earlier))
 }

@@ -8,8 +8,9 @@ import "math"
 // alphaHold is the probability that chance alone makes some route extend a step.
 const alphaHold = 0.05
 
-// isOneOfMany reports whether, among so many routes, one with as many bad requests as r is to be expected.
-func (j *Judge) isOneOfMany(r *judgedRoute, signal int) bool {
+// isExpectedAmongManyRoutes reports whether, among so many routes, one with as many bad requests as r is to be
+// expected.
+func (j *Judge) isExpectedAmongManyRoutes(r *judgedRoute, signal int) bool {
 	if !j.mayBeChance(r, signal) {
 		return false
 	}
@@ -18,8 +19,9 @@ func (j *Judge) isOneOfMany(r *judgedRoute, signal int) bool {
 	return routes*j.chanceOf(r, signal) > alphaHold
 }
 
-// isOneOfManyQuiet is like isOneOfMany for a route without any good request. Only equally quiet routes can look so bad.
-func (j *Judge) isOneOfManyQuiet(r *judgedRoute, signal int) bool {
+// isExpectedAmongQuietRoutes is like isExpectedAmongManyRoutes for a route without any good request. Only equally quiet
+// routes can look so bad.
+func (j *Judge) isExpectedAmongQuietRoutes(r *judgedRoute, signal int) bool {
 	if !j.mayBeChance(r, signal) {
 		return false
 	}
@@ -71,16 +73,16 @@ func binomialTail(s sample, rate float64) float64 {
 		return log
 	}
 	// term is the probability of exactly s.failed failures. Logarithms keep the factorials from overflowing.
-	logWays := logFactorial(s.n) - logFactorial(s.failed) - logFactorial(s.n-s.failed)
-	term := math.Exp(logWays + s.failed*math.Log(rate) + (s.n-s.failed)*math.Log1p(-rate))
+	logWays := logFactorial(s.requests) - logFactorial(s.failed) - logFactorial(s.requests-s.failed)
+	term := math.Exp(logWays + s.failed*math.Log(rate) + (s.requests-s.failed)*math.Log1p(-rate))
 
 	// Add the terms for more failures. Above the mean, each is smaller than the one before, so stop once they are
 	// negligible.
 	const precision = 1e-6
 	sum := 0.0
-	for failed := s.failed; failed <= s.n && term > sum*precision; failed++ {
+	for failed := s.failed; failed <= s.requests && term > sum*precision; failed++ {
 		sum += term
-		term *= (s.n - failed) / (failed + 1) * rate / (1 - rate)
+		term *= (s.requests - failed) / (failed + 1) * rate / (1 - rate)
 	}
 	return sum
 }

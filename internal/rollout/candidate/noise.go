@@ -13,20 +13,20 @@ const (
 
 // evidenceTest reports whether a rate above its limit matters. p has the samples of the baseline and the canary, for
 // one route or, if total is set, for all routes together.
-type evidenceTest func(p pair, total bool, l limits) bool
+type evidenceTest func(p samplePair, total bool, l limits) bool
 
 // isSuspicious is the evidenceTest for extending the last step. Waiting is cheap, and more requests separate noise from
 // harm.
-func isSuspicious(p pair, _ bool, _ limits) bool { return p.excessZScore(0) > 1 }
+func isSuspicious(p samplePair, _ bool, _ limits) bool { return p.excessZScore(0) > 1 }
 
 // isBeyondChance is the evidenceTest for aborting a canary. For all routes together, an excess of two standard
 // deviations is enough, because that is not one comparison among many.
-func isBeyondChance(p pair, isTotal bool, l limits) bool {
-	surplus := math.Round(p[canary].failed - p[canary].n*p[baseline].rate())
+func isBeyondChance(p samplePair, isTotal bool, l limits) bool {
+	surplus := math.Round(p[canary].failed - p[canary].requests*p[baseline].rate())
 	if surplus < surplusRequests {
 		return false
 	}
-	return (isTotal && p.excessZScore(0) > 2) || p.showsCanaryWorseOnce(alphaNoise/l.tests)
+	return (isTotal && p.excessZScore(0) > 2) || p.showsCanaryWorseOnce(alphaNoise/l.numTests)
 }
 
 // describeUnexplained is [Judge.describeDoubt] for an unattended canary, which the command deploy runs. It describes
@@ -41,8 +41,8 @@ func (j *Judge) describeUnexplained(isEvidence evidenceTest) string {
 		}
 
 		isTotal := r == j.routes[0] // the first entry stands for all routes together
-		hasEvidence := isEvidence(samples, isTotal, limit) && !j.isOneOfMany(r, signal)
-		isBroken := neverSucceeds(samples, signal) && !j.isOneOfManyQuiet(r, signal)
+		hasEvidence := isEvidence(samples, isTotal, limit) && !j.isExpectedAmongManyRoutes(r, signal)
+		isBroken := neverSucceeds(samples, signal) && !j.isExpectedAmongQuietRoutes(r, signal)
 		if !hasEvidence && !isBroken {
 			continue
 		}
@@ -58,10 +58,10 @@ func (j *Judge) describeUnexplained(isEvidence evidenceTest) string {
 // unfilteredSamples returns the samples of the baseline and the canary for a route and a signal, without leaving out
 // any client or burst. The baseline hardly grows in the last stage, so it is padded to EnoughRequests with what else is
 // known.
-func (j *Judge) unfilteredSamples(r *judgedRoute, signal int) pair {
+func (j *Judge) unfilteredSamples(r *judgedRoute, signal int) samplePair {
 	// fillToEnough adds imaginary requests that fail at rate.
 	fillToEnough := func(s sample, rate float64) sample {
-		return s.plus(sample{n: 1, failed: rate}.times(max(0, Enough-s.n)))
+		return s.plus(sample{requests: 1, failed: rate}.scaledBy(max(0, EnoughRequests-s.requests)))
 	}
 	if isLatency(signal) {
 		usual := sampleOf(r.Live.Slow[signal])
@@ -69,12 +69,12 @@ func (j *Judge) unfilteredSamples(r *judgedRoute, signal int) pair {
 		if r == j.routes[0] {
 			usual = fillToEnough(usual, usual.rate())
 		}
-		return pair{usual, sampleOf(r.Canary.Slow[signal])}
+		return samplePair{usual, sampleOf(r.Canary.Slow[signal])}
 	}
 
 	// The requests from before the canary count as baseline, unless their rate is clearly different.
 	usual := r.Live.sample(signal)
-	earlier := r.bySignal[signal].earlier
+	earlier := r.bySignal[signal].beforeCanary
 	isClearlyDifferent := max(excessZScore(usual, earlier, 0), excessZScore(earlier, usual, 0)) > 2
 	if !isClearlyDifferent {
 		usual = usual.plus(earlier)
@@ -84,14 +84,14 @@ func (j *Judge) unfilteredSamples(r *judgedRoute, signal int) pair {
 	if signal != sigRedirects { // the redirects of one route say nothing about another
 		rate = max(rate, j.limits[signal].usualRate)
 	}
-	return pair{fillToEnough(usual, rate), r.Canary.sample(signal)}
+	return samplePair{fillToEnough(usual, rate), r.Canary.sample(signal)}
 }
 
 // neverSucceeds reports whether all requests of the canary have gone wrong, where most usually succeed. One failure is
 // enough, but not one 4xx response or redirect, which any client can cause.
-func neverSucceeds(p pair, signal int) bool {
+func neverSucceeds(p samplePair, signal int) bool {
 	if p[canary].rate() < 1 || p[baseline].rate() >= 0.5 {
 		return false
 	}
-	return signal == sigFailures || (!isLatency(signal) && p[canary].n > 1)
+	return signal == sigFailures || (!isLatency(signal) && p[canary].requests > 1)
 }

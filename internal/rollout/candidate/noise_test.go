@@ -39,7 +39,7 @@ func (n noisyRollout) play(random *rand.Rand, rate float64) (state, reason strin
 	state, seconds = r.play(7200, func(int) {
 		for at := random.ExpFloat64(); at < rate; at += random.ExpFloat64() {
 			route := strconv.Itoa(n.route(random))
-			request, m, status := Open{Route: Route{Namespace: "n", Name: route}}, n.noise, http.StatusOK
+			request, m, status := OpenRequest{Route: Route{Namespace: "n", Name: route}}, n.noise, http.StatusOK
 			r.rec.assign(&request, "", random.Float64)
 			if request.InCanary && (n.only == "" || n.only == route) {
 				m.failing, m.slow = m.failing+n.added.failing, m.slow+n.added.slow

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Open is a request in progress that a candidate may affect.
-type Open struct {
+// OpenRequest is a request in progress that a candidate may affect.
+type OpenRequest struct {
 	// InCanary is set if the canary serves it.
 	InCanary bool
 	// Route and Client are what it counts for in a canary. Client is empty with [ByRequest].
@@ -14,16 +14,17 @@ type Open struct {
 	Client string
 	// Affected reports whether the candidate affects it, as far as it has got.
 	Affected func() bool
-	// Reaches returns the positions of the changes that it may use. It can be nil.
-	Reaches func() []int
-	// Expected is set if its response meets an [Expectation]. It then counts neither as an error nor for the latency.
-	Expected bool
+	// ReachableChanges returns the positions of the changes that it may use. It can be nil.
+	ReachableChanges func() []int
+	// HasExpectedResponse is set if its response meets an [Expectation]. It then counts neither as an error nor for the
+	// latency.
+	HasExpectedResponse bool
 	// Redirected is set if an upstream has redirected it, and the canary judges that.
 	Redirected bool
 	// HasCache is set if it has come to a response cache, and CacheHit if that has served it.
 	HasCache, CacheHit bool
-	// Saved is how long the response of a cache hit once took to fetch, or 0.
-	Saved time.Duration
+	// TimeSavedByCache is how long the response of a cache hit once took to fetch, or 0.
+	TimeSavedByCache time.Duration
 
 	began      time.Time
 	latency    atomic.Int64 // the time until its response header, or 0 before that
@@ -31,10 +32,10 @@ type Open struct {
 }
 
 // Respond notes that the response header is being written. Only the first call has an effect.
-func (o *Open) Respond() { o.latency.CompareAndSwap(0, max(1, int64(time.Since(o.began)))) }
+func (o *OpenRequest) Respond() { o.latency.CompareAndSwap(0, max(1, int64(time.Since(o.began)))) }
 
-// Open registers a request, unless the tally is finished.
-func (t *Tally) Open(request *Open) {
+// RegisterRequest registers a request, unless the tally is finished.
+func (t *Tally) RegisterRequest(request *OpenRequest) {
 	request.began = time.Now()
 	t.openMu.Lock()
 	defer t.openMu.Unlock()
@@ -43,8 +44,9 @@ func (t *Tally) Open(request *Open) {
 	}
 }
 
-// Close removes a request that has ended. If it returns true, the caller counts the request and calls [Tally.End].
-func (t *Tally) Close(request *Open) bool {
+// UnregisterRequest removes a request that has ended. If it returns true, the caller counts the request and calls
+// [Tally.DoneCounting].
+func (t *Tally) UnregisterRequest(request *OpenRequest) bool {
 	request.Respond() // Caddy writes the header of an error later
 	t.openMu.Lock()
 	defer t.openMu.Unlock()
@@ -56,8 +58,8 @@ func (t *Tally) Close(request *Open) bool {
 	return true
 }
 
-// End reports that the request for which [Tally.Close] returned true has been counted.
-func (t *Tally) End() { t.pending.Add(-1) }
+// DoneCounting reports that the request for which [Tally.UnregisterRequest] returned true has been counted.
+func (t *Tally) DoneCounting() { t.pending.Add(-1) }
 
 // Idle reports whether no request is open or being decided.
 func (t *Tally) Idle() bool {
@@ -80,8 +82,8 @@ func (t *Tally) Finish(giveUp bool, reason string) {
 		if reason != "" && request.Affected() {
 			t.CountTouched()
 			t.CountUndecided(reason)
-			if request.Reaches != nil {
-				t.Reached(request.Reaches())
+			if request.ReachableChanges != nil {
+				t.MarkReached(request.ReachableChanges())
 			}
 		}
 	}

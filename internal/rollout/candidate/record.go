@@ -132,8 +132,8 @@ type Schedule struct {
 	MinRequests uint64 `json:"minRequests"`
 }
 
-// After returns the share that follows the given one, or false if promotion does.
-func (s *Schedule) After(share float64) (float64, bool) {
+// ShareAfter returns the share that follows the given one, or false if promotion does.
+func (s *Schedule) ShareAfter(share float64) (float64, bool) {
 	for _, next := range s.Shares {
 		if next > share {
 			return next, true
@@ -142,8 +142,8 @@ func (s *Schedule) After(share float64) (float64, bool) {
 	return 0, false
 }
 
-// KeepLimits copies the limits that r does not set from the running canary that it adjusts.
-func (r *Record) KeepLimits(running *Record) {
+// InheritUnsetLimits copies the limits that r does not set from the running canary that it adjusts.
+func (r *Record) InheritUnsetLimits(running *Record) {
 	if r.DefaultMaxErrors {
 		r.MaxErrors = running.MaxErrors
 	}
@@ -172,7 +172,7 @@ func (r *Record) abortsInDoubt() bool { return r.Conclusive || r.Unattended }
 // hasWiderShare reports whether a wider share is scheduled.
 func (r *Record) hasWiderShare() (more bool) {
 	if r.Schedule != nil {
-		_, more = r.Schedule.After(r.Share)
+		_, more = r.Schedule.ShareAfter(r.Share)
 	}
 	return more
 }
@@ -185,20 +185,22 @@ type Change struct {
 	Action string `json:"action"`
 }
 
-// Over reports whether the candidate has been aborted or has reached its end.
-func (r *Record) Over(now time.Time) bool {
+// HasEndedBy reports whether the candidate has been aborted or has reached its end.
+func (r *Record) HasEndedBy(now time.Time) bool {
 	return r.Aborted != "" || (!r.Ends.IsZero() && !now.Before(r.Ends))
 }
 
-// Overlaps reports whether r and a candidate of the given namespace can affect the same requests.
-func (r *Record) Overlaps(namespace string) bool {
+// OverlapsNamespace reports whether r and a candidate of the given namespace can affect the same requests.
+func (r *Record) OverlapsNamespace(namespace string) bool {
 	return r.Namespace == "" || namespace == "" || r.Namespace == namespace
 }
 
-// Assign decides the group of a request from a client address.
-func (r *Record) Assign(request *Open, client string) { r.assign(request, client, rand.Float64) }
+// AssignGroup decides the group of a request from a client address.
+func (r *Record) AssignGroup(request *OpenRequest, client string) {
+	r.assign(request, client, rand.Float64)
+}
 
-func (r *Record) assign(request *Open, client string, random func() float64) {
+func (r *Record) assign(request *OpenRequest, client string, random func() float64) {
 	request.maxLatency = r.MaxLatency
 	if r.By == ByRequest { // a client's own failures cancel out, so the tally need not tell clients apart
 		request.InCanary = random() < r.Share
@@ -223,16 +225,16 @@ func (r *Record) selectsClient(client string) bool {
 // Percent formats a share.
 func Percent(share float64) string { return strconv.FormatFloat(share*100, 'g', 12, 64) + "%" }
 
-// Portion describes the share of a canary with the given [Record.By], as in "5% of the requests".
-func Portion(share float64, by string) string {
+// DescribeShare describes the share of a canary with the given [Record.By], as in "5% of the requests".
+func DescribeShare(share float64, by string) string {
 	if by == ByRequest {
 		return Percent(share) + " of the requests"
 	}
 	return Percent(share) + " of the clients"
 }
 
-// Scope describes the namespace of a candidate.
-func Scope(namespace string) string {
+// DescribeScope describes the namespace of a candidate.
+func DescribeScope(namespace string) string {
 	if namespace == "" {
 		return "all namespaces"
 	}

@@ -132,7 +132,7 @@ func NewReport(rec *Record, now time.Time) *Report {
 		r.State = Broken
 	case rec.Aborted != "":
 		r.State = Aborted
-	case rec.Over(now):
+	case rec.HasEndedBy(now):
 		r.State = Over
 	}
 	return r
@@ -153,7 +153,7 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 		return
 	}
 
-	untestedReason := r.findUntested(rec.AcceptUntested)
+	untestedReason := r.recordUntested(rec.AcceptUntested)
 	// Only nodes need these counts.
 	r.Exercised = nil
 	r.InUse = nil
@@ -211,7 +211,7 @@ func (r *Report) inconclusiveReasons(rec *Record, untestedReason string) (all []
 
 // Summary describes the candidate in one line.
 func (r *Report) Summary() string {
-	text := r.Mode + " in " + Scope(r.Namespace)
+	text := r.Mode + " in " + DescribeScope(r.Namespace)
 	if r.Author != "" {
 		text += ", by " + r.Author
 	}
@@ -222,7 +222,7 @@ func (r *Report) Summary() string {
 		return text + ": " + r.Reason
 	case r.Mode == Canary && r.State == Running:
 		text += fmt.Sprintf(
-			" for %s; %d of %d requests failed", Portion(r.Share, r.By), r.Canary.Failures, r.Canary.Requests,
+			" for %s; %d of %d requests failed", DescribeShare(r.Share, r.By), r.Canary.Failures, r.Canary.Requests,
 		)
 		return strings.TrimSuffix(text+"; "+r.Waiting, "; ")
 	case r.State == Over:

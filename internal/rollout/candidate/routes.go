@@ -131,17 +131,17 @@ type routeTallies struct {
 	total   routeTally
 	byRoute map[Route]*routeTally
 	latency [2]histogram // by group: baseline and canary
-	earlier map[Route]Earlier
+	earlier map[Route]EarlierTraffic
 }
 
-// Earlier has the requests of a route before a canary began, which stand in for a missing baseline.
-type Earlier struct {
+// EarlierTraffic has the requests of a route before a canary began, which stand in for a missing baseline.
+type EarlierTraffic struct {
 	Group
 	Latency
 }
 
-// SetEarlier provides the earlier requests of routes. It must be called before [Judge.Observe].
-func (t *Tally) SetEarlier(routes map[Route]Earlier) {
+// SetEarlierTraffic provides the earlier requests of routes. It must be called before [Judge.Observe].
+func (t *Tally) SetEarlierTraffic(routes map[Route]EarlierTraffic) {
 	t.Judge.setEarlier(routes)
 	t.routes.mu.Lock()
 	defer t.routes.mu.Unlock()
@@ -152,7 +152,7 @@ func (t *Tally) SetEarlier(routes map[Route]Earlier) {
 type routeTally struct {
 	Groups
 	baselineLatency histogram             // the latency of the baseline's successful requests
-	uncached        histogram             // the latency that the baseline's cache hits would have had as misses
+	latencyAsMisses histogram             // the latency that the baseline's cache hits would have had as misses
 	requests        [clientBuckets]uint64 // by the bucket of the client
 	// recentFailures counts the failures of each client, by group and signal. All are halved when one reaches
 	// maxRecent.
@@ -164,7 +164,7 @@ const maxRecent = 8
 // CountResponse counts the response to an affected request of a canary or its baseline: its outcome for each signal,
 // and its latency, both for its route and in the total. A response that the user has declared as expected counts as
 // neither a failure, a rejection nor a redirect.
-func (t *Tally) CountResponse(request *Open, status int, failed bool) {
+func (t *Tally) CountResponse(request *OpenRequest, status int, failed bool) {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(request.Client))
 	clientBucket := int(hash.Sum32() % clientBuckets)
@@ -176,12 +176,12 @@ func (t *Tally) CountResponse(request *Open, status int, failed bool) {
 	}
 
 	succeeded := !failed && status < http.StatusBadRequest
-	rejected := !failed && !succeeded && !request.Expected
-	countsAsFailure := failed && !request.Expected
+	rejected := !failed && !succeeded && !request.HasExpectedResponse
+	countsAsFailure := failed && !request.HasExpectedResponse
 	outcomes := [numSignals]Served{sigFailures: oneRequest(countsAsFailure)}
 	if !countsAsFailure { // a failure hides whether the request would have got a 4xx
 		outcomes[sigRejections] = oneRequest(rejected)
-		outcomes[sigRedirects] = oneRequest(request.Redirected && !request.Expected)
+		outcomes[sigRedirects] = oneRequest(request.Redirected && !request.HasExpectedResponse)
 	}
 
 	tallies := &t.routes
@@ -206,9 +206,9 @@ func (t *Tally) CountResponse(request *Open, status int, failed bool) {
 	}
 
 	// For a cache hit of the baseline, use the latency that it would have had as a miss.
-	if succeeded && group == baseline && request.Saved > 0 {
-		cmp.Or(route, &tallies.total).uncached.observe(took + request.Saved)
-		tallies.countSlow(request, took+request.Saved, route)
+	if succeeded && group == baseline && request.TimeSavedByCache > 0 {
+		cmp.Or(route, &tallies.total).latencyAsMisses.observe(took + request.TimeSavedByCache)
+		tallies.countSlow(request, took+request.TimeSavedByCache, route)
 	}
 
 	tallies.total.count(group, clientBucket, outcomes, &tallies.total)
@@ -227,18 +227,18 @@ func oneRequest(failed bool) Served {
 // latencySample returns what a request adds to a signal of latency: one request, which counts as a failure if it was
 // slow. usual has the latencies of the baseline. It adds nothing if the canary has no limit on latency, or no baseline
 // to compare with.
-func (rt *routeTallies) latencySample(request *Open, usual *histogram, signal int) Served {
+func (rt *routeTallies) latencySample(request *OpenRequest, usual *histogram, signal int) Served {
 	if request.maxLatency == 0 {
 		return Served{}
 	}
 
 	earlier := rt.earlier[request.Route.withoutIndirect()]
 	// The earlier latency is no baseline if it may include cache hits or many failures.
-	if request.HasCache || earlier.Rate() > maxUsualRate[sigFailures] {
-		earlier = Earlier{}
+	if request.HasCache || earlier.FailureRate() > maxUsualRate[sigFailures] {
+		earlier = EarlierTraffic{}
 	}
 
-	limit := usual.threshold(signal, earlier)
+	limit := usual.slowThreshold(signal, earlier)
 	if limit == 0 {
 		return Served{}
 	}
@@ -249,16 +249,16 @@ func (rt *routeTallies) latencySample(request *Open, usual *histogram, signal in
 }
 
 // countSlow adds a request to [Group.Slow], with the same threshold for both groups. route may be nil.
-func (rt *routeTallies) countSlow(request *Open, took time.Duration, route *routeTally) {
+func (rt *routeTallies) countSlow(request *OpenRequest, took time.Duration, route *routeTally) {
 	if request.maxLatency == 0 {
 		return
 	}
 
 	tally := cmp.Or(route, &rt.total)
 	usual := &tally.baselineLatency
-	uncached := &tally.uncached
+	uncached := &tally.latencyAsMisses
 	for signal := sigAboveMedian; signal <= sigAboveP95; signal++ {
-		limit := usual.lowerBound(signal, rt.earlier[request.Route.withoutIndirect()])
+		limit := usual.percentileLowerBound(signal, rt.earlier[request.Route.withoutIndirect()])
 		if p := percentiles[signal]; usual.n < p.minRequests { // a warm cache may leave the baseline without any miss
 			limit = max(limit, uncached.nthFastest(uncached.n*(1-p.fractionAbove)))
 		}
@@ -342,8 +342,8 @@ func (rt *routeTallies) latencies() (l Latencies) {
 	return l
 }
 
-// counts returns the total, followed by the routes. waiting has their requests in progress.
-func (rt *routeTallies) counts(waiting map[Route]Groups) []RouteCounts {
+// totalAndRouteCounts returns the total, followed by the routes. waiting has their requests in progress.
+func (rt *routeTallies) totalAndRouteCounts(waiting map[Route]Groups) []RouteCounts {
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
 

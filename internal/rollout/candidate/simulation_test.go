@@ -27,7 +27,7 @@ type run struct {
 func newRun(nodes int, step time.Duration, shares ...float64) *run {
 	r := &run{now: time.Unix(1e9, 0), rec: &Record{Mode: Canary, Share: shares[0], MaxErrors: 0.01}}
 	if step > 0 {
-		r.rec.Schedule = &Schedule{Shares: shares, Step: step, Due: r.now.Add(step), MinRequests: Enough}
+		r.rec.Schedule = &Schedule{Shares: shares, Step: step, Due: r.now.Add(step), MinRequests: EnoughRequests}
 	}
 	for range nodes {
 		r.nodes = append(r.nodes, NewTally())
@@ -49,11 +49,11 @@ func (r *run) play(seconds int, traffic func(second int)) (string, int) {
 		traffic(second)
 		r.now = r.now.Add(time.Second)
 		switch d := r.judge.Observe(r.rec, r.counts(), len(r.nodes), r.now); {
-		case d.Abort != "":
-			r.rec.Aborted = d.Abort
+		case d.AbortReason != "":
+			r.rec.Aborted = d.AbortReason
 			return Aborted, second + 1
 		case d.Advance:
-			share, more := r.rec.Schedule.After(r.rec.Share)
+			share, more := r.rec.Schedule.ShareAfter(r.rec.Share)
 			if !more {
 				return Promoted, second + 1
 			}
@@ -123,7 +123,7 @@ func (s scenario) simulate(random *rand.Rand, background, added float64) (state 
 				client, risk = clients[0], 1
 			}
 
-			request := Open{InCanary: client.rank < r.rec.Share, Client: client.address, Route: routes[0]}
+			request := OpenRequest{InCanary: client.rank < r.rec.Share, Client: client.address, Route: routes[0]}
 			if random.Float64() >= first {
 				request.Route = routes[1+random.IntN(len(routes)-1)]
 			} else if request.InCanary {

@@ -16,8 +16,8 @@ type Served struct {
 	Failures uint64 `json:"failures"`
 }
 
-// Rate returns the share of the requests that have failed, from 0 to 1.
-func (s Served) Rate() float64 { return float64(s.Failures) / float64(max(s.Requests, 1)) }
+// FailureRate returns the share of the requests that have failed, from 0 to 1.
+func (s Served) FailureRate() float64 { return float64(s.Failures) / float64(max(s.Requests, 1)) }
 
 func (s *Served) add(o Served) {
 	s.Requests += o.Requests
@@ -93,7 +93,7 @@ type Tally struct {
 	restarted                             atomic.Bool
 
 	openMu   sync.Mutex // taken before mu
-	open     map[*Open]bool
+	open     map[*OpenRequest]bool
 	finished bool
 
 	mu        sync.Mutex
@@ -118,7 +118,7 @@ func NewTally() *Tally {
 	return &Tally{
 		undecided: map[string]uint64{},
 		findings:  map[Difference]*Finding{},
-		open:      map[*Open]bool{},
+		open:      map[*OpenRequest]bool{},
 		exercised: map[int]bool{},
 		reached:   map[int]bool{},
 		calls:     map[string]Calls{},
@@ -161,8 +161,8 @@ func (t *Tally) MarkExercised(positions []int) {
 	}
 }
 
-// SetInUse provides [Counts.InUse].
-func (t *Tally) SetInUse(positions []int) {
+// SetChangesInUse provides [Counts.InUse].
+func (t *Tally) SetChangesInUse(positions []int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.inUse = positions
@@ -233,7 +233,7 @@ func (t *Tally) Counts() Counts {
 		Latency:   t.routes.latencies(),
 	}
 
-	counts.Routes = t.routes.counts(t.countUnanswered()) // the first entry is the total
+	counts.Routes = t.routes.totalAndRouteCounts(t.countUnanswered()) // the first entry is the total
 	liveTotal := counts.Routes[0].Live
 	canaryTotal := counts.Routes[0].Canary
 	counts.Live = liveTotal.Served
@@ -249,7 +249,7 @@ func (t *Tally) Counts() Counts {
 	counts.Exercised = slices.Collect(maps.Keys(t.exercised))
 	counts.InUse = t.inUse
 	if t.coverage != nil {
-		counts.Coverage = t.coverage.plus(&Coverage{
+		counts.Coverage = t.coverage.union(&Coverage{
 			Reached:  union(counts.Exercised, slices.Collect(maps.Keys(t.reached))),
 			Requests: t.changeRequests,
 			Routes:   t.routeRequests,
@@ -294,7 +294,7 @@ func Sum(all ...Counts) Counts {
 		sum.Restarted = sum.Restarted || c.Restarted
 		sum.Exercised = append(sum.Exercised, c.Exercised...)
 		sum.InUse = append(sum.InUse, c.InUse...)
-		sum.Coverage = sum.Coverage.plus(c.Coverage)
+		sum.Coverage = sum.Coverage.union(c.Coverage)
 
 		for name, calls := range c.Calls {
 			sum.Calls[name] = sum.Calls[name].plus(calls)

@@ -25,9 +25,9 @@ func (c Change) Is(name string) bool {
 	return name == c.Name() || name == c.path("collection", "name", "id")
 }
 
-// findUntested lists in r.Untested the changes that no request has exercised. It returns why they make a rehearsal
+// recordUntested lists in r.Untested the changes that no request has exercised. It returns why they make a rehearsal
 // inconclusive, or "". accepted names the changes that need not be tested.
-func (r *Report) findUntested(accepted []string) string {
+func (r *Report) recordUntested(accepted []string) string {
 	// Both sets hold indexes of r.Changes. inUse has the changes whose resources were in use before the rehearsal.
 	exercised := setOf(r.Exercised)
 	inUse := setOf(r.InUse)

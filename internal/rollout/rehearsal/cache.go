@@ -2,7 +2,7 @@ package rehearsal
 
 import "slices"
 
-// maxHits bounds [Run.Hits], because each costs a pair of replays.
+// maxHits bounds [Run.CacheHits], because each costs a pair of replays.
 const maxHits = 4
 
 // RecordStorageValue records a value of dgate/storage, or nil, before the live request reads or changes it. The first
@@ -21,7 +21,7 @@ func (s *Start) SawCached() bool {
 
 // Cached returns what [Start.RecordStorageValue] has recorded, unless it has expired for this run.
 func (r *Run) Cached(key any) []byte {
-	seen, _ := r.Start.values.Load(key)
+	seen, _ := r.StartState.values.Load(key)
 	value, _ := seen.([]byte)
 	if value == nil || (r.Expired != nil && r.Expired(key)) {
 		return nil
@@ -35,8 +35,8 @@ func (r *Run) Cached(key any) []byte {
 	return value
 }
 
-// Hits returns the first keys for which [Run.Cached] has returned a value, in order.
-func (r *Run) Hits() []any {
+// CacheHits returns the first keys for which [Run.Cached] has returned a value, in order.
+func (r *Run) CacheHits() []any {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.hits)

@@ -15,8 +15,9 @@ type Start struct {
 	Time time.Time
 	// Seed determines the random numbers of the replays, and is their request id.
 	Seed string
-	// Secrets collects, as its keys, the secret values that replays read, so that reports can hide them. It may be nil.
-	Secrets *sync.Map
+	// SecretsRead collects, as its keys, the secret values that replays read, so that reports can hide them. It may be
+	// nil.
+	SecretsRead *sync.Map
 
 	values sync.Map // see [Start.RecordStorageValue]
 	limits decisions

@@ -37,14 +37,14 @@ func (ds *decisions) add(id claimID, d ratelimit.Decision) {
 	ds.made[id] = append(ds.made[id], d)
 }
 
-// Take is [Decide] for the cost 1.
+// Take is [DecideOrReplay] for the cost 1.
 func Take(ctx context.Context, l *ratelimit.Limiter, key ratelimit.Key, rule ratelimit.Rule) ratelimit.Decision {
-	return Decide(ctx, l, &ratelimit.Claim{Key: key, Rule: rule, Cost: 1})
+	return DecideOrReplay(ctx, l, &ratelimit.Claim{Key: key, Rule: rule, Cost: 1})
 }
 
-// Decide calls l.Decide for a live request, and records the decision if the request may be replayed. A replay does not
-// use l.
-func Decide(ctx context.Context, l *ratelimit.Limiter, claim *ratelimit.Claim) ratelimit.Decision {
+// DecideOrReplay calls l.Decide for a live request, and records the decision if the request may be replayed. A replay
+// does not use l.
+func DecideOrReplay(ctx context.Context, l *ratelimit.Limiter, claim *ratelimit.Claim) ratelimit.Decision {
 	switch owner := ctx.Value(runKey{}).(type) {
 	case *Run: // a replay
 		return owner.decide(claim)
@@ -64,14 +64,14 @@ func Decide(ctx context.Context, l *ratelimit.Limiter, claim *ratelimit.Claim) r
 // decide decides a claim of a replay. It repeats the decision that the live request or another replay has recorded for
 // the same claim, if there is one. Otherwise it makes and records one.
 func (r *Run) decide(claim *ratelimit.Claim) ratelimit.Decision {
-	if claim.Mode == ratelimit.Count || claim.Mode == ratelimit.Below {
+	if claim.Mode == ratelimit.ModeCount || claim.Mode == ratelimit.ModePeekBelow {
 		// Record which counter the replay uses. The decisions alone would not show that a change resets a quota, or
 		// shares one that is used up.
 		r.RecordEffect(Effect{Kind: "the counter of a rate limit", Value: claim.Key})
 	}
 
 	id := claimIDOf(claim)
-	shared := &r.Start.limits
+	shared := &r.StartState.limits
 	shared.mu.Lock()
 	defer shared.mu.Unlock()
 
@@ -83,16 +83,16 @@ func (r *Run) decide(claim *ratelimit.Claim) ratelimit.Decision {
 	d, rejected := shared.rejected[claim.Key]
 	// If the live request was rejected, and its count exhausts the claim's limit too, that rejection stands.
 	if !rejected || d.Used < int64(claim.Rule.Limit()) {
-		d = r.limiter.Decide(claim)
+		d = r.replayLimiter.Decide(claim)
 	}
 	shared.add(id, d)
 	return d
 }
 
-// Refund takes back what [Decide] has counted.
+// Refund takes back what [DecideOrReplay] has counted.
 func Refund(ctx context.Context, l *ratelimit.Limiter, receipt ratelimit.Receipt) {
-	if r := Of(ctx); r != nil {
-		l = r.limiter
+	if r := RunOf(ctx); r != nil {
+		l = r.replayLimiter
 	}
 	l.Refund(receipt)
 }

@@ -19,14 +19,14 @@ import (
 
 // Run is one replay of one request.
 type Run struct {
-	// Start is the state that the run reads.
-	Start *Start
+	// StartState is the state that the run reads.
+	StartState *Start
 	// Expired reports whether the run must miss a key in dgate/storage. It may be nil.
 	Expired func(key any) bool
 
-	limiter     *ratelimit.Limiter
-	locals      sync.Map
-	claimCounts map[claimID]int // how often each claim was made; guarded by Start.limits.mu
+	replayLimiter *ratelimit.Limiter
+	locals        sync.Map
+	claimCounts   map[claimID]int // how often each claim was made; guarded by Start.limits.mu
 
 	mu              sync.Mutex
 	effects         []Effect
@@ -36,17 +36,19 @@ type Run struct {
 
 // NewRun makes a run that counts with limiter where the live request has no decision.
 func NewRun(limiter *ratelimit.Limiter, start *Start) *Run {
-	return &Run{Start: start, limiter: limiter, claimCounts: map[claimID]int{}}
+	return &Run{StartState: start, replayLimiter: limiter, claimCounts: map[claimID]int{}}
 }
 
 // runKey has the [Run] of a replay, or the [Start] of a live request, so that a rate limit needs one lookup.
 type runKey struct{}
 
-// With returns a context that makes a request part of the run.
-func (r *Run) With(ctx context.Context) context.Context { return context.WithValue(ctx, runKey{}, r) }
+// AttachTo returns a context that makes a request part of the run.
+func (r *Run) AttachTo(ctx context.Context) context.Context {
+	return context.WithValue(ctx, runKey{}, r)
+}
 
-// Of returns the run that a request belongs to, or nil for a live request.
-func Of(ctx context.Context) *Run {
+// RunOf returns the run that a request belongs to, or nil for a live request.
+func RunOf(ctx context.Context) *Run {
 	r, _ := ctx.Value(runKey{}).(*Run)
 	return r
 }
@@ -86,7 +88,7 @@ func (r *Run) Random(purpose string) io.Reader {
 	s, ok := r.locals.Load(streamKey(purpose))
 	if !ok {
 		s, _ = r.locals.LoadOrStore(streamKey(purpose), &stream{
-			source: rand.NewChaCha8(sha256.Sum256([]byte(r.Start.Seed + purpose))),
+			source: rand.NewChaCha8(sha256.Sum256([]byte(r.StartState.Seed + purpose))),
 		})
 	}
 	return s.(*stream)

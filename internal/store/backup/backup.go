@@ -23,9 +23,9 @@ const (
 	readyPause = time.Second
 )
 
-// ErrUntouched is returned by [Source.Ready] while there is nothing to back up. After a loss, a backup of the new,
-// empty store would be the newest file, and so the one that is restored.
-var ErrUntouched = errors.New("the store has no resources")
+// ErrNothingToBackUp is returned by [Source.Ready] while there is nothing to back up. After a loss, a backup of the
+// new, empty store would be the newest file, and so the one that is restored.
+var ErrNothingToBackUp = errors.New("the store has no resources")
 
 // Options configure the backups. The zero value disables them.
 type Options struct {
@@ -54,7 +54,7 @@ type Status struct {
 	Last File
 	// Problem is why the last attempt has failed or was not made, or nil.
 	Problem error
-	// Untouched is true while the source returns [ErrUntouched], which does not count as a Problem.
+	// Untouched is true while the source returns [ErrNothingToBackUp], which does not count as a Problem.
 	Untouched bool
 	// Failures counts the failed attempts of this process.
 	Failures uint64
@@ -122,7 +122,7 @@ func (s *Scheduler) Run(ctx context.Context) {
 			timer = time.After(min(wait, maxPause))
 		} else if appliedOptions.Dir != "" {
 			appliedOptions = options
-			s.logger().Info("scheduled backups are turned off", event.StateOf(task))
+			s.logger().Info("scheduled backups are turned off", event.TaskStateField(task))
 		}
 
 		select {
@@ -149,7 +149,7 @@ func (s *Scheduler) loadLastBackup(files series) {
 // sourceReady reports whether a backup can be made, and otherwise records why not.
 func (s *Scheduler) sourceReady(ctx context.Context) bool {
 	err := s.source.Ready(ctx)
-	untouched := errors.Is(err, ErrUntouched)
+	untouched := errors.Is(err, ErrNothingToBackUp)
 	if untouched && !s.Status().Untouched {
 		s.logger().Info("scheduled backups begin when the store has resources")
 	}
@@ -179,9 +179,9 @@ func (s *Scheduler) backUpIfDue(ctx context.Context, files series, options Optio
 	file, err := files.writeNew(began, func(w io.Writer) error { return s.source.Backup(ctx, w) })
 	if err == nil {
 		s.logger().
-			Info("wrote a backup", zap.String("file", file.Path), zap.Int64("bytes", file.Size), event.StateOf(task))
+			Info("wrote a backup", zap.String("file", file.Path), zap.Int64("bytes", file.Size), event.TaskStateField(task))
 		s.update(func(status *Status) { status.Last = file })
-		if err = files.prune(file, options.Keep); err != nil {
+		if err = files.deleteAllButNewest(file, options.Keep); err != nil {
 			err = fmt.Errorf("delete old backups: %w", err)
 		}
 	}
@@ -191,7 +191,7 @@ func (s *Scheduler) backUpIfDue(ctx context.Context, files series, options Optio
 	}
 	if err != nil {
 		s.logger().Error(
-			"the scheduled backup failed", zap.String("dir", options.Dir), zap.Error(err), event.StateOf(task),
+			"the scheduled backup failed", zap.String("dir", options.Dir), zap.Error(err), event.TaskStateField(task),
 		)
 		s.update(func(status *Status) {
 			status.Problem = err

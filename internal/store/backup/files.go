@@ -94,8 +94,8 @@ func (s series) writeNew(now time.Time, write func(io.Writer) error) (file File,
 	return file, atomicfile.SyncDir(s.dir)
 }
 
-// prune keeps the newest keep files that are not newer than last, and deletes the older ones.
-func (s series) prune(last File, keep int) error {
+// deleteAllButNewest keeps the newest keep files that are not newer than last, and deletes the older ones.
+func (s series) deleteAllButNewest(last File, keep int) error {
 	files, err := s.list(last.Time)
 	for _, file := range files[min(keep, len(files)):] {
 		err = errors.Join(err, atomicfile.Remove(file.Path))
@@ -116,7 +116,7 @@ func (s series) trimToKeep(now time.Time, keep int) error {
 			return err
 		}
 	}
-	return s.prune(files[0], keep)
+	return s.deleteAllButNewest(files[0], keep)
 }
 
 // verify checks a backup file as a restore would, and returns its size.

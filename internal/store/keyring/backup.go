@@ -38,12 +38,12 @@ func (k *Keyring) Unreadable(backup io.Reader) (warnings lint.Findings, err erro
 		return nil, err
 	}
 
-	keks, keysErr := k.source.keys(existingKeysOnly)
+	keks, keysErr := k.source.listKEKs(existingKeysOnly)
 	for _, name := range slices.Sorted(maps.Keys(recordsByDataKey)) {
 		// This node may hold the decrypted key although it no longer has its KEK, as after a rotation without a
 		// restart.
 		k.mu.RLock()
-		alreadyDecrypted := k.decrypted[string(dataKeys[name])] != nil
+		alreadyDecrypted := k.decryptedDataKeys[string(dataKeys[name])] != nil
 		k.mu.RUnlock()
 		if _, err := decryptDataKey(dataKeys[name], keks, header.SealID, name); err != nil && !alreadyDecrypted {
 			named := recordsByDataKey[name]

@@ -42,7 +42,7 @@ type dataKey struct {
 // newDataKey returns the data key for the key material in key, together with its stored form, encrypted by kek. The ID
 // of the cluster and the key's name are authenticated with it, so that it cannot be decrypted under others.
 func newDataKey(key []byte, kek *KEK, cluster, name string) (*dataKey, error) {
-	wrapCipher, err := kek.wrapper(kek.salt)
+	wrapCipher, err := kek.wrapperFor(kek.salt)
 	if err != nil {
 		return nil, err
 	}
@@ -64,12 +64,12 @@ func newDataKey(key []byte, kek *KEK, cluster, name string) (*dataKey, error) {
 
 // encryptedBy reports whether kek or one of its variants decrypts the stored key, and returns the cipher that does.
 func (s wrapped) encryptedBy(kek *KEK) (*wrapper, bool) {
-	w, err := kek.wrapper(s.Salt)
+	w, err := kek.wrapperFor(s.Salt)
 	if err == nil && w != nil && string(w.fingerprint[:]) == string(s.KEK) {
 		return w, true
 	}
 
-	for _, other := range kek.variants {
+	for _, other := range kek.spellingVariants {
 		if w, ok := s.encryptedBy(other); ok {
 			return w, true
 		}

@@ -37,9 +37,9 @@ type KEK struct {
 	key        []byte // of 32 bytes; nil for a passphrase
 	passphrase []byte
 	salt       []byte // for wrapping with a passphrase; fixed, so that a retry derives no new key
-	// variants are the KEKs that the same configured text yields with or without surrounding quotes, a comma or a
-	// byte-order mark. They are used only to decrypt.
-	variants []*KEK
+	// spellingVariants are the KEKs that the same configured text yields with or without surrounding quotes, a comma or
+	// a byte-order mark. They are used only to decrypt.
+	spellingVariants []*KEK
 
 	mu       sync.Mutex
 	wrappers map[string]*wrapper // by salt
@@ -69,13 +69,13 @@ func ParseKEK(key string) (*KEK, error) {
 	// Remove quotes, a byte-order mark, and a comma such as that between two keys in a Caddyfile.
 	bareKey := strings.TrimSuffix(text.CleanCredential(key), ",")
 	if bareKEK, err := parseLiteralKEK(bareKey); err == nil && bareKey != key {
-		kek.variants = append(kek.variants, bareKEK)
+		kek.spellingVariants = append(kek.spellingVariants, bareKEK)
 	}
 	for _, form := range [...]string{
 		`"` + bareKey + `"`, "'" + bareKey + "'", "\ufeff" + bareKey, bareKey + ",", fromPowerShell(bareKey),
 	} {
 		if form != key {
-			kek.variants = append(kek.variants, &KEK{passphrase: []byte(form)})
+			kek.spellingVariants = append(kek.spellingVariants, &KEK{passphrase: []byte(form)})
 		}
 	}
 	return kek, nil
@@ -145,10 +145,10 @@ func parseKey(text string) []byte {
 	return nil
 }
 
-// wrapper returns the cipher that wraps data keys with the given salt. It returns nil if the salt does not fit the KEK:
-// a passphrase needs one, and a raw key has none. A passphrase costs 64 MiB and about a tenth of a second, once for
-// each salt.
-func (k *KEK) wrapper(salt []byte) (*wrapper, error) {
+// wrapperFor returns the cipher that wraps data keys with the given salt. It returns nil if the salt does not fit the
+// KEK: a passphrase needs one, and a raw key has none. A passphrase costs 64 MiB and about a tenth of a second, once
+// for each salt.
+func (k *KEK) wrapperFor(salt []byte) (*wrapper, error) {
 	isPassphrase := k.key == nil
 	hasSalt := len(salt) == saltSize
 	if isPassphrase != hasSalt {

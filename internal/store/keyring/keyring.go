@@ -26,9 +26,9 @@ type Store interface {
 // Keyring encrypts and decrypts values. Values are encrypted with data keys, which are stored encrypted with a
 // key-encryption key (KEK). Its methods may be called from several goroutines.
 type Keyring struct {
-	// Approve, if set before first use, is called before a data key is re-encrypted with another KEK. An error
+	// ApproveRewrap, if set before first use, is called before a data key is re-encrypted with another KEK. An error
 	// postpones the change.
-	Approve func(context.Context, Rewrap) error
+	ApproveRewrap func(context.Context, Rewrap) error
 
 	store  Store
 	source Source
@@ -37,14 +37,14 @@ type Keyring struct {
 
 	needsRetry atomic.Bool // Unlock has work left, for example after a transient error
 
-	mu         sync.RWMutex
-	decrypted  map[string]*dataKey // by the stored, encrypted form
-	usersCache usersAt
+	mu                sync.RWMutex
+	decryptedDataKeys map[string]*dataKey // by the stored, encrypted form
+	usersCache        usersAt
 }
 
 // New makes a keyring. It does no I/O.
 func New(store Store, source Source) *Keyring {
-	return &Keyring{store: store, source: source, decrypted: map[string]*dataKey{}}
+	return &Keyring{store: store, source: source, decryptedDataKeys: map[string]*dataKey{}}
 }
 
 // Seal encrypts the value of a field. The result is printable and differs with each call. The first call creates a data
@@ -115,13 +115,13 @@ func (k *Keyring) open(db *state.DB, key resource.Key, field, text string) (stri
 // decryptCached decrypts a stored data key, and caches the result.
 func (k *Keyring) decryptCached(db *state.DB, rec state.Record) (*dataKey, error) {
 	k.mu.RLock()
-	dk := k.decrypted[string(rec.Data)]
+	dk := k.decryptedDataKeys[string(rec.Data)]
 	k.mu.RUnlock()
 	if dk != nil {
 		return dk, nil
 	}
 
-	keks, err := k.source.keys(existingKeysOnly)
+	keks, err := k.source.listKEKs(existingKeysOnly)
 	if err != nil {
 		return nil, err
 	}
@@ -160,7 +160,7 @@ func (k *Keyring) DecryptWithExtraKEKs(keks []*KEK) error {
 func (k *Keyring) cacheDataKey(data []byte, dk *dataKey) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.decrypted[string(data)] = dk
+	k.decryptedDataKeys[string(data)] = dk
 }
 
 func (k *Keyring) db() (*state.DB, error) {
@@ -241,7 +241,7 @@ func unreadableError(user resource.Key, unwrapErr error) error {
 // createDataKey generates and stores a data key. It fails with the code precondition_failed if the name is taken.
 func (k *Keyring) createDataKey(ctx context.Context, db *state.DB, name string) error {
 	k.keyFileMu.Lock()
-	keks, err := k.source.keys(generateKeyFile)
+	keks, err := k.source.listKEKs(generateKeyFile)
 	k.keyFileMu.Unlock()
 	if err != nil {
 		return err
@@ -259,8 +259,8 @@ func (k *Keyring) storeDataKey(
 	}
 
 	data, err := json.Marshal(dk.stored)
-	if err == nil && before != nil && k.Approve != nil {
-		err = k.Approve(ctx, Rewrap{Name: name, Before: before, After: data})
+	if err == nil && before != nil && k.ApproveRewrap != nil {
+		err = k.ApproveRewrap(ctx, Rewrap{Name: name, Before: before, After: data})
 	}
 	if err != nil {
 		return err
@@ -334,7 +334,7 @@ func (k *Keyring) unlock(
 	}
 
 	k.keyFileMu.Lock()
-	keks, err := k.source.keys(generateKeyFile) // after a change of the configuration, the key may be in memory only
+	keks, err := k.source.listKEKs(generateKeyFile) // after a change of the configuration, the key may be in memory only
 	k.keyFileMu.Unlock()
 	if err != nil {
 		return false, err

@@ -2,8 +2,8 @@ package keyring
 
 import "errors"
 
-// ErrPostponed means that a data key keeps its KEK for now, because another node lacks the new one.
-var ErrPostponed = errors.New("secrets stay encrypted with the previous key until all nodes have the new one")
+// ErrRewrapPostponed means that a data key keeps its KEK for now, because another node lacks the new one.
+var ErrRewrapPostponed = errors.New("secrets stay encrypted with the previous key until all nodes have the new one")
 
 // Rewrap is a planned change of the KEK of a data key. Before and After are its stored, encrypted forms.
 type Rewrap struct {
@@ -18,7 +18,7 @@ func (k *Keyring) LockedOutBy(r Rewrap) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	keks, err := k.source.keys(existingKeysOnly)
+	keks, err := k.source.listKEKs(existingKeysOnly)
 	if err != nil {
 		return false, err
 	}

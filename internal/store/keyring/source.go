@@ -25,15 +25,15 @@ type Source struct {
 	File string
 }
 
-// The values of the argument of [Source.keys].
+// The values of the argument of [Source.listKEKs].
 const (
 	existingKeysOnly = false
 	generateKeyFile  = true
 )
 
-// keys lists the key-encryption keys (KEKs), beginning with the one that encrypts. If generate is true, the list is
+// listKEKs lists the key-encryption keys (KEKs), beginning with the one that encrypts. If generate is true, the list is
 // never empty: the key file is created if necessary.
-func (s Source) keys(generate bool) ([]*KEK, error) {
+func (s Source) listKEKs(generate bool) ([]*KEK, error) {
 	var keks []*KEK
 	if s.Keys != nil {
 		keks = s.Keys()

@@ -34,7 +34,7 @@ func (k *Keyring) Watch(ctx context.Context, report func(renewed int, err error)
 		return
 	}
 
-	changes := db.Subscribe(db.Applied())
+	changes := db.Subscribe(db.AppliedIndex())
 	lastReportedError := ""
 	pause, backoff := pollInterval, retrySoon
 	for ctx.Err() == nil {
@@ -190,7 +190,7 @@ func (k *Keyring) cachedKeyUsers(db *state.DB) (map[string]resource.Key, error) 
 func findKeyUsers(db *state.DB) (map[string]resource.Key, error) {
 	userByDataKey := map[string]resource.Key{}
 	var kinds []string
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		if mayBeSealed(kind.Name) {
 			kinds = append(kinds, kind.Name)
 		}

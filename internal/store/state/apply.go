@@ -18,7 +18,7 @@ import (
 // Entry is one entry of the replicated log.
 type Entry struct {
 	Index, Term uint64
-	// Data is the command, as produced by [Command.Encode] and [Split].
+	// Data is the command, as produced by [Command.Encode] and [SplitIntoEntries].
 	Data []byte
 	// NoOp marks an entry that only advances the applied index. Its Data is ignored.
 	NoOp bool
@@ -31,7 +31,7 @@ type OpResult struct {
 	// Changed is false if the resource was stored with the same data already.
 	Changed bool
 	// Version is the resource's version after the operation. For a deletion, it is the version that the command assigns
-	// to its changes; see [DB.VersionOf].
+	// to its changes; see [DB.VersionOfEntry].
 	Version uint64
 	// Record is the resource as it is now. For deletions only its Key is set.
 	Record
@@ -68,8 +68,8 @@ func (db *DB) Apply(entries []Entry) []Outcome {
 	switch {
 	case db.isClosed():
 		return failAll(outcomes, ErrClosed)
-	case db.Halted() != nil:
-		return failAll(outcomes, db.Halted())
+	case db.HaltErr() != nil:
+		return failAll(outcomes, db.HaltErr())
 	}
 	if err := db.markDirty(); err != nil { // a crash from now on may leave state.db incomplete
 		return failAll(outcomes, &StorageError{err})
@@ -124,7 +124,7 @@ func (db *DB) applyIsolatingPanics(entries []Entry, outcomes []Outcome) error {
 		outcomes[i] = Outcome{Index: entries[i].Index}
 		if err := db.applyBatch(entries[i:i+1], outcomes[i:i+1]); err != nil {
 			db.halt(&HaltError{Index: entries[i].Index, Reason: err.Error()})
-			outcomes[i].Err = db.Halted()
+			outcomes[i].Err = db.HaltErr()
 		}
 		if err := fatalError(outcomes[:i+1]); err != nil {
 			failAll(outcomes[i:], err)
@@ -206,7 +206,7 @@ func (db *DB) applyBatch(entries []Entry, outcomes []Outcome) (panicked error) {
 		return nil
 	}
 
-	db.publish(b.meta, b.changes, b.hashes)
+	db.publishCommit(b.meta, b.changes, b.hashes)
 	if halted != nil {
 		db.halt(halted)
 	}
@@ -233,8 +233,8 @@ func (b *batch) applyEntry(e Entry, outcome *Outcome) error {
 		return err
 	}
 
-	if envelope.large != nil {
-		data, rejection, err := b.assembleChunks(envelope.large)
+	if envelope.chunkedCommand != nil {
+		data, rejection, err := b.assembleChunks(envelope.chunkedCommand)
 		if err != nil {
 			return err
 		}
@@ -245,7 +245,7 @@ func (b *batch) applyEntry(e Entry, outcome *Outcome) error {
 		if envelope, err = decodeEnvelope(data); err != nil {
 			return &HaltError{Index: e.Index, Reason: err.Error()}
 		}
-		if envelope.chunk != nil || envelope.large != nil {
+		if envelope.chunk != nil || envelope.chunkedCommand != nil {
 			return &HaltError{Index: e.Index, Reason: "a chunked command contains nested chunks"}
 		}
 	}
@@ -323,7 +323,7 @@ func (b *batch) recordChanges(index uint64, id [16]byte, p *plan) {
 
 	var keys []resource.Key
 	var deleted []bool
-	for _, effect := range p.order {
+	for _, effect := range p.effects {
 		if !effect.changed() {
 			continue
 		}
@@ -345,7 +345,7 @@ func (b *batch) recordChanges(index uint64, id [16]byte, p *plan) {
 	}
 
 	h.Sum(b.meta.hash[:0]) // writes the sum into b.meta.hash
-	b.meta.changes += uint64(len(keys))
+	b.meta.changeCount += uint64(len(keys))
 	b.meta.latestCommandID = id
 	b.meta.latestIndex = index
 	b.hashes = append(b.hashes, hashAt{index: index, hash: b.meta.hash})
@@ -366,9 +366,9 @@ func (db *DB) Simulate(ops []Op) Outcome {
 	return outcome
 }
 
-// Check returns the error that [DB.Apply] would report for these operations in the current state: nil, or one error
+// CheckOps returns the error that [DB.Apply] would report for these operations in the current state: nil, or one error
 // that joins all failures. It changes nothing.
-func (db *DB) Check(ops []Op) error { return db.checkAt(ops, time.Now()) } //nolint:forbidigo // only a dry run
+func (db *DB) CheckOps(ops []Op) error { return db.checkAt(ops, time.Now()) } //nolint:forbidigo // only a dry run
 
 func (db *DB) checkAt(ops []Op, now time.Time) (refused error) {
 	err := db.withPlan(ops, now, func(p *plan) { refused = p.joinFailures(0, len(ops)) })

@@ -187,8 +187,8 @@ func (b *batch) rememberOutcome(id [16]byte, outcome *Outcome) error {
 		return err
 	}
 
-	b.meta.idCount++
-	for b.meta.idCount > uint64(b.dedupeWindow) {
+	b.meta.commandIDCount++
+	for b.meta.commandIDCount > uint64(b.dedupeWindow) {
 		oldestIndexKey, oldestID := order.Cursor().First()
 		if oldestIndexKey == nil {
 			return fmt.Errorf("order of command ids: %w", errMalformed)
@@ -199,14 +199,14 @@ func (b *batch) rememberOutcome(id [16]byte, outcome *Outcome) error {
 		if err := order.Delete(oldestIndexKey); err != nil {
 			return err
 		}
-		b.meta.idCount--
+		b.meta.commandIDCount--
 		b.meta.lastEvicted = max(b.meta.lastEvicted, binary.BigEndian.Uint64(oldestIndexKey))
 	}
 	return nil
 }
 
-// rememberedIndex decodes the log index of a stored outcome. It returns false if the value is malformed.
-func rememberedIndex(value []byte) (uint64, bool) {
+// indexOfOutcome decodes the log index of a stored outcome. It returns false if the value is malformed.
+func indexOfOutcome(value []byte) (uint64, bool) {
 	index, n := binary.Uvarint(value)
 	return index, n > 0
 }

@@ -53,8 +53,8 @@ func removeFromExpiryIndex(tx *bolt.Tx, key resource.Key, s *storedValue) error 
 	return tx.Bucket(bucketExpiries).Delete(expiryKey(key, s))
 }
 
-// expiredBy lists up to limit expired resources, earliest first.
-func expiredBy(tx *bolt.Tx, now time.Time, limit int) (keys []resource.Key, err error) {
+// listExpired lists up to limit expired resources, earliest first.
+func listExpired(tx *bolt.Tx, now time.Time, limit int) (keys []resource.Key, err error) {
 	expiries := tx.Bucket(bucketExpiries)
 	if expiries == nil || now.UnixMilli() < 0 {
 		return nil, nil
@@ -74,10 +74,10 @@ func expiredBy(tx *bolt.Tx, now time.Time, limit int) (keys []resource.Key, err 
 
 // addExpiredDeletions adds the deletion of expired resources to the plan.
 func (p *plan) addExpiredDeletions() error {
-	keys, err := expiredBy(p.tx, p.now, maxExpired)
+	keys, err := listExpired(p.tx, p.now, maxExpired)
 	// Loading an expired resource into the plan marks it as deleted.
 	for _, key := range keys {
-		if _, err := p.loadEffect(key); err != nil {
+		if _, err := p.ensureEffect(key); err != nil {
 			return err
 		}
 	}
@@ -87,7 +87,7 @@ func (p *plan) addExpiredDeletions() error {
 // HasExpired reports whether there are expired resources to delete. Applying any command deletes some.
 func (db *DB) HasExpired(now time.Time) (found bool, err error) {
 	err = db.View(func(r *Reader) error {
-		keys, err := expiredBy(r.tx, now, 1)
+		keys, err := listExpired(r.tx, now, 1)
 		found = len(keys) > 0
 		return err
 	})

@@ -104,7 +104,7 @@ func TestExpiredIsNotRead(t *testing.T) {
 	for offset, want := range []string{"bd", "d", ""} {
 		got := ""
 		err := s.View(func(r *Reader) error {
-			for rec, err := range r.Page(t.Context(), "document", "default", resource.DocumentNamePrefix("c"), offset) {
+			for rec, err := range r.ListFromOffset(t.Context(), "document", "default", resource.DocumentNamePrefix("c"), offset) {
 				if err != nil {
 					return err
 				}

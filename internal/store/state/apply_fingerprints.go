@@ -23,13 +23,13 @@ func (p *plan) checkFingerprints(e *effect) error {
 		if r.Fingerprint == "" {
 			continue
 		}
-		target, err := p.finalValue(r.Target)
+		target, err := p.valueAfterCommand(r.Target)
 		if err != nil {
 			return err
 		}
 		if target != nil && target.fingerprint != r.Fingerprint { // a missing target is already reported
-			p.fail(e.op, e.key, &resource.Error{
-				Code: resource.Conflict, Err: ErrOutdated,
+			p.addFailure(e.opIndex, e.key, &resource.Error{
+				Code: resource.Conflict, Err: ErrDependencyChanged,
 				Message: fmt.Sprintf(
 					"%s %s has changed since the %s was checked; try again", r.Target.Kind, r.Target.Name, e.key.Kind,
 				),
@@ -42,10 +42,10 @@ func (p *plan) checkFingerprints(e *effect) error {
 		return nil
 	}
 	isStale := func(referrer *effect) bool { return !referrer.validatedAgainst(e) }
-	kinds, err := p.referrerKinds(e, isStale)
+	kinds, err := p.remainingReferrerKinds(e, isStale)
 	if err == nil && len(kinds) > 0 {
-		p.fail(e.op, e.key, &resource.Error{
-			Code: resource.InUse, Err: ErrOutdated, // the proposer has not seen those resources, or the fingerprint
+		p.addFailure(e.opIndex, e.key, &resource.Error{
+			Code: resource.InUse, Err: ErrDependencyChanged, // the proposer has not seen those resources, or the fingerprint
 			Message: fmt.Sprintf(
 				"%s %s: its %s cannot change while it holds %s", e.key.Kind, e.key.Name, fingerprintedPart(e.key.Kind),
 				plural(kindToReport(kinds)),
@@ -55,9 +55,9 @@ func (p *plan) checkFingerprints(e *effect) error {
 	return err
 }
 
-// finalValue returns a resource as it will be after the command, or nil if it will not exist.
-func (p *plan) finalValue(key resource.Key) (*storedValue, error) {
-	if e, ok := p.touched[key]; ok {
+// valueAfterCommand returns a resource as it will be after the command, or nil if it will not exist.
+func (p *plan) valueAfterCommand(key resource.Key) (*storedValue, error) {
+	if e, ok := p.effectByKey[key]; ok {
 		return e.new, nil
 	}
 	return getStored(p.tx, key)

@@ -102,7 +102,7 @@ func TestPrints(t *testing.T) {
 			s := open(t)
 			s.must(put(t, old), put(t, collection("empty", "")), doc("d", `{}`, old))
 			hash := s.Hash()
-			checked := s.Check(tt.ops)
+			checked := s.CheckOps(tt.ops)
 			outcome := s.apply(tt.ops...)
 			if diff := cmp.Diff(describe(checked), describe(outcome.Err)); diff != "" {
 				t.Errorf("Apply and Check disagree (-check +apply):\n%s", diff)
@@ -204,7 +204,7 @@ func TestPages(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			err := s.View(func(r *Reader) error {
-				page := r.Page(t.Context(), "document", "default", tt.prefix, tt.offset)
+				page := r.ListFromOffset(t.Context(), "document", "default", tt.prefix, tt.offset)
 				for range 2 { // it can be read again
 					var got []string
 					for rec, err := range page {
@@ -238,7 +238,7 @@ func TestPagesOfNobody(t *testing.T) {
 	cancel()
 
 	err := s.View(func(r *Reader) error {
-		for rec, err := range r.Page(ctx, "document", "default", "a/", 1) {
+		for rec, err := range r.ListFromOffset(ctx, "document", "default", "a/", 1) {
 			if err != nil {
 				return err
 			}

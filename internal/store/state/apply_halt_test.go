@@ -86,8 +86,8 @@ func TestNotUnderstood(t *testing.T) {
 				t.Errorf("the entry before: %v", outcomes[0].Err)
 			}
 			if tt.want == "" {
-				if outcomes[1].Err != nil || outcomes[2].Err != nil || s.Halted() != nil {
-					t.Errorf("outcomes %v, halted %v", outcomes, s.Halted())
+				if outcomes[1].Err != nil || outcomes[2].Err != nil || s.HaltErr() != nil {
+					t.Errorf("outcomes %v, halted %v", outcomes, s.HaltErr())
 				}
 				return
 			}
@@ -98,8 +98,8 @@ func TestNotUnderstood(t *testing.T) {
 					t.Errorf("entry %d: %v", o.Index, o.Err)
 				}
 			}
-			if s.Halted() == nil || s.Applied() != 2 {
-				t.Errorf("halted %v, applied %d", s.Halted(), s.Applied())
+			if s.HaltErr() == nil || s.AppliedIndex() != 2 {
+				t.Errorf("halted %v, applied %d", s.HaltErr(), s.AppliedIndex())
 			}
 			if _, ok := s.get(key("service", "a")); !ok {
 				t.Error("what was applied cannot be read any more")
@@ -143,7 +143,7 @@ func TestPanic(t *testing.T) {
 			t.Errorf("entry %d: %v", o.Index, o.Err)
 		}
 	}
-	if s.Applied() != s.index+1 {
-		t.Errorf("applied %d", s.Applied())
+	if s.AppliedIndex() != s.index+1 {
+		t.Errorf("applied %d", s.AppliedIndex())
 	}
 }

@@ -40,7 +40,7 @@ func (h *hashes) add(more []hashAt) {
 	}
 }
 
-// AppliedHash returns [DB.Applied] and [DB.Hash] atomically.
+// AppliedHash returns [DB.AppliedIndex] and [DB.Hash] atomically.
 func (db *DB) AppliedHash() (index uint64, hash string) {
 	m := db.currentMeta()
 	return m.index, hex.EncodeToString(m.hash[:])
@@ -48,7 +48,7 @@ func (db *DB) AppliedHash() (index uint64, hash string) {
 
 // HashAt returns the value of [DB.Hash] at index. It returns false if index is too old or not yet applied.
 func (db *DB) HashAt(index uint64) (string, bool) {
-	if index > db.Applied() {
+	if index > db.AppliedIndex() {
 		return "", false
 	}
 

@@ -17,8 +17,8 @@ import (
 // So the outcome depends on whether concurrent writes match the new schema, but not on how many there are. A pending
 // schema that a crash leaves behind rejects no document, and is deleted when the schema next changes.
 
-// PendingKey returns the key of a collection's [PendingSchema].
-func PendingKey(collection resource.Key) resource.Key {
+// PendingSchemaKey returns the key of a collection's [PendingSchema].
+func PendingSchemaKey(collection resource.Key) resource.Key {
 	return resource.Key{Kind: PendingSchema, Namespace: collection.Namespace, Name: collection.Name}
 }
 
@@ -30,10 +30,11 @@ type Pending struct {
 	Violated bool
 }
 
-// dropPendingSchemas deletes the pending schemas that the command completes, supersedes or violates. That is the case
-// if it stores a document that violates one, or if it creates or deletes the collection, or changes its schema.
-func (p *plan) dropPendingSchemas() error {
-	for _, e := range p.order {
+// dropObsoletePendingSchemas deletes the pending schemas that the command completes, supersedes or violates. That is
+// the case if it stores a document that violates one, or if it creates or deletes the collection, or changes its
+// schema.
+func (p *plan) dropObsoletePendingSchemas() error {
+	for _, e := range p.effects {
 		collection, storesDocument := collectionOf(e)
 		mustDrop := storesDocument && e.pending.Violated
 		if e.key.Kind == "collection" && e.changed() {
@@ -45,7 +46,7 @@ func (p *plan) dropPendingSchemas() error {
 			continue
 		}
 
-		pending, err := p.finalValue(PendingKey(collection))
+		pending, err := p.valueAfterCommand(PendingSchemaKey(collection))
 		if err != nil {
 			return err
 		}
@@ -53,7 +54,7 @@ func (p *plan) dropPendingSchemas() error {
 			continue
 		}
 
-		dropped, err := p.loadEffect(PendingKey(collection))
+		dropped, err := p.ensureEffect(PendingSchemaKey(collection))
 		if err != nil {
 			return err
 		}
@@ -68,10 +69,10 @@ func (p *plan) checkPendingSchema(e *effect) error {
 	if !ok {
 		return nil
 	}
-	pending, err := p.finalValue(PendingKey(collection))
+	pending, err := p.valueAfterCommand(PendingSchemaKey(collection))
 	if pending != nil && pending.version != e.pending.Version {
-		p.fail(e.op, e.key, &resource.Error{
-			Code: resource.Conflict, Err: ErrOutdated,
+		p.addFailure(e.opIndex, e.key, &resource.Error{
+			Code: resource.Conflict, Err: ErrDependencyChanged,
 			Message: fmt.Sprintf("the schema of collection %s is being changed; try again", collection.Name),
 		})
 	}

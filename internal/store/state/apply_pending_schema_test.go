@@ -13,7 +13,7 @@ func TestSchemaChangeOnTheWire(t *testing.T) {
 	revalidated.Revalidated = true
 	validated.Pending, violating.Pending = Pending{Version: 7}, Pending{Version: 7, Violated: true}
 
-	for _, op := range []Op{revalidated, validated, violating, {Key: PendingKey(c.Key()), Data: []byte(`{}`)}} {
+	for _, op := range []Op{revalidated, validated, violating, {Key: PendingSchemaKey(c.Key()), Data: []byte(`{}`)}} {
 		cmd := Command{Time: testTime, Ops: []Op{op}}
 		data, err := cmd.Encode()
 		if err != nil {

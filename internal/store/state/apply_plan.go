@@ -10,23 +10,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// plan computes a command's effects on top of tx, without writing. [DB.Check] discards the plan, and Apply writes it if
-// there are no failures, so the two always agree.
+// plan computes a command's effects on top of tx, without writing. [DB.CheckOps] discards the plan, and Apply writes it
+// if there are no failures, so the two always agree.
 //
 // Operations run in order on a copy, and each sees the effects of earlier ones. References, claims and deletions of
 // resources in use are checked once, against the command's final state. Two routes can therefore swap paths, and a
 // service can be deleted together with its routes.
 type plan struct {
-	tx        *bolt.Tx
-	version   uint64 // the version that changed resources get
-	now       time.Time
-	touched   map[resource.Key]*effect
-	order     []*effect // the values of touched, in insertion order
-	results   []OpResult
-	failures  []failure
-	clusterID string
-	claimed   map[string]*effect         // maps a claim key to the first effect that claims it
-	referrers map[resource.Key][]*effect // maps a resource to the effects that refer to it
+	tx          *bolt.Tx
+	version     uint64 // the version that changed resources get
+	now         time.Time
+	effectByKey map[resource.Key]*effect
+	effects     []*effect // the values of touched, in insertion order
+	results     []OpResult
+	failures    []failure
+	clusterID   string
+	claimed     map[string]*effect         // maps a claim key to the first effect that claims it
+	referrers   map[resource.Key][]*effect // maps a resource to the effects that refer to it
 }
 
 // effect holds the value of one resource before and after a command.
@@ -34,7 +34,7 @@ type effect struct {
 	key           resource.Key
 	old, new      *storedValue         // nil if the resource does not exist
 	validatedRefs []resource.Reference // new.refs with the fingerprints seen at validation; nil without a put
-	op            int                  // index of the last operation on the resource
+	opIndex       int                  // index of the last operation on the resource
 	// pending and revalidated are [Op.Pending] and [Op.Revalidated] of that operation.
 	pending     Pending
 	revalidated bool
@@ -52,17 +52,17 @@ func (e *effect) changed() bool { return !equalStored(e.old, e.new) }
 // newPlan computes the effects of changes, the command at the given log index, without writing them. It returns only
 // database errors. Rejected operations are recorded in the plan's failures field.
 func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time) (*plan, error) {
-	p := &plan{tx: tx, version: m.version(index), now: now, touched: map[resource.Key]*effect{}}
+	p := &plan{tx: tx, version: m.version(index), now: now, effectByKey: map[resource.Key]*effect{}}
 
 	for i, c := range changes {
 		if err := c.check(); err != nil {
-			p.fail(i, c.key, err)
+			p.addFailure(i, c.key, err)
 			p.results = append(p.results, OpResult{})
 			continue
 		}
 		if c.typ.isClusterWide() {
 			if c.typ == setClusterID && m.clusterID != "" && m.clusterID != c.clusterID {
-				p.fail(i, c.key, resource.Errorf(resource.Conflict, "the cluster already has an id: %s", m.clusterID))
+				p.addFailure(i, c.key, resource.Errorf(resource.Conflict, "the cluster already has an id: %s", m.clusterID))
 			}
 			p.clusterID = c.clusterID
 			continue // a cluster-wide change is not an Op, so it has no result
@@ -75,11 +75,11 @@ func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time
 	if err := p.addExpiredDeletions(); err != nil {
 		return nil, err
 	}
-	if err := p.dropPendingSchemas(); err != nil {
+	if err := p.dropObsoletePendingSchemas(); err != nil {
 		return nil, err
 	}
 
-	for _, e := range p.order {
+	for _, e := range p.effects {
 		if !e.changed() {
 			continue
 		}
@@ -92,14 +92,14 @@ func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time
 	return p, nil
 }
 
-func (p *plan) fail(op int, key resource.Key, err error) {
+func (p *plan) addFailure(op int, key resource.Key, err error) {
 	p.failures = append(p.failures, failure{op: op, key: key, err: err})
 }
 
-// loadEffect returns the plan's entry for the resource at key, loading the resource on first use. An expired resource
+// ensureEffect returns the plan's entry for the resource at key, loading the resource on first use. An expired resource
 // starts out as deleted.
-func (p *plan) loadEffect(key resource.Key) (*effect, error) {
-	if e, ok := p.touched[key]; ok {
+func (p *plan) ensureEffect(key resource.Key) (*effect, error) {
+	if e, ok := p.effectByKey[key]; ok {
 		return e, nil
 	}
 
@@ -112,27 +112,27 @@ func (p *plan) loadEffect(key resource.Key) (*effect, error) {
 	if s != nil && s.expired(p.now) {
 		e.new = nil
 	}
-	p.touched[key] = e
-	p.order = append(p.order, e)
+	p.effectByKey[key] = e
+	p.effects = append(p.effects, e)
 	return e, nil
 }
 
 // addOperation applies c, the command's operation number i, to the plan, and appends its result. A failed condition is
 // recorded in p.failures, and only database errors are returned.
 func (p *plan) addOperation(i int, c change) error {
-	effect, err := p.loadEffect(c.key)
+	effect, err := p.ensureEffect(c.key)
 	if err != nil {
 		return err
 	}
 
 	if problem := c.cond.check(c.key, effect.new); problem != nil {
-		p.fail(i, c.key, problem)
+		p.addFailure(i, c.key, problem)
 	} else if c.typ == deleteResource && effect.new == nil {
-		p.fail(i, c.key, resource.Errorf(resource.NotFound, "%s", resource.MissingText(c.key)))
+		p.addFailure(i, c.key, resource.Errorf(resource.NotFound, "%s", resource.MissingText(c.key)))
 	}
 	if c.typ == incrementResource {
 		if c, err = c.incremented(effect.new); err != nil {
-			p.fail(i, c.key, err)
+			p.addFailure(i, c.key, err)
 		}
 	}
 
@@ -171,7 +171,7 @@ func (p *plan) addOperation(i int, c change) error {
 		result.Record = next.record(c.key)
 	}
 
-	effect.op = i
+	effect.opIndex = i
 	effect.pending = c.pending
 	effect.revalidated = c.revalidated
 	p.results = append(p.results, result)
@@ -220,9 +220,9 @@ func (p *plan) checkLinks(e *effect) error {
 			return err
 		}
 		// If this command deletes the target, checkUnused reports the error for that deletion instead.
-		if t := p.touched[r.Target]; !exists && (t == nil || t.old == nil) {
+		if t := p.effectByKey[r.Target]; !exists && (t == nil || t.old == nil) {
 			text := resource.MissingText(r.Target)
-			p.fail(e.op, e.key, &resource.FieldError{
+			p.addFailure(e.opIndex, e.key, &resource.FieldError{
 				Field: r.Field, Problem: text, Value: r.Target.Name, Sentence: text,
 			})
 		}
@@ -237,7 +237,7 @@ func (p *plan) checkLinks(e *effect) error {
 
 // exists reports whether a resource exists after the command.
 func (p *plan) exists(key resource.Key) (bool, error) {
-	if e, ok := p.touched[key]; ok {
+	if e, ok := p.effectByKey[key]; ok {
 		return e.new != nil, nil
 	}
 	kind := p.tx.Bucket(bucketResources).Bucket([]byte(key.Kind))
@@ -247,7 +247,7 @@ func (p *plan) exists(key resource.Key) (bool, error) {
 // apply writes the plan's effects to the transaction, and updates the indexes of references, claims and expiry times.
 func (p *plan) apply() error {
 	// Remove all old index entries first, because resources may exchange claims.
-	for _, e := range p.order {
+	for _, e := range p.effects {
 		if e.changed() && e.old != nil {
 			if err := removeFromIndexes(p.tx, e.key, e.old); err != nil {
 				return err
@@ -256,7 +256,7 @@ func (p *plan) apply() error {
 	}
 
 	var written []*effect
-	for _, e := range p.order {
+	for _, e := range p.effects {
 		if !e.changed() {
 			continue
 		}

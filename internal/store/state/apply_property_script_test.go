@@ -65,7 +65,7 @@ func (s *script) op() Op {
 		return s.internal(name)
 	}
 	if s.rnd.IntN(4) == 0 {
-		kind := resource.All[s.rnd.IntN(len(resource.All))]
+		kind := resource.AllKinds[s.rnd.IntN(len(resource.AllKinds))]
 		switch kind.Scope {
 		case resource.Global:
 			name = ns
@@ -210,7 +210,7 @@ func (s *script) log(commands int) (entries []Entry, last map[uint64]Command) {
 			s.t.Fatal(err)
 		}
 
-		parts := Split(data)
+		parts := SplitIntoEntries(data)
 		if s.rnd.IntN(10) == 0 {
 			parts = append(parts, parts[0]) // something is sent twice, or out of order
 		}
@@ -252,7 +252,7 @@ func (s *script) restore(backup []byte) (entries [][]byte) {
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		entries = append(entries, Split(data)...)
+		entries = append(entries, SplitIntoEntries(data)...)
 	}
 
 	return entries

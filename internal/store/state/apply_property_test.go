@@ -192,7 +192,7 @@ func run(t *testing.T, log []Entry, step func(*DB, []Entry) (int, *DB)) map[stri
 		done += n
 	}
 
-	if err := db.Halted(); err != nil {
+	if err := db.HaltErr(); err != nil {
 		t.Fatal(err)
 	}
 	all := dump(t, db)

@@ -18,17 +18,17 @@ var linkedKindOrder = []string{"route", "service", "module", "domain", "collecti
 
 // checkUnused records a failure if other resources still refer to the resource that e deletes.
 func (p *plan) checkUnused(e *effect) error {
-	kinds, err := p.referrerKinds(e, func(*effect) bool { return true })
+	kinds, err := p.remainingReferrerKinds(e, func(*effect) bool { return true })
 	if err == nil && len(kinds) > 0 {
-		p.fail(e.op, e.key, resource.StillLinked(e.key, plural(kindToReport(kinds))))
+		p.addFailure(e.opIndex, e.key, resource.StillLinked(e.key, plural(kindToReport(kinds))))
 	}
 	return err
 }
 
-// referrerKinds returns the kinds of the resources that will still refer to the resource of e after the command. A
-// referrer that the command itself touches is included only if include returns true for it. Expired referrers are
-// skipped, and their deletion is added to the plan.
-func (p *plan) referrerKinds(e *effect, include func(*effect) bool) (map[string]bool, error) {
+// remainingReferrerKinds returns the kinds of the resources that will still refer to the resource of e after the
+// command. A referrer that the command itself touches is included only if include returns true for it. Expired
+// referrers are skipped, and their deletion is added to the plan.
+func (p *plan) remainingReferrerKinds(e *effect, include func(*effect) bool) (map[string]bool, error) {
 	kinds := map[string]bool{}
 
 	// Look up the referrers that the command does not touch. One per kind is enough, so seek to the next kind after a
@@ -40,7 +40,7 @@ func (p *plan) referrerKinds(e *effect, include func(*effect) bool) (map[string]
 		if !ok {
 			return nil, damagedError(e.key, errMalformed)
 		}
-		touched, err := p.coverOrExpire(referrer)
+		touched, err := p.touchesOrExpires(referrer)
 		if err != nil {
 			return nil, err
 		}
@@ -64,8 +64,8 @@ func (p *plan) referrerKinds(e *effect, include func(*effect) bool) (map[string]
 
 // touchesOrExpires reports whether the plan touches the resource at key. If the resource has expired, it adds the
 // resource's deletion to the plan and returns true.
-func (p *plan) coverOrExpire(key resource.Key) (bool, error) {
-	if p.touched[key] != nil {
+func (p *plan) touchesOrExpires(key resource.Key) (bool, error) {
+	if p.effectByKey[key] != nil {
 		return true, nil
 	}
 
@@ -73,7 +73,7 @@ func (p *plan) coverOrExpire(key resource.Key) (bool, error) {
 	if err != nil || s == nil || !s.expired(p.now) {
 		return false, err
 	}
-	_, err = p.loadEffect(key)
+	_, err = p.ensureEffect(key)
 	return true, err
 }
 
@@ -81,7 +81,7 @@ func (p *plan) coverOrExpire(key resource.Key) (bool, error) {
 func (p *plan) referrersInPlan(target resource.Key) []*effect {
 	if p.referrers == nil {
 		p.referrers = map[resource.Key][]*effect{}
-		for _, e := range p.order {
+		for _, e := range p.effects {
 			if e.new == nil {
 				continue
 			}
@@ -143,7 +143,7 @@ func (p *plan) checkClaims(e *effect) {
 		if len(texts[conflict]) > 1 {
 			verb = "are"
 		}
-		p.fail(e.op, e.key, resource.Invalid(conflict.field, "", "%s %s already claimed by %s %s",
+		p.addFailure(e.opIndex, e.key, resource.Invalid(conflict.field, "", "%s %s already claimed by %s %s",
 			strings.Join(texts[conflict], ", "), verb, e.key.Kind, conflict.owner))
 	}
 }
@@ -155,7 +155,7 @@ func (p *plan) claimOwner(e *effect, token string) (string, bool) {
 	// A stored claim counts only if its owner is another resource, and the command leaves that resource unchanged.
 	if name := p.tx.Bucket(bucketClaims).Get(claimKey(e.key, token)); name != nil {
 		key := resource.Key{Kind: e.key.Kind, Namespace: e.key.Namespace, Name: string(name)}
-		if p.touched[key] == nil || (!p.touched[key].changed() && key != e.key) {
+		if p.effectByKey[key] == nil || (!p.effectByKey[key].changed() && key != e.key) {
 			return key.Name, true
 		}
 	}
@@ -163,7 +163,7 @@ func (p *plan) claimOwner(e *effect, token string) (string, bool) {
 	// Otherwise look among the resources that the command stores. The map is built on first use.
 	if p.claimed == nil {
 		p.claimed = map[string]*effect{}
-		for _, other := range p.order {
+		for _, other := range p.effects {
 			if other.new == nil || !other.changed() {
 				continue
 			}

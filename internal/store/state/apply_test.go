@@ -130,7 +130,7 @@ func TestMistakes(t *testing.T) {
 			)
 
 			hash := s.Hash()
-			checked := s.Check(tt.ops)
+			checked := s.CheckOps(tt.ops)
 			outcome := s.apply(tt.ops...)
 			if diff := cmp.Diff(describe(checked), describe(outcome.Err)); diff != "" {
 				t.Errorf("Apply and Check disagree (-check +apply):\n%s", diff)

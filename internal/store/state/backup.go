@@ -11,7 +11,7 @@ import (
 )
 
 // Backup writes a point-in-time copy of user data, including encrypted keys, jobs and certificate files, without
-// blocking writes. It works even if the node has stopped applying entries ([DB.Halted]). It omits the command IDs kept
+// blocking writes. It works even if the node has stopped applying entries ([DB.HaltErr]). It omits the command IDs kept
 // for deduplication, and cluster-specific resources such as members and locks. The format is that of a snapshot with a
 // different magic prefix. The given time is recorded as [SnapshotHeader.Taken].
 func (db *DB) Backup(w io.Writer, at time.Time) (SnapshotHeader, error) {
@@ -27,7 +27,7 @@ const levelUsage = 15
 func (db *DB) BackupWith(
 	w io.Writer, takenAt time.Time, writeUsage func(add func(record []byte) error) error,
 ) (SnapshotHeader, error) {
-	withUsage := writeUsage != nil && db.UsedFeatureLevel() >= levelUsage
+	withUsage := writeUsage != nil && db.EnabledFeatureLevel() >= levelUsage
 	s, err := db.beginSnapshot()
 	if err != nil {
 		return SnapshotHeader{}, err
@@ -37,15 +37,15 @@ func (db *DB) BackupWith(
 	backupMeta := s.meta
 
 	// Clear what belongs to this cluster's log.
-	backupMeta.idCount = 0
+	backupMeta.commandIDCount = 0
 	backupMeta.lastEvicted = 0
 	backupMeta.chunkBytes = 0
 	backupMeta.versionOffset = 0
-	backupMeta.taken = takenAt.UnixNano()
-	backupMeta.writer = FeatureLevel
+	backupMeta.takenAt = takenAt.UnixNano()
+	backupMeta.writerFeatureLevel = FeatureLevel
 
 	err = writeFramed(w, backupMagic, &backupMeta, func(out *recordWriter) error {
-		isUserData := func(kind string) bool { return !slices.Contains(clusterKinds, kind) }
+		isUserData := func(kind string) bool { return !slices.Contains(clusterSpecificKinds, kind) }
 		if err := s.writeResources(out, isUserData); err != nil {
 			return err
 		}
@@ -91,7 +91,7 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 		return err
 	}
 	visitHistoryOrUsage := func(s section, _, _ []byte) error {
-		level = max(level, LevelTrials) // history was added to backups at this level
+		level = max(level, LevelCandidates) // history was added to backups at this level
 		if s == sectionUsage {
 			level = max(level, levelUsage)
 		}
@@ -161,7 +161,7 @@ func readBackup(
 		}
 
 		kind, _, _ := strings.Cut(string(recordKey), "\x00") // a NUL byte ends the kind in a stored key
-		if s != sectionResource || slices.Contains(clusterKinds, kind) {
+		if s != sectionResource || slices.Contains(clusterSpecificKinds, kind) {
 			return errMalformed
 		}
 		key, _, err := decodeResource(recordKey, value)

@@ -210,7 +210,7 @@ func (r *replacement) verifyBackup(tx *bolt.Tx) (backup meta, rejection, err err
 // fill writes the backup, the data kept from the old database, and the updated metadata to r.newDB. tx reads the old
 // database.
 func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
-	out := &loader{db: r.newDB}
+	out := &bulkLoader{db: r.newDB}
 	defer out.rollback()
 
 	_, err := readBackup(newPartReader(tx, r.restore.ID), func(key resource.Key, value []byte) error {
@@ -240,7 +240,7 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	}
 
 	r.updateMeta(backup)
-	if err := r.meta.countHistory(out.tx); err != nil {
+	if err := r.meta.recountHistory(out.tx); err != nil {
 		return err
 	}
 
@@ -271,7 +271,7 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 
 // putResource writes a resource from the backup to l. The resource gets a new version unless the old database, tx,
 // holds an identical value.
-func (r *replacement) putResource(l *loader, tx *bolt.Tx, key resource.Key, value []byte) error {
+func (r *replacement) putResource(l *bulkLoader, tx *bolt.Tx, key resource.Key, value []byte) error {
 	var isUnchanged bool
 	if kind := tx.Bucket(bucketResources).Bucket([]byte(key.Kind)); kind != nil {
 		current := kind.Get(itemKey(key))
@@ -298,9 +298,9 @@ func (r *replacement) putResource(l *loader, tx *bolt.Tx, key resource.Key, valu
 // copySurviving copies the data that survives a restore from the old database, tx, to the new one. That data consists
 // of cluster-specific resources, the chunks of large commands not yet applied, and recent command IDs. Without the IDs,
 // a retried command could be applied twice.
-func (r *replacement) copySurviving(l *loader, tx *bolt.Tx) error {
+func (r *replacement) copySurviving(l *bulkLoader, tx *bolt.Tx) error {
 	resources := tx.Bucket(bucketResources)
-	kinds := clusterKinds
+	kinds := clusterSpecificKinds
 	if r.cmd.KeepInstances {
 		kinds = append([]string{Instances}, kinds...)
 	}
@@ -323,7 +323,7 @@ func (r *replacement) copySurviving(l *loader, tx *bolt.Tx) error {
 		}
 	}
 
-	err := tx.Bucket(bucketIDs).ForEach(func(k, v []byte) error { return l.add(sectionID, k, v) })
+	err := tx.Bucket(bucketIDs).ForEach(func(k, v []byte) error { return l.add(sectionCommandID, k, v) })
 	if err != nil {
 		return err
 	}
@@ -347,7 +347,7 @@ func (r *replacement) updateMeta(backup meta) {
 	m.term = r.entry.Term
 	m.latestCommandID = r.cmd.ID
 	m.latestIndex = r.entry.Index
-	m.changes += r.changedCount
+	m.changeCount += r.changedCount
 
 	// The backup's secrets are bound to the ID of the cluster that encrypted them (its seal ID), so remember that ID.
 	m.originalID = backup.sealID()

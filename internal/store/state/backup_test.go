@@ -145,8 +145,8 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 	}
 
 	check(to)
-	if to.Hash() == hash || to.Changelog().Count == changes || to.Applied() != to.index {
-		t.Errorf("description: %+v at %d", to.Changelog(), to.Applied())
+	if to.Hash() == hash || to.Changelog().Count == changes || to.AppliedIndex() != to.index {
+		t.Errorf("description: %+v at %d", to.Changelog(), to.AppliedIndex())
 	}
 	if _, resync, err := sub.Next(context.Background()); !resync || err != nil {
 		t.Errorf("subscribers are not told: %v %v", resync, err)
@@ -234,8 +234,8 @@ func TestRestoreInABatch(t *testing.T) {
 				t.Errorf("%s: service %s exists: %v", name, service, ok)
 			}
 		}
-		if refused != 1 || db.Applied() != uint64(len(entries)) {
-			t.Errorf("%s: %d refused, applied %d of %d", name, refused, db.Applied(), len(entries))
+		if refused != 1 || db.AppliedIndex() != uint64(len(entries)) {
+			t.Errorf("%s: %d refused, applied %d of %d", name, refused, db.AppliedIndex(), len(entries))
 		}
 		if err := db.Close(); err != nil {
 			t.Error(err)
@@ -310,8 +310,8 @@ func TestRefusedBackups(t *testing.T) {
 		if o := s.restore(tt.cmds); resource.CodeOf(o.Err) != tt.code || !strings.Contains(o.Err.Error(), tt.text) {
 			t.Errorf("%s: %v, want %s: …%s…", tt.what, o.Err, tt.code, tt.text)
 		}
-		if _, ok := s.get(key("service", "kept")); !ok || s.Applied() != s.index || s.Halted() != nil {
-			t.Errorf("%s: the state changed: %v %d %v", tt.what, ok, s.Applied(), s.Halted())
+		if _, ok := s.get(key("service", "kept")); !ok || s.AppliedIndex() != s.index || s.HaltErr() != nil {
+			t.Errorf("%s: the state changed: %v %d %v", tt.what, ok, s.AppliedIndex(), s.HaltErr())
 		}
 		s.must(put(t, service("more", "http://a"))) // and goes on
 	}
@@ -329,11 +329,11 @@ func TestRestoreOfANewerVersion(t *testing.T) {
 	newer := bytes.Clone(s.backup())
 	newer[len(backupMagic)] = 9
 	o := s.restore(restoring("r", newer, 100))
-	if halted := new(HaltError); !errors.As(o.Err, &halted) || s.Halted() == nil {
+	if halted := new(HaltError); !errors.As(o.Err, &halted) || s.HaltErr() == nil {
 		t.Errorf("%v", o.Err)
 	}
-	if s.Applied() != s.index-1 {
-		t.Errorf("applied %d of %d", s.Applied(), s.index)
+	if s.AppliedIndex() != s.index-1 {
+		t.Errorf("applied %d of %d", s.AppliedIndex(), s.index)
 	}
 
 	s.whileHalted(t)
@@ -378,7 +378,7 @@ func TestRestoreOnAFullDisk(t *testing.T) {
 		}
 	}
 
-	if _, ok := s.get(key("service", "gone")); !ok || s.Applied() != s.index-1 {
+	if _, ok := s.get(key("service", "gone")); !ok || s.AppliedIndex() != s.index-1 {
 		t.Error("something was applied")
 	}
 	if err := os.RemoveAll(s.newPath()); err != nil {
@@ -409,7 +409,7 @@ func TestVersionsAfterRestore(t *testing.T) {
 			t.Errorf("version %d is %s and %s", r.Version, before, url)
 		}
 		known[r.Version] = url
-		if got := s.EntryOf(r.Version); got != s.index {
+		if got := s.EntryOfVersion(r.Version); got != s.index {
 			t.Errorf("version %d is of entry %d, not %d", r.Version, got, s.index)
 		}
 	}

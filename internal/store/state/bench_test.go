@@ -46,7 +46,7 @@ func BenchmarkApply(b *testing.B) {
 					b.Fatal(err)
 				}
 
-				for _, part := range Split(data) {
+				for _, part := range SplitIntoEntries(data) {
 					s.index++
 					entries = append(entries, Entry{Index: s.index, Term: 1, Data: part})
 				}
@@ -108,7 +108,7 @@ func BenchmarkDocuments(b *testing.B) {
 	prefix := resource.DocumentNamePrefix("c")
 	page := func(r *Reader, offset int) error {
 		n := 0
-		for _, err := range r.Page(b.Context(), "document", "default", prefix, offset) {
+		for _, err := range r.ListFromOffset(b.Context(), "document", "default", prefix, offset) {
 			n++
 			if err != nil || n == 100 {
 				return err
@@ -148,7 +148,7 @@ func BenchmarkDocuments(b *testing.B) {
 		b.ReportAllocs()
 		ops := []Op{del("collection", "c")}
 		for b.Loop() {
-			if err := s.Check(ops); resource.CodeOf(err) != resource.InUse {
+			if err := s.CheckOps(ops); resource.CodeOf(err) != resource.InUse {
 				b.Fatal(err)
 			}
 		}
@@ -160,7 +160,7 @@ func BenchmarkDocuments(b *testing.B) {
 			ops = append(ops, Delete(resource.MustKind("document").KeyOf("default", "c", strconv.Itoa(i)), Condition{}))
 		}
 		for b.Loop() {
-			if err := s.Check(ops); err != nil {
+			if err := s.CheckOps(ops); err != nil {
 				b.Fatal(err)
 			}
 		}

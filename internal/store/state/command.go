@@ -128,7 +128,7 @@ type Command struct {
 	// must support feature level [LevelAnew].
 	Anew bool
 	// Origin identifies the author of the changes. The history records only commands that have an Origin; see
-	// [Origin.KeepsInHistory]. Origin needs [LevelTrials].
+	// [Origin.KeepsInHistory]. Origin needs [LevelCandidates].
 	Origin *Origin
 
 	// changes holds the operations of a decoded command in wire form, including their references and claims.
@@ -152,8 +152,8 @@ const (
 	maxToken = 16 << 10
 )
 
-// isAuxiliary reports whether operations on a kind count toward maxAuxiliaryOps instead of [MaxOps].
-func isAuxiliary(kind string) bool { return kind == Listed || kind == PendingSchema }
+// isAuxiliaryKind reports whether operations on a kind count toward maxAuxiliaryOps instead of [MaxOps].
+func isAuxiliaryKind(kind string) bool { return kind == Listed || kind == PendingSchema }
 
 // changeType is the type of a change. Its values are part of the wire format.
 type changeType uint64
@@ -210,7 +210,7 @@ type change struct {
 func (c *Command) toChanges() ([]change, error) {
 	auxiliaryOps := 0
 	for _, op := range c.Ops {
-		if isAuxiliary(op.Key.Kind) {
+		if isAuxiliaryKind(op.Key.Kind) {
 			auxiliaryOps++
 		}
 	}

@@ -43,9 +43,9 @@ type largeCommand struct {
 	sums [][sha256.Size]byte
 }
 
-// Split cuts an encoded command into log entries, to be applied in order. The outcome of the command is the outcome of
-// the last entry.
-func Split(command []byte) [][]byte {
+// SplitIntoEntries cuts an encoded command into log entries, to be applied in order. The outcome of the command is the
+// outcome of the last entry.
+func SplitIntoEntries(command []byte) [][]byte {
 	if len(command) <= MaxEntry {
 		return [][]byte{command}
 	}

@@ -72,16 +72,16 @@ const (
 	incrementAmountField protowire.Number = 2
 )
 
-// envelope is a decoded log entry. It holds a whole command, one chunk of a command that [Split] divided, or (in large)
-// the list of chunks that completes such a command.
+// envelope is a decoded log entry. It holds a whole command, one chunk of a command that [SplitIntoEntries] divided, or
+// (in large) the list of chunks that completes such a command.
 type envelope struct {
-	command Command
-	chunk   []byte
-	large   *largeCommand
+	command        Command
+	chunk          []byte
+	chunkedCommand *largeCommand
 }
 
-// Encode serializes the command. The result may exceed [MaxEntry], so pass it to [Split] to get log entries. Errors
-// have the code bad_request for invalid operations, or too_large above [MaxCommandSize].
+// Encode serializes the command. The result may exceed [MaxEntry], so pass it to [SplitIntoEntries] to get log entries.
+// Errors have the code bad_request for invalid operations, or too_large above [MaxCommandSize].
 func (c *Command) Encode() ([]byte, error) {
 	changes, err := c.toChanges()
 	if err != nil {
@@ -93,7 +93,7 @@ func (c *Command) Encode() ([]byte, error) {
 		b = appendString(b, envID, c.ID[:])
 	}
 	b = appendVarint(b, envTime, uint64(c.Time.UnixNano()))
-	b = appendVarint(b, envMinVersion, uint64(c.levelWith(changes)))
+	b = appendVarint(b, envMinVersion, uint64(c.requiredFeatureLevel(changes)))
 	b = appendString(b, envProposer, c.Proposer)
 	b = appendVarint(b, envSince, c.Since)
 	if c.Anew {
@@ -122,7 +122,7 @@ func Decode(entry []byte) (*Command, error) {
 	if err != nil {
 		return nil, err
 	}
-	if env.chunk != nil || env.large != nil {
+	if env.chunk != nil || env.chunkedCommand != nil {
 		return nil, errors.New("the entry is only a part of a command")
 	}
 
@@ -221,7 +221,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 			}
 			ch, err := decodeChange(msg)
 			cmd.changes = append(cmd.changes, ch)
-			if isAuxiliary(ch.key.Kind) {
+			if isAuxiliaryKind(ch.key.Kind) {
 				auxiliaryOps++
 			}
 			return err
@@ -233,7 +233,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 			if err != nil {
 				return err
 			}
-			env.large, err = decodeLarge(msg)
+			env.chunkedCommand, err = decodeLarge(msg)
 			return err
 		default:
 			return unknownFieldError("the command", f)

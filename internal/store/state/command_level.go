@@ -35,9 +35,9 @@ const (
 	LevelCounts = 5
 	// LevelSchedules adds module schedules, which older versions would drop when they update a module.
 	LevelSchedules = 6
-	// LevelTrials adds token resources, candidates (pending changes under test), and the change history with its
+	// LevelCandidates adds token resources, candidates (pending changes under test), and the change history with its
 	// authors.
-	LevelTrials = 7
+	LevelCandidates = 7
 	// LevelAccess adds "strictPaths" and the auth policy. For the jwt and oidc policies, it adds "tenants", "ca" and
 	// non-string values in "claims". It also adds option values that need conversion, such as a number given for a
 	// string.
@@ -54,8 +54,8 @@ const (
 	// policy's options "content", "cookies", "path", "styles" and "openapi". It also adds path parameters in the Caddy
 	// directives and conditions of steps, module steps in namespaces and services, and the extended schedule syntax.
 	LevelRoutes = 12
-	// LevelTokens adds the llm policy, the rate limit option "count", and the jwt option "resource".
-	LevelTokens = 13
+	// LevelLLMTokens adds the llm policy, the rate limit option "count", and the jwt option "resource".
+	LevelLLMTokens = 13
 	// LevelDeny adds "denyByDefault", "public", "literalPaths", the "guard" field of steps, and repeat counts in
 	// conditions.
 	LevelDeny = 14
@@ -141,16 +141,16 @@ func levelOfData(key resource.Key, data []byte) int {
 func levelOfCandidate(data []byte) int {
 	var record candidate.Record
 	if json.Unmarshal(data, &record) != nil {
-		return LevelTrials
+		return LevelCandidates
 	}
 	cmd, err := Decode(record.Command)
 	if err != nil || record.Aborted != "" { // an undecodable or aborted candidate is never served
-		return LevelTrials
+		return LevelCandidates
 	}
 
 	// The cases go from the newest feature to the oldest, so the first match is the highest level. The comments of the
 	// levels name the fields that each has added.
-	level := LevelTrials
+	level := LevelCandidates
 	switch {
 	case record.Rules != 0 || record.Awaited != nil:
 		level = LevelRules
@@ -198,9 +198,9 @@ func levelOf(changes []change) int {
 	return level
 }
 
-// levelWith returns the feature level that the command needs with the given changes, including the level of its own
-// options and of its origin.
-func (c *Command) levelWith(changes []change) int {
+// requiredFeatureLevel returns the feature level that the command needs with the given changes, including the level of
+// its own options and of its origin.
+func (c *Command) requiredFeatureLevel(changes []change) int {
 	level := levelOf(changes)
 	if c.KeepInstances {
 		level = max(level, LevelKeepInstances)
@@ -214,7 +214,7 @@ func (c *Command) levelWith(changes []change) int {
 		return level
 	}
 
-	level = max(level, LevelTrials)
+	level = max(level, LevelCandidates)
 	if origin.Canary.ID != "" {
 		level = max(level, LevelRollouts)
 	}
@@ -234,7 +234,7 @@ func (c *Command) levelWith(changes []change) int {
 func (c *Command) Level() int {
 	// Pass nil to get only the level of c's own fields. The code below covers the changes, even for a decoded
 	// command, because Decode copies c.changes into c.Ops, c.Restore and c.ClusterID.
-	level := c.levelWith(nil)
+	level := c.requiredFeatureLevel(nil)
 	for _, op := range c.Ops {
 		level = max(level, op.changeType().level(), levelOfData(op.Key, op.Data), levelOfExpiry(expiryOf(op.Expires)))
 		level = max(level, op.Level, levelOfValidation(op.Revalidated, op.Pending))
@@ -251,9 +251,9 @@ func (c *Command) Level() int {
 	return level
 }
 
-// UsedFeatureLevel returns the feature level that the cluster has enabled, which all members support. It reads this
+// EnabledFeatureLevel returns the feature level that the cluster has enabled, which all members support. It reads this
 // node's copy of the setting, which may lag behind the leader's.
-func (db *DB) UsedFeatureLevel() int {
+func (db *DB) EnabledFeatureLevel() int {
 	level := 1
 	_ = db.View(func(r *Reader) error { // a closed database reports level 1
 		record, found, err := r.Get(resource.Key{Kind: Setting, Name: "level"})

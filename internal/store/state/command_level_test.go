@@ -58,7 +58,7 @@ func TestLevelFromRegistry(t *testing.T) {
 			}
 
 			record, _ := json.Marshal(candidate.Record{Command: entry})
-			if got, want := levelOfData(resource.Key{Kind: Candidate}, record), max(tt.want, LevelTrials); got != want {
+			if got, want := levelOfData(resource.Key{Kind: Candidate}, record), max(tt.want, LevelCandidates); got != want {
 				t.Errorf("as a candidate: level %d, want %d", got, want)
 			}
 		})
@@ -66,7 +66,7 @@ func TestLevelFromRegistry(t *testing.T) {
 }
 
 func TestRegistryLevelsAreSupported(t *testing.T) {
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		level := kind.Level
 		for _, f := range kind.Fields {
 			level = max(level, f.Level)

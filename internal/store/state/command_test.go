@@ -84,7 +84,7 @@ func TestLargeCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	parts := Split(data)
+	parts := SplitIntoEntries(data)
 	if len(parts) < 4 {
 		t.Fatalf("%d bytes in %d parts", len(data), len(parts))
 	}
@@ -133,7 +133,7 @@ func TestLargeCommand(t *testing.T) {
 	t.Run("and by size", func(t *testing.T) {
 		s.entries(chunks...)
 		for i := range chunkBudget / chunkSize {
-			part := Split(bytes.Repeat([]byte{byte(i), byte(i >> 8), 1}, 200<<10))[0]
+			part := SplitIntoEntries(bytes.Repeat([]byte{byte(i), byte(i >> 8), 1}, 200<<10))[0]
 			s.entries(part)
 		}
 		if got := s.currentMeta().chunkBytes; got > chunkBudget {

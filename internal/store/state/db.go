@@ -36,10 +36,10 @@ type DB struct {
 	handle         *handle    // replacing the handle requires both applyMu and mu
 	needsDirtyFile bool       // [dirtyFile] has yet to be written, because the disk was full during Open
 
-	mu     sync.Mutex // never held across a blocking call
-	meta   meta
-	halted *HaltError
-	closed bool
+	mu      sync.Mutex // never held across a blocking call
+	meta    meta
+	haltErr *HaltError
+	closed  bool
 
 	feed    feed
 	hashes  hashes
@@ -85,7 +85,7 @@ func Open(dir string, opts Options) (*DB, error) {
 	case err != nil:
 		return nil, fmt.Errorf("state directory: %w", err)
 	default:
-		if err := db.discard("the process ended without closing state.db"); err != nil {
+		if err := db.deleteForRebuild("the process ended without closing state.db"); err != nil {
 			return nil, err
 		}
 	}
@@ -98,7 +98,7 @@ func Open(dir string, opts Options) (*DB, error) {
 		return nil, err
 	}
 
-	db.feed.floor = db.meta.index
+	db.feed.startsAfterIndex = db.meta.index
 	db.hashes.reset(db.meta)
 	db.waiters.applied = db.meta.index
 	return db, nil
@@ -110,13 +110,13 @@ func (db *DB) newPath() string { return db.path() + ".new" }
 // RebuildReason returns the reason that [Open] discarded the state, or "" if it was kept.
 func (db *DB) RebuildReason() string { return db.rebuildReason }
 
-// Applied is the index of the last applied entry.
-func (db *DB) Applied() uint64 { return db.currentMeta().index }
+// AppliedIndex is the index of the last applied entry.
+func (db *DB) AppliedIndex() uint64 { return db.currentMeta().index }
 
 // AppliedTerm is the term of the last applied entry.
 func (db *DB) AppliedTerm() uint64 { return db.currentMeta().term }
 
-// AppliedEntry returns [DB.Applied] and [DB.AppliedTerm] atomically.
+// AppliedEntry returns [DB.AppliedIndex] and [DB.AppliedTerm] atomically.
 func (db *DB) AppliedEntry() (index, term uint64) {
 	m := db.currentMeta()
 	return m.index, m.term
@@ -157,29 +157,29 @@ type Changelog struct {
 // Changelog returns a consistent summary of the changes so far.
 func (db *DB) Changelog() Changelog {
 	m := db.currentMeta()
-	c := Changelog{Index: m.index, Count: m.changes, Hash: hex.EncodeToString(m.hash[:]), LatestIndex: m.latestIndex}
+	c := Changelog{Index: m.index, Count: m.changeCount, Hash: hex.EncodeToString(m.hash[:]), LatestIndex: m.latestIndex}
 	if m.latestIndex > 0 {
 		c.Latest = hex.EncodeToString(m.latestCommandID[:])
 	}
 	return c
 }
 
-// Halted returns the error that stopped this node from applying entries, or nil.
-func (db *DB) Halted() error {
+// HaltErr returns the error that stopped this node from applying entries, or nil.
+func (db *DB) HaltErr() error {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	if db.halted == nil {
+	if db.haltErr == nil {
 		return nil
 	}
-	return db.halted
+	return db.haltErr
 }
 
 // halt stops this node from applying entries. Only the first error is kept.
 func (db *DB) halt(err *HaltError) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	if db.halted == nil {
-		db.halted = err
+	if db.haltErr == nil {
+		db.haltErr = err
 	}
 }
 
@@ -195,8 +195,8 @@ func (db *DB) isClosed() bool {
 	return db.closed
 }
 
-// publish makes a committed batch visible to subscribers and waiters.
-func (db *DB) publish(m meta, changes []Change, hashes []hashAt) {
+// publishCommit makes a committed batch visible to subscribers and waiters.
+func (db *DB) publishCommit(m meta, changes []Change, hashes []hashAt) {
 	db.hashes.add(hashes)
 	db.mu.Lock()
 	db.meta = m

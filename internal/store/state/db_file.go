@@ -45,8 +45,8 @@ type damageError struct{ err error }
 func (e *damageError) Error() string { return "state.db is damaged: " + e.err.Error() }
 func (e *damageError) Unwrap() error { return e.err }
 
-// discard deletes the database. No data is lost, because it can be rebuilt from the log and snapshots.
-func (db *DB) discard(reason string) error {
+// deleteForRebuild deletes the database. No data is lost, because it can be rebuilt from the log and snapshots.
+func (db *DB) deleteForRebuild(reason string) error {
 	switch err := os.Remove(db.path()); {
 	case errors.Is(err, os.ErrNotExist):
 		return nil
@@ -67,7 +67,7 @@ func (db *DB) openFile(dirtyFileErr error) error {
 
 	boltDB, metadata, err := openAndVerify(db.path())
 	if damage, ok := errors.AsType[*damageError](err); ok {
-		if err := db.discard(damage.Error()); err != nil {
+		if err := db.deleteForRebuild(damage.Error()); err != nil {
 			return err
 		}
 		if dirtyFileErr != nil {

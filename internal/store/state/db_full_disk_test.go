@@ -43,7 +43,7 @@ func TestFullDisk(t *testing.T) {
 		}
 	}()
 
-	entry := []Entry{{Index: db.Applied() + 1, Term: 1, NoOp: true}}
+	entry := []Entry{{Index: db.AppliedIndex() + 1, Term: 1, NoOp: true}}
 	var storage *StorageError
 	if err := db.Apply(entry)[0].Err; !errors.As(err, &storage) || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("applied: %v", err)
@@ -51,8 +51,8 @@ func TestFullDisk(t *testing.T) {
 	if err := os.Remove(plug); err != nil {
 		t.Fatal(err)
 	}
-	if err := db.Apply(entry)[0].Err; err != nil || db.Applied() != entry[0].Index {
-		t.Errorf("with space: %v, applied %d", err, db.Applied())
+	if err := db.Apply(entry)[0].Err; err != nil || db.AppliedIndex() != entry[0].Index {
+		t.Errorf("with space: %v, applied %d", err, db.AppliedIndex())
 	}
 
 	if _, err := os.Stat(filepath.Join(dir, dirtyFile)); err != nil {

@@ -20,18 +20,18 @@ type meta struct {
 	clusterID   string
 	originalID  string // the cluster ID needed to decrypt secrets (see [DB.SealID]); "" means clusterID
 
-	taken  int64  // backups only: creation time in Unix nanoseconds
-	writer uint64 // backups only: feature level of the release that wrote the backup
+	takenAt            int64  // backups only: creation time in Unix nanoseconds
+	writerFeatureLevel uint64 // backups only: feature level of the release that wrote the backup
 
-	changes         uint64 // how many resources were changed, ever
+	changeCount     uint64 // how many resources were changed, ever
 	hash            [sha256.Size]byte
 	latestCommandID [16]byte // id of the last command that changed something
 	latestIndex     uint64   // log index of that command
 
-	idCount       uint64 // number of command IDs stored for deduplication
-	lastEvicted   uint64 // log index of the newest command whose ID was evicted
-	chunkBytes    uint64 // size of the stored chunks of large commands
-	versionOffset uint64 // added to a log index to get a resource version; see [Command.Anew]
+	commandIDCount uint64 // number of command IDs stored for deduplication
+	lastEvicted    uint64 // log index of the newest command whose ID was evicted
+	chunkBytes     uint64 // size of the stored chunks of large commands
+	versionOffset  uint64 // added to a log index to get a resource version; see [Command.Anew]
 
 	// historyCount is the number of transactions in the change history, and historyBytes is their size, including old
 	// resource data.
@@ -51,19 +51,19 @@ func (m *meta) encode() []byte {
 	b = appendVarint(b, 2, m.index)
 	b = appendVarint(b, 3, m.term)
 	b = appendString(b, 4, m.clusterID)
-	b = appendVarint(b, 5, m.changes)
+	b = appendVarint(b, 5, m.changeCount)
 	b = appendString(b, 6, m.hash[:])
 	b = appendString(b, 7, m.latestCommandID[:])
 	b = appendVarint(b, 8, m.latestIndex)
-	b = appendVarint(b, 9, m.idCount)
+	b = appendVarint(b, 9, m.commandIDCount)
 	b = appendVarint(b, 10, m.chunkBytes)
 	b = appendString(b, 11, m.originalID)
 	b = appendVarint(b, 12, m.lastEvicted)
 	b = appendVarint(b, 13, m.versionOffset)
 	b = appendVarint(b, 14, m.historyCount)
 	b = appendVarint(b, 16, m.historyBytes)
-	b = appendVarint(b, metaTaken, uint64(m.taken))
-	b = appendVarint(b, metaWriter, m.writer)
+	b = appendVarint(b, metaTaken, uint64(m.takenAt))
+	b = appendVarint(b, metaWriter, m.writerFeatureLevel)
 	return appendChecksum(b)
 }
 
@@ -87,7 +87,7 @@ func decodeMeta(value []byte) (meta, error) {
 		case 4:
 			m.clusterID, err = f.string()
 		case 5:
-			m.changes, err = f.varint()
+			m.changeCount, err = f.varint()
 		case 6:
 			b, err = f.bytes()
 			if copy(m.hash[:], b) != len(m.hash) {
@@ -101,7 +101,7 @@ func decodeMeta(value []byte) (meta, error) {
 		case 8:
 			m.latestIndex, err = f.varint()
 		case 9:
-			m.idCount, err = f.varint()
+			m.commandIDCount, err = f.varint()
 		case 10:
 			m.chunkBytes, err = f.varint()
 		case 11:
@@ -115,11 +115,11 @@ func decodeMeta(value []byte) (meta, error) {
 		case 16:
 			m.historyBytes, err = f.varint()
 		case metaWriter:
-			m.writer, err = f.varint()
+			m.writerFeatureLevel, err = f.varint()
 		case metaTaken:
 			var v uint64
 			v, err = f.varint()
-			m.taken = int64(v)
+			m.takenAt = int64(v)
 		default:
 			return unknownFieldError("the state metadata", f)
 		}
@@ -157,13 +157,14 @@ func (m *meta) jumpVersionsIfAsked(cmd *Command, index, maxVersion uint64) {
 	}
 }
 
-// VersionOf returns the version that the log entry with the given index assigns to resources, which is also its
+// VersionOfEntry returns the version that the log entry with the given index assigns to resources, which is also its
 // [Transaction.Index]. Versions equal log indexes until a restore or a recovery makes them jump ([Command.Anew]). The
 // result is valid only for entries since the last jump.
-func (db *DB) VersionOf(entry uint64) uint64 { return entry + db.currentMeta().versionOffset }
+func (db *DB) VersionOfEntry(entry uint64) uint64 { return entry + db.currentMeta().versionOffset }
 
-// EntryOf returns the index of the log entry that assigned version, or 0 if version predates the last [Command.Anew].
-func (db *DB) EntryOf(version uint64) uint64 {
+// EntryOfVersion returns the index of the log entry that assigned version, or 0 if version predates the last
+// [Command.Anew].
+func (db *DB) EntryOfVersion(version uint64) uint64 {
 	ahead := db.currentMeta().versionOffset
 	return max(version, ahead) - ahead
 }

@@ -27,7 +27,7 @@ const (
 	Listed = "listed"
 	// Part is a piece of a backup that is about to be restored, see [Restore].
 	Part = "part"
-	// PendingSchema is the schema that a collection is about to get, see [PendingKey]. It needs feature level
+	// PendingSchema is the schema that a collection is about to get, see [PendingSchemaKey]. It needs feature level
 	// [LevelSchemas]. Package change manages it.
 	PendingSchema = "pending-schema"
 	// Instances is a list of addresses that services use by name. It has no references in either direction, so it never
@@ -39,9 +39,9 @@ var (
 	internalKinds = []string{
 		DataKey, Member, Session, Lock, Job, File, Setting, Candidate, Listed, Part, PendingSchema, Instances,
 	}
-	// clusterKinds are specific to one cluster. They are omitted from backups and survive a restore, except that a
-	// restore deletes all [Part] and [PendingSchema] resources.
-	clusterKinds = []string{Member, Session, Lock, Setting, Candidate, Listed, Part, PendingSchema}
+	// clusterSpecificKinds are specific to one cluster. They are omitted from backups and survive a restore, except
+	// that a restore deletes all [Part] and [PendingSchema] resources.
+	clusterSpecificKinds = []string{Member, Session, Lock, Setting, Candidate, Listed, Part, PendingSchema}
 )
 
 // IsInternalKind reports whether kind is reserved for the store, as opposed to a user-facing kind registered in package

@@ -21,7 +21,7 @@ func TestReopen(t *testing.T) {
 	s.must(del("namespace", "default"), del("service", "a"))
 	before := s.Changelog()
 	s.reopen()
-	if s.RebuildReason() != "" || s.Changelog() != before || s.Applied() != s.index {
+	if s.RebuildReason() != "" || s.Changelog() != before || s.AppliedIndex() != s.index {
 		t.Errorf("rebuilt %q, %+v instead of %+v", s.RebuildReason(), s.Changelog(), before)
 	}
 	if _, ok := s.get(resource.Key{Kind: "namespace", Name: "default"}); ok {
@@ -195,7 +195,7 @@ func TestClose(t *testing.T) {
 	if err := s.Restore(bytes.NewReader(nil)); !errors.Is(err, ErrClosed) {
 		t.Errorf("Restore: %v", err)
 	}
-	if err := s.Check(nil); !errors.Is(err, ErrClosed) {
+	if err := s.CheckOps(nil); !errors.Is(err, ErrClosed) {
 		t.Errorf("Check: %v", err)
 	}
 }

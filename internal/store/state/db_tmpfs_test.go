@@ -177,12 +177,12 @@ func (p *pair) catchUp() {
 // compare holds that the small one has the hash that the good one had.
 func (p *pair) compare() {
 	p.t.Helper()
-	at := p.small.Applied()
+	at := p.small.AppliedIndex()
 	want, ok := p.good.HashAt(at)
 	if ok && want != p.small.Hash() {
 		p.t.Fatalf("at %d: another hash", at)
 	}
-	if at != p.good.Applied() {
+	if at != p.good.AppliedIndex() {
 		return
 	}
 

@@ -18,7 +18,7 @@
 // A log entry is one format byte and a protobuf message (see command_envelope.go for the fields). The proposer computes
 // references, claims and fingerprints and includes them, so that two versions of the program never derive different
 // indexes from the same entry. A node does not apply an entry that it does not understand: it halts with an error
-// ([DB.Halted]) and keeps serving its current state.
+// ([DB.HaltErr]) and keeps serving its current state.
 //
 // # Snapshots and backups
 //

@@ -12,9 +12,9 @@ import (
 // ErrClosed is returned by operations on a closed [DB].
 var ErrClosed = errors.New("the state is closed")
 
-// ErrOutdated means that a resource's dependency changed after the resource was validated against it (see
-// apply_fingerprints.go). The command's error wraps ErrOutdated, and the caller can validate again and retry.
-var ErrOutdated = errors.New("a dependency of the resource changed after validation")
+// ErrDependencyChanged means that a resource's dependency changed after the resource was validated against it (see
+// apply_fingerprints.go). The command's error wraps ErrDependencyChanged, and the caller can validate again and retry.
+var ErrDependencyChanged = errors.New("a dependency of the resource changed after validation")
 
 // HaltError is the reason that this node stopped applying entries. Its state remains readable.
 type HaltError struct {
@@ -86,7 +86,7 @@ func (p *plan) joinFailures(firstOp, opCount int) error {
 		text := failed.err.Error()
 		fields := resource.FieldErrors(failed.err)
 		if opCount > 1 { // say which resource is meant
-			text = resource.ProblemOf(failed.key, text)
+			text = resource.PrefixWithKey(failed.key, text)
 			for j, f := range fields {
 				fields[j] = f.WithResource(failed.key)
 			}

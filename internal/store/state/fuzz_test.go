@@ -54,7 +54,7 @@ func FuzzEntry(f *testing.F) {
 		f.Add(more)
 	}
 
-	for _, part := range Split(bytes.Repeat(data, 1+MaxEntry/len(data))) {
+	for _, part := range SplitIntoEntries(bytes.Repeat(data, 1+MaxEntry/len(data))) {
 		if len(part) < 1000 {
 			f.Add(part)
 		}
@@ -77,8 +77,8 @@ func FuzzEntry(f *testing.F) {
 		}
 
 		for _, entry := range [][]byte{data, whole} {
-			db.halted = nil
-			outcome := db.Apply([]Entry{{Index: db.Applied() + 1, Term: 1, Data: entry}})[0]
+			db.haltErr = nil
+			outcome := db.Apply([]Entry{{Index: db.AppliedIndex() + 1, Term: 1, Data: entry}})[0]
 			var halt *HaltError
 			if errors.As(outcome.Err, &halt) && strings.Contains(halt.Reason, "panic") {
 				t.Fatalf("%s", halt.Reason)
@@ -120,16 +120,16 @@ func modest(t *testing.T) func() {
 // FuzzMeta feeds a description of the state to its decoder.
 func FuzzMeta(f *testing.F) {
 	m := meta{
-		format:      1,
-		index:       2,
-		term:        3,
-		clusterID:   "c",
-		changes:     4,
-		latestIndex: 5,
-		idCount:     6,
-		chunkBytes:  7,
-		originalID:  "o",
-		taken:       8,
+		format:         1,
+		index:          2,
+		term:           3,
+		clusterID:      "c",
+		changeCount:    4,
+		latestIndex:    5,
+		commandIDCount: 6,
+		chunkBytes:     7,
+		originalID:     "o",
+		takenAt:        8,
 	}
 
 	f.Add(m.encode())
@@ -216,11 +216,11 @@ func FuzzBackup(f *testing.F) {
 			cmds[len(cmds)-1].ID = [16]byte{} // each is a new one
 			before := target.Hash()
 			o := target.restore(cmds)
-			if err := target.Halted(); err != nil && strings.Contains(err.Error(), "panic") {
+			if err := target.HaltErr(); err != nil && strings.Contains(err.Error(), "panic") {
 				t.Fatal(err)
 			}
-			if target.Halted() != nil { // of a newer version
-				target.halted, target.index = nil, target.Applied()
+			if target.HaltErr() != nil { // of a newer version
+				target.haltErr, target.index = nil, target.AppliedIndex()
 				continue
 			}
 
@@ -238,7 +238,7 @@ func FuzzBackup(f *testing.F) {
 func FuzzSnapshot(f *testing.F) {
 	s := open(f)
 	s.must(put(f, service("s", "http://a")), put(f, route("r", "s", nil, get, "/r")))
-	s.entries(Split(bytes.Repeat([]byte("x"), MaxEntry+1))[0])
+	s.entries(SplitIntoEntries(bytes.Repeat([]byte("x"), MaxEntry+1))[0])
 	var buf bytes.Buffer
 	if _, err := s.DB.Snapshot(&buf); err != nil {
 		f.Fatal(err)

@@ -73,7 +73,7 @@ func (s *store) command(cmd Command) Outcome {
 	if err != nil {
 		s.Fatal(err)
 	}
-	return s.entries(Split(data)...)
+	return s.entries(SplitIntoEntries(data)...)
 }
 
 // entries applies log entries and returns the outcome of the last one.

@@ -26,7 +26,7 @@ const (
 
 // historyLimits limits the number of transactions in the history and their total size. If a single transaction
 // overwrites or deletes more than bytes/2 of resource data, it is recorded without that old data; see
-// [Transaction.Large].
+// [Transaction.OmitsOldData].
 type historyLimits struct{ count, bytes uint64 }
 
 // Transaction is the history's record of one applied command.
@@ -38,8 +38,9 @@ type Transaction struct {
 	Origin
 	// Changes lists the changed resources. It is empty for a backup restore, or if there is only a [CanaryEvent].
 	Changes []Revision
-	// Large is true if the history omits the old data of the changed resources, because there was too much of it.
-	Large bool
+	// OmitsOldData is true if the history omits the old data of the changed resources, because there was too much of
+	// it.
+	OmitsOldData bool
 }
 
 // Revision is what a transaction did to a resource.
@@ -47,8 +48,8 @@ type Revision struct {
 	Key resource.Key
 	// Before and After identify the old and new content.
 	Before, After Content
-	// Version is the resource's version before the transaction, or 0 if the resource did not exist.
-	Version uint64
+	// VersionBefore is the resource's version before the transaction, or 0 if the resource did not exist.
+	VersionBefore uint64
 }
 
 // Content is the SHA-256 of [Record.Data]. The zero value stands for a resource that does not exist.
@@ -73,7 +74,7 @@ func (b *batch) recordHistory(cmd *Command, p *plan) error {
 	var oldDataSize int
 	seen := map[resource.Key]bool{}
 	for _, c := range cmd.changes {
-		effect := p.touched[c.key]
+		effect := p.effectByKey[c.key]
 		if effect == nil || seen[c.key] || IsInternalKind(c.key.Kind) {
 			continue
 		}
@@ -90,7 +91,7 @@ func (b *batch) recordHistory(cmd *Command, p *plan) error {
 		revision := Revision{Key: c.key}
 		if old != nil {
 			revision.Before = ContentOf(old.data)
-			revision.Version = old.version
+			revision.VersionBefore = old.version
 			oldValues = append(oldValues, old)
 			oldDataSize += len(old.data)
 		}
@@ -103,8 +104,8 @@ func (b *batch) recordHistory(cmd *Command, p *plan) error {
 	if len(transaction.Changes) == 0 && transaction.Canary.ID == "" {
 		return nil
 	}
-	transaction.Large = uint64(oldDataSize) > b.historyLimits.bytes/2
-	if transaction.Large {
+	transaction.OmitsOldData = uint64(oldDataSize) > b.historyLimits.bytes/2
+	if transaction.OmitsOldData {
 		oldValues = nil
 	}
 	return b.addTransaction(&transaction, oldValues)
@@ -169,7 +170,7 @@ func (b *batch) deleteTransaction(history, contents *bolt.Bucket, key, value []b
 	}
 
 	for _, r := range t.Changes {
-		if !r.Before.Exists() || t.Large {
+		if !r.Before.Exists() || t.OmitsOldData {
 			continue // no content was stored for it
 		}
 		if err := b.adjustContentRefs(contents, r.Before, nil, -1); err != nil {
@@ -274,11 +275,11 @@ func (t *Transaction) encode() []byte {
 		if r.After.Exists() {
 			nested = appendString(nested, revisionAfter, r.After[:])
 		}
-		nested = appendVarint(nested, revisionVersion, r.Version)
+		nested = appendVarint(nested, revisionVersion, r.VersionBefore)
 		b = appendString(b, txRevision, nested)
 	}
 
-	if t.Large {
+	if t.OmitsOldData {
 		b = appendVarint(b, txLarge, 1)
 	}
 	return appendChecksum(b)
@@ -307,7 +308,7 @@ func decodeTransaction(key, value []byte) (*Transaction, error) {
 			t.Changes = append(t.Changes, r)
 			return err
 		case txLarge:
-			t.Large = f.value != 0
+			t.OmitsOldData = f.value != 0
 			return nil
 		}
 		return unknownFieldError("a history transaction", f)
@@ -330,7 +331,7 @@ func decodeRevision(msg []byte) (r Revision, err error) {
 		case revisionAfter:
 			copy(r.After[:], f.data)
 		case revisionVersion:
-			r.Version, err = f.varint()
+			r.VersionBefore, err = f.varint()
 		default:
 			return unknownFieldError("a history change", f)
 		}

@@ -24,8 +24,8 @@ type Origin struct {
 	Deployment bool
 }
 
-// Deploys reports whether the change comes from resource files. Any other change is a manual one.
-func (o Origin) Deploys() bool { return o.Source == "file" || o.Deployment }
+// IsFromResourceFiles reports whether the change comes from resource files. Any other change is a manual one.
+func (o Origin) IsFromResourceFiles() bool { return o.Source == "file" || o.Deployment }
 
 // ForFeatureLevel returns o without the details that nodes of a feature level cannot decode. A change is valid without
 // them.

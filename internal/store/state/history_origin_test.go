@@ -48,7 +48,7 @@ func TestOriginNeedsItsLevel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got.Level() != LevelTrials || got.Origin.Author != strings.Repeat("é", maxOrigin/2) {
+	if got.Level() != LevelCandidates || got.Origin.Author != strings.Repeat("é", maxOrigin/2) {
 		t.Errorf("level %d, author %q", got.Level(), got.Origin.Author)
 	}
 }

@@ -87,8 +87,8 @@ func verifyHistory(tx *bolt.Tx) error {
 	return nil
 }
 
-// countHistory recomputes the history's count and size after a restore.
-func (m *meta) countHistory(tx *bolt.Tx) error {
+// recountHistory recomputes the history's count and size after a restore.
+func (m *meta) recountHistory(tx *bolt.Tx) error {
 	m.historyCount = 0
 	m.historyBytes = 0
 	if bucket := tx.Bucket(bucketHistory); bucket != nil {

@@ -113,7 +113,7 @@ func TestHistory(t *testing.T) {
 	}
 
 	// The history of a backup goes on with its restoration, in another cluster whose log is shorter.
-	if header, _, err := VerifyBackup(bytes.NewReader(backup)); err != nil || header.Level != LevelTrials {
+	if header, _, err := VerifyBackup(bytes.NewReader(backup)); err != nil || header.Level != LevelCandidates {
 		t.Errorf("the backup needs level %d: %v", header.Level, err)
 	}
 
@@ -148,7 +148,7 @@ func TestHistoryIsBounded(t *testing.T) {
 			t.Errorf("%d transactions with %d bytes", m.historyCount, m.historyBytes)
 		}
 		again := m
-		if err := again.countHistory(mustBegin(t, s)); err != nil || again != m {
+		if err := again.recountHistory(mustBegin(t, s)); err != nil || again != m {
 			t.Errorf("counted %+v, there is %+v; %v", m, again, err)
 		}
 	})

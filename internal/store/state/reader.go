@@ -54,10 +54,10 @@ type getter interface {
 	Get(resource.Key) (Record, bool, error)
 }
 
-// ViewChanges calls fn with the current state and the changes since s was last read. If resync is true, changes were
-// missed; see [Subscription.Next]. The view ends at exactly the same log index as the changes. A separate call of
+// ViewWithChanges calls fn with the current state and the changes since s was last read. If resync is true, changes
+// were missed; see [Subscription.Next]. The view ends at exactly the same log index as the changes. A separate call of
 // [DB.View] could see changes that s has not received yet.
-func (db *DB) ViewChanges(s *Subscription, fn func(r *Reader, changes []Change, resync bool) error) error {
+func (db *DB) ViewWithChanges(s *Subscription, fn func(r *Reader, changes []Change, resync bool) error) error {
 	// Holding applyMu keeps the state unchanged between opening the view and polling s.
 	db.applyMu.Lock()
 	h, err := db.acquireHandle()
@@ -145,17 +145,17 @@ func (r *Reader) Filter(kind, namespace string, mayMatch func(stored []byte) boo
 	return r.list(context.Background(), kind, prefix, prefix, 0, mayMatch)
 }
 
-// Page is like List for names that begin with prefix, and skips the first offset of them. For the documents of a
-// collection, prefix is [resource.DocumentNamePrefix]. Skipping takes linear time, and stops with ctx's error if ctx is
-// done.
-func (r *Reader) Page(ctx context.Context, kind, namespace, prefix string, offset int) iter.Seq2[Record, error] {
+// ListFromOffset is like List for names that begin with prefix, and skips the first offset of them. For the documents
+// of a collection, prefix is [resource.DocumentNamePrefix]. Skipping takes linear time, and stops with ctx's error if
+// ctx is done.
+func (r *Reader) ListFromOffset(ctx context.Context, kind, namespace, prefix string, offset int) iter.Seq2[Record, error] {
 	keyPrefix := joinKey(namespace, prefix)
 	return r.list(ctx, kind, keyPrefix, keyPrefix, offset, nil)
 }
 
-// After is like Page, but starts after name, which need not exist. Paging this way misses nothing when other
-// resources are added or deleted between pages.
-func (r *Reader) After(ctx context.Context, kind, namespace, prefix, name string) iter.Seq2[Record, error] {
+// ListAfter is like ListFromOffset, but starts after name, which need not exist. Paging this way misses nothing when
+// other resources are added or deleted between pages.
+func (r *Reader) ListAfter(ctx context.Context, kind, namespace, prefix, name string) iter.Seq2[Record, error] {
 	// Appending a zero byte gives the first possible key after name.
 	return r.list(ctx, kind, joinKey(namespace, prefix), append(joinKey(namespace, name), 0), 0, nil)
 }
@@ -163,8 +163,8 @@ func (r *Reader) After(ctx context.Context, kind, namespace, prefix, name string
 // keysPerContextCheck is how many keys are skipped between context checks.
 const keysPerContextCheck = 4096
 
-// Count returns the number of resources of a kind and namespace whose names begin with prefix. Unlike Page, it includes
-// expired resources that have not been deleted yet.
+// Count returns the number of resources of a kind and namespace whose names begin with prefix. Unlike ListFromOffset,
+// it includes expired resources that have not been deleted yet.
 func (r *Reader) Count(kind, namespace, prefix string) int {
 	bucket := r.tx.Bucket(bucketResources).Bucket([]byte(kind))
 	if bucket == nil {
@@ -194,7 +194,7 @@ func (r *Reader) list(
 		// If any resource has expired, even skipped values must be decoded, because expired ones do not count toward
 		// offset. Finding one such resource is enough.
 		const limit = 1
-		someExpired, err := expiredBy(r.tx, r.now, limit)
+		someExpired, err := listExpired(r.tx, r.now, limit)
 		if err != nil {
 			yield(Record{}, err)
 			return

@@ -20,13 +20,13 @@ const feedSize = 4096
 // feed is a ring buffer of recent changes. Subscribers read at their own pace. A subscriber that falls more than
 // feedSize changes behind must resync, that is, reread the whole state.
 type feed struct {
-	mu         sync.Mutex
-	ring       [feedSize]Change
-	next       uint64        // how many changes were ever published
-	floor      uint64        // the feed has only the changes after this log index
-	generation uint64        // counts resets
-	wake       chan struct{} // closed to wake waiting subscribers; created on demand
-	closed     bool
+	mu               sync.Mutex
+	ring             [feedSize]Change
+	next             uint64        // how many changes were ever published
+	startsAfterIndex uint64        // the feed has only the changes after this log index
+	generation       uint64        // counts resets
+	wake             chan struct{} // closed to wake waiting subscribers; created on demand
+	closed           bool
 }
 
 func (f *feed) publish(changes []Change) {
@@ -48,7 +48,7 @@ func (f *feed) reset(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.ring = [feedSize]Change{}
-	f.floor = index
+	f.startsAfterIndex = index
 	f.next += feedSize // every subscriber must resync
 	f.generation++
 	f.signal()
@@ -87,7 +87,7 @@ func (db *DB) Subscribe(from uint64) *Subscription {
 	defer f.mu.Unlock()
 
 	s := &Subscription{feed: f, position: f.next, generation: f.generation}
-	if from < f.floor {
+	if from < f.startsAfterIndex {
 		s.resync = true
 		return s
 	}

@@ -25,7 +25,7 @@ func next(t *testing.T, s *Subscription) ([]Change, bool) {
 
 func TestSubscription(t *testing.T) {
 	s := open(t)
-	fromNow := s.Subscribe(s.Applied())
+	fromNow := s.Subscribe(s.AppliedIndex())
 	fromStart := s.Subscribe(0)
 	o := s.must(put(t, service("a", "http://a")), put(t, service("b", "http://a")))
 	s.must(put(t, service("a", "http://a"))) // nothing changes
@@ -80,33 +80,33 @@ func TestSubscriptionMisses(t *testing.T) {
 		}, true},
 		"from the moment the state was opened": {func(s *store) *Subscription {
 			s.reopen()
-			sub := s.Subscribe(s.Applied())
+			sub := s.Subscribe(s.AppliedIndex())
 			changed(s, 1)
 			return sub
 		}, false},
 		"the whole ring": {func(s *store) *Subscription {
-			sub := s.Subscribe(s.Applied())
+			sub := s.Subscribe(s.AppliedIndex())
 			changed(s, feedSize)
 			return sub
 		}, false},
 		"one more than the ring": {func(s *store) *Subscription {
-			sub := s.Subscribe(s.Applied())
+			sub := s.Subscribe(s.AppliedIndex())
 			changed(s, feedSize+1)
 			return sub
 		}, true},
 		"subscribed too late for the ring": {func(s *store) *Subscription {
-			from := s.Applied()
+			from := s.AppliedIndex()
 			changed(s, feedSize+1)
 			return s.Subscribe(from)
 		}, true},
 		"subscribed just in time for the ring": {func(s *store) *Subscription {
 			changed(s, 10)
-			from := s.Applied()
+			from := s.AppliedIndex()
 			changed(s, feedSize-1)
 			return s.Subscribe(from)
 		}, false},
 		"restored": {func(s *store) *Subscription {
-			sub := s.Subscribe(s.Applied())
+			sub := s.Subscribe(s.AppliedIndex())
 			var buf bytes.Buffer
 			if _, err := s.DB.Snapshot(&buf); err != nil {
 				s.Fatal(err)
@@ -137,12 +137,12 @@ func TestSubscriptionMisses(t *testing.T) {
 
 func TestWait(t *testing.T) {
 	s := open(t)
-	if err := s.Wait(t.Context(), s.Applied()); err != nil {
+	if err := s.Wait(t.Context(), s.AppliedIndex()); err != nil {
 		t.Errorf("for what is applied: %v", err)
 	}
 
 	waited := make(chan error)
-	last := s.Applied() + 2
+	last := s.AppliedIndex() + 2
 	go func() { waited <- s.Wait(t.Context(), last) }()
 	s.must(put(t, service("a", "http://a")))
 	s.must(put(t, service("a", "http://b")))

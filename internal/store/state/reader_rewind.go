@@ -37,9 +37,9 @@ func (e rewindEntry) size() int {
 	return overhead + len(e.key.Name) + len(e.record.Data)
 }
 
-// AllowRewind starts recording previous values for [DB.Rewind] at the current index. Recording ends with the first
+// AllowRewindUntil starts recording previous values for [DB.Rewind] at the current index. Recording ends with the first
 // command whose timestamp is after the given time. Passing the zero time ends recording immediately.
-func (db *DB) AllowRewind(until time.Time) {
+func (db *DB) AllowRewindUntil(until time.Time) {
 	db.applyMu.Lock()
 	defer db.applyMu.Unlock()
 
@@ -47,7 +47,7 @@ func (db *DB) AllowRewind(until time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if until.IsZero() || l.until.IsZero() {
-		l.floor = db.Applied()
+		l.floor = db.AppliedIndex()
 		l.entries = nil
 		l.size = 0
 	}
@@ -80,7 +80,7 @@ func (l *rewindLog) recordOldValues(index uint64, p *plan) {
 		return
 	}
 
-	for _, effect := range p.order {
+	for _, effect := range p.effects {
 		if (effect.key.Kind != "document" && effect.key.Kind != "collection") || !effect.changed() {
 			continue
 		}

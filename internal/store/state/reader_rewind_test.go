@@ -52,7 +52,7 @@ func TestRewind(t *testing.T) {
 	if got := at(created); got != "unknown" {
 		t.Errorf("without a rehearsal: %s", got)
 	}
-	db.AllowRewind(time.Now().Add(time.Hour))
+	db.AllowRewindUntil(time.Now().Add(time.Hour))
 	first, second, third := put(doc("one")), put(doc("two")), put(doc("three"))
 
 	for index, want := range map[uint64]string{
@@ -83,7 +83,7 @@ func TestRewind(t *testing.T) {
 		t.Error("the log is not bounded")
 	}
 
-	db.AllowRewind(time.Now().Add(-time.Second))
+	db.AllowRewindUntil(time.Now().Add(-time.Second))
 	put(doc("late"))
 	if at(last) != "unknown" {
 		t.Error("the log outlives the rehearsal")

@@ -84,8 +84,8 @@ func (db *DB) Wait(ctx context.Context, index uint64) error {
 // the Unix time in microseconds.
 const minJumpedVersion = 1 << 48
 
-// WaitVersion is like [DB.Wait], but also accepts a version that [DB.VersionOf] returned on any node. It works even if
-// this node has not yet applied the restore that made versions jump.
+// WaitVersion is like [DB.Wait], but also accepts a version that [DB.VersionOfEntry] returned on any node. It works
+// even if this node has not yet applied the restore that made versions jump.
 func (db *DB) WaitVersion(ctx context.Context, version uint64) error {
 	if version < minJumpedVersion {
 		return db.Wait(ctx, version)
@@ -100,7 +100,7 @@ func (db *DB) WaitVersion(ctx context.Context, version uint64) error {
 // that is applied while condition runs also triggers another call. The errors are those of [DB.Wait].
 func (db *DB) WaitUntil(ctx context.Context, condition func() bool) error {
 	for {
-		next := db.Applied() + 1
+		next := db.AppliedIndex() + 1
 		if condition() {
 			return nil
 		}

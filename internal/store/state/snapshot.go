@@ -29,22 +29,22 @@ const (
 	backupMagic     = "dgatebak"
 	snapshotVersion = 1
 
-	maxHeader = 64 << 10
-	// maxRecord is the maximum size of a snapshot record. It fits the largest resource that a command can store, plus
-	// encoding overhead.
-	maxRecord = MaxCommandSize + 1<<20
+	maxHeaderSize = 64 << 10
+	// maxRecordSize is the maximum size of a snapshot record. It fits the largest resource that a command can store,
+	// plus encoding overhead.
+	maxRecordSize = MaxCommandSize + 1<<20
 )
 
 // section says what kind of data a record of a snapshot holds.
 type section uint64
 
 const (
-	sectionResource section = 1 // key: kind 0 namespace 0 name
-	sectionID       section = 2
-	sectionChunk    section = 3
-	sectionHistory  section = 4 // since feature level 7
-	sectionContent  section = 5 // since feature level 7
-	sectionUsage    section = 6 // only in backups, since levelUsage; key: a sequence number
+	sectionResource  section = 1 // key: kind 0 namespace 0 name
+	sectionCommandID section = 2
+	sectionChunk     section = 3
+	sectionHistory   section = 4 // since feature level 7
+	sectionContent   section = 5 // since feature level 7
+	sectionUsage     section = 6 // only in backups, since levelUsage; key: a sequence number
 )
 
 // SnapshotHeader describes a snapshot or a backup.
@@ -77,7 +77,7 @@ type Snapshot struct {
 // the node has stopped applying entries, BeginSnapshot returns the *[HaltError]: a snapshot would let Raft discard log
 // entries that the node still has to apply.
 func (db *DB) BeginSnapshot() (*Snapshot, error) {
-	if err := db.Halted(); err != nil {
+	if err := db.HaltErr(); err != nil {
 		return nil, err
 	}
 	return db.beginSnapshot()
@@ -119,9 +119,9 @@ func (s *Snapshot) Header() SnapshotHeader { return s.meta.header() }
 
 func (m *meta) header() SnapshotHeader {
 	h := SnapshotHeader{Index: m.index, Term: m.term, ClusterID: m.clusterID, SealID: m.sealID()}
-	if m.taken != 0 {
-		h.Taken = time.Unix(0, m.taken).UTC()
-		h.WriterLevel = int(m.writer)
+	if m.takenAt != 0 {
+		h.Taken = time.Unix(0, m.takenAt).UTC()
+		h.WriterLevel = int(m.writerFeatureLevel)
 	}
 	return h
 }
@@ -184,7 +184,7 @@ func (s *Snapshot) writeSections(out *recordWriter) error {
 	if err := s.writeResources(out, func(string) bool { return true }); err != nil {
 		return err
 	}
-	if err := s.writeBucket(out, sectionID, bucketIDs); err != nil {
+	if err := s.writeBucket(out, sectionCommandID, bucketIDs); err != nil {
 		return err
 	}
 	if err := s.writeBucket(out, sectionChunk, bucketChunks); err != nil {

@@ -56,7 +56,7 @@ func readHeader(r byteReader, sum hash.Hash) (m meta, magic string, err error) {
 	}
 	sum.Write(start)
 
-	msg, err := readMessage(r, sum, maxHeader)
+	msg, err := readMessage(r, sum, maxHeaderSize)
 	if err != nil {
 		return m, "", err
 	}
@@ -94,7 +94,7 @@ func readSnapshot(r io.Reader, magic string, add func(s section, key, value []by
 	var lastSection section
 	var lastKey []byte
 	for {
-		msg, err := readMessage(body, sum, maxRecord)
+		msg, err := readMessage(body, sum, maxRecordSize)
 		if err != nil {
 			return m, err
 		}

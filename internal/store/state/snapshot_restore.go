@@ -28,7 +28,7 @@ func (db *DB) Restore(r io.Reader) error {
 	}
 
 	db.mu.Lock()
-	db.halted = nil
+	db.haltErr = nil
 	db.mu.Unlock()
 	db.swapDatabase(restored, metadata)
 	if err := atomicfile.SyncDir(db.dir); err != nil {
@@ -80,7 +80,7 @@ func (db *DB) buildFromSnapshot(r io.Reader) (*bolt.DB, meta, error) {
 
 // loadSnapshot fills an empty database from a snapshot, and returns its metadata with the sizes recomputed.
 func loadSnapshot(b *bolt.DB, r io.Reader) (m meta, err error) {
-	l := &loader{db: b}
+	l := &bulkLoader{db: b}
 	if err := b.Update(func(tx *bolt.Tx) error { return createBuckets(tx, &meta{format: fileFormat}) }); err != nil {
 		return m, err
 	}
@@ -93,14 +93,14 @@ func loadSnapshot(b *bolt.DB, r io.Reader) (m meta, err error) {
 	if err := l.ensureTx(); err != nil { // add may have just committed
 		return m, err
 	}
-	if m.idCount != l.commandIDCount {
-		return m, fmt.Errorf("it has %d command ids instead of %d", l.commandIDCount, m.idCount)
+	if m.commandIDCount != l.commandIDCount {
+		return m, fmt.Errorf("it has %d command ids instead of %d", l.commandIDCount, m.commandIDCount)
 	}
 
 	if m.chunkBytes, err = countChunks(l.tx); err != nil {
 		return m, err
 	}
-	if err := m.countHistory(l.tx); err != nil {
+	if err := m.recountHistory(l.tx); err != nil {
 		return m, err
 	}
 
@@ -110,8 +110,8 @@ func loadSnapshot(b *bolt.DB, r io.Reader) (m meta, err error) {
 	return m, l.commit()
 }
 
-// loader writes records in transactions of a bounded size.
-type loader struct {
+// bulkLoader writes records in transactions of a bounded size.
+type bulkLoader struct {
 	db             *bolt.DB
 	tx             *bolt.Tx
 	bytes          int
@@ -121,28 +121,28 @@ type loader struct {
 // loadBatchBytes is how many bytes are written in one transaction.
 const loadBatchBytes = 4 << 20
 
-func (l *loader) ensureTx() (err error) {
+func (l *bulkLoader) ensureTx() (err error) {
 	if l.tx == nil {
 		l.tx, err = l.db.Begin(true)
 	}
 	return err
 }
 
-func (l *loader) commit() error {
+func (l *bulkLoader) commit() error {
 	err := l.tx.Commit()
 	l.tx = nil
 	l.bytes = 0
 	return err
 }
 
-func (l *loader) rollback() {
+func (l *bulkLoader) rollback() {
 	if l.tx != nil {
 		_ = l.tx.Rollback() // fails only if the transaction is already closed
 	}
 }
 
 // add writes one record of a snapshot.
-func (l *loader) add(s section, key, value []byte) error {
+func (l *bulkLoader) add(s section, key, value []byte) error {
 	if err := l.ensureTx(); err != nil {
 		return err
 	}
@@ -157,15 +157,15 @@ func (l *loader) add(s section, key, value []byte) error {
 }
 
 // put validates a record and stores it, along with the index entries that snapshots omit.
-func (l *loader) put(s section, key, value []byte) error {
+func (l *bulkLoader) put(s section, key, value []byte) error {
 	switch s {
 	case sectionResource:
 		return l.putResource(key, value)
-	case sectionID:
+	case sectionCommandID:
 		// The key is a command's ID, and the value is its outcome. They let the store recognize a repeated command.
 		const commandIDSize = 16
 		l.commandIDCount++
-		index, ok := rememberedIndex(value)
+		index, ok := indexOfOutcome(value)
 		if !ok || len(key) != commandIDSize {
 			return errMalformed
 		}
@@ -193,7 +193,7 @@ func (l *loader) put(s section, key, value []byte) error {
 }
 
 // putResource stores a resource and indexes it. It fails if another resource holds one of its claims.
-func (l *loader) putResource(recordKey, value []byte) error {
+func (l *bulkLoader) putResource(recordKey, value []byte) error {
 	key, stored, err := decodeResource(recordKey, value)
 	if err != nil {
 		return err
@@ -216,7 +216,7 @@ func (l *loader) putResource(recordKey, value []byte) error {
 	return addToIndexes(l.tx, key, stored)
 }
 
-func (l *loader) putHistory(name []byte, s section, key, value []byte) error {
+func (l *bulkLoader) putHistory(name []byte, s section, key, value []byte) error {
 	if err := checkHistoryRecord(s, key, value); err != nil {
 		return err
 	}

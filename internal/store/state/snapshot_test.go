@@ -45,8 +45,8 @@ func TestViewAcrossRestore(t *testing.T) {
 	if old.err != nil {
 		t.Error(old.err)
 	}
-	if s.Applied() != header.Index {
-		t.Errorf("applied %d", s.Applied())
+	if s.AppliedIndex() != header.Index {
+		t.Errorf("applied %d", s.AppliedIndex())
 	}
 
 	s.index = header.Index
@@ -72,7 +72,7 @@ func TestBadSnapshots(t *testing.T) {
 		if err := s.Restore(bytes.NewReader(data)); err == nil {
 			t.Errorf("%s: accepted", name)
 		}
-		if s.Hash() != hash || s.Applied() != s.index {
+		if s.Hash() != hash || s.AppliedIndex() != s.index {
 			t.Fatalf("%s: the state changed", name)
 		}
 	}

@@ -15,8 +15,8 @@ import (
 
 // Attempt holds the options of one call of [Transport.Send], and receives details about its result.
 type Attempt struct {
-	// Fresh avoids idle connections.
-	Fresh bool
+	// NeedsNewConn avoids idle connections.
+	NeedsNewConn bool
 	// Interim gets 1xx responses. It may be nil.
 	Interim func(status int, header textproto.MIMEHeader) error
 	// Body provides the body of the request again, and may be nil.
@@ -24,11 +24,11 @@ type Attempt struct {
 
 	// Stage is how far the request has got.
 	Stage Stage
-	// Stale reports that a reused HTTP/1.1 connection was lost before the first byte of a response. The upstream has
-	// probably closed it as idle.
-	Stale bool
-	// Refused reports that an HTTP/2 upstream has refused the stream twice. Stage is then Connecting.
-	Refused bool
+	// ReusedConnLost reports that a reused HTTP/1.1 connection was lost before the first byte of a response. The
+	// upstream has probably closed it as idle.
+	ReusedConnLost bool
+	// StreamRefused reports that an HTTP/2 upstream has refused the stream twice. Stage is then Connecting.
+	StreamRefused bool
 	// Conn is the connection, from the stage Connected on.
 	Conn net.Conn
 }
@@ -56,12 +56,12 @@ type Rewinder interface {
 // processed, and ignores the traces of the request's context. It reports in a how far the request has got. The caller
 // may modify the header once Send has returned.
 func (t *Transport) Send(req *http.Request, a *Attempt) (*http.Response, error) {
-	if !t.enabled || !t.isOrdinary(req) {
+	if !t.sendsItself || !t.canSendItself(req) {
 		return t.sendFallback(req, a)
 	}
 
 	// The loop runs again only if a reused connection was lost before anything was written to it.
-	for reuse := !a.Fresh; ; reuse = false {
+	for reuse := !a.NeedsNewConn; ; reuse = false {
 		a.Stage = Connecting
 		c, err := t.getConn(req, nil, reuse) // without a trace
 		if err == errHTTP2 {                 //nolint:errorlint // it is not wrapped
@@ -74,19 +74,19 @@ func (t *Transport) Send(req *http.Request, a *Attempt) (*http.Response, error) 
 		}
 
 		a.Stage = Sent
-		a.Conn = c.nc
+		a.Conn = c.netConn
 		res, err := c.roundTrip(req, &httptrace.ClientTrace{Got1xxResponse: a.Interim})
-		lost, isLost := errors.AsType[lostError](err)
+		lost, isLost := errors.AsType[lostConnError](err)
 		switch {
 		case !isLost:
 			return res, err
-		case lost.unsent && c.reused && !hasBody(req):
+		case lost.unsent && c.hasServedRequest && !hasBody(req):
 			// Nothing has reached the upstream, so another attempt on a new connection is safe.
 			continue
 		case lost.unsent:
 			a.Stage = Connected
 		}
-		a.Stale = c.reused
+		a.ReusedConnLost = c.hasServedRequest
 		return nil, lost.error
 	}
 }
@@ -99,7 +99,7 @@ var (
 // sendFallback is Send through the fallback RoundTripper, which is net/http's. It follows the request with trace
 // callbacks, to stop net/http from resending it and to fill in a.
 func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response, error) {
-	if a.Fresh {
+	if a.NeedsNewConn {
 		t.settings.CloseIdleConnections()
 	}
 
@@ -127,7 +127,7 @@ func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response,
 	}
 
 	res, err := t.fallback.RoundTrip(out)
-	tracker.lease.expireAfter(res)
+	tracker.lease.closeWhenIdleAfter(res)
 
 	tracker.mu.Lock()
 	defer tracker.mu.Unlock()
@@ -146,15 +146,15 @@ func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response,
 		}
 	case tracker.stopReason == errRefused: //nolint:errorlint // it is not wrapped
 		a.Stage = Connecting
-		a.Refused = true
+		a.StreamRefused = true
 		err = errRefused
 	case tracker.stopReason != nil:
-		a.Stale = true
+		a.ReusedConnLost = true
 		err = errStale
 	case tracker.stage == Connected && tracker.http2 && isInvalidRequest(err):
 		a.Stage = Rejected // HTTP/2 checks a request only when it has a connection
 	case tracker.reusesHTTP1() && !tracker.responding && ctx.Err() == nil: // a timeout does not show that the connection was stale
-		a.Stale = netErr == nil || !netErr.Timeout()
+		a.ReusedConnLost = netErr == nil || !netErr.Timeout()
 	}
 	return res, err
 }

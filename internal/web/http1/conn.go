@@ -17,25 +17,25 @@ import (
 
 // conn is a connection to an upstream. One request uses it at a time.
 type conn struct {
-	t     *Transport
-	host  string // as in the URL
-	nc    net.Conn
-	tls   *tls.Conn // the same as nc if that uses TLS, and otherwise nil
-	state *tls.ConnectionState
-	watch watch
-	pool  *idlePool // holds the connection while it is idle
+	transport *Transport
+	host      string // as in the URL
+	netConn   net.Conn
+	tls       *tls.Conn // the same as nc if that uses TLS, and otherwise nil
+	state     *tls.ConnectionState
+	watch     watch
+	pool      *idlePool // holds the connection while it is idle
 
 	fields []field // of the last request, sorted, without values
 
-	reused    bool  // a request has got a response on it
-	failed    bool  // a read has failed, so it cannot be reused
-	readLimit int64 // how many more bytes the response header may have
-	idleSince time.Time
-	idleLimit time.Duration // announced by the last response, or 0
+	hasServedRequest bool  // a request has got a response on it
+	failed           bool  // a read has failed, so it cannot be reused
+	readLimit        int64 // how many more bytes the response header may have
+	idleSince        time.Time
+	idleLimit        time.Duration // announced by the last response, or 0
 }
 
 func newConn(t *Transport, host string, nc net.Conn) *conn {
-	c := &conn{t: t, host: host, nc: nc}
+	c := &conn{transport: t, host: host, netConn: nc}
 	c.watch.init(nc)
 	return c
 }
@@ -48,7 +48,7 @@ func (c *conn) mayCloseUnannounced() bool {
 
 // startTLS performs the TLS handshake. It returns errHTTP2 if the upstream chooses HTTP/2.
 func (c *conn) startTLS(ctx context.Context, addr string, trace *httptrace.ClientTrace) error {
-	nc, err := c.t.handshake(ctx, c.nc, addr, trace)
+	nc, err := c.transport.handshake(ctx, c.netConn, addr, trace)
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (c *conn) startTLS(ctx context.Context, addr string, trace *httptrace.Clien
 		return errHTTP2
 	}
 
-	c.nc = nc
+	c.netConn = nc
 	c.tls = nc
 	c.state = &state
 	return nil
@@ -74,7 +74,7 @@ func (c *conn) Read(p []byte) (int, error) {
 		p = p[:c.readLimit]
 	}
 
-	n, err := c.nc.Read(p)
+	n, err := c.netConn.Read(p)
 	c.failed = c.failed || err != nil
 	c.readLimit -= int64(n)
 	return n, err
@@ -85,7 +85,7 @@ func (c *conn) errHeaderTooLong() error {
 }
 
 func (c *conn) headerLimit() int64 {
-	if limit := c.t.settings.MaxResponseHeaderBytes; limit > 0 {
+	if limit := c.transport.settings.MaxResponseHeaderBytes; limit > 0 {
 		return limit
 	}
 	return 10 << 20 // the default of net/http
@@ -95,9 +95,9 @@ func (c *conn) headerLimit() int64 {
 // while the body is being read.
 func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http.Response, error) {
 	ctx := req.Context()
-	body := &responseBody{conn: c, ctx: ctx, reader: c.t.readers.Get().(*bufio.Reader)}
+	body := &responseBody{conn: c, ctx: ctx, reader: c.transport.readers.Get().(*bufio.Reader)}
 	body.reader.Reset(c)
-	body.stopCancel = context.AfterFunc(ctx, c.close)
+	body.stopCloseOnCancel = context.AfterFunc(ctx, c.close)
 
 	var (
 		res *http.Response
@@ -112,7 +112,7 @@ func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http
 	}
 
 	if err != nil {
-		body.stopCancel()
+		body.stopCloseOnCancel()
 		c.close()
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
@@ -140,19 +140,19 @@ func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http
 
 // sendInOneWrite sends a request in a single write.
 func (c *conn) sendInOneWrite(req *http.Request, trace *httptrace.ClientTrace) error {
-	buf := c.t.requests.Get().(*bytes.Buffer)
+	buf := c.transport.requests.Get().(*bytes.Buffer)
 	defer func() {
 		buf.Reset()
-		c.t.requests.Put(buf)
+		c.transport.requests.Put(buf)
 	}()
 
 	if err := c.writeRequest(buf, req, trace); err != nil {
 		return err
 	}
 
-	n, err := c.nc.Write(buf.Bytes())
+	n, err := c.netConn.Write(buf.Bytes())
 	if err != nil && n == 0 {
-		return lostError{error: err, unsent: true}
+		return lostConnError{error: err, unsent: true}
 	}
 	return wrapBroken(err)
 }
@@ -163,7 +163,7 @@ func (c *conn) readHeaderWithTimeout(
 	req *http.Request,
 	trace *httptrace.ClientTrace,
 ) (*http.Response, error) {
-	if limit := c.t.settings.ResponseHeaderTimeout; limit > 0 {
+	if limit := c.transport.settings.ResponseHeaderTimeout; limit > 0 {
 		timer := time.AfterFunc(limit, c.close)
 		res, err := c.readHeader(r, req, trace)
 		if !timer.Stop() {
@@ -178,7 +178,7 @@ func (c *conn) readHeaderWithTimeout(
 func (c *conn) readHeader(r *bufio.Reader, req *http.Request, trace *httptrace.ClientTrace) (*http.Response, error) {
 	c.readLimit = c.headerLimit()
 	if _, err := r.Peek(1); err != nil {
-		return nil, lostError{error: err}
+		return nil, lostConnError{error: err}
 	}
 	if trace != nil && trace.GotFirstResponseByte != nil {
 		trace.GotFirstResponseByte()
@@ -206,7 +206,7 @@ func (c *conn) readHeader(r *bufio.Reader, req *http.Request, trace *httptrace.C
 	}
 }
 
-func (c *conn) close() { c.nc.Close() } //nolint:errcheck // what was to be sent is sent
+func (c *conn) close() { c.netConn.Close() } //nolint:errcheck // what was to be sent is sent
 
 // wrapBroken wraps an error of the connection in the words that net/http uses. It returns nil for nil.
 func wrapBroken(err error) error {

@@ -34,10 +34,10 @@ type Transport struct {
 	// ReadTimeout is the limit that dialed connections set for each read, or 0.
 	ReadTimeout time.Duration
 
-	settings *http.Transport   // supplies the dialer, timeouts and pool sizes
-	fallback http.RoundTripper // gets the requests that are not ordinary
-	enabled  bool              // false if the settings require the fallback for all requests
-	tls      *tls.Config       // nil if https is left to the fallback
+	settings    *http.Transport   // supplies the dialer, timeouts and pool sizes
+	fallback    http.RoundTripper // gets the requests that are not ordinary
+	sendsItself bool              // false if the settings require the fallback for all requests
+	tls         *tls.Config       // nil if https is left to the fallback
 
 	http2Hosts sync.Map // the hosts that have negotiated HTTP/2
 	idleHTTP   idlePool
@@ -59,8 +59,8 @@ func New(settings *http.Transport, fallback http.RoundTripper) *Transport {
 	// canWatch is true on systems that can tell whether the upstream has closed an idle connection.
 	canPool := canWatch && keepsConnections && !limitsBothPools
 	allowsHTTP1 := settings.Protocols == nil || settings.Protocols.HTTP1()
-	t.enabled = canPool && allowsHTTP1 && settings.DialContext != nil
-	if t.enabled {
+	t.sendsItself = canPool && allowsHTTP1 && settings.DialContext != nil
+	if t.sendsItself {
 		t.tls = tlsConfig(settings)
 	}
 
@@ -97,7 +97,7 @@ func (t *Transport) LeaveTLSToFallback() { t.tls = nil }
 // A request that is lost on a reused connection is resent at most once, on a new connection: if the request itself
 // makes the upstream fail, it must not do so once for each idle connection.
 func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
-	if !t.enabled || !t.isOrdinary(req) {
+	if !t.sendsItself || !t.canSendItself(req) {
 		return t.roundTripFallback(req)
 	}
 
@@ -117,12 +117,12 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		if err == nil {
 			return res, nil
 		}
-		// A lostError means that the connection was lost before the first byte of a response.
-		lost, ok := errors.AsType[lostError](err)
+		// A lostConnError means that the connection was lost before the first byte of a response.
+		lost, ok := errors.AsType[lostConnError](err)
 		if !ok {
 			return nil, err
 		}
-		if !c.reused || !lost.resendable(req) {
+		if !c.hasServedRequest || !lost.resendable(req) {
 			return nil, lost.error
 		}
 	}
@@ -139,7 +139,7 @@ func (t *Transport) roundTripFallback(req *http.Request) (*http.Response, error)
 		},
 	})
 	res, err := t.fallback.RoundTrip(withoutReplay(req.WithContext(ctx)))
-	l.expireAfter(res)
+	l.closeWhenIdleAfter(res)
 	return res, err
 }
 
@@ -204,7 +204,7 @@ func (t *Transport) getConn(req *http.Request, trace *httptrace.ClientTrace, may
 	}
 
 	if trace != nil && trace.GotConn != nil {
-		trace.GotConn(httptrace.GotConnInfo{Conn: c.nc, Reused: c.reused, WasIdle: c.reused})
+		trace.GotConn(httptrace.GotConnInfo{Conn: c.netConn, Reused: c.hasServedRequest, WasIdle: c.hasServedRequest})
 	}
 	return c, nil
 }

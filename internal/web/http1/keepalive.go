@@ -95,9 +95,9 @@ func (l *lease) release() bool {
 	return isLast
 }
 
-// expireAfter arranges for the connection to be closed once it has been idle for as long as the response allows. res
-// may be nil.
-func (l *lease) expireAfter(res *http.Response) {
+// closeWhenIdleAfter arranges for the connection to be closed once it has been idle for as long as the response allows.
+// res may be nil.
+func (l *lease) closeWhenIdleAfter(res *http.Response) {
 	var limit time.Duration
 	if res != nil && res.ProtoMajor == 1 && res.StatusCode != http.StatusSwitchingProtocols {
 		limit = announcedIdleLimit(res.Header)

@@ -9,10 +9,10 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
-// isOrdinary reports whether this transport sends a request itself, instead of passing it to net/http. That requires a
-// common method, a plain header, a body of known length or none, and no forward proxy. Invalid requests are passed on
+// canSendItself reports whether this transport sends a request itself, instead of passing it to net/http. That requires
+// a common method, a plain header, a body of known length or none, and no forward proxy. Invalid requests are passed on
 // too, so that the caller gets the usual errors of net/http.
-func (t *Transport) isOrdinary(req *http.Request) bool {
+func (t *Transport) canSendItself(req *http.Request) bool {
 	switch req.Method {
 	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete,
 		http.MethodOptions:
@@ -33,7 +33,7 @@ func (t *Transport) isOrdinary(req *http.Request) bool {
 	if !isPlainHeader(req.Header) || (!t.settings.DisableCompression && wouldRequestGzip(req)) {
 		return false
 	}
-	if needsUploadGoroutine(req) && !hasSimpleHeader(req, u.RequestURI(), httptrace.ContextClientTrace(req.Context())) {
+	if needsUploadGoroutine(req) && !canWriteHeaderVerbatim(req, u.RequestURI(), httptrace.ContextClientTrace(req.Context())) {
 		return false
 	}
 

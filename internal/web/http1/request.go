@@ -45,23 +45,23 @@ func (c *conn) sortedFields(h http.Header) []field {
 // writeRequest writes a request with a small body or none.
 func (c *conn) writeRequest(buf *bytes.Buffer, req *http.Request, trace *httptrace.ClientTrace) error {
 	target := req.URL.RequestURI()
-	if req.Method != http.MethodGet || hasBody(req) || !hasSimpleHeader(req, target, trace) {
+	if req.Method != http.MethodGet || hasBody(req) || !canWriteHeaderVerbatim(req, target, trace) {
 		return req.Write(buf)
 	}
 	buf.Write(c.appendHeader(buf.AvailableBuffer(), req, target))
 	return nil
 }
 
-// hasSimpleHeader reports whether appendHeader can write the header of req: nothing in it has to be converted or
+// canWriteHeaderVerbatim reports whether appendHeader can write the header of req: nothing in it has to be converted or
 // rejected, and no trace observes it.
-func hasSimpleHeader(req *http.Request, target string, trace *httptrace.ClientTrace) bool {
+func canWriteHeaderVerbatim(req *http.Request, target string, trace *httptrace.ClientTrace) bool {
 	host := cmp.Or(req.Host, req.URL.Host)
 	verbatimHost := isVisibleASCII(host) && !strings.Contains(host, "%") && httpguts.ValidHostHeader(host)
 	return !tracesFields(trace) && verbatimHost && isVisibleASCII(target)
 }
 
 // appendHeader appends the bytes that [http.Request.Write] writes for the header of a GET, or of a request with a body.
-// target is the path and query for the request line. [hasSimpleHeader] must be true for the request.
+// target is the path and query for the request line. [canWriteHeaderVerbatim] must be true for the request.
 func (c *conn) appendHeader(b []byte, req *http.Request, target string) []byte {
 	// As in net/http, a missing User-Agent gets the default, and an empty one is left out.
 	agent := "Go-http-client/1.1"

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// lostError is the error of a connection that was lost before the first byte of a response.
-type lostError struct {
+// lostConnError is the error of a connection that was lost before the first byte of a response.
+type lostConnError struct {
 	error
 	unsent bool // no byte of the request was written
 }
@@ -16,7 +16,7 @@ type lostError struct {
 //
 // This is stricter than [http.Transport], which also resends requests with a GetBody or an Idempotency-Key. A proxy
 // cannot know whether the upstream honors that header, and must not retry a non-idempotent request (RFC 9110, 9.2.2).
-func (l lostError) resendable(req *http.Request) bool {
+func (l lostConnError) resendable(req *http.Request) bool {
 	return !hasBody(req) && (l.unsent || isSafe(req.Method))
 }
 

@@ -16,14 +16,14 @@ import (
 
 // responseBody is the body of a response. Once it has been read to its end, another request may use the connection.
 type responseBody struct {
-	conn          *conn
-	reader        *bufio.Reader
-	content       io.Reader
-	ctx           context.Context //nolint:containedctx // of the request
-	stopCancel    func() bool     // stops the request's context from closing the connection
-	keepAlive     bool            // the response allows reusing the connection
-	unknownLength bool
-	upload        *upload // nil if the request was sent in one write
+	conn              *conn
+	reader            *bufio.Reader
+	content           io.Reader
+	ctx               context.Context //nolint:containedctx // of the request
+	stopCloseOnCancel func() bool     // stops the request's context from closing the connection
+	keepAlive         bool            // the response allows reusing the connection
+	unknownLength     bool
+	upload            *upload // nil if the request was sent in one write
 
 	mu  sync.Mutex
 	err error // how the body has ended, or nil
@@ -83,7 +83,7 @@ func (b *responseBody) finish(err error) error {
 	b.err = err
 
 	c := b.conn
-	notCanceled := b.stopCancel()
+	notCanceled := b.stopCloseOnCancel()
 	complete := err == io.EOF && notCanceled //nolint:errorlint // readers return it unwrapped
 	if !complete || !b.leavesReusable(c) {
 		c.close()
@@ -96,8 +96,8 @@ func (b *responseBody) finish(err error) error {
 
 	// Return the buffered reader and the connection to their pools.
 	b.reader.Reset(nil)
-	c.t.readers.Put(b.reader)
-	c.reused = true
+	c.transport.readers.Put(b.reader)
+	c.hasServedRequest = true
 	c.pool.put(c)
 	return err
 }
@@ -123,6 +123,6 @@ func switchesProtocol(res *http.Response) bool {
 type upgradedBody struct{ *responseBody }
 
 // Write implements [io.Writer].
-func (s *upgradedBody) Write(p []byte) (int, error) { return s.conn.nc.Write(p) }
+func (s *upgradedBody) Write(p []byte) (int, error) { return s.conn.netConn.Write(p) }
 
 var _ httpmsg.ArrivalReporter = (*responseBody)(nil)

@@ -41,7 +41,7 @@ func (c *conn) startUpload(req *http.Request) *upload {
 	u := &upload{conn: c, done: make(chan struct{})}
 	buf := uploadBuffers.Get().(*[uploadBufferSize]byte)
 	header := c.appendHeader(buf[:0], req, req.URL.RequestURI())
-	u.out = gatherer{to: c.nc, buf: header[:cap(header)], used: len(header)}
+	u.out = gatherer{to: c.netConn, buf: header[:cap(header)], used: len(header)}
 
 	body := req.Body
 	length := req.ContentLength
@@ -49,14 +49,14 @@ func (c *conn) startUpload(req *http.Request) *upload {
 		defer close(u.done)
 		defer uploadBuffers.Put(buf)
 		defer body.Close() //nolint:errcheck // it was read as far as it is needed
-		u.end(u.out.send(body, length))
+		u.recordEnd(u.out.send(body, length))
 	}()
 	return u
 }
 
 // recordEnd records how the upload has ended: with an error from reading the body, with one from writing to the
 // upstream, or with neither.
-func (u *upload) end(bodyErr, writeErr error) {
+func (u *upload) recordEnd(bodyErr, writeErr error) {
 	switch {
 	case bodyErr != nil:
 		u.err = bodyErr
@@ -75,7 +75,7 @@ func (u *upload) end(bodyErr, writeErr error) {
 func (u *upload) startTimeout() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if limit := u.conn.t.settings.ResponseHeaderTimeout; limit > 0 && !u.responded {
+	if limit := u.conn.transport.settings.ResponseHeaderTimeout; limit > 0 && !u.responded {
 		u.timer = time.AfterFunc(limit, u.conn.close)
 	}
 }
@@ -161,7 +161,7 @@ func (g *gatherer) send(body io.Reader, length int64) (bodyErr, writeErr error) 
 func (g *gatherer) copyBody(body io.Reader, length int64) (err error) {
 	var total int64
 	// Each round first accounts for the n bytes and the error of the previous read, and then reads again.
-	for n := 0; g.advance(n); total += int64(n) {
+	for n := 0; g.commitRead(n); total += int64(n) {
 		// Once the announced length has been read, read on to the end: the body may be longer, or over HTTP/2 may still
 		// fail.
 		if err == nil && total == length {
@@ -187,7 +187,7 @@ func (g *gatherer) copyBody(body io.Reader, length int64) (err error) {
 
 // commitRead accounts for n bytes that were read into the buffer, and sends the buffer if it is full or gatherTime is
 // over. It reports whether all writes have succeeded.
-func (g *gatherer) advance(n int) bool {
+func (g *gatherer) commitRead(n int) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.used += n

@@ -47,8 +47,8 @@ type StatusError struct {
 	RetryAfter time.Duration
 	// Err is for logs, never for the client.
 	Err error
-	// Logged reports that the error has been logged at level ERROR already.
-	Logged bool
+	// AlreadyLogged reports that the error has been logged at level ERROR already.
+	AlreadyLogged bool
 }
 
 func (e *StatusError) Error() string {

@@ -15,12 +15,12 @@ func IsFinalStatus(status int) bool {
 // Interceptor, to save an allocation.
 type Interceptor struct {
 	http.ResponseWriter
-	// Hook sees the informational headers and the final one. It may set Body and Drop.
-	Hook interface{ BeforeHeader(status int) }
+	// HeaderHook sees the informational headers and the final one. It may set Body and DropResponse.
+	HeaderHook interface{ BeforeHeader(status int) }
 	// Body receives the body in place of the ResponseWriter, unless it is nil.
 	Body io.Writer
-	// Drop discards the response.
-	Drop bool
+	// DropResponse discards the response.
+	DropResponse bool
 
 	final bool // the final header has been written
 }
@@ -29,9 +29,9 @@ type Interceptor struct {
 func (w *Interceptor) WriteHeader(status int) {
 	if !w.final {
 		w.final = IsFinalStatus(status)
-		w.Hook.BeforeHeader(status)
+		w.HeaderHook.BeforeHeader(status)
 	}
-	if !w.Drop {
+	if !w.DropResponse {
 		w.ResponseWriter.WriteHeader(status)
 	}
 }
@@ -42,7 +42,7 @@ func (w *Interceptor) beginBody() io.Writer {
 		w.WriteHeader(http.StatusOK)
 	}
 	switch {
-	case w.Drop:
+	case w.DropResponse:
 		return io.Discard
 	case w.Body != nil:
 		return w.Body
@@ -59,7 +59,7 @@ func (w *Interceptor) ReadFrom(r io.Reader) (int64, error) { return io.Copy(w.be
 // FlushError supports [http.ResponseController].
 func (w *Interceptor) FlushError() error {
 	w.beginBody()
-	if w.Drop {
+	if w.DropResponse {
 		return nil
 	}
 	return http.NewResponseController(w.ResponseWriter).Flush()
@@ -91,17 +91,17 @@ func (Discard) Write(p []byte) (int, error) { return len(p), nil }
 // Recorder records a response as a client would get it.
 type Recorder struct {
 	Discard
-	Body   io.Writer   // receives the body
-	Status int         // 0 until the final header is written
-	Sent   http.Header // the final header
-	Size   int         // of the body
+	Body       io.Writer   // receives the body
+	Status     int         // 0 until the final header is written
+	SentHeader http.Header // the final header
+	Size       int         // of the body
 }
 
 // WriteHeader implements [http.ResponseWriter].
 func (w *Recorder) WriteHeader(status int) {
 	if w.Status == 0 && IsFinalStatus(status) {
 		w.Status = status
-		w.Sent = w.Header().Clone()
+		w.SentHeader = w.Header().Clone()
 	}
 }
 

@@ -32,10 +32,10 @@ func TestInterceptor(t *testing.T) {
 			client := &Recorder{Discard: Discard{}, Body: &body}
 			w := &Interceptor{ResponseWriter: client}
 
-			w.Hook = hookFunc(func(status int) {
+			w.HeaderHook = hookFunc(func(status int) {
 				seen = append(seen, status)
 				w.Header().Set("X-Hook", fmt.Sprint(status))
-				w.Drop = mode == "drop"
+				w.DropResponse = mode == "drop"
 				if mode == "divert" {
 					w.Body = &diverted
 				}
@@ -45,7 +45,7 @@ func TestInterceptor(t *testing.T) {
 			write(w)
 			w.Header().Set("X-Hook", "too late")
 			if got := fmt.Sprintf(
-				"hook %v, client %d %q %q, diverted %q", seen, client.Status, client.Sent.Get("X-Hook"), &body,
+				"hook %v, client %d %q %q, diverted %q", seen, client.Status, client.SentHeader.Get("X-Hook"), &body,
 				&diverted,
 			); got != want {
 				t.Errorf("%s, %s:\ngot  %s\nwant %s", name, mode, got, want)

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// HasDots reports whether an escaped path has a segment that is "." or "..".
-func HasDots(path string) bool { return hasDotSegment(path, 1) }
+// HasDotSegments reports whether an escaped path has a segment that is "." or "..".
+func HasDotSegments(path string) bool { return hasDotSegment(path, 1) }
 
 // GoesUp reports whether an escaped path has a segment that is "..".
 func GoesUp(path string) bool { return hasDotSegment(path, 2) }
@@ -51,7 +51,7 @@ func countDots(segment string) int {
 // Clean resolves dot segments in an escaped path that begins with a slash. Everything else stays:
 // escapes, empty segments and a slash at the end.
 func Clean(path string) string {
-	if !HasDots(path) {
+	if !HasDotSegments(path) {
 		return path
 	}
 

@@ -8,9 +8,9 @@ import (
 // maxReadings bounds the work for one path.
 const maxReadings = 64
 
-// Ambiguous reports whether servers may disagree about the segments of an escaped path without dot segments.
+// HasAmbiguousSegments reports whether servers may disagree about the segments of an escaped path without dot segments.
 // It allocates nothing. If it is false, [Readings] has nothing to add.
-func Ambiguous(escaped string) bool {
+func HasAmbiguousSegments(escaped string) bool {
 	for i := range len(escaped) {
 		switch rest := escaped[i+1:]; escaped[i] {
 		case ';':

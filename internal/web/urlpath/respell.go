@@ -20,13 +20,13 @@ func EscapedSuffix(escaped string, n int) string {
 	return escaped[start:]
 }
 
-// maxRespelled bounds how many segments [Respell] looks for, because each costs a search.
+// maxRespelled bounds how many segments [EscapeKeepingSpelling] looks for, because each costs a search.
 const maxRespelled = 64
 
-// Respell escapes a decoded path that was derived from the path of u, for example by a rewrite. Segments of u that are
-// still present keep their original escapes, wherever they now are and in whatever letter case. So if u has
-// /files/a%2Fb, the path /v2/a/b becomes /v2/a%2Fb, and the name stays one segment.
-func Respell(u *url.URL, path string) string {
+// EscapeKeepingSpelling escapes a decoded path that was derived from the path of u, for example by a rewrite. Segments
+// of u that are still present keep their original escapes, wherever they now are and in whatever letter case. So if u
+// has /files/a%2Fb, the path /v2/a/b becomes /v2/a%2Fb, and the name stays one segment.
+func EscapeKeepingSpelling(u *url.URL, path string) string {
 	original := u.EscapedPath()
 	if path == u.Path || path == toValidUTF8(u.Path) {
 		return original

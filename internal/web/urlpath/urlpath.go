@@ -90,8 +90,9 @@ func unhex(c byte) byte {
 	return c | 0x20 - 'a' + 10
 }
 
-// Set sets the path of a URL from its escaped form. Each character is sent as it is written there, if that is allowed.
-func Set(u *url.URL, escaped string) {
+// SetEscaped sets the path of a URL from its escaped form. Each character is sent as it is written there, if that is
+// allowed.
+func SetEscaped(u *url.URL, escaped string) {
 	u.Path = decode(escaped)
 	u.RawPath = escaped
 }

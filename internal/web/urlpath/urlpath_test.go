@@ -115,7 +115,7 @@ func TestRespell(t *testing.T) {
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			if got := urlpath.Respell(parse(t, tt.before), tt.path); got != tt.want {
+			if got := urlpath.EscapeKeepingSpelling(parse(t, tt.before), tt.path); got != tt.want {
 				t.Errorf("Respell(%q, %q) = %q, want %q", tt.before, tt.path, got, tt.want)
 			}
 		})

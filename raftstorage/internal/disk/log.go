@@ -152,19 +152,19 @@ func checkLog(d Dir) (report boltfile.Report, err error) {
 		return report, inUseError(d)
 	}
 	if err != nil {
-		return report, d.DamagedLog(err)
+		return report, d.DamagedLogError(err)
 	}
 
 	if report, err = boltfile.Check(path); err != nil {
-		err = d.DamagedLog(err)
+		err = d.DamagedLogError(err)
 	}
 	return report, errors.Join(err, lockHolder.Close())
 }
 
-// DamagedLog wraps err in a [DamageError] that advises restoring a backup. The log is the only file that cannot be
+// DamagedLogError wraps err in a [DamageError] that advises restoring a backup. The log is the only file that cannot be
 // rebuilt locally.
-func (d Dir) DamagedLog(err error) error {
-	return Damaged(fmt.Errorf(
+func (d Dir) DamagedLogError(err error) error {
+	return WrapAsDamage(fmt.Errorf(
 		"%s is damaged and was left as it is; restore the data directory from a backup: %w", d.path(LogFile), err,
 	))
 }
@@ -216,5 +216,5 @@ type DamageError struct{ err error }
 func (d *DamageError) Error() string { return d.err.Error() }
 func (d *DamageError) Unwrap() error { return d.err }
 
-// Damaged wraps err in a [DamageError].
-func Damaged(err error) error { return &DamageError{err} }
+// WrapAsDamage wraps err in a [DamageError].
+func WrapAsDamage(err error) error { return &DamageError{err} }

@@ -20,13 +20,13 @@ import (
 
 // Options configure a [RetryingStore].
 type Options struct {
-	Logs   raft.LogStore
-	Stable raft.StableStore
-	Logger func() *zap.Logger
-	Pause  time.Duration // initial retry delay; doubles up to 100 times that
-	Stop   <-chan struct{}
-	Grown  func(entries, bytes int) // called after every append
-	Stall  time.Duration            // an append that takes longer counts as a hung disk
+	Logs         raft.LogStore
+	Stable       raft.StableStore
+	Logger       func() *zap.Logger
+	RetryDelay   time.Duration // initial retry delay; doubles up to 100 times that
+	Stop         <-chan struct{}
+	OnAppend     func(entries, bytes int) // called after every append
+	StallTimeout time.Duration            // an append that takes longer counts as a hung disk
 }
 
 // NewRetryingStore returns a RetryingStore that is usable until o.Stop is closed. Each restart of raft needs a new one.
@@ -60,14 +60,14 @@ type failure struct {
 func (s *RetryingStore) EnableRetries() { s.running.Store(true) }
 
 // CurrentFailures returns the errors of the operations that are failing now, or nil.
-func (s *RetryingStore) Failed() error {
+func (s *RetryingStore) CurrentFailures() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.failedLocked()
+	return s.currentFailuresLocked()
 }
 
 // currentFailuresLocked is like CurrentFailures, but the caller must hold s.mu.
-func (s *RetryingStore) failedLocked() error {
+func (s *RetryingStore) currentFailuresLocked() error {
 	var errs []error
 	for _, f := range s.failures {
 		errs = append(errs, fmt.Errorf("%s: %w", f.operation, f.err))
@@ -81,7 +81,7 @@ func (s *RetryingStore) UntilFailure(ctx context.Context) (context.Context, cont
 	ctx, cancel := context.WithCancelCause(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.failedLocked(); err != nil {
+	if err := s.currentFailuresLocked(); err != nil {
 		cancel(err)
 	}
 	s.cancelWatcher = cancel
@@ -93,7 +93,7 @@ func (s *RetryingStore) UntilFailure(ctx context.Context) (context.Context, cont
 func (s *RetryingStore) Stalled() error {
 	s.mu.Lock()
 	for _, f := range s.failures {
-		if time.Since(f.since) > s.Stall/failureStallDivisor {
+		if time.Since(f.since) > s.StallTimeout/failureStallDivisor {
 			s.mu.Unlock()
 			return fmt.Errorf("the storage of this server fails: %s: %w", f.operation, f.err)
 		}
@@ -104,7 +104,7 @@ func (s *RetryingStore) Stalled() error {
 		if since == nil {
 			continue
 		}
-		if elapsed := time.Since(*since); elapsed > s.Stall {
+		if elapsed := time.Since(*since); elapsed > s.StallTimeout {
 			return fmt.Errorf("a disk write on this server has been stalled for %s", elapsed.Round(time.Second))
 		}
 	}
@@ -129,7 +129,7 @@ func (s *RetryingStore) RecordResult(operation string, err error) {
 		return // it was not failing before either
 	}
 
-	taskField := event.StateOf("storage (" + operation + ")")
+	taskField := event.TaskStateField("storage (" + operation + ")")
 	switch {
 	case i < 0: // a new failure
 		s.failures = append(s.failures, failure{operation: operation, err: err, since: time.Now()})
@@ -152,14 +152,14 @@ func (s *RetryingStore) SetStateBlocked(blocked bool) {
 	s.blockedSince.CompareAndSwap(nil, &now)
 }
 
-// Retry runs op until it succeeds. It returns false if the store is closed first.
-func (s *RetryingStore) Retry(operation string, op func() error) bool {
+// RetryUntilSuccess runs op until it succeeds. It returns false if the store is closed first.
+func (s *RetryingStore) RetryUntilSuccess(operation string, op func() error) bool {
 	err := CatchPanic(op)
 	if err == nil {
 		return true
 	}
 
-	for pause := s.Pause; ; pause = min(2*pause, 100*s.Pause) {
+	for pause := s.RetryDelay; ; pause = min(2*pause, 100*s.RetryDelay) {
 		s.RecordResult(operation, err)
 		timer := time.NewTimer(pause)
 		select {
@@ -194,7 +194,7 @@ func (s *RetryingStore) callForRaft(operation string, op func() error) error {
 	}
 
 	var result error
-	completed := s.Retry(operation, func() error {
+	completed := s.RetryUntilSuccess(operation, func() error {
 		result = op()
 		if IsNilOrNotFound(result) {
 			return nil
@@ -239,12 +239,12 @@ func (s *RetryingStore) StoreLogs(entries []*raft.Log) error {
 	defer s.appendStarted.Store(nil)
 
 	err := s.callForRaft("write log", func() error { return s.Logs.StoreLogs(entries) })
-	if err == nil && s.Grown != nil {
+	if err == nil && s.OnAppend != nil {
 		var size int
 		for _, e := range entries {
 			size += len(e.Data)
 		}
-		s.Grown(len(entries), size)
+		s.OnAppend(len(entries), size)
 	}
 	return err
 }

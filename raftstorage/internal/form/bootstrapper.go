@@ -35,9 +35,9 @@ func New(host Host, pledge *Pledge) *Bootstrapper { return &Bootstrapper{host: h
 
 // Survey is what this server learned by querying the servers in its join list.
 type Survey struct {
-	Waiting []Server // servers without a cluster
-	Exists  string   // a cluster that another server is in, or ""
-	Listed  int      // how many servers the join list has, this one included
+	WaitingServers  []Server // servers without a cluster
+	ExistingCluster string   // a cluster that another server is in, or ""
+	NumListed       int      // how many servers the join list has, this one included
 }
 
 // maxFailedRounds is how often this server tries to get all servers to accept its [Proposal] before it withdraws it.
@@ -62,11 +62,11 @@ func (b *Bootstrapper) RunRound(ctx context.Context, survey Survey) (string, err
 	promised := b.pledge.Promises().Promised // the proposal that this server has promised to join, or nil
 	self, _ := b.host.Self()
 	switch {
-	case promised == nil && survey.Exists != "":
+	case promised == nil && survey.ExistingCluster != "":
 		return "", nil // the caller joins that cluster
-	case promised != nil && promised.Proposer == self.ID && survey.Exists != "" && survey.Exists != promised.Cluster:
+	case promised != nil && promised.Proposer == self.ID && survey.ExistingCluster != "" && survey.ExistingCluster != promised.Cluster:
 		// This server's proposal is too late, because another cluster exists.
-		why := fmt.Sprintf("cluster %s already exists; not bootstrapping another", survey.Exists)
+		why := fmt.Sprintf("cluster %s already exists; not bootstrapping another", survey.ExistingCluster)
 		return why, b.withdraw(ctx, *promised)
 	case promised == nil: // propose a cluster, if it is this server's turn
 		chosen, why := b.chooseServers(survey)
@@ -83,14 +83,14 @@ func (b *Bootstrapper) RunRound(ctx context.Context, survey Survey) (string, err
 	case promised.Proposer == self.ID: // this server's proposal is pending
 		return b.collectPromises(ctx, *promised)
 	}
-	return b.pollProposer(ctx, *promised, survey.Waiting) // another server's proposal is pending
+	return b.pollProposer(ctx, *promised, survey.WaitingServers) // another server's proposal is pending
 }
 
 // chooseServers picks the members of a new cluster: the reachable servers with the lowest IDs. Only the server with the
 // lowest ID may propose. If this server must wait, why gives the reason.
 func (b *Bootstrapper) chooseServers(survey Survey) (chosen []Server, why string) {
 	self, expect := b.host.Self()
-	reachable := append([]Server{self}, survey.Waiting...)
+	reachable := append([]Server{self}, survey.WaitingServers...)
 	// A server without an address is still starting.
 	reachable = slices.DeleteFunc(reachable, func(s Server) bool { return s.Address == "" })
 	slices.SortFunc(reachable, func(a, b Server) int { return cmp.Compare(a.ID, b.ID) })
@@ -102,7 +102,7 @@ func (b *Bootstrapper) chooseServers(survey Survey) (chosen []Server, why string
 		)
 	}
 	// Two disjoint groups of expect servers could each form a cluster.
-	if numServers := max(survey.Listed, len(reachable)); expect > 1 && numServers >= 2*expect {
+	if numServers := max(survey.NumListed, len(reachable)); expect > 1 && numServers >= 2*expect {
 		return nil, fmt.Sprintf("the join list has %d servers, so any %d could bootstrap a separate cluster (option "+
 			"expect): list fewer than %d until the cluster has formed, or raise expect", numServers, expect, 2*expect)
 	}

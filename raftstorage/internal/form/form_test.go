@@ -126,7 +126,7 @@ func (g *gathering) step(t *testing.T, address string) {
 		}
 	}
 
-	if _, err := s.RunRound(t.Context(), Survey{Waiting: waiting}); err != nil {
+	if _, err := s.RunRound(t.Context(), Survey{WaitingServers: waiting}); err != nil {
 		t.Error(err)
 	}
 }

@@ -76,9 +76,9 @@ func (v Promises) Cluster() string {
 type Pledge struct {
 	path string // empty if the promises are kept only in memory
 
-	mu       sync.Mutex
-	promises Promises
-	begun    string // cluster ID passed to Begin; its proposal can no longer be withdrawn
+	mu             sync.Mutex
+	promises       Promises
+	begunClusterID string // cluster ID passed to Begin; its proposal can no longer be withdrawn
 }
 
 // Open reads a server's promises from path, if the file exists. If path is "", promises are kept only in memory.
@@ -184,7 +184,7 @@ func (p *Pledge) Begin(cluster string, fn func() error) error {
 	if promised := p.promises.Promised; promised == nil || promised.Cluster != cluster {
 		return fmt.Errorf("the proposal of cluster %s was abandoned", cluster)
 	}
-	p.begun = cluster
+	p.begunClusterID = cluster
 	return fn()
 }
 
@@ -196,7 +196,7 @@ func (p *Pledge) release(cluster string) error {
 	}
 
 	return p.Change(func(v *Promises) error {
-		if p.begun == cluster {
+		if p.begunClusterID == cluster {
 			return fmt.Errorf("cluster %s is being bootstrapped", cluster)
 		}
 		if v.Promised != nil && v.Promised.Cluster == cluster {

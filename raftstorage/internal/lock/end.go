@@ -39,7 +39,7 @@ func (m *Manager) deleteSession(ctx context.Context, s *session) error {
 		}
 
 		ops = append(ops, state.Delete(s.key, state.Condition{}))
-		_, err = m.group.Change(ctx, ops...)
+		_, err = m.group.CommitOps(ctx, ops...)
 		if !isStaleStateError(err) {
 			return err
 		}

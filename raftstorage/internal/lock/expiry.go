@@ -35,7 +35,7 @@ func (m *Manager) expireUnrenewed(now time.Time) {
 	usesKeepAlive := m.group.NeedsKeepAlive()
 	sightings := map[string]sighting{}
 	// The callback runs for every stored session. It updates the sighting, and reports whether the session has expired.
-	ops, err := m.endSessionOps(func(rec state.Record, data sessionData) bool {
+	ops, err := m.opsToEndSessions(func(rec state.Record, data sessionData) bool {
 		seen := m.seen[rec.Key.Name]
 		if seen.version != rec.Version {
 			seen = sighting{version: rec.Version, since: now}
@@ -58,5 +58,5 @@ func (m *Manager) expireUnrenewed(now time.Time) {
 
 	ctx, cancel := context.WithTimeout(context.Background(), m.timing.TTL/2)
 	defer cancel()
-	_, _ = m.group.Change(ctx, ops...)
+	_, _ = m.group.CommitOps(ctx, ops...)
 }

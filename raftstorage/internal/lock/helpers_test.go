@@ -84,7 +84,7 @@ type side struct {
 	kept    atomic.Int64 // calls to the leader
 }
 
-func (s *side) Change(ctx context.Context, ops ...state.Op) (state.Outcome, error) {
+func (s *side) CommitOps(ctx context.Context, ops ...state.Op) (state.Outcome, error) {
 	s.changes.Add(1)
 	if s.cut.Load() {
 		return state.Outcome{}, resource.Errorf(resource.NoLeader, "cut off")

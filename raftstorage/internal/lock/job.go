@@ -48,7 +48,7 @@ func (m *Manager) OnceUpTo(ctx context.Context, job, slot, latest string) (bool,
 			return last.Claim == claim.Claim, nil // true if an earlier round of this call has stored it after all
 		}
 
-		_, err = m.group.Change(ctx, state.Op{Key: key, Data: data, If: cond})
+		_, err = m.group.CommitOps(ctx, state.Op{Key: key, Data: data, If: cond})
 		if err == nil {
 			return true, nil
 		}

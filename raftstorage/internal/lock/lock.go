@@ -64,16 +64,16 @@ func (l *Lock) Unlock(ctx context.Context) error {
 	}
 
 	l.unlocked = true
-	_, err := l.manager.group.Change(ctx, state.Delete(Key(l.Name), l.Fence().If))
+	_, err := l.manager.group.CommitOps(ctx, state.Delete(Key(l.Name), l.Fence().If))
 	if isStaleStateError(err) || l.ctx.Err() != nil {
 		err = nil // the lock is gone already
 	}
 	if err != nil {
-		l.session.markUnsettled(l.attemptID, l.Name) // so that the next renewal of the session releases it
+		l.session.markPossiblyOrphaned(l.attemptID, l.Name) // so that the next renewal of the session releases it
 		err = fmt.Errorf("unlock %s: %w", l.Name, err)
 	}
 
-	l.session.unmarkLive(l.attemptID)
+	l.session.unmarkInUse(l.attemptID)
 	l.cancel(ErrUnlocked)
 	l.releaseSessionAndTurn()
 	return err
@@ -83,7 +83,7 @@ func (l *Lock) Unlock(ctx context.Context) error {
 // lock.
 func (l *Lock) releaseSessionAndTurn() {
 	l.leaveOnce.Do(func() {
-		l.session.removeUser()
+		l.session.release()
 		l.manager.dequeue(l.Name, l.ticket)
 	})
 }
@@ -166,7 +166,7 @@ func (m *Manager) pauseForOtherNodes(ctx context.Context) {
 // caller must be first among this node's waiters for that lock; see [Manager.enqueue].
 func (m *Manager) contend(ctx context.Context, name string, wait bool) (*Lock, error) {
 	for {
-		s, err := m.useSession(ctx)
+		s, err := m.retainSession(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("lock %s: %w", name, err)
 		}
@@ -176,7 +176,7 @@ func (m *Manager) contend(ctx context.Context, name string, wait bool) (*Lock, e
 			return lock, nil
 		}
 
-		s.removeUser()
+		s.release()
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("lock %s: %w", name, err)
@@ -204,12 +204,12 @@ func (m *Manager) tryAcquireOnce(ctx context.Context, s *session, name string) (
 	if found {
 		h := holderOf(rec)
 		// The holder is another node, or a caller on this node that is still using the lock.
-		if h.Session != s.key.Name || s.isLive(h.Attempt) {
+		if h.Session != s.key.Name || s.isInUse(h.Attempt) {
 			return nil, true, nil
 		}
 		// This node holds the lock, but no caller is using it: an earlier Acquire or Unlock did not complete. Release
 		// it.
-		_, err := m.group.Change(ctx, deleteOp(rec))
+		_, err := m.group.CommitOps(ctx, deleteOp(rec))
 		if err != nil && !isStaleStateError(err) {
 			return nil, false, err
 		}
@@ -252,23 +252,23 @@ func (m *Manager) proposeLockRecord(
 		err     error
 	}
 
-	s.markLive(attempt)
+	s.markInUse(attempt)
 	results := make(chan result)
 	abandoned := make(chan struct{})
 	started := m.startGoroutine(func() {
-		outcome, err := m.group.Change(m.ctx, op)
+		outcome, err := m.group.CommitOps(m.ctx, op)
 		if err != nil {
 			if mayBeApplied(err) {
-				s.markUnsettled(attempt, op.Key.Name)
+				s.markPossiblyOrphaned(attempt, op.Key.Name)
 			}
-			s.unmarkLive(attempt)
+			s.unmarkInUse(attempt)
 		}
 		select {
 		case results <- result{outcome, err}:
 		case <-abandoned: // nobody will use the lock
 			if err == nil {
-				s.markUnsettled(attempt, op.Key.Name)
-				s.unmarkLive(attempt)
+				s.markPossiblyOrphaned(attempt, op.Key.Name)
+				s.unmarkInUse(attempt)
 				m.releaseUnsettled(m.ctx, s)
 			}
 		}

@@ -13,7 +13,7 @@ func (m *Manager) ReleaseFromBeforeRestart() {
 	oldSessions := map[string]bool{}
 	server := m.serverID()
 	// This call only collects the names of this server's sessions, so it selects none.
-	_, err := m.endSessionOps(func(rec state.Record, data sessionData) bool {
+	_, err := m.opsToEndSessions(func(rec state.Record, data sessionData) bool {
 		if data.Server == server {
 			oldSessions[rec.Key.Name] = true
 		}
@@ -25,12 +25,12 @@ func (m *Manager) ReleaseFromBeforeRestart() {
 
 	m.startGoroutine(func() {
 		for {
-			ops, err := m.endSessionOps(func(rec state.Record, _ sessionData) bool { return oldSessions[rec.Key.Name] })
+			ops, err := m.opsToEndSessions(func(rec state.Record, _ sessionData) bool { return oldSessions[rec.Key.Name] })
 			if err != nil || len(ops) == 0 {
 				return
 			}
 
-			_, err = m.group.Change(m.ctx, ops...)
+			_, err = m.group.CommitOps(m.ctx, ops...)
 			if err == nil {
 				return
 			}
@@ -47,13 +47,13 @@ func (m *Manager) ReleaseFromBeforeRestart() {
 	})
 }
 
-// endServerSessionOps returns the operations that end all stored sessions of a server.
-func (m *Manager) endServerSessionOps(server string) (ops []state.Op, err error) {
-	return m.endSessionOps(func(_ state.Record, data sessionData) bool { return data.Server == server })
+// opsToEndSessionsOf returns the operations that end all stored sessions of a server.
+func (m *Manager) opsToEndSessionsOf(server string) (ops []state.Op, err error) {
+	return m.opsToEndSessions(func(_ state.Record, data sessionData) bool { return data.Server == server })
 }
 
-// endSessionOps returns the operations that end the selected sessions and delete their locks.
-func (m *Manager) endSessionOps(selected func(state.Record, sessionData) bool) (ops []state.Op, err error) {
+// opsToEndSessions returns the operations that end the selected sessions and delete their locks.
+func (m *Manager) opsToEndSessions(selected func(state.Record, sessionData) bool) (ops []state.Op, err error) {
 	err = m.group.Database().View(func(r *state.Reader) error {
 		ended := map[string]bool{}
 		for rec, err := range r.List(state.Session, "") {

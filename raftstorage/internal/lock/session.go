@@ -37,8 +37,8 @@ func DefaultTiming() *Timing {
 
 // Group is the part of the store that sessions, locks and jobs use.
 type Group interface {
-	// Change commits ops atomically and waits until they are applied locally.
-	Change(ctx context.Context, ops ...state.Op) (state.Outcome, error)
+	// CommitOps commits ops atomically and waits until they are applied locally.
+	CommitOps(ctx context.Context, ops ...state.Op) (state.Outcome, error)
 	// CatchUp waits until everything committed before the call is applied locally.
 	CatchUp(ctx context.Context) error
 	Database() *state.DB
@@ -89,11 +89,11 @@ func New(group Group, server func() string, timing Timing, errClosed error) *Man
 // session is the lease that a node's locks belong to. It begins when the node first takes a lock. When it is closed or
 // expires, all its locks are released.
 type session struct {
-	key     resource.Key
-	beats   uint64          // number of times that the session's record was written
-	ctx     context.Context // ends with the session
-	end     context.CancelCauseFunc
-	overdue *time.Timer // ends the session if it is not renewed in time
+	key         resource.Key
+	numWrites   uint64          // number of times that the session's record was written
+	ctx         context.Context // ends with the session
+	end         context.CancelCauseFunc
+	expiryTimer *time.Timer // ends the session if it is not renewed in time
 
 	mu       sync.Mutex
 	users    int             // locks that are held or being acquired
@@ -123,8 +123,8 @@ var (
 	errSessionGone    = errors.New("this node's lock session has expired")
 )
 
-// useSession returns this node's session, opening one if needed. The caller must call [session.removeUser] when done.
-func (m *Manager) useSession(ctx context.Context) (*session, error) {
+// retainSession returns this node's session, opening one if needed. The caller must call [session.release] when done.
+func (m *Manager) retainSession(ctx context.Context) (*session, error) {
 	for {
 		m.mu.Lock()
 		if m.closed {
@@ -196,13 +196,13 @@ func (m *Manager) createSession() (*session, error) {
 	createOp := state.Op{Key: key, Data: data, If: state.Condition{Mode: state.Absent}}
 
 	for {
-		cleanupOps, err := m.endServerSessionOps(server)
+		cleanupOps, err := m.opsToEndSessionsOf(server)
 		if err != nil {
 			return nil, err
 		}
 
 		proposedAt := time.Now()
-		_, err = m.group.Change(m.ctx, append(cleanupOps, createOp)...)
+		_, err = m.group.CommitOps(m.ctx, append(cleanupOps, createOp)...)
 		// The old sessions have changed since they were read, so catch up with the leader and list them again.
 		if len(cleanupOps) > 0 && isStaleStateError(err) {
 			if err := m.group.CatchUp(m.ctx); err != nil {
@@ -221,11 +221,11 @@ func (m *Manager) createSession() (*session, error) {
 // was proposed.
 func (m *Manager) newSession(key resource.Key, proposedAt time.Time) *session {
 	s := &session{
-		key: key, beats: 1, lastUsed: time.Now(), live: map[string]bool{}, unsettled: map[string]unsettledLock{},
+		key: key, numWrites: 1, lastUsed: time.Now(), live: map[string]bool{}, unsettled: map[string]unsettledLock{},
 	}
 	s.ctx, s.end = context.WithCancelCause(m.ctx)
 	deadline := proposedAt.Add(m.timing.TTL - m.timing.Margin)
-	s.overdue = time.AfterFunc(time.Until(deadline), func() { s.end(errSessionOverdue) })
+	s.expiryTimer = time.AfterFunc(time.Until(deadline), func() { s.end(errSessionOverdue) })
 	return s
 }
 
@@ -240,7 +240,7 @@ func isStaleStateError(err error) bool {
 
 // keepRenewing renews the session until it ends or has been idle for too long.
 func (m *Manager) keepRenewing(s *session) {
-	defer s.overdue.Stop()
+	defer s.expiryTimer.Stop()
 
 	interval := m.timing.TTL / 3
 	timer := time.NewTimer(interval)
@@ -268,10 +268,10 @@ func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
 	ctx, cancel := context.WithTimeout(s.ctx, interval)
 	defer cancel()
 
-	s.beats++
-	data, err := json.Marshal(sessionData{Server: m.serverID(), Beat: s.beats})
+	s.numWrites++
+	data, err := json.Marshal(sessionData{Server: m.serverID(), Beat: s.numWrites})
 	if err == nil {
-		_, err = m.group.Change(ctx, state.Op{Key: s.key, Data: data, If: state.Condition{Mode: state.Present}})
+		_, err = m.group.CommitOps(ctx, state.Op{Key: s.key, Data: data, If: state.Condition{Mode: state.Present}})
 	}
 	if err == nil && m.group.NeedsKeepAlive() {
 		err = m.group.KeepAlive(ctx, s.key.Name)
@@ -279,7 +279,7 @@ func (m *Manager) renew(s *session, interval time.Duration) time.Duration {
 
 	switch {
 	case err == nil:
-		s.overdue.Reset(time.Until(proposedAt.Add(m.timing.TTL - m.timing.Margin)))
+		s.expiryTimer.Reset(time.Until(proposedAt.Add(m.timing.TTL - m.timing.Margin)))
 		m.releaseUnsettled(ctx, s)
 		return interval
 	case resource.CodeOf(err) == resource.PreconditionFailed, resource.CodeOf(err) == resource.NotFound:
@@ -299,14 +299,14 @@ func (m *Manager) startGoroutine(run func()) bool {
 	return true
 }
 
-// addUser counts a lock that is held or being acquired, which keeps the session open until the matching removeUser.
+// addUser counts a lock that is held or being acquired, which keeps the session open until the matching release.
 func (s *session) addUser() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.users++
 }
 
-func (s *session) removeUser() {
+func (s *session) release() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.users--

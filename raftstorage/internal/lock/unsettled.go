@@ -23,7 +23,7 @@ func (m *Manager) releaseUnsettled(ctx context.Context, s *session) {
 			return
 		}
 		if found && holderOf(rec) == (holder{Session: s.key.Name, Attempt: attempt}) {
-			if _, err := m.group.Change(ctx, deleteOp(rec)); err != nil && !isStaleStateError(err) {
+			if _, err := m.group.CommitOps(ctx, deleteOp(rec)); err != nil && !isStaleStateError(err) {
 				return
 			}
 			s.markSettled(attempt)
@@ -33,33 +33,33 @@ func (m *Manager) releaseUnsettled(ctx context.Context, s *session) {
 	}
 }
 
-// markLive records that a caller is acquiring or holding the lock that is written with this attempt ID.
-func (s *session) markLive(attempt string) {
+// markInUse records that a caller is acquiring or holding the lock that is written with this attempt ID.
+func (s *session) markInUse(attempt string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.live[attempt] = true
 }
 
-func (s *session) unmarkLive(attempt string) {
+func (s *session) unmarkInUse(attempt string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.live, attempt)
 }
 
-func (s *session) isLive(attempt string) bool {
+func (s *session) isInUse(attempt string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.live[attempt]
 }
 
-// markUnsettled records that the named lock may be stored with this attempt ID although no caller is using it.
-func (s *session) markUnsettled(attempt, name string) {
+// markPossiblyOrphaned records that the named lock may be stored with this attempt ID although no caller is using it.
+func (s *session) markPossiblyOrphaned(attempt, name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unsettled[attempt] = unsettledLock{name: name, since: time.Now()}
 }
 
-// markSettled undoes markUnsettled.
+// markSettled undoes markPossiblyOrphaned.
 func (s *session) markSettled(attempt string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

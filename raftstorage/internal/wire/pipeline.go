@@ -41,7 +41,7 @@ func (p *pipeline) forward() {
 		case future := <-p.AppendPipeline.Consumer():
 			err := future.Error()
 			failed := err != nil || !future.Response().Success
-			p.t.sizeLimits.adjust(p.id, payloadSize(future.Request()), err)
+			p.t.sizeLimits.adjustAfterRequest(p.id, payloadSize(future.Request()), err)
 
 			select {
 			case p.responses <- future:
@@ -88,10 +88,10 @@ func (p *pipeline) AppendEntries(
 		return nil, err
 	}
 
-	sentBytes := truncateEntries(args, p.t.sizeLimits.of(p.id))
+	sentBytes := truncateEntries(args, p.t.sizeLimits.limitFor(p.id))
 	future, err := p.AppendPipeline.AppendEntries(args, resp)
 	if err != nil {
-		p.t.sizeLimits.adjust(p.id, sentBytes, err)
+		p.t.sizeLimits.adjustAfterRequest(p.id, sentBytes, err)
 	}
 	return future, err
 }

@@ -23,8 +23,8 @@ type sizeLimits struct {
 	bytes map[raft.ServerID]int // servers that are not listed have the limit maxAppendBytes
 }
 
-// of returns the limit for a server.
-func (l *sizeLimits) of(id raft.ServerID) int {
+// limitFor returns the limit for a server.
+func (l *sizeLimits) limitFor(id raft.ServerID) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if n, ok := l.bytes[id]; ok {
@@ -39,10 +39,10 @@ func (l *sizeLimits) forget(id raft.ServerID) {
 	delete(l.bytes, id)
 }
 
-// adjust adjusts a server's size limit after a request that carried entries of sent bytes and ended with err. A timeout
-// halves the limit, or the size of that request if it was smaller. A successful request that used more than half of the
-// limit doubles it.
-func (l *sizeLimits) adjust(id raft.ServerID, sent int, err error) {
+// adjustAfterRequest adjusts a server's size limit after a request that carried entries of sent bytes and ended with
+// err. A timeout halves the limit, or the size of that request if it was smaller. A successful request that used more
+// than half of the limit doubles it.
+func (l *sizeLimits) adjustAfterRequest(id raft.ServerID, sent int, err error) {
 	timedOut := sent > 0 && isTimeout(err)
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -39,28 +39,28 @@ func TestSizeLimits(t *testing.T) {
 	t.Parallel()
 	var r sizeLimits
 	slow := fmt.Errorf("write: %w", os.ErrDeadlineExceeded)
-	r.adjust("a", 0, slow) // a heartbeat
-	r.adjust("a", maxAppendBytes, errors.New("connection refused"))
-	if got := r.of("a"); got != maxAppendBytes {
+	r.adjustAfterRequest("a", 0, slow) // a heartbeat
+	r.adjustAfterRequest("a", maxAppendBytes, errors.New("connection refused"))
+	if got := r.limitFor("a"); got != maxAppendBytes {
 		t.Errorf("%d bytes, though no request was too large", got)
 	}
 
 	for want := maxAppendBytes / 2; want >= minAppendBytes; want /= 2 {
-		r.adjust("a", r.of("a"), slow)
-		if got := r.of("a"); got != want {
+		r.adjustAfterRequest("a", r.limitFor("a"), slow)
+		if got := r.limitFor("a"); got != want {
 			t.Errorf("%d bytes, want %d", got, want)
 		}
 	}
 
-	r.adjust("a", minAppendBytes, errors.New("msgpack encode error: write tcp: i/o timeout"))
-	if got := r.of("a"); got != minAppendBytes || r.of("b") != maxAppendBytes {
-		t.Errorf("%d bytes, and %d for another", got, r.of("b"))
+	r.adjustAfterRequest("a", minAppendBytes, errors.New("msgpack encode error: write tcp: i/o timeout"))
+	if got := r.limitFor("a"); got != minAppendBytes || r.limitFor("b") != maxAppendBytes {
+		t.Errorf("%d bytes, and %d for another", got, r.limitFor("b"))
 	}
-	r.adjust("a", 10, nil) // says nothing about large ones
+	r.adjustAfterRequest("a", 10, nil) // says nothing about large ones
 
 	for want := 2 * minAppendBytes; want <= maxAppendBytes; want *= 2 {
-		r.adjust("a", r.of("a"), nil)
-		if got := r.of("a"); got != want {
+		r.adjustAfterRequest("a", r.limitFor("a"), nil)
+		if got := r.limitFor("a"); got != want {
 			t.Errorf("%d bytes, want %d again", got, want)
 		}
 	}

@@ -38,17 +38,17 @@ type Transport struct {
 
 // Options configure a [Transport].
 type Options struct {
-	Port      raft.StreamLayer
-	Advertise raft.ServerAddress // where others reach this node
-	Addresses *Addresses
-	Self      func() raft.ServerID
-	Cluster   func() string              // ID of the cluster that this node is in or is joining, or ""
-	Foreign   func(error)                // called when a server of another cluster connects
-	Starting  func()                     // called right before raft's goroutines start
-	Stalled   func() error               // why this node must not lead, or nil
-	Link      func(address string) error // optional; simulates network partitions in tests
-	Done      <-chan struct{}            // closed when raft ends
-	Logger    hclog.Logger
+	Port           raft.StreamLayer
+	Advertise      raft.ServerAddress // where others reach this node
+	Addresses      *Addresses
+	Self           func() raft.ServerID
+	Cluster        func() string              // ID of the cluster that this node is in or is joining, or ""
+	OnForeignPeer  func(error)                // called when a server of another cluster connects
+	OnRaftStarting func()                     // called right before raft's goroutines start
+	CheckStalled   func() error               // why this node must not lead, or nil
+	CheckLink      func(address string) error // optional; simulates network partitions in tests
+	Done           <-chan struct{}            // closed when raft ends
+	Logger         hclog.Logger
 	// MayLead returns an error if this node must not lead the server at address in term. That server then gets no vote
 	// requests, heartbeats, entries or snapshots. It is called once per term, and again after a request has failed,
 	// because the server may have restarted with other files.
@@ -62,13 +62,13 @@ func New(o Options) *Transport {
 			StreamLayer: &advertisingLayer{StreamLayer: o.Port, address: o.Advertise},
 			clusterID:   o.Cluster,
 			self:        o.Self,
-			onForeign:   o.Foreign,
+			onForeign:   o.OnForeignPeer,
 		},
 		MaxPool: raftConns, Timeout: raftTimeout, Logger: o.Logger,
 	})
 	return &Transport{
 		NetworkTransport: trans, addresses: o.Addresses, self: o.Self(),
-		starting: o.Starting, checkStalled: o.Stalled, checkLink: o.Link, mayLead: o.MayLead,
+		starting: o.OnRaftStarting, checkStalled: o.CheckStalled, checkLink: o.CheckLink, mayLead: o.MayLead,
 		snapshotSlots: make(chan struct{}, maxSnapshotTransfers), done: o.Done,
 	}
 }
@@ -111,8 +111,8 @@ func (a *Addresses) Forget(id raft.ServerID) {
 	delete(a.known, id)
 }
 
-// Of returns a server's last reported address, or fallback if the server has reported none.
-func (a *Addresses) Of(id raft.ServerID, fallback raft.ServerAddress) raft.ServerAddress {
+// LatestOr returns a server's last reported address, or fallback if the server has reported none.
+func (a *Addresses) LatestOr(id raft.ServerID, fallback raft.ServerAddress) raft.ServerAddress {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if address, ok := a.known[id]; ok {
@@ -124,7 +124,7 @@ func (a *Addresses) Of(id raft.ServerID, fallback raft.ServerAddress) raft.Serve
 // dialTarget returns the dial target for a server: its ID and current address.
 func (t *Transport) dialTarget(id raft.ServerID, target raft.ServerAddress) (raft.ServerAddress, error) {
 	_, target = splitTarget(target)
-	target = t.addresses.Of(id, target)
+	target = t.addresses.LatestOr(id, target)
 	if t.checkLink != nil {
 		if err := t.checkLink(string(target)); err != nil {
 			return target, err
@@ -171,7 +171,7 @@ func (t *Transport) ForgetNonMembers(isMember func(id string) bool) {
 }
 
 // SetHeartbeatHandler implements raft.Transport. Raft calls it just before starting its goroutines, so it also runs the
-// Starting callback.
+// OnRaftStarting callback.
 func (t *Transport) SetHeartbeatHandler(handler func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(handler)
 	t.starting()
@@ -203,9 +203,9 @@ func (t *Transport) AppendOnce(
 	}
 
 	return t.sendAsLeader(id, target, args.Term, func(target raft.ServerAddress) error {
-		sentBytes := truncateEntries(args, t.sizeLimits.of(id))
+		sentBytes := truncateEntries(args, t.sizeLimits.limitFor(id))
 		err := t.NetworkTransport.AppendEntries(id, target, args, resp)
-		t.sizeLimits.adjust(id, sentBytes, err)
+		t.sizeLimits.adjustAfterRequest(id, sentBytes, err)
 		return err
 	})
 }
@@ -285,7 +285,7 @@ func (t *Transport) EncodePeer(id raft.ServerID, address raft.ServerAddress) []b
 	if id == t.self {
 		return []byte(t.LocalAddr())
 	}
-	return []byte(t.addresses.Of(id, address))
+	return []byte(t.addresses.LatestOr(id, address))
 }
 
 var (

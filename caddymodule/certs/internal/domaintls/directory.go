@@ -76,7 +76,7 @@ func (d *Directory) Retry() {
 
 	changed := false
 	for key, e := range d.entries {
-		if e.err != nil {
+		if e.certErr != nil {
 			changed = true
 			d.entries[key] = d.newEntry(e.res, nil) // nil: reuse nothing
 		}
@@ -89,7 +89,7 @@ func (d *Directory) Retry() {
 // newEntry parses the patterns and the custom certificate of the domain res. It reuses what is unchanged in previous,
 // which is the last result for the same domain, or nil.
 func (d *Directory) newEntry(res *resource.Domain, previous *entry) *entry {
-	if previous != nil && previous.res == res && previous.err == nil {
+	if previous != nil && previous.res == res && previous.certErr == nil {
 		return previous
 	}
 
@@ -104,12 +104,12 @@ func (d *Directory) newEntry(res *resource.Domain, previous *entry) *entry {
 	if res.Cert == "" {
 		return e
 	}
-	parsedBefore := previous != nil && previous.err == nil && previous.customCert != nil
+	parsedBefore := previous != nil && previous.certErr == nil && previous.customCert != nil
 	if parsedBefore && previous.res.Cert == res.Cert && previous.res.PrivateKey == res.PrivateKey {
 		e.customCert = previous.customCert
 		return e
 	}
-	e.customCert, e.err = d.parseCertificate(res)
+	e.customCert, e.certErr = d.parseCertificate(res)
 	return e
 }
 
@@ -129,7 +129,7 @@ func (d *Directory) parseCertificate(res *resource.Domain) (*tls.Certificate, er
 
 // certificateWithoutKey returns the certificate of a domain without its private key, or nil.
 func certificateWithoutKey(res *resource.Domain) *tls.Certificate {
-	if leaf := res.Leaf(); leaf != nil {
+	if leaf := res.ParseLeafCertificate(); leaf != nil {
 		return &tls.Certificate{Leaf: leaf}
 	}
 	return nil
@@ -141,13 +141,13 @@ var (
 	ErrNoDomain = errors.New("no domain names it")
 	// ErrUnderWildcard means that the name matches only a wildcard, and the domain allows certificates only for exact
 	// names.
-	ErrNotEach = errors.New("it is under a wildcard")
-	// ErrOff means that the name's domain disables issuance.
-	ErrOff = errors.New("its domain has tls off")
+	ErrUnderWildcard = errors.New("it is under a wildcard")
+	// ErrTLSOff means that the name's domain disables issuance.
+	ErrTLSOff = errors.New("its domain has tls off")
 	// ErrUnderscore means that the name contains an underscore, which CAs and Caddy reject.
 	ErrUnderscore = errors.New("no certificates are issued for names with an underscore")
-	// ErrOwn means that a domain has a custom certificate for the name.
-	ErrOwn = errors.New("a domain provides its own certificate for it")
+	// ErrHasCustomCert means that a domain has a custom certificate for the name.
+	ErrHasCustomCert = errors.New("a domain provides its own certificate for it")
 )
 
 // Allow is like [Directory.AllowOn], but succeeds if any port allows issuance, because all ports share the certificate
@@ -171,29 +171,29 @@ func (d *Directory) AllowOn(port int, name string) (resource.Key, error) {
 	name = canonicalName(name)
 	table := d.table.Load().forPort(port)
 	if custom := table.customCertDomain(name, time.Now()); custom != nil {
-		if custom.err != nil {
-			return resource.Key{}, fmt.Errorf("%w: %s, but %w", ErrOwn, custom.res.Key(), custom.err)
+		if custom.certErr != nil {
+			return resource.Key{}, fmt.Errorf("%w: %s, but %w", ErrHasCustomCert, custom.res.Key(), custom.certErr)
 		}
-		return resource.Key{}, fmt.Errorf("%w: %s", ErrOwn, custom.res.Key())
+		return resource.Key{}, fmt.Errorf("%w: %s", ErrHasCustomCert, custom.res.Key())
 	}
 
 	switch decision, ok := table.decisionFor(name); {
 	case !ok:
 		return resource.Key{}, ErrNoDomain
-	case decision.allows && strings.IndexByte(name, '_') >= 0:
+	case decision.allowsIssuance && strings.IndexByte(name, '_') >= 0:
 		return resource.Key{}, ErrUnderscore
-	case decision.allows:
+	case decision.allowsIssuance:
 		return decision.res.Key(), nil
 	case decision.res.TLS == resource.TLSOff:
-		return resource.Key{}, fmt.Errorf("%w: %s", ErrOff, decision.res.Key())
+		return resource.Key{}, fmt.Errorf("%w: %s", ErrTLSOff, decision.res.Key())
 		// "tls each" asks for a certificate for each name under a wildcard, but does not cover a pattern such as
 		// *example.com.
 	case decision.res.TLS == resource.TLSEach:
-		return resource.Key{}, fmt.Errorf("%w of %s that has no dot after its *", ErrNotEach, decision.res.Key())
+		return resource.Key{}, fmt.Errorf("%w of %s that has no dot after its *", ErrUnderWildcard, decision.res.Key())
 	default:
 		return resource.Key{}, fmt.Errorf(
 			"%w of %s, whose tls is %s, not each",
-			ErrNotEach,
+			ErrUnderWildcard,
 			decision.res.Key(),
 			decision.res.TLS,
 		)
@@ -214,7 +214,7 @@ func (d *Directory) CertificateOf(name string) (cert *tls.Certificate, domain re
 
 // CertificateOn is [Directory.CertificateOf] for the domains of a port.
 func (d *Directory) CertificateOn(port int, name string) (cert *tls.Certificate, domain resource.Key) {
-	if e := d.table.Load().forPort(port).customCertDomain(canonicalName(name), time.Now()); e != nil && e.err == nil {
+	if e := d.table.Load().forPort(port).customCertDomain(canonicalName(name), time.Now()); e != nil && e.certErr == nil {
 		return e.customCert, e.res.Key()
 	}
 	return nil, resource.Key{}
@@ -228,7 +228,7 @@ func (d *Directory) Default(port int, name string) *tls.Certificate {
 		return nil
 	}
 
-	if _, err := d.AllowOn(port, name); err == nil || errors.Is(err, ErrOwn) {
+	if _, err := d.AllowOn(port, name); err == nil || errors.Is(err, ErrHasCustomCert) {
 		return nil
 	}
 	return cert
@@ -273,7 +273,7 @@ func (d *Directory) Misdirected(host string) bool {
 		return false
 	}
 	_, err := d.AllowOn(0, host)
-	return err != nil && !errors.Is(err, ErrOwn)
+	return err != nil && !errors.Is(err, ErrHasCustomCert)
 }
 
 // Exact reports whether a domain lists name as an exact pattern, rather than only matching it by wildcard.
@@ -294,16 +294,16 @@ type Domain struct {
 	Port int
 	// TLS is the domain's tls field.
 	TLS string
-	// Exact lists the domain's patterns that are plain hostnames, with no wildcard or port.
-	Exact []string
+	// ExactNames lists the domain's patterns that are plain hostnames, with no wildcard or port.
+	ExactNames []string
 	// Prefetch is true if certificates for the names in Exact should be obtained in advance.
 	Prefetch bool
 	// HasCustomCert is true if the domain has a custom certificate.
-	HasOwn bool
+	HasCustomCert bool
 	// CustomCert is the parsed custom certificate, or nil if it is absent or unreadable.
-	Own *x509.Certificate
-	// Err is the reason why the custom certificate is unusable, or nil.
-	Err error
+	CustomCert *x509.Certificate
+	// CustomCertErr is the reason why the custom certificate is unusable, or nil.
+	CustomCertErr error
 }
 
 // Domain returns the domain with the given key, and reports whether it exists.
@@ -331,23 +331,23 @@ func (d *Directory) Domains() iter.Seq[Domain] {
 // describe returns the exported view of the entry.
 func (e *entry) describe() Domain {
 	d := Domain{
-		Key:      e.res.Key(),
-		Version:  e.res.Version,
-		Port:     e.res.PortsOrZero()[0], // never empty: it is [0] for a domain without ports
-		TLS:      e.res.TLS,
-		Prefetch: e.res.Prefetch,
-		HasOwn:   e.res.Cert != "",
-		Err:      e.err,
+		Key:           e.res.Key(),
+		Version:       e.res.Version,
+		Port:          e.res.PortsOrZero()[0], // never empty: it is [0] for a domain without ports
+		TLS:           e.res.TLS,
+		Prefetch:      e.res.Prefetch,
+		HasCustomCert: e.res.Cert != "",
+		CustomCertErr: e.certErr,
 	}
 
 	for _, p := range e.patterns {
 		if p.Form == resource.HostExact && !p.HasPort() {
-			d.Exact = append(d.Exact, p.Text)
+			d.ExactNames = append(d.ExactNames, p.Text)
 		}
 	}
 
 	if e.customCert != nil {
-		d.Own = e.customCert.Leaf
+		d.CustomCert = e.customCert.Leaf
 	}
 	return d
 }

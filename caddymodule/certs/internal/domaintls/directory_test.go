@@ -58,9 +58,9 @@ func TestAllow(t *testing.T) {
 	}{
 		"exact names":              {[]string{"auto.com", "AUTO.com", "auto.com."}, "auto", nil},
 		"addresses":                {[]string{"192.0.2.1", "2001:db8::1", "2001:DB8:0::1"}, "auto", nil},
-		"a wildcard of tls auto":   {[]string{"x.auto.com"}, "", domaintls.ErrNotEach},
+		"a wildcard of tls auto":   {[]string{"x.auto.com"}, "", domaintls.ErrUnderWildcard},
 		"a wildcard of tls each":   {[]string{"x.each.com", "x.y.each.com"}, "each", nil},
-		"a wildcard without a dot": {[]string{"curtail.com"}, "", domaintls.ErrNotEach},
+		"a wildcard without a dot": {[]string{"curtail.com"}, "", domaintls.ErrUnderWildcard},
 		"an underscore":            {[]string{"_x.each.com"}, "", domaintls.ErrUnderscore},
 		"the parent of a wildcard": {[]string{"each.com", ".each.com"}, "", domaintls.ErrNoDomain},
 		"beginnings, middles, expressions, all": {
@@ -68,13 +68,13 @@ func TestAllow(t *testing.T) {
 			"",
 			domaintls.ErrNoDomain,
 		},
-		"tls off":                            {[]string{"off.com", "x.off.com"}, "", domaintls.ErrOff},
-		"off for a name under a wildcard":    {[]string{"no.each.com"}, "", domaintls.ErrOff},
-		"off for a part of a wildcard":       {[]string{"x.sub.each.com"}, "", domaintls.ErrOff},
+		"tls off":                            {[]string{"off.com", "x.off.com"}, "", domaintls.ErrTLSOff},
+		"off for a name under a wildcard":    {[]string{"no.each.com"}, "", domaintls.ErrTLSOff},
+		"off for a part of a wildcard":       {[]string{"x.sub.each.com"}, "", domaintls.ErrTLSOff},
 		"off in one domain, auto in another": {[]string{"both.com"}, "both", nil},
-		"auto for a part of a wildcard":      {[]string{"x.auto.each.com"}, "", domaintls.ErrNotEach},
+		"auto for a part of a wildcard":      {[]string{"x.auto.each.com"}, "", domaintls.ErrUnderWildcard},
 		"a name in there":                    {[]string{"deep.auto.each.com"}, "both", nil},
-		"a certificate of its own":           {[]string{"own.com", "x.wild.com"}, "", domaintls.ErrOwn},
+		"a certificate of its own":           {[]string{"own.com", "x.wild.com"}, "", domaintls.ErrHasCustomCert},
 		"what its wildcard is not for":       {[]string{"x.y.wild.com"}, "own", nil},
 	}
 
@@ -138,7 +138,7 @@ func TestOwnCertificates(t *testing.T) {
 			t.Errorf("%s has no certificate", name)
 		case got != nil && want == "":
 			t.Errorf("%s has a certificate, for %v", name, got.Leaf.DNSNames)
-		case got != nil && !got.Leaf.Equal((&resource.Domain{Cert: want}).Leaf()):
+		case got != nil && !got.Leaf.Equal((&resource.Domain{Cert: want}).ParseLeafCertificate()):
 			t.Errorf("%s has a certificate for %v", name, got.Leaf.DNSNames)
 		}
 	}
@@ -159,7 +159,7 @@ func TestLockedKeys(t *testing.T) {
 	if d.Certificate("a.com") != nil {
 		t.Error("there is a certificate")
 	}
-	if _, err := d.Allow("a.com"); !errors.Is(err, domaintls.ErrOwn) || !strings.Contains(err.Error(), "locked") {
+	if _, err := d.Allow("a.com"); !errors.Is(err, domaintls.ErrHasCustomCert) || !strings.Contains(err.Error(), "locked") {
 		t.Error(err)
 	}
 
@@ -167,7 +167,7 @@ func TestLockedKeys(t *testing.T) {
 		t.Error(err)
 	}
 	domain, _ := d.Domain(resource.Key{Kind: "domain", Namespace: "n-a", Name: "a"})
-	if domain.Err == nil || domain.Own == nil || !domain.HasOwn {
+	if domain.CustomCertErr == nil || domain.CustomCert == nil || !domain.HasCustomCert {
 		t.Errorf("the domain is %+v", domain)
 	}
 

@@ -17,8 +17,8 @@ type Limits struct {
 	PerNamespace int
 	// PerRegisteredDomain limits the weekly orders for all names under one registered domain.
 	PerRegisteredDomain int
-	// Issuers restricts PerRegisteredDomain to orders with these issuers; "" means all.
-	Issuers string
+	// RegisteredDomainIssuers restricts PerRegisteredDomain to orders with these issuers; "" means all.
+	RegisteredDomainIssuers string
 }
 
 // Order is a request for a new certificate.
@@ -50,7 +50,7 @@ func (limits *Limits) applyingTo(o Order) []limit {
 		{option: perNamespace, subject: o.Namespace, maxOrders: limits.PerNamespace, window: hour},
 	}
 
-	coversIssuers := limits.Issuers == "" || limits.Issuers == o.Issuers
+	coversIssuers := limits.RegisteredDomainIssuers == "" || limits.RegisteredDomainIssuers == o.Issuers
 	registered := registeredDomain(o.Name)
 	if limits.PerRegisteredDomain > 0 && registered != "" && coversIssuers {
 		all = append(all, limit{
@@ -85,8 +85,8 @@ type Limiter struct {
 // with the namespace or registered domain being counted ("" for per_hour).
 type group struct{ option, subject string }
 
-// countedOrder records a certificate order that [Limiter.Take] allowed, and the time when it stops counting against a
-// limit.
+// countedOrder records a certificate order that [Limiter.CountOrder] allowed, and the time when it stops counting
+// against a limit.
 type countedOrder struct {
 	name  string
 	until time.Time
@@ -103,8 +103,8 @@ type Refusal struct {
 // LimitError reports that an order exceeds a limit.
 type LimitError struct {
 	Refusal
-	// Bound is the value of the limit.
-	Bound int
+	// MaxOrders is the value of the limit.
+	MaxOrders int
 	// Until is when the limit allows another order.
 	Until time.Time
 }
@@ -116,7 +116,7 @@ func (e *LimitError) Error() string {
 		per = "week and registered domain"
 	}
 	return fmt.Sprintf("namespace %s: the limit of %d new certificates per %s (option %s) is reached until %s",
-		e.Namespace, e.Bound, per, e.Limit, e.Until.UTC().Format(time.RFC3339))
+		e.Namespace, e.MaxOrders, per, e.Limit, e.Until.UTC().Format(time.RFC3339))
 }
 
 // NewLimiter returns a limiter with no limits set.
@@ -133,9 +133,9 @@ func NewLimiter() *Limiter {
 // Configure changes the limits and keeps the counts.
 func (l *Limiter) Configure(limits Limits) { l.limits.Store(&limits) }
 
-// Take counts an order against the limits, or returns a [*LimitError] if a limit is reached. Repeated orders for a name
-// within an hour count only once, unless the earlier order has failed.
-func (l *Limiter) Take(o Order, now time.Time) error {
+// CountOrder counts an order against the limits, or returns a [*LimitError] if a limit is reached. Repeated orders for
+// a name within an hour count only once, unless the earlier order has failed.
+func (l *Limiter) CountOrder(o Order, now time.Time) error {
 	limits := l.limits.Load().applyingTo(o)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -153,9 +153,9 @@ func (l *Limiter) Take(o Order, now time.Time) error {
 			// The orders are sorted by age. There is room for a new one when the blocking order has left the window.
 			blocking := orders[len(orders)-limit.maxOrders]
 			e := &LimitError{
-				Refusal: Refusal{Namespace: o.Namespace, Limit: limit.option},
-				Bound:   limit.maxOrders,
-				Until:   blocking.until,
+				Refusal:   Refusal{Namespace: o.Namespace, Limit: limit.option},
+				MaxOrders: limit.maxOrders,
+				Until:     blocking.until,
 			}
 			l.refused[e.Refusal]++
 			return e

@@ -35,7 +35,7 @@ func TestLimiter(t *testing.T) {
 	}
 
 	for _, step := range steps {
-		err := l.Take(domaintls.Order{Name: step.name, Namespace: step.namespace}, minute(step.minute))
+		err := l.CountOrder(domaintls.Order{Name: step.name, Namespace: step.namespace}, minute(step.minute))
 		limited, _ := errors.AsType[*domaintls.LimitError](err)
 		switch {
 		case err == nil && step.refused != "", err != nil && limited == nil:
@@ -60,7 +60,7 @@ func TestLimiter(t *testing.T) {
 
 	l.Configure(domaintls.Limits{})
 	for i := range 100 {
-		if err := l.Take(domaintls.Order{Name: fmt.Sprint(i), Namespace: "a"}, minute(63)); err != nil {
+		if err := l.CountOrder(domaintls.Order{Name: fmt.Sprint(i), Namespace: "a"}, minute(63)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -71,11 +71,11 @@ func TestLimiterOfRegisteredDomains(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	l := domaintls.NewLimiter()
-	l.Configure(domaintls.Limits{PerHour: 6, PerRegisteredDomain: 2, Issuers: "le"})
+	l.Configure(domaintls.Limits{PerHour: 6, PerRegisteredDomain: 2, RegisteredDomainIssuers: "le"})
 
 	take := func(name, issuers, want string) {
 		t.Helper()
-		limited, _ := errors.AsType[*domaintls.LimitError](l.Take(domaintls.Order{Name: name, Issuers: issuers}, now))
+		limited, _ := errors.AsType[*domaintls.LimitError](l.CountOrder(domaintls.Order{Name: name, Issuers: issuers}, now))
 		if got := ""; (limited != nil && limited.Limit != want) || (limited == nil && got != want) {
 			t.Errorf("%s from %s: %v, want %q", name, issuers, limited, want)
 		}

@@ -11,8 +11,8 @@ import (
 type Failure struct {
 	// Problem is the issuer's error message.
 	Problem string
-	// Type is the type of an ACME problem, such as [RateLimited], or "".
-	Type string
+	// ProblemType is the type of an ACME problem, such as [RateLimited], or "".
+	ProblemType string
 	// Issuers identifies the issuers that were tried, or is "" if unknown.
 	Issuers string
 	// Version is a store revision. A domain that was changed after that revision may retry without waiting for the
@@ -26,14 +26,14 @@ type Record struct {
 	Leaf *x509.Certificate
 	// Obtaining is when the current issuance began, or zero if none is in progress.
 	Obtaining time.Time
-	// Failed is when issuance last failed, or zero if it has succeeded since.
-	Failed time.Time
+	// FailedAt is when issuance last failed, or zero if it has succeeded since.
+	FailedAt time.Time
 	// Failure describes why issuance last failed.
 	Failure
 	// Failures counts consecutive failures.
 	Failures int
-	// Next is the earliest time for a retry, or zero if there is no backoff.
-	Next time.Time
+	// RetryAt is the earliest time for a retry, or zero if there is no backoff.
+	RetryAt time.Time
 }
 
 // Log tracks the issuance state of each name. It also tracks failures that apply to a group of names; see
@@ -87,10 +87,10 @@ func (l *Log) evict() {
 	victim := ""
 	for name, r := range l.records {
 		sampled++
-		if sampled == 1 || r.Next.IsZero() {
+		if sampled == 1 || r.RetryAt.IsZero() {
 			victim = name
 		}
-		if r.Next.IsZero() || sampled == sampleSize {
+		if r.RetryAt.IsZero() || sampled == sampleSize {
 			break
 		}
 	}
@@ -153,11 +153,11 @@ var retryDelays = [...]time.Duration{
 func (l *Log) RecordFailure(scope string, now time.Time, f Failure) (record Record) {
 	l.update(scope, func(r *Record) {
 		r.Obtaining = time.Time{}
-		r.Failed = now
+		r.FailedAt = now
 		r.Failure = f
-		r.Next = now.Add(retryDelays[min(r.Failures, len(retryDelays)-1)])
-		if at := RetryAfter(f.Problem); at.After(r.Next) {
-			r.Next = at
+		r.RetryAt = now.Add(retryDelays[min(r.Failures, len(retryDelays)-1)])
+		if at := ParseRetryAfter(f.Problem); at.After(r.RetryAt) {
+			r.RetryAt = at
 		}
 		r.Failures++
 		record = *r
@@ -169,7 +169,7 @@ func (l *Log) RecordFailure(scope string, now time.Time, f Failure) (record Reco
 // come from another node, or from before a restart.
 func (l *Log) MergeFailure(name string, other Record) {
 	l.update(name, func(r *Record) {
-		if other.Failed.After(r.Failed) {
+		if other.FailedAt.After(r.FailedAt) {
 			other.Leaf = r.Leaf
 			other.Obtaining = r.Obtaining
 			*r = other
@@ -182,9 +182,9 @@ func (l *Log) MergeFailure(name string, other Record) {
 func (l *Log) RecordLocalRefusal(name string, now time.Time, problem string, until time.Time, version uint64) {
 	l.update(name, func(r *Record) {
 		r.Obtaining = time.Time{}
-		r.Failed = now
+		r.FailedAt = now
 		r.Failure = Failure{Problem: problem, Version: version}
-		r.Next = until
+		r.RetryAt = until
 	})
 }
 
@@ -195,7 +195,7 @@ func (l *Log) EndLocalBackoffs() {
 	defer l.mu.Unlock()
 
 	for name, r := range l.records {
-		if r.Type == "" && !r.Next.IsZero() {
+		if r.ProblemType == "" && !r.RetryAt.IsZero() {
 			l.records[name] = Record{Leaf: r.Leaf, Obtaining: r.Obtaining}
 		}
 	}
@@ -209,7 +209,7 @@ func (l *Log) InBackoff(name string, now time.Time, version uint64, issuers stri
 		r, _ := l.Get(scope)
 		domainChanged := version > r.Version
 		issuersChanged := r.Issuers != "" && issuers != "" && r.Issuers != issuers
-		if now.Before(r.Next) && !domainChanged && !issuersChanged {
+		if now.Before(r.RetryAt) && !domainChanged && !issuersChanged {
 			return r, true
 		}
 	}
@@ -221,7 +221,7 @@ const failureRetention = 24 * time.Hour
 
 // IsOldFailure reports whether a failure is old enough to be forgotten.
 func (r Record) IsOldFailure(now time.Time) bool {
-	return !r.Failed.IsZero() && now.Sub(r.Next) > failureRetention
+	return !r.FailedAt.IsZero() && now.Sub(r.RetryAt) > failureRetention
 }
 
 // ForgetOldFailures drops the failures for which [Record.IsOldFailure] is true.

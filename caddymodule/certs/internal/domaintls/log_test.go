@@ -40,17 +40,17 @@ func TestLogRetries(t *testing.T) {
 			t.Errorf("attempt %d makes too many validations", i)
 		}
 
-		r := l.RecordFailure("a", now, domaintls.Failure{Problem: "no", Type: "dns", Version: 1})
-		if _, waits := l.InBackoff("a", r.Next.Add(-time.Second), 1, ""); !waits || !r.Next.After(now) ||
-			r.Next.Sub(now) > 6*time.Hour {
-			t.Errorf("attempt %d is followed by one at %v", i, r.Next)
+		r := l.RecordFailure("a", now, domaintls.Failure{Problem: "no", ProblemType: "dns", Version: 1})
+		if _, waits := l.InBackoff("a", r.RetryAt.Add(-time.Second), 1, ""); !waits || !r.RetryAt.After(now) ||
+			r.RetryAt.Sub(now) > 6*time.Hour {
+			t.Errorf("attempt %d is followed by one at %v", i, r.RetryAt)
 		}
 		if _, waits := l.InBackoff("a", now, 2, ""); waits {
 			t.Error("a change of the domain does not let it be tried")
 		}
 
-		budget = min(5, budget+r.Next.Sub(now).Minutes()/12)
-		now = r.Next
+		budget = min(5, budget+r.RetryAt.Sub(now).Minutes()/12)
+		now = r.RetryAt
 	}
 }
 
@@ -61,14 +61,14 @@ func TestLogSettles(t *testing.T) {
 	before, after := &x509.Certificate{NotAfter: now}, &x509.Certificate{NotAfter: now.Add(time.Hour)}
 	l := domaintls.NewLog()
 	l.RecordCertificate("a", before)
-	l.RecordFailure("a", now, domaintls.Failure{Problem: "no", Type: "dns", Version: 1})
+	l.RecordFailure("a", now, domaintls.Failure{Problem: "no", ProblemType: "dns", Version: 1})
 	l.RecordCertificate("a", &x509.Certificate{NotAfter: now}) // read again
-	if r, _ := l.Get("a"); r.Failed.IsZero() {
+	if r, _ := l.Get("a"); r.FailedAt.IsZero() {
 		t.Error("the certificate from before ends the failure")
 	}
 
 	l.RecordCertificate("a", after)
-	if r, _ := l.Get("a"); !r.Failed.IsZero() || !r.Next.IsZero() || r.Leaf != after {
+	if r, _ := l.Get("a"); !r.FailedAt.IsZero() || !r.RetryAt.IsZero() || r.Leaf != after {
 		t.Errorf("the record is %+v", r)
 	}
 }
@@ -80,11 +80,11 @@ func TestLogLearnsAndReconsiders(t *testing.T) {
 	now := time.Now()
 	l := domaintls.NewLog()
 	l.MergeFailure("a", domaintls.Record{
-		Failed: now, Next: now.Add(time.Hour), Failure: domaintls.Failure{Problem: "later", Type: "dns", Version: 1},
+		FailedAt: now, RetryAt: now.Add(time.Hour), Failure: domaintls.Failure{Problem: "later", ProblemType: "dns", Version: 1},
 	})
 
 	l.MergeFailure("a", domaintls.Record{
-		Failed: now.Add(-time.Hour), Failure: domaintls.Failure{Problem: "earlier", Version: 1},
+		FailedAt: now.Add(-time.Hour), Failure: domaintls.Failure{Problem: "earlier", Version: 1},
 	})
 	l.RecordLocalRefusal("limited", now, "too many", now.Add(time.Hour), 1)
 	l.RecordFailure("local", now, domaintls.Failure{Problem: "cannot connect", Version: 1})
@@ -94,7 +94,7 @@ func TestLogLearnsAndReconsiders(t *testing.T) {
 	}
 
 	for _, name := range []string{"limited", "local"} {
-		if r, waits := l.InBackoff(name, now, 1, ""); waits || !r.Failed.IsZero() {
+		if r, waits := l.InBackoff(name, now, 1, ""); waits || !r.FailedAt.IsZero() {
 			t.Errorf("%s: %+v", name, r)
 		}
 	}

@@ -79,9 +79,9 @@ func mentions(text, name string) bool {
 
 var retryAfterPattern = regexp.MustCompile(`(?i)\bretry after (\d{4}-\d\d-\d\d)[ T](\d\d:\d\d:\d\d)(?: ?UTC|Z)`)
 
-// RetryAfter parses the "retry after <time>" phrase in an ACME error message. It returns the zero time if there is
+// ParseRetryAfter parses the "retry after <time>" phrase in an ACME error message. It returns the zero time if there is
 // none.
-func RetryAfter(problem string) time.Time {
+func ParseRetryAfter(problem string) time.Time {
 	match := retryAfterPattern.FindStringSubmatch(problem)
 	if match == nil {
 		return time.Time{}

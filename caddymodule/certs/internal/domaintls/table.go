@@ -18,7 +18,7 @@ type entry struct {
 	res        *resource.Domain
 	patterns   []resource.HostPattern
 	customCert *tls.Certificate // the custom certificate, with Leaf set; nil if absent or unreadable
-	err        error            // why the custom certificate is unusable, or nil
+	certErr    error            // why the custom certificate is unusable, or nil
 }
 
 // matches reports whether one of the patterns matches name.
@@ -152,14 +152,14 @@ func (t *table) routingDomain(host string) *resource.Domain {
 // decision records whether certificates may be issued for a host pattern, and which domain determined that.
 type decision struct {
 	*entry
-	allows bool
+	allowsIssuance bool
 }
 
 // recordDecision records whether a domain allows issuance for a pattern. If several domains have the same pattern, the
 // first one that allows issuance wins.
 func recordDecision(decisions map[string]decision, text string, e *entry, allows bool) {
-	if before, ok := decisions[text]; !ok || (allows && !before.allows) {
-		decisions[text] = decision{entry: e, allows: allows}
+	if before, ok := decisions[text]; !ok || (allows && !before.allowsIssuance) {
+		decisions[text] = decision{entry: e, allowsIssuance: allows}
 	}
 }
 
@@ -169,7 +169,7 @@ func (t *table) indexCertificate(e *entry) {
 	if e.customCert == nil {
 		return
 	}
-	if e.res.DefaultCert && e.err == nil && t.defaultCert == nil {
+	if e.res.DefaultCert && e.certErr == nil && t.defaultCert == nil {
 		t.defaultCert = e.customCert
 	}
 
@@ -266,10 +266,10 @@ func (t *table) pickCustomCert(candidates []*entry, name string, now time.Time) 
 			continue
 		}
 
-		if leaf := e.customCert.Leaf; e.err == nil && !now.Before(leaf.NotBefore) && !now.After(leaf.NotAfter) {
+		if leaf := e.customCert.Leaf; e.certErr == nil && !now.Before(leaf.NotBefore) && !now.After(leaf.NotAfter) {
 			return e, true
 		}
-		if best == nil || (best.err != nil && e.err == nil) {
+		if best == nil || (best.certErr != nil && e.certErr == nil) {
 			best = e
 		}
 	}

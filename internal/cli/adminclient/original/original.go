@@ -22,7 +22,7 @@ import (
 
 // Server is an original DGate.
 type Server struct {
-	// Client has its address; see [adminclient.Options.Original].
+	// Client has its address; see [adminclient.Options.IsOriginalDGate].
 	Client *adminclient.Client
 	// Header is sent with each request, such as a key.
 	Header http.Header
@@ -78,7 +78,7 @@ func (s Server) Read(ctx context.Context, namespace string) (*Found, error) {
 
 // dependencyPosition returns the position of an object's kind in dependency order.
 func dependencyPosition(obj resource.Object) int {
-	return slices.Index(resource.All, resource.MustKind(obj.Key().Kind))
+	return slices.Index(resource.AllKinds, resource.MustKind(obj.Key().Kind))
 }
 
 // reader collects the result of [Server.Read].
@@ -93,7 +93,7 @@ func (r *reader) addUnread(key resource.Key, format string, args ...any) {
 
 // readNamespace reads the resources in a namespace, and the documents of its collections.
 func (r *reader) readNamespace(ctx context.Context, namespace string) error {
-	for _, kind := range resource.All {
+	for _, kind := range resource.AllKinds {
 		if kind.Scope != resource.InNamespace {
 			continue
 		}
@@ -152,8 +152,8 @@ func (r *reader) decodeOrRecordUnread(kind *resource.Kind, raw json.RawMessage, 
 func (r *reader) repairListedFields(ctx context.Context, obj resource.Object) (keep bool, err error) {
 	switch o := obj.(type) {
 	case *resource.Route:
-		if o.PreserveHost == resource.Off { // the server lists false for a route that has made no choice
-			o.PreserveHost = resource.Unset
+		if o.PreserveHost == resource.ToggleOff { // the server lists false for a route that has made no choice
+			o.PreserveHost = resource.ToggleUnset
 		}
 		// The original ran the alphabetically first module as the entry, whatever the order of the list.
 		slices.Sort(o.Modules)

@@ -18,7 +18,7 @@ func read(
 	t *testing.T, from *originaltest.Server, namespace string, options adminclient.Options, header http.Header,
 ) (*original.Found, error) {
 	t.Helper()
-	options.Original = true
+	options.IsOriginalDGate = true
 	if options.Address == "" {
 		options.Address = from.URL()
 	}
@@ -89,7 +89,7 @@ func TestRead(t *testing.T) {
 			namespace: "default", want: []string{`namespace {"name":"default","tags":["default"]}`, all},
 		},
 		"the pages are put right": {
-			change: func(s *originaltest.Server) { s.Fixed = true }, namespace: "shop",
+			change: func(s *originaltest.Server) { s.HasCorrectPaging = true }, namespace: "shop",
 			want: []string{
 				`namespace {"name":"shop"}`, orders, users, auth, entry, never, userRoute, shop, carts, hidden,
 				"1203 documents in shop/carts", noDocuments, noSecret,

@@ -64,11 +64,11 @@ func Aborted(signal *goja.Object) (reason goja.Value, aborted bool) {
 // Listen registers fn to run on the VM's goroutine if signal is aborted during the current hook call. The listener
 // expires when ctx is done, and is removed the next time that a listener is added to signal.
 func Listen(ctx context.Context, vm *js.VM, signal *goja.Object, fn func(reason goja.Value)) {
-	listener := vm.Func("abort", 1, func(call goja.FunctionCall) goja.Value {
+	listener := vm.NewFunction("abort", 1, func(call goja.FunctionCall) goja.Value {
 		fn(call.Argument(0))
 		return goja.Undefined()
 	})
-	isExpired := vm.Func("over", 0, func(goja.FunctionCall) goja.Value {
+	isExpired := vm.NewFunction("over", 0, func(goja.FunctionCall) goja.Value {
 		return vm.Runtime().ToValue(ctx.Err() != nil)
 	})
 	script.Call(vm, "listen", signal, listener, isExpired)

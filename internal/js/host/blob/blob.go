@@ -18,7 +18,7 @@ import (
 //go:embed blob.js
 var source string
 
-var script = native.NewScript("Blob", source, native.PassAsObject(
+var blobScript = native.NewScript("Blob", source, native.PassAsObject(
 	native.Function("bytes", 1, toBytes),
 	native.Function("join", 1, join),
 	native.Function("text", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
@@ -30,12 +30,12 @@ var script = native.NewScript("Blob", source, native.PassAsObject(
 ))
 
 // Globals returns the classes Blob, File and FormData.
-func Globals() []js.Global { return script.Exports("Blob", "File", "FormData") }
+func Globals() []js.Global { return blobScript.Exports("Blob", "File", "FormData") }
 
 // toBytes converts one of the values from which a Blob is built to a Uint8Array. A value that is not a buffer is
 // converted to a string first.
 func toBytes(vm *js.VM, call goja.FunctionCall) goja.Value {
-	data, ok := vm.Bytes(call.Argument(0))
+	data, ok := vm.BytesOf(call.Argument(0))
 	if !ok {
 		data = []byte(call.Argument(0).String())
 	}
@@ -63,18 +63,18 @@ func join(vm *js.VM, call goja.FunctionCall) goja.Value {
 }
 
 func bytesOrNil(vm *js.VM, v goja.Value) []byte {
-	data, _ := vm.Bytes(v)
+	data, _ := vm.BytesOf(v)
 	return data
 }
 
-// Body returns the content and the default Content-Type of a Blob or FormData that is used as a body. ok is false if v
-// is neither.
-func Body(vm *js.VM, v goja.Value) (data []byte, contentType string, ok bool) {
+// EncodeAsBody returns the content and the default Content-Type of a Blob or FormData that is used as a body. ok is
+// false if v is neither.
+func EncodeAsBody(vm *js.VM, v goja.Value) (data []byte, contentType string, ok bool) {
 	switch {
-	case script.Is(vm, "isBlob", v):
+	case blobScript.Is(vm, "isBlob", v):
 		obj, _ := v.(*goja.Object)
-		return bytes.Clone(bytesOrNil(vm, script.Call(vm, "data", v))), obj.Get("type").String(), true
-	case script.Is(vm, "isForm", v):
+		return bytes.Clone(bytesOrNil(vm, blobScript.Call(vm, "data", v))), obj.Get("type").String(), true
+	case blobScript.Is(vm, "isForm", v):
 		data, contentType = encodeMultipart(vm, v)
 		return data, contentType, true
 	}
@@ -86,6 +86,6 @@ func New(vm *js.VM, data []byte, mediaType string) goja.Value {
 	options := vm.Runtime().NewObject()
 	native.Set(vm, options, "type", vm.Runtime().ToValue(mediaType))
 	return native.Rethrow(vm.Runtime().New(
-		script.Object(vm).Get("Blob"), vm.Runtime().NewArray(native.Uint8Array(vm, data)), options,
+		blobScript.Object(vm).Get("Blob"), vm.Runtime().NewArray(native.Uint8Array(vm, data)), options,
 	))
 }

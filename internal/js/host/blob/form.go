@@ -27,7 +27,7 @@ var unescape = strings.NewReplacer("%0D", "\r", "%0A", "\n", "%22", `"`)
 func encodeMultipart(vm *js.VM, form goja.Value) (data []byte, contentType string) {
 	var buf bytes.Buffer
 	w := multipart.NewWriter(&buf)
-	vm.Runtime().ForOf(script.Call(vm, "parts", form), func(item goja.Value) bool {
+	vm.Runtime().ForOf(blobScript.Call(vm, "parts", form), func(item goja.Value) bool {
 		// An entry is an array with these indexes. Only files have the last two.
 		const nameIndex, bytesIndex, fileNameIndex, mediaTypeIndex = "0", "1", "2", "3"
 		entry, _ := item.(*goja.Object)
@@ -59,7 +59,7 @@ var bareBoundary = regexp.MustCompile(`(?i)(;\s*boundary=)([^";\s]+)`)
 // Form parses a body into a FormData, according to its Content-Type: URL-encoded or multipart. It throws a TypeError
 // for any other type and for a malformed multipart body.
 func Form(vm *js.VM, data []byte, contentType string) goja.Value {
-	form := native.Rethrow(vm.Runtime().New(script.Object(vm).Get("FormData")))
+	form := native.Rethrow(vm.Runtime().New(blobScript.Object(vm).Get("FormData")))
 	appendMethod := native.RequireFunction(vm, "append", form.Get("append"))
 	toValue := vm.Runtime().ToValue
 
@@ -105,7 +105,7 @@ func Form(vm *js.VM, data []byte, contentType string) goja.Value {
 
 		value := toValue(native.DecodeUTF8(content))
 		if fileName, ok := disposition["filename"]; ok {
-			value = script.Call(
+			value = blobScript.Call(
 				vm, "file", native.Uint8Array(vm, content), toValue(unescape.Replace(fileName)),
 				toValue(part.Header.Get("Content-Type")),
 			)

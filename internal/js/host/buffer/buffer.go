@@ -52,7 +52,7 @@ type class struct {
 type classKey struct{}
 
 func classOf(vm *js.VM) *class {
-	return vm.Value(classKey{}, func(vm *js.VM) any { return newClass(vm) }).(*class)
+	return vm.CachedValue(classKey{}, func(vm *js.VM) any { return newClass(vm) }).(*class)
 }
 
 // newClass creates the Buffer constructor and its prototype. Each inherits from an object that creates its methods on
@@ -64,8 +64,8 @@ func newClass(vm *js.VM) *class {
 	c.uint8Array, _ = goja.AssertConstructor(uint8Array)
 	c.ctor = rt.ToValue(c.construct).(*goja.Object)
 
-	staticMethods := native.Methods(vm, c, statics)
-	instanceMethods := native.Methods(vm, c, methods)
+	staticMethods := native.LazyMethods(vm, c, statics)
+	instanceMethods := native.LazyMethods(vm, c, methods)
 	proto := rt.CreateObject(instanceMethods)
 
 	native.DefineMember(vm, proto, "constructor", c.ctor)
@@ -113,7 +113,7 @@ func (c *class) thisBytes(call goja.FunctionCall) []byte { return c.bytesOf("thi
 // other values, including strings.
 func (c *class) bytesOf(what string, v goja.Value) []byte {
 	if obj, ok := v.(*goja.Object); ok {
-		if b, ok := c.vm.Bytes(obj); ok && obj.ClassName() != "String" {
+		if b, ok := c.vm.BytesOf(obj); ok && obj.ClassName() != "String" {
 			return b
 		}
 	}
@@ -142,9 +142,9 @@ func (c *class) throwRange(format string, args ...any) {
 	c.vm.Throw(&js.RangeError{Message: fmt.Sprintf(format, args...)})
 }
 
-// clampIndex converts v, an optional index argument, to an integer clamped to [0, limit], as Node.js does. It returns
-// fallback if v is missing.
-func clampIndex(v goja.Value, fallback, limit int) int {
+// clampedIndexOr converts v, an optional index argument, to an integer clamped to [0, limit], as Node.js does. It
+// returns fallback if v is missing.
+func clampedIndexOr(v goja.Value, fallback, limit int) int {
 	if native.IsNullish(v) {
 		return fallback
 	}

@@ -37,8 +37,8 @@ var methods = func() map[string]native.Method[*class] {
 
 // subrange returns b[start:end], where start and end are optional JavaScript arguments.
 func subrange(b []byte, start, end goja.Value) []byte {
-	to := clampIndex(end, len(b), len(b))
-	return b[min(clampIndex(start, 0, len(b)), to):to]
+	to := clampedIndexOr(end, len(b), len(b))
+	return b[min(clampedIndexOr(start, 0, len(b)), to):to]
 }
 
 // toString implements toString(encoding, start, end).
@@ -102,8 +102,8 @@ func (c *class) write(call goja.FunctionCall) goja.Value {
 	if !native.IsNullish(offset) && !(offset.ToFloat() >= 0 && offset.ToFloat() <= float64(len(b))) {
 		c.throwRange("write: the offset %v is out of range, expected 0 to %d", offset, len(b))
 	}
-	b = b[clampIndex(offset, 0, len(b)):]      // by default from the start
-	b = b[:clampIndex(length, len(b), len(b))] // by default to the end
+	b = b[clampedIndexOr(offset, 0, len(b)):]      // by default from the start
+	b = b[:clampedIndexOr(length, len(b), len(b))] // by default to the end
 
 	e := c.encodingOf(encodingName)
 	data := e.toBytes(text)
@@ -122,7 +122,7 @@ func (c *class) write(call goja.FunctionCall) goja.Value {
 func (c *class) copy(call goja.FunctionCall) goja.Value {
 	source := c.thisBytes(call)
 	target := c.bytesOf("copy", call.Argument(0))
-	at := clampIndex(call.Argument(1), 0, len(target))
+	at := clampedIndexOr(call.Argument(1), 0, len(target))
 	return c.vm.Runtime().ToValue(copy(target[at:], subrange(source, call.Argument(2), call.Argument(3))))
 }
 
@@ -147,7 +147,7 @@ func (c *class) fill(call goja.FunctionCall) goja.Value {
 
 // fillWith fills b with a repeated string, buffer or number.
 func (c *class) fillWith(b []byte, v, encodingName goja.Value) {
-	pattern := c.pattern(v, encodingName)
+	pattern := c.valueAsBytes(v, encodingName)
 	if len(pattern) == 0 {
 		clear(b)
 		return
@@ -159,7 +159,7 @@ func (c *class) fillWith(b []byte, v, encodingName goja.Value) {
 }
 
 // valueAsBytes converts v, the value argument of fill or indexOf, to bytes. encodingName applies if v is a string.
-func (c *class) pattern(v, encodingName goja.Value) []byte {
+func (c *class) valueAsBytes(v, encodingName goja.Value) []byte {
 	switch _, isObject := v.(*goja.Object); {
 	case goja.IsString(v):
 		return c.encode(v, encodingName)
@@ -187,7 +187,7 @@ func indexMethod(fromEnd bool) func(*class, goja.FunctionCall) goja.Value {
 			from, encodingName = goja.Undefined(), from
 		}
 
-		want := c.pattern(call.Argument(0), encodingName)
+		want := c.valueAsBytes(call.Argument(0), encodingName)
 		searchStart := 0
 		if fromEnd {
 			searchStart = len(b)

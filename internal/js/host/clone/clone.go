@@ -24,7 +24,7 @@ var source string
 
 var script = native.NewScript("structuredClone", source, func(vm *js.VM) []goja.Value {
 	export := func(name string, fn func(*js.VM, goja.Value) goja.Value) goja.Value {
-		return vm.Func(name, 1, func(call goja.FunctionCall) goja.Value { return fn(vm, call.Argument(0)) })
+		return vm.NewFunction(name, 1, func(call goja.FunctionCall) goja.Value { return fn(vm, call.Argument(0)) })
 	}
 	return []goja.Value{
 		export("classify", classify),
@@ -96,7 +96,7 @@ func kindOf(v goja.Value) string {
 // shareMemory returns a new ArrayBuffer that uses the memory of the ArrayBuffer v, so that v can be transferred without
 // copying.
 func shareMemory(vm *js.VM, v goja.Value) goja.Value {
-	b, ok := vm.Bytes(v)
+	b, ok := vm.BytesOf(v)
 	if !ok {
 		throwDataCloneError(vm, vm.Runtime().ToValue("an ArrayBuffer is detached"))
 	}

@@ -36,9 +36,9 @@ func Module() js.Module {
 
 	// Each algorithm also has a function that hashes in one step, such as sha256(data, encoding).
 	for _, alg := range algorithms {
-		exports = append(exports, native.Function(alg.export, 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			h := alg.new()
-			writeToHash(vm, h, bytesArg(vm, alg.export, call.Argument(0)))
+		exports = append(exports, native.Function(alg.exportName, 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
+			h := alg.newHash()
+			writeToHash(vm, h, bytesArg(vm, alg.exportName, call.Argument(0)))
 			return encodeDigest(vm, h.Sum(nil), call.Argument(1))
 		}))
 	}
@@ -47,18 +47,18 @@ func Module() js.Module {
 
 func createHash(vm *js.VM, call goja.FunctionCall) goja.Value {
 	a := algorithmArg(vm, "createHash", call.Argument(0))
-	return newHasher(vm, a.new())
+	return newHasher(vm, a.newHash())
 }
 
 func createHmac(vm *js.VM, call goja.FunctionCall) goja.Value {
 	a := algorithmArg(vm, "createHmac", call.Argument(0))
-	return newHasher(vm, hmac.New(a.new, bytesArg(vm, "createHmac", call.Argument(1))))
+	return newHasher(vm, hmac.New(a.newHash, bytesArg(vm, "createHmac", call.Argument(1))))
 }
 
 // hmacOf implements hmac(algorithm, key, data, encoding).
 func hmacOf(vm *js.VM, call goja.FunctionCall) goja.Value {
 	a := algorithmArg(vm, "hmac", call.Argument(0))
-	h := hmac.New(a.new, bytesArg(vm, "hmac", call.Argument(1)))
+	h := hmac.New(a.newHash, bytesArg(vm, "hmac", call.Argument(1)))
 	writeToHash(vm, h, bytesArg(vm, "hmac", call.Argument(2)))
 	return encodeDigest(vm, h.Sum(nil), call.Argument(3))
 }
@@ -78,7 +78,7 @@ func randomBytes(vm *js.VM, call goja.FunctionCall) goja.Value {
 	}
 
 	b := make([]byte, int(n))
-	_, _ = vm.Random("bytes").Read(b) // the random source never fails
+	_, _ = vm.RandomReader("bytes").Read(b) // the random source never fails
 	return vm.ArrayBuffer(b)
 }
 
@@ -103,14 +103,14 @@ func randomInt(vm *js.VM, call goja.FunctionCall) goja.Value {
 	}
 
 	// The label keeps the numbers repeatable when a rehearsal replays the request.
-	n, err := rand.Int(vm.Random("integers"), big.NewInt(int64(high)-int64(low)))
+	n, err := rand.Int(vm.RandomReader("integers"), big.NewInt(int64(high)-int64(low)))
 	vm.Must(err)
 	return vm.Runtime().ToValue(int64(low) + n.Int64())
 }
 
 // randomUUID returns a version 4 UUID.
 func randomUUID(vm *js.VM, _ goja.FunctionCall) goja.Value {
-	return vm.Runtime().ToValue(uuid.Must(uuid.NewRandomFromReader(vm.Random("uuid"))).String())
+	return vm.Runtime().ToValue(uuid.Must(uuid.NewRandomFromReader(vm.RandomReader("uuid"))).String())
 }
 
 func hexEncode(vm *js.VM, call goja.FunctionCall) goja.Value {
@@ -127,7 +127,7 @@ func timingSafeEqual(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 // bytesArg returns the bytes of a string (as UTF-8) or buffer argument.
 func bytesArg(vm *js.VM, what string, v goja.Value) []byte {
-	data, ok := vm.Bytes(v)
+	data, ok := vm.BytesOf(v)
 	if !ok {
 		vm.ThrowType(
 			"%s failed: invalid type %s, expected a string, an ArrayBuffer or a typed array", what, native.TypeName(v),

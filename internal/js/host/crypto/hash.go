@@ -19,8 +19,8 @@ import (
 // algorithm describes a hash function. getHashes() lists it as name, such as "sha512-256". The module exports it under
 // the JavaScript identifier in export, such as sha512_256.
 type algorithm struct {
-	name, export string
-	new          func() hash.Hash
+	name, exportName string
+	newHash          func() hash.Hash
 }
 
 var algorithms = []algorithm{
@@ -89,13 +89,13 @@ type methods struct{ update, digest *goja.Object }
 type methodsKey struct{}
 
 func methodsOf(vm *js.VM) *methods {
-	return vm.Value(methodsKey{}, func(vm *js.VM) any {
+	return vm.CachedValue(methodsKey{}, func(vm *js.VM) any {
 		m := &methods{}
-		m.update = vm.Func("update", 1, func(call goja.FunctionCall) goja.Value {
+		m.update = vm.NewFunction("update", 1, func(call goja.FunctionCall) goja.Value {
 			writeToHash(vm, hasherOf(vm, call.This).h, bytesArg(vm, "update", call.Argument(0)))
 			return call.This
 		})
-		m.digest = vm.Func("digest", 1, func(call goja.FunctionCall) goja.Value {
+		m.digest = vm.NewFunction("digest", 1, func(call goja.FunctionCall) goja.Value {
 			return encodeDigest(vm, hasherOf(vm, call.This).h.Sum(nil), call.Argument(0))
 		})
 		return m

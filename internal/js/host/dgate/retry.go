@@ -94,7 +94,7 @@ func (r *retrier) continueAsync(first goja.Value) goja.Value {
 	}
 
 	// Both callbacks are anonymous and take one argument. Unless the attempt has succeeded, they make the next ones.
-	onFulfilled = r.vm.Func("", 1, func(call goja.FunctionCall) goja.Value {
+	onFulfilled = r.vm.NewFunction("", 1, func(call goja.FunctionCall) goja.Value {
 		if v := call.Argument(0); v.ToBoolean() {
 			resolve(v)
 		} else {
@@ -103,7 +103,7 @@ func (r *retrier) continueAsync(first goja.Value) goja.Value {
 		}
 		return goja.Undefined()
 	})
-	onRejected = r.vm.Func("", 1, func(call goja.FunctionCall) goja.Value {
+	onRejected = r.vm.NewFunction("", 1, func(call goja.FunctionCall) goja.Value {
 		r.lastException = call.Argument(0)
 		handleResult(r.run())
 		return goja.Undefined()

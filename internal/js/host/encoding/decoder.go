@@ -171,7 +171,7 @@ func newTextDecoder(vm *js.VM) any {
 		vm.ThrowType("decode must be called on a TextDecoder")
 		return nil
 	}
-	native.DefineMember(vm, class.Get("prototype").(*goja.Object), "decode", vm.Func("decode", 1, decode))
+	native.DefineMember(vm, class.Get("prototype").(*goja.Object), "decode", vm.NewFunction("decode", 1, decode))
 	return class
 }
 
@@ -199,7 +199,7 @@ func (d *decoder) decode(call goja.FunctionCall) goja.Value {
 	var data []byte
 	if v := call.Argument(0); !goja.IsUndefined(v) {
 		var ok bool
-		if data, ok = d.vm.Bytes(v); !ok || goja.IsString(v) {
+		if data, ok = d.vm.BytesOf(v); !ok || goja.IsString(v) {
 			d.vm.ThrowType("decode: expected an ArrayBuffer or a typed array, got %s", native.TypeName(v))
 		}
 	}

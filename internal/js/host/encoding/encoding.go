@@ -26,11 +26,11 @@ func Text() []js.Export {
 	return []js.Export{
 		{
 			Name: "TextEncoder",
-			New:  func(vm *js.VM) goja.Value { return vm.Value(encoderKey{}, newTextEncoder).(goja.Value) },
+			New:  func(vm *js.VM) goja.Value { return vm.CachedValue(encoderKey{}, newTextEncoder).(goja.Value) },
 		},
 		{
 			Name: "TextDecoder",
-			New:  func(vm *js.VM) goja.Value { return vm.Value(decoderKey{}, newTextDecoder).(goja.Value) },
+			New:  func(vm *js.VM) goja.Value { return vm.CachedValue(decoderKey{}, newTextDecoder).(goja.Value) },
 		},
 	}
 }
@@ -100,7 +100,7 @@ func newTextEncoder(vm *js.VM) any {
 	native.DefineMember(vm, class, "name", rt.ToValue("TextEncoder"))
 	native.DefineMember(vm, proto, "encoding", rt.ToValue("utf-8"))
 
-	native.DefineMember(vm, proto, "encode", vm.Func("encode", 0, func(call goja.FunctionCall) goja.Value {
+	native.DefineMember(vm, proto, "encode", vm.NewFunction("encode", 0, func(call goja.FunctionCall) goja.Value {
 		text := ""
 		if v := call.Argument(0); !goja.IsUndefined(v) {
 			text = v.String()
@@ -108,12 +108,12 @@ func newTextEncoder(vm *js.VM) any {
 		return native.Uint8Array(vm, []byte(text))
 	}))
 
-	native.DefineMember(vm, proto, "encodeInto", vm.Func("encodeInto", 2, func(call goja.FunctionCall) goja.Value {
+	native.DefineMember(vm, proto, "encodeInto", vm.NewFunction("encodeInto", 2, func(call goja.FunctionCall) goja.Value {
 		target, ok := call.Argument(1).(*goja.Object)
 		if !ok {
 			vm.ThrowType("encodeInto: expected a Uint8Array, got %s", native.TypeName(call.Argument(1)))
 		}
-		dst, ok := vm.Bytes(target)
+		dst, ok := vm.BytesOf(target)
 		if !ok {
 			vm.ThrowType("encodeInto: expected a Uint8Array, got %s", native.TypeName(target))
 		}

@@ -53,7 +53,7 @@ func AnswerOf(ctx context.Context, v goja.Value, replacedEncoding ...string) (*A
 		return nil, ErrNetwork
 	}
 
-	content, err := response.body.take(response.classes.vm)
+	content, err := response.body.takeContent(response.classes.vm)
 	if err != nil {
 		return nil, err
 	}
@@ -96,20 +96,20 @@ func AnswerOf(ctx context.Context, v goja.Value, replacedEncoding ...string) (*A
 func (a *Answer) setContent(ctx context.Context, vm *js.VM, b *body) {
 	// The content must be compressed if Content-Encoding says that it is, unless it was fetched and never decoded. If
 	// that header was merely copied and the content comes from a Go reader, the header is dropped instead.
-	needsEncoding := declaresContentEncoding(a.Status, a.Header) && (b.src == nil || !b.src.stillEncoded)
-	if needsEncoding && a.encodingHeaderCopied && b.src != nil {
+	needsEncoding := declaresContentEncoding(a.Status, a.Header) && (b.goReader == nil || !b.goReader.stillEncoded)
+	if needsEncoding && a.encodingHeaderCopied && b.goReader != nil {
 		needsEncoding = false
 		delete(a.Header, "Content-Encoding")
 	}
 
-	fetched := b.src != nil && b.src.exchange != nil
+	fetched := b.goReader != nil && b.goReader.exchange != nil
 	a.Size = b.size()
 	switch {
-	case b.stream != nil, b.src != nil && needsEncoding, fetched && b.src.exchange.sendingRequestStream:
+	case b.stream != nil, b.goReader != nil && needsEncoding, fetched && b.goReader.exchange.sendingRequestStream:
 		a.stream = b.readableStream(vm)
 		return
 	case fetched:
-		b.src.exchange.outliveCall(ctx)
+		b.goReader.exchange.outliveCall(ctx)
 	case needsEncoding:
 		// The content is in memory, so encode it in one final chunk.
 		e := encoder{vm: vm, answer: a, emit: func(data []byte) error {

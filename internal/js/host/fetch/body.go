@@ -18,9 +18,9 @@ import (
 type body struct {
 	data     []byte       // the content, if src and stream are both nil
 	shared   bool         // data is shared with a clone
-	src      *source      // reads the content, if stream is nil
+	goReader *source      // reads the content, if stream is nil
 	stream   *goja.Object // the ReadableStream exposed to the script, or nil
-	length   int64        // length of stream in bytes, or 0 if unknown; set by take
+	length   int64        // length of stream in bytes, or 0 if unknown; set by takeContent
 	consumed bool         // the content has been consumed or moved to another body
 }
 
@@ -52,7 +52,7 @@ func (c *classes) bodyOf(caller string, v goja.Value) (b *body, contentType stri
 		return nil, ""
 	}
 
-	if stream.Is(c.vm, v) {
+	if stream.IsReadableStream(c.vm, v) {
 		b := &body{stream: v.ToObject(c.vm.Runtime())}
 		c.vm.Must(b.checkUsable(c.vm))
 		return b, ""
@@ -61,13 +61,13 @@ func (c *classes) bodyOf(caller string, v goja.Value) (b *body, contentType stri
 	if native.TypeName(v) == "URLSearchParams" {
 		return &body{data: []byte(v.String())}, "application/x-www-form-urlencoded;charset=UTF-8"
 	}
-	if data, ok := c.vm.Bytes(v); ok {
+	if data, ok := c.vm.BytesOf(v); ok {
 		if goja.IsString(v) {
 			return &body{data: data}, "text/plain;charset=UTF-8"
 		}
 		return &body{data: slices.Clone(data)}, ""
 	}
-	if data, contentType, ok := blob.Body(c.vm, v); ok {
+	if data, contentType, ok := blob.EncodeAsBody(c.vm, v); ok {
 		return &body{data: data}, contentType
 	}
 
@@ -89,9 +89,9 @@ func (b *body) readableStream(vm *js.VM) *goja.Object {
 	case b.consumed:
 		b.stream = stream.New(vm, memoryReader{bytes.NewReader(nil), nil}, nil)
 		stream.TakeReader(vm, b.stream) // the body is already used, so its new stream must appear used too
-	case b.src != nil:
-		b.stream = stream.New(vm, b.src, b.src.throw)
-		stream.SetLength(vm, b.stream, b.src.size)
+	case b.goReader != nil:
+		b.stream = stream.New(vm, b.goReader, b.goReader.throwReadError)
+		stream.SetLength(vm, b.stream, b.goReader.size)
 	default:
 		b.stream = stream.New(vm, memoryReader{bytes.NewReader(b.data), b.data}, nil)
 		stream.SetLength(vm, b.stream, int64(len(b.data)))
@@ -99,8 +99,8 @@ func (b *body) readableStream(vm *js.VM) *goja.Object {
 	return b.stream
 }
 
-// memoryReader is a reader over an in-memory body. It keeps the byte slice so that [body.take] can recover the bytes of
-// an unread stream without copying them.
+// memoryReader is a reader over an in-memory body. It keeps the byte slice so that [body.takeContent] can recover the
+// bytes of an unread stream without copying them.
 type memoryReader struct {
 	*bytes.Reader
 	data []byte
@@ -109,8 +109,8 @@ type memoryReader struct {
 // Close implements io.Closer.
 func (memoryReader) Close() error { return nil }
 
-// take transfers the content to a new body, and marks b as used.
-func (b *body) take(vm *js.VM) (*body, error) {
+// takeContent transfers the content to a new body, and marks b as used.
+func (b *body) takeContent(vm *js.VM) (*body, error) {
 	if b == nil {
 		return nil, nil //nolint:nilnil // nil means no body
 	}
@@ -120,7 +120,7 @@ func (b *body) take(vm *js.VM) (*body, error) {
 
 	b.consumed = true
 	if b.stream == nil {
-		return &body{data: b.data, shared: b.shared, src: b.src}, nil
+		return &body{data: b.data, shared: b.shared, goReader: b.goReader}, nil
 	}
 
 	// If the script has not read from a stream that wraps a Go reader, the new body can use that reader directly.
@@ -129,11 +129,11 @@ func (b *body) take(vm *js.VM) (*body, error) {
 	case memoryReader:
 		return &body{data: r.data, shared: b.shared}, nil
 	case *source:
-		return &body{src: r}, nil
+		return &body{goReader: r}, nil
 	case nil: // the script produces the stream
 		return &body{stream: b.stream, length: stream.Length(vm, b.stream)}, nil
 	default:
-		return &body{src: &source{r: r, size: -1}}, nil // -1: the size is unknown
+		return &body{goReader: &source{r: r, size: -1}}, nil // -1: the size is unknown
 	}
 }
 
@@ -146,7 +146,7 @@ func (b *body) clone(vm *js.VM) (*body, error) {
 		return nil, err
 	}
 
-	if b.src == nil && b.stream == nil {
+	if b.goReader == nil && b.stream == nil {
 		b.shared = true
 		return &body{data: b.data, shared: true}, nil
 	}
@@ -162,8 +162,8 @@ func (b *body) size() int64 {
 		return 0
 	case b.stream != nil:
 		return cmp.Or(b.length, -1)
-	case b.src != nil:
-		return b.src.size
+	case b.goReader != nil:
+		return b.goReader.size
 	}
 	return int64(len(b.data))
 }
@@ -171,9 +171,9 @@ func (b *body) size() int64 {
 // reader returns a reader of the content, for use on any goroutine. b.stream must be nil, because a ReadableStream can
 // be read only on the VM's goroutine.
 func (b *body) reader() io.ReadCloser {
-	if b.src != nil {
-		b.src.handedToSender = true
-		return b.src
+	if b.goReader != nil {
+		b.goReader.handedToSender = true
+		return b.goReader
 	}
 	return memoryReader{bytes.NewReader(b.data), b.data}
 }
@@ -190,7 +190,7 @@ func textMethod(convert func(*js.VM, []byte) goja.Value) native.Method[*classes]
 	read := bodyMethod(convert).Call
 	return native.Method[*classes]{Call: func(c *classes, call goja.FunctionCall) goja.Value {
 		if r, ok := native.GoData[*Response](call.This); ok && r.exchange != nil && r.body != nil {
-			if _, err := Codings(r.header["Content-Encoding"]); err != nil {
+			if _, err := ParseContentCodings(r.header["Content-Encoding"]); err != nil {
 				return rejectedPromise(c.vm, c.vm.Error(typeError("read the response's body: "+err.Error())))
 			}
 		}
@@ -204,7 +204,7 @@ func typedBodyMethod(convert func(vm *js.VM, data []byte, contentType string) go
 		vm := c.vm
 		return native.ResultAsPromise(vm, func() goja.Value {
 			m := c.messageOf(call.This)
-			b, err := m.body.take(vm)
+			b, err := m.body.takeContent(vm)
 			vm.Must(err)
 			contentType := m.header.Get("Content-Type")
 			return b.readAll(vm, func(vm *js.VM, data []byte) goja.Value { return convert(vm, data, contentType) })
@@ -213,7 +213,7 @@ func typedBodyMethod(convert func(vm *js.VM, data []byte, contentType string) go
 }
 
 // readAll reads the whole body, passes the bytes to convert, and returns a promise of the result. The caller must own b
-// exclusively; see [body.take].
+// exclusively; see [body.takeContent].
 func (b *body) readAll(vm *js.VM, convert func(*js.VM, []byte) goja.Value) goja.Value {
 	limit := vm.Limits().Body
 	switch {
@@ -232,8 +232,8 @@ func (b *body) readAll(vm *js.VM, convert func(*js.VM, []byte) goja.Value) goja.
 			}
 			return goja.Undefined()
 		}, func() goja.Value { return convert(vm, data) })
-	case b.src != nil:
-		return b.src.readAsync(vm, limit, convert)
+	case b.goReader != nil:
+		return b.goReader.readAsync(vm, limit, convert)
 	case b.shared:
 		return convertNow(vm, slices.Clone(b.data), convert)
 	}

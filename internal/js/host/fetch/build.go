@@ -15,7 +15,7 @@ import (
 )
 
 // buildHTTPRequest converts r to an http.Request with the context of x and the body b, which may be nil. The caller
-// must own b exclusively; see [body.take]. destination is the service that receives the request, or nil.
+// must own b exclusively; see [body.takeContent]. destination is the service that receives the request, or nil.
 func (r *Request) buildHTTPRequest(x *exchange, b *body, destination *service) *http.Request {
 	target := *r.url
 	target.Fragment = ""
@@ -43,7 +43,7 @@ func (r *Request) buildHTTPRequest(x *exchange, b *body, destination *service) *
 	case b.stream != nil: // a ReadableStream of the script
 		req.Body = r.classes.pipeRequestBody(x, b)
 		req.ContentLength = b.size()
-	case b.src != nil: // a Go reader, which can be read only once
+	case b.goReader != nil: // a Go reader, which can be read only once
 		req.Body = b.reader()
 		req.ContentLength = b.size()
 	default: // in memory

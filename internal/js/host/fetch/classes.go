@@ -33,7 +33,7 @@ type classes struct {
 type classesKey struct{}
 
 func classesOf(vm *js.VM) *classes {
-	return vm.Value(classesKey{}, func(vm *js.VM) any { return &classes{vm: vm} }).(*classes)
+	return vm.CachedValue(classesKey{}, func(vm *js.VM) any { return &classes{vm: vm} }).(*classes)
 }
 
 func (c *classes) requestClass() *native.VMClass {
@@ -61,7 +61,7 @@ func (c *classes) responseClass() *native.VMClass {
 			Name: "Response", Methods: methods, Static: responseStatic,
 			Properties: append([]string{"body"}, responseKeys...),
 			New: func(c *classes, call goja.ConstructorCall) goja.DynamicObject {
-				r := c.readResponse("Response", call.Argument(1))
+				r := c.responseFromOptions("Response", call.Argument(1))
 				r.setContent("Response", call.Argument(0))
 				return r
 			},
@@ -79,8 +79,8 @@ type message struct {
 	body    *body // nil if there is none
 }
 
-// get returns a property common to Request and Response.
-func (m *message) get(key string) goja.Value {
+// commonProperty returns a property common to Request and Response.
+func (m *message) commonProperty(key string) goja.Value {
 	switch key {
 	case "headers":
 		return m.view.OpenStandard(m.classes.vm, m.header)
@@ -125,15 +125,15 @@ func clone(c *classes, call goja.FunctionCall) goja.Value {
 	c.vm.Must(err)
 
 	copied := message{classes: c, header: m.header.Clone(), body: b}
-	copied.view.Incoming = m.view.Incoming
+	copied.view.IsFromClient = m.view.IsFromClient
 
 	if r, ok := native.GoData[*Request](call.This); ok {
 		other := *r
 		other.message = copied
-		return c.request.Object(&other)
+		return c.request.NewInstance(&other)
 	}
 	r, _ := native.GoData[*Response](call.This)
 	other := *r
 	other.message = copied
-	return c.response.Object(&other)
+	return c.response.NewInstance(&other)
 }

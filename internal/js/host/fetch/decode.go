@@ -30,12 +30,12 @@ var codings = map[string]func(io.Reader) (io.Reader, error){
 	},
 }
 
-// unsupportedCodings lists the IANA-registered content codings that this package cannot decode. [Codings] returns an
-// error only for these. Like browsers, Codings ignores unregistered names, such as utf-8, which some senders set by
-// accident.
+// unsupportedCodings lists the IANA-registered content codings that this package cannot decode. [ParseContentCodings]
+// returns an error only for these. Like browsers, ParseContentCodings ignores unregistered names, such as utf-8, which
+// some senders set by accident.
 var unsupportedCodings = []string{"br", "compress", "x-compress", "dcb", "dcz", "exi", "pack200-gzip", "aes128gcm"}
 
-// ErrCoding is wrapped by the error that [Codings] returns for an unsupported content coding.
+// ErrCoding is wrapped by the error that [ParseContentCodings] returns for an unsupported content coding.
 var ErrCoding = errors.New("expected gzip, deflate, zstd or identity")
 
 // inflate decodes the deflate content coding. The standard requires a zlib wrapper, but some senders omit it, so raw
@@ -49,8 +49,8 @@ func inflate(r io.Reader) (io.Reader, error) {
 	return zlib.NewReader(b)
 }
 
-// Codings parses Content-Encoding values and returns the codings in decoding order.
-func Codings(encodings []string) ([]string, error) {
+// ParseContentCodings parses Content-Encoding values and returns the codings in decoding order.
+func ParseContentCodings(encodings []string) ([]string, error) {
 	var list []string
 	for _, line := range encodings {
 		for name := range strings.SplitSeq(line, ",") {
@@ -68,7 +68,8 @@ func Codings(encodings []string) ([]string, error) {
 	return list, nil
 }
 
-// Decode returns a reader that decompresses r. list holds the content codings in the order returned by [Codings].
+// Decode returns a reader that decompresses r. list holds the content codings in the order returned by
+// [ParseContentCodings].
 func Decode(r io.Reader, list ...string) io.Reader {
 	for _, name := range list {
 		r = &lazyDecoder{from: r, coding: name}
@@ -110,7 +111,7 @@ func decodedSource(x *exchange) *source {
 	resp := x.resp
 	s := &source{r: resp.Body, size: resp.ContentLength, exchange: x}
 
-	list, err := Codings(resp.Header["Content-Encoding"])
+	list, err := ParseContentCodings(resp.Header["Content-Encoding"])
 	hasWholeBody := resp.StatusCode != http.StatusPartialContent && resp.StatusCode != http.StatusNotModified &&
 		resp.Request.Method != http.MethodHead
 	s.stillEncoded = err != nil

@@ -33,8 +33,8 @@ func (c *Client) newRules(opts Options) *rules {
 		ExpectContinueTimeout:  time.Second,
 		MaxResponseHeaderBytes: maxHeader,
 	}}
-	if opts.Network != nil {
-		DialThrough(r.transport, opts.Network)
+	if opts.FakeNetwork != nil {
+		DialThrough(r.transport, opts.FakeNetwork)
 	}
 	return r
 }
@@ -51,11 +51,11 @@ func DialThrough(t *http.Transport, n Network) {
 }
 
 // Network returns the simulated network of a module test, or nil if c uses the real network.
-func (c *Client) Network() Network { return c.rules.Load().Network }
+func (c *Client) Network() Network { return c.rules.Load().FakeNetwork }
 
 // hasOptions reports whether opts equals r.Options.
 func (r *rules) hasOptions(opts Options) bool {
-	return r.Policy == opts.Policy && r.Network == opts.Network && slices.Equal(r.Forbidden, opts.Forbidden)
+	return r.Policy == opts.Policy && r.FakeNetwork == opts.FakeNetwork && slices.Equal(r.Forbidden, opts.Forbidden)
 }
 
 // currentTransport is a transport that looks up the Client's rules for each request and redirect, so that
@@ -64,8 +64,8 @@ type currentTransport struct{ c *Client }
 
 // RoundTrip implements [http.RoundTripper].
 func (t currentTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if t.c.Instead != nil { // as during a rehearsal
-		return t.c.Instead.RoundTrip(r)
+	if t.c.OverrideTransport != nil { // as during a rehearsal
+		return t.c.OverrideTransport.RoundTrip(r)
 	}
 	if s, ok := r.Context().Value(serviceKey{}).(*service); ok && s.contains(r.URL) { // service(name).fetch
 		return s.transport.RoundTrip(r)
@@ -97,7 +97,7 @@ var errOff = refused("fetch: connections are disabled on this server")
 
 // refused returns the error for a connection that the policy forbids.
 func refused(format string, args ...any) error {
-	return &js.LimitError{Kind: js.Refused, Message: fmt.Sprintf(format, args...)}
+	return &js.LimitError{Kind: js.ForbiddenAddress, Message: fmt.Sprintf(format, args...)}
 }
 
 // Allowed returns an error if the current rules forbid scripts to connect to target.

@@ -109,7 +109,7 @@ func isText(head []byte) bool {
 // declaresContentEncoding reports whether the Content-Encoding in h names a known content coding. It returns false for
 // status 206, whose body is only a fragment of the encoded data.
 func declaresContentEncoding(status int, h http.Header) bool {
-	list, err := Codings(h["Content-Encoding"])
+	list, err := ParseContentCodings(h["Content-Encoding"])
 	return status != http.StatusPartialContent && (err != nil || len(list) > 0)
 }
 

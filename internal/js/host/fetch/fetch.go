@@ -67,8 +67,8 @@ type Options struct {
 	// Forbidden lists addresses that scripts must never reach, such as Caddy's admin endpoint. An unspecified address
 	// (0.0.0.0, ::) stands for every local address.
 	Forbidden []netip.AddrPort
-	// Network, if not nil, replaces the real network, for module tests. The other options do not apply to it.
-	Network Network
+	// FakeNetwork, if not nil, replaces the real network, for module tests. The other options do not apply to it.
+	FakeNetwork Network
 }
 
 // Network is a simulated network, which replaces the real one when users test their modules. Host names are passed to
@@ -83,18 +83,18 @@ type Client struct {
 	// Services resolves the services that scripts can call by name. It may be nil, and must not change while scripts
 	// run.
 	Services Services
-	// Declared reports whether the configuration names a canonical host as one of the gateway's own; see [Origin]. It
-	// may be nil, and must not change while scripts run.
-	Declared func(ctx context.Context, host string) bool
-	// OwnsPort reports whether the request's server listens on a port at all addresses. It may be nil, and must not
-	// change while scripts run.
-	OwnsPort func(ctx context.Context, port string) bool
+	// IsDeclaredHost reports whether the configuration names a canonical host as one of the gateway's own; see
+	// [Origin]. It may be nil, and must not change while scripts run.
+	IsDeclaredHost func(ctx context.Context, host string) bool
+	// ListensOnPort reports whether the request's server listens on a port at all addresses. It may be nil, and must
+	// not change while scripts run.
+	ListensOnPort func(ctx context.Context, port string) bool
 	// TrustsProxy reports whether the request's server accepts X-Forwarded-* headers from a remote address. It may be
 	// nil, and must not change while scripts run.
 	TrustsProxy func(ctx context.Context, remoteAddr string) bool
-	// Instead, if not nil, handles every request in place of the network and the services, for example to keep a
-	// replayed request from sending anything. It must not change while scripts run.
-	Instead http.RoundTripper
+	// OverrideTransport, if not nil, handles every request in place of the network and the services, for example to
+	// keep a replayed request from sending anything. It must not change while scripts run.
+	OverrideTransport http.RoundTripper
 
 	rules atomic.Pointer[rules]
 
@@ -112,7 +112,7 @@ func New(opts Options) *Client {
 	c := &Client{}
 	c.rules.Store(c.newRules(opts))
 
-	transport := lenientLocation{currentTransport{c}}
+	transport := locationEscaper{currentTransport{c}}
 	c.follow = http.Client{Transport: transport, CheckRedirect: prepareRedirect}
 	c.manual = http.Client{
 		Transport:     transport,
@@ -154,8 +154,8 @@ type functionKey struct{ c *Client }
 // fetchFunction returns the VM's fetch function. It is cached, so that the global and the export of "dgate/http" are
 // the same object.
 func (c *Client) fetchFunction(vm *js.VM) goja.Value {
-	return vm.Value(functionKey{c}, func(vm *js.VM) any {
-		return vm.Func("fetch", 2, func(call goja.FunctionCall) goja.Value { return c.fetch(vm, call) })
+	return vm.CachedValue(functionKey{c}, func(vm *js.VM) any {
+		return vm.NewFunction("fetch", 2, func(call goja.FunctionCall) goja.Value { return c.fetch(vm, call) })
 	}).(*goja.Object)
 }
 
@@ -191,12 +191,12 @@ func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.V
 		}
 	}
 
-	content, err := req.body.take(vm) // this marks the body as used
+	content, err := req.body.takeContent(vm) // this marks the body as used
 	// A request that the script has made from the incoming one may go to the service of the hook's route.
 	routing := OriginOf(vm).routeRequest(vm.Context(), req.url, req.origin, req.trace)
 	toService := destination != nil || routing.toService
 	if destination == nil {
-		routing.warnOfMissedOrigin(vm, req.url)
+		routing.warnIfLoopsToGateway(vm, req.url)
 	}
 	if err == nil && !toService && c.rules.Load().Policy == Off {
 		err = errOff // fail early to avoid a DNS lookup
@@ -209,7 +209,7 @@ func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.V
 	if req.signal != nil {
 		abort.Listen(x.ctx, vm, req.signal, x.abort)
 	}
-	httpReq := routing.attach(req.buildHTTPRequest(x, content, destination))
+	httpReq := routing.attachTo(req.buildHTTPRequest(x, content, destination))
 	client := c.clientFor(req.redirect)
 	// awaitPermission is nil unless the hook needs permission for outgoing calls.
 	awaitPermission := PermitOf(vm)
@@ -262,9 +262,9 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 
 	// Restore the Location that locationEscaper has escaped for net/http. It has saved the original under a private
 	// key.
-	if sent, ok := resp.Header[sentLocation]; ok {
+	if sent, ok := resp.Header[originalLocationKey]; ok {
 		resp.Header["Location"] = sent
-		delete(resp.Header, sentLocation)
+		delete(resp.Header, originalLocationKey)
 	}
 
 	x.resp = resp
@@ -291,5 +291,5 @@ func (c *Client) Upgrade(r *http.Request, origin *Origin) (*http.Response, error
 		r = r.Clone(r.Context())
 		r.Header.Set("User-Agent", userAgent)
 	}
-	return currentTransport{c}.RoundTrip(out.attach(r))
+	return currentTransport{c}.RoundTrip(out.attachTo(r))
 }

@@ -56,8 +56,8 @@ type RequestScope interface {
 	IsRequest(goja.Value) bool
 }
 
-// isIncoming reports whether v is ctx.request(), which stands for the incoming request without being a Request.
-func isIncoming(vm *js.VM, v goja.Value) bool {
+// isIncomingRequest reports whether v is ctx.request(), which stands for the incoming request without being a Request.
+func isIncomingRequest(vm *js.VM, v goja.Value) bool {
 	scope, ok := vm.Scope().(RequestScope)
 	return ok && scope.IsRequest(v)
 }
@@ -75,7 +75,7 @@ type PeerScope interface {
 // incoming header that no script has read.
 func (c *Client) setForwarded(vm *js.VM, r *Request) {
 	h := r.header
-	passesOnIncoming := r.view.Incoming
+	passesOnIncoming := r.view.IsFromClient
 	names := [...]string{forwardedFor, forwardedProto, forwardedHost, forwardedPrefix}
 	scope, ok := vm.Scope().(PeerScope)
 	hasForwarded := slices.ContainsFunc(names[:], func(name string) bool { return h[name] != nil })

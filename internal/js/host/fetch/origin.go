@@ -82,8 +82,8 @@ func (o *Origin) routeRequest(ctx context.Context, u *url.URL, from *Origin, tra
 	return out
 }
 
-// attach returns r with out in its context.
-func (out outgoing) attach(r *http.Request) *http.Request {
+// attachTo returns r with out in its context.
+func (out outgoing) attachTo(r *http.Request) *http.Request {
 	if out.Origin == nil {
 		return r
 	}
@@ -142,8 +142,8 @@ func (c *Client) roundTripFrom(out outgoing, r *http.Request) (*http.Response, e
 const originAdvice = "to reach the route's service, a Worker needs origin: true on its step, " +
 	"and for a URL that it has changed, that host in the route's hosts"
 
-// warnOfMissedOrigin warns if a Worker in front of a service sends a changed URL of its request to the gateway again.
-func (out outgoing) warnOfMissedOrigin(vm *js.VM, u *url.URL) {
+// warnIfLoopsToGateway warns if a Worker in front of a service sends a changed URL of its request to the gateway again.
+func (out outgoing) warnIfLoopsToGateway(vm *js.VM, u *url.URL) {
 	missed := out.Origin != nil && out.Service != nil && !out.toService
 	if missed && out.fromRequestURL && sameOrigin(u, out.URL) {
 		js.WarnOnce(vm, "the Worker has changed the URL of its request, which goes to the gateway again "+
@@ -164,7 +164,7 @@ func (c *Client) chooseTransport(out outgoing, r *http.Request) (_ http.RoundTri
 	}
 
 	namesClientHost, namesClientPort := out.matchesClientHost(u)
-	if !namesClientHost || rules.Network != nil { // a module test reaches only its fakes
+	if !namesClientHost || rules.FakeNetwork != nil { // a module test reaches only its fakes
 		return rules.transport, false, nil
 	}
 
@@ -172,13 +172,13 @@ func (c *Client) chooseTransport(out outgoing, r *http.Request) (_ http.RoundTri
 	// the route or the configuration names it as one of the gateway's own.
 	host := hostname(u)
 	localIP, listenPort := listenerAddr(ctx)
-	isDeclared := out.routeListsHost(host) || (c.Declared != nil && c.Declared(ctx, host))
+	isDeclared := out.routeListsHost(host) || (c.IsDeclaredHost != nil && c.IsDeclaredHost(ctx, host))
 	isOwnPort := port(u) == listenPort || (isDeclared && hasStandardPort(u))
 	isListenerAddress := host == localIP.String() || (host == "localhost" && localIP.IsLoopback())
 	leadsHere := isOwnPort && (isDeclared || isListenerAddress)
 
 	switch {
-	case isLoopback(host) && c.OwnsPort != nil && c.OwnsPort(ctx, port(u)):
+	case isLoopback(host) && c.ListensOnPort != nil && c.ListensOnPort(ctx, port(u)):
 		// The gateway listens on that port at all addresses. In a container, requests for localhost arrive at another
 		// address.
 		return rules.transport, true, nil

@@ -9,16 +9,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
-// lenientLocation escapes the Location of a redirect for net/http, which parses it even if it does not follow it. The
-// original stays under the key sentLocation until exchange.do restores it.
-type lenientLocation struct{ http.RoundTripper }
+// locationEscaper escapes the Location of a redirect for net/http, which parses it even if it does not follow it. The
+// original stays under the key originalLocationKey until exchange.do restores it.
+type locationEscaper struct{ http.RoundTripper }
 
-const sentLocation = ":location"
+const originalLocationKey = ":location"
 
-func (t lenientLocation) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t locationEscaper) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := t.RoundTripper.RoundTrip(r)
 	if err == nil && resp.StatusCode/100 == 3 && strings.Contains(resp.Header.Get("Location"), "%") {
-		resp.Header[sentLocation] = resp.Header["Location"]
+		resp.Header[originalLocationKey] = resp.Header["Location"]
 		resp.Header.Set("Location", escapeReference(resp.Header.Get("Location")))
 	}
 	return resp, err

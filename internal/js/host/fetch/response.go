@@ -54,7 +54,7 @@ func (r *Response) Get(key string) goja.Value {
 			return rt.ToValue(r.exchange.duration.Seconds())
 		}
 	}
-	return r.get(key)
+	return r.commonProperty(key)
 }
 
 // Keys implements goja.DynamicObject.
@@ -93,12 +93,12 @@ func (c *classes) newResponse(x *exchange) goja.Value {
 		// Keep the connection open, because the hook may return this Response to its client.
 	case resp.Body != http.NoBody && !slices.Contains(nullBodyStatuses, r.status):
 		// The status is checked too, because a response from a service wraps even an empty body.
-		r.body = &body{src: decodedSource(x)}
-		js.TrackUnread(c.vm, r.body.src)
+		r.body = &body{goReader: decodedSource(x)}
+		js.BufferIfUnreadAtEnd(c.vm, r.body.goReader)
 	default:
 		x.end() // there is no body to read, so release the connection
 	}
-	return c.responseClass().Object(r)
+	return c.responseClass().NewInstance(r)
 }
 
 // reasonPhrase returns the reason phrase of the status line.
@@ -111,13 +111,13 @@ var responseStatic = map[string]native.Method[*classes]{
 	"json":     {Arity: 1, Call: responseJSON},
 	"redirect": {Arity: 1, Call: responseRedirect},
 	"error": {Call: func(c *classes, _ goja.FunctionCall) goja.Value {
-		return c.response.Object(&Response{message: message{classes: c, header: make(http.Header)}, kind: "error"})
+		return c.response.NewInstance(&Response{message: message{classes: c, header: make(http.Header)}, kind: "error"})
 	}},
 }
 
 // responseFromOptions creates a response without a body from the options of the Response constructor. apiName, such as
 // "Response.json", begins the messages of the errors that it throws.
-func (c *classes) readResponse(apiName string, options goja.Value) *Response {
+func (c *classes) responseFromOptions(apiName string, options goja.Value) *Response {
 	r := &Response{message: message{classes: c, header: make(http.Header)}, status: http.StatusOK, kind: "default"}
 	if native.IsNullish(options) {
 		return r
@@ -184,13 +184,13 @@ func (r *Response) setContent(what string, v goja.Value) {
 
 // responseJSON implements Response.json(data, options).
 func responseJSON(c *classes, call goja.FunctionCall) goja.Value {
-	data, err := c.vm.WriteJSON(call.Argument(0))
+	data, err := c.vm.StringifyExactly(call.Argument(0))
 	c.vm.Must(err)
 	if data == nil {
 		c.vm.ThrowType("Response.json: %s cannot be written as JSON", native.TypeName(call.Argument(0)))
 	}
 
-	r := c.readResponse("Response.json", call.Argument(1))
+	r := c.responseFromOptions("Response.json", call.Argument(1))
 	if _, hasType := r.header["Content-Type"]; !hasType {
 		r.header["Content-Type"] = []string{"application/json"}
 	}
@@ -204,7 +204,7 @@ func responseJSON(c *classes, call goja.FunctionCall) goja.Value {
 	}
 
 	r.body = &body{data: data}
-	return c.response.Object(r)
+	return c.response.NewInstance(r)
 }
 
 var redirectStatuses = []float64{301, 302, 303, 307, 308}
@@ -234,6 +234,6 @@ func responseRedirect(c *classes, call goja.FunctionCall) goja.Value {
 			location = u.String()
 		}
 	}
-	r.header = http.Header{"Location": {headers.Location(location)}}
-	return c.response.Object(r)
+	r.header = http.Header{"Location": {headers.EscapeLocation(location)}}
+	return c.response.NewInstance(r)
 }

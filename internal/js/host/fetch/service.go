@@ -48,7 +48,7 @@ func (c *Client) Service() js.Export {
 		_ = obj.DefineDataPropertySymbol(
 			serviceNameSymbol, call.Argument(0), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE,
 		)
-		_ = obj.Set("fetch", vm.Func("fetch", 2, func(call goja.FunctionCall) goja.Value {
+		_ = obj.Set("fetch", vm.NewFunction("fetch", 2, func(call goja.FunctionCall) goja.Value {
 			return c.send(vm, func() (*Request, *service) { return c.readServiceRequest(vm, name, call) })
 		}))
 		return obj
@@ -71,7 +71,7 @@ func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCa
 	}
 
 	vmClasses := classesOf(vm)
-	if _, isRequest := native.GoData[*Request](input); !isRequest && !isIncoming(vm, input) {
+	if _, isRequest := native.GoData[*Request](input); !isRequest && !isIncomingRequest(vm, input) {
 		if !goja.IsString(input) || !strings.HasPrefix(input.String(), "/") {
 			vm.ThrowType("%s: expected a path such as \"/orders/7\", or a Request", funcName)
 		}
@@ -84,10 +84,10 @@ func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCa
 	target.Host = base.Host
 	path := target.EscapedPath()
 	// ctx.request() is sent as the route itself would send it, which may change its path and transport.
-	if scope, ok := vm.Scope().(RoutedScope); ok && isIncoming(vm, input) {
+	if scope, ok := vm.Scope().(RoutedScope); ok && isIncomingRequest(vm, input) {
 		path, transport = scope.AsRouted(path, transport)
 	}
-	urlpath.Set(&target, base.EscapedPath()+path)
+	urlpath.SetEscaped(&target, base.EscapedPath()+path)
 	req.url = &target
 	// The URL now leads to the service, so forget that it was derived from the incoming request's.
 	req.origin = nil

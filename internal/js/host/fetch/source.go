@@ -171,7 +171,7 @@ func (s *source) readAsync(vm *js.VM, limit int64, convert func(*js.VM, []byte) 
 		return native.ResultAsPromise(vm, func() goja.Value { // the body has already arrived, so no goroutine is needed
 			data, err := s.readAll(limit, nil)
 			if err != nil {
-				s.throw(vm, err)
+				s.throwReadError(vm, err)
 			}
 			return convert(vm, data)
 		})
@@ -179,20 +179,21 @@ func (s *source) readAsync(vm *js.VM, limit int64, convert func(*js.VM, []byte) 
 
 	return js.Async(vm, func(context.Context) (result, error) {
 		data, err := s.readAll(limit, budget)
-		if errors.Is(err, errAborted) { // pass err as a result, so that s.throw can throw the script's abort reason
+		if errors.Is(err, errAborted) { // pass err as a result, so that s.throwReadError can throw the script's abort reason
 			return result{err: err}, nil
 		}
 		return result{data: data}, err
 	}, func(vm *js.VM, r result) goja.Value {
 		if r.err != nil {
-			s.throw(vm, r.err)
+			s.throwReadError(vm, r.err)
 		}
 		return convert(vm, r.data)
 	})
 }
 
-// throw throws the read error err. If the script aborted the fetch, it throws the script's abort reason instead.
-func (s *source) throw(vm *js.VM, err error) {
+// throwReadError throws the read error err. If the script aborted the fetch, it throws the script's abort reason
+// instead.
+func (s *source) throwReadError(vm *js.VM, err error) {
 	if errors.Is(err, errAborted) {
 		panic(s.exchange.abortReason)
 	}

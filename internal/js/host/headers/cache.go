@@ -31,7 +31,7 @@ type cache struct {
 type cacheKey struct{}
 
 func cacheOf(vm *js.VM) *cache {
-	return vm.Value(cacheKey{}, func(vm *js.VM) any {
+	return vm.CachedValue(cacheKey{}, func(vm *js.VM) any {
 		return &cache{
 			vm:      vm,
 			members: native.Members[*cache]{Table: methods},
@@ -59,8 +59,8 @@ func (c *cache) prototype() *goja.Object {
 	return c.proto
 }
 
-// canonical is a memoized http.CanonicalHeaderKey.
-func (c *cache) canonical(name string) string {
+// canonicalName is a memoized http.CanonicalHeaderKey.
+func (c *cache) canonicalName(name string) string {
 	if known, ok := c.names[name]; ok {
 		return known
 	}
@@ -89,7 +89,7 @@ func (c *cache) checkName(what, name string) string {
 	if !httpguts.ValidHeaderFieldName(name) {
 		c.vm.ThrowType("%s: %q is not a valid header name", what, name)
 	}
-	return c.canonical(name)
+	return c.canonicalName(name)
 }
 
 // Name returns v as a canonical header name, or throws a TypeError if v is invalid. The parameter "what" is the prefix
@@ -98,15 +98,15 @@ func Name(vm *js.VM, what string, v goja.Value) string {
 	return cacheOf(vm).checkName(what, v.String())
 }
 
-// Value converts v to a header value: one line, without whitespace at either end. It throws for a symbol.
-func Value(vm *js.VM, v goja.Value) string {
+// ToHeaderValue converts v to a header value: one line, without whitespace at either end. It throws for a symbol.
+func ToHeaderValue(vm *js.VM, v goja.Value) string {
 	refuseSymbol(vm, v)
 	return strings.Trim(ReplaceControlCharacters(native.StringOrEmpty(v)), " \t")
 }
 
-// Location percent-encodes the spaces, control characters and non-ASCII bytes in a redirect target, because a URI
+// EscapeLocation percent-encodes the spaces, control characters and non-ASCII bytes in a redirect target, because a URI
 // cannot contain them. Existing escapes are left unchanged.
-func Location(target string) string {
+func EscapeLocation(target string) string {
 	return text.PercentEncode(strings.TrimSpace(target), "")
 }
 
@@ -133,12 +133,12 @@ func ReplaceControlCharacters(s string) string {
 func (c *cache) toValues(v goja.Value) []string {
 	obj, ok := v.(*goja.Object)
 	if !ok || jsjson.ClassName(obj) != "Array" {
-		return []string{Value(c.vm, v)}
+		return []string{ToHeaderValue(c.vm, v)}
 	}
 
 	var values []string
 	c.vm.Runtime().ForOf(obj, func(item goja.Value) bool {
-		values = append(values, Value(c.vm, item))
+		values = append(values, ToHeaderValue(c.vm, item))
 		return true
 	})
 	return values
@@ -174,7 +174,7 @@ func From(vm *js.VM, what string, v goja.Value) http.Header {
 				vm.ThrowType("%s: expected pairs of name and value", what)
 			}
 			name := c.checkName(what, pair.Get("0").String())
-			h[name] = append(h[name], Value(vm, pair.Get("1")))
+			h[name] = append(h[name], ToHeaderValue(vm, pair.Get("1")))
 			return true
 		})
 		return h

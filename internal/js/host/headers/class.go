@@ -22,7 +22,7 @@ func (v *View) OpenStandard(vm *js.VM, h http.Header) *goja.Object {
 	if v.obj == nil {
 		v.cache = cacheOf(vm)
 		v.isStandard = true
-		v.obj = v.cache.headersClass().Object(v)
+		v.obj = v.cache.headersClass().NewInstance(v)
 	}
 	v.header = h
 	return v.obj
@@ -39,7 +39,7 @@ func (c *cache) headersClass() *native.VMClass {
 				if original, ok := native.GoData[*View](init); ok {
 					original.addHostToCopy(h)
 				}
-				return &View{cache: c, isStandard: true, header: h, Incoming: AreIncoming(init)}
+				return &View{cache: c, isStandard: true, header: h, IsFromClient: AreIncoming(init)}
 			},
 		}
 		c.class = class.Make(c.vm, c)
@@ -81,7 +81,7 @@ var webMethods = map[string]native.Method[*cache]{
 		v := c.viewOf(call.This)
 		h := v.cloneHeader()
 		v.addHostToCopy(h)
-		return c.class.Object(&View{cache: c, isStandard: true, header: h, Incoming: v.Incoming})
+		return c.class.NewInstance(&View{cache: c, isStandard: true, header: h, IsFromClient: v.IsFromClient})
 	}},
 }
 
@@ -118,7 +118,7 @@ func webDelete(c *cache, call goja.FunctionCall) goja.Value {
 func iteratorMethod(item func(name, value string) any) func(*cache, goja.FunctionCall) goja.Value {
 	return func(c *cache, call goja.FunctionCall) goja.Value {
 		var items []any
-		c.viewOf(call.This).each(func(name, value string) { items = append(items, item(name, value)) })
+		c.viewOf(call.This).forEachHeader(func(name, value string) { items = append(items, item(name, value)) })
 		return native.Iterate(c.vm, c.vm.Runtime().NewArray(items...))
 	}
 }

@@ -17,9 +17,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// AccessChecker controls a script's access to a [View]. Check is called before each access, and throws if the View may
-// no longer be used.
-type AccessChecker interface{ Check() }
+// AccessChecker controls a script's access to a [View]. CheckAccess is called before each access, and throws if the
+// View may no longer be used.
+type AccessChecker interface{ CheckAccess() }
 
 // AppendWatcher is an [AccessChecker] that is notified when a script has appended a value to a header. Package hook
 // implements it. Other checkers are not notified.
@@ -46,8 +46,8 @@ type SetWatcher interface {
 type View struct {
 	// Watcher may be nil.
 	Watcher Watcher
-	// Incoming is true for the headers of the client's request, and for copies of them as a whole.
-	Incoming bool
+	// IsFromClient is true for the headers of the client's request, and for copies of them as a whole.
+	IsFromClient bool
 
 	isStandard bool // whether obj is an instance of the standard Headers class
 	cache      *cache
@@ -75,16 +75,16 @@ func (v *View) Open(vm *js.VM, checker AccessChecker, h http.Header) *goja.Objec
 	return v.obj
 }
 
-// AreIncoming reports whether v is a [View] that is marked as Incoming.
+// AreIncoming reports whether v is a [View] that is marked as IsFromClient.
 func AreIncoming(v goja.Value) bool {
 	view, ok := native.GoData[*View](v)
-	return ok && view.Incoming
+	return ok && view.IsFromClient
 }
 
 // checkAccess throws if the script may no longer use v.
 func (v *View) checkAccess() {
 	if v.checker != nil {
-		v.checker.Check()
+		v.checker.CheckAccess()
 	}
 }
 
@@ -158,7 +158,7 @@ func (v *View) noteRead(name string) {
 		watcher.AfterGet(name)
 	}
 
-	if !v.Incoming || !strings.HasPrefix(name, "X-Forwarded-") {
+	if !v.IsFromClient || !strings.HasPrefix(name, "X-Forwarded-") {
 		return
 	}
 	if scope, ok := v.cache.vm.Scope().(ForwardedScope); ok {
@@ -202,7 +202,7 @@ func (v *View) Get(key string) goja.Value {
 		return nil // let goja find the method on the prototype
 	}
 
-	values := v.readValues(v.cache.canonical(key))
+	values := v.readValues(v.cache.canonicalName(key))
 	switch len(values) {
 	case 0:
 		return nil
@@ -228,7 +228,7 @@ func (v *View) Has(key string) bool {
 	if v.isMethod(key) {
 		return !v.isStandard && v.cache.members.Has(key)
 	}
-	name := v.cache.canonical(key)
+	name := v.cache.canonicalName(key)
 	return len(v.headerForReading()[name]) > 0 || v.separateHostOwner(name) != nil
 }
 
@@ -247,7 +247,7 @@ func (v *View) isMethod(key string) bool {
 // Delete implements goja.DynamicObject.
 func (v *View) Delete(key string) bool {
 	v.checkAccess()
-	delete(v.header, v.noteChange(v.cache.canonical(key)))
+	delete(v.header, v.noteChange(v.cache.canonicalName(key)))
 	return true
 }
 
@@ -291,13 +291,13 @@ func isRealHeader(name string, values []string) bool {
 	return len(values) > 0 && !strings.Contains(name, ":")
 }
 
-// each calls fn for every header, sorted by name. It calls fn once per value for Set-Cookie, whose values cannot be
-// joined.
-func (v *View) each(fn func(name, value string)) {
+// forEachHeader calls fn for every header, sorted by name. It calls fn once per value for Set-Cookie, whose values
+// cannot be joined.
+func (v *View) forEachHeader(fn func(name, value string)) {
 	for _, name := range v.Keys() {
 		canonical := name
 		if v.isStandard {
-			canonical = v.cache.canonical(name)
+			canonical = v.cache.canonicalName(name)
 		}
 		if canonical == "Set-Cookie" {
 			for _, value := range v.header[canonical] {

@@ -20,7 +20,7 @@ var script = native.NewScript("HTMLRewriter", source, native.PassAsObject(
 	native.Function("rule", 2, newRule),
 	native.Function("open", 3, open),
 	native.Function("write", 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-		data, ok := vm.Bytes(call.Argument(1))
+		data, ok := vm.BytesOf(call.Argument(1))
 		if !ok {
 			vm.ThrowType(
 				"HTMLRewriter: expected bytes or a string as a chunk of the body, got %s",
@@ -69,7 +69,7 @@ func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 	r := &rule{this: call.Argument(0), handlers: map[markup.Kind]goja.Callable{}}
 	if selector := call.Argument(1); goja.IsUndefined(selector) {
 		handlerNames[markup.Doctype] = "doctype"
-		handlerNames[markup.End] = "end"
+		handlerNames[markup.DocumentEnd] = "end"
 	} else {
 		apiName = "HTMLRewriter.on"
 		handlerNames[markup.Element] = "element"
@@ -86,8 +86,8 @@ func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 		)
 	}
 
-	// Look up the handler for each kind of unit. The kinds are bit flags from Element to End.
-	for kind := markup.Element; kind <= markup.End; kind <<= 1 {
+	// Look up the handler for each kind of unit. The kinds are bit flags from Element to DocumentEnd.
+	for kind := markup.Element; kind <= markup.DocumentEnd; kind <<= 1 {
 		if name := handlerNames[kind]; name != "" {
 			if v := obj.Get(name); !native.IsNullish(v) {
 				r.handlers[kind] = native.RequireFunction(vm, apiName+": "+name, v)
@@ -101,13 +101,13 @@ func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 // session holds the state for rewriting one document.
 type session struct {
 	native.Opaque
-	vm           *js.VM
-	classes      *classes
-	charset      charset
-	rules        []*rule
-	readInserted goja.Callable // read(content, fill) passes the text of content to fill, and returns a promise
-	doc          *markup.Rewriter
-	hasNewInput  bool // whether doc.Write or doc.Close was called since the last call of advance
+	vm                  *js.VM
+	classes             *classes
+	charset             charset
+	rules               []*rule
+	readInsertedContent goja.Callable // read(content, fill) passes the text of content to fill, and returns a promise
+	doc                 *markup.Rewriter
+	hasNewInput         bool // whether doc.Write or doc.Close was called since the last call of advance
 
 	unit           *markup.Unit // the tag, text or comment that is being passed to handlers, or nil
 	object         goja.Value   // the JavaScript object for unit
@@ -122,7 +122,7 @@ func sessionOf(call goja.FunctionCall) *session {
 
 // open implements open(rules, contentType, read) for htmlrewriter.js. It returns a session that rewrites one document.
 func open(vm *js.VM, call goja.FunctionCall) goja.Value {
-	s := &session{vm: vm, classes: classesOf(vm), readInserted: native.RequireFunction(vm, "read", call.Argument(2))}
+	s := &session{vm: vm, classes: classesOf(vm), readInsertedContent: native.RequireFunction(vm, "read", call.Argument(2))}
 	var err error
 	if s.charset, err = charsetOf(native.StringOrEmpty(call.Argument(1))); err != nil {
 		vm.ThrowType("HTMLRewriter.transform: %v", err)

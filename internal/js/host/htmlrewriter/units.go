@@ -36,8 +36,8 @@ var shapes = map[markup.Kind]struct {
 		properties: []string{"text", "removed"},
 		methods:    []string{"before", "after", "replace", "remove"},
 	},
-	markup.Doctype: {name: "Doctype", properties: []string{"name", "publicId", "systemId"}},
-	markup.End:     {name: "DocumentEnd", methods: []string{"append"}},
+	markup.Doctype:     {name: "Doctype", properties: []string{"name", "publicId", "systemId"}},
+	markup.DocumentEnd: {name: "DocumentEnd", methods: []string{"append"}},
 }
 
 // classes caches one VM's prototypes for the classes listed in shapes.
@@ -46,7 +46,7 @@ type classes struct{ prototypes map[markup.Kind]*goja.Object }
 type classesKey struct{}
 
 func classesOf(vm *js.VM) *classes {
-	return vm.Value(classesKey{}, func(*js.VM) any { return &classes{map[markup.Kind]*goja.Object{}} }).(*classes)
+	return vm.CachedValue(classesKey{}, func(*js.VM) any { return &classes{map[markup.Kind]*goja.Object{}} }).(*classes)
 }
 
 // wrapUnit wraps s.unit in a new JavaScript object, to be passed to the script's handlers.
@@ -71,7 +71,7 @@ func newPrototype(vm *js.VM, kind markup.Kind) *goja.Object {
 
 	for _, name := range shape.methods {
 		method := methods[name]
-		native.DefineMember(vm, proto, name, vm.Func(name, 0, func(call goja.FunctionCall) goja.Value {
+		native.DefineMember(vm, proto, name, vm.NewFunction(name, 0, func(call goja.FunctionCall) goja.Value {
 			v, ok := native.GoData[*view](call.This)
 			if !ok || v.Kind != kind {
 				vm.ThrowType("HTMLRewriter: %s must be called on its %s", name, shape.name)
@@ -148,11 +148,11 @@ func insertMethod(insert func(*markup.Unit, *markup.Content)) func(*view, goja.F
 
 		if obj, ok := call.Argument(0).(*goja.Object); ok {
 			// A stream or a Response fills the content later, and the session waits for that before it advances.
-			fillFunc := s.vm.Func("fill", 1, func(call goja.FunctionCall) goja.Value {
+			fillFunc := s.vm.NewFunction("fill", 1, func(call goja.FunctionCall) goja.Value {
 				fill(call.Argument(0))
 				return goja.Undefined()
 			})
-			if promise := native.Invoke(s.readInserted, goja.Undefined(), obj, fillFunc); !native.IsNullish(promise) {
+			if promise := native.Invoke(s.readInsertedContent, goja.Undefined(), obj, fillFunc); !native.IsNullish(promise) {
 				s.pendingReads = append(s.pendingReads, promise)
 			}
 		} else {
@@ -227,7 +227,7 @@ func (v *view) Get(key string) goja.Value {
 	case "canHaveContent":
 		return rt.ToValue(!v.Void)
 	case "lastInTextNode":
-		return rt.ToValue(v.Last)
+		return rt.ToValue(v.EndsTextNode)
 	}
 
 	// The remaining property is "attributes".

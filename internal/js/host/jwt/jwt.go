@@ -59,7 +59,7 @@ func (c *keyCache) remote(url, issuer string) *jwt.Remote {
 		if len(c.remotes) >= maxIssuers {
 			clear(c.remotes)
 		}
-		found = jwt.NewRemote(url, issuer, c.client)
+		found = jwt.NewRemoteKeySet(url, issuer, c.client)
 		c.remotes[key] = found
 	}
 	return found
@@ -125,7 +125,7 @@ func (c *keyCache) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 // keySource returns the key source that the options specify, and throws if there is none.
 func (c *keyCache) keySource(opts options) (keys jwt.Keys) {
 	var err error
-	switch opts.oneOf("secret", "pem", "jwks") {
+	switch opts.atMostOneOf("secret", "pem", "jwks") {
 	case "secret":
 		if keys, err = jwt.NewSecretKeys(opts.bytes("secret")); err != nil {
 			opts.throw("secret: %s", err)
@@ -154,7 +154,7 @@ func sign(vm *js.VM, call goja.FunctionCall) goja.Value {
 	var key any
 	var algorithms []jose.SignatureAlgorithm
 	var err error
-	switch opts.oneOf("secret", "pem") {
+	switch opts.atMostOneOf("secret", "pem") {
 	case "secret":
 		keys, secretErr := jwt.NewSecretKeys(opts.bytes("secret"))
 		if secretErr != nil {

@@ -35,7 +35,7 @@ func readOptions(vm *js.VM, what string, v goja.Value, names ...string) options 
 
 	for _, name := range obj.Keys() {
 		if !slices.Contains(names, name) {
-			o.throw("unknown option %s%s", name, resource.Hint(name, "available:", names))
+			o.throw("unknown option %s%s", name, resource.SuggestionSuffix(name, "available:", names))
 		}
 		if goja.IsUndefined(obj.Get(name)) {
 			o.throw("%s is undefined; omit it if that is intended", name)
@@ -48,9 +48,9 @@ func (o options) throw(format string, args ...any) {
 	o.vm.ThrowType("%s: %s", o.what, js.Errorf(format, args...))
 }
 
-// oneOf checks the mutually exclusive options listed in names. It returns the name of the option that is set, or "" if
-// none is, and throws if several are set.
-func (o options) oneOf(names ...string) string {
+// atMostOneOf checks the mutually exclusive options listed in names. It returns the name of the option that is set, or
+// "" if none is, and throws if several are set.
+func (o options) atMostOneOf(names ...string) string {
 	names = slices.DeleteFunc(names, func(name string) bool { return o.obj.Get(name) == nil })
 	if len(names) > 1 {
 		o.throw("%s are mutually exclusive", strings.Join(names, " and "))
@@ -87,7 +87,7 @@ func (o options) texts(name string) (list []string) {
 
 // bytes returns an option that is a string or a buffer.
 func (o options) bytes(name string) []byte {
-	data, ok := o.vm.Bytes(o.obj.Get(name))
+	data, ok := o.vm.BytesOf(o.obj.Get(name))
 	if !ok {
 		o.throw("%s must be a string or bytes, not %s", name, native.TypeName(o.obj.Get(name)))
 	}

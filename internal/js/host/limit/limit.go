@@ -44,19 +44,19 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	// A cost of zero only asks whether one more request would be allowed.
 	if opts.cost == 0 {
 		claim.Cost = 1
-		claim.Mode = ratelimit.Peek
+		claim.Mode = ratelimit.ModePeek
 	}
 
 	// A rehearsal replays requests against the old and the new configuration and reports the differences. Record the
 	// arguments of take, so that a changed limit is reported. The responses alone may not differ: a rehearsal's
 	// counters start at zero, so the replayed requests may reach neither limit.
-	if run := rehearsal.Of(vm.Context()); run != nil {
+	if run := rehearsal.RunOf(vm.Context()); run != nil {
 		run.RecordEffect(rehearsal.Effect{
 			Kind: "dgate/limit calls", Value: []any{key.String(), limit, windowName, opts.burst, opts.cost, opts.timezone},
 		})
 	}
 
-	decision := rehearsal.Decide(vm.Context(), limiter, &claim)
+	decision := rehearsal.DecideOrReplay(vm.Context(), limiter, &claim)
 	// decision.Left is how many more requests may pass now, and decision.More is the time until the limit allows more.
 	retryAfter := 0.0
 	if decision.More == ratelimit.Never {
@@ -108,7 +108,7 @@ func readOptions(vm *js.VM, v goja.Value, limit int) options {
 // newRule returns the rate limit rule for the window argument, and the window's name for use in the counter key. It
 // throws if the window is invalid or does not suit the options.
 func newRule(vm *js.VM, limit int, window goja.Value, o options) (ratelimit.Rule, string) {
-	if goja.IsString(window) && ratelimit.IsPeriod(window.String()) {
+	if goja.IsString(window) && ratelimit.IsCalendarPeriod(window.String()) {
 		calendar, err := ratelimit.LoadCalendar(window.String(), o.timezone)
 		if err != nil {
 			vm.ThrowType("take: the timezone %s", err)

@@ -46,11 +46,11 @@ func (class *Class[C]) Make(vm *js.VM, state C) *VMClass {
 	DefineMember(vm, ctor, "name", rt.ToValue(class.Name))
 	DefineMember(vm, ctor, "length", rt.ToValue(class.Arity))
 	for name, m := range class.Static {
-		fn := vm.Func(name, m.Arity, func(call goja.FunctionCall) goja.Value { return m.Call(state, call) })
+		fn := vm.NewFunction(name, m.Arity, func(call goja.FunctionCall) goja.Value { return m.Call(state, call) })
 		DefineMember(vm, ctor, name, fn)
 	}
 
-	methods := Methods(vm, state, class.Methods)
+	methods := LazyMethods(vm, state, class.Methods)
 	vm.Must(proto.SetPrototype(methods))
 	defineSymbol(vm, proto, goja.SymToStringTag, rt.ToValue(class.Name))
 	if class.Iterator != "" {
@@ -62,8 +62,8 @@ func (class *Class[C]) Make(vm *js.VM, state C) *VMClass {
 // Prototype returns the prototype of the instances.
 func (m *VMClass) Prototype() *goja.Object { return m.proto }
 
-// Object returns a new instance backed by data.
-func (m *VMClass) Object(data goja.DynamicObject) *goja.Object {
+// NewInstance returns a new instance backed by data.
+func (m *VMClass) NewInstance(data goja.DynamicObject) *goja.Object {
 	return m.vm.NewInstance(data, m.proto)
 }
 
@@ -81,8 +81,8 @@ func GoData[T goja.DynamicObject](v goja.Value) (data T, ok bool) {
 	return data, ok
 }
 
-// Methods returns a prototype object that provides the methods in table. Each method is created on first use.
-func Methods[C any](vm *js.VM, c C, table map[string]Method[C]) *goja.Object {
+// LazyMethods returns a prototype object that provides the methods in table. Each method is created on first use.
+func LazyMethods[C any](vm *js.VM, c C, table map[string]Method[C]) *goja.Object {
 	return vm.Runtime().NewDynamicObject(&lazyMethods[C]{vm: vm, c: c, members: Members[C]{Table: table}})
 }
 

@@ -44,7 +44,7 @@ func defineAccessors(vm *js.VM, proto *goja.Object, properties []string) {
 	setHiddenData(vm, proto, goja.Null()) // marks proto as done
 
 	for _, name := range properties {
-		get := vm.Func("get "+name, 0, func(call goja.FunctionCall) goja.Value {
+		get := vm.NewFunction("get "+name, 0, func(call goja.FunctionCall) goja.Value {
 			if obj := instanceData(call.This); obj != nil {
 				if v := obj.Get(name); v != nil {
 					return v
@@ -52,7 +52,7 @@ func defineAccessors(vm *js.VM, proto *goja.Object, properties []string) {
 			}
 			return goja.Undefined()
 		})
-		set := vm.Func("set "+name, 1, func(call goja.FunctionCall) goja.Value {
+		set := vm.NewFunction("set "+name, 1, func(call goja.FunctionCall) goja.Value {
 			if obj := instanceData(call.This); obj != nil && !obj.Set(name, call.Argument(0)) {
 				vm.ThrowType("%s cannot be set", name)
 			}

@@ -52,7 +52,7 @@ func (m *Members[C]) Get(vm *js.VM, c C, name string) goja.Value {
 		return nil
 	}
 
-	fn := vm.Func(name, def.Arity, func(call goja.FunctionCall) goja.Value { return def.Call(c, call) })
+	fn := vm.NewFunction(name, def.Arity, func(call goja.FunctionCall) goja.Value { return def.Call(c, call) })
 	if m.created == nil {
 		m.created = make(map[string]*goja.Object, 4)
 	}
@@ -63,7 +63,7 @@ func (m *Members[C]) Get(vm *js.VM, c C, name string) goja.Value {
 // Function returns a module export or global whose value is a JavaScript function implemented by fn.
 func Function(name string, arity int, fn func(*js.VM, goja.FunctionCall) goja.Value) js.Export {
 	return js.Export{Name: name, New: func(vm *js.VM) goja.Value {
-		return vm.Func(name, arity, func(call goja.FunctionCall) goja.Value { return fn(vm, call) })
+		return vm.NewFunction(name, arity, func(call goja.FunctionCall) goja.Value { return fn(vm, call) })
 	}}
 }
 
@@ -124,10 +124,10 @@ func ResultAsPromise(vm *js.VM, fn func() goja.Value) goja.Value {
 	return promise
 }
 
-// Entries calls fn for each own enumerable property of obj. It uses JavaScript's Object.entries instead of obj.Keys and
-// obj.Get. obj.Keys converts names to Go strings, which corrupts lone surrogates, so obj.Get would not find those
-// properties.
-func Entries(vm *js.VM, obj *goja.Object, fn func(name, v goja.Value)) {
+// ForEachEntry calls fn for each own enumerable property of obj. It uses JavaScript's Object.entries instead of
+// obj.Keys and obj.Get. obj.Keys converts names to Go strings, which corrupts lone surrogates, so obj.Get would not
+// find those properties.
+func ForEachEntry(vm *js.VM, obj *goja.Object, fn func(name, v goja.Value)) {
 	class, _ := vm.Runtime().GlobalObject().Get("Object").(*goja.Object)
 	list := Invoke(RequireFunction(vm, "Object.entries", class.Get("entries")), class, obj)
 	vm.Runtime().ForOf(list, func(item goja.Value) bool {
@@ -141,7 +141,7 @@ func Entries(vm *js.VM, obj *goja.Object, fn func(name, v goja.Value)) {
 // the resulting array.
 func Iterable(vm *js.VM, entries func(goja.FunctionCall) goja.Value) *goja.Object {
 	proto := vm.Runtime().NewObject()
-	vm.Must(proto.SetSymbol(goja.SymIterator, vm.Func("[Symbol.iterator]", 0, func(call goja.FunctionCall) goja.Value {
+	vm.Must(proto.SetSymbol(goja.SymIterator, vm.NewFunction("[Symbol.iterator]", 0, func(call goja.FunctionCall) goja.Value {
 		return Iterate(vm, entries(call).ToObject(vm.Runtime()))
 	})))
 	return proto
@@ -184,7 +184,7 @@ func IsPromise(v goja.Value) bool {
 func Catch(vm *js.VM, promise goja.Value, fn func(reason goja.Value)) {
 	obj, _ := promise.(*goja.Object)
 	catch := RequireFunction(vm, "Promise.prototype.catch", obj.Get("catch"))
-	Invoke(catch, obj, vm.Func("catch", 1, func(call goja.FunctionCall) goja.Value {
+	Invoke(catch, obj, vm.NewFunction("catch", 1, func(call goja.FunctionCall) goja.Value {
 		fn(call.Argument(0))
 		return goja.Undefined()
 	}))

@@ -33,7 +33,7 @@ func PassAsObject(exports ...js.Export) func(*js.VM) []goja.Value {
 type scriptResult struct{ *goja.Object }
 
 func (s *Script) result(vm *js.VM) *scriptResult {
-	return vm.Value(s, func(*js.VM) any { return new(scriptResult) }).(*scriptResult)
+	return vm.CachedValue(s, func(*js.VM) any { return new(scriptResult) }).(*scriptResult)
 }
 
 // Object returns the object that the script's function returns. It calls the function on first use on each VM.

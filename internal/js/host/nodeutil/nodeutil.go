@@ -44,7 +44,7 @@ var script = native.NewScript("util", source, nil)
 // newInspect creates util.inspect, which accepts (value, options) or (value, showHidden, depth). All options except
 // depth are ignored.
 func newInspect(vm *js.VM) goja.Value {
-	fn := vm.Func("inspect", 2, func(call goja.FunctionCall) goja.Value {
+	fn := vm.NewFunction("inspect", 2, func(call goja.FunctionCall) goja.Value {
 		depth := call.Argument(2)
 		if options, ok := call.Argument(1).(*goja.Object); ok {
 			depth = options.Get("depth")

@@ -38,7 +38,7 @@ type readsKey struct{}
 
 // readRecordOf returns the record of vm.
 func readRecordOf(vm *js.VM, src Source) *readRecord {
-	return vm.Value(readsKey{}, func(vm *js.VM) any {
+	return vm.CachedValue(readsKey{}, func(vm *js.VM) any {
 		r := &readRecord{src: src, seen: map[secretID]fingerprint{}}
 		js.ReuseWhile(vm, r.isUpToDate)
 		return r

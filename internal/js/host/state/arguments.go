@@ -92,8 +92,8 @@ func (p properties) get(name string) goja.Value {
 	return nil
 }
 
-// text returns a string property, or fallback if the property is missing.
-func (p properties) text(name, fallback string) string {
+// textOr returns a string property, or fallback if the property is missing.
+func (p properties) textOr(name, fallback string) string {
 	v := p.get(name)
 	if v == nil {
 		return fallback
@@ -104,9 +104,9 @@ func (p properties) text(name, fallback string) string {
 	return p.wellFormed(name, v)
 }
 
-// required returns a string property that must not be empty.
-func (p properties) required(name string) string {
-	text := p.text(name, "")
+// requiredText returns a string property that must not be empty.
+func (p properties) requiredText(name string) string {
+	text := p.textOr(name, "")
 	if text == "" {
 		if name == "collection" {
 			name = "collection name"
@@ -141,9 +141,9 @@ func (p properties) texts(name string) []string {
 	return texts
 }
 
-// integer returns an integer property, or fallback if the property is missing. It throws unless the value is in the
+// integerOr returns an integer property, or fallback if the property is missing. It throws unless the value is in the
 // range [0, limit].
-func (p properties) integer(name string, fallback, limit int) int {
+func (p properties) integerOr(name string, fallback, limit int) int {
 	v := p.get(name)
 	if v == nil {
 		return fallback
@@ -175,17 +175,17 @@ func (p properties) json(name string) []byte {
 	return data
 }
 
-// condition returns the option ifVersion, or nil.
-func (p properties) condition() *Condition {
+// versionCondition returns the option ifVersion, or nil.
+func (p properties) versionCondition() *Condition {
 	if p.get("ifVersion") == nil {
 		return nil
 	}
-	return &Condition{Version: uint64(p.integer("ifVersion", 0, maxInteger))}
+	return &Condition{Version: uint64(p.integerOr("ifVersion", 0, maxInteger))}
 }
 
 // checkNamespace throws if the object's "namespace" property is set to a namespace other than the calling module's.
 func (p properties) checkNamespace(namespace string) {
-	if named := p.text("namespace", ""); named != "" && named != namespace {
+	if named := p.textOr("namespace", ""); named != "" && named != namespace {
 		p.vm.ThrowType("%s: a module of namespace %s cannot write to namespace %s", p.what, namespace, named)
 	}
 }
@@ -193,5 +193,5 @@ func (p properties) checkNamespace(namespace string) {
 // key returns the key of a document in the module's namespace.
 func (p properties) key(namespace string) Key {
 	p.checkNamespace(namespace)
-	return Key{Namespace: namespace, Collection: p.required("collection"), ID: p.required("id")}
+	return Key{Namespace: namespace, Collection: p.requiredText("collection"), ID: p.requiredText("id")}
 }

@@ -21,7 +21,7 @@ const maxChanges = 1000
 func (m module) addDocument(a *arguments) goja.Value {
 	fields := a.object(0, "{ id, collection, data }")
 	c := fields.warnOfUnknownProperties("id", "collection", "namespace", "data", "expiresAt", "increment").parseWrite()
-	c.If = a.options(1, "ifVersion").condition()
+	c.If = a.options(1, "ifVersion").versionCondition()
 
 	return startWrite(a, func(ctx context.Context) (*resource.Document, error) {
 		docs, err := m.store.ChangeDocuments(ctx, []Change{c})
@@ -85,7 +85,7 @@ func (a *arguments) parseChange(item goja.Value) (c Change) {
 	} else {
 		c = p.parseWrite()
 	}
-	c.If = p.condition()
+	c.If = p.versionCondition()
 	return c
 }
 

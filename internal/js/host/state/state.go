@@ -48,7 +48,7 @@ type module struct{ store Store }
 // getDocument implements getDocument(id, collection, {namespace}), which resolves to the document or null.
 func (m module) getDocument(a *arguments) goja.Value {
 	key := Key{ID: a.stringArg(0, "id of a document"), Collection: a.stringArg(1, "name of a collection")}
-	key.Namespace = a.options(2, "namespace").text("namespace", a.namespace)
+	key.Namespace = a.options(2, "namespace").textOr("namespace", a.namespace)
 
 	var doc *resource.Document
 	var ok bool
@@ -68,10 +68,10 @@ func (m module) getDocuments(a *arguments) goja.Value {
 	query := a.object(0, "{ collection, limit, offset }").
 		warnOfUnknownProperties("collection", "namespace", "limit", "offset")
 	page := Page{
-		Collection: query.required("collection"),
-		Namespace:  query.text("namespace", a.namespace),
-		Limit:      query.integer("limit", defaultLimit, maxLimit), // the default, and the maximum
-		Offset:     query.integer("offset", 0, maxInteger),
+		Collection: query.requiredText("collection"),
+		Namespace:  query.textOr("namespace", a.namespace),
+		Limit:      query.integerOr("limit", defaultLimit, maxLimit), // the default, and the maximum
+		Offset:     query.integerOr("offset", 0, maxInteger),
 		MaxBytes:   a.vm.Limits().Body,
 	}
 
@@ -92,7 +92,7 @@ func (m module) getDocuments(a *arguments) goja.Value {
 func (m module) deleteDocument(a *arguments) goja.Value {
 	o := a.object(0, "{ id, collection }").warnOfUnknownProperties("id", "collection", "namespace", "data", "expiresAt")
 	key := o.key(a.namespace)
-	cond := a.options(1, "ifVersion").condition()
+	cond := a.options(1, "ifVersion").versionCondition()
 	return startWrite(a, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, m.store.DeleteDocument(ctx, key, cond)
 	}, func(*js.VM, struct{}) goja.Value { return o.obj })
@@ -101,7 +101,7 @@ func (m module) deleteDocument(a *arguments) goja.Value {
 // getCollection implements getCollection(name, {namespace}), which resolves to the collection.
 func (m module) getCollection(a *arguments) goja.Value {
 	name := a.stringArg(0, "name of a collection")
-	namespace := a.options(1, "namespace").text("namespace", a.namespace)
+	namespace := a.options(1, "namespace").textOr("namespace", a.namespace)
 	var c *resource.Collection
 	a.readFromStore(func(ctx context.Context) (err error) {
 		c, err = m.store.Collection(ctx, a.namespace, namespace, name)
@@ -117,8 +117,8 @@ func (m module) addCollection(a *arguments) goja.Value {
 		warnOfUnknownProperties("name", "namespace", "schema", "type", "visibility", "tags")
 	o.checkNamespace(a.namespace)
 	c := &resource.Collection{
-		Namespace: a.namespace, Name: o.required("name"), Schema: o.json("schema"),
-		Type: o.text("type", ""), Visibility: o.text("visibility", ""), Tags: o.texts("tags"),
+		Namespace: a.namespace, Name: o.requiredText("name"), Schema: o.json("schema"),
+		Type: o.textOr("type", ""), Visibility: o.textOr("visibility", ""), Tags: o.texts("tags"),
 	}
 	return startWrite(a, func(ctx context.Context) (*resource.Collection, error) {
 		return m.store.PutCollection(ctx, c)
@@ -129,7 +129,7 @@ func (m module) addCollection(a *arguments) goja.Value {
 func (m module) deleteCollection(a *arguments) goja.Value {
 	o := a.object(0, "{ name }")
 	o.checkNamespace(a.namespace)
-	name := o.required("name")
+	name := o.requiredText("name")
 	return startWrite(a, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, m.store.DeleteCollection(ctx, a.namespace, name)
 	}, func(*js.VM, struct{}) goja.Value { return o.obj })

@@ -21,9 +21,9 @@ type Caller struct {
 	// Changes reports which resources a canary changes. It is set on the routes that the canary can affect, both for
 	// clients that get the canary and for those that do not.
 	Changes Change
-	// Shares is set along with Changes. It is called whenever the script may pass a value to other requests, or get one
-	// from them.
-	Shares func(namespace string)
+	// OnSharedUse is set along with Changes. It is called whenever the script may pass a value to other requests, or
+	// get one from them.
+	OnSharedUse func(namespace string)
 
 	// readCanary exists along with Canary. It is set once an unchanged module has read one of the canary's values.
 	readCanary *atomic.Bool
@@ -39,9 +39,9 @@ func (c Caller) AddToContext(ctx context.Context) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
-func (c Caller) noteSharedUse(namespace string) {
-	if c.Shares != nil {
-		c.Shares(namespace)
+func (c Caller) reportSharedUse(namespace string) {
+	if c.OnSharedUse != nil {
+		c.OnSharedUse(namespace)
 	}
 }
 
@@ -57,9 +57,9 @@ type access struct {
 	module module
 	shared bool // the script has passed the option shared
 
-	// providedValue is set if the call writes, or may read, a value that was stored without a lookup before it, such as
-	// a ban. See provided.go.
-	providedValue bool
+	// usesProvidedValue is set if the call writes, or may read, a value that was stored without a lookup before it,
+	// such as a ban. See provided.go.
+	usesProvidedValue bool
 }
 
 // TableScope is the scope of a hook, which knows the routing table of its request. Package hook implements it. In other
@@ -91,15 +91,15 @@ func (a *access) keyInOwnGeneration(k key) (key, Change) {
 	}
 
 	// A request that began before an undo of its module keeps to a generation of its own.
-	if table := a.caller.Table; table != 0 && table < a.lastUndo {
-		undoneSinceStart := func(key resource.Key) bool { return a.undone[key] > table }
+	if table := a.caller.Table; table != 0 && table < a.lastUndoIndex {
+		undoneSinceStart := func(key resource.Key) bool { return a.undoIndexes[key] > table }
 		if a.affectsModule(undoneSinceStart, k.namespace, a.module) {
-			return k.in(generation{undoneTable: table, canary: a.caller.Canary}), undoneSinceStart
+			return k.inGeneration(generation{undoneTable: table, canary: a.caller.Canary}), undoneSinceStart
 		}
 	}
 
 	if a.caller.Canary != "" && a.affectsModule(a.caller.Changes, k.namespace, a.module) {
-		return k.in(generation{canary: a.caller.Canary}), a.caller.Changes
+		return k.inGeneration(generation{canary: a.caller.Canary}), a.caller.Changes
 	}
 	return k.live(), nil
 }
@@ -142,7 +142,7 @@ func (a *access) get(k key) []byte {
 	// those of scheduled jobs, because a canary runs none, and those that were stored without a lookup, such as a ban,
 	// because a miss would not make the script store them again.
 	e, ok := a.lookup(k.live())
-	inherited := e.scheduled || (e.provided && a.providedValue)
+	inherited := e.scheduled || (e.provided && a.usesProvidedValue)
 	if ok && (inherited || !a.isOwnedByChange(changes, k, e)) {
 		return e.value
 	}
@@ -162,7 +162,7 @@ func (a *access) getFromCanary(k key) []byte {
 		return nil
 	}
 
-	e, found := a.lookup(k.in(generation{canary: a.caller.Canary}))
+	e, found := a.lookup(k.inGeneration(generation{canary: a.caller.Canary}))
 	if !found {
 		return nil
 	}
@@ -182,7 +182,7 @@ func (a *access) derivesFromCanary(k key) bool {
 		return false
 	}
 	_, exists := a.lookup(k.live())
-	return !exists && !a.shared && !a.providedValue
+	return !exists && !a.shared && !a.usesProvidedValue
 }
 
 // set stores a value in the caller's generation. The entry also lists the other modules that have written the key.
@@ -193,14 +193,14 @@ func (a *access) set(k key, value []byte, expires time.Time) {
 		writers:   []module{a.module},
 		shared:    a.shared,
 		scheduled: a.caller.Scheduled,
-		provided:  a.providedValue,
+		provided:  a.usesProvidedValue,
 	}
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	k, _ = a.keyInOwnGeneration(k)
 	if k == k.live() && a.derivesFromCanary(k) {
-		k = k.in(generation{canary: a.caller.Canary})
+		k = k.inGeneration(generation{canary: a.caller.Canary})
 	}
 
 	old, _ := a.lookup(k)

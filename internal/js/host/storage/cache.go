@@ -30,9 +30,9 @@ type Cache struct {
 
 	secrets map[resource.Key]map[string]bool // by module, the names of the secrets that it has read
 
-	undone   map[resource.Key]uint64 // by module or secret, the index of the first table after its latest undo
-	lastUndo uint64                  // the highest index in undone
-	canaries map[string]string       // the IDs of the running canaries, by namespace or "" for all
+	undoIndexes   map[resource.Key]uint64 // by module or secret, the index of the first table after its latest undo
+	lastUndoIndex uint64                  // the highest index in undone
+	canaries      map[string]string       // the IDs of the running canaries, by namespace or "" for all
 
 	computing flights
 }
@@ -45,11 +45,11 @@ type key struct {
 	generation
 }
 
-// in returns the same key in the generation g.
-func (k key) in(g generation) key { return key{k.namespace, k.id, g} }
+// inGeneration returns the same key in the generation g.
+func (k key) inGeneration(g generation) key { return key{k.namespace, k.id, g} }
 
 // live returns the same key in the live generation.
-func (k key) live() key { return k.in(generation{}) }
+func (k key) live() key { return k.inGeneration(generation{}) }
 
 // entry is a cached value. The value is immutable.
 type entry struct {
@@ -68,7 +68,7 @@ func (k key) size(e entry) int { return len(k.namespace) + len(k.id) + len(e.val
 
 // New returns an empty cache.
 func New() *Cache {
-	c := &Cache{undone: map[resource.Key]uint64{}, secrets: map[resource.Key]map[string]bool{}}
+	c := &Cache{undoIndexes: map[resource.Key]uint64{}, secrets: map[resource.Key]map[string]bool{}}
 	// NewLRU fails only for sizes below 1. The limit is on bytes, which add enforces.
 	c.entries, _ = simplelru.NewLRU(math.MaxInt, func(k key, e entry) { c.size -= k.size(e) })
 	return c

@@ -34,7 +34,7 @@ func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	ttl, shared := readOptions(vm, getOrSet, call.Argument(2))
 	access := c.accessOf(vm, shared)
 	key := access.keyOf(vm, getOrSet, call.Argument(0))
-	noteLookup(vm, key)
+	reportLookupToScope(vm, key)
 	native.RequireFunction(vm, getOrSet, call.Argument(1)) // throws unless the argument is a function
 
 	if _, isFunc := goja.AssertFunction(ttl); !isFunc {
@@ -55,7 +55,7 @@ func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 		native.Set(vm, result, "fail", vm.Runtime().ToValue(l.fail))
 	case flight != nil:
 		wait := func(ctx context.Context) (outcome, error) {
-			defer caller.noteSharedUse(key.namespace)
+			defer caller.reportSharedUse(key.namespace)
 			return flight.wait(ctx)
 		}
 		native.Set(vm, result, "value", js.Async(vm, wait, func(vm *js.VM, o outcome) goja.Value {
@@ -117,7 +117,7 @@ func (l *leader) fail(call goja.FunctionCall) goja.Value {
 // end ends the flight with o, or abandons it if the leader's call has been canceled.
 func (l *leader) end(o outcome, save func()) {
 	l.unwatch()
-	l.caller.noteSharedUse(l.flight.key.namespace)
+	l.caller.reportSharedUse(l.flight.key.namespace)
 	if l.callCtx.Err() != nil { // the outcome may be a consequence of the cancellation
 		o = outcome{}
 	}

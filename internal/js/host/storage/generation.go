@@ -94,7 +94,7 @@ func (c *Cache) invalidateCopies(k key) (existed bool) {
 
 	// "" stands for the live generation.
 	for _, canary := range [...]string{"", running} {
-		if other := k.in(generation{canary: canary}); other != k {
+		if other := k.inGeneration(generation{canary: canary}); other != k {
 			c.computing.forget(other)
 			existed = c.remove(other) || existed
 		}
@@ -102,15 +102,15 @@ func (c *Cache) invalidateCopies(k key) (existed bool) {
 	return existed
 }
 
-// Undo drops the values of the modules that an undo of the given resources affects. table is the index of the first
-// routing table after the undo.
-func (c *Cache) Undo(changed map[resource.Key]bool, table uint64) {
+// DropUndoneValues drops the values of the modules that an undo of the given resources affects. table is the index of
+// the first routing table after the undo.
+func (c *Cache) DropUndoneValues(changed map[resource.Key]bool, table uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for key := range changed {
 		if CanAffectValues(key) {
-			c.undone[key] = table
-			c.lastUndo = table
+			c.undoIndexes[key] = table
+			c.lastUndoIndex = table
 		}
 	}
 
@@ -122,7 +122,8 @@ func (c *Cache) Undo(changed map[resource.Key]bool, table uint64) {
 // CanAffectValues reports whether changing a resource can affect the cached values of a module.
 func CanAffectValues(key resource.Key) bool { return key.Kind == "module" || key.Kind == "secret" }
 
-// PlanUndo counts the values that [Cache.Undo] would drop, by the NAMESPACE/NAME of the module that wrote them last.
+// PlanUndo counts the values that [Cache.DropUndoneValues] would drop, by the NAMESPACE/NAME of the module that wrote
+// them last.
 func (c *Cache) PlanUndo(changed map[resource.Key]bool) map[string]int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -17,7 +17,7 @@ type LookupScope interface {
 	MayHaveLookedUp(id string) bool
 }
 
-func noteLookup(vm *js.VM, k key) {
+func reportLookupToScope(vm *js.VM, k key) {
 	if scope, ok := vm.Scope().(LookupScope); ok {
 		scope.NoteLookup(k.id)
 	}

@@ -36,7 +36,7 @@ func (a *access) storeFor(vm *js.VM, k key) store {
 		return a
 	}
 
-	run := rehearsal.Of(vm.Context())
+	run := rehearsal.RunOf(vm.Context())
 	if run == nil { // top-level module code runs outside any replay
 		run = rehearsal.NewRun(nil, new(rehearsal.Start))
 	}
@@ -63,7 +63,7 @@ func (r replay) get(k key) []byte {
 	}
 	// If no value of k was recorded for this request, record the live value now. RecordStorageValue never overwrites a
 	// recorded value, so all replays of the request read the same one.
-	r.run.Start.RecordStorageValue(k, r.live.peek(k))
+	r.run.StartState.RecordStorageValue(k, r.live.peek(k))
 	return r.run.Cached(k)
 }
 

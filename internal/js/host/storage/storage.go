@@ -51,7 +51,7 @@ func (a *access) keyOf(vm *js.VM, what string, id goja.Value) key {
 	}
 
 	namespace := native.RequireNamespace(vm, what)
-	a.caller.noteSharedUse(namespace)
+	a.caller.reportSharedUse(namespace)
 	return a.currentKey(key{namespace: namespace, id: name})
 }
 
@@ -60,7 +60,7 @@ func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	ttl, shared := readOptions(vm, "setCache", call.Argument(2))
 	a := c.accessOf(vm, shared)
 	k := a.keyOf(vm, "setCache", call.Argument(0))
-	a.providedValue = isProvided(vm, k, call.Argument(2))
+	a.usesProvidedValue = isProvided(vm, k, call.Argument(2))
 	duration := parseTTL(vm, "setCache", ttl)
 	data := encodeValue(vm, "setCache", call.Argument(1))
 
@@ -151,8 +151,8 @@ func describe(v goja.Value) string {
 func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	a := c.accessOf(vm, false) // getCache has no option shared
 	k := a.keyOf(vm, "getCache", call.Argument(0))
-	a.providedValue = true // a canary may read live values that it could not recompute
-	noteLookup(vm, k)
+	a.usesProvidedValue = true // a canary may read live values that it could not recompute
+	reportLookupToScope(vm, k)
 	data := a.storeFor(vm, k).get(k)
 	if data == nil {
 		return goja.Null()

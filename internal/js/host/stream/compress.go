@@ -75,8 +75,8 @@ func newCodec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	// asyncMethod returns a JavaScript function that calls do on another goroutine, because the pipe may block, and
 	// returns a promise of undefined. Only "write" needs its argument.
 	asyncMethod := func(name string, do func([]byte) error) goja.Value {
-		return vm.Func(name, 1, func(call goja.FunctionCall) goja.Value {
-			data, ok := vm.Bytes(call.Argument(0))
+		return vm.NewFunction(name, 1, func(call goja.FunctionCall) goja.Value {
+			data, ok := vm.BytesOf(call.Argument(0))
 			if name == "write" && (!ok || goja.IsString(call.Argument(0))) {
 				vm.ThrowType("%s: expected bytes, got %s", class, native.TypeName(call.Argument(0)))
 			}

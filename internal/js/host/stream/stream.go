@@ -54,7 +54,7 @@ var (
 	})
 	transform = native.NewScript("TransformStream", transformSource, func(vm *js.VM) []goja.Value {
 		return []goja.Value{
-			readable.Object(vm), writable.Object(vm), vm.Func("count", 0, func(goja.FunctionCall) goja.Value {
+			readable.Object(vm), writable.Object(vm), vm.NewFunction("count", 0, func(goja.FunctionCall) goja.Value {
 				js.ChunkTransformed(vm)
 				return goja.Undefined()
 			}),
@@ -120,7 +120,7 @@ func (s *source) pull(vm *js.VM) (chunk goja.Value) {
 		if data == nil {
 			return s.finishOrThrow(vm)
 		}
-		js.ChunkReceived(vm, len(data))
+		js.ResetCPUTimeForChunk(vm, len(data))
 		return native.Uint8Array(vm, data)
 	}
 
@@ -163,8 +163,8 @@ func Length(vm *js.VM, stream *goja.Object) int64 {
 // ForEachChunk returned is rejected.
 func Cancel(vm *js.VM, stream *goja.Object) { readable.Call(vm, "cancel", stream) }
 
-// Is reports whether v is a ReadableStream.
-func Is(vm *js.VM, v goja.Value) bool { return readable.Is(vm, "is", v) }
+// IsReadableStream reports whether v is a ReadableStream.
+func IsReadableStream(vm *js.VM, v goja.Value) bool { return readable.Is(vm, "is", v) }
 
 // Disturbed reports whether a stream has been read from or canceled.
 func Disturbed(vm *js.VM, stream *goja.Object) bool {
@@ -198,8 +198,8 @@ func Tee(vm *js.VM, stream *goja.Object) (a, b *goja.Object) {
 // result resolves the promise that ForEachChunk returns. A chunk that is neither a buffer nor a string is an error.
 func ForEachChunk(vm *js.VM, stream *goja.Object, write func([]byte) goja.Value, done func() goja.Value) goja.Value {
 	return readable.Call(vm, "each", stream,
-		vm.Func("write", 1, func(call goja.FunctionCall) goja.Value {
-			data, ok := vm.Bytes(call.Argument(0))
+		vm.NewFunction("write", 1, func(call goja.FunctionCall) goja.Value {
+			data, ok := vm.BytesOf(call.Argument(0))
 			if !ok {
 				vm.ThrowType(
 					"a body is a stream of bytes: expected a typed array, an ArrayBuffer or a string as a chunk, got %s",
@@ -208,5 +208,5 @@ func ForEachChunk(vm *js.VM, stream *goja.Object, write func([]byte) goja.Value,
 			}
 			return write(data)
 		}),
-		vm.Func("done", 0, func(goja.FunctionCall) goja.Value { return done() }))
+		vm.NewFunction("done", 0, func(goja.FunctionCall) goja.Value { return done() }))
 }

@@ -30,9 +30,10 @@ type Test struct {
 	Mode string `json:"mode"` // only, skip or ""
 }
 
-// Refused returns a version of "dgate/test" that fails when imported. Servers register it in place of the real module.
-func Refused() js.Module {
-	return js.Module{Name: Name, Refused: "only tests can import it, which `caddy dgate test` runs"}
+// RefusingModule returns a version of "dgate/test" that fails when imported. Servers register it in place of the real
+// module.
+func RefusingModule() js.Module {
+	return js.Module{Name: Name, UnavailableReason: "only tests can import it, which `caddy dgate test` runs"}
 }
 
 var (

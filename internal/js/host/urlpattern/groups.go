@@ -33,7 +33,7 @@ func groupsOf(pattern string, isPath bool) []group {
 			continue
 		case '}': // closes braces that contain only fixed text
 			inBraces = false
-			_, i = modifier(pattern, i+1)
+			_, i = modifierAt(pattern, i+1)
 			continue
 		case ':': // a named group, as in :id or :id(\d+)
 			rest := pattern[i+1:]
@@ -70,7 +70,7 @@ func groupsOf(pattern string, isPath bool) []group {
 		}
 
 		var groupModifier byte
-		groupModifier, i = modifier(pattern, i)
+		groupModifier, i = modifierAt(pattern, i)
 		// Without an affix, a group with * matches the empty string rather than nothing.
 		optional := groupModifier == '?' || (groupModifier == '*' && hasAffix)
 		groups = append(groups, group{name: name, optional: optional, source: source})
@@ -88,7 +88,7 @@ func isNameRune(r rune) bool {
 
 // modifierAt returns the modifier (?, * or +) at pattern[i] and the index after it. If there is none, it returns 0 and
 // i.
-func modifier(pattern string, i int) (byte, int) {
+func modifierAt(pattern string, i int) (byte, int) {
 	if i < len(pattern) && strings.IndexByte("?*+", pattern[i]) >= 0 {
 		return pattern[i], i + 1
 	}

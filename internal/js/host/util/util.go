@@ -31,11 +31,11 @@ const source = `(function (text, check) {
 })`
 
 var script = native.NewScript("dgate/util", source, func(vm *js.VM) []goja.Value {
-	text := vm.Func("text", 1, func(call goja.FunctionCall) goja.Value {
-		data, _ := vm.Bytes(call.Argument(0))
+	text := vm.NewFunction("text", 1, func(call goja.FunctionCall) goja.Value {
+		data, _ := vm.BytesOf(call.Argument(0))
 		return vm.Runtime().ToValue(strings.ToValidUTF8(string(data), "\ufffd"))
 	})
-	check := vm.Func("check", 2, func(call goja.FunctionCall) goja.Value {
+	check := vm.NewFunction("check", 2, func(call goja.FunctionCall) goja.Value {
 		message, ok := call.Argument(0).(*goja.Object)
 		if !ok || message.Get("readBody") == nil || message.Get("writeBody") == nil {
 			vm.ThrowType(

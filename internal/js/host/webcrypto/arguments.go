@@ -22,15 +22,15 @@ var hashes = map[string]gocrypto.Hash{
 
 // params is the algorithm argument of a crypto.subtle method, such as "SHA-256" or {name: "AES-GCM", iv}.
 type params struct {
-	vm   *js.VM
-	what string // the crypto.subtle method, such as "sign"; used in errors and to check key usages
-	name string // the algorithm's name, as the script spelled it
-	obj  *goja.Object
+	vm     *js.VM
+	method string // the crypto.subtle method, such as "sign"; used in errors and to check key usages
+	name   string // the algorithm's name, as the script spelled it
+	obj    *goja.Object
 }
 
-// paramsOf parses v, the algorithm argument of the method what.
-func paramsOf(vm *js.VM, what string, v goja.Value) params {
-	p := params{vm: vm, what: what}
+// algorithmArg parses v, the algorithm argument of the method what.
+func algorithmArg(vm *js.VM, what string, v goja.Value) params {
+	p := params{vm: vm, method: what}
 	if obj, ok := v.(*goja.Object); ok && obj.ClassName() != "String" {
 		p.obj = obj
 		v = obj.Get("name")
@@ -71,14 +71,14 @@ func (p params) lookUpScheme() *scheme {
 
 func (p params) throwUnsupported(what, name string, known []string) {
 	domexception.Throw(
-		p.vm, "NotSupportedError", "%s: the %s %q is not supported, expected one of %s", p.what, what, name,
+		p.vm, "NotSupportedError", "%s: the %s %q is not supported, expected one of %s", p.method, what, name,
 		strings.Join(known, ", "),
 	)
 }
 
 // hash returns the algorithm's "hash" parameter as a canonical name, such as "SHA-256". It throws if the hash is
 // missing or not supported.
-func (p params) hash() string { return hashOf(p.vm, p.what, p.get("hash")) }
+func (p params) hash() string { return hashOf(p.vm, p.method, p.get("hash")) }
 
 // hashOf returns the canonical name of the hash algorithm v, or throws.
 func hashOf(vm *js.VM, what string, v goja.Value) string {
@@ -86,7 +86,7 @@ func hashOf(vm *js.VM, what string, v goja.Value) string {
 		vm.ThrowType("%s: the algorithm needs a hash", what)
 	}
 
-	p := paramsOf(vm, what, v)
+	p := algorithmArg(vm, what, v)
 	for name := range hashes {
 		if strings.EqualFold(name, p.name) {
 			return name
@@ -106,16 +106,16 @@ func (p params) curve() string {
 }
 
 // bytes returns a copy of the named algorithm parameter, which must be a BufferSource.
-func (p params) bytes(name string) []byte { return bytesOf(p.vm, p.what+": "+name, p.get(name)) }
+func (p params) bytes(name string) []byte { return bytesOf(p.vm, p.method+": "+name, p.get(name)) }
 
-// integer returns the named algorithm parameter as an integer, and throws if it is out of range.
-func (p params) integer(name string, low, high int) int {
+// integerInRange returns the named algorithm parameter as an integer, and throws if it is out of range.
+func (p params) integerInRange(name string, low, high int) int {
 	v := p.get(name)
 	f := v.ToFloat()
 	isInteger := !native.IsNullish(v) && f == float64(int(f))
 	if !isInteger || f < float64(low) || f > float64(high) {
 		domexception.Throw(
-			p.vm, "OperationError", "%s: %s is %s, expected an integer from %d to %d", p.what, name, v, low, high,
+			p.vm, "OperationError", "%s: %s is %s, expected an integer from %d to %d", p.method, name, v, low, high,
 		)
 	}
 	return int(f)
@@ -123,7 +123,7 @@ func (p params) integer(name string, low, high int) int {
 
 // bytesOf returns a copy of a BufferSource. It throws for other values, including strings.
 func bytesOf(vm *js.VM, what string, v goja.Value) []byte {
-	b, ok := vm.Bytes(v)
+	b, ok := vm.BytesOf(v)
 	if obj, isObject := v.(*goja.Object); !ok || !isObject || obj.ClassName() == "String" {
 		vm.ThrowType("%s: expected an ArrayBuffer or a typed array, got %s", what, native.TypeName(v))
 	}

@@ -25,7 +25,7 @@ type transform func(data []byte) ([]byte, error)
 func encryption(p params, k *key) transform {
 	switch k.scheme.name {
 	case "AES-GCM":
-		aead, iv, additional := gcm(p, k)
+		aead, iv, additional := newGCM(p, k)
 		return func(data []byte) ([]byte, error) { return aead.Seal(nil, iv, data, additional), nil }
 	case "AES-CBC":
 		c := newAESCipher(p, k)
@@ -50,7 +50,7 @@ func encryption(p params, k *key) transform {
 		}
 	}
 
-	domexception.Throw(p.vm, "NotSupportedError", "%s: %s does not encrypt", p.what, k.scheme.name)
+	domexception.Throw(p.vm, "NotSupportedError", "%s: %s does not encrypt", p.method, k.scheme.name)
 	return nil
 }
 
@@ -58,7 +58,7 @@ func encryption(p params, k *key) transform {
 func decryption(p params, k *key) transform {
 	switch k.scheme.name {
 	case "AES-GCM":
-		aead, iv, additional := gcm(p, k)
+		aead, iv, additional := newGCM(p, k)
 		return func(data []byte) ([]byte, error) { return aead.Open([]byte{}, iv, data, additional) }
 	case "AES-CBC":
 		c := newAESCipher(p, k)
@@ -88,7 +88,7 @@ func decryption(p params, k *key) transform {
 		return func(data []byte) ([]byte, error) { return rsa.DecryptOAEP(hash.New(), nil, private, data, label) }
 	}
 
-	domexception.Throw(p.vm, "NotSupportedError", "%s: %s does not decrypt", p.what, k.scheme.name)
+	domexception.Throw(p.vm, "NotSupportedError", "%s: %s does not decrypt", p.method, k.scheme.name)
 	return nil
 }
 
@@ -97,7 +97,7 @@ func (p params) blockSizedBytes(name string) []byte {
 	b := p.bytes(name)
 	if len(b) != aes.BlockSize {
 		domexception.Throw(
-			p.vm, "OperationError", "%s: %s has %d bytes, expected %d", p.what, name, len(b), aes.BlockSize,
+			p.vm, "OperationError", "%s: %s has %d bytes, expected %d", p.method, name, len(b), aes.BlockSize,
 		)
 	}
 	return b
@@ -124,7 +124,7 @@ func newAESCipher(p params, k *key) cipher.Block {
 func ctr(p params, k *key) transform {
 	c := newAESCipher(p, k)
 	counter := p.blockSizedBytes("counter")
-	counterBits := p.integer("length", 1, 8*aes.BlockSize)
+	counterBits := p.integerInRange("length", 1, 8*aes.BlockSize)
 	limit := new(big.Int).Lsh(big.NewInt(1), uint(counterBits))
 	blocksLeft := new(big.Int).Sub(limit, new(big.Int).Mod(new(big.Int).SetBytes(counter), limit))
 
@@ -141,7 +141,7 @@ func ctr(p params, k *key) transform {
 
 // encrypt implements encrypt(algorithm, key, data).
 func encrypt(vm *js.VM, args []goja.Value) job {
-	p := paramsOf(vm, "encrypt", args[0])
+	p := algorithmArg(vm, "encrypt", args[0])
 	k := usableKeyArg(p, args[1])
 	encryptData := encryption(p, k)
 	data := bytesOf(vm, "encrypt", args[2])
@@ -156,11 +156,11 @@ func encrypt(vm *js.VM, args []goja.Value) job {
 
 // decrypt implements decrypt(algorithm, key, data).
 func decrypt(vm *js.VM, args []goja.Value) job {
-	p := paramsOf(vm, "decrypt", args[0])
+	p := algorithmArg(vm, "decrypt", args[0])
 	k := usableKeyArg(p, args[1])
 	decryptData := decryption(p, k)
 	data := bytesOf(vm, "decrypt", args[2])
-	return job{isSlow: k.scheme.isSlow, size: len(data), do: func() (any, error) {
+	return job{runsInBackground: k.scheme.isSlow, size: len(data), do: func() (any, error) {
 		plain, err := decryptData(data)
 		if err != nil { // hide the cause, which could give an attacker a padding oracle
 			return nil, domexception.Errorf(
@@ -174,7 +174,7 @@ func decrypt(vm *js.VM, args []goja.Value) job {
 
 // wrapKey implements wrapKey(format, key, wrappingKey, algorithm).
 func wrapKey(vm *js.VM, args []goja.Value) job {
-	p := paramsOf(vm, "wrapKey", args[3])
+	p := algorithmArg(vm, "wrapKey", args[3])
 	wrappingKey := usableKeyArg(p, args[2])
 	exportJob := exportKey(vm, args[:2])
 	encryptData := encryption(p, wrappingKey)
@@ -201,13 +201,13 @@ func wrapKey(vm *js.VM, args []goja.Value) job {
 
 // unwrapKey implements unwrapKey(format, data, unwrappingKey, algorithm, keyAlgorithm, extractable, usages).
 func unwrapKey(vm *js.VM, args []goja.Value) job {
-	format := formatOf(vm, "unwrapKey", args[0])
+	format := formatArg(vm, "unwrapKey", args[0])
 	data := bytesOf(vm, "unwrapKey", args[1])
-	p := paramsOf(vm, "unwrapKey", args[3])
+	p := algorithmArg(vm, "unwrapKey", args[3])
 	unwrappingKey := usableKeyArg(p, args[2])
 	decryptData := decryption(p, unwrappingKey)
 	importArgs := []goja.Value{args[0], nil, args[4], args[5], args[6]} // importArgs[1], the key's data, is set below
-	return job{isSlow: unwrappingKey.scheme.isSlow, size: len(data), do: func() (any, error) {
+	return job{runsInBackground: unwrappingKey.scheme.isSlow, size: len(data), do: func() (any, error) {
 		plain, err := decryptData(data)
 		if err != nil {
 			return nil, domexception.Errorf(

@@ -35,7 +35,7 @@ func digest(vm *js.VM, args []goja.Value) job {
 
 // deriveBits implements deriveBits(algorithm, key, length). length is in bits.
 func deriveBits(vm *js.VM, args []goja.Value) job {
-	p := paramsOf(vm, "deriveBits", args[0])
+	p := algorithmArg(vm, "deriveBits", args[0])
 	if native.IsNullish(args[2]) && strings.EqualFold(p.name, "ECDH") {
 		return derivation(p, usableKeyArg(p, args[1]), 0) // 0: the whole shared secret
 	}
@@ -53,8 +53,8 @@ func deriveBits(vm *js.VM, args []goja.Value) job {
 
 // deriveKey implements deriveKey(algorithm, baseKey, derivedKeyAlgorithm, extractable, usages).
 func deriveKey(vm *js.VM, args []goja.Value) job {
-	p := paramsOf(vm, "deriveKey", args[0])
-	target := paramsOf(vm, "deriveKey", args[2])
+	p := algorithmArg(vm, "deriveKey", args[0])
+	target := algorithmArg(vm, "deriveKey", args[2])
 	base := usableKeyArg(p, args[1])
 	derivedKey := newKey(target, args[3], args[4])
 	if derivedKey.scheme.jwkType != "oct" { // "oct" is a symmetric key
@@ -91,16 +91,16 @@ func derivation(p params, k *key, size int) job {
 	secret := k.material.([]byte)
 	switch k.scheme.name {
 	case "PBKDF2":
-		iterations := p.integer("iterations", 1, maxIterations)
+		iterations := p.integerInRange("iterations", 1, maxIterations)
 		blocks := (size + h.Size() - 1) / h.Size() // each block of output repeats all iterations
 		if iterations*blocks > maxIterations {
 			domexception.Throw(
 				p.vm, "OperationError", "%s: %d bytes with %d iterations take too long, expected at most %d iterations",
-				p.what, size, iterations, maxIterations/blocks,
+				p.method, size, iterations, maxIterations/blocks,
 			)
 		}
 		return job{
-			isSlow: iterations > 100,
+			runsInBackground: iterations > 100,
 			do: func() (any, error) {
 				return derivationResult(pbkdf2.Key(h.New, string(secret), salt, iterations, size))
 			},
@@ -115,13 +115,13 @@ func derivation(p params, k *key, size int) job {
 
 // ecdhAgreement returns a job that derives size bytes of the ECDH shared secret, or all of it if size is 0.
 func ecdhAgreement(p params, k *key, size int) job {
-	peer := keyOf(p.vm, p.what+": public", p.get("public"))
+	peer := keyArg(p.vm, p.method+": public", p.get("public"))
 	peerKey, isPublic := peer.material.(*ecdsa.PublicKey)
 	ownKey, isPrivate := k.material.(*ecdsa.PrivateKey)
 	compatible := peer.scheme == k.scheme && peer.curve == k.curve
 	if !isPublic || !isPrivate || !compatible {
 		domexception.Throw(
-			p.vm, "InvalidAccessError", "%s: public must be an ECDH public key on the curve %s", p.what, k.curve,
+			p.vm, "InvalidAccessError", "%s: public must be an ECDH public key on the curve %s", p.method, k.curve,
 		)
 	}
 
@@ -137,7 +137,7 @@ func ecdhAgreement(p params, k *key, size int) job {
 
 		secret, err := private.ECDH(peerPublic)
 		if err == nil && size > len(secret) {
-			err = fmt.Errorf("%s: the curve %s gives %d bits, not %d", p.what, k.curve, 8*len(secret), 8*size)
+			err = fmt.Errorf("%s: the curve %s gives %d bits, not %d", p.method, k.curve, 8*len(secret), 8*size)
 		}
 		if err != nil {
 			return derivationResult(nil, err)
@@ -154,13 +154,13 @@ func derivationResult(b []byte, err error) (any, error) {
 	return b, nil
 }
 
-// gcm returns the AES-GCM cipher for p and k, with the IV and the additional data.
-func gcm(p params, k *key) (c cipher.AEAD, iv, additional []byte) {
+// newGCM returns the AES-GCM cipher for p and k, with the IV and the additional data.
+func newGCM(p params, k *key) (c cipher.AEAD, iv, additional []byte) {
 	iv = p.bytes("iv")
 	additional = p.optionalBytes("additionalData")
 	tagBits := 128
 	if v := p.get("tagLength"); !goja.IsUndefined(v) {
-		tagBits = p.integer("tagLength", 96, 128)
+		tagBits = p.integerInRange("tagLength", 96, 128)
 	}
 
 	var err error
@@ -169,7 +169,7 @@ func gcm(p params, k *key) (c cipher.AEAD, iv, additional []byte) {
 	case len(iv) == 0 || tagBits%8 != 0 || bothNonstandard:
 		domexception.Throw(
 			p.vm, "OperationError",
-			"%s: expected an iv (12 bytes recommended) and a tagLength of 128, got %d bytes and %d bits", p.what,
+			"%s: expected an iv (12 bytes recommended) and a tagLength of 128, got %d bytes and %d bits", p.method,
 			len(iv), tagBits,
 		)
 	case tagBits != 128:

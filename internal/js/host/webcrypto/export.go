@@ -17,8 +17,8 @@ import (
 
 // exportKey implements exportKey(format, key).
 func exportKey(vm *js.VM, args []goja.Value) job {
-	format := formatOf(vm, "exportKey", args[0])
-	k := keyOf(vm, "exportKey", args[1])
+	format := formatArg(vm, "exportKey", args[0])
+	k := keyArg(vm, "exportKey", args[1])
 	if !k.extractable {
 		domexception.Throw(vm, "InvalidAccessError", "exportKey: the key is not extractable")
 	}
@@ -62,7 +62,7 @@ func (k *key) marshal(format string) ([]byte, error) {
 
 // generateKey implements generateKey(algorithm, extractable, usages). The result is a secret key or a key pair.
 func generateKey(vm *js.VM, args []goja.Value) job {
-	algorithm := paramsOf(vm, "generateKey", args[0])
+	algorithm := algorithmArg(vm, "generateKey", args[0])
 	extractable, usages := args[1], args[2]
 	k := newKey(algorithm, extractable, usages) // without key material so far
 	switch k.scheme.jwkType {
@@ -101,9 +101,9 @@ func (k *key) requestedBits(p params) int {
 		return 8 * hashes[k.hash].New().BlockSize()
 	}
 
-	n := p.integer("length", 8, 1<<16)
+	n := p.integerInRange("length", 8, 1<<16)
 	if n%8 != 0 {
-		domexception.Throw(p.vm, "NotSupportedError", "%s: the length is %d bits, expected a multiple of 8", p.what, n)
+		domexception.Throw(p.vm, "NotSupportedError", "%s: the length is %d bits, expected a multiple of 8", p.method, n)
 	}
 	return n
 }
@@ -114,7 +114,7 @@ func keyPairJob(k *key, private, public any) job {
 	forPrivate := []string{"sign"}
 	forPublic := []string{"verify"}
 	if k.scheme.sign == nil { // ECDH, whose public key has no usages
-		forPrivate = k.scheme.usages["private"]
+		forPrivate = k.scheme.usagesByKeyType["private"]
 		forPublic = nil
 	}
 

@@ -13,12 +13,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/domexception"
 )
 
-// maxModulus is the maximum size of an RSA key in bits. Verification time is quadratic in the key size.
-const maxModulus = 8192
+// maxModulusBits is the maximum size of an RSA key in bits. Verification time is quadratic in the key size.
+const maxModulusBits = 8192
 
 var formats = []string{"raw", "jwk", "spki", "pkcs8"}
 
-func formatOf(vm *js.VM, what string, v goja.Value) string {
+func formatArg(vm *js.VM, what string, v goja.Value) string {
 	format := v.String()
 	if !slices.Contains(formats, format) {
 		vm.ThrowType("%s: the format %q is unknown, expected raw, jwk, spki or pkcs8", what, format)
@@ -28,9 +28,9 @@ func formatOf(vm *js.VM, what string, v goja.Value) string {
 
 // importKey implements importKey(format, data, algorithm, extractable, usages).
 func importKey(vm *js.VM, args []goja.Value) job {
-	formatArg, data, algorithm, extractable, usages := args[0], args[1], args[2], args[3], args[4]
-	format := formatOf(vm, "importKey", formatArg)
-	k := newKey(paramsOf(vm, "importKey", algorithm), extractable, usages)
+	formatName, data, algorithm, extractable, usages := args[0], args[1], args[2], args[3], args[4]
+	format := formatArg(vm, "importKey", formatName)
+	k := newKey(algorithmArg(vm, "importKey", algorithm), extractable, usages)
 
 	var material any
 	var err error
@@ -55,7 +55,7 @@ func importKey(vm *js.VM, args []goja.Value) job {
 
 // newKey returns a key for the algorithm p, without key material.
 func newKey(p params, extractable, usages goja.Value) *key {
-	k := &key{scheme: p.lookUpScheme(), extractable: extractable.ToBoolean(), usages: usagesOf(p.vm, p.what, usages)}
+	k := &key{scheme: p.lookUpScheme(), extractable: extractable.ToBoolean(), usages: usagesOf(p.vm, p.method, usages)}
 	if k.scheme.needsHash {
 		k.hash = p.hash()
 	}
@@ -66,14 +66,14 @@ func newKey(p params, extractable, usages goja.Value) *key {
 }
 
 // parse decodes key material in one of the binary formats: raw, spki or pkcs8. A format applies only if the algorithm
-// has keys of the matching type (public, private or secret), which k.scheme.usages shows.
+// has keys of the matching type (public, private or secret), which k.scheme.usagesByKeyType shows.
 func (k *key) parse(format string, data []byte) (material any, err error) {
 	switch {
-	case format == "spki" && k.scheme.usages["public"] != nil:
+	case format == "spki" && k.scheme.usagesByKeyType["public"] != nil:
 		material, err = x509.ParsePKIXPublicKey(data)
-	case format == "pkcs8" && k.scheme.usages["private"] != nil:
+	case format == "pkcs8" && k.scheme.usagesByKeyType["private"] != nil:
 		material, err = parsePKCS8(data)
-	case format == "raw" && k.scheme.usages["secret"] != nil && k.scheme.usages["public"] == nil,
+	case format == "raw" && k.scheme.usagesByKeyType["secret"] != nil && k.scheme.usagesByKeyType["public"] == nil,
 		format == "raw" && k.scheme.jwkType == "oct":
 		return data, nil
 	case format == "raw" && k.scheme.needsCurve:
@@ -130,8 +130,8 @@ func (k *key) checkType(jwkType string) error {
 }
 
 func (k *key) checkRSA(pub *rsa.PublicKey) error {
-	if bits := pub.N.BitLen(); bits < 1024 || bits > maxModulus {
-		return dataError("the RSA key has %d bits, expected 1024 to %d", bits, maxModulus)
+	if bits := pub.N.BitLen(); bits < 1024 || bits > maxModulusBits {
+		return dataError("the RSA key has %d bits, expected 1024 to %d", bits, maxModulusBits)
 	}
 	return k.checkType("RSA")
 }

@@ -143,8 +143,8 @@ func (w *jwk) rsaKey() (any, error) {
 	if !validExponent || len(w.N) == 0 {
 		return nil, dataError("the members n and e are not a valid public key")
 	}
-	if len(w.N) > maxModulus/8 {
-		return nil, dataError("the RSA key has more than %d bits", maxModulus)
+	if len(w.N) > maxModulusBits/8 {
+		return nil, dataError("the RSA key has more than %d bits", maxModulusBits)
 	}
 
 	pub := rsa.PublicKey{N: new(big.Int).SetBytes(w.N), E: int(e.Int64())}

@@ -44,7 +44,7 @@ func (k *key) kind() string {
 
 // checkUsages returns an error unless k.usages is valid for k's algorithm and type (public, private or secret).
 func (k *key) checkUsages(what string) error {
-	allowed := k.scheme.usages[k.kind()]
+	allowed := k.scheme.usagesByKeyType[k.kind()]
 	for _, u := range k.usages {
 		if !slices.Contains(allowed, u) {
 			return domexception.Errorf(
@@ -72,22 +72,22 @@ func orNothing(list []string) string {
 // usableKeyArg returns v as a CryptoKey. It throws unless the key is for the algorithm p and its usages include the
 // operation p.what.
 func usableKeyArg(p params, v goja.Value) *key {
-	k := keyOf(p.vm, p.what, v)
+	k := keyArg(p.vm, p.method, v)
 	if s := p.lookUpScheme(); s != k.scheme {
 		domexception.Throw(
-			p.vm, "InvalidAccessError", "%s: the key is for %s, not for %s", p.what, k.scheme.name, s.name,
+			p.vm, "InvalidAccessError", "%s: the key is for %s, not for %s", p.method, k.scheme.name, s.name,
 		)
 	}
-	if !slices.Contains(k.usages, p.what) {
+	if !slices.Contains(k.usages, p.method) {
 		domexception.Throw(
-			p.vm, "InvalidAccessError", "%s: the key must not be used for %s, only for %s", p.what, p.what,
+			p.vm, "InvalidAccessError", "%s: the key must not be used for %s, only for %s", p.method, p.method,
 			orNothing(k.usages),
 		)
 	}
 	return k
 }
 
-func keyOf(vm *js.VM, what string, v goja.Value) *key {
+func keyArg(vm *js.VM, what string, v goja.Value) *key {
 	if k, ok := native.GoData[*key](v); ok {
 		return k
 	}
@@ -104,7 +104,7 @@ type keyClass struct {
 type keyClassKey struct{}
 
 func keyClassOf(vm *js.VM) *keyClass {
-	return vm.Value(keyClassKey{}, func(vm *js.VM) any {
+	return vm.CachedValue(keyClassKey{}, func(vm *js.VM) any {
 		class := vm.Runtime().ToValue(func(goja.ConstructorCall) *goja.Object {
 			vm.ThrowType("CryptoKey: keys come from crypto.subtle.importKey and generateKey")
 			return nil

@@ -25,7 +25,7 @@ func NodeKeys() []js.Export {
 		native.Function("readKey", 3, readKey),
 		native.Function("writeKey", 3, writeKey),
 		native.Function("publicKey", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			k, err := asymmetricKey(publicPart(keyOf(vm, "createPublicKey", call.Argument(0)).material))
+			k, err := newAsymmetricKey(publicPart(keyArg(vm, "createPublicKey", call.Argument(0)).material))
 			vm.Must(err)
 			return k.object(vm)
 		}),
@@ -59,7 +59,7 @@ func readKey(vm *js.VM, call goja.FunctionCall) goja.Value {
 	material, err := readMaterial(vm, call.Argument(0), call.Argument(1).String(), call.Argument(2).String())
 	var k *key
 	if err == nil {
-		k, err = asymmetricKey(material)
+		k, err = newAsymmetricKey(material)
 	}
 	if err != nil {
 		vm.ThrowType("cannot read the key: %v", err)
@@ -143,8 +143,9 @@ func publicPart(material any) any {
 	return material
 }
 
-// asymmetricKey checks asymmetric key material, and returns a key of the signature scheme that is the default for it.
-func asymmetricKey(material any) (*key, error) {
+// newAsymmetricKey checks asymmetric key material, and returns a key of the signature scheme that is the default for
+// it.
+func newAsymmetricKey(material any) (*key, error) {
 	k := &key{material: material}
 	switch public := publicPart(material).(type) {
 	case *rsa.PublicKey:
@@ -169,7 +170,7 @@ func schemeNamed(name string) *scheme {
 
 // writeKey implements writeKey(key, format, type), which returns a JSON Web Key, a PEM string or an ArrayBuffer.
 func writeKey(vm *js.VM, call goja.FunctionCall) goja.Value {
-	k := keyOf(vm, "export", call.Argument(0))
+	k := keyArg(vm, "export", call.Argument(0))
 	format := call.Argument(1).String()
 
 	if format == "jwk" {

@@ -54,11 +54,11 @@ func nodeVerify(vm *js.VM, call goja.FunctionCall) goja.Value {
 // readNodeSigning reads the algorithm, the key and the options of signData or verifyData. what names the function in
 // errors. The options may select another scheme than the key's default: DER-encoded ECDSA signatures, or RSA-PSS.
 func readNodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
-	signingKey, err := asymmetricKey(keyOf(vm, what, call.Argument(2)).material)
+	signingKey, err := newAsymmetricKey(keyArg(vm, what, call.Argument(2)).material)
 	vm.Must(err)
 
 	algorithm := call.Argument(0)
-	options := params{vm: vm, what: what, obj: call.Argument(3).ToObject(vm.Runtime())}
+	options := params{vm: vm, method: what, obj: call.Argument(3).ToObject(vm.Runtime())}
 	s := signing{key: signingKey, hash: nodeHash(options, algorithm)}
 
 	// signingKey is a new copy, so changing its scheme below affects s, but not the script's key.
@@ -110,7 +110,7 @@ func nodeSalt(options params) int {
 	case length.ToInteger() == rsa.PSSSaltLengthEqualsHash: // RSA_PSS_SALTLEN_DIGEST has the same value
 		return rsa.PSSSaltLengthEqualsHash
 	}
-	return options.integer("saltLength", 1, 1024)
+	return options.integerInRange("saltLength", 1, 1024)
 }
 
 func signASN1(s signing, data []byte) ([]byte, error) {

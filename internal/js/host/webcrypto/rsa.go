@@ -52,8 +52,8 @@ func parsePKCS1(data []byte) (any, error) {
 // key builds the private key. Validation takes time cubic in the size of the numbers and cannot be interrupted, so
 // their size is checked first.
 func (r *rsaNumbers) key() (*rsa.PrivateKey, error) {
-	if r.N.BitLen() > maxModulus {
-		return nil, fmt.Errorf("the RSA key has more than %d bits", maxModulus)
+	if r.N.BitLen() > maxModulusBits {
+		return nil, fmt.Errorf("the RSA key has more than %d bits", maxModulusBits)
 	}
 	for _, n := range []*big.Int{r.D, r.P, r.Q, r.Dp, r.Dq, r.Qinv} {
 		if n == nil {

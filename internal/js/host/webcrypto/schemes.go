@@ -20,17 +20,17 @@ import (
 
 // scheme describes a Web Crypto algorithm that uses keys, such as HMAC or AES-GCM.
 type scheme struct {
-	name       string
-	usages     map[string][]string // allowed usages by key type: public, private or secret
-	needsHash  bool                // creating a key requires the "hash" parameter
-	needsCurve bool                // creating a key requires the "namedCurve" parameter
-	hasLength  bool                // key.algorithm has a "length" property
-	jwkType    string              // the key type ("kty") in a JSON Web Key
-	algPrefix  string              // the part of a JSON Web Key's "alg" before the hash size, such as "HS"
-	sign       func(s signing, data []byte) ([]byte, error)
-	verify     func(s signing, signature, data []byte) (bool, error)
-	isSlow     bool   // signing and decrypting are slow, so they run on another goroutine
-	paramsHint string // the inputs besides the key that a decryption error names, such as " and iv"
+	name            string
+	usagesByKeyType map[string][]string // allowed usages by key type: public, private or secret
+	needsHash       bool                // creating a key requires the "hash" parameter
+	needsCurve      bool                // creating a key requires the "namedCurve" parameter
+	hasLength       bool                // key.algorithm has a "length" property
+	jwkType         string              // the key type ("kty") in a JSON Web Key
+	algPrefix       string              // the part of a JSON Web Key's "alg" before the hash size, such as "HS"
+	sign            func(s signing, data []byte) ([]byte, error)
+	verify          func(s signing, signature, data []byte) (bool, error)
+	isSlow          bool   // signing and decrypting are slow, so they run on another goroutine
+	paramsHint      string // the inputs besides the key that a decryption error names, such as " and iv"
 }
 
 func (s *scheme) isAES() bool { return strings.HasPrefix(s.name, "AES-") }
@@ -43,57 +43,57 @@ var (
 
 var schemes = []scheme{
 	{
-		name:      "HMAC",
-		usages:    forSignatures,
-		needsHash: true,
-		hasLength: true,
-		jwkType:   "oct",
-		algPrefix: "HS",
-		sign:      signHMAC,
-		verify:    verifyHMAC,
+		name:            "HMAC",
+		usagesByKeyType: forSignatures,
+		needsHash:       true,
+		hasLength:       true,
+		jwkType:         "oct",
+		algPrefix:       "HS",
+		sign:            signHMAC,
+		verify:          verifyHMAC,
 	},
 	{
-		name:      "RSASSA-PKCS1-v1_5",
-		usages:    forSignatures,
-		needsHash: true,
-		jwkType:   "RSA",
-		algPrefix: "RS",
-		sign:      signRSA,
-		verify:    verifyRSA,
-		isSlow:    true,
+		name:            "RSASSA-PKCS1-v1_5",
+		usagesByKeyType: forSignatures,
+		needsHash:       true,
+		jwkType:         "RSA",
+		algPrefix:       "RS",
+		sign:            signRSA,
+		verify:          verifyRSA,
+		isSlow:          true,
 	},
 	{
-		name:      "RSA-PSS",
-		usages:    forSignatures,
-		needsHash: true,
-		jwkType:   "RSA",
-		algPrefix: "PS",
-		sign:      signPSS,
-		verify:    verifyPSS,
-		isSlow:    true,
+		name:            "RSA-PSS",
+		usagesByKeyType: forSignatures,
+		needsHash:       true,
+		jwkType:         "RSA",
+		algPrefix:       "PS",
+		sign:            signPSS,
+		verify:          verifyPSS,
+		isSlow:          true,
 	},
-	{name: "ECDSA", usages: forSignatures, needsCurve: true, jwkType: "EC", sign: signECDSA, verify: verifyECDSA},
-	{name: "Ed25519", usages: forSignatures, jwkType: "OKP", sign: signEd25519, verify: verifyEd25519},
+	{name: "ECDSA", usagesByKeyType: forSignatures, needsCurve: true, jwkType: "EC", sign: signECDSA, verify: verifyECDSA},
+	{name: "Ed25519", usagesByKeyType: forSignatures, jwkType: "OKP", sign: signEd25519, verify: verifyEd25519},
 	{
-		name:       "ECDH",
-		usages:     map[string][]string{"public": {}, "private": {"deriveKey", "deriveBits"}},
-		needsCurve: true,
-		jwkType:    "EC",
+		name:            "ECDH",
+		usagesByKeyType: map[string][]string{"public": {}, "private": {"deriveKey", "deriveBits"}},
+		needsCurve:      true,
+		jwkType:         "EC",
 	},
 	{
-		name:      "RSA-OAEP",
-		usages:    map[string][]string{"public": {"encrypt", "wrapKey"}, "private": {"decrypt", "unwrapKey"}},
-		needsHash: true,
-		jwkType:   "RSA",
-		algPrefix: "RSA-OAEP-",
-		isSlow:    true,
+		name:            "RSA-OAEP",
+		usagesByKeyType: map[string][]string{"public": {"encrypt", "wrapKey"}, "private": {"decrypt", "unwrapKey"}},
+		needsHash:       true,
+		jwkType:         "RSA",
+		algPrefix:       "RSA-OAEP-",
+		isSlow:          true,
 	},
-	{name: "AES-GCM", usages: forEncryption, hasLength: true, jwkType: "oct", paramsHint: ", iv and additionalData"},
-	{name: "AES-CBC", usages: forEncryption, hasLength: true, jwkType: "oct", paramsHint: " and iv"},
-	{name: "AES-CTR", usages: forEncryption, hasLength: true, jwkType: "oct"},
-	{name: "AES-KW", usages: map[string][]string{"secret": {"wrapKey", "unwrapKey"}}, hasLength: true, jwkType: "oct"},
-	{name: "PBKDF2", usages: forDerivation},
-	{name: "HKDF", usages: forDerivation},
+	{name: "AES-GCM", usagesByKeyType: forEncryption, hasLength: true, jwkType: "oct", paramsHint: ", iv and additionalData"},
+	{name: "AES-CBC", usagesByKeyType: forEncryption, hasLength: true, jwkType: "oct", paramsHint: " and iv"},
+	{name: "AES-CTR", usagesByKeyType: forEncryption, hasLength: true, jwkType: "oct"},
+	{name: "AES-KW", usagesByKeyType: map[string][]string{"secret": {"wrapKey", "unwrapKey"}}, hasLength: true, jwkType: "oct"},
+	{name: "PBKDF2", usagesByKeyType: forDerivation},
+	{name: "HKDF", usagesByKeyType: forDerivation},
 }
 
 var curves = map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}
@@ -114,7 +114,7 @@ func (s signing) sum(data []byte) []byte {
 // signingOf returns the parameters for signing or verifying with k. ECDSA takes its hash from p instead of the key.
 func signingOf(p params, k *key) signing {
 	if k.scheme.sign == nil {
-		domexception.Throw(p.vm, "NotSupportedError", "%s: %s is not for signatures", p.what, k.scheme.name)
+		domexception.Throw(p.vm, "NotSupportedError", "%s: %s is not for signatures", p.method, k.scheme.name)
 	}
 
 	s := signing{key: k, hash: hashes[k.hash]}
@@ -122,18 +122,18 @@ func signingOf(p params, k *key) signing {
 		s.hash = hashes[p.hash()]
 	}
 	if k.scheme.algPrefix == "PS" { // RSA-PSS
-		s.saltLength = p.integer("saltLength", 1, 1024)
+		s.saltLength = p.integerInRange("saltLength", 1, 1024)
 	}
 	return s
 }
 
 // sign implements sign(algorithm, key, data).
 func sign(vm *js.VM, args []goja.Value) job {
-	p := paramsOf(vm, "sign", args[0])
+	p := algorithmArg(vm, "sign", args[0])
 	k := usableKeyArg(p, args[1])
 	s := signingOf(p, k)
 	data := bytesOf(vm, "sign", args[2])
-	return job{isSlow: k.scheme.isSlow, size: len(data), do: func() (any, error) {
+	return job{runsInBackground: k.scheme.isSlow, size: len(data), do: func() (any, error) {
 		signature, err := k.scheme.sign(s, data)
 		if err != nil {
 			return nil, domexception.Errorf("OperationError", "sign: %v", err)
@@ -144,7 +144,7 @@ func sign(vm *js.VM, args []goja.Value) job {
 
 // verify implements verify(algorithm, key, signature, data).
 func verify(vm *js.VM, args []goja.Value) job {
-	p := paramsOf(vm, "verify", args[0])
+	p := algorithmArg(vm, "verify", args[0])
 	k := usableKeyArg(p, args[1])
 	s := signingOf(p, k)
 	signature := bytesOf(vm, "verify", args[2])

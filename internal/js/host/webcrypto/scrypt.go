@@ -74,7 +74,7 @@ func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 		vm.Throw(&js.RangeError{Message: "scrypt: " + fmt.Sprintf(format, args...)})
 	}
 	bytesArg := func(name string, v goja.Value) []byte {
-		b, ok := vm.Bytes(v)
+		b, ok := vm.BytesOf(v)
 		if !ok {
 			vm.ThrowType("scrypt: %s must be a string or bytes, got %s", name, native.TypeName(v))
 		}

@@ -36,7 +36,7 @@ func Globals() []js.Global {
 			return vm.NewLazyObject([]js.Export{
 				native.Function("getRandomValues", 1, randomValues),
 				native.Function("randomUUID", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
-					return vm.Runtime().ToValue(uuid.Must(uuid.NewRandomFromReader(vm.Random("uuid"))).String())
+					return vm.Runtime().ToValue(uuid.Must(uuid.NewRandomFromReader(vm.RandomReader("uuid"))).String())
 				}),
 				{Name: "subtle", New: func(vm *js.VM) goja.Value { return vm.NewLazyObject(subtle()) }},
 			})
@@ -76,7 +76,7 @@ func randomValues(vm *js.VM, call goja.FunctionCall) goja.Value {
 		)
 	}
 
-	b, ok := vm.Bytes(obj)
+	b, ok := vm.BytesOf(obj)
 	if !ok {
 		vm.ThrowType("getRandomValues: the array's buffer is detached")
 	}
@@ -86,7 +86,7 @@ func randomValues(vm *js.VM, call goja.FunctionCall) goja.Value {
 		)
 	}
 
-	_, _ = vm.Random("bytes").Read(b) // the random source never fails
+	_, _ = vm.RandomReader("bytes").Read(b) // the random source never fails
 	return v
 }
 
@@ -102,9 +102,9 @@ func holdsIntegers(t reflect.Type) bool {
 // bool, a *key, a *keyPair, a *jwk, or a func() job that continues on the VM. do may run on another goroutine, so it
 // must not use the VM.
 type job struct {
-	isSlow bool // run on another goroutine
-	size   int  // bytes of input
-	do     func() (any, error)
+	runsInBackground bool // run on another goroutine
+	size             int  // bytes of input
+	do               func() (any, error)
 }
 
 // completedJob returns a job with a precomputed result.
@@ -123,7 +123,7 @@ func operation(name string, arity int, prepare func(*js.VM, []goja.Value) job) j
 			}
 			j = prepare(vm, call.Arguments)
 		})
-		if ex == nil && j.isSlow {
+		if ex == nil && j.runsInBackground {
 			return js.Async(vm, func(ctx context.Context) (any, error) { return runThrottled(ctx, j.do) }, resultValue)
 		}
 

@@ -36,11 +36,11 @@ type message struct {
 // conn is a WebSocket client connection. A message is read only when the script asks for it, so TCP flow control slows
 // down a fast peer. Outgoing messages go into a bounded queue, which a goroutine writes to the socket.
 type conn struct {
-	client *fetch.Client
-	origin *fetch.Origin
-	permit func(context.Context) error // see [fetch.PermitOf]
-	bodies *js.Bodies
-	limit  int64 // maximum size in bytes of a received message, and of the send queue
+	client         *fetch.Client
+	origin         *fetch.Origin
+	checkPermitted func(context.Context) error // see [fetch.PermitOf]
+	bodies         *js.Bodies
+	limit          int64 // maximum size in bytes of a received message, and of the send queue
 
 	callCtx     context.Context //nolint:containedctx // the closing handshake starts when this context is done
 	socketCtx   context.Context //nolint:containedctx // the socket is closed immediately when this context is done
@@ -61,14 +61,14 @@ type conn struct {
 
 func newConn(vm *js.VM, client *fetch.Client) *conn {
 	c := &conn{
-		client:  client,
-		origin:  fetch.OriginOf(vm),
-		bodies:  vm.Bodies(),
-		limit:   vm.Limits().Body,
-		callCtx: vm.Context(),
-		wake:    make(chan struct{}, 1),
-		done:    make(chan struct{}),
-		permit:  fetch.PermitOf(vm),
+		client:         client,
+		origin:         fetch.OriginOf(vm),
+		bodies:         vm.Bodies(),
+		limit:          vm.Limits().Body,
+		callCtx:        vm.Context(),
+		wake:           make(chan struct{}, 1),
+		done:           make(chan struct{}),
+		checkPermitted: fetch.PermitOf(vm),
 	}
 	c.socketCtx, c.closeSocket = context.WithCancel(
 		context.WithoutCancel(c.callCtx),
@@ -79,8 +79,8 @@ func newConn(vm *js.VM, client *fetch.Client) *conn {
 // RoundTrip implements [http.RoundTripper] for the opening handshake. It arranges for the underlying socket to be
 // closed when c.socketCtx is done, because a peer can keep [websocket.Conn.Close] waiting indefinitely.
 func (c *conn) RoundTrip(r *http.Request) (*http.Response, error) {
-	if c.permit != nil {
-		if err := c.permit(r.Context()); err != nil {
+	if c.checkPermitted != nil {
+		if err := c.checkPermitted(r.Context()); err != nil {
 			return nil, err
 		}
 	}
@@ -276,7 +276,7 @@ func (r *chargingReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
 	r.size += n
 	if r.size > r.conn.largestMessage {
-		r.conn.bodies.Add(r.size - r.conn.largestMessage)
+		r.conn.bodies.Reserve(r.size - r.conn.largestMessage)
 		r.conn.largestMessage = r.size
 	}
 	return n, err

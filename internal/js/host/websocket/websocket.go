@@ -109,9 +109,9 @@ func messageOf(vm *js.VM, v goja.Value) message {
 		return message{kind: websocket.MessageText, data: []byte(v.String())}
 	}
 
-	data, ok := vm.Bytes(v)
+	data, ok := vm.BytesOf(v)
 	if !ok {
-		if data, _, ok = blob.Body(vm, v); !ok {
+		if data, _, ok = blob.EncodeAsBody(vm, v); !ok {
 			vm.ThrowType("WebSocket.send: the buffer is detached")
 		}
 	}

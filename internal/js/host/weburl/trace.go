@@ -21,16 +21,16 @@ const (
 	maxTracedLength = 8 << 10
 )
 
-// Add makes text, which must be newly allocated, a part of t, and returns it.
-func (t *Trace) Add(text string) string {
+// Track makes text, which must be newly allocated, a part of t, and returns it.
+func (t *Trace) Track(text string) string {
 	if t != nil && len(t.texts) < maxTraced && len(text) <= maxTracedLength {
 		t.texts = append(t.texts, text)
 	}
 	return text
 }
 
-// Has reports whether v is a URL object or a string that has its origin from t.
-func (t *Trace) Has(v goja.Value) bool {
+// Tracks reports whether v is a URL object or a string that has its origin from t.
+func (t *Trace) Tracks(v goja.Value) bool {
 	if t == nil {
 		return false
 	}
@@ -53,7 +53,7 @@ type TracingScope interface {
 func (c *classes) newURL(u *url.Url, args []goja.Value) *webURL {
 	w := &webURL{classes: c, url: u}
 	if scope, ok := c.vm.Scope().(TracingScope); ok {
-		if t := scope.URLTrace(); t.Has(args[0]) || (len(args) > 1 && t.Has(args[1]) && keepsOrigin(args[0])) {
+		if t := scope.URLTrace(); t.Tracks(args[0]) || (len(args) > 1 && t.Tracks(args[1]) && keepsOrigin(args[0])) {
 			w.trace = t
 		}
 	}

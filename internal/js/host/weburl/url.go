@@ -33,7 +33,7 @@ type classes struct {
 type classesKey struct{}
 
 func classesOf(vm *js.VM) *classes {
-	return vm.Value(classesKey{}, func(vm *js.VM) any { return &classes{vm: vm} }).(*classes)
+	return vm.CachedValue(classesKey{}, func(vm *js.VM) any { return &classes{vm: vm} }).(*classes)
 }
 
 // newClass creates a class whose instances are backed by the result of construct, and have the named properties. Each
@@ -53,7 +53,7 @@ func (c *classes) newClass(
 	c.vm.Must(proto.SetSymbol(goja.SymToStringTag, name))
 
 	for methodName, method := range methods {
-		native.DefineMember(c.vm, proto, methodName, c.vm.Func(methodName, method.Arity, func(call goja.FunctionCall) goja.Value {
+		native.DefineMember(c.vm, proto, methodName, c.vm.NewFunction(methodName, method.Arity, func(call goja.FunctionCall) goja.Value {
 			if len(call.Arguments) < method.Arity {
 				c.vm.ThrowType(
 					"%s.%s: not enough arguments, expected %d, got %d", name, methodName, method.Arity, len(call.Arguments),
@@ -81,11 +81,11 @@ func (c *classes) urlClass() *goja.Object {
 		"toString": {Call: hrefOf}, "toJSON": {Call: hrefOf},
 	})
 
-	native.DefineMember(c.vm, c.url, "canParse", c.vm.Func("canParse", 1, func(call goja.FunctionCall) goja.Value {
+	native.DefineMember(c.vm, c.url, "canParse", c.vm.NewFunction("canParse", 1, func(call goja.FunctionCall) goja.Value {
 		_, err := c.parse("URL.canParse", call.Arguments)
 		return c.vm.Runtime().ToValue(err == nil)
 	}))
-	native.DefineMember(c.vm, c.url, "parse", c.vm.Func("parse", 1, func(call goja.FunctionCall) goja.Value {
+	native.DefineMember(c.vm, c.url, "parse", c.vm.NewFunction("parse", 1, func(call goja.FunctionCall) goja.Value {
 		u, err := c.parse("URL.parse", call.Arguments)
 		if err != nil {
 			return goja.Null()
@@ -170,7 +170,7 @@ func (w *webURL) Get(key string) goja.Value {
 
 	switch key {
 	case "href":
-		return rt.ToValue(w.trace.Add(w.url.Href(false))) // false: with the fragment
+		return rt.ToValue(w.trace.Track(w.url.Href(false))) // false: with the fragment
 	case "origin":
 		return rt.ToValue(origin(w.url))
 	case "searchParams":

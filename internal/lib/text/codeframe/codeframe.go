@@ -36,9 +36,9 @@ func (s Style) Paint(color, text string) string {
 // contextLines is how many lines are shown before and after the marked one.
 const contextLines = 1
 
-// Write prints a line of a text with its context, and marks a column of it. line is 1-based, and column is a 1-based
-// byte offset, or 0 to mark none.
-func (s Style) Write(w io.Writer, text []byte, line, column int) {
+// WriteExcerpt prints a line of a text with its context, and marks a column of it. line is 1-based, and column is a
+// 1-based byte offset, or 0 to mark none.
+func (s Style) WriteExcerpt(w io.Writer, text []byte, line, column int) {
 	lines := strings.Split(string(text), "\n")
 	if line < 1 || line > len(lines) {
 		return

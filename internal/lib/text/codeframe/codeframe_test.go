@@ -44,7 +44,7 @@ func TestFrames(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			var b strings.Builder
-			tt.style.Write(&b, []byte(tt.text), tt.line, tt.column)
+			tt.style.WriteExcerpt(&b, []byte(tt.text), tt.line, tt.column)
 			if diff := cmp.Diff(tt.want, b.String()); diff != "" {
 				t.Error(diff)
 			}

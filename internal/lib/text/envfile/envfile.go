@@ -38,7 +38,7 @@ func Load(files []string, set func(name, value string) error) (warnings []string
 		p := parser{
 			file: file, lines: strings.Split(strings.TrimSuffix(content, "\n"), "\n"), values: map[string]string{},
 		}
-		for p.more() {
+		for p.hasMoreLines() {
 			if err := p.parseAssignment(); err != nil {
 				return warnings, err
 			}
@@ -69,7 +69,7 @@ func readFile(file string) (string, error) {
 		return "", fmt.Errorf("%s is larger than %d bytes", file, maxSize)
 	}
 
-	if decoded, err := text.Decode(data); err == nil { // Caddy passes other encodings through
+	if decoded, err := text.DecodeToUTF8(data); err == nil { // Caddy passes other encodings through
 		data = decoded
 	}
 	return string(data), nil
@@ -84,9 +84,9 @@ type parser struct {
 	warnings   []string
 }
 
-func (p *parser) more() bool { return p.lineNumber < len(p.lines) }
+func (p *parser) hasMoreLines() bool { return p.lineNumber < len(p.lines) }
 
-func (p *parser) next() string {
+func (p *parser) readLine() string {
 	p.lineNumber++
 	return strings.TrimSuffix(p.lines[p.lineNumber-1], "\r")
 }
@@ -94,7 +94,7 @@ func (p *parser) next() string {
 // parseAssignment parses the next line, and the following ones that belong to its value. It warns where Caddy's rules,
 // which it follows, probably give another value than the author meant.
 func (p *parser) parseAssignment() error {
-	line := strings.TrimSpace(p.next())
+	line := strings.TrimSpace(p.readLine())
 	if strings.Contains(line, "\r") {
 		p.warnings = append(p.warnings, fmt.Sprintf(
 			"%s:%d: a carriage return alone does not end a line; save the file with LF or CRLF line endings",
@@ -166,8 +166,8 @@ func (p *parser) readQuotedValue(value, line string) (_ string, ended bool) {
 	quote := value[:1]
 	escaped := `\` + quote
 	parts := []string{value}
-	for ended = endsWithQuote(line, quote); !ended && p.more(); ended = endsWithQuote(line, quote) {
-		line = strings.ReplaceAll(p.next(), escaped, quote)
+	for ended = endsWithQuote(line, quote); !ended && p.hasMoreLines(); ended = endsWithQuote(line, quote) {
+		line = strings.ReplaceAll(p.readLine(), escaped, quote)
 		parts = append(parts, line)
 	}
 

@@ -122,7 +122,7 @@ func (f Failure) Run(connect func(addr string), warm func() error, send func() s
 		upstream.failing.Store(true)
 		response := send()
 		stop()
-		if err := errors.Join(errs...); err != nil || f.Idle == 0 || upstream.reused.Load() {
+		if err := errors.Join(errs...); err != nil || f.Idle == 0 || upstream.sawReusedConn.Load() {
 			return Result{Attempts: int(upstream.attempts.Load()), Response: response}, err
 		}
 	}
@@ -132,12 +132,12 @@ func (f Failure) Run(connect func(addr string), warm func() error, send func() s
 // failingUpstream serves the warm-up requests of [Failure.Run], and then fails each request.
 type failingUpstream struct {
 	Failure
-	waiting      atomic.Int32
-	allWarm      chan struct{} // closed when each idle connection has its first request
-	closeAllWarm sync.Once
-	failing      atomic.Bool
-	attempts     atomic.Int32
-	reused       atomic.Bool
+	waiting       atomic.Int32
+	allWarm       chan struct{} // closed when each idle connection has its first request
+	closeAllWarm  sync.Once
+	failing       atomic.Bool
+	attempts      atomic.Int32
+	sawReusedConn atomic.Bool
 }
 
 // start serves connections until stop is called, which closes them and waits for their goroutines.
@@ -189,7 +189,7 @@ func (u *failingUpstream) serve(c *net.TCPConn) {
 
 	u.attempts.Add(1)
 	if reused {
-		u.reused.Store(true)
+		u.sawReusedConn.Store(true)
 	}
 
 	u.fail(io.MultiReader(bytes.NewReader(firstByte), c), c)

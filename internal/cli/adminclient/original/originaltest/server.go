@@ -23,8 +23,8 @@ type Server struct {
 	Documents  map[string]map[string][]Resource
 	// Authorized, if set, reports whether a request is allowed.
 	Authorized func(*http.Request) bool
-	// Fixed turns off the bug that swaps limit and offset.
-	Fixed bool
+	// HasCorrectPaging turns off the bug that swaps limit and offset.
+	HasCorrectPaging bool
 
 	url string
 }
@@ -200,7 +200,7 @@ func (s *Server) serveDocuments(w http.ResponseWriter, r *http.Request) {
 	limit := queryInt(r, "limit", 100)
 	offset := queryInt(r, "offset", 0)
 	skip, maxCount := limit, offset-1 // the original swaps the two, and is off by one
-	if s.Fixed {
+	if s.HasCorrectPaging {
 		skip = offset
 		maxCount = limit
 	}

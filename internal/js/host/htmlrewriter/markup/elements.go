@@ -14,9 +14,9 @@ const (
 
 // traits holds the parsing rules that the HTML standard defines for an element type.
 type traits struct {
-	void, rawText bool
-	breaksOut     bool            // the element's start tag closes open SVG and MathML elements
-	endedBy       map[string]bool // start tags that implicitly close the element
+	void, rawText      bool
+	endsForeignContent bool            // the element's start tag closes open SVG and MathML elements
+	endedByStartTags   map[string]bool // start tags that implicitly close the element
 }
 
 // traitsByName returns the traits of the elements that have any, by tag name.
@@ -40,7 +40,7 @@ var traitsByName = sync.OnceValue(func() map[string]traits {
 	setTrait(
 		"b big blockquote body br center code dd div dl dt em embed h1 h2 h3 h4 h5 h6 head hr i img li listing menu meta nobr ol p pre "+
 			"ruby s small span strong strike sub sup table tt u ul var",
-		func(t *traits) { t.breaksOut = true },
+		func(t *traits) { t.endsForeignContent = true },
 	)
 
 	// Each key lists elements, and its value lists the start tags that close them.
@@ -63,7 +63,7 @@ var traitsByName = sync.OnceValue(func() map[string]traits {
 		for name := range strings.FieldsSeq(closingStartTags) {
 			set[name] = true
 		}
-		setTrait(names, func(t *traits) { t.endedBy = set })
+		setTrait(names, func(t *traits) { t.endedByStartTags = set })
 	}
 	return all
 })

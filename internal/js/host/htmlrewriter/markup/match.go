@@ -13,18 +13,18 @@ import (
 type matches struct {
 	ownSteps           *big.Int       // steps that the element matches
 	stepsWithAncestors *big.Int       // steps that the element or one of its ancestors matches
-	text               []int          // indexes of the rules that select text inside the element
-	comments           []int          // indexes of the rules that select comments inside the element
+	textRules          []int          // indexes of the rules that select text inside the element
+	commentRules       []int          // indexes of the rules that select comments inside the element
 	children           int            // number of child elements so far
 	ofType             map[string]int // the same by tag name; nil unless a selector needs it
 }
 
-// match tests u, a start tag that is a new child of parent, against all rules and returns u's matching state. Each
+// matchRules tests u, a start tag that is a new child of parent, against all rules and returns u's matching state. Each
 // selector step is evaluated at most once. The rules that select u are recorded in u.Rules.
-func (r *Rewriter) match(u *Unit, parent *matches) matches {
+func (r *Rewriter) matchRules(u *Unit, parent *matches) matches {
 	subject := &r.subject // the element in the form that selectors test; it is reused
 	parent.children++
-	subject.child = parent.children
+	subject.childPosition = parent.children
 	subject.node.Type = html.ElementNode
 	subject.node.Data = u.Name
 	subject.node.Attr = subject.node.Attr[:0]
@@ -34,16 +34,16 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 			parent.ofType = map[string]int{}
 		}
 		parent.ofType[u.Name]++
-		subject.childOfType = parent.ofType[u.Name]
+		subject.childPositionOfType = parent.ofType[u.Name]
 	}
 
 	r.loadAttributes(u)
 
 	m := matches{
-		ownSteps:           r.emptySet,
+		ownSteps:           r.noSteps,
 		stepsWithAncestors: parent.stepsWithAncestors,
-		text:               parent.text,
-		comments:           parent.comments,
+		textRules:          parent.textRules,
+		commentRules:       parent.commentRules,
 	}
 	stepBit := -1
 	for i, rule := range r.rules {
@@ -57,11 +57,11 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 			switch {
 			case s.combinator == '>' && parent.ownSteps.Bit(stepBit-1) == 0: // the parent misses the prior step
 			case s.combinator == ' ' && parent.stepsWithAncestors.Bit(stepBit-1) == 0: // no ancestor matches it
-			case !s.test(subject): // the element itself does not match
-			case s.last:
+			case !s.matchesElement(subject): // the element itself does not match
+			case s.isLast:
 				matched = true
 			default: // later steps may build on this one
-				if m.ownSteps == r.emptySet {
+				if m.ownSteps == r.noSteps {
 					m.ownSteps = new(big.Int)
 				}
 				m.ownSteps.SetBit(m.ownSteps, stepBit, 1)
@@ -75,14 +75,14 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 			u.Rules = append(u.Rules, i)
 		}
 		if rule.Kinds&Text != 0 {
-			m.text = withIndex(m.text, i)
+			m.textRules = withIndex(m.textRules, i)
 		}
 		if rule.Kinds&Comment != 0 {
-			m.comments = withIndex(m.comments, i)
+			m.commentRules = withIndex(m.commentRules, i)
 		}
 	}
 
-	if m.ownSteps != r.emptySet {
+	if m.ownSteps != r.noSteps {
 		m.stepsWithAncestors = new(big.Int).Or(m.stepsWithAncestors, m.ownSteps)
 	}
 	return m

@@ -29,7 +29,7 @@ type Rewriter struct {
 	rules           []Rule
 	decode          func(string) string
 	needsTypeCounts bool     // whether a selector counts siblings of the same type
-	emptySet        *big.Int // shared by all elements that match no step; never modified
+	noSteps         *big.Int // shared by all elements that match no step; never modified
 	subject         subject  // reused for each element that is tested
 
 	in             scanner
@@ -59,7 +59,7 @@ func New(rules []Rule, limit int64, decode func(string) string) *Rewriter {
 	r := &Rewriter{
 		rules:      rules,
 		decode:     decode,
-		emptySet:   new(big.Int),
+		noSteps:    new(big.Int),
 		in:         scanner{limit: limit},
 		openByName: map[string]int{},
 		needsInput: true,
@@ -69,10 +69,10 @@ func New(rules []Rule, limit int64, decode func(string) string) *Rewriter {
 		return rule.Selector != nil && rule.Selector.countsByType
 	})
 	document := matches{
-		ownSteps:           r.emptySet,
-		stepsWithAncestors: r.emptySet,
-		text:               r.documentRules(Text),
-		comments:           r.documentRules(Comment),
+		ownSteps:           r.noSteps,
+		stepsWithAncestors: r.noSteps,
+		textRules:          r.documentRules(Text),
+		commentRules:       r.documentRules(Comment),
 	}
 	r.stack = []frame{{matches: document, namespace: htmlNS, childNamespace: htmlNS}}
 	return r
@@ -149,7 +149,7 @@ func (r *Rewriter) nextUnit() (u *Unit, err error) {
 	top := r.top()
 	if r.textEndPending {
 		r.textEndPending = false
-		return &Unit{Kind: Text, Rules: top.text, Last: true}, nil
+		return &Unit{Kind: Text, Rules: top.textRules, EndsTextNode: true}, nil
 	}
 
 	t := r.retryToken
@@ -169,16 +169,16 @@ func (r *Rewriter) nextUnit() (u *Unit, err error) {
 		u = r.closeElement(nil)
 	case t.raw == nil:
 		r.ended = true
-		u = &Unit{Kind: End, Rules: r.documentRules(End)}
+		u = &Unit{Kind: DocumentEnd, Rules: r.documentRules(DocumentEnd)}
 	case t.kind == html.StartTagToken || t.kind == html.SelfClosingTagToken:
-		return r.startTag(t)
+		return r.handleStartTag(t)
 	case t.kind == html.EndTagToken:
-		u = r.endTag(t)
-	case t.kind == html.TextToken && len(top.text) > 0:
+		u = r.handleEndTag(t)
+	case t.kind == html.TextToken && len(top.textRules) > 0:
 		r.textEndPending = true
-		u = &Unit{Kind: Text, Rules: top.text, raw: t.raw}
+		u = &Unit{Kind: Text, Rules: top.textRules, raw: t.raw}
 	case t.kind == html.CommentToken && string(t.raw) != "</>": // HTML ignores </>
-		u = &Unit{Kind: Comment, Rules: top.comments, raw: t.raw}
+		u = &Unit{Kind: Comment, Rules: top.commentRules, raw: t.raw}
 	case t.kind == html.DoctypeToken:
 		u = &Unit{Kind: Doctype, Rules: r.documentRules(Doctype), raw: t.raw}
 	default:
@@ -189,12 +189,12 @@ func (r *Rewriter) nextUnit() (u *Unit, err error) {
 
 // handleStartTag opens an element and returns its unit. If the tag implicitly closes the innermost element, it closes
 // that element instead, and leaves the tag for the next call of nextUnit.
-func (r *Rewriter) startTag(t token) (*Unit, error) {
+func (r *Rewriter) handleStartTag(t token) (*Unit, error) {
 	name := lowerASCII(atom.String(tagName(t.raw)))
 	top := r.top()
 	elementTraits := traitsByName()[name]
-	leavesForeignContent := top.childNamespace != htmlNS && elementTraits.breaksOut    // as in <svg><p>
-	impliesEndTag := top.namespace == htmlNS && traitsByName()[top.name].endedBy[name] // as in <li><li>
+	leavesForeignContent := top.childNamespace != htmlNS && elementTraits.endsForeignContent    // as in <svg><p>
+	impliesEndTag := top.namespace == htmlNS && traitsByName()[top.name].endedByStartTags[name] // as in <li><li>
 	if leavesForeignContent || impliesEndTag {
 		r.retryToken = t
 		return r.closeElement(nil), nil
@@ -218,8 +218,8 @@ func (r *Rewriter) startTag(t token) (*Unit, error) {
 		u.Void = u.SelfClosing
 	}
 
-	r.in.noteStartTag(name, isHTML && elementTraits.rawText)
-	matchState := r.match(u, &top.matches)
+	r.in.setRawTextAfterTag(name, isHTML && elementTraits.rawText)
+	matchState := r.matchRules(u, &top.matches)
 	if u.Void { // it has no content and no end tag, so it is never open
 		return u, nil
 	}
@@ -236,7 +236,7 @@ func (r *Rewriter) startTag(t token) (*Unit, error) {
 
 // handleEndTag closes the innermost element. If the tag belongs to an outer element, it is left for the next call of
 // nextUnit. An end tag without an open element is copied to the output.
-func (r *Rewriter) endTag(t token) *Unit {
+func (r *Rewriter) handleEndTag(t token) *Unit {
 	switch name := lowerASCII(atom.String(tagName(t.raw))); {
 	case r.openByName[name] == 0:
 		r.emit(t.raw)
@@ -288,7 +288,7 @@ func (r *Rewriter) writeUnit(u *Unit) {
 	if u.replacement != nil {
 		r.emitContent(u.replacement)
 	}
-	if u.Kind == End {
+	if u.Kind == DocumentEnd {
 		r.emitContent(u.appended...)
 	}
 
@@ -300,15 +300,15 @@ func (r *Rewriter) writeUnit(u *Unit) {
 		return
 	}
 
-	slices.Reverse(u.prepend)
-	r.emitContent(u.prepend...)
+	slices.Reverse(u.prepended)
+	r.emitContent(u.prepended...)
 	// If a rule has selected the element, keep its start tag for closeElement, but release what has been written.
 	if len(u.Rules) > 0 {
 		u.raw = nil
 		u.attributes = nil
-		u.tail = ""
+		u.textAfterAttributes = ""
 		u.before = nil
-		u.prepend = nil
+		u.prepended = nil
 		u.replacement = nil
 		r.top().start = u
 	}

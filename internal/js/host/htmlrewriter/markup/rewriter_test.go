@@ -64,7 +64,7 @@ func observe(tb testing.TB, chunks []string, edit bool) (units []string, out str
 	tb.Helper()
 	rng := rand.New(rand.NewPCG(1, 2))
 	rules := []markup.Rule{
-		rule(tb, "*", markup.Element), {Kinds: markup.Text | markup.Comment | markup.Doctype | markup.End},
+		rule(tb, "*", markup.Element), {Kinds: markup.Text | markup.Comment | markup.Doctype | markup.DocumentEnd},
 	}
 
 	out, err := rewrite(rules, chunks, 1<<30, func(u *markup.Unit) {

@@ -17,12 +17,12 @@ type token struct {
 // goroutine. Instead, if the tokenizer reaches the end of the available input, scanner discards the current token and
 // scans it again when more input has arrived.
 type scanner struct {
-	buf     []byte
-	pos     int // offset of the next token in buf
-	eof     bool
-	limit   int64  // maximum size of a token, in bytes
-	rawTag  string // the name of the element just opened, if its content is raw text, as in <script>
-	rescans int    // bytes scanned again, minus rescansPerByte for each input byte; limited by freeRescans
+	buf            []byte
+	pos            int // offset of the next token in buf
+	eof            bool
+	limit          int64  // maximum size of a token, in bytes
+	rawTag         string // the name of the element just opened, if its content is raw text, as in <script>
+	rescannedBytes int    // bytes scanned again, minus rescansPerByte for each input byte; limited by freeRescans
 
 	tokenizer *html.Tokenizer // nil if a new tokenizer must be started at pos
 	src       window
@@ -67,7 +67,7 @@ func (s *scanner) write(p []byte) {
 	s.buf = append(s.buf, p...)
 	s.pos = 0
 	s.tokenizer = nil
-	s.rescans -= rescansPerByte * len(p)
+	s.rescannedBytes -= rescansPerByte * len(p)
 }
 
 // next returns the next token. It returns the zero token if more input is needed or the input has ended. allowCDATA
@@ -75,7 +75,7 @@ func (s *scanner) write(p []byte) {
 func (s *scanner) next(allowCDATA bool) (token, error) {
 	rest := s.buf[s.pos:]
 	// A new tokenizer would scan all of rest again. If that exceeds the budget, wait for more input.
-	postponeRescan := s.tokenizer == nil && !s.eof && s.rescans+len(rest) > freeRescans
+	postponeRescan := s.tokenizer == nil && !s.eof && s.rescannedBytes+len(rest) > freeRescans
 	if len(rest) == 0 || postponeRescan {
 		return token{}, nil
 	}
@@ -97,7 +97,7 @@ func (s *scanner) next(allowCDATA bool) (token, error) {
 
 	// The token may continue in input that has not arrived yet.
 	if s.src.drained && !s.eof {
-		s.rescans += len(rest)
+		s.rescannedBytes += len(rest)
 		s.tokenizer = nil
 		return token{}, nil
 	}
@@ -117,9 +117,10 @@ func (s *scanner) restart(rest []byte) {
 	}
 }
 
-// noteStartTag must be called after each start tag to tell the scanner whether raw text follows. The tokenizer cannot
-// decide that itself, because it does not know the element's namespace: <title> holds raw text in HTML, but not in SVG.
-func (s *scanner) noteStartTag(name string, rawText bool) {
+// setRawTextAfterTag must be called after each start tag to tell the scanner whether raw text follows. The tokenizer
+// cannot decide that itself, because it does not know the element's namespace: <title> holds raw text in HTML, but not
+// in SVG.
+func (s *scanner) setRawTextAfterTag(name string, rawText bool) {
 	if rawText {
 		s.rawTag = name
 	} else if s.tokenizer != nil {

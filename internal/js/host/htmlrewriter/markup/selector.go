@@ -29,15 +29,15 @@ type Selector struct {
 // step is a part of a selector between combinators, which CSS calls a compound selector. For example, "ul > li.a" has
 // the steps "ul" and "li.a".
 type step struct {
-	combinator byte // relation to the previous step: ' ' (descendant), '>' (child), or 0 in the first step
-	last       bool // whether this step ends its selector
-	test       test
+	combinator     byte // relation to the previous step: ' ' (descendant), '>' (child), or 0 in the first step
+	isLast         bool // whether this step ends its selector
+	matchesElement test
 }
 
 // subject is the element that selectors are being tested against.
 type subject struct {
-	node               html.Node
-	child, childOfType int // 1-based position among all siblings, and among siblings of the same type
+	node                               html.Node
+	childPosition, childPositionOfType int // 1-based position among all siblings, and among siblings of the same type
 }
 
 // test reports whether an element matches a part of a selector.
@@ -67,7 +67,7 @@ func (s *Selector) addComplex(text string) error {
 		if err != nil {
 			return err
 		}
-		s.steps = append(s.steps, step{combinator: combinator, last: end == len(text), test: compoundTest})
+		s.steps = append(s.steps, step{combinator: combinator, isLast: end == len(text), matchesElement: compoundTest})
 
 		if end == len(text) {
 			return nil
@@ -143,10 +143,10 @@ func (s *Selector) parseSimple(text string) (test, error) {
 
 	matchesPosition, err := parseNth(argument)
 	if strings.HasSuffix(name, "-child") {
-		return func(e *subject) bool { return matchesPosition(e.child) }, err
+		return func(e *subject) bool { return matchesPosition(e.childPosition) }, err
 	}
 	s.countsByType = true
-	return func(e *subject) bool { return matchesPosition(e.childOfType) }, err
+	return func(e *subject) bool { return matchesPosition(e.childPositionOfType) }, err
 }
 
 // parseNot parses the argument of :not. Its test passes if no selector of the list matches.

@@ -79,8 +79,8 @@ func splitAttributes(s string) (list []Attribute, tail string) {
 
 // Attributes returns the attributes of an element. The caller must not change them.
 func (u *Unit) Attributes() []Attribute {
-	if u.tail == "" {
-		u.attributes, u.tail = splitAttributes(string(u.raw[1+len(tagName(u.raw)):]))
+	if u.textAfterAttributes == "" {
+		u.attributes, u.textAfterAttributes = splitAttributes(string(u.raw[1+len(tagName(u.raw)):]))
 	}
 	return u.attributes
 }
@@ -177,10 +177,10 @@ func (u *Unit) serializeStartTag() []byte {
 		previous = a
 	}
 
-	if u.tail[0] == '/' && previous.assignment != "" && !isQuoted(previous) { // the slash would join an unquoted value
+	if u.textAfterAttributes[0] == '/' && previous.assignment != "" && !isQuoted(previous) { // the slash would join an unquoted value
 		tag = append(tag, ' ')
 	}
-	return append(tag, u.tail...)
+	return append(tag, u.textAfterAttributes...)
 }
 
 // isQuoted reports whether the attribute has a value in quotes.

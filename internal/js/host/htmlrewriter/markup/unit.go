@@ -19,7 +19,7 @@ const (
 	Text
 	Comment
 	Doctype
-	End // the end of the document
+	DocumentEnd // the end of the document
 )
 
 // Content is markup to insert. The rewriter does not read the HTML field until it writes the output, so the caller may
@@ -38,24 +38,24 @@ type Unit struct {
 	Namespace string
 	// SelfClosing reports that a start tag ends in "/>". Void reports that the element has no content and no end tag.
 	SelfClosing, Void bool
-	// Last is true for the extra, empty Text unit that signals the end of a text node.
-	Last bool
+	// EndsTextNode is true for the extra, empty Text unit that signals the end of a text node.
+	EndsTextNode bool
 	// Removed reports that the unit was removed or replaced.
 	Removed bool
 	// OnEndTag holds arbitrary data of the caller. If it is set on an element, [Rewriter.Next] also returns a unit for
 	// the element's end tag, with the same OnEndTag value.
 	OnEndTag any
 
-	raw        []byte
-	changed    bool // whether the unit was modified, so that its raw bytes are outdated
-	newName    string
-	attributes []Attribute
-	tail       string // the part of a start tag after the attributes; empty until Attributes has parsed the tag
+	raw                 []byte
+	changed             bool // whether the unit was modified, so that its raw bytes are outdated
+	newName             string
+	attributes          []Attribute
+	textAfterAttributes string // the part of a start tag after the attributes; empty until Attributes has parsed the tag
 
-	before, after     []*Content // after is in reverse order
-	prepend, appended []*Content // prepend is in reverse order
-	replacement       *Content
-	contentDropped    bool // the element's original content is dropped
+	before, after       []*Content // after is in reverse order
+	prepended, appended []*Content // prepended is in reverse order
+	replacement         *Content
+	contentDropped      bool // the element's original content is dropped
 }
 
 // Before inserts content directly in front of the unit.
@@ -65,14 +65,14 @@ func (u *Unit) Before(c *Content) { u.before = append(u.before, c) }
 func (u *Unit) After(c *Content) { u.after = append(u.after, c) }
 
 // Prepend inserts content directly after an element's start tag.
-func (u *Unit) Prepend(c *Content) { u.prepend = append(u.prepend, c) }
+func (u *Unit) Prepend(c *Content) { u.prepended = append(u.prepended, c) }
 
 // Append inserts content directly in front of an element's end tag, or at the end of the document.
 func (u *Unit) Append(c *Content) { u.appended = append(u.appended, c) }
 
 // SetInnerContent replaces the content of an element.
 func (u *Unit) SetInnerContent(c *Content) {
-	u.prepend = []*Content{c}
+	u.prepended = []*Content{c}
 	u.appended = nil
 	u.contentDropped = true
 }
@@ -87,7 +87,7 @@ func (u *Unit) Replace(c *Content) {
 func (u *Unit) Remove() {
 	u.Removed = true
 	u.contentDropped = true
-	u.prepend = nil
+	u.prepended = nil
 	u.appended = nil
 }
 
