@@ -172,7 +172,8 @@ func (a *autopilot) writeAddress(server raft.Server, address string) error {
 	// Adding a server that is already a member only updates its address.
 	var future raft.Future
 	if server.Suffrage == raft.Voter {
-		future = rn.raft.AddVoter(server.ID, raft.ServerAddress(address), 0, a.timing.configChangeTimeout) // 0: whatever the configuration's index
+		// With a previous index of 0, the change applies to whichever configuration is current.
+		future = rn.raft.AddVoter(server.ID, raft.ServerAddress(address), 0, a.timing.configChangeTimeout)
 	} else {
 		future = rn.raft.AddNonvoter(server.ID, raft.ServerAddress(address), 0, a.timing.configChangeTimeout)
 	}

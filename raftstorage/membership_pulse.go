@@ -61,7 +61,8 @@ func (ms *membership) sendPulses(ctx context.Context) {
 		return
 	}
 
-	skip := []string{"", ms.advertisedAddress(), string(standaloneAddress)} // those that are no peer's, or have been tried
+	// skip has the addresses that are no peer's, or have been tried.
+	skip := []string{"", ms.advertisedAddress(), string(standaloneAddress)}
 	var joinAddresses []string
 	if c := ms.clusterConfig(); c != nil {
 		joinAddresses, _ = resolveJoin(ctx, ms.resolver, c.Join) // partial results are enough

@@ -155,7 +155,8 @@ func (s *store) finishRecovery(ctx context.Context) error {
 		}
 	}
 
-	if err := s.writeClusterIDFile(); err != nil { // once the recovery is finished, an outdated file would prevent a start
+	// Once the recovery is finished, an outdated file would prevent a start.
+	if err := s.writeClusterIDFile(); err != nil {
 		return err
 	}
 	return s.clusterPledge.Clear()

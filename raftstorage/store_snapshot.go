@@ -87,7 +87,8 @@ func (rn *raftNode) maintainLog(ctx context.Context) {
 		}
 
 		lastSnapshot := time.Unix(0, s.snapshotStats.snapshotTime.Load())
-		if wait := time.Until(lastSnapshot.Add(s.cfg.timing.minSnapshotInterval)); wait > 0 { // the last snapshot is too recent
+		// Wait if the last snapshot is too recent.
+		if wait := time.Until(lastSnapshot.Add(s.cfg.timing.minSnapshotInterval)); wait > 0 {
 			retry = time.After(wait)
 			continue
 		}

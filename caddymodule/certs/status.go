@@ -40,7 +40,8 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 	var findings lint.Findings
 	if domain.CustomCert != nil {
 		status.Certificate = describeCertificate(domain.CustomCert)
-		findings = lint.CertificateFindings(domain.CustomCert, now).UnderField("", "the certificate ") // only adds a prefix to each message
+		// UnderField only adds a prefix to each message.
+		findings = lint.CertificateFindings(domain.CustomCert, now).UnderField("", "the certificate ")
 	}
 	if domain.CustomCertErr != nil {
 		findings.Add(lint.NoCertificate, "cert", "the certificate is not served: %v", domain.CustomCertErr)

@@ -217,7 +217,8 @@ func markBypassableGuards(routes []storedRoute) {
 		}
 	}
 
-	patternRoutes := map[string]int{}                  // the number of routes with a parameter or wildcard, by namespace
+	// patternRoutes counts the routes with a parameter or wildcard, by namespace.
+	patternRoutes := map[string]int{}
 	patternRoutesWithStep := map[stepInNamespace]int{} // the number of such routes that have each step
 	for _, r := range routes {
 		if !strings.ContainsAny(strings.Join(r.Paths, ""), "{*") {

@@ -197,7 +197,8 @@ func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResp
 	// exception to "failed". Each of these callbacks takes one argument.
 	gatewayScript.Call(vm, "call", fake, fetch.NewRequest(vm, init),
 		vm.NewFunction("answered", 1, func(call goja.FunctionCall) goja.Value {
-			answer, err := fetch.AnswerOf(r.Context(), call.Argument(0)) // converts a JavaScript Response to Go; nil for any other value
+			// answer is nil unless the value is a JavaScript Response.
+			answer, err := fetch.AnswerOf(r.Context(), call.Argument(0))
 			switch {
 			case errors.Is(err, fetch.ErrNetwork): // the fake simulates a network error
 				done(fakeResponse{err: err})

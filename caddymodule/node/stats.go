@@ -192,7 +192,7 @@ func (a *alerts) scanQuotas(
 ) (scan quotaScan, err error) {
 	checks := 0
 	err = a.node.Store.DB().View(func(r *state.Reader) error {
-		for record, err := range r.ListFromOffset(ctx, "consumer", namespace, "", 0) { // all of them: no prefix and no offset
+		for record, err := range r.ListFromOffset(ctx, "consumer", namespace, "", 0) {
 			checks += len(quotas)
 			if err != nil || checks > maxQuotaChecks {
 				scan.nearlyExhausted.Incomplete = true

@@ -47,7 +47,8 @@ func wasSetUpWithoutDefaults(db *state.DB, node string) (without bool, err error
 	err = db.View(func(r *state.Reader) error {
 		stored, _, err := r.Get(defaultNamespace)
 		owner := resource.ProjectOf(stored.Data)
-		inUse := r.Count("route", resource.DefaultNamespace, "") > 0 || stored.UpdatedAt.After(stored.CreatedAt) // it has routes, or was edited
+		// The namespace is in use if it has routes, or was edited.
+		inUse := r.Count("route", resource.DefaultNamespace, "") > 0 || stored.UpdatedAt.After(stored.CreatedAt)
 		// The package's project had a part too if this node has loaded it together with the namespace's owner.
 		shared := nodeHasLoaded(owner) && nodeHasLoaded(resource.PackagedProject)
 		without = inUse && owner != resource.PackagedProject && !shared

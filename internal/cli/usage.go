@@ -72,7 +72,8 @@ func formatAmounts(row []byte) []byte {
 	amounts := map[string]int64{`"limit":`: int64(q.Limit), `"used":`: q.Used, `"remaining":`: q.Remaining}
 	for memberPrefix, amount := range amounts {
 		raw := fmt.Append(nil, memberPrefix, amount)
-		formatted := memberPrefix + ratelimit.FormatAmount(q.Count, amount) // Count is the unit, such as requests or cost
+		// Count is the unit, such as requests or cost.
+		formatted := memberPrefix + ratelimit.FormatAmount(q.Count, amount)
 		row = bytes.Replace(row, raw, []byte(formatted), 1)
 	}
 	return row

@@ -91,7 +91,8 @@ func (n *Namespace) AsRoute(to http.RoundTripper, route *resource.Route, r hook.
 // it records that use in the candidate's view. n is nil if the namespace does not exist.
 func (n *Namespace) lookUpAndRecordService(ctx context.Context, namespace, name string) (*upstream.Service, error) {
 	candidateView := overlay.ViewOf(ctx)
-	candidateView.RecordUse(resource.Key{Kind: "service", Namespace: namespace, Name: name}) // does nothing for a nil view
+	// This does nothing for a nil view.
+	candidateView.RecordUse(resource.Key{Kind: "service", Namespace: namespace, Name: name})
 
 	if n == nil || n.Services[name] == nil {
 		var available []string

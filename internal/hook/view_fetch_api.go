@@ -37,7 +37,8 @@ func withFetchBodyMethods(
 
 	add("json", "writeJson", parse)
 	add("text", "writeBody", func(c *vmCache, data []byte) (goja.Value, error) {
-		return c.stringValue(native.DecodeUTF8(bytes.TrimPrefix(data, []byte("\ufeff")))), nil // without a byte order mark
+		// A byte order mark is dropped.
+		return c.stringValue(native.DecodeUTF8(bytes.TrimPrefix(data, []byte("\ufeff")))), nil
 	})
 	add("arrayBuffer", "writeBody", func(c *vmCache, data []byte) (goja.Value, error) {
 		return c.vm.ArrayBuffer(bytes.Clone(data)), nil

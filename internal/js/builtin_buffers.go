@@ -28,7 +28,8 @@ func (vm *VM) limitedBufferConstructor(name string) goja.Value {
 		vm.rt.Get("BigInt") // initializes the lazy global, whose methods the elements can reach
 	}
 
-	if bytesPerElement := vm.builtin(name).Get("BYTES_PER_ELEMENT"); bytesPerElement != nil { // a typed array, not ArrayBuffer
+	// Typed arrays have this property, and ArrayBuffer does not.
+	if bytesPerElement := vm.builtin(name).Get("BYTES_PER_ELEMENT"); bytesPerElement != nil {
 		elementSize = bytesPerElement.ToFloat()
 		vm.limitTypedArrayMethods(vm.builtin(name))
 	}

@@ -105,7 +105,8 @@ func (vm *VM) splitWithExec(
 		if matchStart >= s.Length() { // a match at the end of the text separates nothing
 			break
 		}
-		if matchEnd == partStart { // an empty match directly after the previous one, so search on from the next character
+		// After an empty match directly behind the previous one, the search goes on from the next character.
+		if matchEnd == partStart {
 			if err := splitter.Set("lastIndex", nextIndex(s, matchEnd, strings.Contains(flags, "u"))); err != nil {
 				panic(err)
 			}

@@ -69,7 +69,9 @@ type Error struct {
 	// Err is the cause, if it is a Go error.
 	Err error
 
-	causedByStubImport bool // the script used a placeholder for an unresolved import, so Engine.Check ignores this error
+	// causedByStubImport is true if the script used a placeholder for an unresolved import. Engine.Check ignores such
+	// an error.
+	causedByStubImport bool
 }
 
 // Error returns position, hook and message: "auth.ts:3:7: requestHandler: TypeError: x is not a function".

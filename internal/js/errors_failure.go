@@ -205,7 +205,8 @@ func (r *Run) TakeUnhandledRejections() []*Error {
 		if vm.unusable {
 			break
 		}
-		rejections = append(rejections, vm.thrownError(p.Result(), nil, Reject)) // vm.thrownError recovers from any panic itself
+		// vm.thrownError recovers from any panic itself.
+		rejections = append(rejections, vm.thrownError(p.Result(), nil, Reject))
 	}
 
 	clear(vm.rejected)

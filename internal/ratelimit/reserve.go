@@ -41,7 +41,8 @@ func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
 		case !decision.Pass:
 			return nil, &Refusal{Claim: i, Decision: decision}
 		case claims[i].Cost == 0: // nothing to reserve
-		case reserved != nil && reserved.amount >= int64(decision.Left): // other requests have reserved all that is left
+		case reserved != nil && reserved.amount >= int64(decision.Left):
+			// Other requests have reserved all that is left.
 			if reserved.released == nil {
 				reserved.released = make(chan struct{})
 			}

@@ -326,7 +326,8 @@ func (l *Limiter) AddTotal(e Entry, more Amounts) {
 	t := &l.totals
 	now := clock.Now()
 	key := totalKey{
-		namespace: e.Namespace, Account: e.Account, Item: e.Item, date: e.Calendar.periodAt(now.Unix()).date, // identifies the period
+		// The date identifies the period.
+		namespace: e.Namespace, Account: e.Account, Item: e.Item, date: e.Calendar.periodAt(now.Unix()).date,
 	}
 	s := t.shard(e.Account)
 	t.lockAndDropExpired(s, now)

@@ -26,7 +26,8 @@ func (t Template) MaskVariableValues(differences []Difference) []Difference {
 	maskedPaths := map[string]bool{}
 	for i, d := range diffs {
 		showsNewValue := d.New != nil || d.Lines != ""
-		removed := string(d.New) == "null" || strings.Contains(d.Lines, " +0,0 @@") // or the unified diff has no new lines
+		// The value is removed if it becomes null, or if the unified diff has no new lines.
+		removed := string(d.New) == "null" || strings.Contains(d.Lines, " +0,0 @@")
 		if !showsNewValue || !withinField(d.Field, t.Field) {
 			continue
 		}

@@ -48,7 +48,8 @@ func parseRouteHost(host string) (pattern HostPattern, problem string) {
 		return pattern, badForm
 	case pattern.HasPort(), pattern.Form == HostSuffix && strings.Contains(name, ":"):
 		return pattern, "must not have a port, because hosts are compared without it"
-	case pattern.NoMatchReason() != "", pattern.Form == HostExact && pattern.Text[0] == '.': // no request could match it, or it would pass for a wildcard
+	case pattern.NoMatchReason() != "", pattern.Form == HostExact && pattern.Text[0] == '.':
+		// No request could match it, or it would pass for a wildcard.
 		return pattern, badForm
 	}
 	return pattern, ""

@@ -152,7 +152,8 @@ func urlProblem(raw string) string {
 		return "must begin with a scheme: http, https, h2c, ws or wss"
 	default:
 		port, _, _ := strings.Cut(u.Opaque, "/")
-		if _, err := strconv.ParseUint(port, 10, 16); err == nil { // url.Parse reads host:port as a scheme and an opaque part
+		// url.Parse reads host:port as a scheme and an opaque part.
+		if _, err := strconv.ParseUint(port, 10, 16); err == nil {
 			return "must begin with a scheme, as in http://" + u.Scheme + ":" + port
 		}
 		return "must have the scheme http, https, h2c, ws or wss"

@@ -34,7 +34,7 @@ func (s *Storage) Exists(_ context.Context, key string) bool {
 func (s *Storage) hasChildren(name string) (found bool) {
 	_ = s.view(func(r *state.Reader) error { // the next operation reports any error
 		// The arguments mean no namespace and no offset. The first record is enough.
-		for _, err := range r.ListFromOffset(context.Background(), state.File, "", dirPrefix(name), 0) { // no namespace and no offset
+		for _, err := range r.ListFromOffset(context.Background(), state.File, "", dirPrefix(name), 0) {
 			found = err == nil
 			break
 		}

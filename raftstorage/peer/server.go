@@ -22,7 +22,8 @@ const (
 	pingAfter         = 3 * time.Second
 	pingTimeout       = 2 * time.Second
 	serverIdleTimeout = 5 * time.Minute
-	clientIdleTimeout = 2 * time.Minute // below serverIdleTimeout, so that the server never closes a connection as a request starts
+	// clientIdleTimeout is below serverIdleTimeout, so that the server never closes a connection as a request starts.
+	clientIdleTimeout = 2 * time.Minute
 )
 
 func http2Config(stall time.Duration) *http.HTTP2Config {

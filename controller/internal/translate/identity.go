@@ -44,7 +44,8 @@ func (u *headerUse) add(steps ...fields) {
 
 		// This is the controller's own step for external authentication.
 		if call, ok := step["options"].(authCall); ok {
-			u.identity = append(u.identity, headerNames(call.Copy)...) // Copy names the auth server's response headers that go to the backend
+			// Copy names the auth server's response headers that go to the backend.
+			u.identity = append(u.identity, headerNames(call.Copy)...)
 		}
 	}
 }

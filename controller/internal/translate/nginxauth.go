@@ -91,7 +91,8 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	switch {
 	case serviceParts != nil:
 		defaultPort := map[string]string{"http": "80", "https": "443"}[target.Scheme]
-		port, _ := strconv.ParseInt(cmp.Or(target.Port(), defaultPort), 10, 32) // a port that is invalid matches no Service
+		// A port that is invalid matches no Service.
+		port, _ := strconv.ParseInt(cmp.Or(target.Port(), defaultPort), 10, 32)
 		to.Name = gatewayv1.ObjectName(serviceParts[1])
 		to.Namespace = new(gatewayv1.Namespace(serviceParts[2]))
 		to.Port = new(int32(port))

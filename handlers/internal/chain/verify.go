@@ -85,7 +85,8 @@ func (s *Set) verifyForRoute(
 				identity[name] = verified.Header[name]
 			}
 		}
-		request.StateOf(r).CountedLimits = request.StateOf(verified).CountedLimits // so that a shared limit counts it once
+		// A limit that both routes have must count the request only once.
+		request.StateOf(r).CountedLimits = request.StateOf(verified).CountedLimits
 		passed = true
 		return nil
 	})

@@ -86,7 +86,8 @@ func (w *itemRewriter) extendToItems(comparison ast.Expr) {
 	}
 
 	reader := claim.AsCall()
-	items := w.copyWithNewIDs(w.NewCall(0, itemReaders[reader.FunctionName()], reader.Args()...)) // the ID 0 is replaced
+	// copyWithNewIDs replaces the ID 0.
+	items := w.copyWithNewIDs(w.NewCall(0, itemReaders[reader.FunctionName()], reader.Args()...))
 	values := w.NewCall(w.nextID(), celops.Add, w.NewList(w.nextID(), []ast.Expr{w.copyWithNewIDs(claim)}, nil), items)
 
 	// SetKindCase replaces a node in place: first the claim with the loop variable, then the comparison with the loop.

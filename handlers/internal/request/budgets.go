@@ -68,7 +68,8 @@ func (s *State) Reserve(ctx context.Context, tokens int, cost float64) (release 
 		}
 		// Pass means that the budget is only reserved, not spent, so waiting may help.
 		if !refusal.Pass || !time.Now().Before(deadline) {
-			return nil, budgets[refusal.Claim].Reject(refusal.Decision) // refusal.Claim is the index of the claim that was refused
+			// refusal.Claim is the index of the claim that was refused.
+			return nil, budgets[refusal.Claim].Reject(refusal.Decision)
 		}
 
 		select {
@@ -111,7 +112,8 @@ func (s *State) Charge(ctx context.Context, unit string, amount float64) {
 		for rest := min(amount, ratelimit.MaxBudget); rest > 0; rest -= ratelimit.MaxLimit {
 			roundedUp := min(math.Ceil(rest), ratelimit.MaxLimit)
 			b.Claim.Cost = int(roundedUp)
-			b.Claim.Excess = uint32(math.Round(max(roundedUp-rest, 0) * ratelimit.Million)) // what rounding has added, in millionths
+			// Excess is what rounding has added, in millionths.
+			b.Claim.Excess = uint32(math.Round(max(roundedUp-rest, 0) * ratelimit.Million))
 			// For a live request, rehearsal.DecideOrReplay passes the claim to the limiter, which charges it.
 			total.Used += rehearsal.DecideOrReplay(ctx, b.Limiter, &b.Claim).Receipt.Cost()
 		}

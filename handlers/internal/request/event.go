@@ -63,7 +63,8 @@ func (s *State) failureReason(err error) string {
 		return s.Reason
 	case err != nil:
 		return PlainMessage(err)
-	case s.FinalOutcome == tail.Script && s.Script.FirstHookError != nil: // errorHandler has responded, or the response broke off
+	case s.FinalOutcome == tail.Script && s.Script.FirstHookError != nil:
+		// errorHandler has responded, or the response broke off.
 		return s.Script.FirstHookError.Error()
 	case s.Fault == nil:
 		return ""

@@ -93,7 +93,8 @@ func Begin(
 		ctx = candidateTable.ServingContext(ctx)
 		served = cand
 		mode = overlay.InCanary
-	case candidateTable.Record.Mode == candidate.Canary: // the client is in the control group; the cases below are rehearsals
+	case candidateTable.Record.Mode == candidate.Canary:
+		// The client is in the control group; the cases below are rehearsals.
 	case r.Header["Upgrade"] != nil || r.Method == http.MethodConnect:
 		req.upgrade = true
 	case !env.Queue.isFull():

@@ -116,7 +116,8 @@ func (s *hiddenSearch) record(host string, gateway, later Stop) {
 		s.found = append(s.found, hidden)
 	}
 
-	if len(hidden.AffectedHosts) == 0 || hidden.AffectedHosts[len(hidden.AffectedHosts)-1] != host { // the samples come host by host
+	// The samples come host by host.
+	if len(hidden.AffectedHosts) == 0 || hidden.AffectedHosts[len(hidden.AffectedHosts)-1] != host {
 		hidden.AffectedHosts = append(hidden.AffectedHosts, host)
 	}
 

@@ -209,7 +209,8 @@ func (c *oauthClient) finishLogin(w http.ResponseWriter, r *http.Request) error 
 	if err := c.cookies.setSession(w, r, s); err != nil {
 		return caddyhttp.Error(http.StatusBadGateway, err)
 	}
-	redirect(w, r, requestedOrigin(r)+pending.Return) // the origin keeps a path such as //example.com from naming a host
+	// The origin keeps a path such as //example.com from naming a host.
+	redirect(w, r, requestedOrigin(r)+pending.Return)
 	return nil
 }
 

@@ -32,7 +32,8 @@ func (f *fetch) mayServeStale(status int, now time.Time) bool {
 // would skip: a guard or a hook has looked at the client, a canary has taken the request, or a step has identified its
 // user.
 func (f *fetch) isClientSpecific() bool {
-	passedGuard := f.state.UncacheableCount() != f.uncacheableCountBefore // code that examines the client raises this count
+	// Code that examines the client raises this count.
+	passedGuard := f.state.UncacheableCount() != f.uncacheableCountBefore
 	enteredCanary := f.state.InCanary && f.key.canary == ""
 	return passedGuard || enteredCanary || request.IdentityOf(f.r).Subject != f.subject
 }

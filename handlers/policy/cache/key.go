@@ -122,10 +122,11 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 func userOf(r *http.Request, state *request.State) user {
 	id := request.IdentityOf(r).Key()
 	u := user{
-		id:                id,
-		identityHash:      state.IdentityHash(),
-		certificateHash:   request.CertificateHash(r),
-		mayBeSeveralUsers: state.Script.ClientExamined, // earlier code has looked at the client, maybe without naming a user
+		id:              id,
+		identityHash:    state.IdentityHash(),
+		certificateHash: request.CertificateHash(r),
+		// Earlier code may have examined the client without naming a user.
+		mayBeSeveralUsers: state.Script.ClientExamined,
 	}
 	if r.Header["Authorization"] != nil && u != (user{}) {
 		u.mayBeSeveralUsers = true // even a verified token may be that of a backend that acts for many customers

@@ -24,7 +24,8 @@ type insideFetchKey struct{ *Cache }
 // responses, and unsafe methods invalidate their URL. Other requests pass through.
 func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	ctx := r.Context()
-	if ctx.Value(insideFetchKey{c}) != nil || ctx.Value(insideFetchKey{}) != nil { // this cache's fetch, or a revalidation
+	// The request comes from this cache's own fetch, or from a revalidation.
+	if ctx.Value(insideFetchKey{c}) != nil || ctx.Value(insideFetchKey{}) != nil {
 		return next.ServeHTTP(w, r)
 	}
 

@@ -20,7 +20,8 @@ func identityHeaders(text string) (names []string) {
 				args = append(args, d.Val())
 			}
 			for _, arg := range args {
-				names = append(names, arg[strings.LastIndexByte(arg, '>')+1:]) // an argument may be from>to, which renames the header
+				// An argument may be from>to, which renames the header.
+				names = append(names, arg[strings.LastIndexByte(arg, '>')+1:])
 			}
 		case "request_header":
 			args := d.RemainingArgs() // [matcher] name value

@@ -35,7 +35,8 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 	for limit := range limitsInChains(limiter, table) {
 		// A made-up consumer is enough to find out whether the limit counts each consumer separately.
 		_, perConsumer := limit.clientOfConsumer(&resource.Consumer{Name: "any"})
-		isShortWindow := limit.Period == "" && time.Duration(limit.Window) < ratelimit.MinQuotaWindow // a calendar period is never short
+		// A calendar period is never short.
+		isShortWindow := limit.Period == "" && time.Duration(limit.Window) < ratelimit.MinQuotaWindow
 		if !perConsumer || isShortWindow {
 			continue
 		}

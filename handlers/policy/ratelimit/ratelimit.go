@@ -254,7 +254,8 @@ func (l *RateLimit) newRule(field string, limit int) (rule limitRule, err error)
 	if l.calendar != nil {
 		rule.Rule = l.calendar.Rule(limit * scale)
 		rule.name = fmt.Sprintf(`"%d/%s"`, limit, l.Period)
-		rule.policyHeader = fmt.Sprintf("%s;q=%d%s;w=", rule.name, rule.Limit(), unitParam) // each response adds the period's length
+		// Each response adds the period's length.
+		rule.policyHeader = fmt.Sprintf("%s;q=%d%s;w=", rule.name, rule.Limit(), unitParam)
 		return rule, nil
 	}
 

@@ -105,7 +105,8 @@ func Usage(
 			}
 			quotas[id] = limit.currentQuota(claim)
 		}
-		quotas[id].Of = append(quotas[id].Of, limit.owner.Kind+" "+limit.owner.Name) // the resources that have the limit
+		// Of lists the resources that have the limit.
+		quotas[id].Of = append(quotas[id].Of, limit.owner.Kind+" "+limit.owner.Name)
 	}
 
 	all := make([]ratelimit.Quota, 0, len(quotas))

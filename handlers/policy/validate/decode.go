@@ -144,7 +144,8 @@ func (s *partSchema) groupExplodedObjects(top *fieldTree, fields, rest map[strin
 		isMemberField := func(key string) bool { return fields[key] != nil && (key == name || s.properties[key] == nil) }
 		hasMemberFields := slices.ContainsFunc(members, isMemberField)
 		hasFieldWithObjectName := fields[name] != nil && !slices.Contains(members, name)
-		if hasFieldWithObjectName && !hasMemberFields { // the field holds the object as JSON, or a value of another type that the schema allows
+		// The field holds the object as JSON, or a value of another type that the schema allows.
+		if hasFieldWithObjectName && !hasMemberFields {
 			continue
 		}
 

@@ -36,9 +36,10 @@ type refContext struct {
 
 // scope is the context in which a subschema is translated.
 type scope struct {
-	ownerRef      string   // the $ref of the definition being translated, or "" if the subschema is for a nested value
-	asBaseType    bool     // a subtype inherits from the schema, so it must not select a subtype again
-	inAlternative bool     // whether the subschema is below a keyword such as oneOf, so that the owner may not include it
+	ownerRef   string // the $ref of the definition being translated, or "" if the subschema is for a nested value
+	asBaseType bool   // a subtype inherits from the schema, so it must not select a subtype again
+	// inAlternative is true below a keyword such as oneOf, where the owner may not include the subschema.
+	inAlternative bool
 	readOnly      []string // the properties that need not be present
 }
 

@@ -153,7 +153,8 @@ func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, er
 		)
 	case (op.Put == nil) == (op.Delete == nil):
 		return c, resource.Invalid("", "", "must have either put or delete")
-	case op.Increment != nil && (op.Put == nil || kind.Scope != resource.InCollection): // only documents are in collections
+	case op.Increment != nil && (op.Put == nil || kind.Scope != resource.InCollection):
+		// Only documents are in collections.
 		return c, resource.Invalid("increment", "", "is only valid when putting a document")
 	case op.Put == nil && (op.Project != "" || op.Adopt):
 		return c, resource.Invalid("", "", "can have project and adopt only with put")

@@ -50,7 +50,8 @@ func RestoreWarnings(db *state.DB, backup io.Reader, keepInstances bool) (warnin
 	// hasOnlyNamespaces.
 	wanted := func(kind string) bool {
 		_, isResource := resource.KindByName(kind)
-		hasOnlyNamespaces = hasOnlyNamespaces && (!isResource || kind == "namespace") // every cluster starts with a namespace
+		// Every cluster starts with a namespace.
+		hasOnlyNamespaces = hasOnlyNamespaces && (!isResource || kind == "namespace")
 		return isCredential(resource.Key{Kind: kind}) ||
 			slices.Contains([]string{"namespace", "service", "route", "consumer", state.Instances}, kind)
 	}

@@ -268,7 +268,8 @@ func (p *planner) addDanglingReferenceProblems() error {
 func (p *planner) describeLastChange(key resource.Key, hint string) string {
 	if p.lastChange == nil {
 		p.lastChange = map[resource.Key]*state.Transaction{}
-		for tx, err := range p.r.History(0) { // 0: all transactions; newest first, so the first one of each resource wins
+		// This yields all transactions, newest first, so the first one of each resource wins.
+		for tx, err := range p.r.History(0) {
 			if err != nil || tx.Index <= p.afterIndex {
 				break
 			}

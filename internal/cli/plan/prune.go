@@ -89,7 +89,8 @@ func (p *Plan) leftOutOfProjectWarnings(ctx context.Context, client *adminclient
 	}
 
 	listed, inScope := listedKeysAndScopes(p.Files)
-	stored, err := client.FetchUnlistedMembers(ctx, "", maps.Keys(listed)) // "": those of no project that came from files
+	// The empty project selects the resources that came from files without a project.
+	stored, err := client.FetchUnlistedMembers(ctx, "", maps.Keys(listed))
 	if err != nil {
 		return nil, err
 	}
@@ -174,7 +175,8 @@ func pruneWithoutProject(
 	}
 
 	// The rest only produces warnings, from what the history says about which resources came from files.
-	stored, err := client.FetchUnlistedMembers(ctx, "", maps.Keys(listed)) // "": those of no project that came from files
+	// The empty project selects the resources that came from files without a project.
+	stored, err := client.FetchUnlistedMembers(ctx, "", maps.Keys(listed))
 	if adminclient.IsUnsupportedEndpoint(err) || resource.CodeOf(err) == resource.TooLarge {
 		return ops, nil, nil // only the advice is missing
 	}

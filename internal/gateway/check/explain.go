@@ -56,7 +56,8 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 
 	if m.Route == nil {
 		if namespace != nil {
-			answer.Others = append(answer.Others, explainNearRoutes(namespace, r, conditions, method, path, nil)...) // nil: no route has matched
+			// The last argument is nil, because no route has matched.
+			answer.Others = append(answer.Others, explainNearRoutes(namespace, r, conditions, method, path, nil)...)
 		}
 		answer.Others = append(answer.Others, routesInOtherNamespaces(table, namespace, r, conditions, method, path)...)
 		return nil, answer
@@ -168,7 +169,8 @@ func ExplainSplit(
 	}
 
 	// If every share is rejected, so is the request.
-	if !slices.ContainsFunc(answer.Split, func(share explain.Share) bool { return share.Status == 0 }) { // Status is 0 unless it is rejected
+	// The Status of a share is 0 unless the share is rejected.
+	if !slices.ContainsFunc(answer.Split, func(share explain.Share) bool { return share.Status == 0 }) {
 		answer.Status = answer.Split[0].Status
 		answer.Error = answer.Split[0].Error
 	}

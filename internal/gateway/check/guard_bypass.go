@@ -16,7 +16,8 @@ import (
 // the way to the same upstream. One warning is enough, because strictPaths fixes all of them. Its subject is the
 // namespace, so that accepting it for one route cannot hide the others.
 func (c *checker) bypassWarning(d *namespaceDraft, near *neighborhood) {
-	if d.namespaceAfter.StrictPaths || (d.before != nil && d.before.Resource.StrictPaths) { // turning it off has its own warning
+	// Turning strictPaths off has its own warning.
+	if d.namespaceAfter.StrictPaths || (d.before != nil && d.before.Resource.StrictPaths) {
 		return
 	}
 

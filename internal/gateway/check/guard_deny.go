@@ -150,7 +150,8 @@ func (c *checker) checkDenials() {
 			if after.Resource.Service != "" && draft.serviceAfter(after.Resource.Service) == nil { // reported elsewhere
 				continue
 			}
-			if len(c.errs) > 0 && slices.ContainsFunc(after.Steps, c.isInvalidStep) { // once corrected, it may be a guard
+			// An invalid step may be a guard once it is corrected.
+			if len(c.errs) > 0 && slices.ContainsFunc(after.Steps, c.isInvalidStep) {
 				continue
 			}
 

@@ -25,7 +25,9 @@ type stepOrder struct {
 	lastGuard              int
 	lastRequiredGuard      int // the last guard that every request must pass; strictGuards waits for it
 	unconditionalResponder int // a step before lastGuard that no request gets past
-	firstPossibleResponder int // the first step before lastGuard that is not public, and whose success reaches the client
+	// firstPossibleResponder is the first step before lastGuard that is not public, and whose success reaches the
+	// client.
+	firstPossibleResponder int
 	firstPublic            int // the first step before lastGuard that is marked public
 
 	responderBlocked bool // strictGuards rejects the successful responses of unconditionalResponder

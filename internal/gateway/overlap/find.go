@@ -55,7 +55,8 @@ func FindExample(a, b *Set, budget *Budget, findRival func(candidate string) *Se
 		if rival == nil {
 			return example, true
 		}
-		if rival.patternOrLiteral == a.patternOrLiteral || rival.patternOrLiteral == b.patternOrLiteral { // the rival takes all of a or b
+		// The rival takes all of a or b.
+		if rival.patternOrLiteral == a.patternOrLiteral || rival.patternOrLiteral == b.patternOrLiteral {
 			return "", false
 		}
 		if slices.ContainsFunc(sets, func(s *Set) bool { return s.patternOrLiteral == rival.patternOrLiteral }) {

@@ -139,7 +139,8 @@ func AppendFolded(dst []byte, path string) []byte {
 			c += 'a' - 'A'
 		} else if c >= utf8.RuneSelf {
 			if r, size := utf8.DecodeRuneInString(path[i:]); size > 1 {
-				dst = utf8.AppendRune(dst, unicode.ToLower(unicode.ToUpper(r))) // ſ (long s) folds to s only by way of S
+				// ſ (long s) folds to s only by way of S.
+				dst = utf8.AppendRune(dst, unicode.ToLower(unicode.ToUpper(r)))
 				i += size - 1
 				continue
 			}

@@ -28,7 +28,8 @@ func (s *search) directoryRoute(m *Match, method, path string) *Route {
 	if entry == nil || !entry.matcher.EndsWithWildcard() || !s.matchAndCapture(entry.matcher, s.pathOverride) {
 		return nil
 	}
-	if rest := s.capturedValues[len(s.capturedValues)-1]; rest != "" && rest != "/" { // the wildcard must match nothing more
+	// The wildcard must match nothing more.
+	if rest := s.capturedValues[len(s.capturedValues)-1]; rest != "" && rest != "/" {
 		return nil
 	}
 	return entry.Route

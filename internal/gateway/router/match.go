@@ -125,7 +125,8 @@ func (m *Match) capture(s *search, entry *Entry, path string) error {
 
 	s.matchAndCapture(entry.matcher, path) // fills s.values
 	if strips {
-		wildcardValue := urlpath.DecodeNormal(s.capturedValues[len(s.capturedValues)-1]) // the wildcard is the last value
+		// The wildcard is the last value.
+		wildcardValue := urlpath.DecodeNormal(s.capturedValues[len(s.capturedValues)-1])
 		m.setStrippedRest(urlpath.EscapedSuffix(m.Path, len(wildcardValue)))
 	}
 	if m.Route.NeedsParams {

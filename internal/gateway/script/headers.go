@@ -25,7 +25,8 @@ func (rn *Runner) recordHookHeaders() {
 		}
 
 		rn.hasSetHeaders = true
-		replacesUpstream := name == "Set-Cookie" || !rn.addsToUpstream(name, before, values) // the proxy keeps the upstream's cookies anyway
+		// The proxy keeps the upstream's cookies anyway.
+		replacesUpstream := name == "Set-Cookie" || !rn.addsToUpstream(name, before, values)
 		if replacesUpstream {
 			rn.warnIfRestrictionReplaced(name)
 		}

@@ -22,7 +22,8 @@ const (
 // After a success, it rewrites the statistics file at path with only the events and the runs of scheduled jobs, so that
 // no request counts twice if the node returns. path may be empty.
 func (r *Recorder) HandOver(id, name, path string, send func(message []byte) error) error {
-	handed := &Recorder{namespaceHistory: r.namespaceHistory, detailHistory: r.detailHistory} // shares the histories with r
+	// The new recorder shares the histories with r.
+	handed := &Recorder{namespaceHistory: r.namespaceHistory, detailHistory: r.detailHistory}
 	for _, failure := range r.failures.all() {
 		if failure.NodeName == "" { // otherwise, it was taken over from another node
 			failure.Node = id

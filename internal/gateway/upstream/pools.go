@@ -14,13 +14,14 @@ import (
 
 // Options are the settings of [Pools] that a reload can change.
 type Options struct {
-	Proxies           Proxies     // nil: services with a `proxy` object are served like the others
-	InternalForwarder Forwarder   // for the requests of scripts, mirrors and health checks
-	Discover          bool        // enables the fields `discovery` and `instances` of services
-	Resolvers         []string    // DNS servers for discovery, as IP addresses with optional ports; empty for the system's
-	Tags              []string    // the value of X-DGate-Tags, or nil
-	MaxBody           int64       // the largest request body that is buffered for retryOn
-	Logger            *zap.Logger // required
+	Proxies           Proxies   // nil: services with a `proxy` object are served like the others
+	InternalForwarder Forwarder // for the requests of scripts, mirrors and health checks
+	Discover          bool      // enables the fields `discovery` and `instances` of services
+	// Resolvers are the DNS servers for discovery, as IP addresses with optional ports. Empty means the system's.
+	Resolvers []string
+	Tags      []string    // the value of X-DGate-Tags, or nil
+	MaxBody   int64       // the largest request body that is buffered for retryOn
+	Logger    *zap.Logger // required
 
 	// Started is closed once the sites of this process are listening. It is nil if there are none.
 	Started <-chan struct{}

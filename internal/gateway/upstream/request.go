@@ -60,7 +60,8 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 
 	upgrade := header["Upgrade"]
 	offersH2C := len(upgrade) == 1 && upgrade[0] == "h2c"
-	if offersH2C && (target.Transport.TLS || target.Transport.HTTP2) { // the connection may use HTTP/2, which rejects the offer
+	// The connection may use HTTP/2, which rejects the offer.
+	if offersH2C && (target.Transport.TLS || target.Transport.HTTP2) {
 		delete(header, "Upgrade")
 		delete(header, "Connection")
 	}

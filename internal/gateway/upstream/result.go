@@ -191,7 +191,8 @@ func (x *Exchange) judgeClientLeft(upload uploadProgress) attemptResult {
 	}
 
 	if x.Stage == http1.Connecting && x.headerWait >= initialSkip && x.Service.settings.Transport.MaxConnsPerHost == 0 {
-		result.healthEvidence = x.suspectUnlessOthersServed(true /* tookLong */) // clients may give up before connectTimeout
+		// Clients may give up before connectTimeout.
+		result.healthEvidence = x.suspectUnlessOthersServed(true /* tookLong */)
 	}
 	return result
 }

@@ -231,7 +231,8 @@ func anyOf(steps []step, optional bool) step {
 func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *consumer) {
 	ch.identity = identity{consumerNamePlaceholder: identityHeaderPlaceholder}
 	terminatesAnonymous := func(p *plugin) bool {
-		return p.consumer == anonymous && !p.config.has("trigger") && p.config.integer("status_code", 503) >= 400 // 503 is Kong's default
+		// 503 is Kong's default.
+		return p.consumer == anonymous && !p.config.has("trigger") && p.config.integer("status_code", 503) >= 400
 	}
 	// Guests are in effect rejected if acl excludes the anonymous consumer, or request-termination ends its requests.
 	admitsGuests := rules.admits(anonymous) &&
@@ -268,7 +269,8 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 
 	// basic_auth cannot be an alternative within one step, so a condition on the Authorization header chooses between
 	// it and the other methods.
-	basicSteps := slices.Concat(basic.verifySteps, basic.identifySteps, basic.afterSteps) // after removes the credentials
+	// The last of these steps remove the credentials.
+	basicSteps := slices.Concat(basic.verifySteps, basic.identifySteps, basic.afterSteps)
 	bearerSteps := slices.Concat([]step{anyOf(bearer.verifySteps, admitsGuests)}, bearer.afterSteps, bearer.identifySteps)
 	const always, staysOnRoute = "", false
 	switch {

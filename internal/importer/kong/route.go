@@ -202,7 +202,8 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 			)
 		}
 		return "", nil
-	case m.concatenatesPaths && basePath != "" && !strings.HasSuffix(basePath, "/"): // the path is appended without a slash
+	case m.concatenatesPaths && basePath != "" && !strings.HasSuffix(basePath, "/"):
+		// The path is appended without a slash.
 		if !rule.isPrefix() {
 			return basePath, r.converter.report(
 				Blocked, r.line("path_handling"), "%s: path_handling v1 is converted only for prefixes", r.label,

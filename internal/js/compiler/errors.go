@@ -70,7 +70,8 @@ func (b *bundler) convertErrors(msgs []api.Message) error {
 				e.Kind = Import
 				e.Message = message
 			}
-			if name, ok := strings.CutPrefix(location.File, nsUser+":"); ok { // a file of the user, not of a host module
+			// The prefix marks a file of the user, rather than of a host module.
+			if name, ok := strings.CutPrefix(location.File, nsUser+":"); ok {
 				e.Module = name
 				e.File = b.byName[name].File()
 				e.Line, e.Column = b.clampPosition(name, location)

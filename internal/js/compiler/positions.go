@@ -43,7 +43,8 @@ func FindName(src Source, name string) (line, column int) {
 		case s.tok == tokOperator && (s.prevFirstByte == '.' || s.prevFirstByte == '*'):
 		case s.tok == tokOpen && s.prevFirstByte == '{':
 			openBraces++
-		case context == exported && openBraces == 1 && (s.tok == tokOperand || s.tok == tokComma): // export { other, name }
+		case context == exported && openBraces == 1 && (s.tok == tokOperand || s.tok == tokComma):
+			// This is a list such as export { other, name }.
 		default:
 			context = mentioned
 			openBraces = 0

@@ -140,7 +140,8 @@ func (b *bundler) recordAndWatch(file string) {
 		if _, done := b.watched.LoadOrStore(dir, true); done { // its ancestors are watched too
 			return
 		}
-		baseConfigs, _ := filepath.Glob(filepath.Join(dir, "tsconfig.*.json")) // fails only if dir is an invalid pattern
+		// Glob fails only if dir is an invalid pattern.
+		baseConfigs, _ := filepath.Glob(filepath.Join(dir, "tsconfig.*.json"))
 		for _, path := range append(baseConfigs, filepath.Join(dir, "tsconfig.json"), filepath.Join(dir, "package.json")) {
 			b.Watch(path)
 		}
@@ -158,7 +159,8 @@ func (b *bundler) convertErrors(messages []api.Message) error {
 				text = b.explainUnresolved(quoted, m)
 			}
 			line, column := b.position(l)
-			file := l.File[max(0, strings.LastIndex(l.File, packagesDir)):] // from node_modules on, if the path has that
+			// A path inside a package is shown from node_modules on.
+			file := l.File[max(0, strings.LastIndex(l.File, packagesDir)):]
 			text = fmt.Sprintf("%s:%d:%d: %s", file, line, column, text)
 		}
 		errs = append(errs, errors.New(text))

@@ -30,7 +30,9 @@ type Cache struct {
 	// from disk. Do not call Save if Digests is set.
 	Digests bool
 
-	earlier, used map[string]*cached // bundles inherited through NextGeneration, and those used since; keyed by file name in Dir
+	// earlier has the bundles inherited through NextGeneration, and used those used since. Their keys are file names in
+	// Dir.
+	earlier, used map[string]*cached
 	checker       inputChecker
 }
 

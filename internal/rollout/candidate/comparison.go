@@ -97,7 +97,8 @@ func (c *comparison) totals(l limits) samplePair {
 
 	switch measured := p[baseline]; {
 	case measured.requests >= EnoughRequests: // the baseline is large enough as it is
-	case c.all[baseline].requests >= EnoughRequests: // the baseline was failing throughout, as when the change is a repair
+	case c.all[baseline].requests >= EnoughRequests:
+		// The baseline was failing throughout, as when the change is a repair.
 		p[baseline] = c.all[baseline]
 	case c.beforeCanary.requests >= EnoughRequests:
 		p[baseline] = measured.plus(c.beforeCanary)
@@ -136,7 +137,8 @@ func (c *comparison) showsCanaryWorse(l limits, requests uint64) bool {
 		return false
 	case c.concurrent.showsCanaryWorse(l.margin, alphaConcurrent/l.numTests):
 		return true
-	case !c.hasRunAlone || requests < EnoughRequests: // the concurrent test has seen all there is, or too little is known
+	case !c.hasRunAlone || requests < EnoughRequests:
+		// The concurrent test has seen all there is, or too little is known.
 		return false
 	}
 
@@ -181,7 +183,8 @@ func (c *comparison) mayBeInBurst(l limits) bool {
 // from which the canary has not recovered counts against it.
 func (c *comparison) showsCanaryWorseAtEnd(l limits) bool {
 	p := c.totals(l)
-	if p[canary].failed == p[canary].requests && c.all[canary].requests >= EnoughRequests { // only the baseline has succeeded outside bursts
+	// Only the baseline has succeeded outside bursts.
+	if p[canary].failed == p[canary].requests && c.all[canary].requests >= EnoughRequests {
 		p[canary] = c.all[canary]
 		if c.concurrentBaseline.failed >= enoughFailures && c.concurrentBaseline.rate() > p[baseline].rate() {
 			p[baseline] = c.concurrentBaseline

@@ -255,7 +255,8 @@ func (j *Judge) findOrAddRoute(route Route) *judgedRoute {
 		}
 		earlierSample := sample{requests: n, failed: min(float64(failed), n*maxUsualRate[signal])}
 		total := &j.routes[0].bySignal[signal]
-		r.bySignal[signal].beforeCanary, total.beforeCanary = earlierSample, total.beforeCanary.plus(earlierSample) // r may be the total itself
+		// r may be the total itself.
+		r.bySignal[signal].beforeCanary, total.beforeCanary = earlierSample, total.beforeCanary.plus(earlierSample)
 	}
 	return r
 }

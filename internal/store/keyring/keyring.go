@@ -334,7 +334,8 @@ func (k *Keyring) unlock(
 	}
 
 	k.keyFileMu.Lock()
-	keks, err := k.source.listKEKs(generateKeyFile) // after a change of the configuration, the key may be in memory only
+	// After a change of the configuration, the key may be in memory only.
+	keks, err := k.source.listKEKs(generateKeyFile)
 	k.keyFileMu.Unlock()
 	if err != nil {
 		return false, err

@@ -45,7 +45,8 @@ func (p *plan) checkFingerprints(e *effect) error {
 	kinds, err := p.remainingReferrerKinds(e, isStale)
 	if err == nil && len(kinds) > 0 {
 		p.addFailure(e.opIndex, e.key, &resource.Error{
-			Code: resource.InUse, Err: ErrDependencyChanged, // the proposer has not seen those resources, or the fingerprint
+			// The proposer has not seen those resources, or the fingerprint.
+			Code: resource.InUse, Err: ErrDependencyChanged,
 			Message: fmt.Sprintf(
 				"%s %s: its %s cannot change while it holds %s", e.key.Kind, e.key.Name, fingerprintedPart(e.key.Kind),
 				plural(kindToReport(kinds)),

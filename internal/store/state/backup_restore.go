@@ -315,7 +315,8 @@ func (r *replacement) copySurviving(l *bulkLoader, tx *bolt.Tx) error {
 			if name == Setting && bytes.Equal(k, itemKey(restoredKey())) {
 				return nil // recordRestore writes a new one
 			}
-			key := bytes.Join([][]byte{[]byte(name), k}, []byte{0}) // the kind, a zero byte, and the key within the kind
+			// A key is the kind, a zero byte, and the key within the kind.
+			key := bytes.Join([][]byte{[]byte(name), k}, []byte{0})
 			return l.add(sectionResource, key, v)
 		})
 		if err != nil {

@@ -153,7 +153,8 @@ func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response,
 		err = errStale
 	case tracker.stage == Connected && tracker.http2 && isInvalidRequest(err):
 		a.Stage = Rejected // HTTP/2 checks a request only when it has a connection
-	case tracker.reusesHTTP1() && !tracker.responding && ctx.Err() == nil: // a timeout does not show that the connection was stale
+	case tracker.reusesHTTP1() && !tracker.responding && ctx.Err() == nil:
+		// A timeout does not show that the connection was stale.
 		a.ReusedConnLost = netErr == nil || !netErr.Timeout()
 	}
 	return res, err

@@ -95,7 +95,8 @@ func requiredArg(vm *js.VM, what string, call goja.FunctionCall) goja.Value {
 // newTextEncoder creates the TextEncoder class. Its instances are stateless.
 func newTextEncoder(vm *js.VM) any {
 	rt := vm.Runtime()
-	class := rt.ToValue(func(goja.ConstructorCall) *goja.Object { return nil }).(*goja.Object) // nil makes goja use the new this
+	// A constructor that returns nil makes goja use the object that new has created.
+	class := rt.ToValue(func(goja.ConstructorCall) *goja.Object { return nil }).(*goja.Object)
 	proto := class.Get("prototype").(*goja.Object)
 	native.DefineMember(vm, class, "name", rt.ToValue("TextEncoder"))
 	native.DefineMember(vm, proto, "encoding", rt.ToValue("utf-8"))

@@ -64,7 +64,8 @@ func (r *Request) buildHTTPRequest(x *exchange, b *body, destination *service) *
 func (c *classes) pipeRequestBody(x *exchange, b *body) io.ReadCloser {
 	vm := c.vm
 	pipeReader, pipeWriter := io.Pipe()
-	context.AfterFunc(x.ctx, func() { _ = pipeReader.CloseWithError(context.Cause(x.ctx)) }) // unblocks reads by net/http
+	// Closing the pipe unblocks a read by net/http.
+	context.AfterFunc(x.ctx, func() { _ = pipeReader.CloseWithError(context.Cause(x.ctx)) })
 
 	// readerGone is set once net/http has stopped reading the pipe.
 	readerGone := false

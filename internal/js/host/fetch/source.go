@@ -179,7 +179,8 @@ func (s *source) readAsync(vm *js.VM, limit int64, convert func(*js.VM, []byte) 
 
 	return js.Async(vm, func(context.Context) (result, error) {
 		data, err := s.readAll(limit, budget)
-		if errors.Is(err, errAborted) { // pass err as a result, so that s.throwReadError can throw the script's abort reason
+		// An abort is passed as a result, so that s.throwReadError can throw the script's abort reason.
+		if errors.Is(err, errAborted) {
 			return result{err: err}, nil
 		}
 		return result{data: data}, err

@@ -49,7 +49,8 @@ func (s Style) WriteExcerpt(w io.Writer, text []byte, line, column int) {
 	beforeColumn := markedLine[:min(max(column-1, 0), len(markedLine))]
 	caretColumn, _ := printableLine(beforeColumn)
 	lastShownLine := min(line+contextLines, len(lines))
-	if lastShownLine > line && lastShownLine == len(lines) && lines[lastShownLine-1] == "" { // the text ends with a line break
+	// The text ends with a line break.
+	if lastShownLine > line && lastShownLine == len(lines) && lines[lastShownLine-1] == "" {
 		lastShownLine--
 	}
 

@@ -177,7 +177,8 @@ func (u *Unit) serializeStartTag() []byte {
 		previous = a
 	}
 
-	if u.textAfterAttributes[0] == '/' && previous.assignment != "" && !isQuoted(previous) { // the slash would join an unquoted value
+	// The slash would join an unquoted value.
+	if u.textAfterAttributes[0] == '/' && previous.assignment != "" && !isQuoted(previous) {
 		tag = append(tag, ' ')
 	}
 	return append(tag, u.textAfterAttributes...)

@@ -46,11 +46,12 @@ type Unit struct {
 	// the element's end tag, with the same OnEndTag value.
 	OnEndTag any
 
-	raw                 []byte
-	changed             bool // whether the unit was modified, so that its raw bytes are outdated
-	newName             string
-	attributes          []Attribute
-	textAfterAttributes string // the part of a start tag after the attributes; empty until Attributes has parsed the tag
+	raw        []byte
+	changed    bool // whether the unit was modified, so that its raw bytes are outdated
+	newName    string
+	attributes []Attribute
+	// textAfterAttributes is the rest of a start tag. It is empty until Attributes has parsed the tag.
+	textAfterAttributes string
 
 	before, after       []*Content // after is in reverse order
 	prepended, appended []*Content // prepended is in reverse order
