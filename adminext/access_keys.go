@@ -49,5 +49,8 @@ func (c *call) checkOutsideProjects(requested *change.Change) error {
 	if owningProject == "" {
 		return nil
 	}
-	return c.rights.requireFor("a change of "+target.String()+", which concerns the project "+owningProject+",", permWrite)
+	return c.rights.requireFor(
+		"a change of "+target.String()+", which concerns the project "+owningProject+",",
+		permWrite,
+	)
 }

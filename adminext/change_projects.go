@@ -120,15 +120,20 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 	var deniedWarnings lint.Findings
 	// UnlistedRemovals deletes nothing: it returns the deletions, and spares each member for which the callback returns
 	// true.
-	deletions, keptWarnings, err := change.UnlistedRemovals(c.db, []string{project}, listed, func(key resource.Key) bool {
-		const isChange = true
-		err := deleterRights.checkResource(key, isChange)
-		if err != nil && deleterRights.checkRead(key) == nil {
-			warning := lint.StillInEffect.At(key, "", "%s is not listed, but stays: %v", key, err)
-			deniedWarnings = append(deniedWarnings, warning)
-		}
-		return err != nil
-	})
+	deletions, keptWarnings, err := change.UnlistedRemovals(
+		c.db,
+		[]string{project},
+		listed,
+		func(key resource.Key) bool {
+			const isChange = true
+			err := deleterRights.checkResource(key, isChange)
+			if err != nil && deleterRights.checkRead(key) == nil {
+				warning := lint.StillInEffect.At(key, "", "%s is not listed, but stays: %v", key, err)
+				deniedWarnings = append(deniedWarnings, warning)
+			}
+			return err != nil
+		},
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +177,10 @@ func (c *call) unlistedFromFiles(listed map[resource.Key]bool) (adminapi.Applied
 				}
 				if found && resource.ProjectOf(rec.Data) == "" {
 					body.Results = append(body.Results, adminapi.Effect{
-						Kind: revision.Key.Kind, Key: revision.Key.Fields(), Action: adminapi.Unchanged, Version: rec.Version,
+						Kind:    revision.Key.Kind,
+						Key:     revision.Key.Fields(),
+						Action:  adminapi.Unchanged,
+						Version: rec.Version,
 					})
 				}
 			}

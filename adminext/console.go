@@ -27,9 +27,11 @@ func serveRoot(c *call) (*reply, error) {
 
 // consoleFile returns the endpoint that serves one of the console's files.
 func consoleFile(name string) methods {
-	return methods{http.MethodGet: {worksWithoutStore: true, requiredPermission: permPublic, run: func(c *call) (*reply, error) {
-		return &reply{alreadySent: true}, console.Serve(c.w, c.r, name)
-	}}}
+	return methods{
+		http.MethodGet: {worksWithoutStore: true, requiredPermission: permPublic, run: func(c *call) (*reply, error) {
+			return &reply{alreadySent: true}, console.Serve(c.w, c.r, name)
+		}},
+	}
 }
 
 // isConsolePageRequest reports whether r requests the web console's HTML page. The page can be served without

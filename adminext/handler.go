@@ -319,7 +319,9 @@ func (c *call) resolvePath(segments []string) (methods, error) {
 
 	switch {
 	case pathEquals(segments, "schema", "resources"):
-		return methods{http.MethodGet: {run: resourceSchema, worksWithoutStore: true, requiredPermission: permRead}}, nil
+		return methods{
+			http.MethodGet: {run: resourceSchema, worksWithoutStore: true, requiredPermission: permRead},
+		}, nil
 	case pathEquals(segments, "schema", "openapi"):
 		// Listing this path in fixedPathEndpoints would cause an initialization cycle.
 

@@ -127,7 +127,10 @@ func (p preconditions) checkRead(version uint64) (unchanged bool, err error) {
 // applies the change. Some preconditions, such as a list of ETags, have no equivalent Condition. They are checked here
 // against the current version, and the returned Condition requires that version.
 func (p preconditions) writeCondition(currentVersion func() (uint64, error)) (state.Condition, error) {
-	errNotMet := resource.Errorf(resource.PreconditionFailed, "the resource is not at a version that the request allows")
+	errNotMet := resource.Errorf(
+		resource.PreconditionFailed,
+		"the resource is not at a version that the request allows",
+	)
 	switch {
 	case p.ifMatch.present && p.ifMatch.wildcard:
 		return state.Condition{Mode: state.Present}, nil

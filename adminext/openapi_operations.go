@@ -159,7 +159,11 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			d.okResponses(explain.Answer{}),
 		},
 		"POST /api/v1/module-test": {
-			"testModule", "Run an unsaved module", "", requiredBody(moduleTestSchema), d.okResponses(ModuleTestResult{}),
+			"testModule",
+			"Run an unsaved module",
+			"",
+			requiredBody(moduleTestSchema),
+			d.okResponses(ModuleTestResult{}),
 		},
 		"GET /api/v1/audit": {"audit", "List routes and their guards", "namespace", nil, d.okResponses(audit.Report{})},
 		"GET /api/v1/usage": {

@@ -26,16 +26,34 @@ var fixedPathEndpoints = []struct {
 	{nil, methods{http.MethodGet: {run: serveRoot, worksWithoutStore: true, requiredPermission: permRead}}},
 	{[]string{"console", "app.js"}, consoleFile("app.js")},
 	{[]string{"console", "app.css"}, consoleFile("app.css")},
-	{[]string{"healthz"}, methods{http.MethodGet: {run: healthz, worksWithoutStore: true, requiredPermission: permPublic}}},
-	{[]string{"health"}, methods{http.MethodGet: {run: healthz, worksWithoutStore: true, requiredPermission: permPublic}}},
-	{[]string{"readyz"}, methods{http.MethodGet: {run: readyz, worksWithoutStore: true, requiredPermission: permPublic}}},
+	{
+		[]string{"healthz"},
+		methods{http.MethodGet: {run: healthz, worksWithoutStore: true, requiredPermission: permPublic}},
+	},
+	{
+		[]string{"health"},
+		methods{http.MethodGet: {run: healthz, worksWithoutStore: true, requiredPermission: permPublic}},
+	},
+	{
+		[]string{"readyz"},
+		methods{http.MethodGet: {run: readyz, worksWithoutStore: true, requiredPermission: permPublic}},
+	},
 	{
 		[]string{"readyz", "traffic"},
 		methods{http.MethodGet: {run: readyForTraffic, worksWithoutStore: true, requiredPermission: permPublic}},
 	},
-	{[]string{"readyz", "startup"}, methods{http.MethodGet: {run: startupProbe, worksWithoutStore: true, requiredPermission: permPublic}}},
-	{[]string{"access"}, methods{http.MethodGet: {run: showAccess, worksWithoutStore: true, requiredPermission: permRead}}},
-	{[]string{"api", "v1", "apply"}, methods{http.MethodPost: {run: apply, requiredPermission: permWrite, dryRunPermission: permRead}}},
+	{
+		[]string{"readyz", "startup"},
+		methods{http.MethodGet: {run: startupProbe, worksWithoutStore: true, requiredPermission: permPublic}},
+	},
+	{
+		[]string{"access"},
+		methods{http.MethodGet: {run: showAccess, worksWithoutStore: true, requiredPermission: permRead}},
+	},
+	{
+		[]string{"api", "v1", "apply"},
+		methods{http.MethodPost: {run: apply, requiredPermission: permWrite, dryRunPermission: permRead}},
+	},
 	{
 		[]string{"api", "v1", "compare"},
 		methods{http.MethodPost: {run: compareBatch, requiredPermission: permWrite, dryRunPermission: permRead}},
@@ -43,13 +61,25 @@ var fixedPathEndpoints = []struct {
 	{[]string{"api", "v1", "unlisted"}, methods{http.MethodPost: {run: listUnlisted, requiredPermission: permRead}}},
 	{[]string{"api", "v1", "project"}, methods{http.MethodGet: {run: listProjects, requiredPermission: permRead}}},
 	{[]string{"api", "v1", "audit"}, methods{http.MethodGet: {run: auditRoutes, requiredPermission: permRead}}},
-	{[]string{"api", "v1", "usage"}, methods{http.MethodGet: {run: usageReport, requiredPermission: permRead, admitsKeysRole: true}}},
+	{
+		[]string{"api", "v1", "usage"},
+		methods{http.MethodGet: {run: usageReport, requiredPermission: permRead, admitsKeysRole: true}},
+	},
 	{[]string{"api", "v1", "explain"}, methods{http.MethodPost: {run: explainRequest, requiredPermission: permRead}}},
-	{[]string{"api", "v1", "import"}, methods{http.MethodPost: {run: importFile, requiredPermission: permWrite, dryRunPermission: permWrite}}},
-	{[]string{"api", "v1", "policy"}, methods{http.MethodGet: {run: listPolicies, worksWithoutStore: true, requiredPermission: permRead}}},
+	{
+		[]string{"api", "v1", "import"},
+		methods{http.MethodPost: {run: importFile, requiredPermission: permWrite, dryRunPermission: permWrite}},
+	},
+	{
+		[]string{"api", "v1", "policy"},
+		methods{http.MethodGet: {run: listPolicies, worksWithoutStore: true, requiredPermission: permRead}},
+	},
 	{[]string{"api", "v1", "module-test"}, methods{http.MethodPost: {run: testModule, requiredPermission: permWrite}}},
 	{[]string{"api", "v1", "schedule"}, methods{http.MethodGet: {run: listSchedules, requiredPermission: permRead}}},
-	{[]string{"api", "v1", "schedule", "run"}, methods{http.MethodPost: {run: runScheduled, requiredPermission: permWrite}}},
+	{
+		[]string{"api", "v1", "schedule", "run"},
+		methods{http.MethodPost: {run: runScheduled, requiredPermission: permWrite}},
+	},
 	{
 		[]string{"candidate"},
 		methods{
@@ -61,9 +91,15 @@ var fixedPathEndpoints = []struct {
 	{[]string{"candidates"}, methods{http.MethodGet: {run: listCandidates, requiredPermission: permRead}}},
 	{[]string{"candidate", "diff"}, methods{http.MethodGet: {run: candidateDiff, requiredPermission: permRead}}},
 	{[]string{"candidate", "canary"}, methods{http.MethodPost: {run: continueAsCanary, requiredPermission: permWrite}}},
-	{[]string{"candidate", "promote"}, methods{http.MethodPost: {run: promoteCandidate, requiredPermission: permWrite}}},
+	{
+		[]string{"candidate", "promote"},
+		methods{http.MethodPost: {run: promoteCandidate, requiredPermission: permWrite}},
+	},
 	{[]string{"history"}, methods{http.MethodGet: {run: listHistory, requiredPermission: permRead}}},
-	{[]string{"history", "rollback"}, methods{http.MethodPost: {run: rollback, requiredPermission: permWrite, dryRunPermission: permWrite}}},
+	{
+		[]string{"history", "rollback"},
+		methods{http.MethodPost: {run: rollback, requiredPermission: permWrite, dryRunPermission: permWrite}},
+	},
 	{[]string{"tail"}, methods{http.MethodGet: {run: streamTail, requiredPermission: permRead}}},
 	{[]string{"stats"}, statsEndpoint(statsSeries, "since", "until", "route", "service", "step")},
 	{[]string{"stats", "routes"}, statsEndpoint(statsRoutes, "since", "until", "sort", "limit")},
@@ -80,7 +116,10 @@ var fixedPathEndpoints = []struct {
 	{[]string{"stats", "upstreams"}, statsEndpoint(statsUpstreams)},
 	{[]string{"stats", "certificates"}, statsEndpoint(statsCertificates)},
 	{[]string{"stats", "quotas"}, statsEndpoint(statsQuotas, "limit")},
-	{[]string{"metrics"}, methods{http.MethodGet: {run: serveMetrics, worksWithoutStore: true, requiredPermission: permRead}}},
+	{
+		[]string{"metrics"},
+		methods{http.MethodGet: {run: serveMetrics, worksWithoutStore: true, requiredPermission: permRead}},
+	},
 	{[]string{"changelog"}, methods{http.MethodGet: {run: showChangelog, requiredPermission: permReadAll}}},
 	{[]string{"cluster", "status"}, methods{http.MethodGet: {run: clusterStatus, requiredPermission: permReadAll}}},
 	{[]string{"cluster", "members"}, methods{http.MethodGet: {run: clusterMembers, requiredPermission: permReadAll}}},
@@ -98,7 +137,9 @@ var fixedPathEndpoints = []struct {
 	},
 	{
 		[]string{"cluster", "restore", "keep-instances"},
-		methods{http.MethodPost: {run: restoreKeepingInstances, requiredPermission: permAdmin, secretAction: "a restore"}},
+		methods{
+			http.MethodPost: {run: restoreKeepingInstances, requiredPermission: permAdmin, secretAction: "a restore"},
+		},
 	},
 	{
 		[]string{"cluster", "restore", "preview"},

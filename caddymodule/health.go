@@ -62,7 +62,10 @@ func (a *App) ClusterHealth(ctx context.Context, namespace, service string) (adm
 			})
 		}
 		if credentialProblem := report.Health.Secrets; credentialProblem != "" {
-			health.Problems = append(health.Problems, adminext.HealthProblem{Node: report.Node, Error: credentialProblem})
+			health.Problems = append(
+				health.Problems,
+				adminext.HealthProblem{Node: report.Node, Error: credentialProblem},
+			)
 		}
 		for _, up := range report.Health.Upstreams {
 			if !up.Healthy {

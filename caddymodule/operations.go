@@ -35,7 +35,10 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	wg.Go(func() { selfChecks = o.app.node.PeerChecks(ctx) })
 	raftMembers, err := o.Node.Members(ctx)
 	wg.Wait()
-	selfChecks[o.ID()] = node.PeerCheck{Failed: o.app.node.SelfCheck().CheckNames(), WithoutJoin: o.Status().WithoutJoin}
+	selfChecks[o.ID()] = node.PeerCheck{
+		Failed:      o.app.node.SelfCheck().CheckNames(),
+		WithoutJoin: o.Status().WithoutJoin,
+	}
 	if err != nil {
 		return []adminext.Member{o.selfMember(err.Error())}, nil
 	}

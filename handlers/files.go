@@ -66,7 +66,10 @@ func readScriptFiles(files []string) ([]ScriptModule, error) {
 		// A file that imports npm packages is replaced by a JavaScript bundle. Imports of the script's own files remain
 		// imports.
 		code, bundled, err := npm.File{
-			Path: file, Code: []byte(source), IsDGateModule: importsSibling(file, files), MaxBundleSize: resource.MaxModuleSize,
+			Path:          file,
+			Code:          []byte(source),
+			IsDGateModule: importsSibling(file, files),
+			MaxBundleSize: resource.MaxModuleSize,
 		}.Bundle()
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)

@@ -160,7 +160,11 @@ func (h *Script) recordReload(ctx context.Context, modules []*resource.Module, e
 	if scriptErr, ok := errors.AsType[*js.Error](err); ok {
 		err = errors.New(script.SafeReason(scriptErr, modules))
 	}
-	h.events.RecordResult(event.Subject{Task: "dgate_js", Name: h.Files[0]}, err, func() bool { return ctx.Err() == nil })
+	h.events.RecordResult(
+		event.Subject{Task: "dgate_js", Name: h.Files[0]},
+		err,
+		func() bool { return ctx.Err() == nil },
+	)
 }
 
 // Cleanup implements [caddy.CleanerUpper]. Requests in flight finish with their modules.

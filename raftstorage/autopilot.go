@@ -134,7 +134,8 @@ func (a *autopilot) collectCandidates(
 	for _, server := range servers {
 		contact := a.contacts.get(string(server.ID))
 		promotable := hasVacancy && server.Suffrage != raft.Voter && records[string(server.ID)].Role != Edge
-		outOfTouch := contact.followingSince.IsZero() || time.Since(contact.lastStatusReportAt) > 2*a.timing.pulseInterval
+		outOfTouch := contact.followingSince.IsZero() ||
+			time.Since(contact.lastStatusReportAt) > 2*a.timing.pulseInterval
 		if server.ID == a.id() || promotable || outOfTouch {
 			toQuery = append(toQuery, server)
 		}
@@ -167,11 +168,19 @@ func (a *autopilot) collectCandidates(
 		}
 
 		c := candidate{
-			id: id, voter: server.Suffrage == raft.Voter, edge: edge, level: contact.report.Level,
-			reachProblem: reachNotChecked, downtime: contact.downtime(),
+			id:             id,
+			voter:          server.Suffrage == raft.Voter,
+			edge:           edge,
+			level:          contact.report.Level,
+			reachProblem:   reachNotChecked,
+			downtime:       contact.downtime(),
 			storageProblem: contact.report.Storage,
-			unreachable:    unreachableReason(queryErrs[id], contact.sourceHostWhileSilent(), a.lastKnownAddress(server)),
-			reachesLeader:  now.Sub(contact.lastStatusReportAt) < pulseValidity,
+			unreachable: unreachableReason(
+				queryErrs[id],
+				contact.sourceHostWhileSilent(),
+				a.lastKnownAddress(server),
+			),
+			reachesLeader: now.Sub(contact.lastStatusReportAt) < pulseValidity,
 		}
 		if !contact.followingSince.IsZero() {
 			c.followingFor = max(now.Sub(contact.followingSince), 1) // never 0, which means "not following"
@@ -240,7 +249,8 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 		} else if err != nil {
 			return err
 		}
-		a.log().Warn("a spare replaces a voter that is down", zap.String("voter", downVoter), zap.String("spare", promotedID))
+		a.log().
+			Warn("a spare replaces a voter that is down", zap.String("voter", downVoter), zap.String("spare", promotedID))
 	}
 
 	a.changeMu.Lock()
@@ -255,11 +265,14 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 	}
 
 	const anyPrevIndex = 0 // apply the change whatever the configuration's current index
-	if err := rn.awaitFuture(rn.raft.AddVoter(server.ID, server.Address, anyPrevIndex, a.timing.configChangeTimeout)); err != nil {
+	if err := rn.awaitFuture(
+		rn.raft.AddVoter(server.ID, server.Address, anyPrevIndex, a.timing.configChangeTimeout),
+	); err != nil {
 		return changeError("promote server "+promotedID, err)
 	}
 
-	a.log().Info("server promoted to voter", zap.String("server", promotedID), zap.String("address", string(server.Address)))
+	a.log().
+		Info("server promoted to voter", zap.String("server", promotedID), zap.String("address", string(server.Address)))
 	// There may be more to adjust, so run the next pass at once.
 	wake(a.wake)
 	return nil
@@ -289,7 +302,9 @@ func (a *autopilot) demote(ctx context.Context, id string) error {
 		return nil // raft is stopped or restarting
 	}
 	const anyPrevIndex = 0 // apply the change whatever the configuration's current index
-	if err := rn.awaitFuture(rn.raft.DemoteVoter(raft.ServerID(id), anyPrevIndex, a.timing.configChangeTimeout)); err != nil {
+	if err := rn.awaitFuture(
+		rn.raft.DemoteVoter(raft.ServerID(id), anyPrevIndex, a.timing.configChangeTimeout),
+	); err != nil {
 		return changeError("demote server "+id, err)
 	}
 

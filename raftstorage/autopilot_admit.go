@@ -27,7 +27,11 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, joiner no
 		)
 	case cluster == "" || joiner.Cluster != cluster:
 		return nil, resource.Errorf(
-			resource.Conflict, "this is cluster %s, but server %s wants to join cluster %s", cluster, joiner.ID, joiner.Cluster,
+			resource.Conflict,
+			"this is cluster %s, but server %s wants to join cluster %s",
+			cluster,
+			joiner.ID,
+			joiner.Cluster,
 		)
 	case a.strayClusterReason() != "":
 		// This node has itself started a new cluster at the address of a member of an existing one.
@@ -35,8 +39,12 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, joiner no
 	case joiner.Level < a.usedFeatureLevel():
 		// The feature level is the version of the log format. The server could not read what this cluster writes.
 		return nil, resource.Errorf(
-			resource.Conflict, "server %s supports feature level %d and cluster %s uses level %d: upgrade it", joiner.ID,
-			joiner.Level, cluster, a.usedFeatureLevel(),
+			resource.Conflict,
+			"server %s supports feature level %d and cluster %s uses level %d: upgrade it",
+			joiner.ID,
+			joiner.Level,
+			cluster,
+			a.usedFeatureLevel(),
 		)
 	}
 
@@ -137,7 +145,12 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 		return notLeader()
 	}
 	const anyPrevIndex = 0 // the change does not depend on the current configuration
-	added := rn.raft.AddNonvoter(raft.ServerID(joiner.ID), raft.ServerAddress(joiner.Address), anyPrevIndex, a.timing.configChangeTimeout)
+	added := rn.raft.AddNonvoter(
+		raft.ServerID(joiner.ID),
+		raft.ServerAddress(joiner.Address),
+		anyPrevIndex,
+		a.timing.configChangeTimeout,
+	)
 	if err := rn.awaitFuture(added); err != nil {
 		return changeError("add server "+joiner.ID, err)
 	}

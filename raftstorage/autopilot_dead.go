@@ -24,7 +24,8 @@ func (a *autopilot) removeDead(ctx context.Context) error {
 		contact := a.contacts.get(id)
 		// An ephemeral edge counts as gone only if its status reports have stopped too. One that is still running would
 		// assume that an operator had removed it, and would not rejoin.
-		vanished := records[id].Ephemeral && min(contact.downtime(), time.Since(contact.lastStatusReportAt)) > a.timing.removeEphemeralAfter
+		vanished := records[id].Ephemeral &&
+			min(contact.downtime(), time.Since(contact.lastStatusReportAt)) > a.timing.removeEphemeralAfter
 		if server.Suffrage != raft.Voter && (vanished || contact.downtime() > a.timing.removeAfter) {
 			a.log().Warn("removing a dead server from the cluster", zap.String("server", id))
 			return a.removeServer(ctx, id)

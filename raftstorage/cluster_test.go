@@ -75,7 +75,11 @@ func TestForwardedRefusals(t *testing.T) {
 
 func TestForwardedLarge(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2, func(_ int, cfg *Config) { cfg.timing.proposeTimeout = time.Minute }) // the machine may be busy
+	c := newCluster(
+		t,
+		2,
+		func(_ int, cfg *Config) { cfg.timing.proposeTimeout = time.Minute },
+	) // the machine may be busy
 	m := &resource.Module{Name: "m", Namespace: "default", Payload: make([]byte, 3<<20)}
 	op, err := state.Put(m, state.Condition{})
 	if err != nil {

@@ -204,7 +204,8 @@ func TestSettingAsideInterrupted(t *testing.T) {
 			t.Errorf("after %s: %v", moves[done], err)
 			continue
 		}
-		if string(s.id())+"\n" == string(id) || s.clusterPledge.Promises().Cluster() != cluster || s.db.AppliedIndex() != 0 {
+		if string(s.id())+"\n" == string(id) || s.clusterPledge.Promises().Cluster() != cluster ||
+			s.db.AppliedIndex() != 0 {
 			t.Errorf(
 				"after %s: id %s, bound to %q, at %d", moves[done], s.id(), s.clusterPledge.Promises().Cluster(),
 				s.db.AppliedIndex(),

@@ -70,7 +70,12 @@ func (rn *raftNode) lacksEntry(e entryID) bool {
 // term anyway.
 func (rn *raftNode) findConflict(member nodeInfo, term uint64) string {
 	if applied := member.AppliedEntry; rn.lacksEntry(applied) {
-		return fmt.Sprintf("it has applied entry %d of term %d, which server %s lacks", applied.Index, applied.Term, rn.store.id())
+		return fmt.Sprintf(
+			"it has applied entry %d of term %d, which server %s lacks",
+			applied.Index,
+			applied.Term,
+			rn.store.id(),
+		)
 	}
 
 	// Raft overwrites unapplied entries by itself, but only if their terms differ from the leader's.

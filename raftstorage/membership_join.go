@@ -138,7 +138,9 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 	// may bootstrap one together with the others that have no cluster.
 	if config.Expect > 0 && !config.Edge && ctx.Err() == nil {
 		why, err := ms.bootstrapper.RunRound(ctx, form.Survey{
-			WaitingServers: serversWithoutCluster, ExistingCluster: existingCluster, NumListed: ms.countListed(config, addresses, infos, errs),
+			WaitingServers:  serversWithoutCluster,
+			ExistingCluster: existingCluster,
+			NumListed:       ms.countListed(config, addresses, infos, errs),
 		})
 		if err != nil {
 			why = err.Error()

@@ -97,7 +97,11 @@ func (ms *membership) recoveredReason() string {
 	var found []string
 	for _, server := range ms.servers() {
 		if c := ms.contacts.get(string(server.ID)); c.otherCluster != "" && server.ID != ms.id() {
-			err := &otherClusterError{server: string(server.ID), theirClusterID: c.otherCluster, ourClusterID: ms.db.ClusterID()}
+			err := &otherClusterError{
+				server:         string(server.ID),
+				theirClusterID: c.otherCluster,
+				ourClusterID:   ms.db.ClusterID(),
+			}
 			found = append(found, err.Error())
 		}
 	}

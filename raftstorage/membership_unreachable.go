@@ -102,7 +102,10 @@ func (ms *membership) disconnectedReason() string {
 	var found []string
 	for _, server := range ms.servers() {
 		if c := ms.contacts.get(string(server.ID)); c.authFailure != "" && server.ID != ms.id() {
-			found = append(found, fmt.Sprintf("server %s at %s: %s", server.ID, ms.lastKnownAddress(server), c.authFailure))
+			found = append(
+				found,
+				fmt.Sprintf("server %s at %s: %s", server.ID, ms.lastKnownAddress(server), c.authFailure),
+			)
 		}
 	}
 	slices.Sort(found)

@@ -49,7 +49,9 @@ func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 		return resource.Errorf(resource.Conflict, "this node is the leader, so there is nothing to recover")
 	case currentLeader.known():
 		return resource.Errorf(
-			resource.Conflict, "the cluster has a leader, %s: remove the members that are lost instead", currentLeader.id,
+			resource.Conflict,
+			"the cluster has a leader, %s: remove the members that are lost instead",
+			currentLeader.id,
 		)
 	case lastIndexSeen != 0 && lastIndexSeen != lastIndex:
 		return resource.Errorf(

@@ -136,7 +136,11 @@ func (k *Keeper) reportResult(name string, err error) {
 		current, _ := k.issuances.Get(name)
 		return denied == nil && current.Leaf.Equal(before.Leaf)
 	}
-	k.node.Events.RecordResult(event.Subject{Namespace: domain.Namespace, Task: "certificate", Name: name}, err, stillFailing)
+	k.node.Events.RecordResult(
+		event.Subject{Namespace: domain.Namespace, Task: "certificate", Name: name},
+		err,
+		stillFailing,
+	)
 }
 
 // storeRetryDelay is the retry delay when issuance fails because the store has no leader or no disk space. The hostname

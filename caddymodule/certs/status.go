@@ -270,7 +270,8 @@ func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic
 		}
 
 		for d := range k.Domains() {
-			if d.CustomCert != nil && resource.ExpiresSoon(d.CustomCert, now) && !yieldIfSelected(d.Key, "own", d.CustomCert) {
+			if d.CustomCert != nil && resource.ExpiresSoon(d.CustomCert, now) &&
+				!yieldIfSelected(d.Key, "own", d.CustomCert) {
 				return
 			}
 		}

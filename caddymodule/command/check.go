@@ -124,7 +124,9 @@ func runCheck(cmd *cobra.Command, paths, envNames []string, namespace string, op
 	}
 	if len(files.UnresolvedPlaceholders) > 0 {
 		fmt.Fprintf(
-			cmd.ErrOrStderr(), "not checked, because they have no value here: %s\n", strings.Join(files.UnresolvedPlaceholders, ", "),
+			cmd.ErrOrStderr(),
+			"not checked, because they have no value here: %s\n",
+			strings.Join(files.UnresolvedPlaceholders, ", "),
 		)
 	}
 	return exitErr

@@ -47,7 +47,9 @@ func withFlagNamespace(resources manifest.Resources, name string, settings []byt
 // checkGuardsAgainstNamespace compares the guards that the files show with those of the namespace that
 // [withFlagNamespace] has added.
 func checkGuardsAgainstNamespace(files manifest.Files, added manifest.Resource) error {
-	return files.CheckNoGuardsLost(func() (*resource.Namespace, error) { return added.Object.(*resource.Namespace), nil })
+	return files.CheckNoGuardsLost(
+		func() (*resource.Namespace, error) { return added.Object.(*resource.Namespace), nil },
+	)
 }
 
 // decodeSettings parses the value of --namespace-settings as the namespace with the given key.

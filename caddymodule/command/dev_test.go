@@ -22,7 +22,9 @@ func TestDevWatchesOnlyItsInputs(t *testing.T) {
 	write("m.ts", `export * from "./lib";`)
 	write("lib.ts", `export const requestHandler = () => {};`)
 	write("key", "secret")
-	if _, err := (manifest.Reader{LookupEnv: os.LookupEnv, OnDependency: d.imported.Add}).Read([]string{d.dir}); err != nil {
+	if _, err := (manifest.Reader{LookupEnv: os.LookupEnv, OnDependency: d.imported.Add}).Read(
+		[]string{d.dir},
+	); err != nil {
 		t.Fatal(err)
 	}
 

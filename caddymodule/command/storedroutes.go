@@ -159,7 +159,11 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 				service:      services[serviceKey],
 				strictPaths:  strictPaths[o.Namespace],
 				routeModules: routeModules,
-				steps:        slices.Concat(stepsByOwner[namespaceKey], stepsByOwner[o.Key()], stepsByOwner[serviceKey]),
+				steps: slices.Concat(
+					stepsByOwner[namespaceKey],
+					stepsByOwner[o.Key()],
+					stepsByOwner[serviceKey],
+				),
 			})
 		}
 	}
@@ -191,7 +195,8 @@ func markPreservedHosts(routes []storedRoute, objs []resource.Object) {
 
 	for i, r := range routes {
 		inherits := r.PreserveHost == resource.ToggleUnset
-		routes[i].mayPreserveHost = r.PreserveHost == resource.ToggleOn || (inherits && anyServicePreserves[r.Namespace])
+		routes[i].mayPreserveHost = r.PreserveHost == resource.ToggleOn ||
+			(inherits && anyServicePreserves[r.Namespace])
 	}
 }
 

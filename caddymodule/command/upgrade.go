@@ -265,12 +265,14 @@ func resendsHostOrPrefix(r storedRoute) bool {
 func mayServeRefused(r storedRoute) bool {
 	laterStepRefuses := false
 	for _, s := range slices.Backward(r.steps) {
-		mayChangeOutcome := s.code.matchEveryPattern(errorHook) || s.code.matchEveryPattern(responseHook, fetchesOrResponds)
+		mayChangeOutcome := s.code.matchEveryPattern(errorHook) ||
+			s.code.matchEveryPattern(responseHook, fetchesOrResponds)
 		if s.Module != "" && mayChangeOutcome && (laterStepRefuses || s.Guard) {
 			return true
 		}
 		// A response from a requestHandler does not count as a refusal.
-		laterStepRefuses = laterStepRefuses || (s.canReject && (s.Module == "" || s.code.matchEveryPattern(requestHook)))
+		laterStepRefuses = laterStepRefuses ||
+			(s.canReject && (s.Module == "" || s.code.matchEveryPattern(requestHook)))
 	}
 	return false
 }

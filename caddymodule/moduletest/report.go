@@ -40,7 +40,12 @@ func (r *Report) File(f File) {
 		switch {
 		case test.Skipped:
 			r.skipped++
-			fmt.Fprintf(r.Out, "  %s %s\n", r.Style.Paint(codeframe.Gray, "-"), r.Style.Paint(codeframe.Gray, test.Name))
+			fmt.Fprintf(
+				r.Out,
+				"  %s %s\n",
+				r.Style.Paint(codeframe.Gray, "-"),
+				r.Style.Paint(codeframe.Gray, test.Name),
+			)
 		case test.Err != nil:
 			r.failed++
 			fmt.Fprintf(r.Out, "  %s %s\n", r.Style.Paint(codeframe.Red, "✗"), test.Name)

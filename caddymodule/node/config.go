@@ -207,7 +207,10 @@ func (n *Node) Unconfigure(c *Config) {
 	n.configuring.Lock()
 	defer n.configuring.Unlock()
 
-	remainingConfigs := slices.DeleteFunc(slices.Clone(*n.configs.Load()), func(other *Config) bool { return other == c })
+	remainingConfigs := slices.DeleteFunc(
+		slices.Clone(*n.configs.Load()),
+		func(other *Config) bool { return other == c },
+	)
 	n.configs.Store(&remainingConfigs)
 	if len(remainingConfigs) == 0 || n.settings.Load() != &c.Settings {
 		return

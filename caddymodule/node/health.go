@@ -48,7 +48,13 @@ func (n *Node) Health(ctx context.Context, namespace, service string) []ServiceH
 			if i == 0 { // this node
 				reports[i].Health, reports[i].Err = n.Gateway.Health(ctx, namespace, service)
 			} else {
-				reports[i].Err = n.Store.Ask(ctx, id, healthSubject, healthQuery{namespace, service}, &reports[i].Health)
+				reports[i].Err = n.Store.Ask(
+					ctx,
+					id,
+					healthSubject,
+					healthQuery{namespace, service},
+					&reports[i].Health,
+				)
 			}
 		})
 	}

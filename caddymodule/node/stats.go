@@ -160,7 +160,10 @@ type quotaScan struct {
 
 // NearlyExhaustedQuotas implements [traffic.Node]. It returns the nearly exhausted quotas of the selected namespaces,
 // from cached scans where possible.
-func (a *alerts) NearlyExhaustedQuotas(ctx context.Context, selectsNamespace func(string) bool) (all traffic.Quotas, err error) {
+func (a *alerts) NearlyExhaustedQuotas(
+	ctx context.Context,
+	selectsNamespace func(string) bool,
+) (all traffic.Quotas, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	maps.DeleteFunc(a.scans, func(_ string, s quotaScan) bool { return !time.Now().Before(s.expires) })

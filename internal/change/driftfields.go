@@ -117,7 +117,8 @@ func (v driftVersions) undoneFields(kind *resource.Kind) (fields []string) {
 		// exceptions. In a credential, a new role may lift a restriction. In code (type "bytes") that was edited by
 		// hand, and not restored, the new code may lack the manual fix.
 		allowThirdValue := !kind.IsCredential && (f.Type != "bytes" || v.restored)
-		if v.restoresOldValue(f.Name) || !keepsEdit(deployed[f.Name], v.current[f.Name], v.next[f.Name], allowThirdValue) {
+		if v.restoresOldValue(f.Name) ||
+			!keepsEdit(deployed[f.Name], v.current[f.Name], v.next[f.Name], allowThirdValue) {
 			fields = append(fields, f.Name)
 		}
 	}

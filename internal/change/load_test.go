@@ -386,7 +386,12 @@ func TestModuleCache(t *testing.T) {
 			var err error
 			switch words[0] {
 			case "load":
-				_, err = f.LoadFiles(t.Context(), "A", change.Files{Listed: []change.Listed{{Object: m}}}, change.LoadAndRestore)
+				_, err = f.LoadFiles(
+					t.Context(),
+					"A",
+					change.Files{Listed: []change.Listed{{Object: m}}},
+					change.LoadAndRestore,
+				)
 			case "apply":
 				_, err = f.Apply(t.Context(), change.Change{Object: m})
 			case "delete":

@@ -54,10 +54,13 @@ const joinGracePeriod = time.Hour
 //   - Its serial is lower than the node's. The node has gone back to an earlier file, which is a rollback: the edition
 //     is applied, at a start as well as a reload, and becomes the latest under a new serial. So the same old file is a
 //     rollback on a node that has loaded a newer one, but only lags on a node that has not.
-//   - It is the latest edition. A start (mode [LoadEdits]) leaves the store alone. A reload (mode [LoadAndRestore]) applies it
-//     again, which undoes commands. Credentials and suspended consumers are exempt, so that a reload gives nobody
-//     their access back.
-//   - Otherwise, the node lags behind another node's files. Neither a start nor a reload applies it.
+//
+// - It is the latest edition. A start (mode [LoadEdits]) leaves the store alone. A reload (mode [LoadAndRestore])
+// applies it
+//
+//	  again, which undoes commands. Credentials and suspended consumers are exempt, so that a reload gives nobody
+//	  their access back.
+//	- Otherwise, the node lags behind another node's files. Neither a start nor a reload applies it.
 //
 // A listed resource that is missing from the store is also applied if an applied one refers to it, unless it is a
 // credential. A resource that differs from the store and is not applied is reported in [Loaded.Skipped].

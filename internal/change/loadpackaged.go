@@ -15,7 +15,8 @@ func withoutMisplacedDefaults(db *state.DB, node string, files Files) (Files, li
 	isPackaged := func(listed Listed) bool { return listed.project() == resource.PackagedProject }
 	packagedIndex := slices.IndexFunc(files.Listed, isPackaged)
 	// As installed, the project has exactly one resource.
-	if packagedIndex < 0 || slices.ContainsFunc(files.Listed[packagedIndex+1:], isPackaged) || !resource.IsAsInstalled(files.Listed[packagedIndex].Object) {
+	if packagedIndex < 0 || slices.ContainsFunc(files.Listed[packagedIndex+1:], isPackaged) ||
+		!resource.IsAsInstalled(files.Listed[packagedIndex].Object) {
 		return files, nil, nil
 	}
 	if misplaced, err := wasSetUpWithoutDefaults(db, node); err != nil || !misplaced {

@@ -72,7 +72,12 @@ func TestSeveralProjects(t *testing.T) {
 						t.Fatalf("%s: got %s", step, got)
 					}
 				case words[0] == "canary":
-					f.must(f.StartCandidate(f.admin(), &candidate.Record{Mode: candidate.Canary}, fleetChanges(words[1:])...))
+					f.must(
+						f.StartCandidate(
+							f.admin(),
+							&candidate.Record{Mode: candidate.Canary},
+							fleetChanges(words[1:])...),
+					)
 				default:
 					f.command(words[1:]...)
 				}

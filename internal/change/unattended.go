@@ -22,7 +22,12 @@ func IsUnattended(ctx context.Context) bool { return ctx.Value(unattendedKey{}) 
 // MarkPreexistingFindings sets [lint.Finding.Old] in those findings of a plan that the live configuration has too. To
 // find them, it calls plan with the stored versions of the changed resources. Such a plan changes nothing, so all of
 // its warnings are old ones.
-func MarkPreexistingFindings(db *state.DB, changes []Change, findings lint.Findings, plan func([]Change) (Plan, error)) error {
+func MarkPreexistingFindings(
+	db *state.DB,
+	changes []Change,
+	findings lint.Findings,
+	plan func([]Change) (Plan, error),
+) error {
 	if len(findings) == 0 {
 		return nil
 	}

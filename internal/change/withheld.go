@@ -241,7 +241,10 @@ func (l *loader) markWithheld(ctx context.Context) error {
 	}
 
 	// A canary counts as corrected if the files have new edits of its resources, and none as the canary had it.
-	return l.markWithheldRemovals(withheldListings, func(id string) bool { return asInCanary[id] == nil && edited[id] != nil })
+	return l.markWithheldRemovals(
+		withheldListings,
+		func(id string) bool { return asInCanary[id] == nil && edited[id] != nil },
+	)
 }
 
 // isNewEdition reports whether no file has had the edition with these digests before.

@@ -214,7 +214,13 @@ func TestStartWithDependentEdit(t *testing.T) {
 
 	f.must(doc, err)
 	f.must(f.Apply(t.Context(), change.Change{Object: collection("string")}))
-	f.must(f.StartCandidate(t.Context(), &candidate.Record{Mode: candidate.Canary}, change.Change{Object: collection("number")}))
+	f.must(
+		f.StartCandidate(
+			t.Context(),
+			&candidate.Record{Mode: candidate.Canary},
+			change.Change{Object: collection("number")},
+		),
+	)
 	loaded, err := f.LoadFiles(
 		t.Context(),
 		"A",

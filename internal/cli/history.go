@@ -74,7 +74,9 @@ func parseKind(word string) (*resource.Kind, error) {
 	kind, ok := resource.KindByName(word)
 	if !ok {
 		return nil, fmt.Errorf(
-			"input error: unknown resource kind %s%s", word, resource.SuggestionSuffix(word, "the kinds are", resource.KindNames()),
+			"input error: unknown resource kind %s%s",
+			word,
+			resource.SuggestionSuffix(word, "the kinds are", resource.KindNames()),
 		)
 	}
 	return kind, nil

@@ -50,7 +50,9 @@ func (s *commands) policyCommand() *cobra.Command {
 					i := slices.Index(names, args[0])
 					if i < 0 {
 						return nil, "", fmt.Errorf(
-							"the server has no policy %q%s", args[0], resource.SuggestionSuffix(args[0], "available:", names),
+							"the server has no policy %q%s",
+							args[0],
+							resource.SuggestionSuffix(args[0], "available:", names),
 						)
 					}
 					return all[i], policyHelp(all[i]), nil

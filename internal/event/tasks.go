@@ -112,7 +112,10 @@ func (l *Log) ForgetResolved() {
 	toForget := map[Subject]task{}
 
 	l.mu.Lock()
-	maps.DeleteFunc(l.recentWarnings, func(_ warningKey, recent []warning) bool { return recent[len(recent)-1].isExpired() })
+	maps.DeleteFunc(
+		l.recentWarnings,
+		func(_ warningKey, recent []warning) bool { return recent[len(recent)-1].isExpired() },
+	)
 	for s, t := range l.tasks {
 		if !t.isFailing() && time.Since(t.recovered) >= settleTime {
 			delete(l.tasks, s)

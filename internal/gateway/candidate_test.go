@@ -74,7 +74,10 @@ func TestTrial(t *testing.T) {
 	}
 
 	restarted := newGateway()
-	if _, err := restarted.CompileStored(w.Store.DB()); err != nil || restarted.Table().Candidate(c.ID).TableError == nil {
+	if _, err := restarted.CompileStored(
+		w.Store.DB(),
+	); err != nil ||
+		restarted.Table().Candidate(c.ID).TableError == nil {
 		t.Errorf("after a restart: %+v, %v", restarted.Table().Candidate(c.ID), err)
 	}
 	if _, err := w.EndCandidate(t.Context(), c.ID); err != nil {

@@ -39,7 +39,12 @@ func TestNamespaces(t *testing.T) {
 			changes: gatewaytest.InNamespaces("n1", "n2"), host: "a.com", want: "default",
 		},
 		"no domains, default off": {
-			changes: gatewaytest.InNamespaces("n1"), options: Options{NoDefaultNamespace: true}, host: "a.com", want: "404",
+			changes: gatewaytest.InNamespaces(
+				"n1",
+			),
+			options: Options{NoDefaultNamespace: true},
+			host:    "a.com",
+			want:    "404",
 		},
 		"one namespace, default off": {options: Options{NoDefaultNamespace: true}, host: "a.com", want: "default"},
 		"one namespace, not default": {

@@ -48,7 +48,12 @@ func (g *Gateway) MatchIn(t *Table, ns string, r *http.Request) (Match, error) {
 }
 
 // MatchWithEvaluator is MatchIn with another evaluator for the conditions of routes.
-func (g *Gateway) MatchWithEvaluator(t *Table, ns string, r *http.Request, conditions router.Evaluator) (m Match, err error) {
+func (g *Gateway) MatchWithEvaluator(
+	t *Table,
+	ns string,
+	r *http.Request,
+	conditions router.Evaluator,
+) (m Match, err error) {
 	if _, ok := resource.NormalizeHostHeader(r.Host); !ok {
 		return m, httpmsg.Errorf(http.StatusBadRequest, "malformed host %q", r.Host)
 	}
@@ -57,7 +62,8 @@ func (g *Gateway) MatchWithEvaluator(t *Table, ns string, r *http.Request, condi
 	// A host is misdirected if it has a certificate only because of a domain that no longer matches it. With by_port
 	// (a port other than 0) that cannot happen, because handshakes on such a port never get a cached certificate that
 	// the port's domains do not allow.
-	if m.port == 0 && r.TLS != nil && g.domainObserver != nil && g.domainObserver.Misdirected(resource.CanonicalHost(r.Host)) {
+	if m.port == 0 && r.TLS != nil && g.domainObserver != nil &&
+		g.domainObserver.Misdirected(resource.CanonicalHost(r.Host)) {
 		return m, httpmsg.Errorf(http.StatusMisdirectedRequest, "no domain needs certificates for %s any more", r.Host)
 	}
 

@@ -23,7 +23,8 @@ func (n *Namespace) compileSplit(
 	var routerRoutes []*router.Route
 	for i, share := range route.Shares() {
 		var compiled *Route
-		if before != nil && before.Resource == route && before.shares[i].isUpToDate(before.shares[i].Resource, n, objs) {
+		if before != nil && before.Resource == route &&
+			before.shares[i].isUpToDate(before.shares[i].Resource, n, objs) {
 			compiled = before.shares[i]
 		} else {
 			if compiled, err = n.compileRoute(share.Route, share, objs, bundles); err != nil {

@@ -46,7 +46,6 @@ func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 		}
 		return err
 	})
-
 	if err != nil {
 		return Target{}, err
 	}

@@ -36,7 +36,11 @@ func (s *Scope) StartResponseModifier(
 	f.upstreamHeaders = nil
 
 	ctx := f.beginHook(s.info.MayUseWaitUntil)
-	return &ResponseModifierRun{frame: f, upstreamRes: up, run: vm.Start(ctx, ResponseModifier, f, f.ctxObject(), f.upstream())}
+	return &ResponseModifierRun{
+		frame:       f,
+		upstreamRes: up,
+		run:         vm.Start(ctx, ResponseModifier, f, f.ctxObject(), f.upstream()),
+	}
 }
 
 // RestoreHeadersWith registers restore, which must add the response headers that did not come from the upstream. If the

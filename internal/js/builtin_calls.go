@@ -46,7 +46,11 @@ func newReflect(vm *VM) goja.Value {
 	_ = vm.addCheckToMethod(obj, "ownKeys", vm.revealAll)
 	_ = vm.addCheckToMethod(obj, "getOwnPropertyDescriptor", vm.revealOne)
 	_ = vm.skipLazyBuiltins(obj, "getPrototypeOf")
-	_ = vm.addCheckToMethod(obj, "construct", func(_ string, call *goja.FunctionCall) { vm.checkArguments(call.Argument(1)) })
+	_ = vm.addCheckToMethod(
+		obj,
+		"construct",
+		func(_ string, call *goja.FunctionCall) { vm.checkArguments(call.Argument(1)) },
+	)
 	return obj
 }
 

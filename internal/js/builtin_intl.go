@@ -158,7 +158,13 @@ func (vm *VM) plural(call goja.FunctionCall) goja.Value {
 	significantFraction := strings.TrimRight(fraction, "0")
 	// MatchPlural takes the operands that CLDR calls i, v, w, f and t.
 	form := rules.MatchPlural(
-		language.Make(call.Argument(0).String()), lastDigits(whole), len(fraction), len(significantFraction), lastDigits(fraction),
+		language.Make(
+			call.Argument(0).String(),
+		),
+		lastDigits(whole),
+		len(fraction),
+		len(significantFraction),
+		lastDigits(fraction),
 		lastDigits(significantFraction),
 	)
 

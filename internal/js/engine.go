@@ -143,7 +143,10 @@ func NewEngine(options Options) *Engine {
 		compilations:    otter.Must(&otter.Options[[32]byte, *Program]{}),
 	}
 
-	e.compilerOptions = compiler.Options{DataExports: options.DataExports, HostModules: map[string]compiler.HostModule{}}
+	e.compilerOptions = compiler.Options{
+		DataExports: options.DataExports,
+		HostModules: map[string]compiler.HostModule{},
+	}
 	e.compilerOptions.HasGlobal = func(name string) bool {
 		return e.globals[name] != nil || slices.Contains(gojaGlobalNames(), name)
 	}
@@ -155,7 +158,11 @@ func NewEngine(options Options) *Engine {
 	}
 
 	for _, name := range options.Hooks {
-		h := hookName{name: name, defaultExportMethod: options.DefaultExportMethods[name], lenient: slices.Contains(options.LenientHooks, name)}
+		h := hookName{
+			name:                name,
+			defaultExportMethod: options.DefaultExportMethods[name],
+			lenient:             slices.Contains(options.LenientHooks, name),
+		}
 		if alias, ok := options.Aliases[name]; ok {
 			h.aliases = []string{alias}
 		}

@@ -46,7 +46,11 @@ func newTestEngine() *Engine {
 				return vm.NewFunction("panics", 0, func(goja.FunctionCall) goja.Value { panic("oh no") })
 			}},
 			{"throws", func(vm *VM) goja.Value {
-				return vm.NewFunction("throws", 0, func(goja.FunctionCall) goja.Value { vm.Throw(errLater); return nil })
+				return vm.NewFunction(
+					"throws",
+					0,
+					func(goja.FunctionCall) goja.Value { vm.Throw(errLater); return nil },
+				)
 			}},
 			{"never", func(vm *VM) goja.Value {
 				return vm.NewFunction("never", 0, func(goja.FunctionCall) goja.Value {

@@ -93,8 +93,11 @@ func (l *loader) checkEditions() {
 		listedNamespace := l.resources[i]
 		if _, missing := required.WithSafeDefaults(*listedNamespace.Object.(*resource.Namespace)); len(missing) > 0 {
 			l.recordErrorFor(
-				listedNamespace, "%s lacks {%s}, which the edition at %s needs; add that, or list it alike in both projects",
-				namespace.Key(), strings.Join(missing, ", "), namespace.Place,
+				listedNamespace,
+				"%s lacks {%s}, which the edition at %s needs; add that, or list it alike in both projects",
+				namespace.Key(),
+				strings.Join(missing, ", "),
+				namespace.Place,
 			)
 		}
 	}

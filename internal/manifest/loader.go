@@ -276,7 +276,13 @@ func (l *loader) readPayloadFile(
 		}
 
 		if memberOf(fields, f.Name) != nil {
-			l.recordErrorAt(lineOfKey(node, keyName), "%s: %s and %s are given; one is enough", kind.Name, f.Name, keyName)
+			l.recordErrorAt(
+				lineOfKey(node, keyName),
+				"%s: %s and %s are given; one is enough",
+				kind.Name,
+				f.Name,
+				keyName,
+			)
 			return nil, src, false
 		}
 		if l.reader.isUpload {

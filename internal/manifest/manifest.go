@@ -136,7 +136,12 @@ func (r Reader) Read(patterns []string) (Files, error) {
 		return Files{}, err
 	}
 
-	l := &loader{reader: r, firstPlaceByKey: map[resource.Key]string{}, kinds: map[string]bool{}, nonResourceFiles: map[string]bool{}}
+	l := &loader{
+		reader:           r,
+		firstPlaceByKey:  map[resource.Key]string{},
+		kinds:            map[string]bool{},
+		nonResourceFiles: map[string]bool{},
+	}
 	for _, file := range files {
 		l.loadFile(file)
 	}

@@ -407,7 +407,14 @@ func TestRead(t *testing.T) {
 		t.Errorf("unmatched (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff(
-		map[string]bool{"route": true, "service": true, "namespace": true, "secret": true, "module": true}, files.ListedKinds,
+		map[string]bool{
+			"route":     true,
+			"service":   true,
+			"namespace": true,
+			"secret":    true,
+			"module":    true,
+		},
+		files.ListedKinds,
 	); diff != "" {
 		t.Errorf("kinds (-want +got):\n%s", diff)
 	}

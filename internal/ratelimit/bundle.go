@@ -16,7 +16,12 @@ type bundler struct {
 }
 
 func (l *Limiter) newBundler(cluster Cluster, send func(message []byte) error) *bundler {
-	return &bundler{level: cluster.Level(), targetSize: maxMessage, pending: newMessage(kindBundle, l.processID), send: send}
+	return &bundler{
+		level:      cluster.Level(),
+		targetSize: maxMessage,
+		pending:    newMessage(kindBundle, l.processID),
+		send:       send,
+	}
 }
 
 // add appends a message to the pending bundle, and sends that if it is full. A message that some nodes could not read

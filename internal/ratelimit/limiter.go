@@ -54,11 +54,13 @@ var Process = New() //nolint:gochecknoglobals // see above
 func New() *Limiter {
 	now := time.Now()
 	return &Limiter{
-		processID: keepsTotalsMark<<randomIDBits | rand.Uint64N(1<<randomIDBits), //nolint:gosec // it only has to be new
-		totals:    totals{seed: maphash.MakeSeed()},
-		epoch:     now.Add(-time.Duration(now.UnixNano()) - 3*MaxWindow),
-		saveNow:   make(chan struct{}, 1),
-		peers:     map[string]*peer{},
+		processID: keepsTotalsMark<<randomIDBits | rand.Uint64N(
+			1<<randomIDBits,
+		), //nolint:gosec // it only has to be new
+		totals:  totals{seed: maphash.MakeSeed()},
+		epoch:   now.Add(-time.Duration(now.UnixNano()) - 3*MaxWindow),
+		saveNow: make(chan struct{}, 1),
+		peers:   map[string]*peer{},
 	}
 }
 

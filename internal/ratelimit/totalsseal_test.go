@@ -209,7 +209,13 @@ func TestSealingKeepsLargeCosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, e := sealingLimiter(), quotaEntry(Account{Consumer: "ada"}, Months())
 		e.Count, e.Limit = Cost, 50_000*Million
-		claim := Claim{Key: NewKey("ada"), Rule: Months().Rule(1000), Cost: 900*Million + 1, Pool: UserPool, Mode: ModeCharge}
+		claim := Claim{
+			Key:  NewKey("ada"),
+			Rule: Months().Rule(1000),
+			Cost: 900*Million + 1,
+			Pool: UserPool,
+			Mode: ModeCharge,
+		}
 		restart := func() {
 			next := sealingLimiter()
 			if err := l.Backup(next.Restore); err != nil {

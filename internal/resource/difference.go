@@ -165,7 +165,9 @@ func memberDifferences(path string, before, after json.RawMessage, depth int) (d
 		memberPath := path + memberSelector(name)
 		// The policy "headers" can set a credential, so its options are compared in a way that masks credentials.
 		if name == "headers" && depth == stepDepth {
-			diffs = append(diffs, maskedValueDifferences(memberPath, []string{name}, oldMembers[name], newMembers[name])...)
+			diffs = append(
+				diffs,
+				maskedValueDifferences(memberPath, []string{name}, oldMembers[name], newMembers[name])...)
 			continue
 		}
 		diffs = append(diffs, memberDifferences(memberPath, oldMembers[name], newMembers[name], depth-1)...)

@@ -10,9 +10,14 @@ import (
 )
 
 var moduleKind = Kind{
-	Name: "module", Plural: "modules", Aliases: []string{"mod"}, Scope: InNamespace, AffectsRouting: true, MaxBody: 6 << 20,
-	Help: "TypeScript or JavaScript that routes run.",
-	New:  func() Object { return &Module{Type: TypeScript} },
+	Name:           "module",
+	Plural:         "modules",
+	Aliases:        []string{"mod"},
+	Scope:          InNamespace,
+	AffectsRouting: true,
+	MaxBody:        6 << 20,
+	Help:           "TypeScript or JavaScript that routes run.",
+	New:            func() Object { return &Module{Type: TypeScript} },
 	Examples: map[string][]string{
 		"create": {"hi payload@=hi.ts"},
 		"set":    {"hi payload@=hi.ts"},

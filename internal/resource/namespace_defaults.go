@@ -9,7 +9,12 @@ import "reflect"
 // Scripts rely on exactly these five through the flag --safe-defaults, so a further setting needs another name.
 func SafeNamespace(name string) *Namespace {
 	return &Namespace{
-		Name: name, DenyByDefault: true, StrictPaths: true, StrictGuards: true, PreserveHost: ToggleOn, Errors: ErrorsJSON,
+		Name:          name,
+		DenyByDefault: true,
+		StrictPaths:   true,
+		StrictGuards:  true,
+		PreserveHost:  ToggleOn,
+		Errors:        ErrorsJSON,
 	}
 }
 

@@ -11,9 +11,14 @@ import (
 )
 
 var routeKind = Kind{
-	Name: "route", Plural: "routes", Aliases: []string{"rt"}, Scope: InNamespace, AffectsRouting: true, MaxBody: defaultMaxBody,
-	Help: "Hosts, paths and methods to match, the service to proxy to, and the modules to run.",
-	New:  func() Object { return new(Route) },
+	Name:           "route",
+	Plural:         "routes",
+	Aliases:        []string{"rt"},
+	Scope:          InNamespace,
+	AffectsRouting: true,
+	MaxBody:        defaultMaxBody,
+	Help:           "Hosts, paths and methods to match, the service to proxy to, and the modules to run.",
+	New:            func() Object { return new(Route) },
 	Examples: map[string][]string{
 		"create": {`hi paths=/hi,/hi/{id} methods=GET,POST use:='[{"module":"hi"}]' public=true`},
 		"set":    {"hi methods=GET"},

@@ -12,7 +12,11 @@ func (r *Route) normalizeHosts() (errs []error) {
 		r.Hosts = nil
 	}
 	if len(r.Hosts)*max(len(r.Paths), 1) > MaxHostPathPairs {
-		return errorListAt("hosts", "must not make more than %d combinations with paths; split the route", MaxHostPathPairs)
+		return errorListAt(
+			"hosts",
+			"must not make more than %d combinations with paths; split the route",
+			MaxHostPathPairs,
+		)
 	}
 
 	seen := map[string]string{} // each host as it is written, by its canonical form

@@ -108,7 +108,10 @@ func (r *Route) normalizeSplit() []error {
 	decoder.UseNumber()
 	switch {
 	case decoder.Decode(&decoded) != nil:
-		return errorListAt("split", `must be a list such as [{"service": "a", "weight": 9}, {"service": "b", "weight": 1}]`)
+		return errorListAt(
+			"split",
+			`must be a list such as [{"service": "a", "weight": 9}, {"service": "b", "weight": 1}]`,
+		)
 	case len(decoded) == 0:
 		r.Split = nil
 		return nil

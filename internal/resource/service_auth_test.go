@@ -96,7 +96,10 @@ func TestSecretsOfServices(t *testing.T) {
 			"has a certificate that expired on 2020-01-01",
 		},
 	} {
-		if got := uses[tc.use].DescribeValueProblem(tc.value); !strings.HasPrefix(got, tc.want) || (got == "") != (tc.want == "") {
+		if got := uses[tc.use].DescribeValueProblem(
+			tc.value,
+		); !strings.HasPrefix(got, tc.want) ||
+			(got == "") != (tc.want == "") {
 			t.Errorf("%q: %q, want %q", tc.value, got, tc.want)
 		}
 	}

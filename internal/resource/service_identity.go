@@ -78,7 +78,9 @@ func (s *Service) checkIdentityHeaders() []error {
 
 		claim, _ := members[name].(string)
 		if hasXPrefix(claim) && !hasXPrefix(name) {
-			errs = append(errs, errorListAt(field, "has the header and the claim swapped: write %s: %s", claim, name)...)
+			errs = append(
+				errs,
+				errorListAt(field, "has the header and the claim swapped: write %s: %s", claim, name)...)
 		}
 		fieldByHeader[header] = field
 	}

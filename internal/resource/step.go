@@ -257,7 +257,10 @@ func normalizeUse(use *json.RawMessage) []error {
 func parseSteps(at string, use json.RawMessage) (steps []Step, errs []error) {
 	var list []json.RawMessage
 	if json.Unmarshal(use, &list) != nil {
-		return nil, errorListAt(at, `must be a list of policies, such as [{"cors": {"origins": ["https://example.com"]}}]`)
+		return nil, errorListAt(
+			at,
+			`must be a list of policies, such as [{"cors": {"origins": ["https://example.com"]}}]`,
+		)
 	}
 	if len(list) > MaxSteps {
 		return nil, errorListAt(at, "must not be more than %d", MaxSteps)
@@ -309,7 +312,10 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		return step, errs
 	}
 	if _, ok := members["servesRefused"]; ok && len(members) > 1 {
-		return step, errorListAt(at+".servesRefused", "is only for a module: set it on the step that has the errorHandler")
+		return step, errorListAt(
+			at+".servesRefused",
+			"is only for a module: set it on the step that has the errorHandler",
+		)
 	}
 
 	names := sortedKeys(members)

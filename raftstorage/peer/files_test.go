@@ -298,7 +298,10 @@ func TestFilesErrors(t *testing.T) {
 		},
 		"expired": {leaf: leaf{past: true}, err: "its certificate expired 1m0s ago"},
 		"for servers only": {
-			leaf: leaf{usages: []x509.ExtKeyUsage{usageServerAuth}}, err: "server authentication and client authentication",
+			leaf: leaf{
+				usages: []x509.ExtKeyUsage{usageServerAuth},
+			},
+			err: "server authentication and client authentication",
 		},
 		"for clients only": {leaf: leaf{usages: []x509.ExtKeyUsage{usageClientAuth}}, err: "incompatible key usage"},
 		"without the name": {

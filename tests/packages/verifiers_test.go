@@ -37,7 +37,11 @@ func TestVerifiers(t *testing.T) {
 			if err := json.Unmarshal(inNode(t, code+"console.log(JSON.stringify(await test()))"), &want); err != nil {
 				t.Fatal(err)
 			}
-			bundle, _, err := npm.File{Path: "verify.js", Code: []byte(code), MaxBundleSize: resource.MaxModuleSize}.Bundle()
+			bundle, _, err := npm.File{
+				Path:          "verify.js",
+				Code:          []byte(code),
+				MaxBundleSize: resource.MaxModuleSize,
+			}.Bundle()
 			if err != nil {
 				t.Fatal(err)
 			}

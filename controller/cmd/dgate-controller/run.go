@@ -75,7 +75,11 @@ func parseOptions(flags *pflag.FlagSet, args []string) (opts reconcile.Options, 
 		&opts.SparePorts, "ports", 16, "how many ports the nodes have from 10000 (HTTP), and from 11000 (HTTPS)",
 	)
 	serviceType := flags.String("service-type", "LoadBalancer", "type of the Gateways' Services")
-	serviceJSON := flags.String("service", "{}", "annotations and fields of the spec of the Gateways' Services, as JSON")
+	serviceJSON := flags.String(
+		"service",
+		"{}",
+		"annotations and fields of the spec of the Gateways' Services, as JSON",
+	)
 
 	if err := flags.Parse(args); err != nil {
 		return opts, err

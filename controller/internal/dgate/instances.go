@@ -119,7 +119,10 @@ func (in *Instances) setBackend(l *instanceList, backend translate.Backend) bool
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	previousService := l.backend.Service
-	in.byService[previousService] = slices.DeleteFunc(in.byService[previousService], func(other *instanceList) bool { return other == l })
+	in.byService[previousService] = slices.DeleteFunc(
+		in.byService[previousService],
+		func(other *instanceList) bool { return other == l },
+	)
 	if len(in.byService[previousService]) == 0 {
 		delete(in.byService, previousService)
 	}

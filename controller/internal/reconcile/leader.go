@@ -88,7 +88,8 @@ func (l *leader) observe(kind string, before, current object.Object) {
 	if hasStatus(kind) {
 		l.statuses.queue.Add(ref)
 		// A change of only the status, such as the controller's own, needs no new translation.
-		sameSpec := before != nil && before.GetUID() == current.GetUID() && before.GetGeneration() == current.GetGeneration()
+		sameSpec := before != nil && before.GetUID() == current.GetUID() &&
+			before.GetGeneration() == current.GetGeneration()
 		if sameSpec && maps.Equal(before.GetAnnotations(), current.GetAnnotations()) {
 			return
 		}

@@ -157,7 +157,8 @@ func (s *services) apply(
 
 	request, err := json.Marshal(s.serviceFor(g, ref.Name, adminService))
 	last := s.applied[ref]
-	unchangedSinceApply := current != nil && last.result != nil && current.ResourceVersion == last.result.ResourceVersion
+	unchangedSinceApply := current != nil && last.result != nil &&
+		current.ResourceVersion == last.result.ResourceVersion
 	// The request is skipped if it equals the last one, and nobody has changed the Service since.
 	if err != nil || (unchangedSinceApply && bytes.Equal(request, last.request)) {
 		return current, err

@@ -153,7 +153,11 @@ func (b statusBuilder) gatewayStatus(current gatewayv1.GatewayStatus) (next gate
 	for i, c := range wanted {
 		isProgrammed := c.Type == "Programmed" && c.True && !isPending
 		if isProgrammed && reachability.unreachableReason != "" {
-			wanted[i] = translate.Condition{Type: c.Type, Reason: reachability.unreachableReason, Message: reachability.unreachableMessage}
+			wanted[i] = translate.Condition{
+				Type:    c.Type,
+				Reason:  reachability.unreachableReason,
+				Message: reachability.unreachableMessage,
+			}
 		}
 	}
 

@@ -149,7 +149,10 @@ func addImplicitObjects(objects object.Map, class string) (controller string) {
 	// DGate's Helm chart gives its IngressClass and its Gateway the same name. If exactly one Gateway has that name,
 	// the IngressClass refers to it.
 	spec := networkingv1.IngressClassSpec{Controller: controller}
-	namesakeGateways := slices.DeleteFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() != class })
+	namesakeGateways := slices.DeleteFunc(
+		objects.List("Gateway"),
+		func(o object.Object) bool { return o.GetName() != class },
+	)
 	if len(namesakeGateways) == 1 {
 		spec.Parameters = &networkingv1.IngressClassParametersReference{
 			APIGroup:  new(gatewayv1.GroupName),

@@ -58,7 +58,10 @@ func (g *gateway) copyDraftsForOtherCases() {
 		copied := *draft
 		copied.rank = rankByLength(lowerPrefix) + draft.rank
 		// The original draft already covers its own pattern.
-		copied.patterns = slices.DeleteFunc(shorterPatterns, func(pattern string) bool { return pattern == draft.patterns[0] })
+		copied.patterns = slices.DeleteFunc(
+			shorterPatterns,
+			func(pattern string) bool { return pattern == draft.patterns[0] },
+		)
 		if len(copied.patterns) > 0 {
 			g.drafts = append(g.drafts, &copied)
 		}

@@ -165,8 +165,13 @@ func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) [
 	if whyNotProgrammed == nil && g.closedBecause != nil {
 		whyNotProgrammed = problemf("", "%s has invalid parameters: see its status", g.Ref)
 	}
-	if whyNotProgrammed == nil && !slices.ContainsFunc(a.listeners, func(l *listener) bool { return g.servesAny(l, r) }) {
-		whyNotProgrammed = problemf("", "its listeners of %s are invalid, or more specific ones have all its hosts", g.Ref)
+	if whyNotProgrammed == nil &&
+		!slices.ContainsFunc(a.listeners, func(l *listener) bool { return g.servesAny(l, r) }) {
+		whyNotProgrammed = problemf(
+			"",
+			"its listeners of %s are invalid, or more specific ones have all its hosts",
+			g.Ref,
+		)
 	}
 
 	conditions := []Condition{

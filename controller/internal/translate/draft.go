@@ -94,8 +94,14 @@ func (g *gateway) addDraftUnlessRejected(draft routeDraft) (reason string) {
 
 	// The digest covers all that could change DGate's verdict, so that an edited rule is tried again.
 	draft.rejectionKey = digestOf(
-		g.Namespace, draft.route.ref.String(), strings.Join(draft.hosts, " "), strings.Join(draft.patterns, " "), draft.condition,
-		string(draft.actionJSON), rewrite, draft.action.revision,
+		g.Namespace,
+		draft.route.ref.String(),
+		strings.Join(draft.hosts, " "),
+		strings.Join(draft.patterns, " "),
+		draft.condition,
+		string(draft.actionJSON),
+		rewrite,
+		draft.action.revision,
 	)
 
 	reason = g.Rejected[draft.rejectionKey]

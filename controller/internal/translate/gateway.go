@@ -144,7 +144,11 @@ func (g *gateway) writeStatus() {
 
 	status.Conditions = []Condition{
 		accepted,
-		newCondition("Programmed", cmp.Or(g.closedBecause, badAddressType, whyNoneServes).withReason("Invalid"), unusableAddress),
+		newCondition(
+			"Programmed",
+			cmp.Or(g.closedBecause, badAddressType, whyNoneServes).withReason("Invalid"),
+			unusableAddress,
+		),
 		newCondition("ResolvedRefs", g.badParameters, g.clientCertificateProblem, firstUnresolved),
 	}
 	for _, set := range g.listenerSets {

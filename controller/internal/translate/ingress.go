@@ -148,7 +148,10 @@ func (t *translation) ingressBackend(
 	backend := gatewayv1.BackendObjectReference{Namespace: new(gatewayv1.Namespace(namespace))}
 	backend.Name = gatewayv1.ObjectName(service.Name)
 	backend.Port = &service.Port.Number
-	serviceObject := getObject[*corev1.Service](t, object.Ref{Kind: "Service", Namespace: namespace, Name: service.Name})
+	serviceObject := getObject[*corev1.Service](
+		t,
+		object.Ref{Kind: "Service", Namespace: namespace, Name: service.Name},
+	)
 	if serviceObject != nil && service.Port.Name != "" {
 		for _, port := range serviceObject.Spec.Ports {
 			if port.Name == service.Port.Name {

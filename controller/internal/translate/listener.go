@@ -92,7 +92,12 @@ func (l *listener) status(gatewayProblem *problem) ListenerStatus {
 			Type: "Conflicted", True: true, Reason: refused.reason, Message: refused.message,
 		})
 	}
-	return ListenerStatus{Name: string(l.Name), Kinds: l.allowedKinds, AttachedRoutes: l.attachedRoutes, Conditions: conditions}
+	return ListenerStatus{
+		Name:           string(l.Name),
+		Kinds:          l.allowedKinds,
+		AttachedRoutes: l.attachedRoutes,
+		Conditions:     conditions,
+	}
 }
 
 // admits reports whether a listener allows routes of a kind and namespace. An Ingress counts as an HTTPRoute.
@@ -173,14 +178,25 @@ func (g *gateway) misdirectionSteps() (steps []fields) {
 			default:
 				pattern := "(?i)^" + strings.Replace(regexp.QuoteMeta(l.host), `\*`, ".+", 1) + `\.?$`
 				matchesHost = append(matchesHost, fmt.Sprintf("{host}.matches(%q)", pattern))
-				matchesOnlyOne = append(matchesOnlyOne, fmt.Sprintf("{host}.matches(%q) != %s.matches(%[1]q)", pattern, serverName))
+				matchesOnlyOne = append(
+					matchesOnlyOne,
+					fmt.Sprintf("{host}.matches(%q) != %s.matches(%[1]q)", pattern, serverName),
+				)
 			}
 		}
 
 		if port.Protocol == "HTTPS" && len(matchesHost) > 1 {
 			step := errorStep(http.StatusMisdirectedRequest)
-			hostIsNotServerName := allOf(g.portCondition(g.portSetOf(port)), serverName+" != {host}", serverName+" != ''")
-			when := allOf(hostIsNotServerName, "("+strings.Join(matchesOnlyOne, " || ")+")", "("+strings.Join(matchesHost, " || ")+")")
+			hostIsNotServerName := allOf(
+				g.portCondition(g.portSetOf(port)),
+				serverName+" != {host}",
+				serverName+" != ''",
+			)
+			when := allOf(
+				hostIsNotServerName,
+				"("+strings.Join(matchesOnlyOne, " || ")+")",
+				"("+strings.Join(matchesHost, " || ")+")",
+			)
 			if len(g.listeners) > maxComparedListeners {
 				when = hostIsNotServerName // with this many listeners, each name needs its own connection
 			}

@@ -197,7 +197,10 @@ func (m *middleware) nameCounters(options fields, when any) {
 // parseKeyReference parses a value such as app/main.ts, which names a key of a ConfigMap or Secret in the Middleware's
 // namespace. It also returns the name for the DGate resource, <namespace>_<name>_<key>, which is unambiguous because
 // only keys can have underscores.
-func (m *middleware) parseKeyReference(kind string, value any) (ref object.Ref, key, resourceName string, invalid *problem) {
+func (m *middleware) parseKeyReference(
+	kind string,
+	value any,
+) (ref object.Ref, key, resourceName string, invalid *problem) {
 	written, _ := value.(string)
 	parts := strings.Split(written, "/")
 	if len(parts) != 2 {

@@ -86,7 +86,8 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	// Captures are the placeholders {re.*}, which regular expressions in conditions set. If they may vary for one URL,
 	// so may the response of a step that reads them, unless the step is a limit, such as a rate limit.
 	for _, st := range steps {
-		if st.when.Reads().IsKnownToRead(policyinfo.Captures) || st.traits.PlaceholderReads.IsKnownToRead(policyinfo.Captures) {
+		if st.when.Reads().IsKnownToRead(policyinfo.Captures) ||
+			st.traits.PlaceholderReads.IsKnownToRead(policyinfo.Captures) {
 			c.readsCaptures = true
 			mayVary := !st.traits.IsLimit && !capturesDependOnlyOnURL(chain, steps)
 			c.uncacheable = c.uncacheable || mayVary

@@ -86,7 +86,12 @@ func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last ca
 	run.links = append(slices.Grow(run.inlineLinks[:0], len(c.steps)+1), link{run: run, stepIndex: -1})
 	for i := range c.steps {
 		st := &c.steps[i]
-		next := link{run: run, resumeAt: int16(st.nextPosition), stepIndex: int16(st.index), followsGuard: st.traits.AdmitsAsGuard}
+		next := link{
+			run:          run,
+			resumeAt:     int16(st.nextPosition),
+			stepIndex:    int16(st.index),
+			followsGuard: st.traits.AdmitsAsGuard,
+		}
 		run.links = append(run.links, next)
 	}
 	return run
@@ -223,7 +228,13 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 
 // runStep runs st, the step that precedes l, with l as its next handler. ambiguityErr is set if st runs only because of
 // another reading of the path. If st then rejects the request, ambiguityErr may replace its error.
-func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *request.State, ambiguityErr error) error {
+func (l *link) runStep(
+	st *step,
+	w http.ResponseWriter,
+	r *http.Request,
+	state *request.State,
+	ambiguityErr error,
+) error {
 	if st.handler == nil { // the step is a module
 		// If no guard has accepted the request yet, deniedErr is returned in place of running the module's
 		// requestHandler.
@@ -246,7 +257,8 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 
 	state.EnterStep(&l.chain, st.index)
 	err := st.serve(w, r, state, st.recordClientDependence(r, st.recordSetHeadersThen(l)))
-	stoppedHere := err != nil && state.CurrentPolicy != "" && state.Chain == &l.chain && int(state.StepIndex) == st.index
+	stoppedHere := err != nil && state.CurrentPolicy != "" && state.Chain == &l.chain &&
+		int(state.StepIndex) == st.index
 	if !stoppedHere {
 		return err
 	}

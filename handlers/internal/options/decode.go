@@ -193,7 +193,12 @@ func decodeStrict(field string, data json.RawMessage, to any) error {
 			known = append(known, option.Name)
 		}
 		name = strings.Trim(name, `"`)
-		return resource.Invalid(field+"."+name, "", "is an unknown option%s", resource.SuggestionSuffix(name, "there are", known))
+		return resource.Invalid(
+			field+"."+name,
+			"",
+			"is an unknown option%s",
+			resource.SuggestionSuffix(name, "there are", known),
+		)
 	}
 
 	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {

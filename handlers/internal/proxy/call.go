@@ -98,7 +98,8 @@ func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 	placeholders.latency = time.Since(c.exchange.AttemptProgress().Began)
 
 	clientHeader := c.w.Header()
-	if res.Header["Content-Type"] == nil && res.Header["X-Content-Type-Options"] != nil && clientHeader["Content-Type"] == nil {
+	if res.Header["Content-Type"] == nil && res.Header["X-Content-Type-Options"] != nil &&
+		clientHeader["Content-Type"] == nil {
 		clientHeader["Content-Type"] = nil // net/http would guess a type despite nosniff
 	}
 	if c.responseBufferSize > 0 && !isOpenEnded(res) {

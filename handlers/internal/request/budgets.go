@@ -34,7 +34,10 @@ func (s *State) ServedBy(service string) bool {
 
 // Budgets returns the budgets that apply to the current attempt. Several may have the same counter.
 func (s *State) Budgets() []Budget {
-	return slices.DeleteFunc(slices.Clone(s.EnsureExtra().Budgets), func(b Budget) bool { return !s.ServedBy(b.Service) })
+	return slices.DeleteFunc(
+		slices.Clone(s.EnsureExtra().Budgets),
+		func(b Budget) bool { return !s.ServedBy(b.Service) },
+	)
 }
 
 // reservationWait is how long a request waits for other requests to release their reservations. Those mostly use far

@@ -87,7 +87,8 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 			name, _ = url.QueryUnescape(name)
 			value, _ = url.QueryUnescape(value)
 			// Remove a parameter if it has the client's value, or if the client has repeated it.
-			return mustWithhold(name, value, e.Credentials.Params) && (clientParams.Get(name) == value || len(clientParams[name]) > 1)
+			return mustWithhold(name, value, e.Credentials.Params) &&
+				(clientParams.Get(name) == value || len(clientParams[name]) > 1)
 		})
 		r.URL.RawQuery = strings.Join(pairs, "&")
 	}

@@ -255,7 +255,9 @@ func describeDifference(live, cand *outcome, varying []string) (d candidate.Diff
 // both replays got equally far.
 func clientParts(live, cand *outcome) (names []string) {
 	if live.stopped == cand.stopped {
-		names = append(live.response.differingNames(cand.response), live.moduleWrites.differingNames(cand.moduleWrites)...)
+		names = append(
+			live.response.differingNames(cand.response),
+			live.moduleWrites.differingNames(cand.moduleWrites)...)
 	}
 	if cand.streamWasBuffered.Load() && !live.streamWasBuffered.Load() {
 		names = append(names, "response buffering")

@@ -32,7 +32,8 @@ type replayProxy struct {
 func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	// If the route has already sent a request that may get a partial response, a hook is now fetching the whole
 	// response. The recording does not have that one.
-	if earlierRequest := p.outcome.upstreamRequest; earlierRequest != nil && httpmsg.MayGetPartialResponse(earlierRequest) {
+	if earlierRequest := p.outcome.upstreamRequest; earlierRequest != nil &&
+		httpmsg.MayGetPartialResponse(earlierRequest) {
 		p.run.MarkUndecided("a hook needs the whole response, but the client sent HEAD, a range or a condition")
 		return errStopped
 	}
@@ -77,7 +78,8 @@ func (p *replayProxy) recordRequest(exchange *upstream.Exchange, out *http.Reque
 
 	// If a step has read a request body of unknown length before the proxy, it has buffered that body. This is compared
 	// like a setting. For a stream it also affects the response.
-	if clientRequest := p.recording.request; clientRequest.ContentLength < 0 && p.upload != nil && p.upload.wasRead.Load() {
+	if clientRequest := p.recording.request; clientRequest.ContentLength < 0 && p.upload != nil &&
+		p.upload.wasRead.Load() {
 		affected := o.sendingParts
 		if isStream(clientRequest.Header) { // the client may wait for a response before it sends the rest
 			affected = o.deliveryParts

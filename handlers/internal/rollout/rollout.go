@@ -245,7 +245,11 @@ func (req *Request) CountFallThrough(fallsThrough func(error) bool) {
 		tally.CountTouched()
 		tally.MarkExercised(view.UsedChangePositions())
 		tally.CountDifference(
-			candidate.Difference{Namespace: names.Namespace, NewRoute: names.Route}, req.recording.exampleWithDetail(""),
+			candidate.Difference{
+				Namespace: names.Namespace,
+				NewRoute:  names.Route,
+			},
+			req.recording.exampleWithDetail(""),
 		)
 	}
 }

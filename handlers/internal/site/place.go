@@ -131,7 +131,10 @@ func (t routeWalk) locate(routes caddyhttp.RouteList, selects func(caddyhttp.Mid
 func (p position) extendedOutward(routes caddyhttp.RouteList, routeIndex, handlerIndex int) position {
 	ownRoute := routes[routeIndex]
 	outer := position{
-		later: append(p.later, caddyhttp.Route{Handlers: ownRoute.Handlers[handlerIndex+1:], Terminal: ownRoute.Terminal}),
+		later: append(
+			p.later,
+			caddyhttp.Route{Handlers: ownRoute.Handlers[handlerIndex+1:], Terminal: ownRoute.Terminal},
+		),
 	}
 
 	for k, other := range routes {

@@ -268,7 +268,9 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 		err := m.reject(headerRecorder, failures[i])
 		status := request.StatusOf(err)
 		errByStatus[status] = err
-		challengesByStatus[status] = append(challengesByStatus[status], headerRecorder.Header().Values("WWW-Authenticate")...)
+		challengesByStatus[status] = append(
+			challengesByStatus[status],
+			headerRecorder.Header().Values("WWW-Authenticate")...)
 		reasons = append(reasons, m.field+": "+failures[i].Error())
 	}
 

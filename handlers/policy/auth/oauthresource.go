@@ -46,7 +46,11 @@ func newProtectedResource(options *JWT) (*protectedResource, error) {
 		return nil, policy.OptionError("resource", "needs issuer, where clients get their tokens")
 	}
 
-	metadata := &protectedResource{Resource: options.Resource, Issuers: []string{options.Issuer}, Methods: []string{"header"}}
+	metadata := &protectedResource{
+		Resource: options.Resource,
+		Issuers:  []string{options.Issuer},
+		Methods:  []string{"header"},
+	}
 	// Advertise the scopes that the option claims requires, unless the option scopes lists others.
 	metadata.Scopes = strings.Fields(options.Claims["scope"] + " " + options.Claims["scp"])
 	if options.Scopes != nil {

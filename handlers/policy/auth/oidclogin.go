@@ -61,7 +61,8 @@ func (c *oauthClient) sessionClaims(w http.ResponseWriter, r *http.Request) (map
 
 	claims, err := s.claims()
 	caddyhttp.SetVar(r.Context(), varName, func(laterStep *oauthClient) map[string]any {
-		if laterStep.Issuer != c.Issuer || laterStep.ClientID != c.ClientID || !constantTimeEqual(laterStep.secret, c.secret) {
+		if laterStep.Issuer != c.Issuer || laterStep.ClientID != c.ClientID ||
+			!constantTimeEqual(laterStep.secret, c.secret) {
 			return nil
 		}
 		return claims

@@ -288,7 +288,13 @@ func (f *fetch) finish(err error) error {
 	case f.disposition == useStored: // the upstream has confirmed the stale entry
 		// response is for this client. refreshed is the entry for other clients, or nil if the headers of the 304
 		// forbid storing it.
-		response, refreshed := f.cache.freshenFrom304(f.staleEntry, f.requestHeader, f.header.editsSinceCache().header, f.requestTime, now)
+		response, refreshed := f.cache.freshenFrom304(
+			f.staleEntry,
+			f.requestHeader,
+			f.header.editsSinceCache().header,
+			f.requestTime,
+			now,
+		)
 		if refreshed == nil {
 			f.discardStale()
 		} else if !f.isClientSpecific() && f.isSafeForKeyUsers(refreshed) {

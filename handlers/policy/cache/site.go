@@ -33,5 +33,6 @@ func (c *Cache) lazyPlaceInSite(ctx caddy.Context) func() *site.Place {
 
 // hitWouldSkipSiteRule reports whether a hit would let a request avoid a rule of the site.
 func (c *Cache) hitWouldSkipSiteRule(r *http.Request) bool {
-	return c.placeInSite != nil && slices.ContainsFunc(c.placeInSite().LaterRules, func(rule site.Rule) bool { return rule.Covers(r) })
+	return c.placeInSite != nil &&
+		slices.ContainsFunc(c.placeInSite().LaterRules, func(rule site.Rule) bool { return rule.Covers(r) })
 }

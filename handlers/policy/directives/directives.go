@@ -131,7 +131,10 @@ func (h *Handler) AdjustTraits(t *policy.Traits) {
 	t.KeepsRequest = !slices.ContainsFunc(usedDirectives, rewritesRequest)
 	t.CacheSafe = !slices.Contains(usedDirectives, "basic_auth") && !variesByRequest(h.text)
 	t.Rejects = slices.Contains(usedDirectives, "request_body")
-	if !slices.ContainsFunc(usedDirectives, func(name string) bool { return slices.Contains(respondingDirectives, name) }) {
+	if !slices.ContainsFunc(
+		usedDirectives,
+		func(name string) bool { return slices.Contains(respondingDirectives, name) },
+	) {
 		t.Guard = policy.NoGuard
 	}
 }

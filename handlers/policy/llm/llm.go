@@ -147,7 +147,11 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 func (l *LLM) serveRead(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, ids []string) error {
 	kind := kindOf(r)
 	rewrittenIDs, err := l.requestedStoredIDs(r, kind)
-	if err := cmp.Or(err, l.rejectForeignPath(r, kind), l.requireOwnership(r, append(ids, rewrittenIDs...))); err != nil {
+	if err := cmp.Or(
+		err,
+		l.rejectForeignPath(r, kind),
+		l.requireOwnership(r, append(ids, rewrittenIDs...)),
+	); err != nil {
 		return err
 	}
 	if kind == llmapi.ListsModels && l.Models != nil {

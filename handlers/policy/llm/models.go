@@ -107,7 +107,10 @@ func (l *LLM) eligibleEntries(c *call, routeService string) (eligible []Entry, _
 	case c.model == "":
 		return nil, modelRequiredError()
 	case c.otherModelSelector != "":
-		return nil, badRequest("This gateway selects the model by the member model only. Remove %s.", c.otherModelSelector)
+		return nil, badRequest(
+			"This gateway selects the model by the member model only. Remove %s.",
+			c.otherModelSelector,
+		)
 	}
 
 	for _, m := range c.modelMentions {
@@ -146,7 +149,12 @@ func (l *LLM) resolveModel(name string, selected Entry, routeService string) str
 }
 
 func (l *LLM) unknownModelError(name string) error {
-	return policy.Reject(http.StatusNotFound, "The model %.200q is not available. Use one of: %s.", name, l.modelNamesForErrors)
+	return policy.Reject(
+		http.StatusNotFound,
+		"The model %.200q is not available. Use one of: %s.",
+		name,
+		l.modelNamesForErrors,
+	)
 }
 
 // serveModels responds with the list of Models, or with the one that the path names, in the format of the client's API.

@@ -150,7 +150,10 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	}
 
 	c := &call{
-		kind: kind, model: strings.Clone(model.Str), wantsStream: stream.Bool(), inputEstimate: estimateInput(body, root),
+		kind:          kind,
+		model:         strings.Clone(model.Str),
+		wantsStream:   stream.Bool(),
+		inputEstimate: estimateInput(body, root),
 	}
 	c.tokenReservation = c.tokensToReserve(choices.Float(), outputLimit)
 

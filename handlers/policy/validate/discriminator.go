@@ -49,7 +49,8 @@ func (t *translator) subtypesOf(ref string) map[string]bool {
 	inheritsByRef := map[string]bool{}
 	for _, subtype := range subtypes {
 		for included := range t.inclusionsOfRef(subtype).refs {
-			inheritsByRef[included] = inheritsByRef[included] || (included != ref && t.inclusionsOfRef(included).refs[ref])
+			inheritsByRef[included] = inheritsByRef[included] ||
+				(included != ref && t.inclusionsOfRef(included).refs[ref])
 		}
 	}
 	t.subtypes[ref] = inheritsByRef

@@ -160,7 +160,10 @@ func TestRevertAll(t *testing.T) {
 				var changes []change.Change
 				for range 1 + rnd.IntN(4) {
 					c := some(rnd)
-					if !slices.ContainsFunc(changes, func(o change.Change) bool { return o.TargetKey() == c.TargetKey() }) {
+					if !slices.ContainsFunc(
+						changes,
+						func(o change.Change) bool { return o.TargetKey() == c.TargetKey() },
+					) {
 						changes = append(changes, c)
 					}
 				}

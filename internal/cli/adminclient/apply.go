@@ -85,7 +85,11 @@ func (c *Client) Compare(ctx context.Context, ops []Operation) (*Effects, error)
 
 // FetchUnlistedMembers returns the deletions that pruning a project would make: those of its resources that are not in
 // listed. Without a project, it returns the unlisted resources that came from files.
-func (c *Client) FetchUnlistedMembers(ctx context.Context, project string, listed iter.Seq[resource.Key]) (*Effects, error) {
+func (c *Client) FetchUnlistedMembers(
+	ctx context.Context,
+	project string,
+	listed iter.Seq[resource.Key],
+) (*Effects, error) {
 	names := map[string]map[string][]string{} // by kind and namespace
 	for key := range listed {
 		if names[key.Kind] == nil {
@@ -138,8 +142,12 @@ func (c *Client) fetchEffects(ctx context.Context, call Call) (*Effects, *Respon
 		return nil, nil, unexpectedResponse(response)
 	}
 	return &Effects{
-		Index: data.Index, PerOperation: data.Results, JSON: body.Data, Warnings: body.Warnings, TokenIsReadOnly: data.ReadOnly,
-		StorageDrops: data.Drops,
+		Index:           data.Index,
+		PerOperation:    data.Results,
+		JSON:            body.Data,
+		Warnings:        body.Warnings,
+		TokenIsReadOnly: data.ReadOnly,
+		StorageDrops:    data.Drops,
 	}, response, nil
 }
 

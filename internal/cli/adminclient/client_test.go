@@ -334,7 +334,11 @@ func TestRedirects(t *testing.T) {
 			var lines int
 
 			c := newClient(t, Options{
-				Address: from.URL, User: "me", Password: "secret", FollowRedirects: tt.follow, Trace: func(Exchange) { lines++ },
+				Address:         from.URL,
+				User:            "me",
+				Password:        "secret",
+				FollowRedirects: tt.follow,
+				Trace:           func(Exchange) { lines++ },
 			})
 			_, err := c.Do(t.Context(), Call{Method: tt.method, Path: []string{"x"}, Body: []byte(`{"a":1}`)})
 			if tt.want != "" {

@@ -44,7 +44,8 @@ func (c *Client) negotiateStrictQuery(ctx context.Context, query url.Values) (ur
 	}
 
 	strictParams := url.Values{"strict": {"true"}}
-	response, err := c.WithoutTracing().Do(ctx, Call{Method: http.MethodGet, Path: []string{"access"}, Query: strictParams})
+	response, err := c.WithoutTracing().
+		Do(ctx, Call{Method: http.MethodGet, Path: []string{"access"}, Query: strictParams})
 	switch {
 	case err != nil:
 		return nil, err

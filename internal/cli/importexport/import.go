@@ -193,8 +193,11 @@ func (im *importer) readOriginal(ctx context.Context) (*original.Found, error) {
 	}
 
 	options := adminclient.Options{
-		Address: im.fromAddress, IsOriginalDGate: true, FollowRedirects: im.session.Flags.Follow, Version: im.session.Version.Version,
-		Trace: im.session.Tracer(),
+		Address:         im.fromAddress,
+		IsOriginalDGate: true,
+		FollowRedirects: im.session.Flags.Follow,
+		Version:         im.session.Version.Version,
+		Trace:           im.session.Tracer(),
 	}
 	if im.fromAuth != "" {
 		var err error

@@ -215,7 +215,9 @@ func (im *importer) storeKong(
 	}
 	if result.SuggestedProject != "" {
 		fmt.Fprintf(
-			im.session.Stderr, "note: to keep teams apart as select_tags does, import with --project %s\n", result.SuggestedProject,
+			im.session.Stderr,
+			"note: to keep teams apart as select_tags does, import with --project %s\n",
+			result.SuggestedProject,
 		)
 	}
 

@@ -43,7 +43,10 @@ func (p *Plan) splitIntoBatches(limits divide.Limits, indexes []int, deleteFirst
 	batches, err := limits.Split(ops)
 	// Split has numbered the positions in ops. These are translated back to indexes of p.Ops.
 	for i, batch := range batches {
-		batches[i] = divide.Batch{OpIndexes: divide.ItemsAt(indexes, batch.OpIndexes), DryRunIndexes: divide.ItemsAt(indexes, batch.DryRunIndexes)}
+		batches[i] = divide.Batch{
+			OpIndexes:     divide.ItemsAt(indexes, batch.OpIndexes),
+			DryRunIndexes: divide.ItemsAt(indexes, batch.DryRunIndexes),
+		}
 	}
 	return batches, err
 }

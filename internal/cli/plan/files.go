@@ -86,7 +86,11 @@ func (in *Input) RunWithPlan(
 		return value, value != ""
 	}
 	reader := manifest.Reader{
-		LookupEnv: getenv, UnrestrictedEnvNames: in.env, Namespace: s.Flags.Namespace, Stdin: s.Stdin, MaxSize: manifest.MaxExportSize,
+		LookupEnv:            getenv,
+		UnrestrictedEnvNames: in.env,
+		Namespace:            s.Flags.Namespace,
+		Stdin:                s.Stdin,
+		MaxSize:              manifest.MaxExportSize,
 	}
 
 	files, err := reader.Read(names)

@@ -31,7 +31,10 @@ func (p *Plan) HasChanges() bool { return HasChanges(p.Effects) }
 
 // HasChanges reports whether any of the effects changes a resource.
 func HasChanges(effects *adminclient.Effects) bool {
-	return slices.ContainsFunc(effects.PerOperation, func(e adminapi.Effect) bool { return e.Action != adminapi.Unchanged })
+	return slices.ContainsFunc(
+		effects.PerOperation,
+		func(e adminapi.Effect) bool { return e.Action != adminapi.Unchanged },
+	)
 }
 
 // RecordAgreementWithManualChanges applies a plan without differences if its files now contain a change that was first

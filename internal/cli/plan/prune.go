@@ -81,7 +81,10 @@ func listedKeysAndScopes(files manifest.Files) (map[resource.Key]bool, scopes) {
 // leftOutOfProjectWarnings warns about resources that the files may have listed before they declared their project. For
 // example, a key that is removed in the commit that adds the declaration never becomes a member, so --prune never
 // deletes it.
-func (p *Plan) leftOutOfProjectWarnings(ctx context.Context, client *adminclient.Client) (warnings lint.Findings, _ error) {
+func (p *Plan) leftOutOfProjectWarnings(
+	ctx context.Context,
+	client *adminclient.Client,
+) (warnings lint.Findings, _ error) {
 	getsFirstProject := func(d resource.Difference) bool { return d.Field == "project" && string(d.Old) == `""` }
 	adopted := func(e adminapi.Effect) bool { return slices.ContainsFunc(e.Fields, getsFirstProject) }
 	if !slices.ContainsFunc(p.Effects.PerOperation, adopted) {
@@ -123,10 +126,16 @@ func pruneProject(
 	for _, member := range members.PerOperation {
 		key, isKnownKind := member.ResourceKey()
 		if !isKnownKind {
-			return nil, nil, fmt.Errorf("the project has a %s, which needs a newer dgate-cli", display.SafeLine(member.Kind))
+			return nil, nil, fmt.Errorf(
+				"the project has a %s, which needs a newer dgate-cli",
+				display.SafeLine(member.Kind),
+			)
 		}
 		if !prune {
-			warnings = append(warnings, lint.StillInEffect.At(key, "", "%s is no longer listed; --prune deletes it", key))
+			warnings = append(
+				warnings,
+				lint.StillInEffect.At(key, "", "%s is no longer listed; --prune deletes it", key),
+			)
 			continue
 		}
 

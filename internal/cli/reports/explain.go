@@ -29,7 +29,11 @@ No request is sent and no script runs. Conditions are evaluated against the
 original request, without changes made by earlier steps.`,
 		Example:           "  " + s.ProgramName + " explain GET shop.example.com/cart/7 -H 'Accept: text/html'",
 		ValidArgsFunction: cobra.NoFileCompletions,
-		Args:              session.ArgCount(2, 2, "explain takes a method and a URL, as in explain GET http://localhost/hello"),
+		Args: session.ArgCount(
+			2,
+			2,
+			"explain takes a method and a URL, as in explain GET http://localhost/hello",
+		),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request.Method = args[0]
 			request.URL = args[1]
@@ -117,7 +121,13 @@ func formatExplanation(answer explain.Answer) string {
 	}
 	return text + "\nnear matches:\n" + display.AlignColumns(func(w *tabwriter.Writer) {
 		for _, nearMatch := range answer.Others {
-			fmt.Fprintf(w, "  %s %s\t%s\n", nearMatch.Kind, display.SafeLine(nearMatch.Namespace+"/"+nearMatch.Name), display.SafeLine(nearMatch.Why))
+			fmt.Fprintf(
+				w,
+				"  %s %s\t%s\n",
+				nearMatch.Kind,
+				display.SafeLine(nearMatch.Namespace+"/"+nearMatch.Name),
+				display.SafeLine(nearMatch.Why),
+			)
 		}
 	})
 }

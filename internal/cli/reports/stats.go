@@ -70,8 +70,12 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 			"since", "until", "route", "service", "consumer", "status", "limit",
 		),
 		s.statsSubcommand(
-			"events", "List reloads, and background tasks that failed or recovered", session.DecodeJSONThen(s.printEvents),
-			"since", "until", "limit",
+			"events",
+			"List reloads, and background tasks that failed or recovered",
+			session.DecodeJSONThen(s.printEvents),
+			"since",
+			"until",
+			"limit",
 		),
 		s.statsSubcommand(
 			"runs", "List the last runs of scheduled modules", session.DecodeJSONThen(s.printRuns), "module", "limit",
@@ -83,7 +87,10 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 			"certificates", "List the certificates that expire soon", session.DecodeJSONThen(s.printCertificates),
 		),
 		s.statsSubcommand(
-			"quotas", "List the consumers that have used 80% of a quota", session.DecodeJSONThen(s.printQuotas), "limit",
+			"quotas",
+			"List the consumers that have used 80% of a quota",
+			session.DecodeJSONThen(s.printQuotas),
+			"limit",
 		),
 		session.HelpCommand(stats),
 	)

@@ -136,7 +136,11 @@ func (s *commands) printCertificates(list traffic.Certificates) error {
 	var rows [][]any
 	for _, c := range list.Certificates {
 		rows = append(rows, []any{
-			c.Domain, c.Namespace, c.Source, display.LocalTime(c.NotAfter), display.ShortenCell(strings.Join(c.Names, ",")),
+			c.Domain,
+			c.Namespace,
+			c.Source,
+			display.LocalTime(c.NotAfter),
+			display.ShortenCell(strings.Join(c.Names, ",")),
 		})
 	}
 	return s.printRows(

@@ -383,7 +383,12 @@ func findingLines(r *candidate.Report) string {
 				display.SafeLine(strings.TrimSuffix(example.Method+" "+example.URL+": "+example.Detail, ": ")),
 			)
 			if example.Body != (candidate.BodyDiff{}) {
-				fmt.Fprintf(section, "           - %s\n           + %s\n", bodyLine(example.Body.Old), bodyLine(example.Body.New))
+				fmt.Fprintf(
+					section,
+					"           - %s\n           + %s\n",
+					bodyLine(example.Body.Old),
+					bodyLine(example.Body.New),
+				)
 			}
 		}
 	}

@@ -191,7 +191,8 @@ func (d *deployment) isTrafficTooThin(r *candidate.Report, elapsed time.Duration
 	// Each change that the canary still awaits must be likely to get a request.
 	for i, c := range d.rehearsal.Changes {
 		seen := d.rehearsal.Coverage.Requests[i] + r.Calls[c.Name()].Requests
-		if slices.Contains(r.Awaiting, c.Name()) && predictRequests(seen, d.rehearsalDuration+elapsed) < minExpectedRequests {
+		if slices.Contains(r.Awaiting, c.Name()) &&
+			predictRequests(seen, d.rehearsalDuration+elapsed) < minExpectedRequests {
 			return true
 		}
 	}

@@ -141,7 +141,10 @@ func (d *deployment) addReasonsForUntestedChanges(report *candidate.Report) {
 		// responses to one, which may show that the route was renamed.
 		if c.Kind == "route" && c.Action == adminapi.Deleted {
 			inUse = inUse || reached
-			reached = !slices.ContainsFunc(report.Untested, func(u candidate.Change) bool { return keyOfChange(u) == key })
+			reached = !slices.ContainsFunc(
+				report.Untested,
+				func(u candidate.Change) bool { return keyOfChange(u) == key },
+			)
 		}
 
 		dropped := strings.Join(droppedMatches(d.plan, key), ", ")
@@ -164,7 +167,8 @@ func (d *deployment) addReasonsForUntestedChanges(report *candidate.Report) {
 // test that.
 func (d *deployment) shadowingReason(key resource.Key) stopReason {
 	return stopReason{
-		text: key.String() + " takes requests from a rarely used route", acceptValue: "untested:" + d.nameForAccept(key),
+		text:        key.String() + " takes requests from a rarely used route",
+		acceptValue: "untested:" + d.nameForAccept(key),
 	}
 }
 

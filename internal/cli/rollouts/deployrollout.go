@@ -78,7 +78,11 @@ func (d *deployment) rollOut() error {
 
 // startAfterOtherCandidates starts a candidate as soon as no other is in the way, and gives up after --deadline.
 // ownRehearsalID is "" if this deployment has not rehearsed yet.
-func (d *deployment) startAfterOtherCandidates(ctx context.Context, ownRehearsalID string, query url.Values) (*waiter, error) {
+func (d *deployment) startAfterOtherCandidates(
+	ctx context.Context,
+	ownRehearsalID string,
+	query url.Values,
+) (*waiter, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.deadline)
 	defer cancel()
 	for announced := ""; ; {

@@ -185,7 +185,11 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 		if r.Share != lastRunning.Share {
 			w.showProgress("")
 			fmt.Fprint(w.Stderr, emptyStageWarnings(r, lastRunning.Share))
-			fmt.Fprintf(w.NotesWriter(w.cmd), "%s are served by these changes\n", candidate.DescribeShare(r.Share, r.By))
+			fmt.Fprintf(
+				w.NotesWriter(w.cmd),
+				"%s are served by these changes\n",
+				candidate.DescribeShare(r.Share, r.By),
+			)
 		} else if r.Waiting != "" && !wasWaiting {
 			w.showProgress("")
 			fmt.Fprintln(w.NotesWriter(w.cmd), display.SafeLine(r.Waiting))

@@ -205,17 +205,28 @@ func (c traitCache) accessInOrder(
 	order := c.stepOrderOf(route, n.StrictGuards, program) // indexes of steps; -1 for none
 
 	describeEarly := func(i int, verb string) string {
-		return fmt.Sprintf("%s %s before %s", routerGuardOf(route.Steps[i]), verb, routerGuardOf(route.Steps[order.lastGuard]))
+		return fmt.Sprintf(
+			"%s %s before %s",
+			routerGuardOf(route.Steps[i]),
+			verb,
+			routerGuardOf(route.Steps[order.lastGuard]),
+		)
 	}
 
 	switch {
 	case order.responderBlocked && order.firstPublic < 0:
-		return audit.Denied, describeEarly(order.unconditionalResponder, "responds") + ", which strictGuards turns into 403"
+		return audit.Denied, describeEarly(
+			order.unconditionalResponder,
+			"responds",
+		) + ", which strictGuards turns into 403"
 	case order.unconditionalResponder >= 0:
 		steps = steps[:order.unconditionalResponder+1]
 		caveat = describeEarly(order.unconditionalResponder, "responds")
 	case order.firstPossibleResponder >= 0 && order.lastRequiredGuard >= 0:
-		caveat = describeEarly(order.firstPossibleResponder, "can respond") + "; set strictGuards on namespace " + n.Name
+		caveat = describeEarly(
+			order.firstPossibleResponder,
+			"can respond",
+		) + "; set strictGuards on namespace " + n.Name
 	case order.firstPossibleResponder >= 0:
 		caveat = describeEarly(order.firstPossibleResponder, "can respond")
 	case order.firstPublic >= 0:

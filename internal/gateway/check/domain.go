@@ -28,14 +28,16 @@ func (c *checker) hostWarnings() {
 		for i, host := range route.HostPatterns() {
 			serving := c.table.NamespaceOf(host.Text, !c.options.NoDefaultNamespace)
 			isServed := serving != nil && serving.Resource.Name == route.Namespace
-			if host.Form != resource.HostExact || isServed || isReachableOnPort(c.table.Domains, host.Text, route.Namespace) {
+			if host.Form != resource.HostExact || isServed ||
+				isReachableOnPort(c.table.Domains, host.Text, route.Namespace) {
 				continue
 			}
 
 			field := fmt.Sprintf("hosts[%d]", i)
 			domain := c.table.Domains.Find(host.Text)
 			isClaimedByOther := domain != nil && serving != nil
-			hasDomains := c.table.Domains.NamespacesWithDomains[route.Namespace] || c.table.Domains.NamespacesWithPorts[route.Namespace]
+			hasDomains := c.table.Domains.NamespacesWithDomains[route.Namespace] ||
+				c.table.Domains.NamespacesWithPorts[route.Namespace]
 			switch {
 			case isClaimedByOther && !ch.Confined: // a confined caller must not learn of other namespaces
 				c.warn(lint.HostInOtherNamespace.At(

@@ -134,7 +134,10 @@ func explainUnmetCondition(
 	// Find the entry of this route that would match if its condition held, using a router that has only this route.
 	alone := routerOf(map[string]*router.Route{route.Resource.Name: route})
 	entry := alone.Find(
-		router.Probe{Host: router.HostKey(resource.CanonicalHost(r.Host)), TrueConditions: [2]string{route.Resource.When}},
+		router.Probe{
+			Host:           router.HostKey(resource.CanonicalHost(r.Host)),
+			TrueConditions: [2]string{route.Resource.When},
+		},
 		method,
 		path,
 	)

@@ -211,7 +211,11 @@ func (c *checker) loosenedSettingWarnings(d *namespaceDraft) {
 	if len(d.servicesGainingLiteralPaths) > 0 && guardsDependOnPath(d.before) {
 		var service resource.Key // the subject of the warning; empty if there are several
 		if len(d.servicesGainingLiteralPaths) == 1 {
-			service = resource.Key{Kind: "service", Namespace: d.namespaceAfter.Name, Name: d.servicesGainingLiteralPaths[0]}
+			service = resource.Key{
+				Kind:      "service",
+				Namespace: d.namespaceAfter.Name,
+				Name:      d.servicesGainingLiteralPaths[0],
+			}
 		}
 		c.warn(lint.GuardBypass.At(
 			service,
@@ -407,7 +411,8 @@ func (e *exposure) openingWarnings() (found lint.Findings) {
 // all routes whose paths it covers.
 func (o opening) finding(r reason) lint.Finding {
 	describeRoute := func(route *router.Route) string {
-		if route.Resource.Namespace == resource.DefaultNamespace && o.from.Resource.Namespace == o.to.Resource.Namespace {
+		if route.Resource.Namespace == resource.DefaultNamespace &&
+			o.from.Resource.Namespace == o.to.Resource.Namespace {
 			return "route " + route.Resource.Name
 		}
 		return "route " + route.Resource.Namespace + "/" + route.Resource.Name

@@ -96,7 +96,12 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 		case certainGuard:
 			l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), certainGuard)
 		default:
-			l.add(lint.GuardRemoved, "use", "is no longer checked by "+g.String()+", which may be a guard", certainGuard)
+			l.add(
+				lint.GuardRemoved,
+				"use",
+				"is no longer checked by "+g.String()+", which may be a guard",
+				certainGuard,
+			)
 		}
 	}
 
@@ -295,7 +300,13 @@ func (e *exposure) findWeakening(
 }
 
 // guardDifference says why to.Guards[newIndex] may admit a request that from.Guards[oldIndex] rejects, or returns "".
-func (e *exposure) guardDifference(from *router.Route, oldIndex int, to *router.Route, newIndex int, readsPart readsParts) string {
+func (e *exposure) guardDifference(
+	from *router.Route,
+	oldIndex int,
+	to *router.Route,
+	newIndex int,
+	readsPart readsParts,
+) string {
 	oldGuard := from.Guards[oldIndex]
 	newGuard := to.Guards[newIndex]
 	reads := when.Reads(newGuard.When)
@@ -323,7 +334,8 @@ func (e *exposure) guardDifference(from *router.Route, oldIndex int, to *router.
 
 	// Modules and directives can respond before a guard runs, so it matters if one has moved in front of this guard.
 	for _, early := range to.Guards[:newIndex] {
-		if !early.IsDefinite && !slices.Contains(from.Guards[:oldIndex], early) && slices.Contains(from.Guards[oldIndex:], early) {
+		if !early.IsDefinite && !slices.Contains(from.Guards[:oldIndex], early) &&
+			slices.Contains(from.Guards[oldIndex:], early) {
 			return early.String() + " now runs before " + oldGuard.String()
 		}
 	}

@@ -47,12 +47,17 @@ func (t *takeovers) findShadowedHEAD(
 	slices.SortFunc(getEndpoints, endpoint.compare)
 
 	for _, getEndpoint := range getEndpoints {
-		example, ok := overlap.FindExample(paths, overlap.PathsOf(getEndpoint.pattern()), &t.searchBudget, func(path string) *overlap.Set {
-			if !isServed(path) {
-				return paths // give up on this GET route, rather than exclude paths one at a time
-			}
-			return excludedPaths(path)
-		})
+		example, ok := overlap.FindExample(
+			paths,
+			overlap.PathsOf(getEndpoint.pattern()),
+			&t.searchBudget,
+			func(path string) *overlap.Set {
+				if !isServed(path) {
+					return paths // give up on this GET route, rather than exclude paths one at a time
+				}
+				return excludedPaths(path)
+			},
+		)
 		if ok {
 			return example, true
 		}

@@ -155,7 +155,12 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 	// The fallback namespace gets the hosts that no domain matches. Ports have none.
 	var oldFallback, newFallback string
 	if port == 0 {
-		oldFallback = router.FallbackNamespace(e.before.Namespaces, before.NamespacesWithDomains, before.NamespacesWithPorts, withDefault)
+		oldFallback = router.FallbackNamespace(
+			e.before.Namespaces,
+			before.NamespacesWithDomains,
+			before.NamespacesWithPorts,
+			withDefault,
+		)
 		newFallback = e.fallbackAfter(changed, withDefault)
 	}
 
@@ -179,7 +184,12 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 				to.hostsGoingElsewhere(contendersAfter, newFallback, host),
 			)
 		}
-		host, ok := overlap.FindExample(overlap.Host(from.pattern), overlap.Host(to.pattern), &e.searchBudget, hostsToExclude)
+		host, ok := overlap.FindExample(
+			overlap.Host(from.pattern),
+			overlap.Host(to.pattern),
+			&e.searchBudget,
+			hostsToExclude,
+		)
 		if !ok {
 			continue
 		}

@@ -144,7 +144,8 @@ func (n *neighborhood) newBypasses(
 			}
 			for i, path := range route.Resource.Paths {
 				found := find(n.router, route, i)
-				isNew := found != nil && prefixesOverlap(n.prefix, strings.ToLower(found.Path)) && !existedBefore(route, path)
+				isNew := found != nil && prefixesOverlap(n.prefix, strings.ToLower(found.Path)) &&
+					!existedBefore(route, path)
 				if isNew && !yield(routePath{route, path}, found) {
 					return
 				}

@@ -54,7 +54,10 @@ func (c traitCache) avoidedServiceGuards(
 	for _, lateStep := range route.Steps[len(common):] {
 		guard := routerGuardOf(lateStep)
 		traits := c.traitsOf(guard).WithDeclaredGuard(lateStep.Guard)
-		alsoRunsEarlier := slices.ContainsFunc(common, func(step resource.Step) bool { return routerGuardOf(step) == guard })
+		alsoRunsEarlier := slices.ContainsFunc(
+			common,
+			func(step resource.Step) bool { return routerGuardOf(step) == guard },
+		)
 		rejectsClients := traits.AdmitsAsGuard || traits.Guard == policyinfo.PartialGuard
 		if alsoRunsEarlier || !rejectsClients {
 			continue
@@ -142,16 +145,17 @@ func (c traitCache) servesContent(route *router.Route, step resource.Step, progr
 		return false // probably for CORS preflight requests, which pass
 	}
 
-	return c.traitsOf(routerGuardOf(step)).ServesContent || slices.ContainsFunc(step.Modules(), func(m resource.StepModule) bool {
-		switch prog := program(route, m.Name); {
-		case prog == nil:
-			return false
-		case m.IsAuthenticator:
-			return slices.Contains(prog.Findings.HooksServingContent, "authenticate")
-		case prog.HasHook(hook.RequestHandler):
-			return step.When != ""
-		default:
-			return slices.Contains(prog.Findings.HooksServingContent, "requestModifier")
-		}
-	})
+	return c.traitsOf(routerGuardOf(step)).ServesContent ||
+		slices.ContainsFunc(step.Modules(), func(m resource.StepModule) bool {
+			switch prog := program(route, m.Name); {
+			case prog == nil:
+				return false
+			case m.IsAuthenticator:
+				return slices.Contains(prog.Findings.HooksServingContent, "authenticate")
+			case prog.HasHook(hook.RequestHandler):
+				return step.When != ""
+			default:
+				return slices.Contains(prog.Findings.HooksServingContent, "requestModifier")
+			}
+		})
 }

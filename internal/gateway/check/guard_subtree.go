@@ -25,7 +25,9 @@ func (c *checker) subtreeWarnings(d *namespaceDraft, near *neighborhood) {
 	}
 
 	if count > maxListedWarnings {
-		c.warn(lint.UnguardedSubtree.New("and %d more guarded paths with unguarded ones below", count-maxListedWarnings))
+		c.warn(
+			lint.UnguardedSubtree.New("and %d more guarded paths with unguarded ones below", count-maxListedWarnings),
+		)
 	}
 }
 

@@ -34,7 +34,10 @@ func (u *usageCheck) checkPrices(route *resource.Route) (culprit resource.Key, e
 
 // checkSharePrices is checkPrices for one service. shareSteps are the additional steps of the route's share of a split,
 // or nil.
-func (u *usageCheck) checkSharePrices(route *resource.Route, shareSteps []resource.Step) (culprit resource.Key, _ error) {
+func (u *usageCheck) checkSharePrices(
+	route *resource.Route,
+	shareSteps []resource.Step,
+) (culprit resource.Key, _ error) {
 	culprit = route.Key()
 
 	// stepsOf returns the steps of a namespace or service. The error must name a changed resource, so as long as
@@ -62,7 +65,11 @@ func (u *usageCheck) checkSharePrices(route *resource.Route, shareSteps []resour
 		}
 		seenConditions[step.When] = true
 		for service, fix := range unpricedEntries(step) {
-			stepsOnPath := slices.Concat(routeSteps, namespaceSteps, stepsOf("service", route.Namespace, cmp.Or(service, route.Service)))
+			stepsOnPath := slices.Concat(
+				routeSteps,
+				namespaceSteps,
+				stepsOf("service", route.Namespace, cmp.Or(service, route.Service)),
+			)
 			if u.changed[culprit] != nil && limitsCost(stepsOnPath, step.When) {
 				return culprit, resource.Invalid("use", "",
 					"leaves route %s with a cost budget, but a model without a price: %s, such as "+

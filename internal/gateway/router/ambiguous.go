@@ -326,7 +326,8 @@ func (s *search) checkLooseMatches(m *Match, servingEntry *Entry, method, path s
 		// No copy is needed: nothing reads the values that this match captures from the buffer.
 		folded := unsafe.String(unsafe.SliceData(s.folded), len(s.folded))
 		// Skip an entry that does not match even loosely, or that matches exactly and so was considered by the lookup.
-		if !s.matchAndCapture(entry.foldedPattern(), folded) || s.matchAndCapture(entry.matcher, path) || !s.conditionMayHold(entry, method, path) {
+		if !s.matchAndCapture(entry.foldedPattern(), folded) || s.matchAndCapture(entry.matcher, path) ||
+			!s.conditionMayHold(entry, method, path) {
 			return
 		}
 

@@ -148,7 +148,11 @@ func CompareDomains(a, b *resource.Domain) int {
 // allowDefault is set and that namespace has no domain. Otherwise it is the only namespace, as long as there are no
 // domains without ports. withDomains is [Domains.NamespacesWithDomains]. withPorts is [Domains.NamespacesWithPorts];
 // those namespaces are ignored in finding the only one.
-func FallbackNamespace[N any](namespaces map[string]N, withDomains, withPorts map[string]bool, allowDefault bool) string {
+func FallbackNamespace[N any](
+	namespaces map[string]N,
+	withDomains, withPorts map[string]bool,
+	allowDefault bool,
+) string {
 	if _, ok := namespaces[resource.DefaultNamespace]; ok && allowDefault && !withDomains[resource.DefaultNamespace] {
 		return resource.DefaultNamespace
 	}

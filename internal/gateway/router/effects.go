@@ -36,7 +36,8 @@ func (s *search) isHarmlessToSkip(m *Match, servingEntry *Entry, guard Guard) bo
 
 	// The module's route proxies to other addresses. Those can still lead to the same process, so that counts only if
 	// the operator has also declared that route public, while the request's own route is guarded.
-	declaredOpen := m.Route.AlwaysRunsGuard && servingEntry.Route.Resource.Public && !servingEntry.Route.declaresGuard(guard.Module)
+	declaredOpen := m.Route.AlwaysRunsGuard && servingEntry.Route.Resource.Public &&
+		!servingEntry.Route.declaresGuard(guard.Module)
 	isSeparate := declaredOpen && effects.ProxiesElsewhere != nil && effects.ProxiesElsewhere(m.Route)
 	if isSeparate && s.matchesAsSent(servingEntry, m) {
 		return true

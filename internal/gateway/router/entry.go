@@ -108,7 +108,10 @@ func findClashes[R routable](routes map[string]R) []string {
 	anyNormalized := false
 	for _, route := range routes {
 		anyNormalized = anyNormalized ||
-			slices.ContainsFunc(route.routerRoute().Patterns, func(pattern resource.Pattern) bool { return pattern.Respelled })
+			slices.ContainsFunc(
+				route.routerRoute().Patterns,
+				func(pattern resource.Pattern) bool { return pattern.Respelled },
+			)
 	}
 	if !anyNormalized {
 		return nil

@@ -48,7 +48,8 @@ func (m *Match) rewrite(pattern *pathtree.Pattern, normalPath string, values []s
 		start := escapedOffset(normalStart)
 		value := m.Path[start:max(start, escapedOffset(normalStart+len(values[paramIndex])))]
 		// A wildcard after a slash in the template is treated as with stripPath, so that no slash is doubled.
-		if paramIndex == len(values)-1 && pattern.EndsWithWildcard() && strings.HasSuffix(template.Literals[place], "/") {
+		if paramIndex == len(values)-1 && pattern.EndsWithWildcard() &&
+			strings.HasSuffix(template.Literals[place], "/") {
 			m.setStrippedRest(value)
 			if !strings.HasSuffix(m.Path[:start], "/") {
 				value = strings.TrimPrefix(value, "/")

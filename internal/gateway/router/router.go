@@ -103,7 +103,8 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 
 		rt.add(route.routerRoute())
 		countRoute(route.routerRoute(), 1)
-		requestsChange = requestsChange || !known || !SameRequests(route.routerRoute().Resource, old.routerRoute().Resource)
+		requestsChange = requestsChange || !known ||
+			!SameRequests(route.routerRoute().Resource, old.routerRoute().Resource)
 	}
 
 	for name, old := range before {

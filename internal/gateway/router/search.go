@@ -173,7 +173,8 @@ func (s *search) holds(entry *Entry, method, path string) (bool, error) {
 	}
 	if entry.Route.condition.readsParams {
 		// Take the parameters from the path that the condition sees if the pattern matches it, and else from path.
-		if (s.pathOverride != "" && s.matchAndCapture(entry.matcher, s.pathOverride)) || s.matchAndCapture(entry.matcher, path) {
+		if (s.pathOverride != "" && s.matchAndCapture(entry.matcher, s.pathOverride)) ||
+			s.matchAndCapture(entry.matcher, path) {
 			reading.Params = paramsOf(entry.matcher, s.capturedValues)
 		}
 	}

@@ -122,7 +122,8 @@ func (rn *Runner) ModifyResponse(res *http.Response) error {
 // of its route's service. A Worker that also has hooks for the proxy cannot, because on routes with a service it uses
 // those hooks instead.
 func CanRunBeforeService(prog *js.Program) bool {
-	hasProxyHooks := prog.HasHook(hook.FetchUpstream) || prog.HasHook(hook.RequestModifier) || prog.HasHook(hook.ResponseModifier)
+	hasProxyHooks := prog.HasHook(hook.FetchUpstream) || prog.HasHook(hook.RequestModifier) ||
+		prog.HasHook(hook.ResponseModifier)
 	return prog.IsMemberHook(hook.RequestHandler) && !hasProxyHooks
 }
 

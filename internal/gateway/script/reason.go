@@ -58,7 +58,11 @@ func safePartOfMessage(message string, scriptErr *js.Error, modules []*resource.
 	if strings.HasSuffix(message, errEventStream.Error()) {
 		return errEventStream.Error()
 	}
-	if fromGateway := safeGatewayMessage(scriptErr.Err, modules); fromGateway != "" && !failedService.MatchString(message) {
+	if fromGateway := safeGatewayMessage(
+		scriptErr.Err,
+		modules,
+	); fromGateway != "" &&
+		!failedService.MatchString(message) {
 		return fromGateway
 	}
 

@@ -143,7 +143,12 @@ func (rn *Runner) callNext(next Next) error {
 	}
 
 	rn.scope.KeepBodyCopy()
-	w := &modifierWriter{runner: rn, w: rn.w, hasResponseModifier: hasResponseModifier, headersBeforeNext: rn.earlierHeaders}
+	w := &modifierWriter{
+		runner:              rn,
+		w:                   rn.w,
+		hasResponseModifier: hasResponseModifier,
+		headersBeforeNext:   rn.earlierHeaders,
+	}
 	if hasResponseModifier && rn.hasSetHeaders {
 		w.headersBeforeNext = saveHeader(rn.w.Header())
 	}

@@ -123,7 +123,10 @@ func (r *Reporter) respondLocally(t topic, q *Query) *nodeResponse {
 	case topicEvents:
 		r.Recorder.fillEvents(q, res)
 	case topicRuns:
-		res.Runs, res.More = newestRuns(slices.DeleteFunc(r.Recorder.Events.Runs(event.MaxRuns), q.excludesRun), q.Limit)
+		res.Runs, res.More = newestRuns(
+			slices.DeleteFunc(r.Recorder.Events.Runs(event.MaxRuns), q.excludesRun),
+			q.Limit,
+		)
 	case topicUpstreams:
 		res.Upstreams, res.More = truncate(
 			slices.SortedFunc(r.Node.UnhealthyUpstreams(q.SelectsNamespace), compareUpstreams), MaxRows,

@@ -75,8 +75,15 @@ func TestMemoryLimit(t *testing.T) {
 		r.Tick(unixTime(now))
 		live, _ := heap()
 		unused := uint64(totalsBudget + detailsBudget - r.namespaceHistory.size - r.detailHistory.size)
-		most, peak[r.namespaceHistory], peak[r.detailHistory] = max(most, live-before+unused), max(peak[r.namespaceHistory], r.namespaceHistory.size), max(
-			peak[r.detailHistory], r.detailHistory.size,
+		most, peak[r.namespaceHistory], peak[r.detailHistory] = max(
+			most,
+			live-before+unused,
+		), max(
+			peak[r.namespaceHistory],
+			r.namespaceHistory.size,
+		), max(
+			peak[r.detailHistory],
+			r.detailHistory.size,
 		)
 	}
 

@@ -51,9 +51,17 @@ func WithRouteSettings(transport http.RoundTripper, req Request, host string) ht
 // TransportTo returns a transport that sends requests with the route, path and host of x to another service.
 func (x *Exchange) TransportTo(s *Service) http.RoundTripper {
 	return &caller{pools: x.pools, request: Request{
-		Service: s, Canary: x.Canary, Route: x.Route, Path: x.Path, ForceTrailingSlash: x.ForceTrailingSlash, UseRequestPath: x.UseRequestPath,
-		RoutePreserveHost: x.RoutePreserveHost, NamespacePreserveHost: x.NamespacePreserveHost, HostOverride: x.HostOverride,
-		ForwardPrefix: x.ForwardPrefix, StrippedPrefix: x.StrippedPrefix,
+		Service:               s,
+		Canary:                x.Canary,
+		Route:                 x.Route,
+		Path:                  x.Path,
+		ForceTrailingSlash:    x.ForceTrailingSlash,
+		UseRequestPath:        x.UseRequestPath,
+		RoutePreserveHost:     x.RoutePreserveHost,
+		NamespacePreserveHost: x.NamespacePreserveHost,
+		HostOverride:          x.HostOverride,
+		ForwardPrefix:         x.ForwardPrefix,
+		StrippedPrefix:        x.StrippedPrefix,
 	}}
 }
 
@@ -85,7 +93,10 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	if c.pathFromRequest {
-		exchange.Path = strings.TrimPrefix(r.URL.EscapedPath(), strings.TrimSuffix(exchange.Service.targets[0].path, "/"))
+		exchange.Path = strings.TrimPrefix(
+			r.URL.EscapedPath(),
+			strings.TrimSuffix(exchange.Service.targets[0].path, "/"),
+		)
 	}
 
 	// A service with a `proxy` object needs Caddy's reverse proxy, which a Sender bypasses.
@@ -183,7 +194,8 @@ func newResponsePipe(r *http.Request) *responsePipe {
 func (rp *responsePipe) serve(log *zap.Logger, handler func() error) {
 	err := io.ErrUnexpectedEOF // remains if handler panics, as the reverse proxy does when a body breaks off
 	defer func() {
-		if recovered := recover(); recovered != nil && recovered != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
+		if recovered := recover(); recovered != nil &&
+			recovered != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
 			log.Error("a call to a service panicked", zap.Any("panic", recovered), zap.Stack("stack"))
 			err = fmt.Errorf("panic: %v", recovered)
 		}

@@ -144,7 +144,11 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (attemptResult, 
 		result.healthEvidence = x.suspectUnlessOthersServed(x.headerWait >= longWait)
 	}
 
-	result.fault = &Fault{URL: x.target.label(), Err: x.withAddress(err), ResponseOverdue: timedOut && x.Stage == http1.Sent}
+	result.fault = &Fault{
+		URL:             x.target.label(),
+		Err:             x.withAddress(err),
+		ResponseOverdue: timedOut && x.Stage == http1.Sent,
+	}
 	return result, result.fault.Err
 }
 

@@ -161,7 +161,11 @@ func clearIdentityOnOpenRoutes(chains []*chain) {
 
 	for _, ch := range chains {
 		if !ch.authenticates && getsIdentity[ch.route.service] {
-			ch.steps = slices.Insert(ch.steps, 0, step{policy: "caddy", options: clearIdentityDirectives, staysOnRoute: true})
+			ch.steps = slices.Insert(
+				ch.steps,
+				0,
+				step{policy: "caddy", options: clearIdentityDirectives, staysOnRoute: true},
+			)
 		}
 	}
 }
@@ -223,7 +227,11 @@ func anyOf(steps []step, optional bool) step {
 	case len(steps) == 1 && !optional:
 		return step{policy: steps[0].policy, options: steps[0].options, guard: true}
 	}
-	return step{policy: "auth", options: options{{"any", steps}}.withUnlessEmpty("optional", optional), guard: !optional}
+	return step{
+		policy:  "auth",
+		options: options{{"any", steps}}.withUnlessEmpty("optional", optional),
+		guard:   !optional,
+	}
 }
 
 // convertWithAnonymous converts authentication plugins that all fall back to an anonymous consumer, so that any one of
@@ -271,7 +279,11 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 	// it and the other methods.
 	// The last of these steps remove the credentials.
 	basicSteps := slices.Concat(basic.verifySteps, basic.identifySteps, basic.afterSteps)
-	bearerSteps := slices.Concat([]step{anyOf(bearer.verifySteps, admitsGuests)}, bearer.afterSteps, bearer.identifySteps)
+	bearerSteps := slices.Concat(
+		[]step{anyOf(bearer.verifySteps, admitsGuests)},
+		bearer.afterSteps,
+		bearer.identifySteps,
+	)
 	const always, staysOnRoute = "", false
 	switch {
 	case bearer.verifySteps == nil && basic.verifySteps != nil && !admitsGuests:

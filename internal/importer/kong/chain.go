@@ -160,7 +160,11 @@ func (ch *chain) selectPlugins() {
 	pluginsByScope := ch.route.converter.plugins
 	candidates := slices.Concat(pluginsByScope[scope{route: r}], pluginsByScope[scope{}])
 	if r.service != nil {
-		candidates = slices.Concat(pluginsByScope[scope{route: r, service: r.service}], pluginsByScope[scope{service: r.service}], candidates)
+		candidates = slices.Concat(
+			pluginsByScope[scope{route: r, service: r.service}],
+			pluginsByScope[scope{service: r.service}],
+			candidates,
+		)
 	}
 	slices.SortStableFunc(candidates, func(a, b *plugin) int { return b.precedence() - a.precedence() })
 
@@ -226,7 +230,12 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 		consumersWithOverride = append(consumersWithOverride, p.consumer)
 		ch.changesIdentity = ch.changesIdentity || result.changesIdentity
 		if ch.changesIdentity && ch.identity.consumerNamePlaceholder == identityHeaderPlaceholder {
-			ch.closeRoute(p.startLine, "%s depends on the header %s, which a transformer changes", p.label, identityHeader)
+			ch.closeRoute(
+				p.startLine,
+				"%s depends on the header %s, which a transformer changes",
+				p.label,
+				identityHeader,
+			)
 		}
 	}
 
@@ -249,7 +258,11 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 	if consumersWithOverride != nil {
 		forOtherConsumers = not(ch.identity.isOneOf(consumersWithOverride))
 		if result.upstreamPath != nil || result.preserveHost {
-			ch.closeRoute(general.startLine, "%s changes the path or the host, but not for all consumers", general.label)
+			ch.closeRoute(
+				general.startLine,
+				"%s changes the path or the host, but not for all consumers",
+				general.label,
+			)
 		}
 	}
 
@@ -324,7 +337,9 @@ func reportUnconverted(p *plugin) *conversion {
 	if advice, ok := serverPlugins[p.name]; ok {
 		p.converter.report(Differs, p.startLine, "%s belongs in the Caddyfile; %s", p.label, advice)
 	} else if result.blockers == nil {
-		result.blockers = []*Finding{p.converter.report(Blocked, p.startLine, "%s has no equivalent and may be a guard", p.label)}
+		result.blockers = []*Finding{
+			p.converter.report(Blocked, p.startLine, "%s has no equivalent and may be a guard", p.label),
+		}
 	}
 	return result
 }

@@ -105,7 +105,10 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 	// only one replacement applies. If none has, the last step removes the header.
 	lines := []string{"request_header " + header + " =" + identityHeaderPlaceholder}
 	for _, value := range values {
-		lines = append(lines, "request_header "+header+" `^=("+strings.Join(namePatternsByValue[value], "|")+")$` "+value)
+		lines = append(
+			lines,
+			"request_header "+header+" `^=("+strings.Join(namePatternsByValue[value], "|")+")$` "+value,
+		)
 	}
 	return []step{
 		caddyStep(lines...), caddyStep("request_header -" + header).onlyIf("{header." + header + "}.startsWith('=')"),

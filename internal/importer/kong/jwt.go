@@ -20,7 +20,10 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 	keyClaim := cmp.Or(config.text("key_claim_name"), "iss")
 	const kidNotCompared = "%s: kid is not compared; a token is accepted if the key of any permitted consumer has signed it"
 	if keyClaim == "kid" && len(rules.allow)+len(rules.deny) > 0 { // consumers may share a key
-		result.blockers = append(result.blockers, c.report(Blocked, config.line("key_claim_name"), kidNotCompared, p.label))
+		result.blockers = append(
+			result.blockers,
+			c.report(Blocked, config.line("key_claim_name"), kidNotCompared, p.label),
+		)
 	} else if keyClaim == "kid" {
 		c.report(Omitted, config.line("key_claim_name"), kidNotCompared, p.label)
 	}
@@ -29,7 +32,10 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 	if !slices.Contains(config.texts("claims_to_verify"), "exp") {
 		leeway = ""
 		c.report(
-			Differs, p.startLine, "%s: a token needs an exp claim that has not passed, which Kong did not check", p.label,
+			Differs,
+			p.startLine,
+			"%s: a token needs an exp claim that has not passed, which Kong did not check",
+			p.label,
 		)
 	}
 
@@ -80,8 +86,12 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 			}
 
 			method.verifySteps = append(method.verifySteps, step{
-				policy:  "jwt",
-				options: append(claimOptions, keyOption()).withUnlessEmpty("cookie", firstCookie).withUnlessEmpty("leeway", leeway),
+				policy: "jwt",
+				options: append(
+					claimOptions,
+					keyOption(),
+				).withUnlessEmpty("cookie", firstCookie).
+					withUnlessEmpty("leeway", leeway),
 			})
 			logins = append(logins, login{claimValue, owner})
 		}

@@ -108,7 +108,10 @@ func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []
 		c.addResource(p.startLine, m)
 		c.moduleNamesBySource[source] = m.Name
 	}
-	result.steps = append(result.steps, step{policy: "module", options: c.moduleNamesBySource[source], staysOnRoute: true})
+	result.steps = append(
+		result.steps,
+		step{policy: "module", options: c.moduleNamesBySource[source], staysOnRoute: true},
+	)
 }
 
 var (

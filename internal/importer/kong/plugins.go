@@ -125,7 +125,11 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 		if limit < 1 {
 			config.reportInvalid(period.field, "must be at least 1")
 		}
-		o := options{{"limit", limit}, {"window", period.window}}.withUnlessEmpty("by", by).withUnlessEmpty("name", name)
+		o := options{
+			{"limit", limit},
+			{"window", period.window},
+		}.withUnlessEmpty("by", by).
+			withUnlessEmpty("name", name)
 		result.steps = append(result.steps, step{policy: "rate-limit", options: o})
 	}
 
@@ -258,7 +262,13 @@ func convertFunction(p *plugin, result *conversion) {
 				phase.Value == "header_filter" && !mayReject.MatchString(code) && !markerPattern.MatchString(code):
 				// This code cannot reject a request. In header_filter, that is known only if it has no variable
 				// (marker) either.
-				p.converter.report(Omitted, node.Line, "%s: Lua in the phase %s; rewrite it as a module", p.label, phase.Value)
+				p.converter.report(
+					Omitted,
+					node.Line,
+					"%s: Lua in the phase %s; rewrite it as a module",
+					p.label,
+					phase.Value,
+				)
 			default:
 				result.blockers = append(result.blockers, p.converter.report(
 					Blocked, node.Line, "%s: Lua in the phase %.64s may be a guard; rewrite it as a module", p.label,

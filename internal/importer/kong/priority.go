@@ -267,7 +267,11 @@ func (c *converter) yieldTo(m, winner *match) {
 	case m.chain == winner.chain: // both run the same steps, so there is nothing to report
 	case m.isShadowed && m.rank.expression == demotedRank:
 		c.report(
-			Omitted, m.route.startLine, "%s is left out for %s; route %s gets its requests", m.route.label, m.path.pattern,
+			Omitted,
+			m.route.startLine,
+			"%s is left out for %s; route %s gets its requests",
+			m.route.label,
+			m.path.pattern,
 			winner.route.name,
 		)
 	case m.isShadowed && winner.rank == m.rank:

@@ -60,7 +60,11 @@ type step struct {
 
 // MarshalJSON implements [json.Marshaler].
 func (s step) MarshalJSON() ([]byte, error) {
-	return options{{s.policy, s.options}}.withUnlessEmpty("when", s.when).withUnlessEmpty("guard", s.guard).MarshalJSON()
+	return options{
+		{s.policy, s.options},
+	}.withUnlessEmpty("when", s.when).
+		withUnlessEmpty("guard", s.guard).
+		MarshalJSON()
 }
 
 // caddyStep returns a caddy step.

@@ -54,7 +54,8 @@ func readEdits(p *plugin, result *conversion, targets ...string) (edits []edit) 
 				case (action != "add" && action != "append") || target != "headers":
 					// The entry has no value. That is harmless only for a header to add or append, which Kong skips.
 					result.blockers = append(
-						result.blockers, p.converter.report(Blocked, node.Line, "%s: an entry has no value", section.label),
+						result.blockers,
+						p.converter.report(Blocked, node.Line, "%s: an entry has no value", section.label),
 					)
 				}
 			}
@@ -146,7 +147,8 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 			})
 		}
 		replacesWithSameValue := func(other edit) bool {
-			return other.action == "replace" && strings.EqualFold(other.name, e.name) && other.value.text == e.value.text
+			return other.action == "replace" && strings.EqualFold(other.name, e.name) &&
+				other.value.text == e.value.text
 		}
 
 		// Kong's add sets a header only if it is absent, and replace only if it is present. The header is set without a
@@ -185,7 +187,13 @@ func convertResponseTransformer(p *plugin, result *conversion) {
 		case e.action == "remove" || e.action == "rename":
 			lines = append(lines, "header -"+e.name)
 		case !ok:
-			p.converter.report(Omitted, e.value.line, "%s: this entry for the header %s has no equivalent", p.label, e.name)
+			p.converter.report(
+				Omitted,
+				e.value.line,
+				"%s: this entry for the header %s has no equivalent",
+				p.label,
+				e.name,
+			)
 			if e.action == "replace" { // the upstream's value stays hidden
 				lines = append(lines, "header -"+e.name)
 			}

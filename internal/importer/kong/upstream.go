@@ -64,7 +64,12 @@ func (u *upstream) proxyField(scheme string, preserveHost bool) json.RawMessage 
 		if selection == nil {
 			selection = u.weightedPolicy()
 		} else {
-			u.converter.report(Omitted, u.line("targets"), "%s: the weight of targets counts only for round-robin", u.label)
+			u.converter.report(
+				Omitted,
+				u.line("targets"),
+				"%s: the weight of targets counts only for round-robin",
+				u.label,
+			)
 		}
 	}
 
@@ -162,7 +167,10 @@ func (u *upstream) activeChecks(scheme string) options {
 		return nil // one of the settings has no equivalent
 	case cmp.Or(active.text("type"), "http") != scheme || fails <= 0:
 		u.converter.report(
-			Omitted, active.line("type"), "%s needs http_failures, and the service's protocol as its type; %s", active.label,
+			Omitted,
+			active.line("type"),
+			"%s needs http_failures, and the service's protocol as its type; %s",
+			active.label,
 			noActiveChecks,
 		)
 		return nil

@@ -52,7 +52,10 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 		}
 		listed, ok := distinctStrings(value)
 		isUnknown := func(typ any) bool {
-			return !slices.Contains(schemaTypes, typ.(string)) //nolint:forcetypeassert // distinctStrings returns strings
+			return !slices.Contains(
+				schemaTypes,
+				typ.(string),
+			) //nolint:forcetypeassert // distinctStrings returns strings
 		}
 		isValid := ok && len(listed) > 0 && !slices.ContainsFunc(listed, isUnknown)
 		problem = problemUnless(isValid, "it is not a type of JSON Schema")

@@ -204,7 +204,10 @@ func (r *reader) readPath(path string, pathNode node) {
 	for _, name := range slices.Sorted(maps.Keys(item.object())) {
 		isKnown := slices.Contains(methods, name) || slices.Contains(otherPathFields, name)
 		if !isKnown && !strings.HasPrefix(name, "x-") {
-			r.addError(item.member(name).place, "is not a method"+resource.SuggestionSuffix(name, "the methods are", methods))
+			r.addError(
+				item.member(name).place,
+				"is not a method"+resource.SuggestionSuffix(name, "the methods are", methods),
+			)
 		}
 	}
 

@@ -67,7 +67,8 @@ func (r *reader) validateOptions(
 	}
 
 	// validate requires the body of a DELETE request only if it has the option openapi.
-	deleteNeedsBody := strings.HasSuffix(place, ".delete") && op.RequestBody != nil && c.otherOptions["optional_body"] == nil
+	deleteNeedsBody := strings.HasSuffix(place, ".delete") && op.RequestBody != nil &&
+		c.otherOptions["optional_body"] == nil
 	return r.assemble(place, c, deleteNeedsBody)
 }
 
@@ -147,7 +148,11 @@ func (r *reader) schemaAndStyleOf(s source, option, styleName string, explode *b
 		r.warn(
 			lint.OpenAPIUnchecked,
 			s.place,
-			"is not checked: its style is invalid"+resource.SuggestionSuffix(styleName, "the styles are", stylesOf[option]),
+			"is not checked: its style is invalid"+resource.SuggestionSuffix(
+				styleName,
+				"the styles are",
+				stylesOf[option],
+			),
 		)
 		return true, nil
 	}

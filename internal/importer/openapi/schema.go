@@ -79,7 +79,11 @@ func (r *reader) indexSchemas(root node) {
 	for _, name := range slices.Sorted(maps.Keys(definitions.object())) {
 		for _, part := range definitions.member(name).member("allOf").items() {
 			const mainFile = ""
-			if _, parent, err := r.resolveRef(mainFile, part.member("$ref").text()); err == nil && parent != (target{}) {
+			if _, parent, err := r.resolveRef(
+				mainFile,
+				part.member("$ref").text(),
+			); err == nil &&
+				parent != (target{}) {
 				r.schemas.subtypes[parent] = append(r.schemas.subtypes[parent], name)
 			}
 		}
@@ -111,7 +115,10 @@ func (r *reader) ensureDefinition(from node, ref string, inherits bool) *definit
 
 	keywords := schema.object()
 	listsSubtypes := keywords["oneOf"] != nil || keywords["anyOf"] != nil
-	key := definitionKey{target: location, inheritedOnly: inherits && keywords["discriminator"] != nil && !listsSubtypes}
+	key := definitionKey{
+		target:        location,
+		inheritedOnly: inherits && keywords["discriminator"] != nil && !listsSubtypes,
+	}
 	if d := r.schemas.defs[key]; d != nil {
 		return d
 	}

@@ -37,7 +37,10 @@ func CopyStoredSettings(stored, imported []resource.Object, usernames map[string
 			k.ExpiresAt = old.ExpiresAt
 		}
 		if k.ExpiresAt.HasPassed(time.Now()) {
-			warnings = append(warnings, lint.ImportKeepsRevocation.At(k.Key(), "", "%s %s", k.Key(), staysExpiredMessage))
+			warnings = append(
+				warnings,
+				lint.ImportKeepsRevocation.At(k.Key(), "", "%s %s", k.Key(), staysExpiredMessage),
+			)
 		}
 	}
 

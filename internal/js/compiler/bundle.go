@@ -53,7 +53,10 @@ type bundleOutput struct {
 
 func newBundler(sources []Source, o Options) *bundler {
 	b := &bundler{
-		Options: o, byName: make(map[string]Source, len(sources)), entry: sources[0], importedModules: map[string]bool{},
+		Options:         o,
+		byName:          make(map[string]Source, len(sources)),
+		entry:           sources[0],
+		importedModules: map[string]bool{},
 	}
 	b.unresolvedImports = map[importSite]string{}
 	b.loadedSources = map[string]*loadedSource{}
@@ -88,7 +91,10 @@ func (b *bundler) bundle() (*bundleOutput, error) {
 		return b.bundle()
 	}
 
-	out := &bundleOutput{moduleByFile: map[string]string{}, originalFiles: originalFilesOf(b.loadedSources[b.entry.Name])}
+	out := &bundleOutput{
+		moduleByFile:  map[string]string{},
+		originalFiles: originalFilesOf(b.loadedSources[b.entry.Name]),
+	}
 	for _, f := range result.OutputFiles {
 		if strings.HasSuffix(f.Path, ".map") {
 			out.srcMap = f.Contents

@@ -36,7 +36,8 @@ func isContent(e ast.Expression) bool {
 		return isIdentifierNamed(e.Callee, "Response") && describesContent(e.ArgumentList)
 	case *ast.CallExpression:
 		dot, ok := e.Callee.(*ast.DotExpression)
-		return ok && isIdentifierNamed(dot.Left, "Response") && dot.Identifier.Name == "json" && describesContent(e.ArgumentList)
+		return ok && isIdentifierNamed(dot.Left, "Response") && dot.Identifier.Name == "json" &&
+			describesContent(e.ArgumentList)
 	}
 	return false
 }

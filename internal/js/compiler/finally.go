@@ -43,11 +43,17 @@ func correctFinally(program *ast.Program, code string) {
 	// End each such finally block with "v: try { return v } finally { break v }", where v is the variable and also the
 	// label. The break cancels the return, so this only restores the register.
 	for try, resultVar := range resultVars {
-		try.Finally.List = append(try.Finally.List, &ast.LabelledStatement{Label: resultVar, Statement: &ast.TryStatement{
-			Try:     resultVar.Idx,
-			Body:    newBlock(resultVar, &ast.ReturnStatement{Return: resultVar.Idx, Argument: resultVar}),
-			Finally: newBlock(resultVar, &ast.BranchStatement{Idx: resultVar.Idx, Token: jstoken.BREAK, Label: resultVar}),
-		}})
+		try.Finally.List = append(
+			try.Finally.List,
+			&ast.LabelledStatement{Label: resultVar, Statement: &ast.TryStatement{
+				Try:  resultVar.Idx,
+				Body: newBlock(resultVar, &ast.ReturnStatement{Return: resultVar.Idx, Argument: resultVar}),
+				Finally: newBlock(
+					resultVar,
+					&ast.BranchStatement{Idx: resultVar.Idx, Token: jstoken.BREAK, Label: resultVar},
+				),
+			}},
+		)
 	}
 
 	// Make the returns in the try and catch blocks store their value: "return x" becomes "return v = (void v, x)". The

@@ -87,14 +87,18 @@ func (f *hookFinder) describeUnexported(name string) (result Unexported, ok bool
 		if dot, ok := value.(*ast.DotExpression); ok {
 			result.InOtherFile = true
 			// A variable that was imported under a name other than a hook's has no recorded uses, and counts as used.
-			result.UsedByOtherCode = len(f.commonJSImportUses[string(dot.Identifier.Name)]) > 0 || !f.isHookName(dot.Identifier.Name)
+			result.UsedByOtherCode = len(f.commonJSImportUses[string(dot.Identifier.Name)]) > 0 ||
+				!f.isHookName(dot.Identifier.Name)
 		}
 		return result, value != nil
 	}
 
 	// Look for a definition in the entry file. Without one, the variable comes from an import, or is a global.
 	definitions := f.definitions[string(id.Name)]
-	definitionIndex := slices.IndexFunc(definitions, func(s span) bool { return result.ExportedByBundler || f.isInEntryFile(s.from) })
+	definitionIndex := slices.IndexFunc(
+		definitions,
+		func(s span) bool { return result.ExportedByBundler || f.isInEntryFile(s.from) },
+	)
 	if definitionIndex < 0 {
 		result.InOtherFile = len(definitions) > 0
 		result.UsedByOtherCode = len(f.uses[string(id.Name)]) > 0
@@ -113,7 +117,8 @@ func (f *hookFinder) describeUnexported(name string) (result Unexported, ok bool
 			return int(s.from - at - 1) // finds the first definition that begins after the use
 		})
 		inside := next > 0 && definitions[next-1].contains(at)
-		result.UsedByOtherCode = result.UsedByOtherCode || (!inside && (result.ExportedByBundler || f.isInEntryFile(at)))
+		result.UsedByOtherCode = result.UsedByOtherCode ||
+			(!inside && (result.ExportedByBundler || f.isInEntryFile(at)))
 	}
 	return result, true
 }

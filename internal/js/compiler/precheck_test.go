@@ -184,7 +184,8 @@ func FuzzPrecheck(f *testing.F) {
 	f.Add("if (a) /`/.test(b)", "'")
 	f.Fuzz(func(t *testing.T, a, b string) {
 		// Nothing makes it panic or hang, and what is refused for its size stays refused when more follows.
-		if CheckSizeAndNesting(ts(a)) != nil || strings.ContainsAny(a, "\"'`/\\#<") || strings.ContainsAny(b, "\"'`/\\#<") {
+		if CheckSizeAndNesting(ts(a)) != nil || strings.ContainsAny(a, "\"'`/\\#<") ||
+			strings.ContainsAny(b, "\"'`/\\#<") {
 			return
 		}
 

@@ -12,7 +12,8 @@ func (s *scanner) scanSlash() {
 	isDivision := s.afterOperand
 	mayStartStatement := s.afterOperand && s.followsNewline
 	// The previous token may have ended an operand without looking like one, as in f<T> or i++.
-	mayFollowOperand := s.prevFirstByte == '>' || s.prevFirstByte == '+' || s.prevFirstByte == '-' || s.tok == tokPostfix
+	mayFollowOperand := s.prevFirstByte == '>' || s.prevFirstByte == '+' || s.prevFirstByte == '-' ||
+		s.tok == tokPostfix
 	couldBeEither := s.afterOperandIsUncertain || mayStartStatement || mayFollowOperand
 
 	if regexLen > 0 && risky && couldBeEither {

@@ -31,7 +31,9 @@ func (s *Script) translateRegexes(program *ast.Program) (err error) {
 		}
 
 		s.UsesRegex = true
-		source, flags, translateErr := regex.Translate(regex.OriginalPattern{Source: literal.Pattern, Flags: literal.Flags})
+		source, flags, translateErr := regex.Translate(
+			regex.OriginalPattern{Source: literal.Pattern, Flags: literal.Flags},
+		)
 		if translateErr != nil {
 			err = errorAt(program, literal.Idx, "regular expression: "+translateErr.Error())
 			return

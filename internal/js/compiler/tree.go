@@ -46,7 +46,8 @@ func (t *tree) position(at file.Idx) file.Position {
 // which the author cannot edit.
 func (t *tree) editablePosition(at file.Idx) string {
 	p := t.position(at)
-	if strings.Contains(p.Filename, packagesDir) || (!t.originalFiles.hasSourceMap && t.originalFiles.inPackage(p.Line)) {
+	if strings.Contains(p.Filename, packagesDir) ||
+		(!t.originalFiles.hasSourceMap && t.originalFiles.inPackage(p.Line)) {
 		return ""
 	}
 	return p.String()
@@ -90,7 +91,10 @@ func originalFilesOf(entry *loadedSource) (files originalFiles) {
 	for line := range bytes.Lines(entry.codeWithoutMap) {
 		lineNumber++
 		if sectionComment.Match(line) {
-			files.sections = append(files.sections, section{line: lineNumber, inPackage: bytes.Contains(line, []byte(packagesDir))})
+			files.sections = append(
+				files.sections,
+				section{line: lineNumber, inPackage: bytes.Contains(line, []byte(packagesDir))},
+			)
 		}
 	}
 	return files

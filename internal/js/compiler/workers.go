@@ -102,7 +102,8 @@ func (w workerChecker) differenceWarning(node any) string {
 	var counter ast.Expression
 	switch n := node.(type) {
 	case *ast.NewExpression:
-		if isIdentifierNamed(n.Callee, "CompressionStream") && strings.Contains(w.textOf(n), `"gzip"`) && w.setsGzipHeader {
+		if isIdentifierNamed(n.Callee, "CompressionStream") && strings.Contains(w.textOf(n), `"gzip"`) &&
+			w.setsGzipHeader {
 			return "Workers compresses gzip data again if a response has Content-Encoding: gzip, but DGate does not; set encodeBody: \"manual\" for the same result in both"
 		}
 		if isIdentifierNamed(n.Callee, "ReadableStream") && failsBeforeFirstChunk(w.textOf(n)) {

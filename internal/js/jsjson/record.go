@@ -115,7 +115,12 @@ func (p *parser) tryRecord() goja.Value {
 	// Copy the text, so that an item that the script keeps does not retain the whole body.
 	textAndOffsets := text[start:p.pos] + string(offsets)
 	size := p.pos - start
-	src := &recordText{text: textAndOffsets[:size], offsets: textAndOffsets[size:], exemptFromCPULimit: p.exemptFromCPULimit, nestedOptions: p.recordOptions}
+	src := &recordText{
+		text:               textAndOffsets[:size],
+		offsets:            textAndOffsets[size:],
+		exemptFromCPULimit: p.exemptFromCPULimit,
+		nestedOptions:      p.recordOptions,
+	}
 	src.nestedOptions.levelsLeft--
 	return (&record{codec: p.codec, shape: shape, src: src}).newProxy()
 }

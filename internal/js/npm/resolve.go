@@ -133,7 +133,8 @@ func (b *bundler) markExternal(path string, args api.OnResolveArgs) api.OnResolv
 
 // inProject reports whether a file belongs to the same package as the module, and not to an installed or linked one.
 func (b *bundler) inProject(file string) bool {
-	return file == b.Path || (installedPackageOf(file) == "" && findUpwards(filepath.Dir(file), "package.json") == b.packageJSON)
+	return file == b.Path ||
+		(installedPackageOf(file) == "" && findUpwards(filepath.Dir(file), "package.json") == b.packageJSON)
 }
 
 // isBuiltIn reports whether path imports a module that the engine provides.

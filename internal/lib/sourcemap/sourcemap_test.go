@@ -21,7 +21,10 @@ func TestVLQ(t *testing.T) {
 func TestMap(t *testing.T) {
 	lines := [][]sourcemap.Segment{
 		nil,
-		{{Column: 2, SourceIndex: 1, SourceLine: 4, SourceColumn: 6}, {Column: 9, SourceIndex: 0, SourceLine: 1, SourceColumn: 0}},
+		{
+			{Column: 2, SourceIndex: 1, SourceLine: 4, SourceColumn: 6},
+			{Column: 9, SourceIndex: 0, SourceLine: 1, SourceColumn: 0},
+		},
 		{{SourceIndex: 1}},
 	}
 

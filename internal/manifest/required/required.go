@@ -95,7 +95,11 @@ func (n Namespace) UpdateToMeet(stored *resource.Namespace, routeOwners RouteOwn
 
 // checkNoForeignRoutes fails if the namespace has routes that the requiring projects neither list nor own, because
 // turning on the missing settings would affect them.
-func (n Namespace) checkNoForeignRoutes(stored *resource.Namespace, missing []string, routeOwners RouteOwnersFunc) error {
+func (n Namespace) checkNoForeignRoutes(
+	stored *resource.Namespace,
+	missing []string,
+	routeOwners RouteOwnersFunc,
+) error {
 	owners, err := routeOwners()
 	if err != nil {
 		return err
@@ -132,7 +136,14 @@ func (n Namespace) checkNoForeignRoutes(stored *resource.Namespace, missing []st
 // These rewrite a list of settings in YAML as arguments of a command, and as the values that turn them off.
 var (
 	settingsToArguments = strings.NewReplacer(": ", "=", ", ", " ")
-	settingsTurnedOff   = strings.NewReplacer("preserveHost: true", "preserveHost: null", "true", "false", "json", "null")
+	settingsTurnedOff   = strings.NewReplacer(
+		"preserveHost: true",
+		"preserveHost: null",
+		"true",
+		"false",
+		"json",
+		"null",
+	)
 )
 
 // Warnings reports the steps that stay although the project has removed the entry that listed them.

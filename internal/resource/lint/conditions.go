@@ -82,7 +82,12 @@ func stepConditionFindings(step *Step, onRoute, mayBeAuthenticated bool) (findin
 			input)
 	}
 	if input := c.firstComparedInput(comparesWholeList); input != "" {
-		findings.Add(listAsString, "", "compares all of %s as one string: to find an item, write 'item' in %[1]s", input)
+		findings.Add(
+			listAsString,
+			"",
+			"compares all of %s as one string: to find an item, write 'item' in %[1]s",
+			input,
+		)
 	}
 	return append(findings, c.deadComparisonFindings()...)
 }

@@ -103,8 +103,12 @@ func (l RateLimit) Findings() (f Findings) {
 			"does not limit clients, because {%s} changes with each connection: write {client_ip}",
 			ephemeralPlaceholders[i])
 	}
-	f.addIf(l.HasCalendarWindow && keyReads("http.auth.user.id") && keyReads("http.auth.user.plan"), unstableLimitKey, "by",
-		"forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans")
+	f.addIf(
+		l.HasCalendarWindow && keyReads("http.auth.user.id") && keyReads("http.auth.user.plan"),
+		unstableLimitKey,
+		"by",
+		"forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans",
+	)
 	f.addIf(l.HasCalendarWindow && !l.Named, unnamedQuota, "name",
 		"has a calendar period but no name, so an edit or a rename can restart its counts at zero: set name")
 

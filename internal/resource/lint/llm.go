@@ -101,7 +101,11 @@ func isKnownEndpoint(pattern string) bool {
 }
 
 // checkFailover warns about services without retryOn that are followed by another entry of the same model.
-func (fs *Findings) checkFailover(route *resource.Route, step resource.Step, findService func(string) *resource.Service) {
+func (fs *Findings) checkFailover(
+	route *resource.Route,
+	step resource.Step,
+	findService func(string) *resource.Service,
+) {
 	var options struct {
 		Models map[string][]struct{ Service string }
 	}

@@ -76,7 +76,10 @@ type Hooks struct {
 func RouteHooks(route *resource.Route, hooks Hooks) (findings Findings) {
 	// Each format continues "route <name>", so it starts with a space or a colon.
 	add := func(rule Rule, field, format string, args ...any) {
-		findings = append(findings, rule.At(route.Key(), field, "route %s"+format, append([]any{route.Name}, args...)...))
+		findings = append(
+			findings,
+			rule.At(route.Key(), field, "route %s"+format, append([]any{route.Name}, args...)...),
+		)
 	}
 
 	changed := hooks.RouteChanged || hooks.EntryChanged
@@ -84,7 +87,13 @@ func RouteHooks(route *resource.Route, hooks Hooks) (findings Findings) {
 	hasOnlyModules := !route.HasUpstream() && len(route.Use) == 0
 	switch {
 	case changed && !hooks.Any:
-		add(noHooks, "modules", ": module %s has none of the hooks %s", hooks.Entry, strings.Join(hooks.KnownNames, ", "))
+		add(
+			noHooks,
+			"modules",
+			": module %s has none of the hooks %s",
+			hooks.Entry,
+			strings.Join(hooks.KnownNames, ", "),
+		)
 	case changed && hasOnlyModules && !hooks.RequestHandler:
 		add(
 			noTarget, "modules", " has no service, and module %s has no requestHandler, so its requests get 501",

@@ -82,7 +82,8 @@ func (fs *Findings) checkParameters(r *resource.Route, reads policyinfo.Reads, f
 	}
 
 	for _, name := range []string{"dir", "file"} {
-		shadowed := slices.Contains(reads.Placeholders, policyinfo.PathPrefix+name) && r.FirstPathWithoutParam(name) == ""
+		shadowed := slices.Contains(reads.Placeholders, policyinfo.PathPrefix+name) &&
+			r.FirstPathWithoutParam(name) == ""
 		fs.addIf(shadowed, shadowedParameter, field,
 			"%s gets Caddy's {%s} for {path.%[2]s}%s, not the parameter: rename the parameter", subject, name, where)
 	}

@@ -99,7 +99,9 @@ func StepFindings(steps []*Step, onRoute bool) (findings Findings) {
 		step.repeated = step.Traits.Exclusive &&
 			slices.ContainsFunc(steps[:i], func(s *Step) bool { return s.Policy == step.Policy })
 		findings = append(findings, step.attributeFindings(step.Policy, step.Advice)...)
-		findings = append(findings, step.attributeFindings("when", stepConditionFindings(step, onRoute, mayBeAuthenticated))...)
+		findings = append(
+			findings,
+			step.attributeFindings("when", stepConditionFindings(step, onRoute, mayBeAuthenticated))...)
 
 		// A step such as a module is an UnknownGuard, and may authenticate too.
 		mayIdentify := step.Traits.IdentifiesClients || step.Traits.Guard == policyinfo.UnknownGuard
@@ -111,7 +113,13 @@ func StepFindings(steps []*Step, onRoute bool) (findings Findings) {
 			rest := steps[i+1:]
 			laterIndex := slices.IndexFunc(rest, func(later *Step) bool { return orderRule.isWrong(first, later) })
 			if laterIndex >= 0 {
-				finding := orderRule.rule.At(first.Holder, first.Field, orderRule.message, first.Name, rest[laterIndex].Name)
+				finding := orderRule.rule.At(
+					first.Holder,
+					first.Field,
+					orderRule.message,
+					first.Name,
+					rest[laterIndex].Name,
+				)
 				findings = append(findings, finding)
 			}
 		}

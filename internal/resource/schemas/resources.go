@@ -239,7 +239,13 @@ func (s *Set) policySchema(p policyinfo.Policy) Schema {
 		switch p.Name + "." + option.Name { // the registry does not describe nested options
 		case "llm.models":
 			priceSchema := s.orVariable(Schema{"type": "number"})
-			price := Schema{"input": priceSchema, "output": priceSchema, "cached": priceSchema, "cache_write": priceSchema, "cache_write_1h": priceSchema}
+			price := Schema{
+				"input":          priceSchema,
+				"output":         priceSchema,
+				"cached":         priceSchema,
+				"cache_write":    priceSchema,
+				"cache_write_1h": priceSchema,
+			}
 			price["tiers"] = Schema{"type": "object", "additionalProperties": priceSchema}
 
 			entry := Schema{

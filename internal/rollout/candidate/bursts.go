@@ -83,7 +83,10 @@ func (f *burstFilter) add(requestsByGroup samplePair, second int) {
 		// states[0] ends outside a burst, and states[1+i] in a burst of the i-th possible level. Each state either
 		// continues, or is entered from the cheapest one.
 		cheapestSoFar := cheapest(states)
-		states[0] = hypothesis{cost: cheapestSoFar.cost + costs[usualLevel], outsideBursts: cheapestSoFar.outsideBursts.plus(requestsByGroup)}
+		states[0] = hypothesis{
+			cost:          cheapestSoFar.cost + costs[usualLevel],
+			outsideBursts: cheapestSoFar.outsideBursts.plus(requestsByGroup),
+		}
 		for i, cost := range burstLevelCosts {
 			state := &states[1+i]
 			state.cost += burstSecondCost * float64(elapsed)

@@ -135,7 +135,11 @@ func TestLatencyLimit(t *testing.T) {
 
 		state, _ := r.play(1000, func(second int) {
 			for i := range 20 {
-				request, took := OpenRequest{Route: route, InCanary: i%2 == 0 || tt.share == 1, maxLatency: tt.limit}, tt.live
+				request, took := OpenRequest{
+					Route:      route,
+					InCanary:   i%2 == 0 || tt.share == 1,
+					maxLatency: tt.limit,
+				}, tt.live
 				if second < 20 {
 					took = 10 * ms
 				} else if request.InCanary {

@@ -103,7 +103,12 @@ func (c *comparison) totals(l limits) samplePair {
 	case c.beforeCanary.requests >= EnoughRequests:
 		p[baseline] = measured.plus(c.beforeCanary)
 	case measured.requests > 0: // too few requests, so give the canary the benefit of seriousRise
-		p[baseline] = sample{requests: 1, failed: min(1, max(measured.rate(), l.usualRate)+seriousRise)}.scaledBy(certainSize)
+		p[baseline] = sample{
+			requests: 1,
+			failed:   min(1, max(measured.rate(), l.usualRate)+seriousRise),
+		}.scaledBy(
+			certainSize,
+		)
 	default:
 		p[baseline] = sample{requests: 1, failed: l.usualRate}.scaledBy(certainSize)
 	}
@@ -169,7 +174,12 @@ func (c *comparison) isElevated(l limits) bool {
 	aboveLimit := zScore > 1 || (zScore > 0 && p[canary].requests >= busyRequests)
 
 	// A serious rise is ruled out if the canary is four standard errors below it.
-	seriouslyRisen := sample{requests: 1, failed: min(1, p[baseline].rate()+l.margin+seriousRise)}.scaledBy(p[baseline].requests)
+	seriouslyRisen := sample{
+		requests: 1,
+		failed:   min(1, p[baseline].rate()+l.margin+seriousRise),
+	}.scaledBy(
+		p[baseline].requests,
+	)
 	return aboveLimit && excessZScore(seriouslyRisen, p[canary], 0) < 4
 }
 

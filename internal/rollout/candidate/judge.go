@@ -44,18 +44,23 @@ type Decision struct {
 //
 //  1. Abort on strong evidence, which as a rule takes at least 5 failures. The concurrent test compares the groups
 //     within each second, so an outage that hits both alike is no evidence. If the canary has had seconds without
-//     baseline requests, as at a share of 100%, and has served [EnoughRequests] requests, the totals are compared too. These
-//     leave out a burst of failures, until it has lasted as long as the run before it (20 to 90 seconds).
-//  2. Continue if the step is not due yet. A canary without a [Schedule] never gets past this stage.
-//  3. Hold the step while there is doubt. Too many unanswered requests hold it for up to 5 minutes, a rate that looks
-//     elevated for up to 4 more step durations, and a burst in progress for the sum of both. The last step also waits,
-//     without a time limit, for [Schedule.MinRequests], for [Record.Awaited], and for [EnoughRequests] requests if its rate
-//     is elevated. Earlier steps advance even without any request, because a small share may have no clients.
-//  4. Abort if too many requests are still unanswered, and one of them has waited for 5 minutes. After the last step,
-//     also abort if a burst has not ended, or if a final test finds the canary worse. That test is made only once, so
-//     it needs less evidence, and 3 failures can be enough. With [Record.Conclusive], doubt is enough, once it has
-//     held the last step for 4 more step durations. With [Record.Unattended], that doubt must be more than noise.
-//  5. Advance. After the last step, that promotes the change.
+//
+// baseline requests, as at a share of 100%, and has served [EnoughRequests] requests, the totals are compared too.
+// These
+//
+//	   leave out a burst of failures, until it has lasted as long as the run before it (20 to 90 seconds).
+//	2. Continue if the step is not due yet. A canary without a [Schedule] never gets past this stage.
+//	3. Hold the step while there is doubt. Too many unanswered requests hold it for up to 5 minutes, a rate that looks
+//	   elevated for up to 4 more step durations, and a burst in progress for the sum of both. The last step also waits,
+//
+// without a time limit, for [Schedule.MinRequests], for [Record.Awaited], and for [EnoughRequests] requests if its rate
+//
+//	   is elevated. Earlier steps advance even without any request, because a small share may have no clients.
+//	4. Abort if too many requests are still unanswered, and one of them has waited for 5 minutes. After the last step,
+//	   also abort if a burst has not ended, or if a final test finds the canary worse. That test is made only once, so
+//	   it needs less evidence, and 3 failures can be enough. With [Record.Conclusive], doubt is enough, once it has
+//	   held the last step for 4 more step durations. With [Record.Unattended], that doubt must be more than noise.
+//	5. Advance. After the last step, that promotes the change.
 //
 // For example, a route has 100 requests a second, and a canary takes 10% of them, by request, with a margin of 1%. Each
 // second, 3 of its 10 requests fail, and none of the other 90. After one second, 3 failures are too few. After two, all
@@ -378,7 +383,8 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 	}
 
 	// Hold for a limited time while a rate looks elevated, and for longer while a burst of failures is in progress.
-	mayExtend := held < extraSteps*rec.Schedule.Step || (!hasFurtherStep && total.Requests+total.Overdue < EnoughRequests)
+	mayExtend := held < extraSteps*rec.Schedule.Step ||
+		(!hasFurtherStep && total.Requests+total.Overdue < EnoughRequests)
 	mayAwaitRecovery := held < extraSteps*rec.Schedule.Step+maxWait
 	for r, signal := range j.comparisons {
 		c := &r.bySignal[signal]
@@ -406,7 +412,8 @@ func (j *Judge) hangingRoute(rec *Record, overdue bool) *judgedRoute {
 		if r.Name != "" { // among many routes, a quiet one always has a request in progress
 			margin += seriousRise
 		}
-		if unanswered(r.Canary).FailureRate() > unanswered(r.Live).FailureRate()+margin && (!overdue || r.Canary.Overdue > 0) {
+		if unanswered(r.Canary).FailureRate() > unanswered(r.Live).FailureRate()+margin &&
+			(!overdue || r.Canary.Overdue > 0) {
 			return r
 		}
 	}

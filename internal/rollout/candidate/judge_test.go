@@ -43,7 +43,9 @@ func TestJudge(t *testing.T) {
 	staged := func(seconds int) *run { return newRun(2, time.Duration(seconds)*time.Second, 0.2, 1) }
 	afterErrors := func(failed uint64) *run {
 		r := newRun(1, time.Minute, 1)
-		r.judge.setEarlier(map[Route]EarlierTraffic{{Namespace: "n", Name: "r"}: {Group: Group{Served: Served{1000, failed}}}})
+		r.judge.setEarlier(
+			map[Route]EarlierTraffic{{Namespace: "n", Name: "r"}: {Group: Group{Served: Served{1000, failed}}}},
+		)
 		return r
 	}
 
@@ -211,7 +213,12 @@ func TestFaultsPromoteNoBrokenCanary(t *testing.T) {
 
 func TestCountsOfOlderNode(t *testing.T) {
 	r := newRun(1, 0, 1)
-	if d := r.judge.Observe(r.rec, Sum(r.nodes[0].Counts(), Counts{Canary: Served{20, 20}}), 2, r.now); d.AbortReason == "" {
+	if d := r.judge.Observe(
+		r.rec,
+		Sum(r.nodes[0].Counts(), Counts{Canary: Served{20, 20}}),
+		2,
+		r.now,
+	); d.AbortReason == "" {
 		t.Error("its failures are ignored")
 	}
 }

@@ -147,7 +147,9 @@ func ScanUsage(r io.Reader, visit func(record []byte) error) error {
 // readBackup calls visitResource for each resource of a backup, then visitOther for each history and usage record. It
 // checks the backup's structure but does not interpret resources.
 func readBackup(
-	r io.Reader, visitResource func(key resource.Key, value []byte) error, visitOther func(s section, key, value []byte) error,
+	r io.Reader,
+	visitResource func(key resource.Key, value []byte) error,
+	visitOther func(s section, key, value []byte) error,
 ) (meta, error) {
 	return readSnapshot(r, backupMagic, func(s section, recordKey, value []byte) error {
 		if s == sectionHistory || s == sectionContent {

@@ -157,7 +157,12 @@ type Changelog struct {
 // Changelog returns a consistent summary of the changes so far.
 func (db *DB) Changelog() Changelog {
 	m := db.currentMeta()
-	c := Changelog{Index: m.index, Count: m.changeCount, Hash: hex.EncodeToString(m.hash[:]), LatestIndex: m.latestIndex}
+	c := Changelog{
+		Index:       m.index,
+		Count:       m.changeCount,
+		Hash:        hex.EncodeToString(m.hash[:]),
+		LatestIndex: m.latestIndex,
+	}
 	if m.latestIndex > 0 {
 		c.Latest = hex.EncodeToString(m.latestCommandID[:])
 	}

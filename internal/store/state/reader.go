@@ -148,7 +148,11 @@ func (r *Reader) Filter(kind, namespace string, mayMatch func(stored []byte) boo
 // ListFromOffset is like List for names that begin with prefix, and skips the first offset of them. For the documents
 // of a collection, prefix is [resource.DocumentNamePrefix]. Skipping takes linear time, and stops with ctx's error if
 // ctx is done.
-func (r *Reader) ListFromOffset(ctx context.Context, kind, namespace, prefix string, offset int) iter.Seq2[Record, error] {
+func (r *Reader) ListFromOffset(
+	ctx context.Context,
+	kind, namespace, prefix string,
+	offset int,
+) iter.Seq2[Record, error] {
 	keyPrefix := joinKey(namespace, prefix)
 	return r.list(ctx, kind, keyPrefix, keyPrefix, offset, nil)
 }

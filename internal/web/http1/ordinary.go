@@ -33,7 +33,8 @@ func (t *Transport) canSendItself(req *http.Request) bool {
 	if !isPlainHeader(req.Header) || (!t.settings.DisableCompression && wouldRequestGzip(req)) {
 		return false
 	}
-	if needsUploadGoroutine(req) && !canWriteHeaderVerbatim(req, u.RequestURI(), httptrace.ContextClientTrace(req.Context())) {
+	if needsUploadGoroutine(req) &&
+		!canWriteHeaderVerbatim(req, u.RequestURI(), httptrace.ContextClientTrace(req.Context())) {
 		return false
 	}
 

@@ -98,7 +98,9 @@ func (b *Bootstrapper) chooseServers(survey Survey) (chosen []Server, why string
 
 	if len(reachable) < expect {
 		return nil, fmt.Sprintf(
-			"%d of the %d servers needed to bootstrap the cluster are reachable (option expect)", len(reachable), expect,
+			"%d of the %d servers needed to bootstrap the cluster are reachable (option expect)",
+			len(reachable),
+			expect,
 		)
 	}
 	// Two disjoint groups of expect servers could each form a cluster.

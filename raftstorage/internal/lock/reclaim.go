@@ -25,7 +25,9 @@ func (m *Manager) ReleaseFromBeforeRestart() {
 
 	m.startGoroutine(func() {
 		for {
-			ops, err := m.opsToEndSessions(func(rec state.Record, _ sessionData) bool { return oldSessions[rec.Key.Name] })
+			ops, err := m.opsToEndSessions(
+				func(rec state.Record, _ sessionData) bool { return oldSessions[rec.Key.Name] },
+			)
 			if err != nil || len(ops) == 0 {
 				return
 			}

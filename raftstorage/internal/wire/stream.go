@@ -110,8 +110,14 @@ func (c *checkedConn) checkPreamble() error {
 		return err
 	}
 
-	if ourClusterID := c.layer.clusterID(); theirClusterID != "" && ourClusterID != "" && theirClusterID != ourClusterID {
-		err := fmt.Errorf("a server at %s is in cluster %s, and this one in cluster %s", c.RemoteAddr(), theirClusterID, ourClusterID)
+	if ourClusterID := c.layer.clusterID(); theirClusterID != "" && ourClusterID != "" &&
+		theirClusterID != ourClusterID {
+		err := fmt.Errorf(
+			"a server at %s is in cluster %s, and this one in cluster %s",
+			c.RemoteAddr(),
+			theirClusterID,
+			ourClusterID,
+		)
 		c.layer.onForeign(err)
 		return err
 	}

@@ -214,7 +214,10 @@ func (d *Directory) CertificateOf(name string) (cert *tls.Certificate, domain re
 
 // CertificateOn is [Directory.CertificateOf] for the domains of a port.
 func (d *Directory) CertificateOn(port int, name string) (cert *tls.Certificate, domain resource.Key) {
-	if e := d.table.Load().forPort(port).customCertDomain(canonicalName(name), time.Now()); e != nil && e.certErr == nil {
+	if e := d.table.Load().
+		forPort(port).
+		customCertDomain(canonicalName(name), time.Now()); e != nil &&
+		e.certErr == nil {
 		return e.customCert, e.res.Key()
 	}
 	return nil, resource.Key{}

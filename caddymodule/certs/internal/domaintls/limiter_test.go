@@ -75,7 +75,9 @@ func TestLimiterOfRegisteredDomains(t *testing.T) {
 
 	take := func(name, issuers, want string) {
 		t.Helper()
-		limited, _ := errors.AsType[*domaintls.LimitError](l.CountOrder(domaintls.Order{Name: name, Issuers: issuers}, now))
+		limited, _ := errors.AsType[*domaintls.LimitError](
+			l.CountOrder(domaintls.Order{Name: name, Issuers: issuers}, now),
+		)
 		if got := ""; (limited != nil && limited.Limit != want) || (limited == nil && got != want) {
 			t.Errorf("%s from %s: %v, want %q", name, issuers, limited, want)
 		}

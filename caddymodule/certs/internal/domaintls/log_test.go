@@ -80,7 +80,9 @@ func TestLogLearnsAndReconsiders(t *testing.T) {
 	now := time.Now()
 	l := domaintls.NewLog()
 	l.MergeFailure("a", domaintls.Record{
-		FailedAt: now, RetryAt: now.Add(time.Hour), Failure: domaintls.Failure{Problem: "later", ProblemType: "dns", Version: 1},
+		FailedAt: now,
+		RetryAt:  now.Add(time.Hour),
+		Failure:  domaintls.Failure{Problem: "later", ProblemType: "dns", Version: 1},
 	})
 
 	l.MergeFailure("a", domaintls.Record{

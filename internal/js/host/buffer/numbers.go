@@ -70,7 +70,10 @@ func numberMethods() map[string]native.Method[*class] {
 			}
 			for _, name := range []string{name, strings.Replace(name, "UInt", "Uint", 1)} {
 				methods["read"+name] = native.Method[*class]{Arity: 1, Call: readMethod("read"+name, format, bigEndian)}
-				methods["write"+name] = native.Method[*class]{Arity: 2, Call: writeMethod("write"+name, format, bigEndian)}
+				methods["write"+name] = native.Method[*class]{
+					Arity: 2,
+					Call:  writeMethod("write"+name, format, bigEndian),
+				}
 			}
 		}
 	}

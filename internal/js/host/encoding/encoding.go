@@ -109,22 +109,27 @@ func newTextEncoder(vm *js.VM) any {
 		return native.Uint8Array(vm, []byte(text))
 	}))
 
-	native.DefineMember(vm, proto, "encodeInto", vm.NewFunction("encodeInto", 2, func(call goja.FunctionCall) goja.Value {
-		target, ok := call.Argument(1).(*goja.Object)
-		if !ok {
-			vm.ThrowType("encodeInto: expected a Uint8Array, got %s", native.TypeName(call.Argument(1)))
-		}
-		dst, ok := vm.BytesOf(target)
-		if !ok {
-			vm.ThrowType("encodeInto: expected a Uint8Array, got %s", native.TypeName(target))
-		}
+	native.DefineMember(
+		vm,
+		proto,
+		"encodeInto",
+		vm.NewFunction("encodeInto", 2, func(call goja.FunctionCall) goja.Value {
+			target, ok := call.Argument(1).(*goja.Object)
+			if !ok {
+				vm.ThrowType("encodeInto: expected a Uint8Array, got %s", native.TypeName(call.Argument(1)))
+			}
+			dst, ok := vm.BytesOf(target)
+			if !ok {
+				vm.ThrowType("encodeInto: expected a Uint8Array, got %s", native.TypeName(target))
+			}
 
-		read, written := encodeInto(dst, call.Argument(0).String())
-		result := rt.NewObject()
-		native.Set(vm, result, "read", rt.ToValue(read))
-		native.Set(vm, result, "written", rt.ToValue(written))
-		return result
-	}))
+			read, written := encodeInto(dst, call.Argument(0).String())
+			result := rt.NewObject()
+			native.Set(vm, result, "read", rt.ToValue(read))
+			native.Set(vm, result, "written", rt.ToValue(written))
+			return result
+		}),
+	)
 	return class
 }
 

@@ -82,7 +82,9 @@ func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 	obj, ok := r.this.(*goja.Object)
 	if _, isFunction := goja.AssertFunction(r.this); !ok || isFunction {
 		vm.ThrowType(
-			"%s: expected an object with handlers, such as { text(chunk) {} }, got %s", apiName, native.TypeName(r.this),
+			"%s: expected an object with handlers, such as { text(chunk) {} }, got %s",
+			apiName,
+			native.TypeName(r.this),
 		)
 	}
 
@@ -122,7 +124,11 @@ func sessionOf(call goja.FunctionCall) *session {
 
 // open implements open(rules, contentType, read) for htmlrewriter.js. It returns a session that rewrites one document.
 func open(vm *js.VM, call goja.FunctionCall) goja.Value {
-	s := &session{vm: vm, classes: classesOf(vm), readInsertedContent: native.RequireFunction(vm, "read", call.Argument(2))}
+	s := &session{
+		vm:                  vm,
+		classes:             classesOf(vm),
+		readInsertedContent: native.RequireFunction(vm, "read", call.Argument(2)),
+	}
 	var err error
 	if s.charset, err = charsetOf(native.StringOrEmpty(call.Argument(1))); err != nil {
 		vm.ThrowType("HTMLRewriter.transform: %v", err)

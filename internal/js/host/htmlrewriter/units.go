@@ -152,7 +152,14 @@ func insertMethod(insert func(*markup.Unit, *markup.Content)) func(*view, goja.F
 				fill(call.Argument(0))
 				return goja.Undefined()
 			})
-			if promise := native.Invoke(s.readInsertedContent, goja.Undefined(), obj, fillFunc); !native.IsNullish(promise) {
+			if promise := native.Invoke(
+				s.readInsertedContent,
+				goja.Undefined(),
+				obj,
+				fillFunc,
+			); !native.IsNullish(
+				promise,
+			) {
 				s.pendingReads = append(s.pendingReads, promise)
 			}
 		} else {

@@ -52,7 +52,8 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	// counters start at zero, so the replayed requests may reach neither limit.
 	if run := rehearsal.RunOf(vm.Context()); run != nil {
 		run.RecordEffect(rehearsal.Effect{
-			Kind: "dgate/limit calls", Value: []any{key.String(), limit, windowName, opts.burst, opts.cost, opts.timezone},
+			Kind:  "dgate/limit calls",
+			Value: []any{key.String(), limit, windowName, opts.burst, opts.cost, opts.timezone},
 		})
 	}
 

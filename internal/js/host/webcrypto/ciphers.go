@@ -71,7 +71,8 @@ func decryption(p params, k *key) transform {
 			data = bytes.Clone(data)
 			cipher.NewCBCDecrypter(c, iv).CryptBlocks(data, data)
 			padding := int(data[len(data)-1]) // its length in bytes, as in PKCS #7
-			if padding == 0 || padding > aes.BlockSize || !bytes.HasSuffix(data, bytes.Repeat([]byte{byte(padding)}, padding)) {
+			if padding == 0 || padding > aes.BlockSize ||
+				!bytes.HasSuffix(data, bytes.Repeat([]byte{byte(padding)}, padding)) {
 				return nil, errors.New("wrong padding")
 			}
 			return data[:len(data)-padding], nil

@@ -59,7 +59,10 @@ func deriveKey(vm *js.VM, args []goja.Value) job {
 	derivedKey := newKey(target, args[3], args[4])
 	if derivedKey.scheme.jwkType != "oct" { // "oct" is a symmetric key
 		domexception.Throw(
-			vm, "NotSupportedError", "deriveKey: %s keys cannot be derived, only HMAC and AES keys", derivedKey.scheme.name,
+			vm,
+			"NotSupportedError",
+			"deriveKey: %s keys cannot be derived, only HMAC and AES keys",
+			derivedKey.scheme.name,
 		)
 	}
 

@@ -115,7 +115,11 @@ func (c *classes) paramsFrom(v goja.Value) []param {
 
 	var list []param
 	if it := obj.GetSymbol(goja.SymIterator); native.IsNullish(it) {
-		native.ForEachEntry(c.vm, obj, func(name, v goja.Value) { list = append(list, param{name.String(), v.String()}) })
+		native.ForEachEntry(
+			c.vm,
+			obj,
+			func(name, v goja.Value) { list = append(list, param{name.String(), v.String()}) },
+		)
 		return list
 	}
 

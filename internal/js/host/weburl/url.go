@@ -53,14 +53,23 @@ func (c *classes) newClass(
 	c.vm.Must(proto.SetSymbol(goja.SymToStringTag, name))
 
 	for methodName, method := range methods {
-		native.DefineMember(c.vm, proto, methodName, c.vm.NewFunction(methodName, method.Arity, func(call goja.FunctionCall) goja.Value {
-			if len(call.Arguments) < method.Arity {
-				c.vm.ThrowType(
-					"%s.%s: not enough arguments, expected %d, got %d", name, methodName, method.Arity, len(call.Arguments),
-				)
-			}
-			return method.Call(c, call)
-		}))
+		native.DefineMember(
+			c.vm,
+			proto,
+			methodName,
+			c.vm.NewFunction(methodName, method.Arity, func(call goja.FunctionCall) goja.Value {
+				if len(call.Arguments) < method.Arity {
+					c.vm.ThrowType(
+						"%s.%s: not enough arguments, expected %d, got %d",
+						name,
+						methodName,
+						method.Arity,
+						len(call.Arguments),
+					)
+				}
+				return method.Call(c, call)
+			}),
+		)
 	}
 	return class, proto
 }
@@ -81,10 +90,15 @@ func (c *classes) urlClass() *goja.Object {
 		"toString": {Call: hrefOf}, "toJSON": {Call: hrefOf},
 	})
 
-	native.DefineMember(c.vm, c.url, "canParse", c.vm.NewFunction("canParse", 1, func(call goja.FunctionCall) goja.Value {
-		_, err := c.parse("URL.canParse", call.Arguments)
-		return c.vm.Runtime().ToValue(err == nil)
-	}))
+	native.DefineMember(
+		c.vm,
+		c.url,
+		"canParse",
+		c.vm.NewFunction("canParse", 1, func(call goja.FunctionCall) goja.Value {
+			_, err := c.parse("URL.canParse", call.Arguments)
+			return c.vm.Runtime().ToValue(err == nil)
+		}),
+	)
 	native.DefineMember(c.vm, c.url, "parse", c.vm.NewFunction("parse", 1, func(call goja.FunctionCall) goja.Value {
 		u, err := c.parse("URL.parse", call.Arguments)
 		if err != nil {

@@ -45,7 +45,11 @@ func Decode(text string) ([]*pem.Block, error) {
 			contentStart = match[1]
 			openType = blockType
 		case contentStart < 0 || blockType != openType:
-			return nil, fmt.Errorf("is damaged: block %d has a line -----END %s----- but no BEGIN line", blockNumber, blockType)
+			return nil, fmt.Errorf(
+				"is damaged: block %d has a line -----END %s----- but no BEGIN line",
+				blockNumber,
+				blockType,
+			)
 		default:
 			block, err := decode(openType, text[contentStart:match[0]])
 			if err != nil {
