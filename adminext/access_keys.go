@@ -50,7 +50,6 @@ func (c *call) checkOutsideProjects(requested *change.Change) error {
 		return nil
 	}
 	return c.rights.requireFor(
-		"a change of "+target.String()+", which concerns the project "+owningProject+",",
-		permWrite,
+		"a change of "+target.String()+", which concerns the project "+owningProject+",", permWrite,
 	)
 }

@@ -128,8 +128,7 @@ func (p preconditions) checkRead(version uint64) (unchanged bool, err error) {
 // against the current version, and the returned Condition requires that version.
 func (p preconditions) writeCondition(currentVersion func() (uint64, error)) (state.Condition, error) {
 	errNotMet := resource.Errorf(
-		resource.PreconditionFailed,
-		"the resource is not at a version that the request allows",
+		resource.PreconditionFailed, "the resource is not at a version that the request allows",
 	)
 	switch {
 	case p.ifMatch.present && p.ifMatch.wildcard:

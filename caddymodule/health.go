@@ -63,8 +63,7 @@ func (a *App) ClusterHealth(ctx context.Context, namespace, service string) (adm
 		}
 		if credentialProblem := report.Health.Secrets; credentialProblem != "" {
 			health.Problems = append(
-				health.Problems,
-				adminext.HealthProblem{Node: report.Node, Error: credentialProblem},
+				health.Problems, adminext.HealthProblem{Node: report.Node, Error: credentialProblem},
 			)
 		}
 		for _, up := range report.Health.Upstreams {

@@ -190,9 +190,8 @@ func TestRunBehindGuards(t *testing.T) {
 		return token
 	}
 
-	valid, withSecret := "Authorization: Bearer "+bearer(
-		"shop",
-	), `{"jwt":{"secret":"sign","audience":"shop","headers":{"X-User":"sub"}}}`
+	valid := "Authorization: Bearer " + bearer("shop")
+	withSecret := `{"jwt":{"secret":"sign","audience":"shop","headers":{"X-User":"sub"}}}`
 	const oidc = `{"oidc":{"issuer":"https://id.example","client_id":"shop","secret":"sign"}}`
 	for name, tt := range map[string]struct {
 		step, header string

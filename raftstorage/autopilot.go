@@ -176,9 +176,7 @@ func (a *autopilot) collectCandidates(
 			downtime:       contact.downtime(),
 			storageProblem: contact.report.Storage,
 			unreachable: unreachableReason(
-				queryErrs[id],
-				contact.sourceHostWhileSilent(),
-				a.lastKnownAddress(server),
+				queryErrs[id], contact.sourceHostWhileSilent(), a.lastKnownAddress(server),
 			),
 			reachesLeader: now.Sub(contact.lastStatusReportAt) < pulseValidity,
 		}

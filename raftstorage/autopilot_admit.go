@@ -146,10 +146,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 	}
 	const anyPrevIndex = 0 // the change does not depend on the current configuration
 	added := rn.raft.AddNonvoter(
-		raft.ServerID(joiner.ID),
-		raft.ServerAddress(joiner.Address),
-		anyPrevIndex,
-		a.timing.configChangeTimeout,
+		raft.ServerID(joiner.ID), raft.ServerAddress(joiner.Address), anyPrevIndex, a.timing.configChangeTimeout,
 	)
 	if err := rn.awaitFuture(added); err != nil {
 		return changeError("add server "+joiner.ID, err)

@@ -139,9 +139,7 @@ func (a *autopilot) transferLeadership(ctx context.Context, to string) error {
 		return nil
 	case <-time.After(a.timing.configChangeTimeout):
 		return resource.Errorf(
-			resource.Conflict,
-			"leadership transfer timed out after %s",
-			a.timing.configChangeTimeout,
+			resource.Conflict, "leadership transfer timed out after %s", a.timing.configChangeTimeout,
 		)
 	}
 }

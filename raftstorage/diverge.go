@@ -71,10 +71,7 @@ func (rn *raftNode) lacksEntry(e entryID) bool {
 func (rn *raftNode) findConflict(member nodeInfo, term uint64) string {
 	if applied := member.AppliedEntry; rn.lacksEntry(applied) {
 		return fmt.Sprintf(
-			"it has applied entry %d of term %d, which server %s lacks",
-			applied.Index,
-			applied.Term,
-			rn.store.id(),
+			"it has applied entry %d of term %d, which server %s lacks", applied.Index, applied.Term, rn.store.id(),
 		)
 	}
 

@@ -103,8 +103,7 @@ func (ms *membership) disconnectedReason() string {
 	for _, server := range ms.servers() {
 		if c := ms.contacts.get(string(server.ID)); c.authFailure != "" && server.ID != ms.id() {
 			found = append(
-				found,
-				fmt.Sprintf("server %s at %s: %s", server.ID, ms.lastKnownAddress(server), c.authFailure),
+				found, fmt.Sprintf("server %s at %s: %s", server.ID, ms.lastKnownAddress(server), c.authFailure),
 			)
 		}
 	}

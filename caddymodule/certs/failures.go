@@ -137,9 +137,7 @@ func (k *Keeper) reportResult(name string, err error) {
 		return denied == nil && current.Leaf.Equal(before.Leaf)
 	}
 	k.node.Events.RecordResult(
-		event.Subject{Namespace: domain.Namespace, Task: "certificate", Name: name},
-		err,
-		stillFailing,
+		event.Subject{Namespace: domain.Namespace, Task: "certificate", Name: name}, err, stillFailing,
 	)
 }
 

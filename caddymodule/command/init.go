@@ -105,10 +105,7 @@ func writeProject(dir string) (names []string, err error) {
 	}
 	// The template has the word PROJECT in place of the project's name.
 	contents["resources.yaml"] = bytes.Replace(
-		contents["resources.yaml"],
-		[]byte("PROJECT"),
-		[]byte(projectName(dir)),
-		1,
+		contents["resources.yaml"], []byte("PROJECT"), []byte(projectName(dir)), 1,
 	)
 	names = append(names, declarationsFile, schemas.FileName)
 

@@ -160,9 +160,7 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 				strictPaths:  strictPaths[o.Namespace],
 				routeModules: routeModules,
 				steps: slices.Concat(
-					stepsByOwner[namespaceKey],
-					stepsByOwner[o.Key()],
-					stepsByOwner[serviceKey],
+					stepsByOwner[namespaceKey], stepsByOwner[o.Key()], stepsByOwner[serviceKey],
 				),
 			})
 		}

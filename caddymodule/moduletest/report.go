@@ -41,10 +41,7 @@ func (r *Report) File(f File) {
 		case test.Skipped:
 			r.skipped++
 			fmt.Fprintf(
-				r.Out,
-				"  %s %s\n",
-				r.Style.Paint(codeframe.Gray, "-"),
-				r.Style.Paint(codeframe.Gray, test.Name),
+				r.Out, "  %s %s\n", r.Style.Paint(codeframe.Gray, "-"), r.Style.Paint(codeframe.Gray, test.Name),
 			)
 		case test.Err != nil:
 			r.failed++

@@ -49,11 +49,7 @@ func (n *Node) Health(ctx context.Context, namespace, service string) []ServiceH
 				reports[i].Health, reports[i].Err = n.Gateway.Health(ctx, namespace, service)
 			} else {
 				reports[i].Err = n.Store.Ask(
-					ctx,
-					id,
-					healthSubject,
-					healthQuery{namespace, service},
-					&reports[i].Health,
+					ctx, id, healthSubject, healthQuery{namespace, service}, &reports[i].Health,
 				)
 			}
 		})

@@ -80,8 +80,7 @@ func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)
 	n.background.Go(func() {
 		// Share blocks, and sends this node's counts to the other nodes, until billingCtx is done.
 		n.Limiter.Share(
-			billingCtx,
-			limitPeers{limitCluster: n.limitCluster(), node: n, failingNodeNames: new(sync.Map)},
+			billingCtx, limitPeers{limitCluster: n.limitCluster(), node: n, failingNodeNames: new(sync.Map)},
 		)
 		n.handOverTotals()
 	})

@@ -46,9 +46,7 @@ var logger = zap.New(zapcore.NewCore(
 // log lines. It only reads from db: the module's writes are discarded.
 func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (result *adminext.ModuleTestResult, err error) {
 	ctx, cancel := context.WithTimeoutCause(
-		change.ForTemporaryStore(
-			ctx,
-		),
+		change.ForTemporaryStore(ctx),
 		Timeout,
 		resource.Errorf(resource.Overloaded, "the test timed out after %s", Timeout),
 	)

@@ -28,9 +28,7 @@ func TestKeepServing(t *testing.T) {
 	f.secret("edge/words", "w", "first")
 	edit("edge", typo, "500", "response_sett") // it has never been valid
 	edit("edge", valid, "first", "")
-	if got := fmt.Sprint(
-		f.out.Warnings,
-	); strings.Contains(got, "guard-removed") ||
+	if got := fmt.Sprint(f.out.Warnings); strings.Contains(got, "guard-removed") ||
 		strings.Contains(got, "last-valid") {
 		t.Errorf("got the warnings %s", got)
 	}

@@ -387,10 +387,7 @@ func TestModuleCache(t *testing.T) {
 			switch words[0] {
 			case "load":
 				_, err = f.LoadFiles(
-					t.Context(),
-					"A",
-					change.Files{Listed: []change.Listed{{Object: m}}},
-					change.LoadAndRestore,
+					t.Context(), "A", change.Files{Listed: []change.Listed{{Object: m}}}, change.LoadAndRestore,
 				)
 			case "apply":
 				_, err = f.Apply(t.Context(), change.Change{Object: m})

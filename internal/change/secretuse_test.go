@@ -68,10 +68,8 @@ func TestSecretWarnings(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := change.Writer{
 				Trusted: true,
-				Store: changetest.New(
-					t,
-				),
-				Sealer: &sealer{},
+				Store:   changetest.New(t),
+				Sealer:  &sealer{},
 				DescribeSecretNeeds: func(_ resource.Step, secret string) string {
 					if len(secret) < 5 {
 						return "5 letters"

@@ -39,9 +39,7 @@ func TestNamespaces(t *testing.T) {
 			changes: gatewaytest.InNamespaces("n1", "n2"), host: "a.com", want: "default",
 		},
 		"no domains, default off": {
-			changes: gatewaytest.InNamespaces(
-				"n1",
-			),
+			changes: gatewaytest.InNamespaces("n1"),
 			options: Options{NoDefaultNamespace: true},
 			host:    "a.com",
 			want:    "404",

@@ -49,10 +49,7 @@ func (g *Gateway) MatchIn(t *Table, ns string, r *http.Request) (Match, error) {
 
 // MatchWithEvaluator is MatchIn with another evaluator for the conditions of routes.
 func (g *Gateway) MatchWithEvaluator(
-	t *Table,
-	ns string,
-	r *http.Request,
-	conditions router.Evaluator,
+	t *Table, ns string, r *http.Request, conditions router.Evaluator,
 ) (m Match, err error) {
 	if _, ok := resource.NormalizeHostHeader(r.Host); !ok {
 		return m, httpmsg.Errorf(http.StatusBadRequest, "malformed host %q", r.Host)

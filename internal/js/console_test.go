@@ -205,9 +205,8 @@ func TestConsoleOfACallIsBounded(t *testing.T) {
 			if len(res.logs) != tt.lines {
 				t.Fatalf("%d lines, want %d", len(res.logs), tt.lines)
 			}
-			if last, want := res.logs[len(
-				res.logs,
-			)-1], "warn: console output is limited to 1000 lines and 256 KiB per call; the rest is dropped"; last != want {
+			const want = "warn: console output is limited to 1000 lines and 256 KiB per call; the rest is dropped"
+			if last := res.logs[len(res.logs)-1]; last != want {
 				t.Errorf("last line %q, want %q", last, want)
 			}
 		})

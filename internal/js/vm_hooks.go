@@ -92,8 +92,7 @@ func (b *bundleObject) toHookFunction(name string, v goja.Value, this *goja.Obje
 // default export, or a default-exported function of that name. For a member, the second result is the default export.
 func (b *bundleObject) findExport(name string) (v goja.Value, this *goja.Object) {
 	if v := presentProperty(
-		objectAt(b.obj, "exported"),
-		name,
+		objectAt(b.obj, "exported"), name,
 	); v != nil &&
 		!b.vm.prog.Unexported[name].ExportedByBundler {
 		return v, nil

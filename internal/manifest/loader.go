@@ -277,11 +277,7 @@ func (l *loader) readPayloadFile(
 
 		if memberOf(fields, f.Name) != nil {
 			l.recordErrorAt(
-				lineOfKey(node, keyName),
-				"%s: %s and %s are given; one is enough",
-				kind.Name,
-				f.Name,
-				keyName,
+				lineOfKey(node, keyName), "%s: %s and %s are given; one is enough", kind.Name, f.Name, keyName,
 			)
 			return nil, src, false
 		}

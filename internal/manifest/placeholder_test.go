@@ -41,8 +41,7 @@ func TestLiteral(t *testing.T) {
 	const secret = `secrets: [{name: s, data: "{env.API_KEY}", tags: ["{env.API_KEY}"], literal: %s}]`
 	for literal, tag := range map[string]string{"true": "{env.API_KEY}", "yes": "{env.API_KEY}", "false": "hunter2"} {
 		files, err := readString(
-			Reader{UnrestrictedEnvNames: []string{"API_KEY"}},
-			strings.Replace(secret, "%s", literal, 1),
+			Reader{UnrestrictedEnvNames: []string{"API_KEY"}}, strings.Replace(secret, "%s", literal, 1),
 		)
 		if err != nil {
 			t.Fatal(err)

@@ -55,9 +55,7 @@ func fieldDetails(name string, before, after json.RawMessage) []Difference {
 // maskedValueDifferences compares objects by member, and lists of objects by item. shownPath is the path of the values
 // as users see it, and memberNames are the names in that path, which decide what is masked.
 func maskedValueDifferences(
-	shownPath string,
-	memberNames []string,
-	before, after json.RawMessage,
+	shownPath string, memberNames []string, before, after json.RawMessage,
 ) (diffs []Difference) {
 	before = orNull(before)
 	after = orNull(after)

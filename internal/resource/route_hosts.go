@@ -13,9 +13,7 @@ func (r *Route) normalizeHosts() (errs []error) {
 	}
 	if len(r.Hosts)*max(len(r.Paths), 1) > MaxHostPathPairs {
 		return errorListAt(
-			"hosts",
-			"must not make more than %d combinations with paths; split the route",
-			MaxHostPathPairs,
+			"hosts", "must not make more than %d combinations with paths; split the route", MaxHostPathPairs,
 		)
 	}
 

@@ -109,8 +109,7 @@ func (r *Route) normalizeSplit() []error {
 	switch {
 	case decoder.Decode(&decoded) != nil:
 		return errorListAt(
-			"split",
-			`must be a list such as [{"service": "a", "weight": 9}, {"service": "b", "weight": 1}]`,
+			"split", `must be a list such as [{"service": "a", "weight": 9}, {"service": "b", "weight": 1}]`,
 		)
 	case len(decoded) == 0:
 		r.Split = nil

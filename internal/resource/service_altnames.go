@@ -40,8 +40,7 @@ func (s *Service) checkAltNames() (errs []error) {
 		errs = errorListAt(field, "cannot be verified with tlsSkipVerify: remove one of the two")
 	case proxy.Transport.TLS.SkipVerify:
 		errs = errorListAt(
-			field,
-			"cannot be verified with proxy.transport.tls.insecure_skip_verify: remove one of the two",
+			field, "cannot be verified with proxy.transport.tls.insecure_skip_verify: remove one of the two",
 		)
 	case slices.ContainsFunc(s.URLs, func(u string) bool { return !usesTLS(u) }):
 		errs = errorListAt(field, "need TLS: all urls must begin with https or wss")

@@ -96,10 +96,8 @@ func TestSecretsOfServices(t *testing.T) {
 			"has a certificate that expired on 2020-01-01",
 		},
 	} {
-		if got := uses[tc.use].DescribeValueProblem(
-			tc.value,
-		); !strings.HasPrefix(got, tc.want) ||
-			(got == "") != (tc.want == "") {
+		got := uses[tc.use].DescribeValueProblem(tc.value)
+		if !strings.HasPrefix(got, tc.want) || (got == "") != (tc.want == "") {
 			t.Errorf("%q: %q, want %q", tc.value, got, tc.want)
 		}
 	}

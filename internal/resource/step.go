@@ -313,8 +313,7 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 	}
 	if _, ok := members["servesRefused"]; ok && len(members) > 1 {
 		return step, errorListAt(
-			at+".servesRefused",
-			"is only for a module: set it on the step that has the errorHandler",
+			at+".servesRefused", "is only for a module: set it on the step that has the errorHandler",
 		)
 	}
 

@@ -57,9 +57,8 @@ func TestToken(t *testing.T) {
 			if diff := cmp.Diff(tt.in, token.Namespaces); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
-			if refs := len(
-				token.References(),
-			); (refs != len(tt.in) && !token.CoversAllNamespaces()) ||
+			refs := len(token.References())
+			if (refs != len(tt.in) && !token.CoversAllNamespaces()) ||
 				(refs > 0 && token.CoversAllNamespaces()) {
 				t.Errorf("%d references", refs)
 			}

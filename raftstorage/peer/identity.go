@@ -69,9 +69,7 @@ func (t *trust) stillTrusts(v verifiedPeer) bool {
 // authenticatePeer authenticates the peer of a handshake. usage is usageServerAuth if this node dialed the peer, and
 // otherwise usageClientAuth.
 func (t *trust) authenticatePeer(
-	state tls.ConnectionState,
-	usage x509.ExtKeyUsage,
-	now time.Time,
+	state tls.ConnectionState, usage x509.ExtKeyUsage, now time.Time,
 ) (verifiedPeer, error) {
 	if state.NegotiatedProtocol != RaftProtocol && state.NegotiatedProtocol != RPCProtocol {
 		return verifiedPeer{}, &refusal{

@@ -186,9 +186,8 @@ func (p page) replace(field, text string) {
 	p.act(
 		`[data-at="`+field+`"]`,
 		"",
-		`e.focus(), document.activeElement === e && (e.select(), document.execCommand("insertText", false, `+quoted(
-			text,
-		)+`), true)`,
+		`e.focus(), document.activeElement === e && (e.select(), document.execCommand("insertText", false, `+
+			quoted(text)+`), true)`,
 	)
 }
 

@@ -76,9 +76,7 @@ func parseOptions(flags *pflag.FlagSet, args []string) (opts reconcile.Options, 
 	)
 	serviceType := flags.String("service-type", "LoadBalancer", "type of the Gateways' Services")
 	serviceJSON := flags.String(
-		"service",
-		"{}",
-		"annotations and fields of the spec of the Gateways' Services, as JSON",
+		"service", "{}", "annotations and fields of the spec of the Gateways' Services, as JSON",
 	)
 
 	if err := flags.Parse(args); err != nil {

@@ -168,9 +168,7 @@ func (g *gateway) routeConditions(r *route, a attachment, summary ruleSummary) [
 	if whyNotProgrammed == nil &&
 		!slices.ContainsFunc(a.listeners, func(l *listener) bool { return g.servesAny(l, r) }) {
 		whyNotProgrammed = problemf(
-			"",
-			"its listeners of %s are invalid, or more specific ones have all its hosts",
-			g.Ref,
+			"", "its listeners of %s are invalid, or more specific ones have all its hosts", g.Ref,
 		)
 	}
 

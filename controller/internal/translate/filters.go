@@ -36,9 +36,7 @@ func (a *action) translateFilters(
 // translateFilter returns the steps for one filter, and the problem that makes it invalid, if any. Filters that need no
 // step change the action or fwd, the settings of the rule's DGate service, instead.
 func (a *action) translateFilter(
-	filter gatewayv1.HTTPRouteFilter,
-	isBackendFilter bool,
-	fwd *forwarding,
+	filter gatewayv1.HTTPRouteFilter, isBackendFilter bool, fwd *forwarding,
 ) ([]fields, *problem) {
 	rewritesPath := filter.URLRewrite != nil && filter.URLRewrite.Path != nil
 	switch {
@@ -83,13 +81,11 @@ func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, isBackendF
 		return nil, notFound
 	case middlewareObject.Spec.Gateway != nil:
 		return nil, unsupportedf(
-			"Middleware %s has the field gateway, so only a Gateway can use it",
-			middlewareObject.Name,
+			"Middleware %s has the field gateway, so only a Gateway can use it", middlewareObject.Name,
 		)
 	case middlewareObject.Spec.Public && isBackendFilter:
 		return nil, unsupportedf(
-			"Middleware %s is public, so move it to the filters of the rule",
-			middlewareObject.Name,
+			"Middleware %s is public, so move it to the filters of the rule", middlewareObject.Name,
 		)
 	}
 

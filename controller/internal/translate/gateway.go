@@ -145,9 +145,7 @@ func (g *gateway) writeStatus() {
 	status.Conditions = []Condition{
 		accepted,
 		newCondition(
-			"Programmed",
-			cmp.Or(g.closedBecause, badAddressType, whyNoneServes).withReason("Invalid"),
-			unusableAddress,
+			"Programmed", cmp.Or(g.closedBecause, badAddressType, whyNoneServes).withReason("Invalid"), unusableAddress,
 		),
 		newCondition("ResolvedRefs", g.badParameters, g.clientCertificateProblem, firstUnresolved),
 	}

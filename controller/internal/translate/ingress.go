@@ -149,8 +149,7 @@ func (t *translation) ingressBackend(
 	backend.Name = gatewayv1.ObjectName(service.Name)
 	backend.Port = &service.Port.Number
 	serviceObject := getObject[*corev1.Service](
-		t,
-		object.Ref{Kind: "Service", Namespace: namespace, Name: service.Name},
+		t, object.Ref{Kind: "Service", Namespace: namespace, Name: service.Name},
 	)
 	if serviceObject != nil && service.Port.Name != "" {
 		for _, port := range serviceObject.Spec.Ports {

@@ -179,8 +179,7 @@ func (g *gateway) misdirectionSteps() (steps []fields) {
 				pattern := "(?i)^" + strings.Replace(regexp.QuoteMeta(l.host), `\*`, ".+", 1) + `\.?$`
 				matchesHost = append(matchesHost, fmt.Sprintf("{host}.matches(%q)", pattern))
 				matchesOnlyOne = append(
-					matchesOnlyOne,
-					fmt.Sprintf("{host}.matches(%q) != %s.matches(%[1]q)", pattern, serverName),
+					matchesOnlyOne, fmt.Sprintf("{host}.matches(%q) != %s.matches(%[1]q)", pattern, serverName),
 				)
 			}
 		}
@@ -188,9 +187,7 @@ func (g *gateway) misdirectionSteps() (steps []fields) {
 		if port.Protocol == "HTTPS" && len(matchesHost) > 1 {
 			step := errorStep(http.StatusMisdirectedRequest)
 			hostIsNotServerName := allOf(
-				g.portCondition(g.portSetOf(port)),
-				serverName+" != {host}",
-				serverName+" != ''",
+				g.portCondition(g.portSetOf(port)), serverName+" != {host}", serverName+" != ''",
 			)
 			when := allOf(
 				hostIsNotServerName,

@@ -33,10 +33,7 @@ func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 	namespaces := ptr.Deref(g.Object.Spec.AllowedListeners, gatewayv1.AllowedListeners{}).Namespaces
 	allowed := ptr.Deref(namespaces, gatewayv1.ListenerNamespaces{})
 	isAllowed, err := g.selectsNamespace(
-		stringOr(allowed.From, "None"),
-		allowed.Selector,
-		g.Ref.Namespace,
-		set.Namespace,
+		stringOr(allowed.From, "None"), allowed.Selector, g.Ref.Namespace, set.Namespace,
 	)
 	if err != nil {
 		g.status().addWarning("allowedListeners.namespaces.selector: %v", err)

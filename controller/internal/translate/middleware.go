@@ -198,8 +198,7 @@ func (m *middleware) nameCounters(options fields, when any) {
 // namespace. It also returns the name for the DGate resource, <namespace>_<name>_<key>, which is unambiguous because
 // only keys can have underscores.
 func (m *middleware) parseKeyReference(
-	kind string,
-	value any,
+	kind string, value any,
 ) (ref object.Ref, key, resourceName string, invalid *problem) {
 	written, _ := value.(string)
 	parts := strings.Split(written, "/")

@@ -71,9 +71,7 @@ func (g *gateway) useParameters(parameters *object.Middleware, bound *middleware
 
 	namespace := g.namespaceResource(slices.Concat(g.misdirectionSteps(), bound.steps), revisionTags(bound.revision)...)
 	if invalid := cmp.Or(
-		bound.invalid,
-		g.earlierRejection(bound.neededResources...),
-		g.earlierRejection(namespace),
+		bound.invalid, g.earlierRejection(bound.neededResources...), g.earlierRejection(namespace),
 	); invalid != nil {
 		return invalid
 	}

@@ -229,11 +229,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 // runStep runs st, the step that precedes l, with l as its next handler. ambiguityErr is set if st runs only because of
 // another reading of the path. If st then rejects the request, ambiguityErr may replace its error.
 func (l *link) runStep(
-	st *step,
-	w http.ResponseWriter,
-	r *http.Request,
-	state *request.State,
-	ambiguityErr error,
+	st *step, w http.ResponseWriter, r *http.Request, state *request.State, ambiguityErr error,
 ) error {
 	if st.handler == nil { // the step is a module
 		// If no guard has accepted the request yet, deniedErr is returned in place of running the module's

@@ -27,10 +27,7 @@ func preferAmbiguityError(rejection, ambiguity error) error {
 // routes. The request must satisfy the steps of those routes that its own route lacks, and only then is it passed to
 // next. m.Route may be nil. The steps run on a copy of the request, so the original gains only their identity headers.
 func (s *Set) VerifyAmbiguousPath(
-	m gateway.Match,
-	w http.ResponseWriter,
-	r *http.Request,
-	next caddyhttp.Handler,
+	m gateway.Match, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler,
 ) error {
 	ambiguity := m.Routing.Ambiguity
 	if len(ambiguity.Routes) == 0 {

@@ -194,10 +194,7 @@ func decodeStrict(field string, data json.RawMessage, to any) error {
 		}
 		name = strings.Trim(name, `"`)
 		return resource.Invalid(
-			field+"."+name,
-			"",
-			"is an unknown option%s",
-			resource.SuggestionSuffix(name, "there are", known),
+			field+"."+name, "", "is an unknown option%s", resource.SuggestionSuffix(name, "there are", known),
 		)
 	}
 

@@ -132,8 +132,7 @@ func (p position) extendedOutward(routes caddyhttp.RouteList, routeIndex, handle
 	ownRoute := routes[routeIndex]
 	outer := position{
 		later: append(
-			p.later,
-			caddyhttp.Route{Handlers: ownRoute.Handlers[handlerIndex+1:], Terminal: ownRoute.Terminal},
+			p.later, caddyhttp.Route{Handlers: ownRoute.Handlers[handlerIndex+1:], Terminal: ownRoute.Terminal},
 		),
 	}
 

@@ -279,9 +279,7 @@ func (j *JWT) verifyToken(r *http.Request) (map[string]any, error) {
 			const noDetail, noQuery = "", ""
 			j.events.Warn(r.Context(), eventSubject, "a token got 401 while the issuer's keys are stale", noDetail)
 			return nil, fmt.Errorf(
-				"%w, which are stale: %s",
-				rejected,
-				traffic.Redact(refreshErr.Error(), noQuery, nil),
+				"%w, which are stale: %s", rejected, traffic.Redact(refreshErr.Error(), noQuery, nil),
 			)
 		}
 		return nil, rejected

@@ -77,9 +77,8 @@ func TestRenewalOutlastsEarlierHandlers(t *testing.T) {
 	})
 
 	newRenewalWriter(step, []string{"s=1"}).WriteHeader(http.StatusOK)
-	if got, want := fmt.Sprint(
-		client.Header(),
-	), "map[Cache-Control:[max-age=60] Set-Cookie:[s=1] cache-control:[private]]"; got != want {
+	const want = "map[Cache-Control:[max-age=60] Set-Cookie:[s=1] cache-control:[private]]"
+	if got := fmt.Sprint(client.Header()); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -289,11 +289,7 @@ func (f *fetch) finish(err error) error {
 		// response is for this client. refreshed is the entry for other clients, or nil if the headers of the 304
 		// forbid storing it.
 		response, refreshed := f.cache.freshenFrom304(
-			f.staleEntry,
-			f.requestHeader,
-			f.header.editsSinceCache().header,
-			f.requestTime,
-			now,
+			f.staleEntry, f.requestHeader, f.header.editsSinceCache().header, f.requestTime, now,
 		)
 		if refreshed == nil {
 			f.discardStale()

@@ -148,9 +148,7 @@ func (l *LLM) serveRead(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	kind := kindOf(r)
 	rewrittenIDs, err := l.requestedStoredIDs(r, kind)
 	if err := cmp.Or(
-		err,
-		l.rejectForeignPath(r, kind),
-		l.requireOwnership(r, append(ids, rewrittenIDs...)),
+		err, l.rejectForeignPath(r, kind), l.requireOwnership(r, append(ids, rewrittenIDs...)),
 	); err != nil {
 		return err
 	}

@@ -108,8 +108,7 @@ func (l *LLM) eligibleEntries(c *call, routeService string) (eligible []Entry, _
 		return nil, modelRequiredError()
 	case c.otherModelSelector != "":
 		return nil, badRequest(
-			"This gateway selects the model by the member model only. Remove %s.",
-			c.otherModelSelector,
+			"This gateway selects the model by the member model only. Remove %s.", c.otherModelSelector,
 		)
 	}
 
@@ -150,10 +149,7 @@ func (l *LLM) resolveModel(name string, selected Entry, routeService string) str
 
 func (l *LLM) unknownModelError(name string) error {
 	return policy.Reject(
-		http.StatusNotFound,
-		"The model %.200q is not available. Use one of: %s.",
-		name,
-		l.modelNamesForErrors,
+		http.StatusNotFound, "The model %.200q is not available. Use one of: %s.", name, l.modelNamesForErrors,
 	)
 }
 

@@ -198,9 +198,10 @@ func TestStylesRoundTrip(t *testing.T) {
 					continue
 				}
 
-				schema, list, members, items := `{type: array, items: {type: integer}}`, []int{}, map[string]int{}, []string(
-					nil,
-				)
+				schema := `{type: array, items: {type: integer}}`
+				list := []int{}
+				members := map[string]int{}
+				var items []string
 				for n := range 1 + random.IntN(4) {
 					value := random.IntN(200) - 100
 					list, members[fmt.Sprint("k", n)] = append(list, value), value

@@ -86,9 +86,7 @@ func (c *Client) Compare(ctx context.Context, ops []Operation) (*Effects, error)
 // FetchUnlistedMembers returns the deletions that pruning a project would make: those of its resources that are not in
 // listed. Without a project, it returns the unlisted resources that came from files.
 func (c *Client) FetchUnlistedMembers(
-	ctx context.Context,
-	project string,
-	listed iter.Seq[resource.Key],
+	ctx context.Context, project string, listed iter.Seq[resource.Key],
 ) (*Effects, error) {
 	names := map[string]map[string][]string{} // by kind and namespace
 	for key := range listed {

@@ -82,8 +82,7 @@ func listedKeysAndScopes(files manifest.Files) (map[resource.Key]bool, scopes) {
 // example, a key that is removed in the commit that adds the declaration never becomes a member, so --prune never
 // deletes it.
 func (p *Plan) leftOutOfProjectWarnings(
-	ctx context.Context,
-	client *adminclient.Client,
+	ctx context.Context, client *adminclient.Client,
 ) (warnings lint.Findings, _ error) {
 	getsFirstProject := func(d resource.Difference) bool { return d.Field == "project" && string(d.Old) == `""` }
 	adopted := func(e adminapi.Effect) bool { return slices.ContainsFunc(e.Fields, getsFirstProject) }
@@ -127,14 +126,12 @@ func pruneProject(
 		key, isKnownKind := member.ResourceKey()
 		if !isKnownKind {
 			return nil, nil, fmt.Errorf(
-				"the project has a %s, which needs a newer dgate-cli",
-				display.SafeLine(member.Kind),
+				"the project has a %s, which needs a newer dgate-cli", display.SafeLine(member.Kind),
 			)
 		}
 		if !prune {
 			warnings = append(
-				warnings,
-				lint.StillInEffect.At(key, "", "%s is no longer listed; --prune deletes it", key),
+				warnings, lint.StillInEffect.At(key, "", "%s is no longer listed; --prune deletes it", key),
 			)
 			continue
 		}

@@ -79,9 +79,7 @@ func (d *deployment) rollOut() error {
 // startAfterOtherCandidates starts a candidate as soon as no other is in the way, and gives up after --deadline.
 // ownRehearsalID is "" if this deployment has not rehearsed yet.
 func (d *deployment) startAfterOtherCandidates(
-	ctx context.Context,
-	ownRehearsalID string,
-	query url.Values,
+	ctx context.Context, ownRehearsalID string, query url.Values,
 ) (*waiter, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.deadline)
 	defer cancel()

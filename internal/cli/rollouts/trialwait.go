@@ -186,9 +186,7 @@ func (w *waiter) awaitCanary(ctx context.Context, deadline time.Duration) error 
 			w.showProgress("")
 			fmt.Fprint(w.Stderr, emptyStageWarnings(r, lastRunning.Share))
 			fmt.Fprintf(
-				w.NotesWriter(w.cmd),
-				"%s are served by these changes\n",
-				candidate.DescribeShare(r.Share, r.By),
+				w.NotesWriter(w.cmd), "%s are served by these changes\n", candidate.DescribeShare(r.Share, r.By),
 			)
 		} else if r.Waiting != "" && !wasWaiting {
 			w.showProgress("")

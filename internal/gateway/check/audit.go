@@ -206,26 +206,21 @@ func (c traitCache) accessInOrder(
 
 	describeEarly := func(i int, verb string) string {
 		return fmt.Sprintf(
-			"%s %s before %s",
-			routerGuardOf(route.Steps[i]),
-			verb,
-			routerGuardOf(route.Steps[order.lastGuard]),
+			"%s %s before %s", routerGuardOf(route.Steps[i]), verb, routerGuardOf(route.Steps[order.lastGuard]),
 		)
 	}
 
 	switch {
 	case order.responderBlocked && order.firstPublic < 0:
 		return audit.Denied, describeEarly(
-			order.unconditionalResponder,
-			"responds",
+			order.unconditionalResponder, "responds",
 		) + ", which strictGuards turns into 403"
 	case order.unconditionalResponder >= 0:
 		steps = steps[:order.unconditionalResponder+1]
 		caveat = describeEarly(order.unconditionalResponder, "responds")
 	case order.firstPossibleResponder >= 0 && order.lastRequiredGuard >= 0:
 		caveat = describeEarly(
-			order.firstPossibleResponder,
-			"can respond",
+			order.firstPossibleResponder, "can respond",
 		) + "; set strictGuards on namespace " + n.Name
 	case order.firstPossibleResponder >= 0:
 		caveat = describeEarly(order.firstPossibleResponder, "can respond")

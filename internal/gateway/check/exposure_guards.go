@@ -97,10 +97,7 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 			l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), certainGuard)
 		default:
 			l.add(
-				lint.GuardRemoved,
-				"use",
-				"is no longer checked by "+g.String()+", which may be a guard",
-				certainGuard,
+				lint.GuardRemoved, "use", "is no longer checked by "+g.String()+", which may be a guard", certainGuard,
 			)
 		}
 	}
@@ -301,11 +298,7 @@ func (e *exposure) findWeakening(
 
 // guardDifference says why to.Guards[newIndex] may admit a request that from.Guards[oldIndex] rejects, or returns "".
 func (e *exposure) guardDifference(
-	from *router.Route,
-	oldIndex int,
-	to *router.Route,
-	newIndex int,
-	readsPart readsParts,
+	from *router.Route, oldIndex int, to *router.Route, newIndex int, readsPart readsParts,
 ) string {
 	oldGuard := from.Guards[oldIndex]
 	newGuard := to.Guards[newIndex]

@@ -156,10 +156,7 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 	var oldFallback, newFallback string
 	if port == 0 {
 		oldFallback = router.FallbackNamespace(
-			e.before.Namespaces,
-			before.NamespacesWithDomains,
-			before.NamespacesWithPorts,
-			withDefault,
+			e.before.Namespaces, before.NamespacesWithDomains, before.NamespacesWithPorts, withDefault,
 		)
 		newFallback = e.fallbackAfter(changed, withDefault)
 	}
@@ -185,10 +182,7 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 			)
 		}
 		host, ok := overlap.FindExample(
-			overlap.Host(from.pattern),
-			overlap.Host(to.pattern),
-			&e.searchBudget,
-			hostsToExclude,
+			overlap.Host(from.pattern), overlap.Host(to.pattern), &e.searchBudget, hostsToExclude,
 		)
 		if !ok {
 			continue

@@ -383,13 +383,8 @@ func TestExposureWaitsForTable(t *testing.T) {
 			follower.Follow(t.Context())
 		}()
 
-		if got := plannedExposure(
-			t,
-			&change.Writer{Trusted: true, Store: store, Code: Changes{g}},
-			"route a GET /a",
-		); len(
-			got,
-		) != 1 {
+		w := &change.Writer{Trusted: true, Store: store, Code: Changes{g}}
+		if got := plannedExposure(t, w, "route a GET /a"); len(got) != 1 {
 			t.Errorf("%q", got)
 		}
 	})

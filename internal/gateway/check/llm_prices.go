@@ -35,8 +35,7 @@ func (u *usageCheck) checkPrices(route *resource.Route) (culprit resource.Key, e
 // checkSharePrices is checkPrices for one service. shareSteps are the additional steps of the route's share of a split,
 // or nil.
 func (u *usageCheck) checkSharePrices(
-	route *resource.Route,
-	shareSteps []resource.Step,
+	route *resource.Route, shareSteps []resource.Step,
 ) (culprit resource.Key, _ error) {
 	culprit = route.Key()
 
@@ -66,9 +65,7 @@ func (u *usageCheck) checkSharePrices(
 		seenConditions[step.When] = true
 		for service, fix := range unpricedEntries(step) {
 			stepsOnPath := slices.Concat(
-				routeSteps,
-				namespaceSteps,
-				stepsOf("service", route.Namespace, cmp.Or(service, route.Service)),
+				routeSteps, namespaceSteps, stepsOf("service", route.Namespace, cmp.Or(service, route.Service)),
 			)
 			if u.changed[culprit] != nil && limitsCost(stepsOnPath, step.When) {
 				return culprit, resource.Invalid("use", "",

@@ -231,9 +231,7 @@ func (c *checker) warnOfRemovedHeaders(d *namespaceDraft, th trustedHeaders) {
 func (c traitCache) clientHeadersRead(p *router.Route) (names []string) {
 	for _, step := range p.Steps {
 		names = slices.Concat(
-			names,
-			when.Reads(step.When).Headers,
-			c.traitsOf(routerGuardOf(step)).PlaceholderReads.Headers,
+			names, when.Reads(step.When).Headers, c.traitsOf(routerGuardOf(step)).PlaceholderReads.Headers,
 		)
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return !c.forwardsHeader(p, name) })

@@ -37,16 +37,12 @@ func (d *Data) Document(
 
 // Documents implements the host module's store. It returns one page of a collection that the namespace caller may read.
 func (d *Data) Documents(
-	ctx context.Context,
-	callerNamespace string,
-	page hoststate.Page,
+	ctx context.Context, callerNamespace string, page hoststate.Page,
 ) ([]*resource.Document, error) {
 	var recs []state.Record
 	err := d.readState(ctx, func(r reader) error {
 		if _, err := d.readAllowedCollection(
-			r,
-			callerNamespace,
-			collectionKey(page.Namespace, page.Collection),
+			r, callerNamespace, collectionKey(page.Namespace, page.Collection),
 		); err != nil {
 			return err
 		}

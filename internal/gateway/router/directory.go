@@ -12,8 +12,7 @@ import (
 // ErrRedirectToDirectory redirects a request for /x to /x/. That reaches no upstream, so it avoids no guard. It is
 // temporary, because browsers would remember a permanent redirect after the routes have changed.
 var ErrRedirectToDirectory = httpmsg.Errorf(
-	http.StatusFound,
-	"the path is redirected to its directory, with a trailing slash",
+	http.StatusFound, "the path is redirected to its directory, with a trailing slash",
 )
 
 // directoryRoute returns the route whose pattern /x/* would serve a GET for /x if that had a slash, or nil.

@@ -149,9 +149,7 @@ func CompareDomains(a, b *resource.Domain) int {
 // domains without ports. withDomains is [Domains.NamespacesWithDomains]. withPorts is [Domains.NamespacesWithPorts];
 // those namespaces are ignored in finding the only one.
 func FallbackNamespace[N any](
-	namespaces map[string]N,
-	withDomains, withPorts map[string]bool,
-	allowDefault bool,
+	namespaces map[string]N, withDomains, withPorts map[string]bool, allowDefault bool,
 ) string {
 	if _, ok := namespaces[resource.DefaultNamespace]; ok && allowDefault && !withDomains[resource.DefaultNamespace] {
 		return resource.DefaultNamespace

@@ -59,8 +59,7 @@ func safePartOfMessage(message string, scriptErr *js.Error, modules []*resource.
 		return errEventStream.Error()
 	}
 	if fromGateway := safeGatewayMessage(
-		scriptErr.Err,
-		modules,
+		scriptErr.Err, modules,
 	); fromGateway != "" &&
 		!failedService.MatchString(message) {
 		return fromGateway

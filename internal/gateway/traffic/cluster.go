@@ -124,8 +124,7 @@ func (r *Reporter) respondLocally(t topic, q *Query) *nodeResponse {
 		r.Recorder.fillEvents(q, res)
 	case topicRuns:
 		res.Runs, res.More = newestRuns(
-			slices.DeleteFunc(r.Recorder.Events.Runs(event.MaxRuns), q.excludesRun),
-			q.Limit,
+			slices.DeleteFunc(r.Recorder.Events.Runs(event.MaxRuns), q.excludesRun), q.Limit,
 		)
 	case topicUpstreams:
 		res.Upstreams, res.More = truncate(

@@ -76,14 +76,11 @@ func TestMemoryLimit(t *testing.T) {
 		live, _ := heap()
 		unused := uint64(totalsBudget + detailsBudget - r.namespaceHistory.size - r.detailHistory.size)
 		most, peak[r.namespaceHistory], peak[r.detailHistory] = max(
-			most,
-			live-before+unused,
+			most, live-before+unused,
 		), max(
-			peak[r.namespaceHistory],
-			r.namespaceHistory.size,
+			peak[r.namespaceHistory], r.namespaceHistory.size,
 		), max(
-			peak[r.detailHistory],
-			r.detailHistory.size,
+			peak[r.detailHistory], r.detailHistory.size,
 		)
 	}
 

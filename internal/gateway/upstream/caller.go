@@ -94,8 +94,7 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	if c.pathFromRequest {
 		exchange.Path = strings.TrimPrefix(
-			r.URL.EscapedPath(),
-			strings.TrimSuffix(exchange.Service.targets[0].path, "/"),
+			r.URL.EscapedPath(), strings.TrimSuffix(exchange.Service.targets[0].path, "/"),
 		)
 	}
 

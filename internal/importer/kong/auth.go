@@ -162,9 +162,7 @@ func clearIdentityOnOpenRoutes(chains []*chain) {
 	for _, ch := range chains {
 		if !ch.authenticates && getsIdentity[ch.route.service] {
 			ch.steps = slices.Insert(
-				ch.steps,
-				0,
-				step{policy: "caddy", options: clearIdentityDirectives, staysOnRoute: true},
+				ch.steps, 0, step{policy: "caddy", options: clearIdentityDirectives, staysOnRoute: true},
 			)
 		}
 	}
@@ -280,9 +278,7 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 	// The last of these steps remove the credentials.
 	basicSteps := slices.Concat(basic.verifySteps, basic.identifySteps, basic.afterSteps)
 	bearerSteps := slices.Concat(
-		[]step{anyOf(bearer.verifySteps, admitsGuests)},
-		bearer.afterSteps,
-		bearer.identifySteps,
+		[]step{anyOf(bearer.verifySteps, admitsGuests)}, bearer.afterSteps, bearer.identifySteps,
 	)
 	const always, staysOnRoute = "", false
 	switch {

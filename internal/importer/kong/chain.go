@@ -161,9 +161,7 @@ func (ch *chain) selectPlugins() {
 	candidates := slices.Concat(pluginsByScope[scope{route: r}], pluginsByScope[scope{}])
 	if r.service != nil {
 		candidates = slices.Concat(
-			pluginsByScope[scope{route: r, service: r.service}],
-			pluginsByScope[scope{service: r.service}],
-			candidates,
+			pluginsByScope[scope{route: r, service: r.service}], pluginsByScope[scope{service: r.service}], candidates,
 		)
 	}
 	slices.SortStableFunc(candidates, func(a, b *plugin) int { return b.precedence() - a.precedence() })
@@ -231,10 +229,7 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 		ch.changesIdentity = ch.changesIdentity || result.changesIdentity
 		if ch.changesIdentity && ch.identity.consumerNamePlaceholder == identityHeaderPlaceholder {
 			ch.closeRoute(
-				p.startLine,
-				"%s depends on the header %s, which a transformer changes",
-				p.label,
-				identityHeader,
+				p.startLine, "%s depends on the header %s, which a transformer changes", p.label, identityHeader,
 			)
 		}
 	}
@@ -259,9 +254,7 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 		forOtherConsumers = not(ch.identity.isOneOf(consumersWithOverride))
 		if result.upstreamPath != nil || result.preserveHost {
 			ch.closeRoute(
-				general.startLine,
-				"%s changes the path or the host, but not for all consumers",
-				general.label,
+				general.startLine, "%s changes the path or the host, but not for all consumers", general.label,
 			)
 		}
 	}

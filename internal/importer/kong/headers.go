@@ -106,8 +106,7 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 	lines := []string{"request_header " + header + " =" + identityHeaderPlaceholder}
 	for _, value := range values {
 		lines = append(
-			lines,
-			"request_header "+header+" `^=("+strings.Join(namePatternsByValue[value], "|")+")$` "+value,
+			lines, "request_header "+header+" `^=("+strings.Join(namePatternsByValue[value], "|")+")$` "+value,
 		)
 	}
 	return []step{

@@ -21,8 +21,7 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 	const kidNotCompared = "%s: kid is not compared; a token is accepted if the key of any permitted consumer has signed it"
 	if keyClaim == "kid" && len(rules.allow)+len(rules.deny) > 0 { // consumers may share a key
 		result.blockers = append(
-			result.blockers,
-			c.report(Blocked, config.line("key_claim_name"), kidNotCompared, p.label),
+			result.blockers, c.report(Blocked, config.line("key_claim_name"), kidNotCompared, p.label),
 		)
 	} else if keyClaim == "kid" {
 		c.report(Omitted, config.line("key_claim_name"), kidNotCompared, p.label)
@@ -88,8 +87,7 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 			method.verifySteps = append(method.verifySteps, step{
 				policy: "jwt",
 				options: append(
-					claimOptions,
-					keyOption(),
+					claimOptions, keyOption(),
 				).withUnlessEmpty("cookie", firstCookie).
 					withUnlessEmpty("leeway", leeway),
 			})

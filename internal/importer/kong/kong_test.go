@@ -413,9 +413,9 @@ consumers:
 		strings.Count(string(all), `"hash"`) != 1 || !strings.Contains(string(all), hash) {
 		t.Errorf("%s", all)
 	}
-	if got := findings(
-		result,
-	); got != "12: not converted: a key of consumer ada is left out, because the environment variable optional is not set\n" {
+	const wantFinding = "12: not converted: a key of consumer ada is left out, " +
+		"because the environment variable optional is not set\n"
+	if got := findings(result); got != wantFinding {
 		t.Error(got)
 	}
 }

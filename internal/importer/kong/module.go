@@ -109,8 +109,7 @@ func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []
 		c.moduleNamesBySource[source] = m.Name
 	}
 	result.steps = append(
-		result.steps,
-		step{policy: "module", options: c.moduleNamesBySource[source], staysOnRoute: true},
+		result.steps, step{policy: "module", options: c.moduleNamesBySource[source], staysOnRoute: true},
 	)
 }
 

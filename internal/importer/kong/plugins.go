@@ -263,11 +263,7 @@ func convertFunction(p *plugin, result *conversion) {
 				// This code cannot reject a request. In header_filter, that is known only if it has no variable
 				// (marker) either.
 				p.converter.report(
-					Omitted,
-					node.Line,
-					"%s: Lua in the phase %s; rewrite it as a module",
-					p.label,
-					phase.Value,
+					Omitted, node.Line, "%s: Lua in the phase %s; rewrite it as a module", p.label, phase.Value,
 				)
 			default:
 				result.blockers = append(result.blockers, p.converter.report(

@@ -82,10 +82,7 @@ func (s *service) readAddress() {
 
 		if u.User != nil || u.RawQuery != "" {
 			s.converter.report(
-				Differs,
-				s.line("url"),
-				"%s: the user and the query of url are left out, as in Kong",
-				s.label,
+				Differs, s.line("url"), "%s: the user and the query of url are left out, as in Kong", s.label,
 			)
 		}
 		protocol = u.Scheme

@@ -188,11 +188,7 @@ func convertResponseTransformer(p *plugin, result *conversion) {
 			lines = append(lines, "header -"+e.name)
 		case !ok:
 			p.converter.report(
-				Omitted,
-				e.value.line,
-				"%s: this entry for the header %s has no equivalent",
-				p.label,
-				e.name,
+				Omitted, e.value.line, "%s: this entry for the header %s has no equivalent", p.label, e.name,
 			)
 			if e.action == "replace" { // the upstream's value stays hidden
 				lines = append(lines, "header -"+e.name)

@@ -65,10 +65,7 @@ func (u *upstream) proxyField(scheme string, preserveHost bool) json.RawMessage 
 			selection = u.weightedPolicy()
 		} else {
 			u.converter.report(
-				Omitted,
-				u.line("targets"),
-				"%s: the weight of targets counts only for round-robin",
-				u.label,
+				Omitted, u.line("targets"), "%s: the weight of targets counts only for round-robin", u.label,
 			)
 		}
 	}

@@ -53,8 +53,7 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 		listed, ok := distinctStrings(value)
 		isUnknown := func(typ any) bool {
 			return !slices.Contains(
-				schemaTypes,
-				typ.(string),
+				schemaTypes, typ.(string),
 			) //nolint:forcetypeassert // distinctStrings returns strings
 		}
 		isValid := ok && len(listed) > 0 && !slices.ContainsFunc(listed, isUnknown)

@@ -147,10 +147,7 @@ var variantCondition = regexp.MustCompile(`^(query\(\{'[^']+': '[^']+'\}\)| && |
 // updatedRoute returns route, a copy of an existing one, with the changes that the imported route brings. place is the
 // operation's position in the description, for warnings. Only with mayLoseGuards are guards removed.
 func (f *Result) updatedRoute(
-	place string,
-	route resource.Route,
-	imported *resource.Route,
-	mayLoseGuards bool,
+	place string, route resource.Route, imported *resource.Route, mayLoseGuards bool,
 ) *resource.Route {
 	// A step by which an earlier import has closed the route for denyByDefault is removed. It is added again if needed.
 	route.Use = replaceValidateStep(

@@ -72,9 +72,7 @@ func TestMergeSteps(t *testing.T) {
 			return []*resource.Route{{Name: "a", Paths: []string{"/a"}, Methods: []string{"GET"}, Use: jsonOf(t, use)}}
 		}
 		found := &Result{
-			Routes: route(
-				tt.imported,
-			),
+			Routes:          route(tt.imported),
 			openToEveryone:  map[*resource.Route]bool{},
 			hasRequirements: map[*resource.Route]bool{},
 		}

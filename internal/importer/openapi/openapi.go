@@ -205,8 +205,7 @@ func (r *reader) readPath(path string, pathNode node) {
 		isKnown := slices.Contains(methods, name) || slices.Contains(otherPathFields, name)
 		if !isKnown && !strings.HasPrefix(name, "x-") {
 			r.addError(
-				item.member(name).place,
-				"is not a method"+resource.SuggestionSuffix(name, "the methods are", methods),
+				item.member(name).place, "is not a method"+resource.SuggestionSuffix(name, "the methods are", methods),
 			)
 		}
 	}

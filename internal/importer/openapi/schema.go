@@ -80,8 +80,7 @@ func (r *reader) indexSchemas(root node) {
 		for _, part := range definitions.member(name).member("allOf").items() {
 			const mainFile = ""
 			if _, parent, err := r.resolveRef(
-				mainFile,
-				part.member("$ref").text(),
+				mainFile, part.member("$ref").text(),
 			); err == nil &&
 				parent != (target{}) {
 				r.schemas.subtypes[parent] = append(r.schemas.subtypes[parent], name)

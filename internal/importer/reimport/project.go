@@ -38,8 +38,7 @@ func CopyStoredSettings(stored, imported []resource.Object, usernames map[string
 		}
 		if k.ExpiresAt.HasPassed(time.Now()) {
 			warnings = append(
-				warnings,
-				lint.ImportKeepsRevocation.At(k.Key(), "", "%s %s", k.Key(), staysExpiredMessage),
+				warnings, lint.ImportKeepsRevocation.At(k.Key(), "", "%s %s", k.Key(), staysExpiredMessage),
 			)
 		}
 	}

@@ -92,8 +92,7 @@ func originalFilesOf(entry *loadedSource) (files originalFiles) {
 		lineNumber++
 		if sectionComment.Match(line) {
 			files.sections = append(
-				files.sections,
-				section{line: lineNumber, inPackage: bytes.Contains(line, []byte(packagesDir))},
+				files.sections, section{line: lineNumber, inPackage: bytes.Contains(line, []byte(packagesDir))},
 			)
 		}
 	}

@@ -59,8 +59,7 @@ func (f File) embedSourceIn(bundle []byte) []byte {
 
 	m.Embed(filepath.Base(f.Path), string(f.Code))
 	if embedded := slices.Concat(
-		script,
-		[]byte(m.Comment()),
+		script, []byte(m.Comment()),
 	); f.MaxBundleSize == 0 ||
 		len(embedded) <= f.MaxBundleSize {
 		return embedded

@@ -96,9 +96,7 @@ func (n Namespace) UpdateToMeet(stored *resource.Namespace, routeOwners RouteOwn
 // checkNoForeignRoutes fails if the namespace has routes that the requiring projects neither list nor own, because
 // turning on the missing settings would affect them.
 func (n Namespace) checkNoForeignRoutes(
-	stored *resource.Namespace,
-	missing []string,
-	routeOwners RouteOwnersFunc,
+	stored *resource.Namespace, missing []string, routeOwners RouteOwnersFunc,
 ) error {
 	owners, err := routeOwners()
 	if err != nil {
@@ -137,12 +135,7 @@ func (n Namespace) checkNoForeignRoutes(
 var (
 	settingsToArguments = strings.NewReplacer(": ", "=", ", ", " ")
 	settingsTurnedOff   = strings.NewReplacer(
-		"preserveHost: true",
-		"preserveHost: null",
-		"true",
-		"false",
-		"json",
-		"null",
+		"preserveHost: true", "preserveHost: null", "true", "false", "json", "null",
 	)
 )
 

@@ -83,10 +83,7 @@ func stepConditionFindings(step *Step, onRoute, mayBeAuthenticated bool) (findin
 	}
 	if input := c.firstComparedInput(comparesWholeList); input != "" {
 		findings.Add(
-			listAsString,
-			"",
-			"compares all of %s as one string: to find an item, write 'item' in %[1]s",
-			input,
+			listAsString, "", "compares all of %s as one string: to find an item, write 'item' in %[1]s", input,
 		)
 	}
 	return append(findings, c.deadComparisonFindings()...)

@@ -77,8 +77,7 @@ func RouteHooks(route *resource.Route, hooks Hooks) (findings Findings) {
 	// Each format continues "route <name>", so it starts with a space or a colon.
 	add := func(rule Rule, field, format string, args ...any) {
 		findings = append(
-			findings,
-			rule.At(route.Key(), field, "route %s"+format, append([]any{route.Name}, args...)...),
+			findings, rule.At(route.Key(), field, "route %s"+format, append([]any{route.Name}, args...)...),
 		)
 	}
 

@@ -114,11 +114,7 @@ func StepFindings(steps []*Step, onRoute bool) (findings Findings) {
 			laterIndex := slices.IndexFunc(rest, func(later *Step) bool { return orderRule.isWrong(first, later) })
 			if laterIndex >= 0 {
 				finding := orderRule.rule.At(
-					first.Holder,
-					first.Field,
-					orderRule.message,
-					first.Name,
-					rest[laterIndex].Name,
+					first.Holder, first.Field, orderRule.message, first.Name, rest[laterIndex].Name,
 				)
 				findings = append(findings, finding)
 			}

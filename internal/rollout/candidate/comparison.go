@@ -103,12 +103,8 @@ func (c *comparison) totals(l limits) samplePair {
 	case c.beforeCanary.requests >= EnoughRequests:
 		p[baseline] = measured.plus(c.beforeCanary)
 	case measured.requests > 0: // too few requests, so give the canary the benefit of seriousRise
-		p[baseline] = sample{
-			requests: 1,
-			failed:   min(1, max(measured.rate(), l.usualRate)+seriousRise),
-		}.scaledBy(
-			certainSize,
-		)
+		assumedRate := min(1, max(measured.rate(), l.usualRate)+seriousRise)
+		p[baseline] = sample{requests: 1, failed: assumedRate}.scaledBy(certainSize)
 	default:
 		p[baseline] = sample{requests: 1, failed: l.usualRate}.scaledBy(certainSize)
 	}

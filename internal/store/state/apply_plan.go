@@ -63,9 +63,7 @@ func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time
 		if c.typ.isClusterWide() {
 			if c.typ == setClusterID && m.clusterID != "" && m.clusterID != c.clusterID {
 				p.addFailure(
-					i,
-					c.key,
-					resource.Errorf(resource.Conflict, "the cluster already has an id: %s", m.clusterID),
+					i, c.key, resource.Errorf(resource.Conflict, "the cluster already has an id: %s", m.clusterID),
 				)
 			}
 			p.clusterID = c.clusterID

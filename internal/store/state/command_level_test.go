@@ -59,11 +59,9 @@ func TestLevelFromRegistry(t *testing.T) {
 
 			record, _ := json.Marshal(candidate.Record{Command: entry})
 			if got, want := levelOfData(
-				resource.Key{Kind: Candidate},
-				record,
+				resource.Key{Kind: Candidate}, record,
 			), max(
-				tt.want,
-				LevelCandidates,
+				tt.want, LevelCandidates,
 			); got != want {
 				t.Errorf("as a candidate: level %d, want %d", got, want)
 			}

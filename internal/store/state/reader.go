@@ -149,9 +149,7 @@ func (r *Reader) Filter(kind, namespace string, mayMatch func(stored []byte) boo
 // of a collection, prefix is [resource.DocumentNamePrefix]. Skipping takes linear time, and stops with ctx's error if
 // ctx is done.
 func (r *Reader) ListFromOffset(
-	ctx context.Context,
-	kind, namespace, prefix string,
-	offset int,
+	ctx context.Context, kind, namespace, prefix string, offset int,
 ) iter.Seq2[Record, error] {
 	keyPrefix := joinKey(namespace, prefix)
 	return r.list(ctx, kind, keyPrefix, keyPrefix, offset, nil)

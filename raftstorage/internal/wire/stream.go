@@ -113,10 +113,7 @@ func (c *checkedConn) checkPreamble() error {
 	if ourClusterID := c.layer.clusterID(); theirClusterID != "" && ourClusterID != "" &&
 		theirClusterID != ourClusterID {
 		err := fmt.Errorf(
-			"a server at %s is in cluster %s, and this one in cluster %s",
-			c.RemoteAddr(),
-			theirClusterID,
-			ourClusterID,
+			"a server at %s is in cluster %s, and this one in cluster %s", c.RemoteAddr(), theirClusterID, ourClusterID,
 		)
 		c.layer.onForeign(err)
 		return err

@@ -159,9 +159,7 @@ func TestLockedKeys(t *testing.T) {
 	if d.Certificate("a.com") != nil {
 		t.Error("there is a certificate")
 	}
-	if _, err := d.Allow(
-		"a.com",
-	); !errors.Is(err, domaintls.ErrHasCustomCert) ||
+	if _, err := d.Allow("a.com"); !errors.Is(err, domaintls.ErrHasCustomCert) ||
 		!strings.Contains(err.Error(), "locked") {
 		t.Error(err)
 	}

@@ -152,14 +152,8 @@ func insertMethod(insert func(*markup.Unit, *markup.Content)) func(*view, goja.F
 				fill(call.Argument(0))
 				return goja.Undefined()
 			})
-			if promise := native.Invoke(
-				s.readInsertedContent,
-				goja.Undefined(),
-				obj,
-				fillFunc,
-			); !native.IsNullish(
-				promise,
-			) {
+			promise := native.Invoke(s.readInsertedContent, goja.Undefined(), obj, fillFunc)
+			if !native.IsNullish(promise) {
 				s.pendingReads = append(s.pendingReads, promise)
 			}
 		} else {

@@ -104,11 +104,7 @@ func (k *key) requestedBits(p params) int {
 	n := p.integerInRange("length", 8, 1<<16)
 	if n%8 != 0 {
 		domexception.Throw(
-			p.vm,
-			"NotSupportedError",
-			"%s: the length is %d bits, expected a multiple of 8",
-			p.method,
-			n,
+			p.vm, "NotSupportedError", "%s: the length is %d bits, expected a multiple of 8", p.method, n,
 		)
 	}
 	return n

@@ -46,9 +46,7 @@ func Decode(text string) ([]*pem.Block, error) {
 			openType = blockType
 		case contentStart < 0 || blockType != openType:
 			return nil, fmt.Errorf(
-				"is damaged: block %d has a line -----END %s----- but no BEGIN line",
-				blockNumber,
-				blockType,
+				"is damaged: block %d has a line -----END %s----- but no BEGIN line", blockNumber, blockType,
 			)
 		default:
 			block, err := decode(openType, text[contentStart:match[0]])
