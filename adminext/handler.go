@@ -324,7 +324,6 @@ func (c *call) resolvePath(segments []string) (methods, error) {
 		}, nil
 	case pathEquals(segments, "schema", "openapi"):
 		// Listing this path in fixedPathEndpoints would cause an initialization cycle.
-
 		return methods{http.MethodGet: {run: openAPI, worksWithoutStore: true, requiredPermission: permRead}}, nil
 	case len(segments) >= 3 && pathEquals(segments[:3], "api", "v1", "instances"):
 		c.pathParams = segments[3:]

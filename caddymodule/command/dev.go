@@ -152,8 +152,8 @@ func (d *dev) run(ctx context.Context) error {
 	if d.admin != devAdmin {
 		d.screen.print("manage it with dgate-cli --admin http://" + d.admin)
 	}
-	// Note the state of the files before applying them, so that the watcher notices an edit in between.
 
+	// Note the state of the files before applying them, so that the watcher notices an edit in between.
 	initialStamps := d.fileStamps()
 	d.apply(ctx)
 	watcher := watch.Start(devPollInterval, initialStamps, d.fileStamps, d.apply)

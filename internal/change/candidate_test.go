@@ -1,6 +1,7 @@
 package change_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -103,10 +104,14 @@ func TestOneCandidate(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err := try(candidate.Record{}, "b"); resource.CodeOf(err) != resource.Conflict ||
-		!strings.Contains(err.Error(), "token/ada") {
-		t.Errorf("error %v", err)
+	conflict, ok := errors.AsType[*resource.Error](try(candidate.Record{}, "b"))
+	if !ok || conflict.Code != resource.Conflict || !strings.Contains(conflict.Message, "token/ada") {
+		t.Fatalf("error %v", conflict)
 	}
+	if conflict.Cause != resource.CandidateActive {
+		t.Errorf("the cause is %q, want %q", conflict.Cause, resource.CandidateActive)
+	}
+
 	if _, err := w.EndCandidate(t.Context(), rec.ID); err != nil {
 		t.Fatal(err)
 	}

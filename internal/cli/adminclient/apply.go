@@ -182,8 +182,15 @@ func (c *Client) fetchReport(ctx context.Context, call Call) (*candidate.Report,
 	if err != nil {
 		return nil, err
 	}
+
 	r := new(candidate.Report)
-	return r, json.Unmarshal(data, r)
+	if err := json.Unmarshal(data, r); err != nil {
+		return r, err
+	}
+	if r.Causes == nil {
+		r.Causes = causesFromReason(r)
+	}
+	return r, nil
 }
 
 // Revert undoes a transaction, or with dryRun only plans that. credentials is restore, keep or empty.

@@ -1,10 +1,12 @@
 package adminclient
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
 // The CLI must work with older servers, which say some things only in their messages. The functions in this file search
@@ -16,6 +18,18 @@ func causeFromMessage(code resource.Code, message string) resource.Cause {
 		return resource.CandidateActive
 	}
 	return ""
+}
+
+// causesFromReason returns the causes of a canary's report without the field causes, which servers up to 0.7.0 lack.
+func causesFromReason(r *candidate.Report) []candidate.Cause {
+	var causes []candidate.Cause
+	if strings.HasPrefix(r.Reason, "inconclusive: ") {
+		causes = append(causes, candidate.CauseDoubt)
+	}
+	if strings.Contains(cmp.Or(r.Reason, r.Waiting), "got a 4xx status") {
+		causes = append(causes, candidate.CauseRejections)
+	}
+	return causes
 }
 
 // IsSkippedCredentialWarning recognizes the warning about a revert by a server up to 0.4.0, which always keeps

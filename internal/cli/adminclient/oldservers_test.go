@@ -3,9 +3,12 @@ package adminclient
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
+	"slices"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
 func TestCauseOfResponse(t *testing.T) {
@@ -28,6 +31,44 @@ func TestCauseOfResponse(t *testing.T) {
 
 			if got := CauseOf(fmt.Errorf("start: %w", err)); got != tt.want {
 				t.Errorf("got %q, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
+func TestCausesOfReport(t *testing.T) {
+	const oldReason = "9 of 20 requests got a 4xx status with the changes"
+
+	for _, tt := range []struct {
+		name   string
+		report string
+		want   []candidate.Cause
+	}{
+		{"reworded", `{"reason":"refused","causes":["rejections"]}`, []candidate.Cause{candidate.CauseRejections}},
+		{"old server", `{"reason":"` + oldReason + `"}`, []candidate.Cause{candidate.CauseRejections}},
+		{"old server, waiting", `{"waiting":"` + oldReason + `"}`, []candidate.Cause{candidate.CauseRejections}},
+		{"old server, in doubt", `{"reason":"inconclusive: too few"}`, []candidate.Cause{candidate.CauseDoubt}},
+		{"the field wins", `{"reason":"` + oldReason + `","causes":["other"]}`, []candidate.Cause{"other"}},
+		{"another reason", `{"reason":"9 of 20 requests have failed with the changes"}`, nil},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("Content-Type", "application/json")
+				fmt.Fprintf(w, `{"status_code":200,"data":%s}`, tt.report)
+			}))
+			defer server.Close()
+
+			client, err := New(Options{Address: server.URL})
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			report, err := client.Candidate(t.Context(), "id")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !slices.Equal(report.Causes, tt.want) {
+				t.Errorf("got %q, want %q", report.Causes, tt.want)
 			}
 		})
 	}

@@ -206,11 +206,11 @@ func (d *deployment) addReasonsForAbortingStatuses(r *candidate.Report) {
 	var status, effect string
 	var count func(candidate.Group) uint64
 	switch {
-	case candidate.IsAboutRejections(r.Reason):
+	case r.HasCause(candidate.CauseRejections):
 		status = candidate.AnyRejection
 		effect = " rejects more requests"
 		count = func(g candidate.Group) uint64 { return g.Rejected }
-	case candidate.IsAboutRedirects(r.Reason):
+	case r.HasCause(candidate.CauseRedirects):
 		status = candidate.AnyRedirect
 		effect = " gets more redirects from its upstream"
 		count = func(g candidate.Group) uint64 { return g.Redirected }

@@ -281,7 +281,7 @@ func (w *waiter) printCanaryResult(lastRunning *candidate.Report) error {
 	if err := w.printReport(w.cmd, r); err != nil || r.State == candidate.Promoted {
 		return err
 	}
-	if candidate.IsInconclusive(r.Reason) {
+	if r.HasCause(candidate.CauseDoubt) {
 		return session.Exit(exitInconclusive, "")
 	}
 	return session.Exit(exitAborted, "")

@@ -240,15 +240,13 @@ func explainNearDomains(d *router.Domains, host string) (explanations []explain.
 		var why string
 		matchesHost := slices.ContainsFunc(domain.Patterns, func(p resource.HostPattern) bool { return p.Match(host) })
 		switch {
-		case domain == winner:
+		case domain == winner, matchesHost && winner == nil:
 			continue
 		case matchesHost && domain.Resource.Priority < winner.Resource.Priority:
 			why = fmt.Sprintf(
 				"%s takes precedence: its priority is %d, not %d", winner.Resource.Name, winner.Resource.Priority,
 				domain.Resource.Priority,
 			)
-		case matchesHost && winner == nil:
-			continue
 		case matchesHost:
 			why = winner.Resource.Name + " takes precedence: the priority is the same, and its name sorts later"
 		case winner == nil &&

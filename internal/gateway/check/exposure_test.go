@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
@@ -392,3 +393,22 @@ func TestExposureWaitsForTable(t *testing.T) {
 
 const forgeable = "\nservice s: route a sets X-User from credentials, but route b lets clients send it: " +
 	"add it to identityHeaders of the service, or remove it on that route"
+
+// The controller replaces the remedy with advice for Kubernetes manifests, so it must be the end of the message.
+func TestForgeableIdentityHasRemedy(t *testing.T) {
+	_, w := following(t, 0)
+	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("route a * /* login identify >s")...)
+
+	plan, err := w.Plan(t.Context(), gatewaytest.ParseChanges("route b GET /b public >s")...)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	i := slices.IndexFunc(plan.Warnings, func(f lint.Finding) bool { return f.Rule == lint.ForgeableIdentity })
+	if i < 0 {
+		t.Fatalf("no such warning among %q", plan.Warnings.Messages())
+	}
+	if f := plan.Warnings[i]; f.Remedy == "" || !strings.HasSuffix(f.Message, f.Remedy) {
+		t.Errorf("the remedy is %q for the message %q", f.Remedy, f.Message)
+	}
+}

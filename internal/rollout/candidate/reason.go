@@ -1,8 +1,25 @@
 package candidate
 
-import "strings"
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
 
-// The reason of an aborted canary is all that nodes store and exchange about the abort, so its cause can be read only
+// Cause tells programs what the reason of a canary tells people.
+type Cause string
+
+// The causes in a [Report].
+const (
+	// CauseDoubt means that the canary was aborted for doubt, rather than for evidence of harm.
+	CauseDoubt Cause = "doubt"
+	// CauseRejections means that the canary has more 4xx responses than the baseline.
+	CauseRejections Cause = "rejections"
+	// CauseRedirects means that the canary's upstream redirects more often than the baseline's.
+	CauseRedirects Cause = "redirects"
+)
+
+// The reason of an aborted canary is all that nodes store and exchange about the abort, so its causes can be read only
 // from that text. The judge writes it with these constants, and only the functions below search it. Stored reasons and
 // older clients depend on the values.
 const (
@@ -14,8 +31,20 @@ const (
 // IsInconclusive reports whether a canary with this reason was aborted for doubt, rather than for evidence of harm.
 func IsInconclusive(reason string) bool { return strings.HasPrefix(reason, inconclusivePrefix) }
 
-// IsAboutRejections reports whether a canary with this reason was aborted because of 4xx responses.
-func IsAboutRejections(reason string) bool { return strings.Contains(reason, rejectedVerb) }
+// SetCauses fills in r.Causes from the reason for which a canary has ended, or else the one for which it is waiting.
+func (r *Report) SetCauses() {
+	r.Causes = nil
+	if IsInconclusive(r.Reason) {
+		r.Causes = append(r.Causes, CauseDoubt)
+	}
 
-// IsAboutRedirects reports whether a canary with this reason was aborted because of redirects.
-func IsAboutRedirects(reason string) bool { return strings.Contains(reason, redirectedVerb) }
+	switch reason := cmp.Or(r.Reason, r.Waiting); {
+	case strings.Contains(reason, rejectedVerb):
+		r.Causes = append(r.Causes, CauseRejections)
+	case strings.Contains(reason, redirectedVerb):
+		r.Causes = append(r.Causes, CauseRedirects)
+	}
+}
+
+// HasCause reports whether r.Causes includes the cause.
+func (r *Report) HasCause(cause Cause) bool { return slices.Contains(r.Causes, cause) }

@@ -47,7 +47,10 @@ type Report struct {
 	Mode  string `json:"mode"`
 	State string `json:"state"`
 	// Reason is why it has ended, or is broken.
-	Reason    string     `json:"reason,omitempty"`
+	Reason string `json:"reason,omitempty"`
+	// Causes classify the Reason of a canary, or else its Waiting. Most reasons have none.
+	Causes []Cause `json:"causes,omitempty"`
+
 	Author    string     `json:"author,omitempty"`
 	Began     time.Time  `json:"began"`
 	Ends      *time.Time `json:"ends,omitempty"`
