@@ -28,7 +28,7 @@ type Scope struct {
 	truncatedBy     error         // why a started response could not be completed, or nil
 	body            requestBody
 	query           *queryParams
-	addedHeaders    http.Header // see Added
+	addedHeaders    http.Header // see NoteAdded
 
 	headerWritten      bool // the response header has been written
 	responseUnfinished bool // a script has written to the response without ending it

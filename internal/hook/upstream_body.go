@@ -33,7 +33,7 @@ type upstreamResponse struct {
 
 	load           *bodyLoad    // the result of reading originalBody; nil until a script needs the body
 	bodyWaiters    []func()     // called on the VM's event loop once the body is loaded
-	settleDelivery func(func()) // resumes the hook that is waiting for Deliver
+	settleDelivery func(func()) // resumes the hook that is waiting for DeliverBody
 	decoded        []byte
 	isDecoded      bool // decoded is valid
 

@@ -62,7 +62,7 @@ func newCompiled() *compiled {
 	return c
 }
 
-// compile builds the steps of a chain, or the condition of a route. It stores any error in the result's field err.
+// compile builds the steps of a chain, or the condition of a route. It stores any error in the result's compileErr.
 func (s *Set) compile(chain *gateway.Chain) *compiled {
 	c := newCompiled()
 	// A chain with When has no steps, only the condition of a route. The literals "when" here and "use" below are the

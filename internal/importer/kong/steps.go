@@ -28,7 +28,7 @@ func (o options) withUnlessEmpty(name string, value any) options {
 	return append(slices.Clip(o), option{name, value})
 }
 
-// set is like with, but changes o.
+// set is like withUnlessEmpty, but changes o.
 func (o *options) set(name string, value any) { *o = o.withUnlessEmpty(name, value) }
 
 // MarshalJSON implements [json.Marshaler].

@@ -16,7 +16,7 @@ type importSite struct{ file, text string }
 
 // notFound handles an import that matches no module. Such an import is an error, except for an import() or require()
 // whose failure the code catches. Only esbuild can tell whether the failure is caught, so the first build leaves these
-// calls unresolvedImports, and esbuild rejects the uncaught ones. If that build succeeds, a second build
+// calls unresolved, and esbuild rejects the uncaught ones. If that build succeeds, a second build
 // (b.allowAbsent) resolves the calls to modules that throw.
 func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 	message := b.notFoundMessage(args.Path, args.Importer)

@@ -103,8 +103,8 @@ func (s series) deleteAllButNewest(last File, keep int) error {
 	return err
 }
 
-// trimToKeep is like prune, but runs without a new backup, so that lowering the option keep frees a full disk. It
-// deletes nothing unless all the files that remain verify.
+// trimToKeep is like deleteAllButNewest, but runs without a new backup, so that lowering the option keep frees a full
+// disk. It deletes nothing unless all the files that remain verify.
 func (s series) trimToKeep(now time.Time, keep int) error {
 	files, _ := s.list(now) // writeNew reports an unusable directory
 	if len(files) <= keep {

@@ -26,7 +26,7 @@ type Cache struct {
 	mu       sync.Mutex
 	entries  *simplelru.LRU[key, entry]
 	size     int
-	replayOf *Cache // if set, this Cache has no entries of its own and only reads from live; see Replayed
+	replayOf *Cache // if set, this Cache has no entries of its own and only reads from that one; see ReplayView
 
 	secrets map[resource.Key]map[string]bool // by module, the names of the secrets that it has read
 
