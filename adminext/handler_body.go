@@ -26,8 +26,8 @@ func readBody(w http.ResponseWriter, r *http.Request, kind *resource.Kind) ([]by
 
 // readBodyUpTo reads a request body of at most limit bytes. If the body is larger, it returns an error whose message
 // ends with hint.
-func readBodyUpTo(limit int64, hint string, w http.ResponseWriter, r *http.Request) ([]byte, error) {
-	tooLarge := resource.Errorf(resource.TooLarge, "the body is larger than %d bytes%s", limit, hint)
+func readBodyUpTo(limit int64, tooLargeHint string, w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	tooLarge := resource.Errorf(resource.TooLarge, "the body is larger than %d bytes%s", limit, tooLargeHint)
 	if r.ContentLength > limit {
 		w.Header().Set("Connection", "close") // avoid draining the body
 		return nil, tooLarge
