@@ -109,8 +109,8 @@ func readyForTraffic(c *call) (*reply, error) {
 	return healthz(c)
 }
 
-// startupProbe is the startup probe. It fails while the node has not rejoined its cluster, or while its self-check
-// finds more faults than a peer's. A failing probe pauses a rolling restart.
+// startupProbe fails while the node has not rejoined its cluster, or while its self-check finds more faults than a
+// peer's. A failing probe pauses a rolling restart.
 func startupProbe(c *call) (*reply, error) {
 	if app, ok := c.app.(dgateapp.StartupReporter); ok && !caddy.Exiting() {
 		if err := app.Started(c.r.Context()); err != nil {

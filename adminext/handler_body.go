@@ -25,7 +25,7 @@ func readBody(w http.ResponseWriter, r *http.Request, kind *resource.Kind) ([]by
 }
 
 // readBodyUpTo reads a request body of at most limit bytes. If the body is larger, it returns an error whose message
-// ends with hint.
+// ends with tooLargeHint.
 func readBodyUpTo(limit int64, tooLargeHint string, w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	tooLarge := resource.Errorf(resource.TooLarge, "the body is larger than %d bytes%s", limit, tooLargeHint)
 	if r.ContentLength > limit {
@@ -38,7 +38,7 @@ func readBodyUpTo(limit int64, tooLargeHint string, w http.ResponseWriter, r *ht
 	data, err := io.ReadAll(&deadlineReader{body: body, setDeadline: controller.SetReadDeadline, start: time.Now()})
 
 	// The body has been read, so move the read deadline far ahead. If the deadline expired, net/http could cancel the
-	// request while the change is being applied. Clearing the deadline would not work, because a site would then
+	// request while the change is being applied. Clearing the deadline would not work, because a Caddy site would then
 	// reapply its read_body timeout. SetReadDeadline fails only if w does not support deadlines.
 	_ = controller.SetReadDeadline(time.Now().Add(time.Hour))
 
