@@ -120,7 +120,7 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 	var deniedWarnings lint.Findings
 	// UnlistedRemovals deletes nothing: it returns the deletions, and spares each member for which the callback returns
 	// true.
-	deletions, keptWarnings, err := change.UnlistedRemovals(
+	deletions, dependencyWarnings, err := change.UnlistedRemovals(
 		c.db,
 		[]string{project},
 		listed,
@@ -145,7 +145,7 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 		effects[i].Version = ch.If.Version
 	}
 	body := adminapi.Applied{Index: c.db.VersionOfEntry(c.db.AppliedIndex()), Results: effects}
-	return c.replyWithWarnings(http.StatusOK, body, slices.Concat(keptWarnings, deniedWarnings).LimitPerRule()), nil
+	return c.replyWithWarnings(http.StatusOK, body, slices.Concat(dependencyWarnings, deniedWarnings).LimitPerRule()), nil
 }
 
 // unlistedFromFiles returns the resources that are not in listed and belong to no project, but that were stored from a
