@@ -118,22 +118,18 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 	}
 
 	var deniedWarnings lint.Findings
-	// UnlistedRemovals deletes nothing: it returns the deletions, and spares each member for which the callback returns
-	// true.
-	deletions, dependencyWarnings, err := change.UnlistedRemovals(
-		c.db,
-		[]string{project},
-		listed,
-		func(key resource.Key) bool {
-			const isChange = true
-			err := deleterRights.checkResource(key, isChange)
-			if err != nil && deleterRights.checkRead(key) == nil {
-				warning := lint.StillInEffect.At(key, "", "%s is not listed, but stays: %v", key, err)
-				deniedWarnings = append(deniedWarnings, warning)
-			}
-			return err != nil
-		},
-	)
+	cannotDelete := func(key resource.Key) bool {
+		const isChange = true
+		err := deleterRights.checkResource(key, isChange)
+		if err != nil && deleterRights.checkRead(key) == nil {
+			warning := lint.StillInEffect.At(key, "", "%s is not listed, but stays: %v", key, err)
+			deniedWarnings = append(deniedWarnings, warning)
+		}
+		return err != nil
+	}
+
+	// A member stays if the caller cannot delete it, or if a resource outside the files depends on it.
+	deletions, dependencyWarnings, err := change.UnlistedRemovals(c.db, []string{project}, listed, cannotDelete)
 	if err != nil {
 		return nil, err
 	}
