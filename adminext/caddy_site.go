@@ -102,8 +102,8 @@ func (s *Site) Provision(ctx caddy.Context) error {
 	return nil
 }
 
-// warnIfOpen logs a warning if a site that requires no token gives full access to clients on other machines: either to
-// all of them, or to every user who can log in with dgate_oidc.
+// warnIfOpen logs a warning if a site without credentials of its own gives full access to clients on other machines:
+// either to all of them, or to every user who can log in with dgate_oidc.
 func warnIfOpen(ctx caddy.Context, server *caddyhttp.Server) {
 	addresses := publicAddresses(server.Listen)
 	switch login := precedingOIDCLogin(ctx, server); {
@@ -115,7 +115,7 @@ func warnIfOpen(ctx caddy.Context, server *caddyhttp.Server) {
 				"{env.DGATE_ADMIN_TOKEN} }, or basic_auth, or bind the site to 127.0.0.1",
 			zap.Strings("listen", addresses),
 		)
-	case len(login.Claims) == 0:
+	case len(login.Claims) == 0: // the login does not restrict users by their claims
 		ctx.Logger().Warn(
 			"every user who can log in at the provider has full access to dgate_admin; add a line such as "+
 				"claim groups gateway-admins to dgate_oidc, or a role to dgate_admin",

@@ -72,8 +72,8 @@ func serverNamesOfCurrentRoute(server *caddyhttp.Server) (names []string) {
 	return names
 }
 
-// verifiesClients reports whether clients need a certificate that the configuration trusts. The mode require ignores
-// the trust pool, and require_and_verify without one accepts the certificates of public CAs.
+// verifiesClients reports whether clients need a certificate that the configuration trusts. The mode "require" ignores
+// the trust pool, and "require_and_verify" without a trust pool accepts the certificates of public CAs.
 func verifiesClients(client *caddytls.ClientAuthentication) bool {
 	if client == nil || !slices.Contains([]string{"", "require", "require_and_verify"}, client.Mode) {
 		return false

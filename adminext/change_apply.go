@@ -31,8 +31,8 @@ func apply(c *call) (*reply, error) {
 	return c.replyWithWarnings(http.StatusOK, body, warnings), nil
 }
 
-// readBatch decodes the operations in the request body. If they deploy a project, it marks the context of c.r as a
-// deployment.
+// readBatch decodes the operations in the request body. If they deploy a project, it updates the context of c.r, so
+// that the changes count as coming from resource files.
 func (c *call) readBatch() ([]change.Change, error) {
 	data, err := readBodyUpTo(batch.MaxBody, batch.TooLargeHint, c.w, c.r)
 	if err != nil {

@@ -44,7 +44,7 @@ type upload struct {
 type conversion struct {
 	format             string
 	objects            []resource.Object
-	requiredNamespaces required.Namespaces
+	requiredNamespaces required.Namespaces // the namespaces that must have the safe defaults
 	warnings           lint.Findings
 	kong               *kong.Result // nil for other formats
 }
@@ -54,7 +54,7 @@ type importResult struct {
 	Format string `json:"format"`
 }
 
-// importFile atomically creates the resources in an uploaded file. It never replaces existing resources, except for
+// importFile atomically creates the resources in an uploaded file. Of the existing resources it replaces only
 // namespaces, because replacing a route could drop its access control policies. Only dgate-cli import can merge a file
 // with existing routes while keeping those policies.
 func importFile(c *call) (*reply, error) {
@@ -87,8 +87,7 @@ func importFile(c *call) (*reply, error) {
 		}
 	}
 
-	// WithRequiredNamespaces adds changes that give safe defaults to the namespaces that the file requires. Check
-	// access first, because its error would name the routes of such a namespace.
+	// Check access before WithRequiredNamespaces, whose error would name the routes of these namespaces.
 	for _, n := range conv.requiredNamespaces {
 		if err := c.rights.checkNamespace(n.Name); err != nil {
 			return nil, err

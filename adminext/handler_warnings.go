@@ -45,6 +45,7 @@ func (c *call) reportedFindings(all lint.Findings) (findings lint.Findings, mess
 	findings = c.lintOptions.WithoutAccepted(all)
 	isCLI := strings.HasPrefix(c.r.UserAgent(), "DGate CLI ")
 	for _, f := range findings {
+		// The rule itself is older, but is new for changes that come from resource files.
 		isNewInDeployments := f.Rule == lint.RevivedCredential && c.origin().IsFromResourceFiles()
 		isNew := f.Rule.IsNew() || isNewInDeployments
 		if !isCLI || !isNew {
