@@ -93,11 +93,11 @@ func (r *rights) require(perm permission) error { return r.requireFor("this", pe
 
 // requireFor is like [rights.require], and names action as the subject of the error message.
 func (r *rights) requireFor(action string, perm permission) error {
+	// resource.Roles is ordered from the lowest role to the highest.
 	minimum := requirements[perm]
 	switch {
 	case perm == permPublic:
 		return nil
-		// resource.Roles is ordered from the lowest role to the highest.
 	case minimum.Role == "" || slices.Index(resource.Roles, r.Role) < slices.Index(resource.Roles, minimum.Role):
 		return forbidden("%s needs the role %s, and %s has the role %s", action, minimum.Role, r.Author, r.Role)
 	case minimum.Everywhere && !r.coversAllNamespaces():

@@ -150,7 +150,7 @@ var fixedPathEndpoints = []struct {
 // roleEdge is the role of a node that never votes.
 const roleEdge = "edge"
 
-// banner identifies the API and the node's role.
+// serveBanner responds with the name of the API. The headers report the node's role and the hash of its changes.
 func banner(c *call) (*reply, error) {
 	status, err := c.app.Status(c.r.Context())
 	if err != nil {
@@ -225,8 +225,8 @@ func readyz(c *call) (*reply, error) {
 	if readyErr != nil {
 		rep = c.notReady(readyErr)
 	} else if len(status.SelfCheck.CheckNames()) > 0 {
-		// The self-check has found faults. Ready succeeds despite faults only if no peer is healthier than this node.
-		// Respond with 200, because repairing a fault may require a write through this node.
+		// The node's periodic checks of itself have found faults. Ready succeeds despite faults only if no peer is
+		// healthier than this node. Respond with 200, because repairing a fault may require a write through this node.
 		rep = jsonReply(http.StatusOK, health{
 			Status:  adminapi.Degraded,
 			Error:   adminapi.DescribeFailedChecks(status.SelfCheck.CheckNames()),
