@@ -71,17 +71,17 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		"strict ignore"
 	const periodParams = "namespace since until "
 
-	batch := requiredBody(d.Define("Batch", d.batchSchema))
+	batchBody := requiredBody(d.Define("Batch", d.batchSchema))
 	applied := d.okResponses(adminapi.Applied{})
 	status := d.okResponses(Status{})
 	report := d.okResponses(candidate.Report{})
-	probe := responses{
+	probeResponses := responses{
 		200: jsonContent(d.OutputSchemaOf(health{})),
 		503: jsonContent(schemas.AnyOf(d.OutputSchemaOf(health{}), d.OutputSchemaOf(errorBody{}))),
 	}
 	anyObject := jsonContent(schemas.AnyObject())
 	binary := object{"application/octet-stream": object{}}
-	backup := object{"required": true, "content": binary}
+	backupBody := object{"required": true, "content": binary}
 	quotas := responses{
 		200: d.envelopeContent(schemas.Array(schemas.AnyOf(d.OutputSchemaOf(Quota{}), d.OutputSchemaOf(modelRow{})))),
 	}
@@ -114,11 +114,11 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			"getResourceSchema", "Get the JSON Schema of resource files", "", nil, responses{200: anyObject},
 		},
 		"GET /schema/openapi": {"getOpenAPI", "Get this description", "", nil, responses{200: anyObject}},
-		"GET /healthz":        {"checkLiveness", "Check that the process runs", "", nil, probe},
-		"GET /health":         {"checkHealth", "Same as /healthz", "", nil, probe},
-		"GET /readyz":         {"checkReadiness", "Check that the node can accept changes", "", nil, probe},
-		"GET /readyz/traffic": {"checkTraffic", "Check that the node can serve traffic", "", nil, probe},
-		"GET /readyz/startup": {"checkStartup", "Check that the node has started", "", nil, probe},
+		"GET /healthz":        {"checkLiveness", "Check that the process runs", "", nil, probeResponses},
+		"GET /health":         {"checkHealth", "Same as /healthz", "", nil, probeResponses},
+		"GET /readyz":         {"checkReadiness", "Check that the node can accept changes", "", nil, probeResponses},
+		"GET /readyz/traffic": {"checkTraffic", "Check that the node can serve traffic", "", nil, probeResponses},
+		"GET /readyz/startup": {"checkStartup", "Check that the node has started", "", nil, probeResponses},
 		"GET /access":         {"getAccess", "Get the caller's permissions", "", nil, d.okResponses(rights{})},
 		"GET /metrics": {
 			"getMetrics", "Get Prometheus metrics", "", nil, responses{200: {"text/plain": object{}}},
@@ -131,8 +131,8 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			responses{200: jsonContent(d.OutputSchemaOf(changelogBody{}))},
 		},
 
-		"POST /api/v1/apply":   {"apply", "Commit several changes atomically", "dryRun strict ignore", batch, applied},
-		"POST /api/v1/compare": {"compare", "Find the changes that would have an effect", "dryRun", batch, applied},
+		"POST /api/v1/apply":   {"apply", "Commit several changes atomically", "dryRun strict ignore", batchBody, applied},
+		"POST /api/v1/compare": {"compare", "Find the changes that would have an effect", "dryRun", batchBody, applied},
 		"POST /api/v1/unlisted": {
 			"listUnlisted", "Find what resource files no longer list", "",
 			d.requestBody(adminapi.Listing{}, "listed"), applied,
@@ -224,7 +224,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 			"startCandidate",
 			"Start a rehearsal or a canary",
 			"rehearse maxUndecided acceptUntested " + canaryParams,
-			batch,
+			batchBody,
 			report,
 		},
 		"DELETE /candidate": {"abortCandidate", "Abort a candidate", "id namespace", nil, report},
@@ -376,12 +376,12 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		"GET /cluster/backup": {
 			"getBackupLocally", "Download a backup on the node's machine", "", nil, responses{200: binary},
 		},
-		"POST /cluster/restore": {"restore", "Replace all data with a backup", "", backup, status},
+		"POST /cluster/restore": {"restore", "Replace all data with a backup", "", backupBody, status},
 		"POST /cluster/restore/keep-instances": {
-			"restoreKeepingInstances", "Restore a backup, but keep the lists of instances", "", backup, status,
+			"restoreKeepingInstances", "Restore a backup, but keep the lists of instances", "", backupBody, status,
 		},
 		"POST /cluster/restore/preview": {
-			"previewRestore", "Get the warnings of a restore", "keepInstances", backup, d.okResponses(struct{}{}),
+			"previewRestore", "Get the warnings of a restore", "keepInstances", backupBody, d.okResponses(struct{}{}),
 		},
 	}
 
@@ -486,7 +486,7 @@ func (d schemaDescriber) addKindOperations(all map[string]operation, kind *resou
 	}
 
 	// Documents have more endpoints, and some of the entries above differ for them.
-	data := requiredBody(object{"description": "The document's data."})
+	dataBody := requiredBody(object{"description": "The document's data."})
 	items := schemas.Array(d.StoredResource(kind))
 	page := jsonContent(d.OutputSchemaWith(documentsBody{}, object{"data": items, "documents": items}))
 	all["GET "+base+"/{namespace}/{collection}"] = operation{
@@ -519,14 +519,14 @@ func (d schemaDescriber) addKindOperations(all map[string]operation, kind *resou
 		id:         "putDocumentByQuery",
 		summary:    "Store" + aKind + legacySuffix,
 		parameters: scopeParams + " expiresAt" + writeParams,
-		request:    data,
+		request:    dataBody,
 		responses:  responses{201: oneResource},
 	}
 	all["PUT "+fullPath] = operation{
 		id:         "putDocument",
 		summary:    "Create or replace" + aKind,
 		parameters: "expiresAt" + writeParams,
-		request:    data,
+		request:    dataBody,
 		responses:  responses{200: oneResource, 201: oneResource},
 	}
 }
