@@ -89,8 +89,11 @@ func (c *call) identifyCaller() error {
 	switch {
 	case err != nil:
 		return err
-	case token == nil && creds.hasOuterAuth && (authenticatedUser(c.r) != "" || !resource.LooksLikeKeyText(creds.unverifiedBearer)):
-		return nil // the token was meant for an authentication handler that ran before the Site
+	case token == nil && creds.hasOuterAuth &&
+		(authenticatedUser(c.r) != "" || !resource.LooksLikeKeyText(creds.unverifiedBearer)):
+		// The token was meant for the handler before the Site: that handler has authenticated a user, or the token
+		// lacks the prefix of those that DGate generates.
+		return nil
 	case token == nil:
 		return resource.Errorf(resource.Unauthorized, "unknown or deleted bearer token")
 	case token.ExpiresAt.HasPassed(clock.Now()):
