@@ -50,11 +50,13 @@ func siteCredentialsOf(r *http.Request) (creds siteCredentials, viaSite bool) {
 	return creds, viaSite
 }
 
-// identifyCaller sets c.rights to the caller's permissions. A caller whose bearer token matches a token resource gets
-// that token's role and namespaces. An expired token is rejected. So is an unknown one, unless it was meant for an
-// authentication handler that runs before the [Site]. A user whom such a handler has authenticated gets what
-// [Site.Roles] grants. Any other caller gets full access, because either it has already been authenticated or no
-// authentication is required.
+// identifyCaller sets c.rights to the caller's permissions:
+//
+//   - A caller whose bearer token matches a token resource gets that token's role and namespaces.
+//   - A user whom a handler before the [Site] has authenticated gets what [Site.Roles] grants, if that option applies.
+//   - Any other caller gets full access, because it has already been authenticated or no authentication is required.
+//
+// It rejects an expired token, and an unknown one unless that was meant for the handler before the Site.
 func (c *call) identifyCaller() error {
 	c.rights = rights{Author: authorName(c.r), Role: resource.RoleAdmin, Namespaces: []string{resource.AllNamespaces}}
 	creds, _ := siteCredentialsOf(c.r)

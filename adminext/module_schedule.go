@@ -25,6 +25,7 @@ type Schedule struct {
 	Failed bool `json:"failed,omitempty"`
 }
 
+// listSchedules lists the scheduled modules in the namespaces that the caller may access.
 func listSchedules(c *call) (*reply, error) {
 	list, err := c.app.Schedules()
 	if err != nil {

@@ -66,6 +66,7 @@ func (d schemaDescriber) batchSchema() object {
 }
 
 // nodeOperations describes the endpoints that are not specific to a resource kind. The map is keyed by method and path.
+// A "candidate" is a change under test in a rehearsal (a replay of live requests) or a canary.
 func (d schemaDescriber) nodeOperations() map[string]operation {
 	const canaryParams = "canary canaryBy step minRequests maxErrors max4xx maxLatency conclusive expect await rules " +
 		"strict ignore"
@@ -86,7 +87,7 @@ func (d schemaDescriber) nodeOperations() map[string]operation {
 		200: d.envelopeContent(schemas.Array(schemas.AnyOf(d.OutputSchemaOf(Quota{}), d.OutputSchemaOf(modelRow{})))),
 	}
 	periodUsage := d.okResponses([]ratelimit.PeriodUsage{})
-	periodUsage[200]["text/csv"] = object{}
+	periodUsage[200]["text/csv"] = object{} // ?format=csv
 	moduleTestSchema := d.InputSchemaOf(
 		moduleTestRequest{},
 		object{"module": d.InputResource(resource.MustKind("module"))},
@@ -485,7 +486,7 @@ func (d schemaDescriber) addKindOperations(all map[string]operation, kind *resou
 		return
 	}
 
-	// Documents have more endpoints, and some of the entries above differ for them.
+	// The resources in a collection are documents. They have more endpoints, and some replace the entries above.
 	dataBody := requiredBody(object{"description": "The document's data."})
 	items := schemas.Array(d.StoredResource(kind))
 	page := jsonContent(d.OutputSchemaWith(documentsBody{}, object{"data": items, "documents": items}))

@@ -15,7 +15,7 @@ func (c *call) putWithSuspensionWarning(obj resource.Object, body []byte) (chang
 	key := obj.Key()
 	onlyCreates := c.r.Header.Get("If-None-Match") == "*"
 	if key.Kind == "consumer" && !onlyCreates && !gjson.GetBytes(body, "suspended").IsBool() {
-		stored, _ := c.readRecord(key) // an error means that the consumer is new, or makes put fail too
+		stored, _ := c.readRecord(key) // an error means that the consumer is new, or makes putResource fail too
 		if gjson.GetBytes(stored.Data, "suspended").Bool() {
 			warnings = append(warnings, lint.RevivedCredential.At(key, "suspended",
 				"%s: replacing it lifts its suspension; set suspended to true or false", key))
