@@ -107,7 +107,9 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 	hasWrongSecret := peersAreUnusable && a.node.Keys.LockedReason() != ""
 	leftBehind := recoveredWithoutThisNode || status.Diverged != "" || hasWrongSecret
 	excluded := status.Removed || status.Superseded
-	if excluded || (leftBehind && !status.Edge) { // edges are exempt, because all of them can be left behind at once
+	// An edge, which serves requests but does not vote, stays ready when left behind, because all edges can be left
+	// behind at once.
+	if excluded || (leftBehind && !status.Edge) {
 		return a.Ready(ctx) // returns the error that describes this state
 	}
 
