@@ -19,7 +19,7 @@ const (
 )
 
 // serveUntil serves a request, and limits how long the request may delay a shutdown. The closing context is canceled
-// when the server stops accepting connections.
+// when the server stops accepting connections. viaSite is true if the request arrived at a [Site].
 //
 // A config reload does not interrupt requests, except for /dgate/tail streams served by a [Site]. Those clients are
 // told to reconnect, so that they are authenticated against the new configuration.

@@ -53,7 +53,7 @@ type errorBody struct {
 }
 
 // errorReply converts err to a JSON error response. It is the only place where errors are mapped to HTTP statuses. If
-// internal is true, the response hides the error's message, so the caller must log err.
+// the result internal is true, the response hides the error's message, so the caller must log err.
 func errorReply(err error) (rep *reply, internal bool) {
 	if errors.Is(err, state.ErrClosed) && resource.CodeOf(err) == resource.Internal {
 		err = resource.Errorf(

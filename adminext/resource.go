@@ -49,8 +49,8 @@ func (c *call) replyWithResource(key resource.Key) (*reply, error) {
 	return rep, nil
 }
 
-// readRecord returns the stored record of a resource. It fails if the resource is missing, or the caller may not read
-// it.
+// readRecord returns the stored record of a resource, and notes in c.responseIndex the log index at which it was read.
+// It fails if the resource is missing, or the caller may not read it.
 func (c *call) readRecord(key resource.Key) (record state.Record, err error) {
 	if err := c.rights.checkRead(key); err != nil {
 		return record, err

@@ -66,8 +66,8 @@ func usageReport(c *call) (*reply, error) {
 		}
 	}
 
-	// A report for a given month is not ordered by the stored consumers, because deleting one would then reorder the
-	// report of a month that has ended. All of its rows come from report.RemainingRows.
+	// A report for a given month is not ordered by the stored consumers, because deleting a consumer would then reorder
+	// the report of a month that has ended. All of its rows come from report.RemainingRows.
 	var firstPage []resource.Consumer
 	if period.Month.IsZero() {
 		if firstPage, err = c.consumersAfter(namespace, ""); err != nil {

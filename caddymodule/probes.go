@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 )
 
-// Ready implements [adminext.App]. It returns an error if the node has no leader, even though such a node keeps routing
-// requests.
+// Ready implements [adminext.App]. It returns an error that says why this node is not a healthy member of its cluster.
+// That includes having no leader, even though such a node keeps routing requests.
 func (a *App) Ready(ctx context.Context) error {
 	status := a.node.Store.Status()
 	switch {
