@@ -144,6 +144,28 @@ func memberAdvice(s Status) []string {
 		}
 	}
 
+	advice = append(advice, memberProblemAdvice(s)...)
+	advice = append(advice, duplicateNameAdvice(s)...)
+	if len(versions) > 1 {
+		add("the nodes run different versions: upgrade the rest, one at a time")
+	}
+
+	switch {
+	case !s.Clustered || s.Leader == "" || nonvoters > 0: // adding voters is impossible, or can be left to promotion
+	case voters == 1:
+		add("no failure tolerance: add two more voters (use the same cluster block with join %s)", joinAddress(s))
+	case voters == 2:
+		add("no failure tolerance: add one more voter (use the same cluster block with join %s)", joinAddress(s))
+	}
+	return advice
+}
+
+// memberProblemAdvice describes the members that are unreachable, report a problem, lag behind, or have failing
+// storage.
+func memberProblemAdvice(s Status) []string {
+	var advice []string
+	add := func(format string, args ...any) { advice = append(advice, fmt.Sprintf(format, args...)) }
+
 	for _, m := range s.Members {
 		name := displayName(m)
 		switch {
@@ -168,19 +190,6 @@ func memberAdvice(s Status) []string {
 		if !m.Self && m.Storage != "" && m.Storage != storageOK {
 			add("%s: storage failure: %s", name, strings.TrimPrefix(m.Storage, "the storage of this node fails: "))
 		}
-	}
-
-	advice = append(advice, duplicateNameAdvice(s)...)
-	if len(versions) > 1 {
-		add("the nodes run different versions: upgrade the rest, one at a time")
-	}
-
-	switch {
-	case !s.Clustered || s.Leader == "" || nonvoters > 0: // adding voters is impossible, or can be left to promotion
-	case voters == 1:
-		add("no failure tolerance: add two more voters (use the same cluster block with join %s)", joinAddress(s))
-	case voters == 2:
-		add("no failure tolerance: add one more voter (use the same cluster block with join %s)", joinAddress(s))
 	}
 	return advice
 }
