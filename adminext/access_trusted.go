@@ -9,8 +9,8 @@ import (
 )
 
 // requireTrusted returns an error unless the request may use an endpoint that exposes or replaces all stored data. The
-// request must be authenticated or local. A remote request must also be a POST, because a client that is limited to GET
-// is not meant to read secrets.
+// request must have a stored token, be authenticated in another way, or come from this machine. A request through a
+// [Site] or over TLS must also be a POST, because a client that is limited to GET is not meant to read secrets.
 func (c *call) requireTrusted(action string) error {
 	switch {
 	case c.rights.token == nil && !isAuthenticatedOrLocal(c.r):

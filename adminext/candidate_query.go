@@ -20,8 +20,9 @@ const (
 	defaultMaxErrors = 0.01
 )
 
-// parseCandidateQuery parses a query such as "rehearse=60s" or "canary=5,25&step=5m". It returns a record that holds
-// the settings of that rehearsal or canary.
+// parseCandidateQuery parses a query such as "rehearse=60s" or "canary=5,25&step=5m", and returns a record with its
+// settings. A candidate is a change under test: a rehearsal replays live requests against it without affecting clients,
+// and a canary serves it to a share of the traffic.
 func parseCandidateQuery(rawQuery string) (*candidate.Record, error) {
 	query, err := url.ParseQuery(rawQuery)
 	if err != nil {

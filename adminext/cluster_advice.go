@@ -39,6 +39,7 @@ func operatorAdvice(s Status) []string {
 		)
 	case s.Joining != "":
 		add("%s", s.Joining)
+		// Some members now belong to another cluster, as happens when one of them runs "cluster recover".
 	case otherClusterIDs(s) != "":
 		advice = append(advice, splitBrainAdvice(s)...)
 	}
@@ -97,8 +98,8 @@ func operatorAdvice(s Status) []string {
 	return advice
 }
 
-// memberAdvice returns the suggested actions that concern members: a missing leader, each member's own problem, mixed
-// versions, and too few voters to survive a failure.
+// memberAdvice returns the suggested actions that concern members: incompatible members, a missing leader, each
+// member's own problem, duplicate names, mixed versions, and too few voters to survive a failure.
 func memberAdvice(s Status) []string {
 	advice := []string{}
 	add := func(format string, args ...any) { advice = append(advice, fmt.Sprintf(format, args...)) }
@@ -123,10 +124,12 @@ func memberAdvice(s Status) []string {
 	}
 
 	advice = append(advice, incompatibleMemberAdvice(s)...)
+
 	peerHasLeader := slices.ContainsFunc(s.Members, func(m Member) bool {
 		return adminapi.IsOtherLeaderProblem(m.Problem)
 	})
 	leaderless := s.Leader == "" && voters > 0 && !peerHasLeader
+	// A split cluster and nodes that are cut off have their own advice, which replaces the advice on a missing leader.
 	if leaderless && otherClusterIDs(s) == "" && !isAnyNodeCutOff(s) {
 		if quorum := voters/2 + 1; reachableVoters < quorum {
 			add(

@@ -56,7 +56,7 @@ func (c *call) readPage(collectionKey resource.Key) (p page, err error) {
 	return p, err
 }
 
-// eachDocument calls the given function for each document in page p of a collection.
+// eachDocument calls visit for each document in page p of the collection that key identifies.
 func (c *call) eachDocument(key resource.Key, p page, visit func(state.Record) error) error {
 	if err := c.rights.checkRead(key); err != nil {
 		return err

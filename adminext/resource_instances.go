@@ -86,7 +86,7 @@ func getInstances(c *call) (*reply, error) {
 		return nil, err
 	}
 
-	rec, _, err := c.db.Get(key)
+	rec, _, err := c.db.Get(key) // a list that is not stored is shown as empty
 	if err != nil {
 		return nil, err
 	}
