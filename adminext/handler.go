@@ -62,12 +62,12 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := &call{w: w, r: r, log: h.log}
 	rep, err := h.dispatch(c)
 	if err != nil {
-		var internal bool
-		rep, internal = errorReply(err)
+		var isInternal bool
+		rep, isInternal = errorReply(err)
 		if r.Context().Err() != nil {
-			internal = false // do not log an error that was caused by the client disconnecting
+			isInternal = false // do not log an error that was caused by the client disconnecting
 		}
-		if internal {
+		if isInternal {
 			c.logInternal(err)
 		}
 	}
@@ -247,8 +247,8 @@ func (c *call) awaitRoutingTable(ctx context.Context, index uint64) error {
 
 	// Read the changelog's last entry, to see whether the table has anything to compile for it. Subscribe starts after
 	// the given index.
-	changes, missed, err := c.db.Subscribe(latest - 1).Poll()
-	if err != nil || (!missed && len(changes) == 0) {
+	changes, needsResync, err := c.db.Subscribe(latest - 1).Poll()
+	if err != nil || (!needsResync && len(changes) == 0) {
 		return err // the entry only named a new or recovered cluster, so the table skips it too
 	}
 
