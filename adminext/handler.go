@@ -64,10 +64,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		var isInternal bool
 		rep, isInternal = errorReply(err)
-		if r.Context().Err() != nil {
-			isInternal = false // do not log an error that was caused by the client disconnecting
-		}
-		if isInternal {
+		if isInternal && r.Context().Err() == nil { // do not log an error caused by the client disconnecting
 			c.logInternal(err)
 		}
 	}
