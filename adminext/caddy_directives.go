@@ -73,7 +73,8 @@ func (s *Site) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return nil
 }
 
-// commaSeparatedArgs returns the remaining arguments. Commas may separate them, as they do site addresses.
+// commaSeparatedArgs returns the remaining arguments. Like site addresses, they may be separated by commas. A quoted
+// argument keeps its commas.
 func commaSeparatedArgs(d *caddyfile.Dispenser) (list []string) {
 	for d.NextArg() {
 		if d.Token().Quoted() {

@@ -61,7 +61,7 @@ func raftAdminMethods(command string) methods {
 	return methods{http.MethodGet: e, http.MethodPost: e}
 }
 
-// runRaftAdmin runs the command that is the last segment of the path. A POST may have a [raftRequest] as its body.
+// runRaftAdmin runs the command named by the last segment of the path. A POST may have a [raftRequest] as its body.
 func runRaftAdmin(c *call) (*reply, error) {
 	run, ok := raftAdminCommands[c.pathParams[0]]
 	if !ok {
@@ -99,7 +99,8 @@ func runRaftAdmin(c *call) (*reply, error) {
 	return run(c, request)
 }
 
-// raftChangeReply returns the response to a command with side effects.
+// raftChangeReply returns the response to a command that has no result other than err. On success, that is 202 with the
+// current log index.
 func (c *call) raftChangeReply(err error) (*reply, error) {
 	if err != nil {
 		return nil, withConflictStatus(err)
@@ -169,7 +170,7 @@ func raftShutdown(*call, raftRequest) (*reply, error) {
 	)
 }
 
-// raftConfiguration lists the members. Their suffrage is Raft's word for whether they vote.
+// raftConfiguration lists the members. Suffrage is Raft's term for whether a member votes.
 func raftConfiguration(c *call, _ raftRequest) (*reply, error) {
 	members, err := c.members()
 	if err != nil {

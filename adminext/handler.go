@@ -46,7 +46,7 @@ type call struct {
 
 	responseIndex uint64 // the response reflects at least this log index
 	// writtenIndex is the log index of the change that this request committed, or 0. If set, it is used for
-	// X-DGate-Index instead of the index field above, which may also cover later changes by other clients.
+	// X-DGate-Index instead of responseIndex, which may also cover later changes by other clients.
 	writtenIndex uint64
 
 	rights           rights       // the caller's permissions
@@ -130,7 +130,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	c.log = c.app.Logger()
 
 	if err := c.identifyCaller(); err != nil {
-		return nil, err // leave c.index at 0, so that X-DGate-Index reveals nothing to an unauthenticated caller
+		return nil, err // responseIndex stays 0, so X-DGate-Index reveals nothing to an unauthenticated caller
 	}
 	c.responseIndex = c.app.Index()
 	if err := cmp.Or(routeErr, c.authorizeEndpoint(e)); err != nil {
@@ -139,8 +139,8 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 
 	// The context carries the author for the history, and the function that authorizes each change.
 	c.r = c.r.WithContext(change.WithAuthorizer(state.WithOrigin(c.r.Context(), c.origin()), c.authorizeChange))
-	// The client asks for values in plans with a header, because older servers warn about an unknown query parameter,
-	// and so fail in strict mode.
+	// A plan is the list of changes that apply shows. The client asks for the changed values in it with a header,
+	// because older servers warn about an unknown query parameter, and so fail in strict mode.
 	if c.r.Header.Get("X-DGate-Show-Values") == "true" {
 		c.r = c.r.WithContext(change.WithPlanDetails(c.r.Context()))
 	}
@@ -170,7 +170,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	return e.run(c)
 }
 
-// setIndexFromApp sets c.index for an error response that is sent before the app has been looked up.
+// setIndexFromApp sets c.responseIndex for an error response that is sent before the app has been looked up.
 func (h *Handler) setIndexFromApp(c *call) {
 	if app, err := h.lookupApp(); err == nil {
 		c.responseIndex = app.Index()
@@ -191,7 +191,8 @@ func (c *call) openStoreAndCatchUp() error {
 
 	query := c.r.URL.Query()
 	mode := query.Get("consistency")
-	// Strict mode defaults to strong consistency, because a follower with stale data could miss a warning.
+	// Strict mode, in which warnings are errors, defaults to strong consistency, because a follower with stale data
+	// could miss a warning.
 	if mode == "" && c.lintOptions.Strictness != lint.Lenient {
 		mode = "strong"
 	}

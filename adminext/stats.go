@@ -18,7 +18,7 @@ import (
 
 // StatsReporter is an [App] that keeps request statistics.
 type StatsReporter interface {
-	// Stats returns a reporter that queries all nodes. It is called after State.
+	// Stats returns a reporter that queries all nodes. Call [App.State] first.
 	Stats() *traffic.Reporter
 }
 

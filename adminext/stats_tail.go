@@ -39,8 +39,8 @@ func streamTail(c *call) (*reply, error) {
 
 	controller := http.NewResponseController(c.w)
 	encoder := json.NewEncoder(c.w)
-	// Ignore the error: the stream ends only when the request is canceled or the client's token becomes invalid, and in
-	// both cases there is nothing more to send.
+	// Ignore the error: the stream ends only when the client is gone or its token becomes invalid, and in both cases
+	// there is nothing more to send.
 	_ = c.app.Tail().WatchWithFirstBatch(c.r.Context(), filter, buildFirstBatch, func(b tail.Batch) error {
 		if err := c.recheckToken(); err != nil {
 			return err
@@ -75,14 +75,15 @@ func (c *call) parseTailFilter() (tail.Filter, error) {
 			return tail.Filter{}, err
 		}
 	case !c.rights.coversAllNamespaces():
+		// Without a namespace parameter, a restricted caller sees only its own namespaces.
 		filter.Namespaces = c.rights.Namespaces
 	}
 	return filter, c.checkFilterNamesExist(filter)
 }
 
-// earlierFailuresBatch returns a function that builds the first batch of a tail: the failed requests since the given
-// time, oldest first. The builder gets the IDs of the nodes that the tail could not reach, and lists their names in
-// the batch's Missing field. The builder is nil if since is empty.
+// earlierFailuresBatch returns a function that builds the first batch of a tail (a live stream of events): the failed
+// requests since the given time, oldest first. The builder gets the IDs of the nodes that the tail could not reach, and
+// adds their names to the batch's Missing field. The builder is nil if since is empty.
 func (c *call) earlierFailuresBatch(filter tail.Filter, since string) (func(unreached []string) tail.Batch, error) {
 	if since == "" {
 		return nil, nil
