@@ -32,14 +32,14 @@ func explainRequest(c *call) (*reply, error) {
 		return nil, err
 	}
 
-	answer, err := c.app.Explain(c.r.Context(), request)
+	explanation, err := c.app.Explain(c.r.Context(), request)
 	if err != nil {
 		return nil, err
 	}
 
 	// A caller that is limited to some namespaces learns nothing about the others.
 	if !c.rights.coversAllNamespaces() {
-		if !c.rights.coversNamespace(answer.Namespace) {
+		if !c.rights.coversNamespace(explanation.Namespace) {
 			return nil, forbidden(
 				"no domain routes this request to a namespace of %s: specify one of %s",
 				c.rights.Author,
@@ -47,9 +47,9 @@ func explainRequest(c *call) (*reply, error) {
 			)
 		}
 		// Others are the similar resources that do not get the request.
-		answer.Others = slices.DeleteFunc(answer.Others, func(o explain.Other) bool {
+		explanation.Others = slices.DeleteFunc(explanation.Others, func(o explain.Other) bool {
 			return !c.rights.coversNamespace(o.Namespace)
 		})
 	}
-	return c.replyWithWarnings(http.StatusOK, answer, warnings), nil
+	return c.replyWithWarnings(http.StatusOK, explanation, warnings), nil
 }

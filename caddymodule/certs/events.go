@@ -27,27 +27,27 @@ func (k *Keeper) Follow(ctx caddy.Context, events *caddyevents.App) (*Config, er
 func (c *Config) Handle(ctx context.Context, event caddy.Event) error {
 	k := c.keeper
 	storage := c.ctx.Storage()
-	name, _ := event.Data["identifier"].(string)
+	subject, _ := event.Data["identifier"].(string)
 	renewal, _ := event.Data["renewal"].(bool)
 
 	switch event.Name() {
 	case "cert_obtaining":
-		if err := c.loadRestoredBeforeIssuing(ctx, name); err != nil {
-			k.cancelHandshakes(name)
+		if err := c.loadRestoredBeforeIssuing(ctx, subject); err != nil {
+			k.cancelHandshakes(subject)
 			return err
 		}
-		skipBackoff := renewal || !c.isOnDemand(name)
-		if err := k.onObtaining(storage, name, skipBackoff); err != nil {
-			k.cancelHandshakes(name)
+		skipBackoff := renewal || !c.isOnDemand(subject)
+		if err := k.onObtaining(storage, subject, skipBackoff); err != nil {
+			k.cancelHandshakes(subject)
 			return err
 		}
 	case "cert_obtained":
-		k.onObtained(storage, name)
+		k.onObtained(storage, subject)
 	case "cert_failed":
 		err, _ := event.Data["error"].(error)
 		issuers, _ := event.Data["issuers"].([]string)
-		k.onFailed(storage, name, joinIssuerKeys(issuers), err)
-		k.cancelHandshakes(name)
+		k.onFailed(storage, subject, joinIssuerKeys(issuers), err)
+		k.cancelHandshakes(subject)
 	case "cached_managed_cert":
 		names, _ := event.Data["sans"].([]string)
 		for _, name := range names {
