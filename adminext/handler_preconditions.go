@@ -40,7 +40,7 @@ func parseETagList(h http.Header, name string) (etagList, error) {
 		return list, nil
 	}
 
-	// Each iteration cuts one tag from the start of text. Without the header, there is nothing to parse.
+	// Each iteration cuts one tag from the start of text.
 	for list.present {
 		text = strings.TrimLeft(text, " \t,")
 		if text == "" {
