@@ -43,7 +43,8 @@ func (c *call) isReadOnly(e endpoint) bool {
 	return c.r.Method == http.MethodGet || c.r.Method == http.MethodHead || e.requiredPermission == permRead
 }
 
-// plan reports the effects of changes without applying them.
+// plan reports the effects of changes without applying them. For a caller who may only read, it uses Preview, whose
+// result reveals nothing about stored secrets.
 func (c *call) plan(changes []change.Change) (change.Plan, error) {
 	if c.isDryRunByReader {
 		return c.writer().Preview(c.r.Context(), changes...)
@@ -76,6 +77,7 @@ func (c *call) authorizeChange(requested *change.Change) error {
 		return err
 	}
 	if effectiveRights.Role == resource.RoleKeys {
+		// This role may change only the consumers and keys that no project owns.
 		return c.checkOutsideProjects(requested)
 	}
 	return effectiveRights.checkTokenExpiry(requested.Object)
@@ -86,8 +88,8 @@ func (c *call) authorizeChange(requested *change.Change) error {
 func (c *call) pinIfUnchanged(requested *change.Change) bool {
 	obj := resource.Clone(requested.Object)
 	// Redact a domain's private key, so that the comparison below ignores it. Validate checks that the key matches the
-	// certificate, so comparing the certificates is enough. In a dry run by a read-only token, skip that
-	// validation, because the caller must not learn whether the key is valid.
+	// certificate, so comparing the certificates is enough. In a dry run by a read token, skip that validation, because
+	// the caller must not learn whether the key is valid.
 	if d, ok := obj.(*resource.Domain); ok && d.PrivateKey != "" && (c.isDryRunByReader || d.Validate() == nil) {
 		d.PrivateKey = resource.Redacted
 	}

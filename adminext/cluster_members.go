@@ -15,7 +15,7 @@ import (
 type Member = adminapi.Member
 
 // faultTolerance returns how many more voters can fail without losing quorum. Voters that are unreachable, are shutting
-// down or have failing storage count as already failed.
+// down or have failing storage count as already failed. So does this node if it does not follow the leader.
 func faultTolerance(members []Member) int {
 	voters := 0
 	healthy := 0

@@ -46,7 +46,7 @@ func explainRequest(c *call) (*reply, error) {
 				c.rights.namespaceList(),
 			)
 		}
-		// Others are the similar resources that do not get the request.
+		// Others lists the resources that nearly match the request.
 		explanation.Others = slices.DeleteFunc(explanation.Others, func(o explain.Other) bool {
 			return !c.rights.coversNamespace(o.Namespace)
 		})

@@ -57,14 +57,15 @@ func (c *call) reportUnknownFields(warnings lint.Findings) error {
 	return nil
 }
 
-// warnAboutUnknownFields warns about the JSON fields in data that the struct decoded does not have. In strict mode,
+// warnAboutUnknownFields warns about the JSON fields in data that the struct type of decoded lacks. In strict mode,
 // they are an error.
 func (c *call) warnAboutUnknownFields(data []byte, decoded any) (lint.Findings, error) {
 	warnings := unknownFields(data, reflect.TypeOf(decoded))
 	return warnings, c.reportUnknownFields(warnings)
 }
 
-// unknownFields returns a warning for each field that json.Unmarshal ignores when it fills a struct of type t.
+// unknownFields returns a warning for each field that json.Unmarshal ignores when it fills a struct of type t or a
+// struct nested in it.
 func unknownFields(data []byte, t reflect.Type) (warnings lint.Findings) {
 	var members map[string]json.RawMessage
 	_ = json.Unmarshal(data, &members) // the caller has already decoded data successfully

@@ -23,7 +23,8 @@ func (k *Keeper) Follow(ctx caddy.Context, events *caddyevents.App) (*Config, er
 	return c, nil
 }
 
-// Handle implements [caddyevents.Handler]. An error aborts the attempt to obtain a certificate.
+// Handle implements [caddyevents.Handler] by passing a certificate event to the [Keeper]. An error aborts the attempt
+// to obtain a certificate. Whenever an attempt is aborted or fails, the handshakes that wait for it are canceled.
 func (c *Config) Handle(ctx context.Context, event caddy.Event) error {
 	k := c.keeper
 	storage := c.ctx.Storage()
@@ -36,6 +37,7 @@ func (c *Config) Handle(ctx context.Context, event caddy.Event) error {
 			k.cancelHandshakes(subject)
 			return err
 		}
+		// The backoff after a failure applies only to a first issuance on demand.
 		skipBackoff := renewal || !c.isOnDemand(subject)
 		if err := k.onObtaining(storage, subject, skipBackoff); err != nil {
 			k.cancelHandshakes(subject)

@@ -80,7 +80,7 @@ func (l *Log) update(name string, change func(*Record)) {
 	l.records[name] = r
 }
 
-// evict samples a few records and drops one, preferring one without a backoff.
+// evict samples a few records and drops one, preferring one without a backoff. The caller must hold l.mu.
 func (l *Log) evict() {
 	const sampleSize = 16
 	sampled := 0
@@ -188,8 +188,8 @@ func (l *Log) RecordLocalRefusal(name string, now time.Time, problem string, unt
 	})
 }
 
-// EndLocalBackoffs ends the backoff for failures that no ACME server reported, such as network errors and local limits.
-// Call it after a reload, because the new configuration may have fixed their cause.
+// EndLocalBackoffs forgets the failures that no ACME server reported, such as network errors and local limits, which
+// ends their backoff. Call it after a reload, because the new configuration may have fixed their cause.
 func (l *Log) EndLocalBackoffs() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
