@@ -339,8 +339,8 @@ func (a *App) Start() error {
 		return err
 	}
 
-	wasOpen := a.node.Open() // Open only reports whether the store is open
-	if !a.opensStoreAtStart && !wasOpen {
+	storeWasOpen := a.node.Open() // Open only reports whether the store is open
+	if !a.opensStoreAtStart && !storeWasOpen {
 		return nil
 	}
 
@@ -351,7 +351,7 @@ func (a *App) Start() error {
 
 	ctx, cancel := context.WithTimeout(a.ctx, node.StartTimeout)
 	defer cancel()
-	if wasOpen {
+	if storeWasOpen {
 		a.node.Unlock(ctx) // decrypt secrets with this configuration's keys
 	}
 

@@ -139,9 +139,9 @@ func refersToUnlisted(resources manifest.Resources) bool {
 		listed[r.Key()] = true
 	}
 
-	outside := func(ref resource.Reference) bool { return !listed[ref.Target] && ref.Target.Kind != "namespace" }
+	isUnlisted := func(ref resource.Reference) bool { return !listed[ref.Target] && ref.Target.Kind != "namespace" }
 	return slices.ContainsFunc(resources, func(r manifest.Resource) bool {
-		return slices.ContainsFunc(r.References(), outside)
+		return slices.ContainsFunc(r.References(), isUnlisted)
 	})
 }
 
@@ -206,15 +206,15 @@ func validateFiles(
 		return files, nil, err
 	}
 
-	var settings []byte
+	var namespaceSettings []byte
 	if flag := cmd.Flag(settingsFlag); flag.Changed {
-		settings = []byte(flag.Value.String())
+		namespaceSettings = []byte(flag.Value.String())
 	}
-	resources, err := withFlagNamespace(files.Resources, namespace, settings)
+	resources, err := withFlagNamespace(files.Resources, namespace, namespaceSettings)
 	if err != nil {
 		return files, nil, fmt.Errorf("--%s: %w", settingsFlag, err)
 	}
-	if settings != nil { // otherwise, only the server knows the guards of the namespace
+	if namespaceSettings != nil { // otherwise, only the server knows the guards of the namespace
 		flagNamespace := resources[0] // withFlagNamespace has put it first
 		if err := checkGuardsAgainstNamespace(files, flagNamespace); err != nil {
 			return files, nil, err
