@@ -254,7 +254,8 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	a.policies.Announce = a.node.Purge // tells the other nodes of a cache purge
 	a.policies.Directives = a.Directives
 	a.policies.Values = &a.node.PolicyValues // state that policies keep across reloads
-	if a.proxy, err = handlers.NewProxy(ctx, egressGuard{a.node.Fetch, a.Sockets}); err != nil {
+	guard := egressGuard{Client: a.node.Fetch, sockets: a.Sockets}
+	if a.proxy, err = handlers.NewProxy(ctx, guard); err != nil {
 		return err
 	}
 

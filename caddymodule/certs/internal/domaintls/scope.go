@@ -50,15 +50,14 @@ func ScopeOf(name, problemType, problem string) string {
 	}
 
 	scopes := BackoffScopes(name)
+	isRegisteredDomain := scopes[1] == "*."+name
 	text := strings.ToLower(problem)
 	switch {
 	case strings.Contains(text, "from this "): // the limit is per account, IP address or subnet
 		return allNamesScope
 	case strings.Contains(text, "exact set"), strings.Contains(text, "failed authorizations"):
 		return name
-		// The message names this host. If the host is itself the registered domain (scopes[1]), that says nothing about
-		// the scope.
-	case scopes[1] != "*."+name && mentions(text, name):
+	case !isRegisteredDomain && mentions(text, name): // mentioning a registered domain says nothing about the scope
 		return name
 	}
 	return scopes[len(scopes)-2] // the registered domain, or name if it has none
