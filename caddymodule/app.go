@@ -140,10 +140,10 @@ type App struct {
 	ctx    caddy.Context
 	logger *zap.Logger
 
-	opensStoreAtStart bool // whether Start opens the store
-	nodeKey           node.Key
-	holdsNode         bool // whether Cleanup must release the node
-	node              *node.Node
+	opensStoreAtStart bool         // whether Start opens the store
+	nodeKey           node.Key     // identifies the node by the location of its store
+	holdsNode         bool         // whether Cleanup must release the node
+	node              *node.Node   // holds the store and the gateway, and survives reloads
 	config            *node.Config // applied to the node by Start
 
 	proxy    *handlers.Proxy
@@ -340,7 +340,7 @@ func (a *App) Start() error {
 		return err
 	}
 
-	storeWasOpen := a.node.Open() // Open only reports whether the store is open
+	storeWasOpen := a.node.Open()
 	if !a.opensStoreAtStart && !storeWasOpen {
 		return nil
 	}
@@ -353,7 +353,7 @@ func (a *App) Start() error {
 	ctx, cancel := context.WithTimeout(a.ctx, node.StartTimeout)
 	defer cancel()
 	if storeWasOpen {
-		a.node.Unlock(ctx) // decrypt secrets with this configuration's keys
+		a.node.Unlock(ctx) // decrypt secrets with this configuration's keys, as Start does when it opens the store
 	}
 
 	a.saveBundles()

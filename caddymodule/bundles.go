@@ -21,7 +21,7 @@ func runningApp() *App {
 func (a *App) bundleCache() *npm.Cache {
 	cache := new(npm.Cache)
 	if running := runningApp(); running != nil {
-		cache = running.bundles.NextGeneration() // starts with the bundles that it has used
+		cache = running.bundles.NextGeneration() // starts with the bundles that the running app has used
 	}
 	if key, err := a.storeKey(); err == nil && !key.Memory {
 		cache.Dir = filepath.Join(key.Dir, "bundles")

@@ -91,7 +91,8 @@ only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
 }
 
 // runCheck validates the resource files at paths, or a single backup, and prints the findings. envNames lists the
-// environment variables that the files may expand, and namespace is the value of -n.
+// environment variables that the files may expand, and namespace is the value of -n. If the check fails, the error
+// carries the exit code.
 func runCheck(cmd *cobra.Command, paths, envNames []string, namespace string, options lint.Options) error {
 	// Buffer stdin, so that isBackup can peek at it without consuming it.
 	stdin := bufio.NewReader(cmd.InOrStdin())
@@ -145,9 +146,9 @@ func refersToUnlisted(resources manifest.Resources) bool {
 	})
 }
 
-// printReport prints the findings, and the number of valid resources unless a finding fails the check. Scripts read
-// that line, so a warning that does not change the exit code must not hide it. The returned error carries the exit
-// code.
+// printReport prints the findings. In text output, it adds the number of valid resources unless a finding fails the
+// check. Scripts read that line, so a warning that does not change the exit code must not hide it. The returned error
+// carries the exit code.
 func printReport(cmd *cobra.Command, findings []finding, resourceCount int, options lint.Options) error {
 	findings = slices.DeleteFunc(findings, func(f finding) bool { return options.Accepts(f.asWarning()) })
 	exitErr := exitErrorFor(findings, options)
