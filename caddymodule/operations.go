@@ -102,26 +102,26 @@ const noSecretMessage = "this node has no cluster secret, so no node can join it
 // selfMember builds this node's entry in the member list from its local status. problem becomes the entry's Problem
 // field, unless the node is standalone.
 func (o operations) selfMember(problem string) adminext.Member {
-	s := o.Status()
+	status := o.Status()
 	m := adminext.Member{
-		ID:        s.ID,
-		Name:      cmp.Or(s.Name, s.ID),
-		Address:   s.Address,
+		ID:        status.ID,
+		Name:      cmp.Or(status.Name, status.ID),
+		Address:   status.Address,
 		Role:      string(raftstorage.Voter),
-		Leader:    s.Leader != "" && s.Leader == s.ID,
+		Leader:    status.Leader != "" && status.Leader == status.ID,
 		Self:      true,
 		Reachable: true,
 		Version:   o.app.Version(),
-		Applied:   s.Applied,
-		Hash:      s.Hash,
-		Storage:   cmp.Or(s.StorageFailed, "ok"),
+		Applied:   status.Applied,
+		Hash:      status.Hash,
+		Storage:   cmp.Or(status.StorageFailed, "ok"),
 		Problem:   problem,
 	}
 
 	switch {
-	case s.Edge:
+	case status.Edge:
 		m.Role = string(raftstorage.Edge)
-	case s.Members == 0 && o.app.cluster != nil, s.Removed: // it has not joined yet, or was removed
+	case status.Members == 0 && o.app.cluster != nil, status.Removed: // it has not joined yet, or was removed
 		m.Role = string(raftstorage.NonVoter)
 	}
 

@@ -202,13 +202,13 @@ func (k *Keeper) obtainOne(ctx context.Context, config *Config, name string) boo
 
 // obtain obtains and caches the certificate for name, if the permission module allows it.
 func (c *Config) obtain(ctx context.Context, name string) error {
-	magic := private.Config(c.automationPolicy(name))
-	if err := magic.OnDemand.DecisionFunc(ctx, name); err != nil {
+	certMagic := private.Config(c.automationPolicy(name))
+	if err := certMagic.OnDemand.DecisionFunc(ctx, name); err != nil {
 		return err
 	}
-	if err := magic.ObtainCertAsync(ctx, name); err != nil {
+	if err := certMagic.ObtainCertAsync(ctx, name); err != nil {
 		return err
 	}
-	_, err := magic.CacheManagedCertificate(ctx, name)
+	_, err := certMagic.CacheManagedCertificate(ctx, name)
 	return err
 }
