@@ -66,7 +66,8 @@ func clusterStatus(c *call) (*reply, error) {
 	return okReply(status, err)
 }
 
-// fullStatus returns the node's status with members, candidates and advice.
+// fullStatus returns the node's status, completed with the cluster's members and fault tolerance, its candidates
+// (changes under test in a rehearsal or canary), and advice for the operator.
 func (c *call) fullStatus() (Status, error) {
 	status, err := c.app.Status(c.r.Context())
 	if err != nil {

@@ -77,7 +77,8 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 		if len(member.FailedChecks) > 0 && (m.Problem == "" || adminapi.IsSpareProblem(m.Problem)) {
 			member.Problem = adminapi.DescribeFailedChecks(member.FailedChecks)
 		}
-		// The least serious problem is that the member's Caddyfile has a cluster block without the option "join".
+		// The least serious problem is that the member's Caddyfile has a cluster block without the option "join". It is
+		// shown only if there is no other, including a storage failure.
 		if member.Problem == "" && m.Storage == "ok" && selfChecks[m.ID].WithoutJoin {
 			member.Problem = adminapi.ProblemWithoutJoin
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 // parseWordList parses a Caddyfile option's values, separated by spaces or commas, validates them with check, and
-// appends them to *to. A regular expression between slashes is not split at commas.
+// appends them to *to. An argument that starts with a slash is a regular expression, and is not split at commas.
 func parseWordList(d *caddyfile.Dispenser, to *[]string, check func([]string) error) error {
 	args, err := handlers.List(d)
 	if err != nil {

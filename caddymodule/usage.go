@@ -24,6 +24,7 @@ func (a *App) GatherUsage(ctx context.Context, namespace string, previous bool) 
 
 // GatherUsageIn is like [App.GatherUsage], but can also report an earlier month. It is for the admin API.
 func (a *App) GatherUsageIn(ctx context.Context, namespace string, span ratelimit.Span) adminapi.UsageReport {
+	// Gathering updates the limiter's totals, from which the report is then built.
 	missingNodes := a.node.GatherTotalsIn(ctx, namespace, span)
 	report := limits.ReportIn(a.node.Limiter, a.node.Gateway.Table(), namespace, span)
 	report.MissingNodes = missingNodes

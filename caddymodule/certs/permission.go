@@ -120,7 +120,7 @@ func (k *Keeper) admitCertificate(ctx context.Context, storage certmagic.Storage
 	}
 
 	// Caddy may keep serving the certificate after its domain is deleted. Granted records that a domain has provided
-	// it, so that [Keeper.Misdirected] can recognize requests for the name then. Names that are allowed only by domains
+	// it, so that [Keeper.Misdirected] can then reject requests for the name. Names that are allowed only by domains
 	// with specific ports are not recorded.
 	if !k.isAllowedOnlyOnPorts(name) {
 		k.Granted(name)

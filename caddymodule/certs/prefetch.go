@@ -17,7 +17,7 @@ const (
 	prefetchConcurrency = 4
 	// prefetchTimeout limits one attempt to obtain a certificate in advance.
 	prefetchTimeout = 2 * time.Minute
-	// prefetchPause is the delay before trying again when another node is prefetching.
+	// prefetchPause is the delay before trying again, for example when another node is prefetching.
 	prefetchPause = 30 * time.Second
 	// prefetchLock is held by the node that obtains certificates in advance.
 	prefetchLock = "dgate/prefetch"
@@ -60,8 +60,9 @@ type prefetchAttempt struct {
 	retryAt time.Time // when to retry; zero if no retry is needed
 }
 
-// claimDueNames returns the names to prefetch now, and the time until the next one is due. It updates attempts, so that
-// the returned names are not due again before prefetchPause has passed.
+// claimDueNames returns the names to prefetch now, and the time until the next one is due, which is at most an hour. It
+// updates attempts, so that the returned names are not due again before prefetchPause has passed, and those that need
+// no prefetch are skipped until the configuration or their domain changes.
 func (k *Keeper) claimDueNames(
 	ctx context.Context, config *Config, attempts map[string]prefetchAttempt, now time.Time,
 ) (due []string, untilNext time.Duration) {

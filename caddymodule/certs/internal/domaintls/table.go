@@ -48,7 +48,7 @@ type table struct {
 	defaultCert *tls.Certificate // from the first usable domain with defaultCert, or nil
 }
 
-// tables holds the table of the domains without ports, and one for each port.
+// tables holds the table of the domains without ports, which is embedded, and one for each port that a domain lists.
 type tables struct {
 	*table
 	all    []*entry // all domains in routing order
@@ -56,7 +56,8 @@ type tables struct {
 	byPort map[int]*table
 }
 
-// forPort returns the table of a port, or for 0 that of the domains without ports.
+// forPort returns the table of a port, or for 0 that of the domains without ports. A port that no domain lists has an
+// empty table.
 func (t *tables) forPort(port int) *table {
 	if port == 0 {
 		return t.table
@@ -164,7 +165,7 @@ func recordDecision(decisions map[string]decision, text string, e *entry, allows
 }
 
 // indexCertificate adds domain e to t.certsByName and t.certsBySuffix under the names in its custom certificate, if it
-// has one.
+// has one. It also sets t.defaultCert if e is the first domain with a usable default certificate.
 func (t *table) indexCertificate(e *entry) {
 	if e.customCert == nil {
 		return
@@ -214,7 +215,7 @@ func (t *table) decisionFor(name string) (r decision, ok bool) {
 }
 
 // providingPattern returns the pattern through which name gets its certificate. For an exact match, this is the name
-// itself. For a wildcard, it is the suffix after the *. ok is false if no domain matches.
+// itself. For a wildcard, it is the suffix after the *, such as ".example.com". ok is false if no domain matches.
 func (t *table) providingPattern(name string, now time.Time) (pattern string, ok bool) {
 	provider, ok := t.decisionFor(name)
 	// A domain with a custom certificate for name takes precedence over one that decides about issuance.
@@ -232,7 +233,8 @@ func (t *table) providingPattern(name string, now time.Time) (pattern string, ok
 		}
 	}
 
-	// A wildcard certificate covers one label.
+	// The domain matches through a pattern of another form. Assume that its custom certificate is a wildcard
+	// certificate, which covers one label.
 	if dot := strings.IndexByte(name, '.'); provider.customCert != nil && dot > 0 {
 		return name[dot:], true
 	}
@@ -259,7 +261,8 @@ func (t *table) customCertDomain(name string, now time.Time) *entry {
 }
 
 // pickCustomCert returns the domain among candidates whose custom certificate should be served for name, or nil. It
-// prefers the first with a usable, currently valid certificate, and valid reports whether it found one.
+// prefers the first with a usable, currently valid certificate, and valid reports whether it found one. Otherwise it
+// takes the first with a usable certificate, or else the first of all.
 func (t *table) pickCustomCert(candidates []*entry, name string, now time.Time) (best *entry, valid bool) {
 	for _, e := range candidates {
 		if !e.matches(name) || !t.routesToNamespaceOf(e, name) {
