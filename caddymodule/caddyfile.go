@@ -22,8 +22,8 @@ func init() { httpcaddyfile.RegisterGlobalOption("dgate", parseApp) }
 // parsing it, and the two blocks are merged.
 func parseApp(d *caddyfile.Dispenser, existing any) (any, error) {
 	a := new(App)
-	earlierBlock, ok := existing.(httpcaddyfile.App)
-	if ok {
+	earlierBlock, hasEarlierBlock := existing.(httpcaddyfile.App)
+	if hasEarlierBlock {
 		if err := json.Unmarshal(earlierBlock.Value, a); err != nil {
 			return nil, err
 		}
@@ -50,9 +50,9 @@ func replacedOptions(before, after []byte) []string {
 	}
 
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(oldOptions)), func(option string) bool {
-		merged := slices.Contains(repeatableOptions, option) || option == "encryption_key" ||
+		accumulates := slices.Contains(repeatableOptions, option) || option == "encryption_key" ||
 			option == "resources_digest"
-		return merged || slices.Equal(oldOptions[option], newOptions[option])
+		return accumulates || slices.Equal(oldOptions[option], newOptions[option])
 	})
 }
 

@@ -182,12 +182,12 @@ const retryPause = 2 * time.Second
 
 // storeFilesWithRetries calls [App.storeResourceFiles] until it succeeds, it fails with a permanent error, or ctx is
 // done.
-func (a *App) storeFilesWithRetries(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
+func (a *App) storeFilesWithRetries(ctx context.Context, mode change.LoadMode) (hasLoadRecord bool, err error) {
 	pause := time.NewTicker(retryPause)
 	defer pause.Stop()
 	for {
-		if recorded, err = a.storeResourceFiles(ctx, mode); !resource.IsTemporary(err) {
-			return recorded, err
+		if hasLoadRecord, err = a.storeResourceFiles(ctx, mode); !resource.IsTemporary(err) {
+			return hasLoadRecord, err
 		}
 		a.releaseRequestsIfRoutable() // a new node may have received its cluster's routes by now
 
@@ -260,7 +260,7 @@ func (a *App) lastRestoreID() string {
 
 // storeResourceFiles applies the resource files to the store, and logs the warnings and any resources that were
 // skipped. recorded reports whether the store has a record of the applied versions; see [App.maintainLoadRecord].
-func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
+func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) (hasLoadRecord bool, err error) {
 	files := a.files
 	files.Listed = withFileNames(a.fileResources)
 	for i := range files.Listed {

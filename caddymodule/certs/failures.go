@@ -125,16 +125,16 @@ func (k *Keeper) onObtained(storage certmagic.Storage, name string) {
 // the result. The event log also treats a failure as over once no domain covers the name, or once this node sees a
 // certificate that another node has obtained.
 func (k *Keeper) reportResult(name string, err error) {
-	domain, denied := k.Allow(name)
-	if denied != nil {
+	domain, notCoveredErr := k.Allow(name)
+	if notCoveredErr != nil {
 		return
 	}
 
 	before, _ := k.issuances.Get(name)
 	stillFailing := func() bool {
-		_, denied := k.Allow(name)
+		_, notCoveredErr := k.Allow(name)
 		current, _ := k.issuances.Get(name)
-		return denied == nil && current.Leaf.Equal(before.Leaf)
+		return notCoveredErr == nil && current.Leaf.Equal(before.Leaf)
 	}
 	k.node.Events.RecordResult(
 		event.Subject{Namespace: domain.Namespace, Task: "certificate", Name: name}, err, stillFailing,

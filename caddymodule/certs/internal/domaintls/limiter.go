@@ -183,7 +183,7 @@ func (l *Limiter) ReleaseFailedOrder(name string) {
 	delete(l.counted, name)
 
 	g := group{perRegisteredDomain, registeredDomain(name)}
-	l.setOrders(g, slices.DeleteFunc(l.orders[g], func(t countedOrder) bool { return t.name == name }))
+	l.setOrders(g, slices.DeleteFunc(l.orders[g], func(o countedOrder) bool { return o.name == name }))
 }
 
 // pruneGroup removes the orders in g that have left their time window, and returns the rest. The caller must hold l.mu.
@@ -223,9 +223,9 @@ func (l *Limiter) Counts(now time.Time) (inHour map[string]int, refused map[Refu
 
 	l.pruneAll(now)
 	inHour = map[string]int{}
-	for g, all := range l.orders {
+	for g, orders := range l.orders {
 		if g.option == perNamespace {
-			inHour[g.subject] = len(all)
+			inHour[g.subject] = len(orders)
 		}
 	}
 	return inHour, maps.Clone(l.refused)
