@@ -68,8 +68,9 @@ func (a *App) provisionResources() error {
 	a.projectFiles = files.Projects
 
 	a.files = change.Files{
-		Projects: slices.Sorted(maps.Keys(files.Projects)), MayBeIncomplete: files.MayBeIncomplete,
-		RequiredNamespaces: files.Resources.RequiredNamespaces(),
+		Projects:           slices.Sorted(maps.Keys(files.Projects)),
+		MayBeIncomplete:    files.MayBeIncomplete,
+		RequiredNamespaces: files.Resources.RequiredNamespaces(), // those that must have the safe defaults
 	}
 	a.logFileWarnings(files.Warnings)
 	return err
@@ -88,11 +89,12 @@ func digestResources(patterns []string, bundles *npm.Cache) string {
 // expandPlaceholders replaces placeholders in the values of an option. The error names the option and the first
 // placeholder that is unknown or expands to nothing.
 func expandPlaceholders(option string, values []string) ([]string, error) {
+	const errOnEmpty, errOnUnknown = true, true
 	repl := caddy.NewReplacer()
 	expanded := make([]string, len(values))
 	for i, value := range values {
 		var err error
-		if expanded[i], err = repl.ReplaceOrErr(value, true, true); err != nil {
+		if expanded[i], err = repl.ReplaceOrErr(value, errOnEmpty, errOnUnknown); err != nil {
 			return nil, fmt.Errorf("%s: %w", option, err)
 		}
 	}
