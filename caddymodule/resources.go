@@ -129,6 +129,7 @@ func (a *App) applyResourceFiles(ctx context.Context) error {
 		)
 		// Of the files' edits, apply only those that replace or delete keys and tokens.
 		if _, err := a.storeResourceFiles(ctx, change.LoadRevocationsOnly); err != nil {
+			// This error is not about filesTask, so it does not go to log.
 			a.node.Events().RecordingLogger(a.logger).Error(
 				"keys and tokens that the resource files have replaced are still valid", zap.Error(err),
 			)
@@ -261,7 +262,7 @@ func (a *App) lastRestoreID() string {
 }
 
 // storeResourceFiles applies the resource files to the store, and logs the warnings and any resources that were
-// skipped. recorded reports whether the store has a record of the applied versions; see [App.maintainLoadRecord].
+// skipped. hasLoadRecord reports whether the store has a record of the applied versions; see [App.maintainLoadRecord].
 func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) (hasLoadRecord bool, err error) {
 	files := a.files
 	files.Listed = withFileNames(a.fileResources)
@@ -280,7 +281,7 @@ func (a *App) storeResourceFiles(ctx context.Context, mode change.LoadMode) (has
 		return false, a.locateError(err)
 	}
 
-	// A nil error marks the task as working. The result is true if the task had been failing.
+	// RecordResult with a nil error marks filesTask as working, and returns true if the task had been failing.
 	applied := mode == change.LoadEdits || mode == change.LoadAndRestore
 	if applied && a.node.Events().RecordResult(event.Subject{Task: filesTask}, nil, nil) {
 		a.logger.Info("resource files are stored now")

@@ -27,7 +27,8 @@ type configuredApp interface {
 }
 
 // SeparatePorts limits the handshakes of a server to the domains of their port. ctx is the provisioning context of one
-// of its handlers.
+// of its handlers. The first call also adds the TLS connection policies of all servers to c.pendingPolicies, for
+// [Config.interceptPortPolicies].
 func (c *Config) SeparatePorts(ctx caddy.Context) {
 	handlerServer, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	if !ok || len(handlerServer.TLSConnPolicies) == 0 {
@@ -132,6 +133,7 @@ func (c *Config) certificateWithoutByPort(hello *tls.ClientHelloInfo, next getCe
 		}
 	}
 
+	// CertMagic would now ask the on-demand permission module. If that is DGate's, it would refuse the name.
 	if private.HasPermission(c.tls()) && private.PermissionIs[*Permission](c.tls()) {
 		return nil, fmt.Errorf("no certificate for %s: only a domain with ports allows one", name)
 	}
@@ -140,7 +142,7 @@ func (c *Config) certificateWithoutByPort(hello *tls.ClientHelloInfo, next getCe
 
 // isAllowedOnlyOnPorts reports whether only domains with ports allow issuance for name.
 func (k *Keeper) isAllowedOnlyOnPorts(name string) bool {
-	_, err := k.AllowOn(0, name)
+	_, err := k.AllowOn(0, name) // port 0 selects the domains without ports
 	return err != nil && k.allowsIssuance(name)
 }
 
