@@ -87,7 +87,7 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 // readBackup returns the resources of a backup in dependency order, without documents and secret values. It also
 // returns a lower bound for the feature level of the release that wrote the backup. That number grows whenever a
 // release can store something new.
-func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
+func readBackup(in io.Reader) (objs []resource.Object, levelInUse int, err error) {
 	byKind := map[string][]resource.Object{}
 	isResourceKind := func(kind string) bool { return !state.IsInternalKind(kind) }
 	header, err := state.ScanBackup(in, isResourceKind, func(rec state.Record) error {
@@ -105,7 +105,7 @@ func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 				*field.Value = resource.Redacted
 			}
 		}
-		level = max(level, kind.LevelOf(rec.Data))
+		levelInUse = max(levelInUse, kind.LevelOf(rec.Data))
 		byKind[kind.Name] = append(byKind[kind.Name], obj)
 		return nil
 	})
@@ -118,7 +118,7 @@ func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 	}
 	// Only releases up to LevelLLMTokens write no level in the header. For them, estimate the level from the fields
 	// that the resources use.
-	return objs, cmp.Or(header.WriterLevel, min(level, state.LevelLLMTokens)), err
+	return objs, cmp.Or(header.WriterLevel, min(levelInUse, state.LevelLLMTokens)), err
 }
 
 // validateBackupResources validates the resources of a backup in batches. Later batches may refer to earlier ones, so a
