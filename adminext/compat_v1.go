@@ -57,7 +57,9 @@ func (c *call) replyWithResources(status int, namespace string, warnings lint.Fi
 	}
 
 	findings, messages := c.reportedFindings(warnings)
-	return jsonReply(status, listBody[json.RawMessage]{len(data), data, findings, status, messages}), nil
+	return jsonReply(status, listBody[json.RawMessage]{
+		Count: len(data), Data: data, Findings: findings, Status: status, Warnings: messages,
+	}), nil
 }
 
 // putV1 stores the object in the body, and responds with all resources of its kind and namespace.

@@ -118,19 +118,19 @@ func unmarshalBackup(d *caddyfile.Dispenser) (*Backup, error) {
 			return nil, d.ArgErr()
 		}
 
-		if option == "keep" {
+		switch option {
+		case "keep":
 			keep, err := strconv.Atoi(value)
-			b.Keep = keep
 			if err != nil || keep < 1 {
 				return nil, d.Errf("backup: keep must be a number of files, at least 1, not %q", value)
 			}
-			continue
-		}
-
-		interval, err := duration.Parse(value)
-		b.Interval = caddy.Duration(interval)
-		if err != nil || interval < time.Second {
-			return nil, d.Errf("backup: interval must be a duration such as 6h or 1d, at least 1s, not %q", value)
+			b.Keep = keep
+		case "interval":
+			interval, err := duration.Parse(value)
+			if err != nil || interval < time.Second {
+				return nil, d.Errf("backup: interval must be a duration such as 6h or 1d, at least 1s, not %q", value)
+			}
+			b.Interval = caddy.Duration(interval)
 		}
 	}
 	return b, nil

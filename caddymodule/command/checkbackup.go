@@ -87,7 +87,8 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 // readBackup returns the resources of a backup in dependency order, without documents and secret values. It also
 // returns a lower bound for the feature level of the release that wrote the backup. That number grows whenever a
 // release can store something new.
-func readBackup(in io.Reader) (objs []resource.Object, levelInUse int, err error) {
+func readBackup(in io.Reader) (objs []resource.Object, featureLevel int, err error) {
+	var levelInUse int // the highest feature level that a resource needs
 	byKind := map[string][]resource.Object{}
 	isResourceKind := func(kind string) bool { return !state.IsInternalKind(kind) }
 	header, err := state.ScanBackup(in, isResourceKind, func(rec state.Record) error {
