@@ -27,14 +27,15 @@ func (a *App) validateResourceFiles() error {
 	implied := a.fileResources.ImpliedNamespaces() // namespaces that the files use, but do not list
 	changes := a.checkableChanges(slices.Concat(implied, a.fileResources))
 	warnings, err := a.planOffline(a.ctx, changes)
-	// The check used new, empty stand-ins for the implied namespaces. The stored namespace may have the guard that a
-	// route lacks, so check again without deny-by-default. changes points to the namespace objects that are modified
-	// here.
+	// The plan used new, empty stand-ins for the implied namespaces. With deny-by-default, they reject a route that has
+	// no guard (a step that admits only some clients). The stored namespace may supply that guard, so plan again
+	// without deny-by-default.
 	if err != nil && len(implied) > 0 && a.mayHaveStoredResources() {
 		caveat := lint.FileNotChecked.New(
 			"valid only if the stored namespace has a guard: %v",
 			a.fileResources.AddPlacesTo(err),
 		)
+		// This also updates changes, which points to the same objects.
 		for _, namespace := range implied {
 			namespace.Object.(*resource.Namespace).DenyByDefault = false
 		}
@@ -57,8 +58,7 @@ func (a *App) TryResources(ctx context.Context, resources manifest.Resources) (w
 }
 
 // CheckResources applies resources to an empty store and returns the warnings and errors. Redacted secret values are
-// assumed to be stored already. It uses the same batches as dgate-cli apply, and stops after the first batch with
-// errors.
+// assumed to be stored already. It uses the same batches as dgate-cli apply, and stops at the first batch with errors.
 func (a *App) CheckResources(ctx context.Context, resources manifest.Resources) (warnings lint.Findings, err error) {
 	resources = append(resources.ImpliedNamespaces(), resources...)
 	objs := make([]resource.Object, len(resources))
@@ -122,6 +122,7 @@ func (a *App) planOffline(ctx context.Context, changes []change.Change) (warning
 
 // mayHaveStoredResources reports whether the node has run before, or joins a cluster.
 func (a *App) mayHaveStoredResources() bool {
+	// Used reports whether the node's data directory already contains a store.
 	return a.nodeKey.Used() || (a.cluster != nil && len(a.cluster.Join) > 0)
 }
 

@@ -100,7 +100,8 @@ func resolveListenAddress(ctx context.Context, listen, defaultListen string) ([]
 	return resolveHost(ctx, addr.Host, uint16(addr.StartPort)) //nolint:gosec // a port fits in 16 bits
 }
 
-// inheritedAddress returns the address of a socket that this process inherited as a file descriptor.
+// inheritedAddress returns the address of a socket that this process inherited as a file descriptor. The result is
+// empty for a Unix socket, whose name is recorded in adminSockets.
 func inheritedAddress(ctx context.Context, addr caddy.NetworkAddress) ([]netip.AddrPort, error) {
 	l, err := addr.Listen(ctx, 0, net.ListenConfig{}) // duplicates the descriptor, so the listener is safe to close
 	if err != nil {

@@ -26,7 +26,7 @@ import (
 // authorityLock is held by the node that is loading restored CAs.
 const authorityLock = "dgate/restored-ca"
 
-// restoreState remembers the ID of the last restore that has reached Caddy's memory.
+// restoreState remembers the ID of the last restore whose CAs and certificates Caddy has loaded.
 type restoreState struct {
 	mu       sync.Mutex
 	loadedID string
@@ -95,7 +95,7 @@ func (c *Config) loadRestored(ctx context.Context) error {
 		c.evictFromOtherRoots(ca)
 	}
 
-	// The names that the TLS app manages need their certificates again. On-demand names get theirs at the next
+	// Obtain or load a certificate for each name that the TLS app manages. On-demand names get theirs at the next
 	// handshake.
 	for _, name := range private.Managing(c.tls()) {
 		if c.automationPolicy(name) == nil || c.isOnDemand(name) {
@@ -103,7 +103,8 @@ func (c *Config) loadRestored(ctx context.Context) error {
 		}
 		certMagicConfig := private.Config(c.automationPolicy(name))
 		if cachedManagedCertificate(name) != nil {
-			// This certificate stays in service. If the backup has none, CertMagic would have nothing to renew.
+			// The cached certificate stays in service. Make sure that the restored storage has one too, because
+			// CertMagic would otherwise have nothing to renew.
 			go certMagicConfig.ObtainCertAsync(c.ctx, name) //nolint:errcheck // it logs its failures, and retries
 		} else if err := certMagicConfig.ManageAsync(c.ctx, []string{name}); err != nil {
 			return fmt.Errorf("load the restored certificate of %s: %w", name, err)
@@ -120,6 +121,7 @@ func (c *Config) loadRestoredBeforeIssuing(ctx context.Context, name string) err
 	if c != c.keeper.node.Config() || c.keeper.node.Store.DB() == nil {
 		return nil
 	}
+	// The issuer key of one of Caddy's own CAs is its ID.
 	if c.authorities()[c.issuerKeysFor(name)] == nil {
 		return nil
 	}
@@ -146,7 +148,8 @@ func (c *Config) loadAuthority(ctx context.Context, ca *caddypki.CA) (err error)
 	}
 
 	if root != nil {
-		// Fail before taking the lock, so that retries write no locks while the encryption key is missing.
+		// Check that the restored key is readable before taking the lock, so that retries write no locks while the
+		// encryption key is missing.
 		if _, err := ca.RootKey(); err != nil {
 			return err
 		}
@@ -182,6 +185,7 @@ func (c *Config) evictFromOtherRoots(ca *caddypki.CA) {
 	for _, cert := range private.Cached(cache) {
 		chain := cert.Certificate.Certificate
 		topOfChain, err := x509.ParseCertificate(chain[len(chain)-1])
+		// Keep a certificate whose chain leads to the current root.
 		if err == nil && topOfChain.CheckSignatureFrom(ca.RootCertificate()) == nil {
 			continue
 		}

@@ -14,7 +14,7 @@ const (
 	// watchInterval is the interval between checks for expiring certificates and old failures.
 	watchInterval = time.Hour
 	// recheckDelay is the time between a change to the domains and the next expiry check, so that a burst of changes
-	// causes few checks.
+	// causes few checks. It is also the pause between attempts to load restored certificates.
 	recheckDelay = time.Second
 	// expiryWarningInterval is the minimum interval between warnings about one domain.
 	expiryWarningInterval = 24 * time.Hour

@@ -85,8 +85,8 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 }
 
 // readBackup returns the resources of a backup in dependency order, without documents and secret values. It also
-// returns a lower bound for the feature level of the release that wrote the backup. That number grows whenever a
-// release can store something new.
+// returns a lower bound for the feature level of the release that wrote the backup. The feature level is a number that
+// grows whenever a release can store something new.
 func readBackup(in io.Reader) (objs []resource.Object, featureLevel int, err error) {
 	var levelInUse int // the highest feature level that a resource needs
 	byKind := map[string][]resource.Object{}
@@ -99,7 +99,7 @@ func readBackup(in io.Reader) (objs []resource.Object, featureLevel int, err err
 
 		kind := resource.MustKind(rec.Key.Kind)
 		if kind.Scope == resource.InCollection {
-			return nil
+			return nil // a document
 		}
 		for _, field := range resource.SecretFields(obj) {
 			if *field.Value != "" {
@@ -161,11 +161,13 @@ func validateBackupResources(
 		if planErr != nil {
 			planErr = listed.AddPlacesTo(planErr)
 		}
+		// findingsOf takes an error's Place for a file name. Here it is the resource's key, so move it into the
+		// message.
 		for _, f := range findingsOf(nil, plan.Warnings, planErr) {
 			if f.File != "" && !strings.HasPrefix(f.Message, f.File) {
 				f.Message = f.File + ": " + f.Message
 			}
-			f.File = "" // it held the resource's key, and not a file name
+			f.File = ""
 			f.Line = 0
 			findings = append(findings, f)
 		}
