@@ -151,7 +151,7 @@ func openAPI(c *call) (*reply, error) {
 }
 
 // describe returns the OpenAPI Operation Object for endpoint e.
-func (op operation) describe(method, path string, e endpoint) object {
+func (op operation) describe(method, path string, ep endpoint) object {
 	params := []object{}
 	for segment := range strings.SplitSeq(path, "/") {
 		if name := strings.Trim(segment, "{}"); name != segment {
@@ -161,7 +161,7 @@ func (op operation) describe(method, path string, e endpoint) object {
 		}
 	}
 
-	if method == http.MethodGet && !e.worksWithoutStore {
+	if method == http.MethodGet && !ep.worksWithoutStore {
 		op.parameters += " consistency index"
 	}
 	responseHeaders := object{"X-DGate-Index": object{"$ref": "#/components/headers/Index"}}
@@ -199,15 +199,15 @@ func (op operation) describe(method, path string, e endpoint) object {
 		result["requestBody"] = op.request
 	}
 
-	switch need := requirements[e.requiredPermission]; {
-	case need.Role == "":
+	switch required := requirements[ep.requiredPermission]; {
+	case required.Role == "":
 		result["security"] = []object{} // an empty list means that no credentials are needed
-	case e.admitsKeysRole:
-		result["description"] = fmt.Sprintf("A token needs the role %s or keys.", need.Role)
-	case need.Everywhere:
-		result["description"] = fmt.Sprintf("A token needs the role %s in all namespaces.", need.Role)
+	case ep.admitsKeysRole:
+		result["description"] = fmt.Sprintf("A token needs the role %s or keys.", required.Role)
+	case required.Everywhere:
+		result["description"] = fmt.Sprintf("A token needs the role %s in all namespaces.", required.Role)
 	default:
-		result["description"] = fmt.Sprintf("A token needs the role %s.", need.Role)
+		result["description"] = fmt.Sprintf("A token needs the role %s.", required.Role)
 	}
 	return result
 }

@@ -76,12 +76,12 @@ func (l *Limits) engineLimits() js.Limits {
 // unmarshalLimits parses the limits block.
 func unmarshalLimits(d *caddyfile.Dispenser) (*Limits, error) {
 	l := new(Limits)
-	var maxLimits handlers.Limits
+	var maximums handlers.Limits
 	// The maximums have the syntax of cpu and timeout, so they are parsed as those, into maxLimits.
 	err := handlers.EachLimit(d, func(name, value string) (known bool, err error) {
 		switch name {
 		case "max_cpu", "max_timeout":
-			return maxLimits.Set(strings.TrimPrefix(name, "max_"), value)
+			return maximums.Set(strings.TrimPrefix(name, "max_"), value)
 		case "fetch":
 			l.Fetch = value
 			_, err = parseFetchPolicy(value)
@@ -90,8 +90,8 @@ func unmarshalLimits(d *caddyfile.Dispenser) (*Limits, error) {
 		return l.Set(name, value)
 	}, "cpu, timeout, heap, vms, body, fetch, max_cpu and max_timeout")
 
-	l.MaxCPU = maxLimits.CPU
-	l.MaxTimeout = maxLimits.Timeout
+	l.MaxCPU = maximums.CPU
+	l.MaxTimeout = maximums.Timeout
 	return l, err
 }
 
