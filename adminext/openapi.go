@@ -183,10 +183,10 @@ func (op operation) describe(method, path string, ep endpoint) object {
 	byStatus := object{"default": object{"$ref": "#/components/responses/Error"}}
 	for status, content := range op.responses {
 		response := object{"description": http.StatusText(status), "headers": responseHeaders}
-		byStatus[strconv.Itoa(status)] = response
 		if content != nil {
 			response["content"] = content
 		}
+		byStatus[strconv.Itoa(status)] = response
 	}
 
 	// Operations are grouped by the first segment of their path after /api/v1. The root path belongs to the console.

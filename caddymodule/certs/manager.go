@@ -77,10 +77,12 @@ func (m *Manager) GetCertificate(ctx context.Context, hello *tls.ClientHelloInfo
 
 	cert := m.app.Certs().Certificate(name)
 	if cert != nil {
-		m.app.Certs().Granted(name) // so that requests are misdirected if the domain goes away
+		// Record that a domain has provided this certificate. If that domain goes away, requests on connections that
+		// are still open can then be rejected as misdirected.
+		m.app.Certs().Granted(name)
 	} else if m.usesDGatePermission || hello.ServerName == "" {
 		const noPort = 0
-		cert = m.app.Certs().Default(noPort, name)
+		cert = m.app.Certs().Default(noPort, name) // nil if name may get an automatic certificate
 	}
 	return cert, nil
 }
