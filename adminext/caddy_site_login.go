@@ -21,6 +21,7 @@ func precedingOIDCLogin(ctx caddy.Context, server *caddyhttp.Server) *oidcLogin 
 			// Caddy clears HandlersRaw once it has provisioned a route, so the first route that has it is the current
 			// one.
 			isCurrent := len(route.HandlersRaw) > 0
+			// An earlier route is only certain to run for every request if it has no matchers.
 			if l := firstOIDCLogin(route); l != nil && (isCurrent || len(route.MatcherSets) == 0) {
 				return l
 			}
@@ -32,7 +33,8 @@ func precedingOIDCLogin(ctx caddy.Context, server *caddyhttp.Server) *oidcLogin 
 	return nil
 }
 
-// firstOIDCLogin returns the first dgate_oidc handler of a route, unless dgate_admin precedes it.
+// firstOIDCLogin returns the first dgate_oidc handler of a route, or nil. In a route that has not been provisioned yet,
+// only the handlers before dgate_admin count.
 func firstOIDCLogin(route caddyhttp.Route) *oidcLogin {
 	// The route has Handlers if it has been provisioned, and HandlersRaw otherwise. The JSON round trip reads the
 	// handler's options without importing its package.

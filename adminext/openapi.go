@@ -150,7 +150,7 @@ func openAPI(c *call) (*reply, error) {
 	}), nil
 }
 
-// describe returns the OpenAPI Operation Object for endpoint e.
+// describe returns the OpenAPI Operation Object for endpoint ep. path is relative to pathPrefix, as in /api/v1/route.
 func (op operation) describe(method, path string, ep endpoint) object {
 	params := []object{}
 	for segment := range strings.SplitSeq(path, "/") {

@@ -77,7 +77,7 @@ func (l *Limits) engineLimits() js.Limits {
 func unmarshalLimits(d *caddyfile.Dispenser) (*Limits, error) {
 	l := new(Limits)
 	var maximums handlers.Limits
-	// The maximums have the syntax of cpu and timeout, so they are parsed as those, into maxLimits.
+	// max_cpu and max_timeout have the syntax of cpu and timeout, so they are parsed as those, into maximums.
 	err := handlers.EachLimit(d, func(name, value string) (known bool, err error) {
 		switch name {
 		case "max_cpu", "max_timeout":

@@ -12,7 +12,7 @@ import (
 //nolint:gochecknoglobals // admin endpoints belong to the whole process
 var adminSockets sync.Map
 
-// CheckSocket returns an error if a name is that of an admin socket, or leads to the same file.
+// CheckSocket returns an error if name is the name of an admin socket, or leads to the same file as one.
 func CheckSocket(name string) error {
 	file, _ := os.Stat(name) // os.SameFile is false if either file is missing
 	for admin := range adminSockets.Range {

@@ -60,7 +60,7 @@ func (k *Keeper) cancelHandshakeIfIssuanceFails(ctx context.Context, storage cer
 			}
 		}
 
-		// Record the reason. The backoff ends at once, so the next attempt need not wait.
+		// Record why the certificate is missing. The refusal lasts only until now, so the next attempt need not wait.
 		const noDomainVersion = 0
 		k.issuances.RecordLocalRefusal(name, time.Now(), errNoLeader.Error(), time.Now(), noDomainVersion)
 		cancel()

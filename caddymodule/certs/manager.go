@@ -67,7 +67,7 @@ func (m *Manager) Provision(ctx caddy.Context) error {
 // GetCertificate implements [certmagic.Manager]. It returns the custom or default certificate for a handshake, or nil
 // to let Caddy proceed as usual.
 func (m *Manager) GetCertificate(ctx context.Context, hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	if domainPortOf(hello) != 0 { // 0 stands for the domains without ports
+	if domainPortOf(hello) != 0 { // 0 if the domains that list no ports apply
 		return nil, nil // [Config.certificateByPort] has chosen an automatic certificate
 	}
 	name := handshakeName(hello)
