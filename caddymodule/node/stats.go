@@ -33,9 +33,9 @@ func (n *Node) startStats(ctx context.Context) {
 		path = filepath.Join(n.dataLocation.Dir, "statistics")
 	}
 
-	run := n.Gateway.Traffic.Start(path, n.logger)
+	sampleAndSave := n.Gateway.Traffic.Start(path, n.logger)
 	n.background.Go(func() {
-		run(ctx)
+		sampleAndSave(ctx)
 		if c := n.settings.Load().Cluster; c != nil && c.LeaveOnExit && caddy.Exiting() {
 			self := n.Store.Status()
 			if err := n.Gateway.Traffic.HandOver(self.ID, self.Name, path, n.sendStats); err != nil {
