@@ -102,6 +102,7 @@ func findFreeAddress(addr string, isExplicit bool) (string, error) {
 		return "", fmt.Errorf("%q is not an address such as %s", addr, devSite)
 	}
 
+	const maxFollowingPorts = 100
 	for next := port; ; next++ {
 		addr := net.JoinHostPort(host, strconv.Itoa(next))
 		l, err := net.Listen("tcp", addr) //nolint:noctx // it is closed at once
@@ -113,7 +114,7 @@ func findFreeAddress(addr string, isExplicit bool) (string, error) {
 		if isExplicit {
 			return "", fmt.Errorf("%w; specify another address, or omit it to use the next free port", err)
 		}
-		if next == port+100 {
+		if next == port+maxFollowingPorts {
 			return "", err
 		}
 	}

@@ -104,7 +104,8 @@ func KeyOf(dir string) (Key, error) {
 // Directory expands the placeholders in dir and returns it as an absolute path. option is the configuration option
 // that dir came from, for error messages.
 func Directory(option, dir string) (string, error) {
-	dir, err := caddy.NewReplacer().ReplaceOrErr(dir, true, true)
+	const errOnEmpty, errOnUnknown = true, true
+	dir, err := caddy.NewReplacer().ReplaceOrErr(dir, errOnEmpty, errOnUnknown)
 	if err == nil {
 		dir, err = filepath.Abs(dir)
 	}

@@ -119,9 +119,10 @@ func (n *Node) serveSelfCheck(ctx context.Context, _ []byte) (any, error) {
 	faults := n.SelfCheck()
 	check := PeerCheck{Failed: faults.CheckNames(), Applied: applied, Serving: serving, Pool: n.trafficPool()}
 	check.WithoutJoin = n.Store.Status().WithoutJoin
-	check.Faults = len(slices.DeleteFunc(faults, func(f adminapi.Fault) bool {
+	affectingClients := slices.DeleteFunc(faults, func(f adminapi.Fault) bool {
 		return f.Check == adminapi.CheckLeader || f.Check == adminapi.CheckJoin
-	}))
+	})
+	check.Faults = len(affectingClients)
 	return check, nil
 }
 

@@ -195,7 +195,8 @@ func (a *alerts) scanQuotas(
 ) (scan quotaScan, err error) {
 	checks := 0
 	err = a.node.Store.DB().View(func(r *state.Reader) error {
-		for record, err := range r.ListFromOffset(ctx, "consumer", namespace, "", 0) {
+		const noPrefix, noOffset = "", 0
+		for record, err := range r.ListFromOffset(ctx, "consumer", namespace, noPrefix, noOffset) {
 			checks += len(quotas)
 			if err != nil || checks > maxQuotaChecks {
 				scan.nearlyExhausted.Incomplete = true
