@@ -123,11 +123,11 @@ func findFreeAddress(addr string, isExplicit bool) (string, error) {
 // dev holds the state of `caddy dgate dev`, which runs a local gateway from the resource files in dir.
 type dev struct {
 	dir         string
-	env         []string
-	site, admin string
+	env         []string // the names given with --env
+	site, admin string   // listen addresses
 	screen      *screen
 	imported    watch.Set // the files that resources name, and that modules import
-	hasApplied  bool      // whether any version has been applied
+	hasApplied  bool      // whether the files have been applied at least once
 }
 
 // run starts Caddy, and applies the resource files whenever they change, until the process is interrupted.

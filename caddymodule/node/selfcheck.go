@@ -28,7 +28,8 @@ const (
 )
 
 // SelfCheck returns this node's faults: unreadable secrets; modules, policies or routes that failed to load; a
-// missing or unreachable leader; and a missing join list. It makes no network calls.
+// missing or unreachable leader; and a missing join list, without which the node would start a new cluster if it lost
+// its data. It makes no network calls.
 func (n *Node) SelfCheck() adminapi.Faults {
 	if !n.Open() { // the store has not been opened yet
 		return nil

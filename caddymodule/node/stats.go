@@ -25,8 +25,8 @@ import (
 // Events returns the node's reloads, and the failures of its dependencies and background tasks.
 func (n *Node) Events() *event.Log { return &n.Gateway.Traffic.Events }
 
-// startStats loads the request statistics, and samples and saves them until ctx ends. A node that then leaves its
-// cluster hands them to another node.
+// startStats loads the request statistics, and samples and saves them until ctx ends. If the node then exits and leaves
+// its cluster, it hands the statistics to another node.
 func (n *Node) startStats(ctx context.Context) {
 	path := ""
 	if !n.dataLocation.Memory {
