@@ -144,9 +144,9 @@ var strictChanges = []behaviorChange{
 		func(r storedRoute) bool {
 			examinesClient := func(s storedStep) bool {
 				traits := s.Traits()
-				passesOn := !traits.NeverRewritesRequest && traits.PlaceholderReads.IsKnownToRead(policyinfo.Headers)
+				forwardsHeaders := !traits.NeverRewritesRequest && traits.PlaceholderReads.IsKnownToRead(policyinfo.Headers)
 				custom := s.Module != "" || s.Guard || traits.MayReachUpstream
-				return custom || passesOn
+				return custom || forwardsHeaders
 			}
 			usesCache := r.countSteps(func(s storedStep) bool { return s.Policy == "cache" }) > 0
 			return usesCache && r.countSteps(examinesClient) > 0
@@ -157,8 +157,8 @@ var strictChanges = []behaviorChange{
 		"a step that can reject requests also runs if its condition holds for one item of a list claim",
 		func(r storedRoute) bool {
 			comparesListClaim := func(c policyinfo.Comparison) bool {
-				single := c.Input == policyinfo.UserPrefix+"id" || c.Input == policyinfo.UserPrefix+"plan"
-				return c.Parts == policyinfo.User && c.Whole && !single
+				neverList := c.Input == policyinfo.UserPrefix+"id" || c.Input == policyinfo.UserPrefix+"plan"
+				return c.Parts == policyinfo.User && c.Whole && !neverList
 			}
 			return r.countSteps(func(s storedStep) bool {
 				return s.canReject && slices.ContainsFunc(when.Reads(s.When).Comparisons, comparesListClaim)

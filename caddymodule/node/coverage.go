@@ -16,8 +16,8 @@ import (
 // those whose resources this node has used.
 func (n *Node) rehearsalCoverage(ctx context.Context, cand *gateway.Candidate, inUse []int) candidate.Coverage {
 	changes, err := change.ChangesOf(cand.Record)
-	diversions, complete := check.Changes{Gateway: n.Gateway}.Diversions(changes)
-	coverage := candidate.Coverage{InUse: inUse, Diverts: err != nil || !complete}
+	diversions, foundAll := check.Changes{Gateway: n.Gateway}.Diversions(changes)
+	coverage := candidate.Coverage{InUse: inUse, Diverts: err != nil || !foundAll}
 
 	// List unused routes too, because the next rehearsal may see their first request.
 	coverage.Routes = map[string]uint64{}

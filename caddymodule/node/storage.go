@@ -88,14 +88,14 @@ func (s *Storage) remoteBackend(ctx context.Context) backend {
 
 // checkStoreExists returns an error if this process is `caddy storage` and there is no store at key. That command must
 // not create a store.
-func checkStoreExists(key Key) error {
-	if !isCaddyCommand("storage") || key.Memory {
+func checkStoreExists(location Key) error {
+	if !isCaddyCommand("storage") || location.Memory {
 		return nil
 	}
-	if !key.Used() {
+	if !location.Used() {
 		return fmt.Errorf(
 			"there is no store in %s; if the dgate block has another data_dir, write `storage dgate { data_dir <path> }`",
-			key.Dir,
+			location.Dir,
 		)
 	}
 	return nil
