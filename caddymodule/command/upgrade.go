@@ -17,9 +17,9 @@ import (
 // behaviorChange describes a difference between releases that affects only some routes. Each corresponds to an entry
 // in docs/upgrading.md or docs/reference/older-releases.md.
 type behaviorChange struct {
-	level   int // the feature level, which numbers releases, of the one that made the change
-	effect  string
-	affects func(storedRoute) bool
+	level   int                    // the feature level (a number for a release) that introduced the change
+	effect  string                 // describes the change in the warning
+	affects func(storedRoute) bool // reports whether the change may affect a route
 }
 
 // suffixedParameter matches a path pattern such as /{name}.pdf.

@@ -75,11 +75,11 @@ func WriteJUnit(name string, files []File) error {
 	}
 
 	data, err := xml.MarshalIndent(all, "", "  ")
-	if err == nil {
-		//nolint:gosec // the umask is the user's
-		err = os.WriteFile(name, fmt.Appendf(nil, "%s%s\n", xml.Header, data), 0o666)
+	if err != nil {
+		return err
 	}
-	return err
+	//nolint:gosec // the umask is the user's
+	return os.WriteFile(name, fmt.Appendf(nil, "%s%s\n", xml.Header, data), 0o666)
 }
 
 func newTestFailure(err error) *testFailure {

@@ -43,7 +43,7 @@ func (s *Storage) String() string { return "dgate:" + s.node.dataLocation.String
 // selectBackend returns the certificate storage to delegate an operation to. If another process has the store open,
 // that is a client for the process. Otherwise it is the local store, which is opened if necessary.
 func (s *Storage) selectBackend(ctx context.Context) (backend, error) {
-	if isOpen := s.node.Open(); isOpen {
+	if s.node.Open() { // the store is already open
 		return s.local, nil
 	}
 	if remote := s.remoteBackend(ctx); remote != nil {
