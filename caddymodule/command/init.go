@@ -88,7 +88,7 @@ func nextCommands(dir string) string {
 // writeProject writes the files of a new project to dir and returns their names. If any of them already exists, it
 // fails without writing anything.
 func writeProject(dir string) (names []string, err error) {
-	// The template uses edition 2027, which needs type declarations of its own.
+	// The template selects the defaults of edition 2027, which need additional type declarations.
 	contents := map[string][]byte{declarationsFile: []byte(types.Declarations + types.Edition2027)}
 	if contents[schemas.FileName], err = schemas.File(); err != nil {
 		return nil, err

@@ -284,8 +284,8 @@ func matchesPathByPattern(condition string) bool {
 	})
 }
 
-// upgradeWarnings returns a warning for each behavior change since the given feature level, listing the routes that it
-// may affect.
+// upgradeWarnings returns a warning for each behavior change since the given feature level. Each warning lists the
+// routes that the change may affect.
 func upgradeWarnings(objs []resource.Object, level int) lint.Findings {
 	routes := storedRoutes(objs)
 	return slices.Concat(

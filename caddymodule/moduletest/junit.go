@@ -46,7 +46,8 @@ func (s seconds) MarshalText() ([]byte, error) {
 	return fmt.Appendf(nil, "%.3f", time.Duration(s).Seconds()), nil
 }
 
-// WriteJUnit writes results to a file as XML, replacing its content.
+// WriteJUnit writes the results of the test files as JUnit XML to the file called name, replacing its content. An error
+// outside any test is reported as one more failed test.
 func WriteJUnit(name string, files []File) error {
 	var all suites
 	for _, f := range files {

@@ -24,7 +24,7 @@ type backupSource struct{ *raftstorage.Node }
 // backup would then look recent but hold stale data. A node that only lacks a leader is ready: it may have the last
 // copy of the data.
 func (s backupSource) Ready(ctx context.Context) error {
-	if _, err := s.CaughtUp(ctx); err != nil {
+	if _, err := s.CaughtUp(ctx); err != nil { // fails if the node has never had its cluster's data
 		return err
 	}
 
@@ -69,7 +69,7 @@ func (m backupMetrics) collect(out chan<- prometheus.Metric, status backup.Statu
 		return
 	}
 
-	if !status.Untouched { // no backup is due, so none must look overdue
+	if !status.Untouched { // without a backup being due, none must look overdue
 		out <- gauge(m.last, float64(max(status.Last.Time.Unix(), 0)))
 	}
 	out <- gauge(m.interval, status.Interval.Seconds())

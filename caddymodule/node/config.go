@@ -76,8 +76,8 @@ type Config struct {
 // settings.
 func (n *Node) NewConfig(ctx caddy.Context) (*Config, error) { return n.NewConfigFor(ctx, struct{}{}) }
 
-// NewConfigFor is like [Node.NewConfig]. It also keeps the options of app, the dgate app, so that the event that is
-// logged for a reload can say which of them have changed.
+// NewConfigFor is like [Node.NewConfig]. It also keeps the options of the dgate app, so that the event for a reload can
+// say which options have changed.
 func (n *Node) NewConfigFor(ctx caddy.Context, app any) (*Config, error) {
 	if err := ctx.GetMetricsRegistry().Register(n.metrics); err != nil {
 		return nil, err
@@ -107,8 +107,8 @@ func (n *Node) NewConfigFor(ctx caddy.Context, app any) (*Config, error) {
 	return c, err
 }
 
-// Handle implements [caddyevents.Handler]. It is called when the whole configuration has started, and when it is
-// about to stop.
+// Handle implements [caddyevents.Handler]. It is called when the whole configuration has started, and when it is about
+// to stop. A stop matters only if the process is exiting and the store is open.
 func (c *Config) Handle(_ context.Context, e caddy.Event) error {
 	if e.Name() == "started" {
 		c.addStartEvent()
@@ -185,7 +185,7 @@ func (n *Node) Configure(c *Config) error {
 	return nil
 }
 
-// Running reports whether a configuration has started. If so, loading another configuration is a reload.
+// Running reports whether a configuration has started and is still loaded. If so, loading another one is a reload.
 func (n *Node) Running() bool { return n.activeConfig() != nil }
 
 // activeConfig returns the configuration that the node's background work should use, or nil. This is the newest one

@@ -10,10 +10,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// rehearsalCoverage returns what the earlier traffic of this node says about the changes of a rehearsal: which routes
-// they change, and whether they divert requests, that is, move them to another route or namespace. If the diversions
-// cannot be determined, it assumes that there are some. inUse has the positions, in the candidate's list of changes, of
-// those whose resources this node has used.
+// rehearsalCoverage describes what a rehearsal (a replay of live requests against the proposed changes in cand) has to
+// cover on this node: which routes are changed, and whether requests are diverted, that is, moved to another route or
+// namespace. If the diversions cannot be determined, it assumes that there are some. inUse has the positions, in cand's
+// list of changes, of the resources that this node has used.
 func (n *Node) rehearsalCoverage(ctx context.Context, cand *gateway.Candidate, inUse []int) candidate.Coverage {
 	changes, err := change.ChangesOf(cand.Record)
 	diversions, foundAll := check.Changes{Gateway: n.Gateway}.Diversions(changes)

@@ -86,8 +86,8 @@ func (s *Storage) remoteBackend(ctx context.Context) backend {
 	return remote
 }
 
-// checkStoreExists returns an error if this process is `caddy storage` and there is no store at key. That command must
-// not create a store.
+// checkStoreExists returns an error if this process is `caddy storage` and there is no store at location. That command
+// must not create a store.
 func checkStoreExists(location Key) error {
 	if !isCaddyCommand("storage") || location.Memory {
 		return nil
