@@ -21,19 +21,19 @@ func (a *App) parseEncryptionKeys(texts []string) ([]*keyring.KEK, error) {
 	keks := make([]*keyring.KEK, len(texts))
 	const errOnEmpty, errOnUnknown = true, true
 	for i, configured := range texts {
-		text, err := repl.ReplaceOrErr(configured, errOnEmpty, errOnUnknown)
+		expanded, err := repl.ReplaceOrErr(configured, errOnEmpty, errOnUnknown)
 		if err != nil {
 			return nil, fmt.Errorf("encryption_key: %w", err)
 		}
 
-		if i == 0 && resource.IsUnexpandedReference(text) { // the other keys only decrypt
+		if i == 0 && resource.IsUnexpandedReference(expanded) { // the other keys only decrypt
 			a.logger.Warn(
 				"encryption_key "+resource.UnexpandedProblem+"; to rotate it, list the new key before it",
 				ruleField(lint.GuessableCredential),
 			)
 		}
 
-		if keks[i], err = keyring.ParseKEK(text); err != nil {
+		if keks[i], err = keyring.ParseKEK(expanded); err != nil {
 			return nil, fmt.Errorf("encryption_key %w", err)
 		}
 	}

@@ -113,12 +113,12 @@ func (c *Config) statusNamesOf(
 			addIfUnderWildcard(name)
 		}
 		for _, issuer := range issuers {
-			sites, err := storage.List(ctx, certmagic.StorageKeys.CertsPrefix(issuer), false) // false: not recursive
+			certDirs, err := storage.List(ctx, certmagic.StorageKeys.CertsPrefix(issuer), false) // false: not recursive
 			if err != nil {
 				continue
 			}
-			for _, site := range sites {
-				addIfUnderWildcard(path.Base(site))
+			for _, dir := range certDirs {
+				addIfUnderWildcard(path.Base(dir))
 			}
 		}
 	}

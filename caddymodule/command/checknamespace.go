@@ -24,10 +24,10 @@ func withFlagNamespace(resources manifest.Resources, name string, settings []byt
 	isListed := slices.ContainsFunc(resources, func(r manifest.Resource) bool { return r.Key() == key })
 	// The files may require a namespace instead of listing it. They then expect it to exist and have safe defaults.
 	isRequired := resources.RequiredNamespaces().Has(key)
-	missing := isReferenced && !isListed && !isRequired && key.Name != resource.DefaultNamespace
+	isUndefined := isReferenced && !isListed && !isRequired && key.Name != resource.DefaultNamespace
 
 	switch {
-	case settings == nil && !missing:
+	case settings == nil && !isUndefined:
 		return resources, nil
 	case settings == nil:
 		return append(manifest.Resources{{Object: &resource.Namespace{Name: name}}}, resources...), nil
