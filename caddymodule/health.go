@@ -55,27 +55,31 @@ func (a *App) ClusterHealth(ctx context.Context, namespace, service string) (adm
 		for address, requests := range report.Health.Draining {
 			health.Draining[address] += requests
 		}
-
-		if lookupFailure := report.Health.Discovery; lookupFailure != "" {
-			health.Problems = append(health.Problems, adminext.HealthProblem{
-				Node: report.Node, Error: "discovery: " + lookupFailure,
-			})
-		}
-		if credentialProblem := report.Health.Secrets; credentialProblem != "" {
-			health.Problems = append(
-				health.Problems, adminext.HealthProblem{Node: report.Node, Error: credentialProblem},
-			)
-		}
-		for _, up := range report.Health.Upstreams {
-			if !up.Healthy {
-				since := up.Since.UTC().Truncate(time.Second)
-				health.Problems = append(health.Problems, adminext.HealthProblem{
-					Node: report.Node, Address: up.Address, Since: since, Error: up.Error,
-				})
-			}
-		}
+		health.Problems = append(health.Problems, healthProblemsOf(report)...)
 	}
 	return health, nil
+}
+
+// healthProblemsOf lists the problems in one node's report: a failed lookup of upstreams, an unusable credential, and
+// each unhealthy upstream.
+func healthProblemsOf(report node.ServiceHealth) []adminext.HealthProblem {
+	var problems []adminext.HealthProblem
+	if lookupFailure := report.Health.Discovery; lookupFailure != "" {
+		problems = append(problems, adminext.HealthProblem{Node: report.Node, Error: "discovery: " + lookupFailure})
+	}
+	if credentialProblem := report.Health.Secrets; credentialProblem != "" {
+		problems = append(problems, adminext.HealthProblem{Node: report.Node, Error: credentialProblem})
+	}
+
+	for _, up := range report.Health.Upstreams {
+		if !up.Healthy {
+			since := up.Since.UTC().Truncate(time.Second)
+			problems = append(problems, adminext.HealthProblem{
+				Node: report.Node, Address: up.Address, Since: since, Error: up.Error,
+			})
+		}
+	}
+	return problems
 }
 
 var (

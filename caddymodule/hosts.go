@@ -13,36 +13,49 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// parseAllowedDomains parses the allowed_domains option. The error names every invalid pattern and empty placeholder.
+// parseAllowedDomains parses the allowed_domains option. The error names every value that has an invalid pattern or an
+// empty placeholder.
 func parseAllowedDomains(texts []string, logger *zap.Logger) ([]resource.HostPattern, error) {
 	repl := caddy.NewReplacer()
 	var patterns []resource.HostPattern
 	var errs []error
 	for _, text := range texts {
-		// Leave unknown placeholders as they are, because the braces may belong to a regular expression.
-		const errOnEmpty, errOnUnknown = true, false
-		expanded, err := repl.ReplaceOrErr(text, errOnEmpty, errOnUnknown)
-		names := []string{expanded}
-		if err == nil && !strings.HasPrefix(expanded, "/") { // a regular expression starts with a slash
-			names = resource.SplitList(strings.Trim(expanded, ", ")) // a placeholder may expand to a list
-		}
-
-		for _, name := range names {
-			var pattern resource.HostPattern
-			// After the first error, the remaining names of this value are not parsed.
-			if err == nil {
-				pattern, err = resource.ParseHostPattern(name)
-			}
-			if warning := pattern.NoMatchReason(); err == nil && warning != "" {
-				logger.Warn("allowed_domains: "+name+" "+warning, ruleField(lint.HostSyntax))
-			}
-			patterns = append(patterns, pattern)
-		}
+		parsed, err := parseAllowedDomainsValue(text, repl, logger)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("allowed_domains: %q %w", text, err))
 		}
+		patterns = append(patterns, parsed...)
 	}
 	return patterns, errors.Join(errs...)
+}
+
+// parseAllowedDomainsValue expands the placeholders in one value of allowed_domains, and parses the resulting patterns.
+// It logs a warning for each pattern that can never match.
+func parseAllowedDomainsValue(text string, repl *caddy.Replacer, logger *zap.Logger) ([]resource.HostPattern, error) {
+	// Leave unknown placeholders as they are, because the braces may belong to a regular expression.
+	const errOnEmpty, errOnUnknown = true, false
+	expanded, err := repl.ReplaceOrErr(text, errOnEmpty, errOnUnknown)
+	if err != nil {
+		return nil, err
+	}
+
+	names := []string{expanded}
+	if !strings.HasPrefix(expanded, "/") { // a regular expression starts with a slash
+		names = resource.SplitList(strings.Trim(expanded, ", ")) // a placeholder may expand to a list
+	}
+
+	var patterns []resource.HostPattern
+	for _, name := range names {
+		pattern, err := resource.ParseHostPattern(name)
+		if err != nil {
+			return nil, err
+		}
+		if warning := pattern.NoMatchReason(); warning != "" {
+			logger.Warn("allowed_domains: "+name+" "+warning, ruleField(lint.HostSyntax))
+		}
+		patterns = append(patterns, pattern)
+	}
+	return patterns, nil
 }
 
 func (a *App) unmarshalDefaultNamespace(d *caddyfile.Dispenser) error {
