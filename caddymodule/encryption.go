@@ -26,7 +26,7 @@ func (a *App) parseEncryptionKeys(texts []string) ([]*keyring.KEK, error) {
 			return nil, fmt.Errorf("encryption_key: %w", err)
 		}
 
-		if i == 0 && resource.IsUnexpandedReference(expanded) { // the other keys only decrypt
+		if i == 0 && resource.IsUnexpandedReference(expanded) { // only the first key encrypts; the others only decrypt
 			a.logger.Warn(
 				"encryption_key "+resource.UnexpandedProblem+"; to rotate it, list the new key before it",
 				ruleField(lint.GuessableCredential),

@@ -26,8 +26,8 @@ import (
 // maxStatusNames bounds the names in the status of one domain.
 const maxStatusNames = 1000
 
-// Status returns the certificate status of a domain: its custom certificate, warnings, and the state of each of its
-// names.
+// Status returns the certificate status of a domain: its custom (uploaded) certificate, warnings, and the state of each
+// of its names.
 func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainStatus, error) {
 	k := c.keeper
 	now := time.Now()
@@ -73,7 +73,7 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 	issuers := issuersIn(ctx, storage)
 	names := c.statusNamesOf(ctx, domain, storage, issuers)
 	if len(names) > maxStatusNames {
-		status.More = len(names) - maxStatusNames
+		status.More = len(names) - maxStatusNames // the number of names left out
 		names = names[:maxStatusNames]
 	}
 	for _, name := range names {
@@ -118,7 +118,7 @@ func (c *Config) statusNamesOf(
 				continue
 			}
 			for _, dir := range certDirs {
-				addIfUnderWildcard(path.Base(dir))
+				addIfUnderWildcard(path.Base(dir)) // each directory is named after its host
 			}
 		}
 	}
@@ -167,7 +167,7 @@ func (c *Config) nameStatus(
 		status.Storage = path.Dir(certmagic.StorageKeys.SiteCert(issuer, name))
 	}
 
-	// Bring this node's record up to date with what other nodes have stored.
+	// Bring this node's issuance record for the name up to date with what other nodes have stored.
 	record, _ := k.issuances.Get(name)
 	if leaf != nil && !record.FailedAt.IsZero() {
 		k.issuances.RecordCertificate(name, leaf) // maybe another node has succeeded
@@ -180,7 +180,7 @@ func (c *Config) nameStatus(
 		leaf = record.Leaf // the issuer may use its own storage
 	}
 	if leaf == nil && denialErr == nil {
-		// The backoff may be for a wider scope than this name.
+		// The backoff after a failed issuance may apply to more names than this one.
 		if backoff, inBackoff := k.backoffOf(name, allowingDomain, time.Now()); inBackoff {
 			record = backoff
 		}

@@ -13,16 +13,17 @@ import (
 // settingsFlag is the flag of check that describes the namespace of -n.
 const settingsFlag = "namespace-settings"
 
-// withFlagNamespace returns resources with the namespace given with -n in front, if some resource refers to that
-// namespace but no file defines it. settings is the value of --namespace-settings, which has the namespace's fields in
-// YAML or JSON, or nil. Settings that would have no effect are an error.
+// withFlagNamespace prepends to resources the namespace that -n names, if some resource refers to that namespace but no
+// file defines it. settings is the value of --namespace-settings, which has the namespace's fields in YAML or JSON, or
+// nil. Settings that would have no effect are an error.
 func withFlagNamespace(resources manifest.Resources, name string, settings []byte) (manifest.Resources, error) {
 	key := resource.Key{Kind: "namespace", Name: cmp.Or(name, resource.DefaultNamespace)}
 	isReferenced := slices.ContainsFunc(resources, func(r manifest.Resource) bool {
 		return slices.ContainsFunc(r.References(), func(ref resource.Reference) bool { return ref.Target == key })
 	})
 	isListed := slices.ContainsFunc(resources, func(r manifest.Resource) bool { return r.Key() == key })
-	// The files may require a namespace instead of listing it. They then expect it to exist and have safe defaults.
+	// The files may require a namespace instead of listing it: they do not define it, but expect it to exist on the
+	// server with safe defaults, such as denyByDefault.
 	isRequired := resources.RequiredNamespaces().Has(key)
 	isUndefined := isReferenced && !isListed && !isRequired && key.Name != resource.DefaultNamespace
 
@@ -44,8 +45,8 @@ func withFlagNamespace(resources manifest.Resources, name string, settings []byt
 	return append(manifest.Resources{{Object: namespace}}, resources...), err
 }
 
-// checkGuardsAgainstNamespace compares the guards that the files show with those of the namespace that
-// [withFlagNamespace] has added.
+// checkGuardsAgainstNamespace fails if the namespace that [withFlagNamespace] has added lacks guards that the routes
+// have in the namespace of their files. A guard is a step that admits only some clients.
 func checkGuardsAgainstNamespace(files manifest.Files, added manifest.Resource) error {
 	return files.CheckNoGuardsLost(
 		func() (*resource.Namespace, error) { return added.Object.(*resource.Namespace), nil },

@@ -70,7 +70,8 @@ func (b *inbox) deliver() {
 	}
 }
 
-// canceledContext is an already canceled context. inbox.post returns it if no test has opened the inbox yet.
+// canceledContext is an already canceled context. [inbox.post] returns it if the inbox has never been attached to a
+// test.
 var canceledContext = func() context.Context { //nolint:gochecknoglobals // a constant
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()

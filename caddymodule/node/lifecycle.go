@@ -152,13 +152,13 @@ func (n *Node) close() error {
 			n.stepDown()
 		}
 		n.stopBackground()
-		n.Gateway.Tail.Close()
+		n.Gateway.Tail.Close() // ends the live streams of requests and script logs
 		<-n.followDone
 		n.background.Wait()
 		n.Certs.Wait()
 		select {
 		case <-n.emitChangesDone:
-		case <-ctx.Done(): // a handler of events is still busy
+		case <-ctx.Done(): // an event handler is still busy
 		}
 	}
 	return errors.Join(err, n.Store.Close(ctx))
