@@ -93,8 +93,9 @@ func (r *rights) require(perm permission) error { return r.requireFor("this", pe
 
 // requireFor is like [rights.require], and names action as the subject of the error message.
 func (r *rights) requireFor(action string, perm permission) error {
-	// resource.Roles is ordered from the lowest role to the highest.
 	minimum := requirements[perm]
+
+	// resource.Roles is ordered from the lowest role to the highest.
 	switch {
 	case perm == permPublic:
 		return nil

@@ -225,8 +225,8 @@ func readyz(c *call) (*reply, error) {
 	if readyErr != nil {
 		rep = c.notReady(readyErr)
 	} else if len(status.SelfCheck.CheckNames()) > 0 {
-		// The node's periodic checks of itself have found faults. Ready succeeds despite faults only if no peer is
-		// healthier than this node. Respond with 200, because repairing a fault may require a write through this node.
+		// The self-check has found faults. Ready succeeds despite faults only if no peer is healthier than this node.
+		// Respond with 200, because repairing a fault may require a write through this node.
 		rep = jsonReply(http.StatusOK, health{
 			Status:  adminapi.Degraded,
 			Error:   adminapi.DescribeFailedChecks(status.SelfCheck.CheckNames()),
