@@ -128,9 +128,9 @@ func New(node Node) *Keeper {
 
 // Start runs the background work until ctx is done. The caller must then call Wait.
 func (k *Keeper) Start(ctx context.Context) {
-	last, _, _ := k.node.Store.DB().LastRestore() // followRestores reports errors
+	lastRestore, _, _ := k.node.Store.DB().LastRestore() // followRestores reports errors
 	k.restores.mu.Lock()
-	k.restores.loadedID = last.ID
+	k.restores.loadedID = lastRestore.ID
 	k.restores.mu.Unlock()
 
 	k.workers.Go(func() { k.followRestores(ctx) })

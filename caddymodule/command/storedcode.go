@@ -27,7 +27,7 @@ func markAllCode(routes []storedRoute, objs []resource.Object, modules map[resou
 
 	for i, r := range routes {
 		seen := map[resource.Key]bool{}
-		var addModulesOf func(user resource.Key)
+		var addModulesOf func(owner resource.Key)
 		addModulesOf = func(user resource.Key) {
 			for _, module := range modulesOf[user] {
 				if !seen[module] {
