@@ -15,10 +15,8 @@ func markAllCode(routes []storedRoute, objs []resource.Object, modules map[resou
 		key := obj.Key()
 		for _, name := range moduleNames(obj) {
 			// A namespace has no namespace of its own, so its modules are found by its name.
-			modulesOf[key] = append(
-				modulesOf[key],
-				resource.MustKind("module").KeyOf(cmp.Or(key.Namespace, key.Name), name),
-			)
+			namespace := cmp.Or(key.Namespace, key.Name)
+			modulesOf[key] = append(modulesOf[key], resource.MustKind("module").KeyOf(namespace, name))
 		}
 		if key.Kind == "service" && modulesOf[key] != nil {
 			services[key.Namespace] = append(services[key.Namespace], key)

@@ -186,9 +186,9 @@ func (d *Directory) AllowOn(port int, name string) (resource.Key, error) {
 		return decision.res.Key(), nil
 	case decision.res.TLS == resource.TLSOff:
 		return resource.Key{}, fmt.Errorf("%w: %s", ErrTLSOff, decision.res.Key())
+	case decision.res.TLS == resource.TLSEach:
 		// "tls each" asks for a certificate for each name under a wildcard, but does not cover a pattern such as
 		// *example.com.
-	case decision.res.TLS == resource.TLSEach:
 		return resource.Key{}, fmt.Errorf("%w of %s that has no dot after its *", ErrUnderWildcard, decision.res.Key())
 	default:
 		return resource.Key{}, fmt.Errorf(
@@ -214,10 +214,8 @@ func (d *Directory) CertificateOf(name string) (cert *tls.Certificate, domain re
 
 // CertificateOn is [Directory.CertificateOf] for the domains of a port.
 func (d *Directory) CertificateOn(port int, name string) (cert *tls.Certificate, domain resource.Key) {
-	if e := d.table.Load().
-		forPort(port).
-		customCertDomain(canonicalName(name), time.Now()); e != nil &&
-		e.certErr == nil {
+	table := d.table.Load().forPort(port)
+	if e := table.customCertDomain(canonicalName(name), time.Now()); e != nil && e.certErr == nil {
 		return e.customCert, e.res.Key()
 	}
 	return nil, resource.Key{}
