@@ -42,9 +42,9 @@ func (a *App) hasRoutes() bool {
 func (a *App) finishFileLoad(ctx context.Context) {
 	// If another node has stored the same files, this one has written nothing, and so has not waited for its table.
 	if db := a.node.Store.DB(); db != nil {
-		// Wait for the latest change and not for db.Applied. A command that changes no resource yields no table, so
-		// that wait would never end.
-		// WaitUntilLive waits for the routing table. The gateway itself reports one that does not compile.
+		// Wait until the routing table reflects the latest change. A wait for the applied index might never end,
+		// because a command that changes no resource yields no table. The gateway itself reports a table that does not
+		// compile.
 		_ = a.node.Gateway.WaitUntilLive(ctx, db.Changelog().LatestIndex)
 	}
 	if ctx.Err() != nil {

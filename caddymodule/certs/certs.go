@@ -104,7 +104,8 @@ type Keeper struct {
 	issuances     *domaintls.Log // the certificate and the last failure of each name
 	limitWarnings warningThrottle
 	restores      restoreState
-	// waitingHandshakes maps the context of each to its server name; see cancelHandshakeIfIssuanceFails.
+	// waitingHandshakes maps the context of each waiting handshake to its server name; see
+	// cancelHandshakeIfIssuanceFails.
 	waitingHandshakes sync.Map
 
 	workers        sync.WaitGroup

@@ -30,13 +30,14 @@ func (k *Keeper) evictSuperseded() {
 
 // evictIfSuperseded evicts the managed certificate for name from Caddy's cache, so that a domain's custom certificate
 // is served instead. It does nothing and returns false if name has no custom certificate, if Caddy's own configuration
-// provides a certificate for name, or if the automation policy does not use [Manager].
+// provides a certificate for name, if only domains that list ports allow issuance for name, or if the automation policy
+// does not use [Manager].
 func (c *Config) evictIfSuperseded(name string) bool {
 	if c.keeper.Certificate(name) == nil || c.caddyProvidesCertificate(name) {
 		return false
 	}
 	if len(c.byPortServers) > 0 && c.keeper.isAllowedOnlyOnPorts(name) {
-		return false // a port needs it, and [Config.certificateWithoutByPort] hides it from the others
+		return false // a port needs the managed one; certificateWithoutByPort hides it from other ports
 	}
 
 	isOurs := func(m certmagic.Manager) bool {

@@ -42,7 +42,7 @@ type file struct {
 	mu                  sync.Mutex
 	missingPlaceholders []string // the placeholders of secrets and keys that had no value
 
-	// bundles spares each gateway of the file from bundling all modules again.
+	// bundles caches bundled modules, so that each gateway of the file need not bundle them again.
 	bundles   npm.Cache
 	bundlesMu sync.Mutex
 }
@@ -184,6 +184,7 @@ func (f *file) runTest(ctx context.Context, testIndex int) error {
 	testCall := f.vm.CallNumber() // the VM's number for this test's run
 	run.End()
 	for _, g := range f.gateways {
+		// A failure after the response, as in ctx.waitUntil, also fails the test.
 		err = cmp.Or(err, g.fakes.takeLateFailure())
 	}
 

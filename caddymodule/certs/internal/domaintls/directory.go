@@ -164,9 +164,9 @@ func (d *Directory) Allow(name string) (resource.Key, error) {
 	return key, err
 }
 
-// AllowOn returns the domain that allows issuance for name, or an error if none does. The name is lowercase ASCII. The
-// domain with the most specific matching pattern decides. If several are equally specific, it is enough that one allows
-// issuance.
+// AllowOn returns the domain that allows an automatic certificate to be issued for name, or an error if none does. The
+// name is lowercase ASCII. A custom certificate for name rules out issuance. Otherwise the domain with the most
+// specific matching pattern decides. If several are equally specific, it is enough that one allows issuance.
 func (d *Directory) AllowOn(port int, name string) (resource.Key, error) {
 	name = canonicalName(name)
 	table := d.table.Load().forPort(port)
@@ -297,7 +297,7 @@ type Domain struct {
 	TLS string
 	// ExactNames lists the domain's patterns that are plain hostnames, with no wildcard or port.
 	ExactNames []string
-	// Prefetch is true if certificates for the names in Exact should be obtained in advance.
+	// Prefetch is true if certificates for ExactNames should be obtained in advance.
 	Prefetch bool
 	// HasCustomCert is true if the domain has a custom certificate.
 	HasCustomCert bool
