@@ -236,8 +236,8 @@ func matchesHost(pattern, host string) bool {
 // once for each branch.
 func eachRoute(n *gateway.Namespace, visit func(*gateway.Route)) {
 	for _, name := range slices.Sorted(maps.Keys(n.Routes)) {
-		for _, way := range n.Routes[name].ServingRoutes() {
-			visit(gateway.RouteOf(way))
+		for _, branch := range n.Routes[name].ServingRoutes() {
+			visit(gateway.RouteOf(branch))
 		}
 	}
 }
