@@ -75,7 +75,8 @@ func (p *Policies) Warnings(steps []resource.Step, names []string, routed func(p
 		described[i] = p.Describe(step, routed)
 		described[i].Name = names[i]
 	}
-	return lint.StepFindings(described, routed != nil).Messages()
+	onRoute := routed != nil
+	return lint.StepFindings(described, onRoute).Messages()
 }
 
 // TryCondition implements [gateway.Conditions].

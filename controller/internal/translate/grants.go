@@ -31,7 +31,9 @@ func (t *translation) checkReferenceGrant(from, to object.Ref) *problem {
 	}
 
 	isTarget := func(target gatewayv1.ReferenceGrantTo) bool {
-		return target.Group == "" && string(target.Kind) == to.Kind && stringOr(target.Name, to.Name) == to.Name
+		isCoreGroup := target.Group == ""
+		coversName := stringOr(target.Name, to.Name) == to.Name // a grant without a name covers all names
+		return isCoreGroup && string(target.Kind) == to.Kind && coversName
 	}
 	for _, grant := range t.grants[to.Namespace] {
 		if slices.Contains(grant.Spec.From, source) && slices.ContainsFunc(grant.Spec.To, isTarget) {
