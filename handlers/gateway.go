@@ -89,7 +89,7 @@ type Gateway struct {
 	app              App
 	headers          GlobalHeaders
 	logger           *zap.Logger
-	debug            bool
+	debug            bool               // whether logger logs at the debug level
 	serverClosingCtx context.Context    // done when the server stops accepting connections; nil without a server
 	placeInSite      func() *site.Place // the handler's position in its site; nil if offline
 	offline          bool               // whether it runs outside a Caddy server, and must log errors itself

@@ -39,7 +39,7 @@ type Policies struct {
 	queue  rollout.Queue
 }
 
-// NewPolicies returns an empty set.
+// NewPolicies returns Policies with the default settings, and with no policy loaded yet.
 func NewPolicies(ctx caddy.Context, guard Guard, secrets Secrets, consumers Consumers) *Policies {
 	p := &Policies{
 		Limiter: ratelimit.Process,

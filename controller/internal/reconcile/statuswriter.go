@@ -24,8 +24,8 @@ type statusWriter struct {
 // publish makes next the latest report, and queues the objects whose status may have changed.
 func (w *statusWriter) publish(next *report) {
 	last := w.latest.Swap(next)
-	// A Gateway's pending changes and its addresses (exposures) can affect any status without showing in next.statuses.
-	// All objects are checked if there are pending changes, or if the addresses differ.
+	// A Gateway's pending changes and its addresses (exposures) can affect any status without showing in next.statuses,
+	// so they make it necessary to check all objects.
 	hasPending := last != nil && len(last.pending)+len(next.pending) > 0
 	if last == nil || hasPending || !reflect.DeepEqual(last.exposures, next.exposures) {
 		for _, kind := range statusKinds {
@@ -61,7 +61,7 @@ func (w *statusWriter) write(ctx context.Context, ref object.Ref) error {
 		return nil
 	}
 
-	// The version makes the patch fail if another controller has written its entries meanwhile.
+	// The resourceVersion makes the patch fail if another controller has written to the status meanwhile.
 	patch, err := json.Marshal([]map[string]any{
 		{"op": "replace", "path": "/metadata/resourceVersion", "value": obj.GetResourceVersion()},
 		{"op": "add", "path": "/status", "value": wanted},

@@ -16,7 +16,7 @@ const (
 )
 
 // harmlessAnnotations are names, and domains with their subdomains, that do not configure a proxy. Any other annotation
-// may be one that requires a login, and no list of the other controllers could be complete.
+// might make another controller require a login, and no list of such annotations could be complete.
 var harmlessAnnotations = []string{
 	classAnnotation, middlewareAnnotation, ignoreAnnotation,
 	"kubernetes.io/tls-acme", "kubernetes.io/description", "kubernetes.io/change-cause",
@@ -40,7 +40,8 @@ func isHarmlessAnnotation(name string) bool {
 	return !strings.Contains(name, "/") || listsAnnotation(harmlessAnnotations, name)
 }
 
-// checkAnnotations rejects an Ingress that relies on another controller.
+// checkAnnotations rejects an Ingress with annotations that may be meant for another controller, unless the Ingress or
+// its class declares them ignored.
 func checkAnnotations(ingress, class object.Object) *problem {
 	annotations := ingress.GetAnnotations()
 	foreign := slices.DeleteFunc(slices.Collect(maps.Keys(annotations)), func(name string) bool {

@@ -35,7 +35,7 @@ type Ports map[int32]PortUser
 // portSet has one bit for each element of [Gateway.Ports].
 type portSet uint64
 
-// maxPorts is the size of a [portSet]. Only ListenerSets can ask for more.
+// maxPorts is the number of bits in a [portSet]. Only a Gateway with ListenerSets can ask for more ports.
 const maxPorts = 64
 
 // assignPorts gives a spare port to each listener that has a usable protocol, and returns the new users of the spare
@@ -89,8 +89,8 @@ func (g *gateway) portUser(l *listener) PortUser {
 	return PortUser{Namespace: g.Namespace, Protocol: string(l.Protocol), Number: l.Port}
 }
 
-// choosePort returns the port that a user has, or else a free one among the first count. It prefers one that has never
-// been used, because the clients of a deleted Gateway can keep their connections open.
+// choosePort returns the spare port that user has, or else a free one among the first count of its protocol. It prefers
+// a port that has never been used, because the clients of a deleted Gateway can keep their connections open.
 func (p Ports) choosePort(user PortUser, currentUsers map[PortUser]bool, count int32) (port int32, ok bool) {
 	first := int32(firstHTTPPort)
 	if user.Protocol == "HTTPS" {
@@ -130,7 +130,7 @@ func (g *gateway) portCondition(set portSet) string {
 		}
 	}
 
-	// The usual Gateway has one port for each protocol. This spelling is easier to read than the spare ports.
+	// The usual Gateway has one port for each protocol, and a protocol is easier to read than spare port numbers.
 	switch set {
 	case portsByProtocol["HTTP"]:
 		return "protocol('http')"
