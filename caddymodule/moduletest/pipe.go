@@ -55,12 +55,12 @@ func (p *pipe) fill(vm *js.VM, response *fetch.Answer) goja.Value {
 }
 
 // add appends data, and ends the body if end is not nil. It does nothing after the end.
-func (p *pipe) add(data []byte, end error) {
+func (p *pipe) add(data []byte, endErr error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.endErr == nil {
 		p.data.Write(data)
-		p.endErr = end
+		p.endErr = endErr
 	}
 	p.readable.Signal()
 }
