@@ -115,7 +115,8 @@ func (f finding) writeMessage(out io.Writer, style codeframe.Style) {
 	fmt.Fprintln(out, style.Paint(findingColors[f.Level], f.Level+": ")+text.String())
 }
 
-// writeWithExcerpt prints a finding with an excerpt of its source.
+// writeWithExcerpt prints a finding with an excerpt of its source. It omits the excerpt of a resource file that may
+// hold secrets.
 func (f finding) writeWithExcerpt(out io.Writer, style codeframe.Style) {
 	f.writeMessage(out, style)
 

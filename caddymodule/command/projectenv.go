@@ -39,8 +39,8 @@ func findEnvFile(dir string, roots []string) string {
 	return ""
 }
 
-// readProjectEnv reads the variables of a .env file found by [findEnvFile]. An invalid file causes only a warning,
-// because it may be meant for another program.
+// readProjectEnv reads the variables of a .env file found by [findEnvFile]. A variable that the process environment
+// already sets keeps that value. An invalid file causes only a warning, because it may be meant for another program.
 func readProjectEnv(file string, warn func(lint.Findings)) map[string]string {
 	if file == "" {
 		return nil

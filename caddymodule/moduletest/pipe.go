@@ -28,7 +28,8 @@ func newPipe() *pipe {
 	return p
 }
 
-// fill pumps a script-generated response body into the pipe. It runs on the VM's event loop.
+// fill pumps a script-generated response body into the pipe, and ends the pipe when that body ends or fails. It runs on
+// the VM's event loop, and returns undefined without waiting.
 func (p *pipe) fill(vm *js.VM, response *fetch.Answer) goja.Value {
 	promise := response.Pump(vm, func(data []byte) error {
 		p.add(data, nil)
@@ -54,7 +55,7 @@ func (p *pipe) fill(vm *js.VM, response *fetch.Answer) goja.Value {
 	return goja.Undefined()
 }
 
-// add appends data, and ends the body if end is not nil. It does nothing after the end.
+// add appends data, and ends the body if endErr is not nil. It does nothing after the end.
 func (p *pipe) add(data []byte, endErr error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

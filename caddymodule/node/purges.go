@@ -40,12 +40,13 @@ func (n *Node) Purge(ctx context.Context, what []byte) error {
 			return err
 		}
 		recent = append(recent, purge{ID: rand.Text(), By: n.processID, What: what})
-		// Keep only the newest maxPurges, and write them only if the record has not changed since it was read.
+		// Keep only the newest maxPurges.
 		data, err := json.Marshal(recent[max(0, len(recent)-maxPurges):])
 		if err != nil {
 			return err
 		}
 
+		// Write only if the record has not changed since it was read.
 		op := state.Op{Key: purgesKey(), Data: data, If: state.IfVersion(version)}
 		if _, err = n.measuredStore().Propose(ctx, op); resource.CodeOf(err) != resource.PreconditionFailed {
 			return err

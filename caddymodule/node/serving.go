@@ -16,7 +16,8 @@ const catchUpWait = 2 * time.Second
 func (n *Node) Serving() bool { return n.serving.Load() }
 
 // CheckServing returns nil if this node has received its cluster's resources and compiled them into the routing table.
-// It does not guarantee that they are current: a node that has lost its leader still passes.
+// It does not guarantee that they are current: a node that has lost its leader still passes. Once the store is open,
+// it records the result for [Node.Serving].
 func (n *Node) CheckServing(ctx context.Context) error {
 	if !n.Open() {
 		return errors.New("the store is not open yet")
@@ -50,7 +51,7 @@ func (n *Node) openedAndCaughtUp(ctx context.Context) (*change.Writer, error) {
 	// of every service.
 	cancel()
 	_, err = n.Store.CaughtUp(canceledCtx)
-	// A node that is alone in its own cluster has nobody to catch up with.
+	// A node that is alone in its own cluster has nobody to catch up with. Without a cluster ID, it has no cluster yet.
 	if err != nil && (len(n.Store.Others()) > 0 || n.Store.DB().ClusterID() == "") {
 		return nil, resource.Errorf(resource.NoLeader, "%v", err)
 	}

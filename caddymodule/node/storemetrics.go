@@ -24,7 +24,7 @@ type storeMetrics struct {
 	cluster   clusterMetrics
 }
 
-// newStoreMetrics creates the metrics, and adds to d those that are read at scrape time.
+// newStoreMetrics creates the metrics, and adds to descs those that are read at scrape time.
 func newStoreMetrics(descs *descList) storeMetrics {
 	bounds := make([]float64, len(telemetry.Bounds))
 	for i, bound := range telemetry.Bounds {
@@ -99,7 +99,7 @@ type measuredStore struct {
 	metrics *storeMetrics
 }
 
-// Propose implements [change.Store].
+// Propose implements [change.Store]. A proposal counts as forwarded if another node is known to be the leader.
 func (s measuredStore) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, error) {
 	if s.Follows() {
 		s.metrics.forwarded.Inc()

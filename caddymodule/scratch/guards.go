@@ -21,8 +21,9 @@ const signingKey = "signing-key-of-the-dgate-module-test-run"
 
 // adaptGuardsForTest makes the authentication policies in changes work without real secrets or identity providers. It
 // switches jwt policies to signingKey and re-signs the tokens in r's headers with that key, so that only their
-// claims are checked. If test.SkipGuards is set, it removes the access control policies instead. It modifies the
-// resources in place, and returns changes with the secret for signingKey appended if a policy needs it.
+// claims are checked. If test.SkipGuards is set, it removes the guards (the steps that admit only some clients)
+// instead. It modifies the resources in place, and returns changes with the secret for signingKey appended if a policy
+// needs it.
 func adaptGuardsForTest(changes []change.Change, r *http.Request, test adminext.ModuleTest) ([]change.Change, error) {
 	adapter := guardAdapter{skipGuards: test.SkipGuards, module: test.Module.Name}
 	for _, c := range changes {
@@ -68,7 +69,7 @@ type guardAdapter struct {
 type rawObject = map[string]json.RawMessage
 
 // adaptSteps rewrites a JSON list of steps, such as a route's "use" field, so that its jwt policies verify with
-// signingKey. If g.skipGuards is set, it removes the access control steps instead.
+// signingKey. If g.skipGuards is set, it removes the guards instead, except those that run the module under test.
 func (g *guardAdapter) adaptSteps(use json.RawMessage) (json.RawMessage, error) {
 	if use == nil {
 		return nil, nil
@@ -134,7 +135,7 @@ func (g *guardAdapter) adaptOptions(policy string, data json.RawMessage) (_ json
 	return json.Marshal(options)
 }
 
-// runsTestedModule reports whether a policy runs the module under test, so that skipping it would test nothing.
+// runsTestedModule reports whether a step runs the module under test, so that skipping it would test nothing.
 func (g *guardAdapter) runsTestedModule(step rawObject) bool {
 	for name, options := range step {
 		for _, m := range (resource.Step{Policy: name, Options: options}).Modules() {
@@ -146,6 +147,7 @@ func (g *guardAdapter) runsTestedModule(step rawObject) bool {
 	return false
 }
 
+// isGuard reports whether a step has a policy that rejects some clients.
 func isGuard(step rawObject) bool {
 	for name, options := range step {
 		guard := policyinfo.TraitsOf(name, options).Guard

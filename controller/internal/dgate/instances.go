@@ -18,8 +18,8 @@ import (
 // concurrency is how many lists are written at once. Raft commits concurrent writes together.
 const concurrency = 16
 
-// Instances copies the endpoints of Services to DGate's lists of instances. It bypasses the translation, so that
-// a pod that stops never waits for a module to compile.
+// Instances copies the endpoints of Services to DGate's lists of instances. It bypasses the translation of Kubernetes
+// objects into DGate resources, so that removing a pod that stops never waits for a module to compile.
 type Instances struct {
 	client   *Client
 	slicesOf func(service object.Ref) []*discoveryv1.EndpointSlice
@@ -44,7 +44,7 @@ type instanceList struct {
 	inSync    bool // whether DGate is known to have these addresses
 }
 
-// NewInstances returns an updater that gets the endpoints of a Service from a function.
+// NewInstances returns an Instances that gets the endpoints of a Service from slicesOf.
 func NewInstances(client *Client, slicesOf func(service object.Ref) []*discoveryv1.EndpointSlice) *Instances {
 	return &Instances{
 		client: client, slicesOf: slicesOf,
@@ -108,7 +108,8 @@ func (in *Instances) writeNeededAddressLists(ctx context.Context, gateways []*tr
 	return in.writeAll(ctx, outdated)
 }
 
-// setBackend sets the backend of a list, and reports whether the list may need a write.
+// setBackend sets the backend of a list, and moves the list to that backend's Service in in.byService. It reports
+// whether the list may need a write.
 func (in *Instances) setBackend(l *instanceList, backend translate.Backend) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -137,7 +137,8 @@ func (c *Controller) Run(ctx context.Context) error {
 	return err
 }
 
-// serveTerm waits for the Lease, and leads until it is lost. It releases the Lease only after all work has stopped.
+// serveTerm waits for the Lease, and leads until the Lease is lost or ctx ends. It releases the Lease only after all
+// work has stopped.
 func (c *Controller) serveTerm(ctx context.Context, lock resourcelock.Interface, events record.EventRecorder) error {
 	elected := make(chan context.Context, 1)
 	elector, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
