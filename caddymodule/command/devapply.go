@@ -80,14 +80,14 @@ func (d *dev) syncStore(
 		return files, results, nil, err
 	}
 
-	changes, keptWarnings, err := changesToMatchFiles(db, files)
+	changes, diffWarnings, err := changesToMatchFiles(db, files)
 	if err != nil || len(changes) == 0 {
-		return files, change.Results{Warnings: keptWarnings}, nil, err
+		return files, change.Results{Warnings: diffWarnings}, nil, err
 	}
 
 	writer := app.(dgateapp.StoreHolder).Writer()
 	results, err = writer.Apply(state.WithOrigin(ctx, state.Origin{Source: "file"}), changes...)
-	results.Warnings = append(results.Warnings, keptWarnings...)
+	results.Warnings = append(results.Warnings, diffWarnings...)
 	return files, results, changes, files.Resources.AddPlacesTo(err)
 }
 

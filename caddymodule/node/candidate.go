@@ -75,8 +75,8 @@ func (n *Node) Candidate() *candidate.Report {
 // CandidateReport returns the results of the rehearsal or canary with the given ID, summed over all nodes. It
 // returns nil if this node does not know that ID. For a canary that was removed, it is the last report of its run.
 func (n *Node) CandidateReport(id string) *candidate.Report {
-	if t := n.Gateway.Table().Candidate(id); t != nil {
-		return n.judgedReport(t)
+	if cand := n.Gateway.Table().Candidate(id); cand != nil {
+		return n.judgedReport(cand)
 	}
 	for _, value := range n.lastReportByNamespace.Range {
 		if last := *value.(*candidate.Report); last.ID == id {
@@ -227,10 +227,10 @@ func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 // changesInUse returns the positions, in the list of cand's changes, of those whose resources this node has used. If
 // that cannot be determined, it returns all positions.
 func (n *Node) changesInUse(ctx context.Context, cand *gateway.Candidate) []int {
-	routed := n.Gateway.ResourcesInUse(ctx)
-	isRead, err := n.Data.InUse(ctx, cand.Record.Namespace)
+	usedByRouting := n.Gateway.ResourcesInUse(ctx)
+	isUsedData, err := n.Data.InUse(ctx, cand.Record.Namespace)
 	return cand.Overlay.PositionsOfChanges(
-		func(key resource.Key) bool { return err != nil || routed[key] || isRead(key) },
+		func(key resource.Key) bool { return err != nil || usedByRouting[key] || isUsedData(key) },
 	)
 }
 

@@ -23,14 +23,14 @@ func (c *Config) emitChange(change state.Change, version uint64) {
 	}
 }
 
-func eventData(key resource.Key, index uint64, deleted bool) map[string]any {
+func eventData(key resource.Key, version uint64, deleted bool) map[string]any {
 	action := "put"
 	if deleted {
 		action = "delete"
 	}
 	return map[string]any{
 		"kind": key.Kind, "namespace": key.Namespace, "name": key.Name,
-		"action": action, "version": index,
+		"action": action, "version": version,
 	}
 }
 

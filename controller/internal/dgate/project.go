@@ -204,25 +204,25 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 
 	// There is one result for each operation, in the same order.
 	for i, result := range applied.Results {
-		resource := ops[i].resource
-		if resource == nil {
+		written := ops[i].resource
+		if written == nil {
 			delete(p.storedResources, ops[i].key)
 			continue
 		}
-		p.storedResources[resource.Key] = &member{
+		p.storedResources[written.Key] = &member{
 			version:  result.Version,
-			digest:   resource.Digest,
-			source:   resource.Source,
-			isFiller: resource.IsFiller,
+			digest:   written.Digest,
+			source:   written.Source,
+			isFiller: written.IsFiller,
 			wanted:   true,
 		}
 
 		var record storedResource
-		if resource.Key == lastValidModuleKey() && json.Unmarshal(resource.Body, &record) == nil {
-			p.storedResources[resource.Key].payload = record.Payload
+		if written.Key == lastValidModuleKey() && json.Unmarshal(written.Body, &record) == nil {
+			p.storedResources[written.Key].payload = record.Payload
 		}
 		if result.Action != "unchanged" {
-			p.unconfirmedObjects[resource.Source] = true
+			p.unconfirmedObjects[written.Source] = true
 		}
 	}
 
