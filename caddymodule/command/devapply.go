@@ -96,7 +96,7 @@ func (d *dev) syncStore(
 func changesToMatchFiles(
 	db *state.DB,
 	files manifest.Files,
-) (changes []change.Change, keptWarnings lint.Findings, err error) {
+) (changes []change.Change, warnings lint.Findings, err error) {
 	listed := map[resource.Key]bool{}
 	for _, r := range files.Resources {
 		listed[r.Key()] = true
@@ -108,6 +108,7 @@ func changesToMatchFiles(
 	// The files rely on the safe defaults of these namespaces without listing them, so they are never removed.
 	required := files.Resources.RequiredNamespaces()
 	var removals []change.Change
+	var keptWarnings lint.Findings
 	if files.Project != "" {
 		removals, keptWarnings, err = change.UnlistedRemovals(db, []string{files.Project}, listed, required.Has)
 	} else {
