@@ -91,8 +91,8 @@ func (d *dev) syncStore(
 	return files, results, changes, files.Resources.AddPlacesTo(err)
 }
 
-// changesToMatchFiles returns the changes that make the store match the files, and warnings about unlisted resources
-// that are kept.
+// changesToMatchFiles returns the changes that make the store match the files, and warnings about those changes and
+// about unlisted resources that are kept.
 func changesToMatchFiles(
 	db *state.DB,
 	files manifest.Files,
@@ -105,7 +105,8 @@ func changesToMatchFiles(
 		changes = append(changes, change.Change{Object: r.Object, Adopt: true})
 	}
 
-	// The files rely on the safe defaults of these namespaces without listing them, so they are never removed.
+	// The files require these namespaces to have the safe defaults, even without listing them, so they are never
+	// removed.
 	required := files.Resources.RequiredNamespaces()
 	var removals []change.Change
 	var keptWarnings lint.Findings
@@ -176,6 +177,7 @@ func unlistedRoutingRemovals(db *state.DB, listed map[resource.Key]bool) (change
 					continue
 				}
 
+				// Of the global resources, only namespaces are changed: they keep just their name and tags.
 				obj, err := record.Object()
 				if err != nil {
 					return err
@@ -190,13 +192,13 @@ func unlistedRoutingRemovals(db *state.DB, listed map[resource.Key]bool) (change
 	return changes, err
 }
 
-// affectsRequests reports whether a namespace affects its requests.
+// affectsRequests reports whether a namespace has options that affect how its requests are handled.
 func affectsRequests(ns *resource.Namespace) bool {
 	guards := len(ns.Use) > 0 || cmp.Or(ns.DenyByDefault, ns.StrictPaths, ns.StrictGuards)
 	return guards || ns.Errors != "" || ns.PreserveHost != resource.ToggleUnset
 }
 
-// formatChange formats a change for display.
+// formatChange formats a change for display, with "-" for a deletion, "~" for an update and "+" for a creation.
 func formatChange(c change.Change, created bool) string {
 	key := c.TargetKey()
 	text := key.Kind + " " + key.Name

@@ -86,6 +86,7 @@ func (n *Node) CandidateReport(id string) *candidate.Report {
 	return nil
 }
 
+// judgedReport returns the summed report for cand, with the details that this node's judge of canaries adds.
 func (n *Node) judgedReport(cand *gateway.Candidate) *candidate.Report {
 	r := n.sumCounts(cand)
 	cand.Tally.Judge.CompleteReport(r)
@@ -171,20 +172,20 @@ func (n *Node) followCandidates(ctx context.Context) {
 // done.
 func (n *Node) followCandidate(ctx context.Context, cand *gateway.Candidate) {
 	id := cand.Record.ID
-	defer n.Gateway.ReleaseRehearser(id)
+	defer n.Gateway.ReleaseRehearser(id) // frees what this node needs to replay requests against cand
 
-	// controller advances or aborts a running canary, which is also compared with the traffic before it began. It is
-	// nil for a rehearsal, and once the canary has ended.
+	// controller advances or aborts a running canary. It is nil for a rehearsal, and once the canary has ended.
 	var controller *canaryController
 	if cand.Record.Mode == candidate.Canary && cand.Record.Aborted == "" {
 		controller = &canaryController{node: n}
+		// A canary is also compared with the traffic from before it began.
 		earlier := n.trafficBeforeCandidate(ctx, cand.Record)
 		subtractCanary(earlier, cand.Tally.Counts())
 		cand.Tally.SetEarlierTraffic(earlier)
 	}
 
-	// A rehearsal reports which of its changes affect resources in use. If the deploy command has started it, so that
-	// it is unattended, it also reports how much it has tested.
+	// A rehearsal reports which of its changes affect resources in use. An unattended one, which the deploy command has
+	// started, also reports how much it has tested.
 	if cand.Record.Mode == candidate.Rehearsal {
 		usedChanges := n.changesInUse(ctx, cand)
 		cand.Tally.SetChangesInUse(usedChanges)

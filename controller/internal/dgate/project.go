@@ -20,7 +20,7 @@ const (
 // kinds has each kind before those that it can refer to, which is the order in which to delete.
 var kinds = []string{"route", "domain", "service", "module", "secret", "namespace"}
 
-// project is what the controller has stored in the namespace of one Gateway.
+// project is what the controller has stored in the namespace of one Gateway. Those resources are its members.
 type project struct {
 	client          *Client
 	namespace       string
@@ -83,8 +83,8 @@ func lastValidModuleKey() translate.Key {
 	return translate.Key{Kind: "module", Name: translate.LastValidModule}
 }
 
-// readMembers replaces p.members with the project's resources as DGate has stored them, so that the next apply undoes
-// changes that others have made. namespace is the project's stored namespace, which the caller has already read.
+// readMembers replaces p.storedResources with the project's resources as DGate has stored them, so that the next apply
+// undoes changes that others have made. namespace is the project's stored namespace, which the caller has already read.
 func (p *project) readMembers(ctx context.Context, namespace storedResource) error {
 	members := map[translate.Key]*member{}
 	for _, kind := range kinds {
@@ -138,7 +138,7 @@ func (p *project) markAndDiff(resources []*translate.Resource) (ops []operation)
 		}
 		ops = append(ops, p.putOperation(r))
 		// A zero digest means that the stored content is unknown, as after a restart. Most such resources turn out to
-		// be unchanged, so their objects keep the condition Programmed meanwhile.
+		// be unchanged, so their Kubernetes objects stay confirmed, and keep the status condition Programmed.
 		if m == nil || m.digest != (translate.Digest{}) {
 			p.unconfirmedObjects[r.Source] = true
 		}
@@ -163,8 +163,8 @@ func (p *project) apply(ctx context.Context, resources []*translate.Resource) (m
 	return nil, nil
 }
 
-// splitTransactions divides operations that do not fit into one transaction. It fills the last one first, which keeps
-// the deletions together with the routes that replace them.
+// splitTransactions divides ops into batches that each fit into one transaction. It fills the last batch first, which
+// keeps the deletions together with the routes that replace them.
 func splitTransactions(ops []operation) (batches [][]operation) {
 	for len(ops) > 0 {
 		start := len(ops)
@@ -194,8 +194,8 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 	}
 
 	p.unconfirmedIndex = response.index
-	// A filler has a step that responds with 404 or 500. DGate mistakes that step for a guard, and warns when the
-	// filler is replaced. Drop those warnings.
+	// A filler, which stands in for a real route, has a step that responds with 404 or 500. DGate mistakes that step
+	// for an access guard, and warns when the filler is replaced. Drop those warnings.
 	wasFiller := func(key translate.Key) bool { return p.storedResources[key] != nil && p.storedResources[key].isFiller }
 	namespaceWasFiller := wasFiller(translate.Key{Kind: "namespace", Name: p.namespace})
 	response.Findings = slices.DeleteFunc(response.Findings, func(f finding) bool {
