@@ -43,8 +43,8 @@ func (a *action) translateFilter(
 	case isBackendFilter && (rewritesPath || filter.RequestRedirect != nil):
 		return nil, unsupportedf("move this %s to the filters of the rule", filter.Type)
 	case filter.RequestHeaderModifier != nil:
-		rest, invalid := fwd.takeProxyHeaders(filter.RequestHeaderModifier)
-		return headerSteps("request", rest), invalid
+		otherEdits, invalid := fwd.takeProxyHeaders(filter.RequestHeaderModifier)
+		return headerSteps("request", otherEdits), invalid
 	case filter.ResponseHeaderModifier != nil:
 		return headerSteps("response", filter.ResponseHeaderModifier), nil
 	case filter.URLRewrite != nil:
@@ -104,7 +104,7 @@ func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, isBackendF
 func (f *forwarding) takeProxyHeaders(
 	filter *gatewayv1.HTTPHeaderFilter,
 ) (_ *gatewayv1.HTTPHeaderFilter, invalid *problem) {
-	moveIfProxyOwn := func(h gatewayv1.HTTPHeader) bool {
+	moveIfSetByProxy := func(h gatewayv1.HTTPHeader) bool {
 		name := http.CanonicalHeaderKey(string(h.Name))
 		if !slices.Contains(headersSetByProxy, name) {
 			return false
@@ -116,19 +116,19 @@ func (f *forwarding) takeProxyHeaders(
 		return true
 	}
 
-	rest := filter.DeepCopy()
-	rest.Set = slices.DeleteFunc(rest.Set, moveIfProxyOwn)
-	rest.Remove = slices.DeleteFunc(rest.Remove, func(name string) bool {
+	otherEdits := filter.DeepCopy()
+	otherEdits.Set = slices.DeleteFunc(otherEdits.Set, moveIfSetByProxy)
+	otherEdits.Remove = slices.DeleteFunc(otherEdits.Remove, func(name string) bool {
 		// An empty value removes the header.
-		return moveIfProxyOwn(gatewayv1.HTTPHeader{Name: gatewayv1.HTTPHeaderName(name)})
+		return moveIfSetByProxy(gatewayv1.HTTPHeader{Name: gatewayv1.HTTPHeaderName(name)})
 	})
 
-	for _, h := range rest.Add {
+	for _, h := range otherEdits.Add {
 		if slices.Contains(headersSetByProxy, http.CanonicalHeaderKey(string(h.Name))) {
 			invalid = unsupportedf("the gateway already sends %s: use set instead of add", h.Name)
 		}
 	}
-	return rest, invalid
+	return otherEdits, invalid
 }
 
 // headerSteps returns the headers step for a filter, or nil if the filter is empty. side is request or response.
