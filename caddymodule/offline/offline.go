@@ -191,9 +191,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r.RemoteAddr = netip.AddrPortFrom(client, 50000).String() // the port is arbitrary
 	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), w, &g.server)
 
-	err = g.handler.ServeHTTP(
-		w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return nil }),
-	)
+	next := caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return nil })
+	err = g.handler.ServeHTTP(w, r, next)
 	if err == nil {
 		return
 	}

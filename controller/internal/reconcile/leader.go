@@ -66,7 +66,8 @@ func (l *leader) run(ctx context.Context) error {
 	var workers sync.WaitGroup
 	l.configuration.Add(l.AdminService) // the queue's only key; its value has no meaning
 	workers.Go(func() { runWorker(ctx, l.Log, l.configuration, "cannot update the Gateways", l.reconcile) })
-	for range 4 {
+	const workersPerQueue = 4
+	for range workersPerQueue {
 		workers.Go(func() { runWorker(ctx, l.Log, l.endpoints, "cannot update endpoints", l.instances.Update) })
 		workers.Go(func() { runWorker(ctx, l.Log, l.statuses.queue, "cannot write a status", l.statuses.write) })
 	}
