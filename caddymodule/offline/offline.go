@@ -151,7 +151,7 @@ func (g *Gateway) Apply(ctx context.Context, resources manifest.Resources) error
 		changes[i].Object = res.Object
 	}
 
-	// WithRequiredNamespaces adds the changes that give the namespaces of the files their safe defaults.
+	// Resource files can require their namespaces to have the safe defaults. Add the changes that turn those on.
 	changes, _, err := change.WithRequiredNamespaces(g.node.Store.DB(), resources.RequiredNamespaces(), changes)
 	if err != nil {
 		return err

@@ -111,7 +111,8 @@ func (l *leader) takeChanges() bool {
 	l.mu.Unlock()
 
 	for ref := range changed {
-		// The Gateways' own Services are in the namespace of the nodes, and no translation reads them.
+		// No translation reads the Gateways' own Services, which are in the namespace of the nodes, but reconcile
+		// maintains them.
 		isOwnService := ref.Kind == "Service" && ref.Namespace == l.AdminService.Namespace
 		if (l.lastRead != nil && l.lastRead.wasRequested(ref)) || isOwnService {
 			return true

@@ -62,7 +62,7 @@ func (a *action) translateFilter(
 		return []fields{{"cors": corsOptions(filter.CORS)}}, nil
 	case filter.ExtensionRef != nil:
 		steps, invalid := a.middlewareSteps(filter.ExtensionRef, isBackendFilter)
-		// A problem with a Middleware is also recorded as one of the reference to it. withReason keeps nil as nil.
+		// The problem also counts against the reference to the Middleware. withReason returns nil for nil.
 		a.badReference = cmp.Or(a.badReference, invalid.withReason(invalidMiddleware))
 		return steps, invalid
 	case filter.ExternalAuth != nil:
@@ -131,7 +131,7 @@ func (f *forwarding) takeProxyHeaders(
 	return otherEdits, invalid
 }
 
-// headerSteps returns the headers step for a filter, or nil if the filter is empty. side is request or response.
+// headerSteps returns the headers step for a filter, or nil if the filter is empty. side is "request" or "response".
 func headerSteps(side string, filter *gatewayv1.HTTPHeaderFilter) []fields {
 	options := fields{}
 	for suffix, headers := range map[string][]gatewayv1.HTTPHeader{"_set": filter.Set, "_add": filter.Add} {
@@ -179,7 +179,8 @@ func (a *action) redirectOptions(filter *gatewayv1.HTTPRequestRedirectFilter) fi
 	return options
 }
 
-// mirrorSteps returns nothing if the backend does not resolve, because clients do not depend on a mirror.
+// mirrorSteps returns the mirror step for a filter. It returns no step if the share is 0, or if the backend does not
+// resolve, because clients do not depend on a mirror.
 func (a *action) mirrorSteps(filter *gatewayv1.HTTPRequestMirrorFilter) []fields {
 	percent := float64(ptr.Deref(filter.Percent, 100))
 	if f := filter.Fraction; f != nil {

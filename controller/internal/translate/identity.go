@@ -14,9 +14,9 @@ var nonIdentityHeaders = []string{
 	"Connection", "Content-Length", "Keep-Alive", "Proxy-Connection", "Te", "Trailer", "Transfer-Encoding", "Upgrade",
 }
 
-// headerUse lists request headers by what steps do with them.
+// headerUse lists request headers by what steps do with them. A guard is a step that admits only some clients.
 type headerUse struct {
-	identity    []string // a guard sets them
+	identity    []string // a guard sets them, to tell the backend who the client is
 	overwritten []string // a step replaces or removes the client's value
 	credentials []string // a guard reads them
 }
@@ -86,7 +86,7 @@ func (g *gateway) recordIdentityHeaders(a *action) {
 }
 
 // protectIdentityHeaders deals with headers that the guard of one rule sets for a Service, and that clients could send
-// through another rule. With the safe defaults, it removes them from such requests. Otherwise it warns.
+// through another rule. With the safe defaults, it adds a step that removes them to the other rule. Otherwise it warns.
 func (g *gateway) protectIdentityHeaders() {
 	for _, draft := range g.drafts {
 		names := g.forgeableHeaders(draft.action)

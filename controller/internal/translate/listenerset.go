@@ -23,7 +23,8 @@ func (t *translation) attachListenerSets() {
 	}
 }
 
-// attachSet adds the listeners of a ListenerSet, if the Gateway allows its namespace.
+// attachSet adds the listeners of a ListenerSet, if the Gateway allows the set's namespace. Otherwise it records the
+// refusal in the set's status.
 func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 	ref := object.RefOf("ListenerSet", set)
 	status := g.ensureStatus("ListenerSet", set)
@@ -52,7 +53,8 @@ func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
 	}
 }
 
-// findConflict compares a listener of a set with those that take precedence: the Gateway's, and those of older sets.
+// findConflict returns the conflict of a set's listener with one that takes precedence, or nil. The listeners that have
+// already been added take precedence: the Gateway's first, then those of older sets.
 func (g *gateway) findConflict(l *listener) *problem {
 	for _, other := range g.listeners {
 		switch {
@@ -71,6 +73,8 @@ func (g *gateway) listenersOf(owner object.Ref) []*listener {
 	return slices.DeleteFunc(slices.Clone(g.listeners), func(l *listener) bool { return l.owner != owner })
 }
 
+// writeListenerSetStatus fills in the status of an attached set. If the set is accepted, it is also counted in the
+// Gateway's status.
 func (g *gateway) writeListenerSetStatus(set object.Ref, parentAccepted bool) {
 	status := g.statuses[set]
 	listeners := g.listenersOf(set)

@@ -30,13 +30,13 @@ type Resource struct {
 	Key
 	// Body is what the admin API takes. It can contain secrets.
 	Body json.RawMessage
-	// Digest is that of Body.
+	// Digest is the hash of Body.
 	Digest Digest
 	// RejectionKey is the key under which to report a rejection in [Input.Rejected]. All routes that come from one
-	// match of a rule have the same.
+	// match of a rule share a key.
 	RejectionKey Digest
 	Source       object.Ref
-	// IsFiller marks a route or namespace that only responds with 404 or 500. DGate takes its step for a possible
+	// IsFiller marks a route or namespace that only responds with 404 or 500. DGate mistakes its step for a possible
 	// guard, and warns whenever a real route replaces it.
 	IsFiller bool
 
@@ -153,8 +153,8 @@ func (g *gateway) addResources(resources ...*Resource) {
 // errorStep returns a step that ends a request with one of the gateway's own errors, which gRPC clients understand too.
 func errorStep(status int) fields { return fields{"caddy": fmt.Sprint("error ", status)} }
 
-// faultTags records why a resource responds with 500, where the console shows it and clients do not see it. Tags are
-// short and have no spaces, so the message is encoded as in a query, and divided among several.
+// faultTags returns tags that say why a resource responds with 500. The console shows tags, and clients do not see
+// them. Tags are short and have no spaces, so the message is encoded as in a query, and divided among several.
 func faultTags(p *problem) (tags []string) {
 	if p == nil {
 		return nil
