@@ -239,13 +239,13 @@ func (n *Node) lastRun(job string) (run lastRun, err error) {
 		return run, err
 	}
 
-	done, _, err := n.Store.LastRun(doneRunPrefix + job)
+	lastDoneSlot, _, err := n.Store.LastRun(doneRunPrefix + job)
 	if err != nil {
 		return run, err
 	}
-	failed, _, err := n.Store.LastRun(failedRunPrefix + job)
-	run.done = done == run.slot
-	run.failed = failed == run.slot && !run.done // a restarted node may have marked a completed run as failed
+	lastFailedSlot, _, err := n.Store.LastRun(failedRunPrefix + job)
+	run.done = lastDoneSlot == run.slot
+	run.failed = lastFailedSlot == run.slot && !run.done // a restarted node may have marked a completed run as failed
 	return run, err
 }
 
