@@ -69,9 +69,14 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 	g.clientNet = offline.NewNetwork(g)
 	f.gateways = append(f.gateways, g)
 
-	// The function make in gateway.js wraps these parts in the object that the test sees. The number after a function's
-	// name is its JavaScript length, that is, its number of parameters.
-	return gatewayScript.Call(vm, "make", vm.NewLazyObject([]js.Export{
+	// The function make in gateway.js wraps the exports in the object that the test sees.
+	return gatewayScript.Call(vm, "make", vm.NewLazyObject(f.gatewayExports(g, upstreams)))
+}
+
+// gatewayExports returns the values and functions through which gateway.js uses g. The number after a function's name
+// is its JavaScript length, that is, its number of parameters.
+func (f *file) gatewayExports(g *gateway, upstreams *goja.Object) []js.Export {
+	return []js.Export{
 		{Name: "upstreams", New: func(*js.VM) goja.Value { return upstreams }},
 		native.Function("fake", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			functions, ok := call.Argument(0).(*goja.Object)
@@ -108,7 +113,7 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 				return g.apply(ctx, inner, additional)
 			})
 		}),
-	}))
+	}
 }
 
 // openAndRunAsync opens the gateway and calls work in the background. It returns a promise that resolves to undefined.

@@ -125,25 +125,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.configs.Store(new([]*Config))
 	n.metrics = newMetrics(n)
 
-	n.Store = raftstorage.New(raftstorage.Config{
-		Dir: key.Dir, Memory: key.Memory,
-		Logger:  func() *zap.Logger { return n.logger().Named("raft") },
-		Applied: func(took time.Duration) { n.metrics.store.applyDuration.Observe(took.Seconds()) },
-		Exiting: caddy.Exiting,
-		// Told has the handlers of one-way messages from other nodes, and Asked those of requests, by subject.
-		Told: map[string]func(string, []byte) error{
-			limitsSubject:    n.Limiter.Hear,
-			statsSubject:     n.receiveStats,
-			candidateSubject: n.peerCounts.receive,
-			tailSubject:      func(from string, message []byte) error { return n.Gateway.Tail.Hear(from, message) },
-		},
-		Asked: map[string]func(context.Context, []byte) (any, error){
-			healthSubject: n.serveHealth, statsSubject: n.serveStats, selfCheckSubject: n.serveSelfCheck,
-			rewrapSubject: n.serveRewrap, totalsSubject: n.serveTotals,
-		},
-		// Backups of the store include the usage that the limiter has counted.
-		BackupUsage: limiter.Backup, RestoreUsage: limiter.Restore,
-	})
+	n.Store = n.newStore()
 
 	n.Keys = keyring.New(n.measuredStore(), n.kekSource())
 	n.Keys.ApproveRewrap = n.approveRewrap
@@ -193,6 +175,31 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	})
 	n.Gateway.NotifyOfDomains(n.Certs)
 	return n
+}
+
+// newStore returns the node's store, not yet opened, with the handlers for messages from other nodes.
+func (n *Node) newStore() *raftstorage.Node {
+	return raftstorage.New(raftstorage.Config{
+		Dir: n.dataLocation.Dir, Memory: n.dataLocation.Memory,
+		Logger:  func() *zap.Logger { return n.logger().Named("raft") },
+		Applied: func(took time.Duration) { n.metrics.store.applyDuration.Observe(took.Seconds()) },
+		Exiting: caddy.Exiting,
+		// Told has the handlers of one-way messages, and Asked those of requests, by subject. Hear merges a message
+		// into the receiver's own state.
+		Told: map[string]func(string, []byte) error{
+			limitsSubject:    n.Limiter.Hear,
+			statsSubject:     n.receiveStats,
+			candidateSubject: n.peerCounts.receive,
+			// This is a closure because n.Gateway does not exist yet.
+			tailSubject: func(from string, message []byte) error { return n.Gateway.Tail.Hear(from, message) },
+		},
+		Asked: map[string]func(context.Context, []byte) (any, error){
+			healthSubject: n.serveHealth, statsSubject: n.serveStats, selfCheckSubject: n.serveSelfCheck,
+			rewrapSubject: n.serveRewrap, totalsSubject: n.serveTotals,
+		},
+		// Backups of the store include the usage that the limiter has counted.
+		BackupUsage: n.Limiter.Backup, RestoreUsage: n.Limiter.Restore,
+	})
 }
 
 // newGateway returns a gateway whose scripts can read the node's secrets and environment variables. It creates both
