@@ -45,7 +45,8 @@ type gateway struct {
 	err   error // set if the gateway failed to open or was closed
 }
 
-// newGateway implements the JavaScript function gateway(resources, options) of the "dgate/test" module.
+// newGateway implements the JavaScript function gateway(resources, options) of the "dgate/test" module. The option
+// upstreams is an object of functions that act as fake upstreams, and env adds environment variables.
 func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 	g := &gateway{log: f.log, env: map[string]string{}, creatorCall: vm.CallNumber()}
 	maps.Copy(g.env, f.env)
@@ -78,6 +79,7 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 func (f *file) gatewayExports(g *gateway, upstreams *goja.Object) []js.Export {
 	return []js.Export{
 		{Name: "upstreams", New: func(*js.VM) goja.Value { return upstreams }},
+		// fake replaces the fake upstreams.
 		native.Function("fake", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			functions, ok := call.Argument(0).(*goja.Object)
 			if !ok {
@@ -94,10 +96,12 @@ func (f *file) gatewayExports(g *gateway, upstreams *goja.Object) []js.Export {
 				return vm.NewLazyObject(state.Module(moduledata.New(g.writer, noSecrets)).Exports)
 			},
 		},
+		// send is a fetch function whose requests all go to this gateway.
 		{Name: "send", New: fetch.New(fetch.Options{FakeNetwork: g.clientNet}).Global().New},
+		// failure returns the first failure of a fake upstream since the last call, or undefined.
 		native.Function("failure", 0, func(*js.VM, goja.FunctionCall) goja.Value { return g.fakes.takeFailure() }),
 		native.Function("open", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
-			inboxOf(vm).attachToCurrentTest() // the fakes can now be called
+			inboxOf(vm).attachToCurrentTest() // the VM's inbox now passes calls of the fakes to this test
 			return g.openAndRunAsync(vm, func(context.Context, *offline.Gateway) error { return nil })
 		}),
 		native.Function("runScheduled", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {

@@ -122,7 +122,7 @@ func (r *Report) printFailure(path string, err error) {
 	}
 }
 
-// printMessage prints a message, coloring the lines of a diff.
+// printMessage prints a message, coloring the lines of a diff: "-" marks the expected value, and "+" the actual one.
 func (r *Report) printMessage(message string) {
 	for line := range strings.Lines(text.Printable(strings.TrimRight(message, "\n"))) {
 		line = strings.TrimRight(line, "\n")
@@ -152,7 +152,7 @@ func (r *Report) printExcerpt(file string, line, column int) {
 	}
 }
 
-// printLogLines prints log output. Gateway errors are shown only for failed tests.
+// printLogLines prints log output. Gateway errors ([Line.Reason]) are shown only if the test or file has failed.
 func (r *Report) printLogLines(all []Line, failed bool) {
 	for _, line := range all {
 		if line.Reason && !failed {

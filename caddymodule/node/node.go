@@ -77,7 +77,7 @@ type Node struct {
 	Backups *backup.Scheduler
 	// Ready is closed once the first routing table is built.
 	Ready chan struct{}
-	// FirstLoad ends when that table has routes, or the resource files have been stored, skipped or rejected.
+	// FirstLoad ends when the routing table has routes, or the resource files have been stored, skipped or rejected.
 	FirstLoad *FirstLoad
 
 	serving               atomic.Bool // whether the last CheckServing succeeded
@@ -97,7 +97,7 @@ type Node struct {
 	started        bool
 	closed         bool
 	stopBackground context.CancelFunc
-	followDone     chan struct{} // closed when Follow has returned
+	followDone     chan struct{} // closed when the goroutine that keeps the gateway in step with the store has returned
 
 	endSchedules func() // cancels scheduled runs and waits until their results are stored
 
@@ -127,6 +127,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 
 	n.Store = n.newStore()
 
+	// Secrets, and the data and HTTP client of scripts.
 	n.Keys = keyring.New(n.measuredStore(), n.kekSource())
 	n.Keys.ApproveRewrap = n.approveRewrap
 	n.Fetch = fetch.New(fetch.Options{Forbidden: forbiddenAddresses.list()})
@@ -158,6 +159,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 		InFlight: n.inFlight,
 	}
 
+	// A rehearsal tests a change by replaying live requests on a separate gateway, whose scripts have no side effects.
 	n.Gateway.NewReplayGateway = func() *gateway.Gateway {
 		return n.newGateway(n.replayDeps(cache), js.Options{IsForReplay: true})
 	}
@@ -212,7 +214,8 @@ func (n *Node) newGateway(deps host.Deps, o js.Options) *gateway.Gateway {
 	return gateway.New(o, gateway.Options{Logger: zap.NewNop()})
 }
 
-// Writer returns a trusted writer, for the changes of the node itself, of its resource files and of its modules.
+// Writer returns a writer for the changes of the node itself, of its resource files and of its modules. It is trusted,
+// which means that it accepts changes whose context has no authorizer.
 func (n *Node) Writer() *change.Writer {
 	return &change.Writer{
 		Trusted:             true,
@@ -232,6 +235,7 @@ func (n *Node) lookUpService(
 	ctx context.Context, namespace, name string,
 ) (base *url.URL, transport http.RoundTripper, err error) {
 	if !n.Open() {
+		// Opened opens the store and waits for it.
 		if _, err := n.Opened(ctx); err != nil {
 			return nil, nil, err
 		}

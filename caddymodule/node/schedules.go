@@ -37,7 +37,8 @@ func jobOf(m *resource.Module) schedule.Job {
 // jobName returns the name of a scheduled module's job, which is also the name of the job's lock.
 func jobName(module resource.Key) string { return jobPrefix + module.Namespace + "/" + module.Name }
 
-// scheduler returns the scheduler for modules. Each scheduled run happens on only one node of the cluster.
+// scheduler returns the scheduler for modules. Each scheduled run happens on only one node of the cluster: the one that
+// takes the job's lock and claims the run's slot (its due time).
 func (n *Node) scheduler() *schedule.Keeper {
 	return &schedule.Keeper{
 		Jobs: func() ([]schedule.Job, <-chan struct{}) {
@@ -85,7 +86,7 @@ func (n *Node) latestClaimableSlot() string {
 	return schedule.Slot(n.Store.JobTime().Add(maxClockSkew))
 }
 
-// mustSkipRun reports whether this node must leave out a run of a job.
+// mustSkipRun reports whether this node must skip the run of a job that is due at slot.
 func (n *Node) mustSkipRun(job, slot string) bool {
 	latest := n.latestClaimableSlot()
 	if slot > latest { // this node's clock is ahead, so the others will run the job in time
@@ -93,7 +94,8 @@ func (n *Node) mustSkipRun(job, slot string) bool {
 	}
 
 	// Skip a slot that is claimed already, unless the last claim lies in the future and so comes from a wrong clock.
-	// If the last run cannot be read, the scheduler tries to claim the slot, and reports the error of that.
+	// If the last claim cannot be read, do not skip: the scheduler then tries to claim the slot, and reports a failure
+	// to do so.
 	last, _, err := n.Store.LastRun(job)
 	return err == nil && last >= slot && last <= latest
 }
@@ -131,7 +133,8 @@ func (n *Node) runJob(ctx context.Context, module resource.Key, due time.Time) e
 		run.Error = n.Gateway.SafeScheduledReason(module, err)
 	}
 
-	// If the store has no results or cannot be read, this node's own last run counts as the previous one.
+	// RecordRun compares the result with that of the previous run on any node. If the store has no results or cannot be
+	// read, this node's own last run counts as the previous one.
 	lastDoneSlot, _, _ := n.Store.LastRun(doneRunPrefix + jobName(module))
 	lastFailedSlot, _, _ := n.Store.LastRun(failedRunPrefix + jobName(module))
 	previousDue, _ := time.Parse(time.RFC3339, max(lastDoneSlot, lastFailedSlot))
@@ -268,7 +271,7 @@ func (n *Node) Schedules() ([]adminext.Schedule, error) {
 		if err != nil {
 			return nil, err
 		}
-		if last, err := time.Parse(time.RFC3339, run.slot); err == nil {
+		if last, err := time.Parse(time.RFC3339, run.slot); err == nil { // the slot is empty if the job never ran
 			list[i].Last = &last
 			list[i].Node = run.nodeID
 			list[i].Failed = run.failed
