@@ -126,14 +126,14 @@ func (s *screen) printEntry(e entry) {
 // printProblem prints an error or a warning with an excerpt of its source, and the stack of its exception.
 func (s *screen) printProblem(level, message, stack string) {
 	places := s.resources.Places()
-	f := errorAtCodePosition(message, places)
-	f.Level = level
+	problem := errorAtCodePosition(message, places)
+	problem.Level = level
 	// The message has no position in code, so look for a resource that it names.
-	if f.File == "" {
-		f.File, f.Line = places.OfNamedResource(message)
+	if problem.File == "" {
+		problem.File, problem.Line = places.OfNamedResource(message)
 	}
 
-	f.writeWithExcerpt(s.out, s.style)
+	problem.writeWithExcerpt(s.out, s.style)
 	for line := range strings.Lines(stack) {
 		fmt.Fprintln(s.out, "    "+s.style.Paint(codeframe.Gray, text.PrintableLine(strings.TrimSpace(line))))
 	}

@@ -248,18 +248,18 @@ func markBypassableGuards(routes []storedRoute) {
 func markOtherApplications(routes []storedRoute) {
 	startsWithLiteral := func(path string) bool { return len(path) > 1 && path[1] != '*' && path[1] != '{' }
 	type application struct{ namespace, service string }
-	byNamespace := map[string]int{}
-	byApplication := map[application]int{}
+	literalRoutesInNamespace := map[string]int{}
+	literalRoutesInApp := map[application]int{}
 	for _, r := range routes {
 		if slices.ContainsFunc(r.Paths, startsWithLiteral) {
-			byNamespace[r.Namespace]++
-			byApplication[application{r.Namespace, r.Service}]++
+			literalRoutesInNamespace[r.Namespace]++
+			literalRoutesInApp[application{r.Namespace, r.Service}]++
 		}
 	}
 
 	for i, r := range routes {
-		ownRoutes := byApplication[application{r.Namespace, r.Service}]
-		routes[i].sharesNamespaceWithOtherApp = ownRoutes < byNamespace[r.Namespace]
+		ownRoutes := literalRoutesInApp[application{r.Namespace, r.Service}]
+		routes[i].sharesNamespaceWithOtherApp = ownRoutes < literalRoutesInNamespace[r.Namespace]
 	}
 }
 

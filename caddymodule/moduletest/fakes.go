@@ -153,10 +153,10 @@ func (f *fakes) awaitResponse(r *http.Request) (fakeResponse, error) {
 	}
 
 	result := make(chan fakeResponse, 1)
-	testCtx := f.inbox.post(func() { f.callFake(r, content, func(a fakeResponse) { result <- a }) })
+	testCtx := f.inbox.post(func() { f.callFake(r, content, func(res fakeResponse) { result <- res }) })
 	select {
-	case a := <-result:
-		return a, a.err
+	case res := <-result:
+		return res, res.err
 	case <-r.Context().Done():
 		return fakeResponse{}, context.Cause(r.Context())
 	case <-testCtx.Done():
