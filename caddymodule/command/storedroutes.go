@@ -133,13 +133,8 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 
 	for _, obj := range objs {
 		if holder, ok := obj.(resource.PolicyHolder); ok {
-			for _, s := range holder.Steps() {
-				step := storedStep{Step: s, owner: obj.Key(), canReject: !s.Traits().NeverRejects}
-				for _, m := range s.Modules() {
-					step.code = append(step.code, moduleOf(obj.Key(), m.Name))
-				}
-				stepsByOwner[obj.Key()] = append(stepsByOwner[obj.Key()], step)
-			}
+			owner := obj.Key()
+			stepsByOwner[owner] = append(stepsByOwner[owner], storedSteps(owner, holder.Steps(), moduleOf)...)
 		}
 
 		switch o := obj.(type) {
@@ -173,6 +168,21 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	markInstances(routes, services)
 	markAllCode(routes, objs, modules)
 	return routes
+}
+
+// storedSteps pairs each of the steps that owner lists with the modules that the step runs.
+func storedSteps(
+	owner resource.Key, steps []resource.Step, moduleOf func(referrer resource.Key, module string) storedModule,
+) []storedStep {
+	var stored []storedStep
+	for _, s := range steps {
+		step := storedStep{Step: s, owner: owner, canReject: !s.Traits().NeverRejects}
+		for _, m := range s.Modules() {
+			step.code = append(step.code, moduleOf(owner, m.Name))
+		}
+		stored = append(stored, step)
+	}
+	return stored
 }
 
 // markPreservedHosts sets mayPreserveHost on each route that has preserveHost, or could inherit it from any service of
