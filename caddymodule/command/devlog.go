@@ -22,7 +22,7 @@ type screen struct {
 
 	mu        sync.Mutex
 	resources manifest.Resources // for locating errors
-	lastError string             // the previous log entry if it was an error, or ""
+	lastError string             // the text of the previous log entry if it was an error, or ""
 }
 
 func newScreen(out io.Writer) *screen { return &screen{out: out, style: styleOf(out)} }

@@ -48,7 +48,7 @@ type storedStep struct {
 
 func (s storedStep) option(name string) string { return gjson.GetBytes(s.Options, name).String() }
 
-// loginID returns a text that is equal for authentication steps that identify the same set of users.
+// loginID returns a string that is the same for authentication steps that identify the same set of users.
 func (s storedStep) loginID() string {
 	if issuer := s.option("issuer"); issuer != "" {
 		return issuer
@@ -111,8 +111,8 @@ func (r storedRoute) hasOption(policy, name string) bool {
 	})
 }
 
-// storedRoutes returns the routes in objs, each with its service and inherited steps. Namespaces and services must
-// precede their routes in objs.
+// storedRoutes returns the routes in objs, each with its service and inherited steps. A step is a policy or module in a
+// "use" list. Namespaces and services must precede their routes in objs.
 func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	stepsByOwner := map[resource.Key][]storedStep{}
 	services := map[resource.Key]*resource.Service{}

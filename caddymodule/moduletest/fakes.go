@@ -40,8 +40,8 @@ type fakes struct {
 // fakeFailure records why a fake upstream did not respond.
 type fakeFailure struct {
 	error        goja.Value
-	thrownByTest bool // true if the test's own function threw the error
-	text         string
+	thrownByTest bool   // true if the test's own function threw the error
+	text         string // error as a string
 }
 
 // takeFailure returns the first failure as a JavaScript value, or undefined if there is none, and clears the list.
@@ -165,7 +165,7 @@ func (f *fakes) awaitResponse(r *http.Request) (fakeResponse, error) {
 }
 
 // callFake invokes the test's fake for a request, and passes its response or failure to done. It runs on the VM's event
-// loop.
+// loop. The header X-Dgate-Service, if the gateway has set it, decides between services that share an address.
 func (f *fakes) callFake(r *http.Request, requestBody []byte, done func(fakeResponse)) {
 	vm := f.vm
 	conn := offline.ConnOf(r) // the in-memory connection, which knows the address that the gateway has dialed

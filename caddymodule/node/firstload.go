@@ -2,10 +2,10 @@ package node
 
 import "sync"
 
-// FirstLoad holds back the requests for routes while a node with an empty store loads its resource files. They would
-// otherwise match no route, and with fallthrough reach the application without their guards.
+// FirstLoad holds back the requests for routes while a node with an empty store loads its resource files. The requests
+// would otherwise match no route, and with fallthrough would reach the application without any access check.
 //
-// It ends once for each node, so no reload holds a request back.
+// A node has only one first load, so a reload never holds a request back.
 type FirstLoad struct {
 	done chan struct{}
 	once sync.Once

@@ -39,8 +39,8 @@ type totalsRequest struct {
 	Span          counts.Span
 }
 
-// GatherTotals brings this node's usage totals of a namespace up to date. It returns the names of the nodes that have
-// not sent theirs.
+// GatherTotals brings this node's usage totals of a namespace up to date, by asking each other node to send what it has
+// counted. It returns the names of the nodes that have not sent theirs.
 func (n *Node) GatherTotals(ctx context.Context, namespace string) (missing []string) {
 	return n.GatherTotalsIn(ctx, namespace, counts.Span{})
 }
@@ -57,7 +57,7 @@ func (n *Node) GatherTotalsIn(ctx context.Context, namespace string, span counts
 	for i, id := range peerIDs {
 		wg.Go(func() { errs[i] = n.Store.Ask(ctx, id, totalsSubject, request, nil) })
 	}
-	n.importLegacyCounts()
+	n.importLegacyCounts() // runs while the other nodes respond
 	wg.Wait()
 
 	for i, id := range peerIDs {
@@ -72,7 +72,8 @@ func (n *Node) GatherTotalsIn(ctx context.Context, namespace string, span counts
 	return missing
 }
 
-// serveTotals responds to a [totalsRequest]. The totals go in messages of their own, because one may not hold them all.
+// serveTotals responds to a [totalsRequest]. The totals are sent in separate messages, because they may not fit in the
+// response.
 func (n *Node) serveTotals(ctx context.Context, message []byte) (any, error) {
 	var req totalsRequest
 	if err := json.Unmarshal(message, &req); err != nil {
@@ -84,7 +85,7 @@ func (n *Node) serveTotals(ctx context.Context, message []byte) (any, error) {
 	return nil, n.Limiter.SendTotals(ctx, n.limitCluster(), req.To, req.Namespace, req.Span)
 }
 
-// handOverTotals sends the final totals to the other nodes. They also accept them from a node that has left.
+// handOverTotals sends the final totals to the other nodes, which accept them even if this node has left the cluster.
 func (n *Node) handOverTotals() {
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
 	defer cancel()
@@ -97,7 +98,7 @@ func (n *Node) handOverTotals() {
 }
 
 // contextUntilTotalsFinal returns a context that ends after ctx, once the totals are final. Caddy leaves requests
-// running when its grace period ends, and they would not be billed if the process exited before they have ended.
+// running when its grace period ends, and they would not be billed if the process exited before they ended.
 func (n *Node) contextUntilTotalsFinal(ctx context.Context) context.Context {
 	settledCtx, markSettled := context.WithCancel(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() {
@@ -105,14 +106,14 @@ func (n *Node) contextUntilTotalsFinal(ctx context.Context) context.Context {
 		if caddy.Exiting() {
 			waitCtx, cancel := context.WithTimeout(settledCtx, settleTimeout)
 			defer cancel()
-			n.Limiter.Settle(waitCtx) // waits for the open requests to be billed
+			n.Limiter.Settle(waitCtx) // ends the open requests, and waits for them to be billed
 		}
 	})
 	return settledCtx
 }
 
-// followLegacyCounts runs importLegacyCounts until ctx is done, so that renaming a limit during an upgrade loses
-// little.
+// followLegacyCounts runs importLegacyCounts periodically until ctx is done, so that few counts are lost if a limit is
+// renamed during an upgrade.
 func (n *Node) followLegacyCounts(ctx context.Context) {
 	for {
 		select {
@@ -141,7 +142,8 @@ func (n *Node) importLegacyCounts() {
 	})
 }
 
-// readPlans adds to plans the plan of each consumer that exists, or whose deletion is in the history.
+// readPlans adds to plans the plan of each consumer that exists, or whose deletion is in the history. A consumer is a
+// client with API keys, and its plan is the label that selects its limits.
 func readPlans(r *state.Reader, table *gateway.Table, plans map[resource.Key]string) error {
 	for namespace := range table.Namespaces {
 		const anyPrefix, fromStart = "", ""
