@@ -29,7 +29,7 @@ func (m *match) prefixCondition() string {
 // misses that pattern and matches a shorter one, such as /*. The expression's draft is therefore copied to each shorter
 // pattern, where it ranks ahead of the pattern's own rules.
 func (g *gateway) copyDraftsForOtherCases() {
-	if !slices.ContainsFunc(g.drafts, func(c *routeDraft) bool { return c.caseInsensitivePrefix != "" }) {
+	if !slices.ContainsFunc(g.drafts, func(draft *routeDraft) bool { return draft.caseInsensitivePrefix != "" }) {
 		return
 	}
 
