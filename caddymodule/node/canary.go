@@ -95,19 +95,20 @@ func (n *Node) trafficBeforeCandidate(
 
 	routes := map[candidate.Route]candidate.EarlierTraffic{}
 	for _, row := range n.Stats.Ranking(ctx, query).Rows {
-		if row.Name != "" { // the row without a name is for unmatched requests
-			routes[candidate.Route{Namespace: row.Namespace, Name: row.Name}] = candidate.EarlierTraffic{
-				Group: candidate.Group{
-					// A request that the client has canceled counts as a failure here, but as a client error in the
-					// statistics.
-					Served:   candidate.Served{Requests: row.Requests, Failures: row.Status.ServerError + row.Canceled},
-					Rejected: row.Status.ClientError - row.Canceled,
-					// The statistics count all 3xx responses together, including 304 and the gateway's own redirects,
-					// so this number may be too high.
-					Redirected: row.Status.Redirection,
-				},
-				Latency: candidate.Latency{P50: row.P50, P95: row.P95},
-			}
+		if row.Name == "" { // the row without a name is for unmatched requests
+			continue
+		}
+		routes[candidate.Route{Namespace: row.Namespace, Name: row.Name}] = candidate.EarlierTraffic{
+			Group: candidate.Group{
+				// A request that the client has canceled counts as a failure here, but as a client error in the
+				// statistics.
+				Served:   candidate.Served{Requests: row.Requests, Failures: row.Status.ServerError + row.Canceled},
+				Rejected: row.Status.ClientError - row.Canceled,
+				// The statistics count all 3xx responses together, including 304 and the gateway's own redirects, so
+				// this number may be too high.
+				Redirected: row.Status.Redirection,
+			},
+			Latency: candidate.Latency{P50: row.P50, P95: row.P95},
 		}
 	}
 	return routes
@@ -141,15 +142,16 @@ func (c *canaryController) abort(ctx context.Context, rec *candidate.Record, rea
 		return
 	}
 
-	message := "the canary was aborted: its error rate is too high"
-	if rec.MaxLatency > 0 {
-		message = "the canary was aborted: its error rate or latency is too high"
-	}
-	if candidate.IsInconclusive(reason) {
-		message = "the canary was aborted: it is inconclusive"
-	}
-	if outdated {
+	var message string
+	switch {
+	case outdated:
 		message = "the canary was aborted: it is out of date"
+	case candidate.IsInconclusive(reason):
+		message = "the canary was aborted: it is inconclusive"
+	case rec.MaxLatency > 0:
+		message = "the canary was aborted: its error rate or latency is too high"
+	default:
+		message = "the canary was aborted: its error rate is too high"
 	}
 
 	n.logger().Warn(

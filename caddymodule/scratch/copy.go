@@ -67,33 +67,9 @@ func (c *copier) gather(module *resource.Module) error {
 		}
 	}
 
-	// Search breadth-first from the module, through those that import it, for the resources that list it.
-	usedByRoute := false
-	importers := []resource.Key{} // the modules that have been queued
-	var stepOwner resource.Key    // the first namespace or service found that lists the module as a step
-	for queue := []resource.Key{module.Key()}; len(queue) > 0; queue = queue[1:] {
-		for key, err := range c.reader.Referrers(queue[0]) {
-			switch {
-			case err != nil: // returned below
-			case key.Kind == "route":
-				usedByRoute = true
-				err = c.add(key)
-			case key.Kind == "module": // it imports the module, so its routes run the module too
-				if !slices.Contains(importers, key) {
-					queue = append(queue, key)
-					importers = append(importers, key)
-				}
-			case stepOwner.Kind == "":
-				stepOwner = key
-			}
-			if err != nil {
-				return err
-			}
-		}
-	}
-
-	if usedByRoute {
-		return nil
+	usedByRoute, stepOwner, err := c.addRoutesUsing(module)
+	if err != nil || usedByRoute {
+		return err
 	}
 
 	if err := c.addTestRoute(module); err != nil || stepOwner.Kind == "" {
@@ -102,11 +78,41 @@ func (c *copier) gather(module *resource.Module) error {
 
 	c.testRoute.Modules = nil // stepOwner already lists the module as a step, with options
 	// The steps of a namespace apply to the test route anyway. Those of a service are copied to it.
-	err := c.add(stepOwner)
+	err = c.add(stepOwner)
 	if service, ok := c.found[stepOwner].(*resource.Service); ok {
 		c.testRoute.Use = service.Use
 	}
 	return err
+}
+
+// addRoutesUsing copies the routes that run module, directly or through modules that import it. usedByRoute reports
+// whether there are any. stepOwner is the first namespace or service found that lists one of these modules as a step in
+// its use list, or the zero key.
+func (c *copier) addRoutesUsing(module *resource.Module) (usedByRoute bool, stepOwner resource.Key, _ error) {
+	importers := []resource.Key{} // the modules that have been queued
+	for queue := []resource.Key{module.Key()}; len(queue) > 0; queue = queue[1:] {
+		for key, err := range c.reader.Referrers(queue[0]) {
+			if err != nil {
+				return false, resource.Key{}, err
+			}
+
+			switch {
+			case key.Kind == "route":
+				usedByRoute = true
+				if err := c.add(key); err != nil {
+					return false, resource.Key{}, err
+				}
+			case key.Kind == "module": // it imports the module, so its routes run the module too
+				if !slices.Contains(importers, key) {
+					queue = append(queue, key)
+					importers = append(importers, key)
+				}
+			case stepOwner.Kind == "":
+				stepOwner = key
+			}
+		}
+	}
+	return usedByRoute, stepOwner, nil
 }
 
 // add copies a resource and, recursively, the resources that it refers to.

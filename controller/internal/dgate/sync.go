@@ -79,31 +79,44 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, isAudit bool) Out
 		}
 	}
 
-	var out Outcome
-	failures := map[string]error{} // by namespace
-	// Translate again for as long as DGate rejects further resources. -1 makes the loop run at least once.
-	for knownRejections := -1; knownRejections < len(s.rejected); {
-		knownRejections = len(s.rejected)
-		out.Result = translate.Translate(in)
-		out.Err = readErr
-		if out.Err == nil {
-			out.Err = s.prepare(ctx, out.Gateways)
-		}
-		for _, g := range out.Gateways {
-			failures[g.Namespace] = out.Err
-			if out.Err == nil {
-				failures[g.Namespace] = s.apply(ctx, g)
-			} else if p := s.projects[g.Namespace]; p != nil && len(p.storedResources) > 0 {
-				p.markAndDiff(g.Resources) // only to mark the objects with changes as unconfirmed
-			}
-		}
-	}
-
+	out, failures := s.translateAndStore(ctx, in, readErr)
 	s.confirmAndCleanUp(ctx, &out, failures)
 	if out.Err == nil && isAudit {
 		out.Err = s.instances.collectGarbage(ctx)
 	}
 	return out
+}
+
+// translateAndStore translates the input and stores the resources of each Gateway. It repeats that for as long as DGate
+// rejects further resources. If readErr is set, the stored state is unknown, and nothing is written. failures has the
+// error of each Gateway by its namespace, or nil if its resources are stored.
+func (s *Syncer) translateAndStore(
+	ctx context.Context, in translate.Input, readErr error,
+) (out Outcome, failures map[string]error) {
+	failures = map[string]error{}
+	for {
+		knownRejections := len(s.rejected)
+		out.Result = translate.Translate(in)
+		out.Err = readErr
+		if out.Err == nil {
+			out.Err = s.prepare(ctx, out.Gateways)
+		}
+
+		for _, g := range out.Gateways {
+			if out.Err == nil {
+				failures[g.Namespace] = s.apply(ctx, g)
+				continue
+			}
+			failures[g.Namespace] = out.Err
+			if p := s.projects[g.Namespace]; p != nil && len(p.storedResources) > 0 {
+				p.markAndDiff(g.Resources) // only to mark the objects with changes as unconfirmed
+			}
+		}
+
+		if len(s.rejected) <= knownRejections {
+			return out, failures
+		}
+	}
 }
 
 // prepare does what must happen before the resources of the Gateways are stored: it removes deleted Gateways, creates
