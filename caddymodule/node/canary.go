@@ -19,7 +19,8 @@ import (
 // abortedEvent is emitted by the node that aborts a canary for having too many errors or being out of date.
 const abortedEvent = "dgate.candidate_aborted"
 
-// canaryController advances or aborts one running canary. Any node can abort a canary, but only the leader advances it.
+// canaryController advances or aborts one running canary, which is a change that is served to a share of the requests.
+// Any node can abort a canary, but only the leader advances it.
 type canaryController struct {
 	node    *Node
 	lastErr string // the last logged error, to suppress repeats
@@ -42,7 +43,7 @@ func (c *canaryController) evaluate(ctx context.Context, cand *gateway.Candidate
 		cand.Overlay.End()      // stop serving its secrets, keys and documents
 		const outdated = false
 		c.abort(ctx, rec, reason, outdated)
-	case cand.IsBroken:
+	case cand.IsBroken: // its routing table cannot be built from the stored resources
 		const outdated = true
 		c.abort(ctx, rec, cand.TableError.Error(), outdated)
 	case !n.Store.Leads(): // only the leader advances a canary

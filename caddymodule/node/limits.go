@@ -24,8 +24,8 @@ const levelUserKeys = 16
 
 // loadLimits loads the saved rate limit counters and usage totals. It returns the function that keeps saving them.
 //
-// If a file cannot be read, a single node must not start: it would serve all quotas anew, and bill too little. A member
-// of a cluster gets the counts from the others.
+// If a file cannot be read, a single node must not start: every quota would start from zero, and too little usage would
+// be billed. A member of a cluster gets the counts from the others.
 func (n *Node) loadLimits() (keepSaving func(context.Context), _ error) {
 	if n.dataLocation.Memory {
 		return func(context.Context) {}, nil
@@ -51,15 +51,19 @@ func (n *Node) loadLimits() (keepSaving func(context.Context), _ error) {
 	return keepSaving, nil
 }
 
-// startLimits starts goroutines that run keepSaving, and exchange the counters with other nodes, until ctx is done.
+// startLimits starts the goroutines that save the counters (keepSaving) and exchange them with other nodes. It also
+// keeps the limiter compatible with older releases for as long as the cluster has any.
 func (n *Node) startLimits(ctx context.Context, keepSaving func(context.Context)) {
-	// Older nodes have no room for the records of which IDs belong to a user (owners), and count users under other
-	// names. So until all nodes are upgraded, the limiter records no owners and uses the former names.
+	// Owner records say which IDs belong to a user. Nodes below state.LevelDeny would evict counters to store them, so
+	// none are made until all nodes are upgraded.
 	n.Limiter.SkipOwnersWhile(
 		func() bool { return ctx.Err() == nil && n.Store.DB().EnabledFeatureLevel() < state.LevelDeny },
 	)
+
 	// Usage totals are saved and shared for longer than ctx lasts, until they are final.
 	billingCtx := n.contextUntilTotalsFinal(ctx)
+
+	// Nodes below levelUserKeys count users under other names, which all nodes must use until then.
 	n.Limiter.UseFormerNamesWhile(func() bool {
 		return billingCtx.Err() == nil && n.Store.DB().EnabledFeatureLevel() < levelUserKeys
 	})
@@ -99,18 +103,20 @@ func (c limitCluster) Level() int {
 	return 1 // the lowest level
 }
 
-// limitPeers reports the nodes that do not receive this node's counts, and therefore admit too many requests.
+// limitPeers is a limitCluster that reports the nodes that do not receive this node's counts, and that therefore admit
+// too many requests.
 type limitPeers struct {
 	limitCluster
 	node             *Node
-	failingNodeNames *sync.Map // node name by ID, so that a node that returns with another name still recovers
+	failingNodeNames *sync.Map // names by node ID; a recovery is recorded under the same name as the failure
 }
 
 // Tell sends counts to another node. It records an event when sending to that node starts or stops failing.
 func (p limitPeers) Tell(ctx context.Context, to string, message []byte) error {
 	err := p.messenger.Tell(ctx, to, message)
 	peerHasLeft := err != nil && !slices.Contains(p.Others(), to)
-	if peerHasLeft || errors.Is(ctx.Err(), context.Canceled) { // the peer has left, or this node is stopping
+	// It is no failure if the peer has left the cluster, or if this node is stopping.
+	if peerHasLeft || errors.Is(ctx.Err(), context.Canceled) {
 		return err
 	}
 

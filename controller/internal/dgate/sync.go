@@ -13,13 +13,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
 )
 
-// Syncer translates objects, and sends the difference to DGate. It is not safe for concurrent use.
+// Syncer translates Kubernetes objects into DGate's resources, and sends the difference to DGate. The resources of each
+// Gateway form a project, which has a namespace of its own. A Syncer is not safe for concurrent use.
 type Syncer struct {
 	client    *Client
 	instances *Instances
 	projects  map[string]*project         // by namespace
 	rejected  map[translate.Digest]string // DGate's reasons, by [translate.Resource.RejectionKey]
-	// readIndex is the index at the last read. It is empty if a failed write has left the stored state uncertain.
+	// readIndex is DGate's transaction index at the last read. It is empty before the first read, and if a failure has
+	// left the stored state uncertain.
 	readIndex string
 	// polledIndex is the index when [Syncer.BackupWasRestored] last checked the history.
 	polledIndex string
@@ -28,7 +30,7 @@ type Syncer struct {
 // Outcome is the result of [Syncer.Sync].
 type Outcome struct {
 	translate.Result
-	// Pending has the Gateways whose resources not every ready node is known to serve.
+	// Pending has the Gateways whose resources some ready node may not serve yet.
 	Pending  map[object.Ref]Pending
 	Warnings []Warning
 	// Err is set if Sync should be called again.
@@ -72,7 +74,8 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, isAudit bool) Out
 
 	in.Rejected = s.rejected
 	in.LastValidMiddleware = map[string][]byte{}
-	// Each Gateway's last valid Middleware is recorded in a stored module, so that it outlives the controller.
+	// The last valid version of each Gateway's Middleware objects is stored in DGate, as the payload of a module, so
+	// that it survives a restart of the controller.
 	for namespace, p := range s.projects {
 		if record := p.storedResources[lastValidModuleKey()]; record != nil {
 			in.LastValidMiddleware[namespace] = record.payload
@@ -244,9 +247,9 @@ func (s *Syncer) readStoredState(ctx context.Context) error {
 	return err
 }
 
-// BackupWasRestored reports whether a backup has been restored since the last audit. A restore brings back old routes
-// and the addresses of pods that are gone, so the repair cannot wait for the next audit. The method is cheap enough to
-// call every second.
+// BackupWasRestored reports whether a backup has been restored since the stored state was last read. A restore brings
+// back old routes and the addresses of pods that are gone, so the repair cannot wait for the next audit. The method is
+// cheap enough to call every second.
 func (s *Syncer) BackupWasRestored(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()

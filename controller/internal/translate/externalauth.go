@@ -26,14 +26,16 @@ type authCall struct {
 	Send    []string          `json:"send,omitempty"` // headers of the client, for the server
 	MaxBody uint16            `json:"maxBody,omitempty"`
 
+	// Nginx makes the module ask as ingress-nginx does. Only then does it use the three options after it.
 	Nginx    bool   `json:"nginx,omitempty"`
 	Method   string `json:"method,omitempty"`
 	SignIn   string `json:"signIn,omitempty"`
 	ReturnTo string `json:"returnTo,omitempty"`
 }
 
-// externalAuthSteps translates an ExternalAuth filter into steps. It returns a problem if the filter is unsupported.
-// If the authentication server cannot be resolved, it returns both the steps and a problem.
+// externalAuthSteps translates an ExternalAuth filter into steps, which are the entries of a route's use list. It
+// returns a problem if the filter is unsupported. If the authentication server cannot be resolved, it returns both the
+// steps and a problem.
 func (a *action) externalAuthSteps(filter *gatewayv1.HTTPExternalAuthFilter) ([]fields, *problem) {
 	if filter.ExternalAuthProtocol != "HTTP" {
 		return nil, unsupportedf("the protocol of ExternalAuth must be HTTP")

@@ -128,7 +128,7 @@ func newCondition(conditionType string, problems ...*problem) Condition {
 }
 
 // Features are published in the status of a GatewayClass, from which the conformance suite selects its tests. The API
-// requires this order.
+// requires them to be sorted.
 var Features = []string{
 	"BackendTLSPolicy",
 	"BackendTLSPolicySANValidation",
