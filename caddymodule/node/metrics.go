@@ -253,13 +253,13 @@ func (m *metrics) collectOpenNode(out chan<- prometheus.Metric) {
 func collectDurations(
 	out chan<- prometheus.Metric, d *prometheus.Desc, durations *telemetry.Durations, labels ...string,
 ) bool {
-	atMost, count, sum := durations.Read()
+	cumulativeCounts, count, sum := durations.Read()
 	if count == 0 {
 		return false
 	}
 
-	buckets := make(map[float64]uint64, len(atMost))
-	for i, n := range atMost {
+	buckets := make(map[float64]uint64, len(cumulativeCounts))
+	for i, n := range cumulativeCounts {
 		buckets[telemetry.Bounds[i].Seconds()] = n
 	}
 	out <- prometheus.MustNewConstHistogram(d, count, sum.Seconds(), buckets, labels...)

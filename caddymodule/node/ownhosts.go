@@ -45,10 +45,10 @@ func trustsProxy(ctx context.Context, remoteAddr string) bool {
 
 // hasSite reports whether a top-level route of the server matches host by its exact name.
 func hasSite(server *caddyhttp.Server, host string) bool {
-	same := func(name string) bool { return strings.EqualFold(name, host) }
+	isHost := func(name string) bool { return strings.EqualFold(name, host) }
 	for _, route := range server.Routes {
 		for _, matcher := range slices.Concat(route.MatcherSets...) {
-			if names, ok := matcher.(*caddyhttp.MatchHost); ok && slices.ContainsFunc(*names, same) {
+			if names, ok := matcher.(*caddyhttp.MatchHost); ok && slices.ContainsFunc(*names, isHost) {
 				return true
 			}
 		}
