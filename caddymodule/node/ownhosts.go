@@ -13,7 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// declaresHost reports whether a domain, or a site of the request's server, names a canonical host without a wildcard.
+// declaresHost reports whether a domain, or a site of the request's server, names host exactly, without a wildcard.
+// host must be in canonical form.
 func (n *Node) declaresHost(ctx context.Context, host string) bool {
 	if server, _ := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server); server != nil && hasSite(server, host) {
 		return true
@@ -27,14 +28,14 @@ func (n *Node) declaresHost(ctx context.Context, host string) bool {
 	return domain != nil && slices.Contains(domain.Patterns, resource.HostPattern{Form: resource.HostExact, Text: host})
 }
 
-// ownsPort reports whether the request's server listens on port at all addresses, which leaves none to other programs.
+// ownsPort reports whether the request's server listens on port at all addresses, so that no other program can.
 func ownsPort(ctx context.Context, port string) bool {
 	server, _ := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	return server != nil && slices.Contains(server.Listen, ":"+port)
 }
 
-// trustsProxy reports whether an address is among the trusted_proxies of the request's server. It does not read the
-// request's variables, which have no lock, because background work calls it too.
+// trustsProxy reports whether an address is among the trusted_proxies of the request's server. Background work calls it
+// too, and the request's variables have no lock, so it lets Caddy evaluate a new request instead of reading them.
 func trustsProxy(ctx context.Context, remoteAddr string) bool {
 	server, _ := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	r := (&http.Request{RemoteAddr: remoteAddr, URL: new(url.URL)}).WithContext(ctx)

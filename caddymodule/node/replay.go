@@ -15,8 +15,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// replayDeps returns the host dependencies for scripts that run in a rehearsal. Such scripts can read the node's
-// data, but their writes are not stored and their outgoing requests fail.
+// replayDeps returns the host dependencies for scripts that run in a rehearsal, which replays live requests against a
+// proposed change. Such scripts can read the node's data, but their writes are not stored and their outgoing requests
+// fail.
 func (n *Node) replayDeps(cache *storage.Cache) host.Deps {
 	data := moduledata.New(func(context.Context) (*change.Writer, error) {
 		return &change.Writer{Store: dryStore{n.Store}, Sealer: n.Keys, Trusted: true}, nil

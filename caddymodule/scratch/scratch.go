@@ -178,7 +178,7 @@ func serveAndWatch(
 	var wg sync.WaitGroup
 	started := false
 	err := gateway.Tail().Watch(ctx, tail.Filter{}, func(batch tail.Batch) error {
-		// Send the request only from the first callback, when the feed is subscribed and can miss no event.
+		// Send the request only from the first callback, when the subscription is active and no event can be missed.
 		if !started {
 			started = true
 			wg.Go(func() {
@@ -219,7 +219,7 @@ func serve(gateway *offline.Gateway, request *http.Request, result *adminext.Mod
 	w := &httpwriter.Recorder{Discard: httpwriter.Discard{}, Body: &body}
 	defer func() {
 		p := recover()
-		result.Broken = p != nil
+		result.Broken = p != nil // the response was aborted
 		copyResponse(result, w, body)
 		if p != nil && p != http.ErrAbortHandler { //nolint:errorlint // net/http also compares by identity
 			err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())

@@ -65,7 +65,7 @@ func run(flags *pflag.FlagSet, args []string) error {
 	return group.Wait()
 }
 
-// parseOptions reads the options of the command run from its flags and the environment, and checks them.
+// parseOptions reads the options of the "run" command from its flags and the environment, and checks them.
 func parseOptions(flags *pflag.FlagSet, args []string) (opts reconcile.Options, err error) {
 	flags.StringVar(&opts.ControllerName, "controller-name", "", "controller of the GatewayClasses and IngressClasses")
 	adminService := flags.String(

@@ -22,7 +22,7 @@ type Middleware struct {
 type MiddlewareSpec struct {
 	// Use is a JSON array of steps. DGate validates them, so a new policy needs no new CRD.
 	Use json.RawMessage `json:"use,omitempty"`
-	// Edition is that of the modules in Use.
+	// Edition selects the set of defaults for the modules in Use.
 	Edition int `json:"edition,omitempty"`
 	// Public declares that the rules which use this Middleware need no guard.
 	Public bool `json:"public,omitempty"`

@@ -12,7 +12,7 @@ import (
 )
 
 // globalGuards are the keys of ingress-nginx's ConfigMap that can keep clients out of all hosts. That ConfigMap may
-// have any name, but no other has such keys.
+// have any name, so it is recognized by these keys.
 var globalGuards = []string{
 	"global-auth-url", "whitelist-source-range", "allowlist-source-range", "denylist-source-range",
 	"block-cidrs", "block-user-agents", "block-referers", "enable-modsecurity", "enable-owasp-modsecurity-crs",
@@ -21,8 +21,8 @@ var globalGuards = []string{
 
 const globalAuthAnnotation = "nginx.ingress.kubernetes.io/enable-global-auth"
 
-// warnOfGlobalGuards warns about guards that ingress-nginx applies to all hosts. No Ingress shows them, so a move to
-// DGate would lose them.
+// warnOfGlobalGuards warns about access restrictions that ingress-nginx applies to all hosts. No Ingress shows them, so
+// a move to DGate would lose them. It does nothing unless an IngressClass is in ingress-nginx mode.
 func warnOfGlobalGuards(objects object.Map, refs []object.Ref, warnings io.Writer) {
 	inNginxMode := func(o object.Object) bool { return o.GetAnnotations()[translate.ModeAnnotation] == translate.NginxMode }
 	if !slices.ContainsFunc(objects.List("IngressClass"), inNginxMode) {

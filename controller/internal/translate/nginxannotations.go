@@ -16,15 +16,16 @@ const (
 	// NginxMode is the only mode.
 	NginxMode = "ingress-nginx"
 
-	// forwardedForAnnotation, with the value client, makes a class in the mode send backends only the client's address.
+	// forwardedForAnnotation, with the value "client", makes an IngressClass in [NginxMode] send only the client's
+	// address in X-Forwarded-For.
 	forwardedForAnnotation = object.Group + "/forwarded-for"
 
 	olderNginxPrefix = "ingress.kubernetes.io/"
 	nginxPrefix      = "nginx." + olderNginxPrefix
 )
 
-// Parts of the values that reach a step. They have no braces, quotes or spaces, so a value cannot become a placeholder
-// or a directive.
+// These are parts of regular expressions for values that are copied into a step. They match no braces, quotes or
+// spaces, so a value cannot become a placeholder or a directive. urlVariables is part of their description.
 const (
 	pathText     = `[\w.~!&()*+,;=:@%/-]`
 	urlText      = pathText + `|[?#]|\$(scheme|host|http_host|request_uri)\b`
@@ -44,7 +45,7 @@ func matcherFor(expression string) func(string) bool {
 	return regexp.MustCompile(`^(?:` + expression + `)$`).MatchString
 }
 
-// nginxTable has all annotations of ingress-nginx that the mode accepts.
+// nginxTable has all annotations of ingress-nginx that [NginxMode] accepts.
 var nginxTable = []valueSyntax{
 	{
 		"ssl-redirect force-ssl-redirect from-to-www-redirect use-regex enable-cors cors-allow-credentials " +
@@ -85,7 +86,7 @@ var nginxTable = []valueSyntax{
 	{"auth-secret", "the name of a Secret", matcherFor(`([a-z0-9-]+/)?[a-z0-9.-]+`)},
 	{"auth-secret-type", "auth-file or auth-map", matcherFor(`auth-(file|map)`)},
 	{"auth-realm", "printable ASCII", matcherFor(`[ -~]+`)},
-	// With these values, they ask for what DGate does anyway.
+	// The next four rows accept only the values that ask for what DGate does anyway.
 	{
 		"ssl-passthrough canary enable-global-auth enable-modsecurity proxy-ssl-verify",
 		"false or off, because DGate does not implement it", matcherFor(`false|off`),
@@ -154,7 +155,7 @@ func (v nginxValues) boolOr(name string, fallback bool) bool {
 	return fallback
 }
 
-// seconds returns 0 for a missing annotation.
+// seconds returns the value of an annotation such as "30" or "30s", or 0 if the annotation is missing.
 func (v nginxValues) seconds(name string) int {
 	n, _ := strconv.Atoi(strings.TrimSuffix(v[name], "s"))
 	return n
