@@ -71,19 +71,19 @@ func (g *gateway) backendTLSFor(service *corev1.Service, port string) (*backendT
 
 // writePolicyStatus records the status of a policy for this Gateway. ignored says why the policy does not apply to a
 // target, or is nil. Only such a problem replaces a status that was already written.
-func (g *gateway) writePolicyStatus(policy *gatewayv1.BackendTLSPolicy, ignored *problem) {
+func (g *gateway) writePolicyStatus(policy *gatewayv1.BackendTLSPolicy, whyIgnored *problem) {
 	status := g.ensureStatus("BackendTLSPolicy", policy)
 	i := slices.IndexFunc(status.Parents, func(p ParentStatus) bool { return p.Gateway == g.Ref })
 	if i < 0 {
 		i = len(status.Parents)
 		status.Parents = append(status.Parents, ParentStatus{Gateway: g.Ref, Reference: parentReference(g.Ref)})
-	} else if ignored == nil {
+	} else if whyIgnored == nil {
 		return
 	}
 
 	_, invalid, unresolved := g.readPolicy(policy)
 	status.Parents[i].Conditions = []Condition{
-		newCondition("Accepted", ignored, invalid), newCondition("ResolvedRefs", unresolved),
+		newCondition("Accepted", whyIgnored, invalid), newCondition("ResolvedRefs", unresolved),
 	}
 }
 
