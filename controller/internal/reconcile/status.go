@@ -50,7 +50,7 @@ type statusBuilder struct {
 }
 
 // statusOf returns the status that an object has, and the one that it should have. Both are nil if the controller must
-// leave it alone.
+// leave the status alone.
 func (r *report) statusOf(controller string, ref object.Ref, obj object.Object) (current, next any) {
 	b := statusBuilder{
 		report: r, Status: r.statuses[ref], controller: gatewayv1.GatewayController(controller), ref: ref,
@@ -119,8 +119,9 @@ func (b statusBuilder) mergeConditions(
 	return next
 }
 
-// isPending reports whether the object has a change that some node may lack. The other routes of its Gateway are still
-// served as they were, and stay programmed.
+// isPending reports whether the object has a change that some node of gateway may lack. programmed is the object's
+// current condition Programmed, or nil. An unchanged object that was programmed is still served as it was, so it is not
+// pending even if its Gateway is.
 func (b statusBuilder) isPending(gateway object.Ref, programmed *metav1.Condition) bool {
 	pending, ok := b.pending[gateway]
 	wasProgrammed := programmed != nil && programmed.Status == metav1.ConditionTrue &&
@@ -260,8 +261,8 @@ func (b statusBuilder) policyStatus(current gatewayv1.PolicyStatus) gatewayv1.Po
 }
 
 // ingressStatus gives an accepted Ingress the addresses that its class states, or else those of its Gateway. A rejected
-// one keeps those that it has: DNS records often follow them, and must neither move to a gateway that responds with
-// 500, nor vanish because of a typing error.
+// Ingress keeps the addresses that it has: DNS records often follow them, and must neither move to a gateway that
+// responds with 500, nor vanish because of a typing error.
 func (b statusBuilder) ingressStatus(current networkingv1.IngressStatus) networkingv1.IngressStatus {
 	isProgrammed := func(c translate.Condition) bool { return c.Type == "Programmed" && c.True }
 	if len(b.Parents) == 0 || !slices.ContainsFunc(b.Parents[0].Conditions, isProgrammed) {

@@ -69,8 +69,8 @@ func (g *gateway) backendTLSFor(service *corev1.Service, port string) (*backendT
 	return settings, invalid.withPlace("BackendTLSPolicy " + policy.Name).withReason("UnsupportedValue")
 }
 
-// writePolicyStatus records the status of a policy for this Gateway. ignored says why the policy does not apply to a
-// target, or is nil. Only such a problem replaces a status that was already written.
+// writePolicyStatus records the status of a policy for this Gateway. whyIgnored says why the policy does not apply to a
+// target, or is nil. A status that was already written is replaced only if whyIgnored is set.
 func (g *gateway) writePolicyStatus(policy *gatewayv1.BackendTLSPolicy, whyIgnored *problem) {
 	status := g.ensureStatus("BackendTLSPolicy", policy)
 	i := slices.IndexFunc(status.Parents, func(p ParentStatus) bool { return p.Gateway == g.Ref })
@@ -138,7 +138,7 @@ func (t *translation) readCA(namespace string, to gatewayv1.LocalObjectReference
 	return certs, nil
 }
 
-// parseCertificates returns nil unless all PEM blocks are certificates.
+// parseCertificates parses the PEM blocks in data. It returns nil unless all of them are certificates.
 func parseCertificates(data []byte) (certs []*x509.Certificate) {
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		cert, err := x509.ParseCertificate(block.Bytes)

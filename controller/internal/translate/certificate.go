@@ -34,9 +34,9 @@ type hostOnPort struct {
 // certificateSource is the first object that has asked for a host's certificate, and its Secret, if it names one.
 type certificateSource struct{ owner, secret object.Ref }
 
-// readKeyPair reads a certificate and its key from the Secret to, which the object from refers to. reason is used for
-// the problem if the Secret is invalid. If the translation reads no Secrets, a valid reference gives no pair and no
-// problem.
+// readKeyPair reads a certificate and its key from the Secret that to names. from is the object that has the reference.
+// reason is used for the problem if the Secret is invalid. If the translation reads no Secrets, a valid reference gives
+// no pair and no problem.
 func (t *translation) readKeyPair(
 	from object.Ref, to gatewayv1.SecretObjectReference, reason string,
 ) (*keyPair, *problem) {
@@ -108,6 +108,7 @@ func (g *gateway) prepareTLS(l *listener) {
 
 		if pair != nil {
 			domain := g.listenerDomain(l, i, pair)
+			// If DGate has already rejected this domain, it is not submitted again.
 			certProblem = g.earlierRejection(domain).withReason("InvalidCertificateRef")
 			if certProblem == nil {
 				g.domains = append(g.domains, domain)

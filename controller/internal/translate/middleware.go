@@ -27,10 +27,12 @@ var confinedPolicies = []string{
 // stepSettings are the members that a step can have beside its policy or module.
 var stepSettings = []string{"when", "guard", "public", "origin", "servesRefused", "options"}
 
-// invalidMiddleware is the reason of ResolvedRefs for a fault in a Middleware, or in its modules or secrets.
+// invalidMiddleware is the reason of the condition ResolvedRefs for a fault in a Middleware, or in its modules or
+// secrets.
 const invalidMiddleware = "InvalidMiddleware"
 
-// offlineSecret is long enough for every policy.
+// offlineSecret stands in for the value of each secret if the translation reads no Secrets. It is long enough for
+// every policy.
 const offlineSecret = "this-stand-in-is-not-the-value-of-the-secret-and-must-never-be-deployed"
 
 // middleware is a Middleware, bound to one Gateway. The routes of all Kubernetes namespaces share the Gateway's DGate
@@ -40,7 +42,7 @@ type middleware struct {
 	ref             object.Ref
 	steps           []fields
 	neededResources []*Resource
-	edition         int
+	edition         int // selects a set of defaults for its modules; 0 if not set
 	// sources has the code of its modules by their names. An entry of lastValidSources replaces the ConfigMap's code.
 	sources, lastValidSources map[string]string
 	// revision changes with the modules and secrets. See [revisionTags].
@@ -181,8 +183,8 @@ func namesService(models any) bool {
 	return false
 }
 
-// nameCounters makes the counters of a rate limit belong to its Middleware. Without a name, they would belong to a
-// DGate route, of which a rule can have several, and which is replaced when its match changes.
+// nameCounters sets the option "name" of a rate limit, so that its counters belong to its Middleware. Without a name,
+// they would belong to a DGate route, of which a rule can have several, and which is replaced when its match changes.
 func (m *middleware) nameCounters(options fields, when any) {
 	if options == nil {
 		return

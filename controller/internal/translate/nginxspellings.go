@@ -10,8 +10,9 @@ import (
 // to another Service. DGate matches a path as it was sent, and rejects another spelling only if that would avoid a step
 // of the path's owner. So such a path gets a step of its own, which does nothing.
 
-// stepsRejectingOtherSpellings returns such a step for this path and for each wider one around it that needs one.
-// Without the steps of the wider ones, a request could be rejected because one of its spellings belongs to them.
+// stepsRejectingOtherSpellings returns a step that does nothing for this path and for each wider path that contains
+// it, as far as they need one. Without the steps of the wider paths, a request could be rejected because one of its
+// spellings belongs to them.
 func (p *nginxPath) stepsRejectingOtherSpellings() (steps []fields) {
 	if p.host.usesRegex { // expressions see the path as nginx does
 		return nil
