@@ -70,19 +70,19 @@ func loadSelector(ctx caddy.Context, raw json.RawMessage) (reverseproxy.Selector
 // nameCookiePolicies gives each cookie policy without a name, also among the fallbacks, a name that is unique to the
 // service. It returns the changed JSON and that name, or "" if no policy needs it.
 func nameCookiePolicies(raw json.RawMessage, service *resource.Service) (_ json.RawMessage, name string, err error) {
-	var first map[string]any
-	if err := json.Unmarshal(raw, &first); err != nil {
+	var outermost map[string]any
+	if err := json.Unmarshal(raw, &outermost); err != nil {
 		return nil, "", err
 	}
 
-	for p := first; p != nil; p, _ = p["fallback"].(map[string]any) {
+	for p := outermost; p != nil; p, _ = p["fallback"].(map[string]any) {
 		if p["policy"] == "cookie" && p["name"] == nil {
 			name = service.DefaultStickyCookie()
 			p["name"] = name
 		}
 	}
 
-	raw, err = json.Marshal(first)
+	raw, err = json.Marshal(outermost)
 	return raw, name, err
 }
 
