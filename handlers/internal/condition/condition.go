@@ -52,9 +52,10 @@ var (
 
 // Compile checks and compiles an expression.
 func (cc *Compiler) Compile(source string) (*Condition, error) {
-	c, err := cc.compile(source, false) // claims are compared as a whole
+	const wholeClaims, anyItem = false, true
+	c, err := cc.compile(source, wholeClaims)
 	if err == nil && c.reads.IsKnownToRead(policyinfo.User) {
-		c.anyItem, err = cc.compile(source, true)
+		c.anyItem, err = cc.compile(source, anyItem)
 	}
 	return c, err
 }
