@@ -38,10 +38,11 @@ func (e *FinalHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	return e.Gateway.Serve(w, request.WithUpstreamIdentity(&m, r), m, request.ClientIP(r), &state.Trace, e.Forwarder, e)
 }
 
-// ServeService implements [gateway.ServiceSteps].
+// ServeService implements [gateway.ServiceSteps]. The route's last module has chosen the service of m, so the request
+// has passed the steps of the namespace and the route, and continues with those of the service.
 func (e *FinalHandler) ServeService(m gateway.Match, w http.ResponseWriter, r *http.Request) error {
-	previous := new(run)
-	lastDone := -1 // the index of the last step that the request has passed; -1 for none
+	previous := new(run) // an empty run, which only carries EditsHash
+	lastDone := -1       // the index of the last step that the request has passed; -1 for none
 	if chain := m.Chain(); chain != nil {
 		lastDone = chain.NumCommonSteps - 1
 	}
@@ -66,7 +67,7 @@ func (l *link) hookChoseOtherService(state *request.State) bool {
 // lastDone.
 func (l *link) continueInChosenChain(lastDone int, w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r)
-	state.Script.Admission.MarkGuardsUnknown() // if this fails, the guards of no service have seen the request
+	state.Script.Admission.MarkGuardsUnknown() // a failure below comes before any guard of the service
 	service := state.Script.Decisions().Service
 
 	if l.serviceChanges == maxDetours {
@@ -83,7 +84,8 @@ func (l *link) continueInChosenChain(lastDone int, w http.ResponseWriter, r *htt
 }
 
 // resumeChain is like Serve, but for a request that has already passed some steps in another chain. previous is its
-// run through that chain, and lastDone is the index of the last step that it has passed. last follows the final step.
+// run through that chain, and lastDone is the index of the last step that it has passed. last is the handler that
+// follows the final step.
 func (s *Set) resumeChain(
 	m gateway.Match, previous *run, lastDone int, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler,
 ) error {
@@ -94,7 +96,7 @@ func (s *Set) resumeChain(
 		return last.ServeHTTP(w, r)
 	}
 
-	m.RecordServiceModuleUse(r.Context()) // tells a canary or rehearsal that the request uses these modules
+	m.RecordServiceModuleUse(r.Context()) // tells a change under test that the request uses the service's modules
 	compiledChain := s.acquireOnDemand(m.Chain())
 	defer s.release(compiledChain)
 	if compiledChain.compileErr != nil {
@@ -109,14 +111,14 @@ func (s *Set) resumeChain(
 	run.serviceChanges = previous.serviceChanges + 1
 	state.Chain = &run.chain
 
-	// Set the placeholders {re.*} from the route's regular expressions, unless the previous chain has needed them too.
+	// Set the placeholders {re.*} from the route's regular expressions, unless the previous chain has set them already.
 	capturesUnset := previous.compiled == nil || !previous.readsCaptures
 	if condition := m.Chain().CaptureCondition; condition != nil && compiledChain.readsCaptures && capturesUnset {
 		s.setCaptures(condition, r)
 	}
 
-	// Find the position after the steps that have run, and collect the identity headers of the steps that both chains
-	// share.
+	// Find the position after the steps that have run, and collect the identity headers of the common steps: those of
+	// the namespace and the route, which both chains have.
 	var commonHeaders []string
 	entry := &run.links[0]
 	for _, step := range compiledChain.steps {
@@ -130,7 +132,7 @@ func (s *Set) resumeChain(
 		}
 	}
 
-	// Remove identity headers that the client may have forged, as a new run does. Those of the shared steps stay: they
+	// Remove identity headers that the client may have forged, as a new run does. Those of the common steps stay: they
 	// were removed at the start of the first run, so any value that they have now comes from a step.
 	m.DropIdentityHeaders(r.Header, slices.Concat(compiledChain.credentials.Headers, commonHeaders))
 	for _, name := range compiledChain.identityHeaders {
@@ -141,7 +143,7 @@ func (s *Set) resumeChain(
 
 	run.saveClientRequest(state, r)
 	// If the previous run had no copy of the client's headers, any copy was made just now. Remove from it the headers
-	// that the shared steps have set.
+	// that the common steps have set.
 	if previous.clientHeaders == nil {
 		for _, name := range commonHeaders {
 			delete(run.clientHeaders, name)

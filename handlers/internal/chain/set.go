@@ -61,7 +61,8 @@ func NewSet(ctx caddy.Context, env func() *policy.Env) *Set {
 	}
 }
 
-// ForRehearsal returns an empty set that runs only policies without side effects.
+// ForRehearsal returns an empty set for replaying requests against a change. It runs only policies without side
+// effects.
 func (s *Set) ForRehearsal() *Set {
 	limiter := ratelimit.New()
 	set := NewSet(s.ctx, func() *policy.Env {

@@ -34,7 +34,7 @@ type Condition struct {
 	reads      requestFields
 	queryNames []string   // the query parameters that placeholders read; a matcher checks its own
 	liveInput  string     // see LiveInput
-	anyItem    *Condition // nil if it reads no claim
+	anyItem    *Condition // the variant for MatchingAnyItem; nil if the condition reads no claim
 }
 
 // operators lists what a condition can call besides matchers. None builds a string, which could name a placeholder.
@@ -128,7 +128,7 @@ func (c *Condition) checkAndAdaptNode(expr ast.Expr) error {
 
 	switch function, args := expr.AsCall().FunctionName(), expr.AsCall().Args(); {
 	case function == placeholderFunc && len(args) == 2:
-		// A plugin may set any placeholder below http., so one that is merely unknown gets only a warning.
+		// A plugin may set any placeholder that begins with "http.", so an unknown one is not rejected here.
 		key, _ := when.PlaceholderOf(expr)
 		if !strings.HasPrefix(key, "http.") {
 			return forbiddenPlaceholder(key)
@@ -136,6 +136,7 @@ func (c *Condition) checkAndAdaptNode(expr ast.Expr) error {
 		if name, ok := strings.CutPrefix(key, policyinfo.QueryPrefix); ok {
 			c.queryNames = append(c.queryNames, name)
 		}
+		// Only a real request has a value for any other placeholder.
 		if !requestPlaceholder.MatchString(key) || connectionSpecific.MatchString(key) {
 			c.liveInput = "{" + key + "}"
 		}
@@ -144,7 +145,8 @@ func (c *Condition) checkAndAdaptNode(expr ast.Expr) error {
 	case !slices.Contains(operators, function):
 		return fmt.Errorf("%s cannot be used here", strings.Trim(function, "_@"))
 
-	// The remaining cases are operators. The other operands show which type a placeholder should have.
+		// The remaining cases are operators. The other operands show which type a placeholder should have, and thus
+		// which function must read it.
 	case function == "@in" && args[1].AsCall().FunctionName() == placeholderFunc:
 		setPlaceholderReader(listFunc, args[1])
 	case strings.ContainsAny(function, "<>") && !hasLiteral(args, types.StringType):

@@ -26,8 +26,8 @@ type serviceProxy struct {
 	responseBufferSize int64                    // response_buffers, which handler would also apply to streams
 	selector           atomic.Pointer[selector] // for the targets of the last request
 	transports         *transports
-	setsHostHeader     bool // the object sets the Host header
-	fastPathAllowed    bool // the fast path supports all options
+	setsHostHeader     bool // the proxy object sets the Host header
+	fastPathAllowed    bool // the fast path, which bypasses handler, supports all options of the proxy object
 	refCount
 }
 
@@ -39,6 +39,7 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 		return nil, err
 	}
 
+	// Derive a Caddy context that only cancel ends.
 	ctx := p.ctx
 	ctx.Context = context.WithoutCancel(ctx.Context)
 	ctx, cancel := caddy.NewContext(ctx)
@@ -64,7 +65,7 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 
 	s.selector.Store(newSelector(policy, service, p.requestCounter))
 	s.responseBufferSize = h.ResponseBuffers
-	h.ResponseBuffers = 0
+	h.ResponseBuffers = 0 // serve applies the size instead, to all but streams
 	s.streamHandler = h
 	if h.RequestBuffers != 0 {
 		// The shallow copy shares the list of open connections with h.
@@ -90,6 +91,7 @@ func loadPolicy(ctx caddy.Context, lb *reverseproxy.LoadBalancing, service *reso
 		return selectionPolicy{Selector: new(reverseproxy.RoundRobinSelection)}, nil
 	}
 
+	// A policy may name a fallback, which may have one too. Find the end of that list, or else the policy itself.
 	var lastFallback policyOptions
 	_ = json.Unmarshal(lb.SelectionPolicyRaw, &lastFallback) // loading reports errors
 	for lastFallback.Fallback != nil {

@@ -44,7 +44,7 @@ func loadSelector(ctx caddy.Context, raw json.RawMessage) (reverseproxy.Selector
 	case *reverseproxy.WeightedRoundRobinSelection:
 		return &smoothRoundRobin{weights: policy.Weights, credit: make([]int, len(policy.Weights))}, nil
 	case *reverseproxy.CookieHashSelection:
-		// The fallback needs the interleaving round robin too.
+		// Only a fallback with weighted round robin needs correcting.
 		if strings.Contains(fallback.Raw, `"weighted_round_robin"`) {
 			return loadCookieSelector(ctx, policy, json.RawMessage(fallback.Raw))
 		}
