@@ -87,7 +87,7 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	// The URL names a Service, another path of the same host, or an external server.
 	var to gatewayv1.BackendObjectReference
 	serviceParts := serviceHostPattern.FindStringSubmatch(target.Hostname())
-	sibling := p.host.passThroughPathFor(target)
+	passThroughPath := p.host.passThroughPathFor(target)
 	switch {
 	case serviceParts != nil:
 		defaultPort := map[string]string{"http": "80", "https": "443"}[target.Scheme]
@@ -96,9 +96,9 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 		to.Name = gatewayv1.ObjectName(serviceParts[1])
 		to.Namespace = new(gatewayv1.Namespace(serviceParts[2]))
 		to.Port = new(int32(port))
-	case sibling != nil:
-		to = g.ingressBackend(sibling.ingress.Namespace, sibling.Backend.Service)
-		settings.protocol = sibling.ingress.forwarding().protocol
+	case passThroughPath != nil:
+		to = g.ingressBackend(passThroughPath.ingress.Namespace, passThroughPath.Backend.Service)
+		settings.protocol = passThroughPath.ingress.forwarding().protocol
 	case mayReachAnywhere:
 		origin := target.Scheme + "://" + target.Host
 		body := serviceBody{URLs: []string{origin}, Retries: 1, HideDGateHeaders: true}
