@@ -86,21 +86,27 @@ func (g *gateway) useParameters(parameters *object.Middleware, bound *middleware
 	g.addResources(namespace)
 
 	if g.settings.KeepServing && !g.WithoutSecrets {
-		content := lastValid{Name: parameters.Name, UID: parameters.UID, Spec: parameters.Spec, Sources: bound.sources}
-		payload := append([]byte(lastValidPrefix), encode(content)...)
-		record := g.buildResource(
-			"module",
-			LastValidModule,
-			bound.ref,
-			fields{"payload": payload, "moduleType": "javascript"},
-		)
-		if rejected := g.earlierRejection(record); rejected != nil {
-			g.status().addWarning("keepServing cannot record the Middleware: %s", rejected.message)
-		} else {
-			g.addResources(record)
-		}
+		g.recordLastValid(parameters, bound)
 	}
 	return nil
+}
+
+// recordLastValid adds [LastValidModule] with the Middleware parameters. If DGate has rejected that module before, it
+// adds a warning to the Gateway's status instead.
+func (g *gateway) recordLastValid(parameters *object.Middleware, bound *middleware) {
+	content := lastValid{Name: parameters.Name, UID: parameters.UID, Spec: parameters.Spec, Sources: bound.sources}
+	payload := append([]byte(lastValidPrefix), encode(content)...)
+	record := g.buildResource(
+		"module",
+		LastValidModule,
+		bound.ref,
+		fields{"payload": payload, "moduleType": "javascript"},
+	)
+	if rejected := g.earlierRejection(record); rejected != nil {
+		g.status().addWarning("keepServing cannot record the Middleware: %s", rejected.message)
+	} else {
+		g.addResources(record)
+	}
 }
 
 // useLastValid binds the recorded steps again, with the present trust and Secrets, and reports whether they are valid.
