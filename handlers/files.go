@@ -117,7 +117,8 @@ func readSource(file string) (string, error) {
 	return string(data), nil
 }
 
-// toModuleResources validates the names and types of script modules, and converts them to module resources.
+// toModuleResources validates the names and types of script modules, and converts them to module resources. edition
+// selects the set of defaults for those resources.
 func toModuleResources(modules []ScriptModule, edition int) ([]*resource.Module, error) {
 	out := make([]*resource.Module, len(modules))
 	seen := map[string]bool{}

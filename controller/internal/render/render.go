@@ -22,7 +22,7 @@ import (
 
 // Command is one run of dgate-controller render.
 type Command struct {
-	// Class selects the Gateways and Ingresses. Namespace is that of the objects that name none.
+	// Class selects the Gateways and Ingresses. Namespace is the default for objects that name none.
 	Class, Namespace string
 	// IngressNginx previews a move from ingress-nginx: see [simulateNginxMove].
 	IngressNginx   bool
@@ -57,7 +57,7 @@ func (c Command) Run(paths ...string) (err error) {
 }
 
 // render translates the objects and writes the resource file to out. If any object has a problem, it returns all
-// problems instead. It reads no Secrets, and assumes the most ports that nodes can have for listeners.
+// problems instead. It reads no Secrets, and assumes that the nodes have as many spare ports for listeners as possible.
 func render(objects object.Map, class string, out, warnings io.Writer) error {
 	result := translate.Translate(translate.Input{
 		Objects: objects, Controller: addImplicitObjects(objects, class),
@@ -74,6 +74,7 @@ func render(objects object.Map, class string, out, warnings io.Writer) error {
 
 	for _, ref := range refs {
 		status := result.Statuses[ref]
+		// Only the objects that were translated have a status.
 		if status == nil {
 			if ref.Kind == "Ingress" || strings.HasSuffix(ref.Kind, "Route") {
 				fmt.Fprintf(warnings, "warning: %s is left out: it names no Gateway or class that is rendered\n", ref)
@@ -123,14 +124,14 @@ func simulateNginxMove(objects object.Map, class, namespace string) {
 	}
 	annotations[translate.ModeAnnotation] = translate.NginxMode
 
-	// addImplicitObjects creates the class anew, with our controller and Gateway.
+	// addImplicitObjects creates the IngressClass anew, with our controller and Gateway.
 	delete(objects, ref)
 	addImplicitObjects(objects, class)
 	objects[ref].SetAnnotations(annotations)
 }
 
-// addImplicitObjects adds the objects that a cluster has but manifests usually lack, and returns the name of the
-// controller.
+// addImplicitObjects adds the objects that a cluster has but manifests usually lack: the GatewayClass and IngressClass
+// named class, and the Namespaces. It keeps those that exist, and returns the controller name of the GatewayClass.
 func addImplicitObjects(objects object.Map, class string) (controller string) {
 	ensure := func(kind string, o object.Object) object.Object {
 		ref := object.RefOf(kind, o)

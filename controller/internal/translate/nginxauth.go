@@ -19,8 +19,8 @@ const authHostsAnnotation = object.Group + "/auth-hosts"
 // serviceHostPattern matches the DNS name of a Service, and captures its name and its namespace.
 var serviceHostPattern = regexp.MustCompile(`^([\w-]+)\.([\w-]+)\.svc(\.cluster\.local\.?)?$`)
 
-// authSteps returns the guard that asks the server in the annotation auth-url whether to admit a request. If the
-// annotation cannot be used, it marks the action a as invalid.
+// authSteps returns the guard, a step that asks the server in the annotation auth-url whether to admit a request. If
+// the annotation cannot be used, it marks a, the action of the path's rule, as invalid.
 func (p *nginxPath) authSteps(a *action) []fields {
 	const place = nginxPrefix + "auth-url"
 	values := p.ingress.nginxValues
@@ -49,7 +49,7 @@ func (p *nginxPath) authSteps(a *action) []fields {
 	}, serverResources)
 }
 
-// hasLogin reports whether an Ingress asks who the client is. A Middleware may do so.
+// hasLogin reports whether an Ingress may require a login. Any Middleware counts, because it may have a guard.
 func (n *nginxIngress) hasLogin() bool {
 	return n.nginxValues["auth-url"] != "" || n.nginxValues["auth-type"] != "" ||
 		n.Annotations[middlewareAnnotation] != ""
@@ -71,8 +71,9 @@ func (v nginxValues) signInURL() string {
 	return page + separator + param + "$scheme://$http_host$escaped_request_uri"
 }
 
-// authServer returns the resources that are needed to call target, the auth-url of the Ingress from. The last of them
-// is the DGate service for that server.
+// authServer returns the resources that are needed to call target, which is the auth-url of the Ingress that from
+// identifies. The last of them is the DGate service for that server. An external server is allowed only if the
+// IngressClass lists its host, or if the Gateway trusts the namespace of the Ingress.
 func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *problem) {
 	g := p.ingress.gateway
 	hosts := splitList(p.ingress.class.Annotations[authHostsAnnotation])
@@ -114,14 +115,16 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	}
 
 	if mayReachAnywhere {
+		// Pretend that the Ingress is in the namespace of the Service.
 		from.Namespace = string(*to.Namespace) // a reference within one namespace needs no ReferenceGrant
 	}
 	return g.serviceResources(from, to, settings)
 }
 
-// passThroughPathFor returns the path of this host that passes target to a Service unchanged, as /oauth2 does in the
-// usual setup of oauth2-proxy, or nil if there is none. It never returns the path "/". Otherwise, while the Ingress of
-// the authentication server is missing, a site that responds to every path with 200 would admit everyone.
+// passThroughPathFor returns the path of this host that passes target to a Service unchanged and without a login, as
+// /oauth2 does in the usual setup of oauth2-proxy, or nil if there is none. It never returns the path "/". Otherwise,
+// while the Ingress of the authentication server is missing, a site that responds to every path with 200 would admit
+// everyone.
 func (h *nginxHost) passThroughPathFor(target *url.URL) (longest *nginxPath) {
 	for _, p := range h.paths {
 		prefix := strings.TrimSuffix(p.Path, "/")

@@ -17,7 +17,8 @@ var (
 	// because they can keep clients out.
 	needsExplicitIgnore = regexp.MustCompile(`/(auth-.*|.*snippets?|canary.*)$`)
 
-	// olderGuard matches the names under the older prefix that can keep clients out. Other controllers use it too.
+	// olderGuard matches the names under the older prefix that can keep clients out. Other controllers use that prefix
+	// too.
 	olderGuard = regexp.MustCompile(
 		`^(o?auth|limit-|waf|ssl-passthrough$|satisfy$)|snippet|modsecurity|owasp|-range$|rate-limit`,
 	)
@@ -36,7 +37,8 @@ var (
 		`^(nginx\.)?ingress\.kubernetes\.io/(auth-tls-secret|auth-tls-verify-client|server-snippet)$`,
 	)
 
-	// basicAuthNames are enforced only under the prefix of ingress-nginx.
+	// basicAuthNames are the annotations for basic authentication, which are enforced only under the prefix of
+	// ingress-nginx.
 	basicAuthNames = []string{"auth-type", "auth-secret", "auth-secret-type", "auth-realm"}
 )
 
@@ -52,7 +54,8 @@ type nginxAnnotations struct {
 }
 
 // readNginxAnnotations sorts the annotations of an Ingress into valid, invalid, refused and unknown ones. class is its
-// IngressClass, which may name further annotations to ignore.
+// IngressClass, which may name further annotations to ignore. An annotation of another domain is refused only if it is
+// DGate's own, or looks like a guard (a setting that keeps clients out).
 func readNginxAnnotations(ingress, class object.Object) *nginxAnnotations {
 	r := &nginxAnnotations{values: nginxValues{}, annotations: ingress.GetAnnotations()}
 	r.ignored = splitList(r.annotations[ignoreAnnotation] + "," + class.GetAnnotations()[ignoreAnnotation])
@@ -117,7 +120,8 @@ func (r *nginxAnnotations) readValue(name, shortName string, syntax *valueSyntax
 		return
 	}
 
-	// Charts leave annotations empty. For a guard, that is more likely a variable without a value.
+	// Helm charts often leave annotations empty, which is ignored. But an empty guard is more likely a template
+	// variable without a value, so it is invalid.
 	isGuard := shortName == "auth-url" || shortName == "auth-type" || strings.HasSuffix(shortName, "-range")
 	if value == "" && !isGuard {
 		return
@@ -159,7 +163,7 @@ func (r *nginxAnnotations) problem() *problem {
 	return unsupportedf("%s", strings.Join(messages, "; "))
 }
 
-// refusedHostGuard returns a refused annotation that has guarded all Ingresses of the host, or "".
+// refusedHostGuard returns a refused annotation with which ingress-nginx would guard all Ingresses of the host, or "".
 func (r *nginxAnnotations) refusedHostGuard() string {
 	for _, name := range r.refused {
 		value := strings.TrimSpace(r.annotations[name])

@@ -13,8 +13,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/controller/internal/object"
 )
 
-// LastValidModule names the module that records a Gateway's last valid Middleware. No route runs it. As a resource, it
-// is stored in the same transaction as the steps, so only if DGate accepts them, and it outlives the controller.
+// LastValidModule names the module that records a Gateway's last valid Middleware. No route runs it. Being a DGate
+// resource, it outlives the controller. It is stored in the same transaction as the Middleware's steps, and so only if
+// DGate accepts them.
 const LastValidModule = "last-valid-middleware"
 
 const lastValidPrefix = "// The controller returns to this Middleware after an invalid edit.\nexport default "
@@ -50,13 +51,14 @@ func (g *gateway) addNamespace() {
 	case g.settings.KeepServing && g.useLastValid(parameters):
 		g.badParameters = g.badParameters.withPlace("the last valid steps stay in force")
 	default:
-		// The parameters may have had a guard for all routes, so all requests get 500.
+		// The parameters may have had a guard (a step that admits only some clients) for all routes, so all requests
+		// get 500.
 		g.closedBecause = g.badParameters
 		g.settings.SafeDefaults = false
 		namespace := g.namespaceResource(
 			[]fields{errorStep(http.StatusInternalServerError)},
 			faultTags(g.closedBecause)...)
-		namespace.IsFiller = true
+		namespace.IsFiller = true // it only responds with an error
 		g.addResources(namespace)
 	}
 }
@@ -109,7 +111,8 @@ func (g *gateway) recordLastValid(parameters *object.Middleware, bound *middlewa
 	}
 }
 
-// useLastValid binds the recorded steps again, with the present trust and Secrets, and reports whether they are valid.
+// useLastValid adds the namespace with the steps that [LastValidModule] has recorded for the Middleware edited, and
+// reports whether it succeeded. It binds those steps again, with the present trusted namespaces and Secrets.
 func (g *gateway) useLastValid(edited *object.Middleware) bool {
 	var last lastValid
 	err := json.Unmarshal(bytes.TrimPrefix(g.LastValidMiddleware[g.Namespace], []byte(lastValidPrefix)), &last)

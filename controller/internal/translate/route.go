@@ -37,11 +37,11 @@ type rule struct {
 	*gatewayv1.HTTPRouteRule
 	place   string // in the object, for messages
 	invalid *problem
-	// isLastResort ranks it below all other rules for the same host and path.
+	// isLastResort ranks the rule below all others for the same host and path.
 	isLastResort bool
 
 	path *networkingv1.HTTPIngressPath // in an Ingress
-	// In [NginxMode], nginx adds to the filters, and matches can replace those of the HTTPRouteRule.
+	// In [NginxMode], the field nginx adds to the filters of the HTTPRouteRule, and matches can replace its matches.
 	nginx   *nginxPath
 	matches []match
 }
@@ -75,7 +75,8 @@ func newRoute(
 	}
 }
 
-// parentOf returns the object that a reference in a namespace names, or the zero value for one of another API.
+// parentOf returns the object that a parent reference names, or the zero value if it is not of the Gateway API.
+// namespace is that of the route, which is the default.
 func parentOf(namespace string, parent gatewayv1.ParentReference) object.Ref {
 	if stringOr(parent.Group, gatewayv1.GroupName) != gatewayv1.GroupName {
 		return object.Ref{}
