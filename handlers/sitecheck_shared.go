@@ -97,9 +97,9 @@ func (c *siteCheck) findEntrances() map[string]*entrances {
 		}
 		for _, host := range s.SampleHosts {
 			for _, path := range s.SamplePaths {
-				for _, a := range arrivalsAt(s, host, path) {
-					if !a.gateway.ByPort { // with by_port, the port selects the namespace, so sites share none
-						add(entrance{site: s, host: host, gateway: a.gateway}, a.access.Level)
+				for _, arrived := range arrivalsAt(s, host, path) {
+					if !arrived.gateway.ByPort { // with by_port, the port selects the namespace, so sites share none
+						add(entrance{site: s, host: host, gateway: arrived.gateway}, arrived.access.Level)
 					}
 				}
 			}

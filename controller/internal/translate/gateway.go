@@ -69,8 +69,8 @@ func (g *gateway) status() *Status { return g.ensureStatus("Gateway", g.Object) 
 // Gateway stays, because replacing the class would otherwise delete all load balancers. A finalizer would work too, but
 // nobody would remove it after helm uninstall.
 func (g *gateway) outlivesClass() bool {
-	for _, user := range g.Input.Ports {
-		if user.Namespace == g.Namespace {
+	for _, portUser := range g.Input.Ports {
+		if portUser.Namespace == g.Namespace {
 			g.status().
 				addWarning("GatewayClass %s does not exist, but DGate keeps serving", g.Object.Spec.GatewayClassName)
 			return true

@@ -85,11 +85,11 @@ func Translate(in Input) Result {
 	t.indexGrants()
 	t.indexPolicies()
 
-	isOurClass := t.acceptClasses()
+	ownershipByClass := t.acceptClasses()
 	var gateways []*gateway
 	for _, o := range oldestFirst[*gatewayv1.Gateway](t, "Gateway") {
 		g := t.newGateway(o)
-		isOurs, classExists := isOurClass[string(o.Spec.GatewayClassName)]
+		isOurs, classExists := ownershipByClass[string(o.Spec.GatewayClassName)]
 		if isOurs || (!classExists && g.outlivesClass()) {
 			gateways = append(gateways, g)
 			t.gatewaysByParent[g.Ref] = g
