@@ -25,10 +25,14 @@ func (p *project) findRejectedResources(ctx context.Context, ops []operation, er
 
 	reasons := map[translate.Digest]string{}
 	for _, field := range slices.Backward(failure.Fields) { // backward, so that a resource's first error wins
-		if parts := operationField.FindStringSubmatch(field.Field); parts != nil {
-			if i, _ := strconv.Atoi(parts[1]); i < len(ops) && ops[i].resource != nil { // a deletion has no resource
-				reasons[ops[i].resource.RejectionKey] = parts[2] + ": " + field.Problem
-			}
+		parts := operationField.FindStringSubmatch(field.Field)
+		if parts == nil {
+			continue
+		}
+		opIndex, _ := strconv.Atoi(parts[1])
+		resourceField := parts[2]
+		if opIndex < len(ops) && ops[opIndex].resource != nil { // a deletion has no resource
+			reasons[ops[opIndex].resource.RejectionKey] = resourceField + ": " + field.Problem
 		}
 	}
 

@@ -30,7 +30,7 @@ type routeDraft struct {
 func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, summary *ruleSummary) {
 	rule := group.rules[index]
 	ruleAction := g.newAction(r.ref, rule, scopes)
-	if scopes != nil {
+	if scopes != nil { // a rule that no listener serves sends no headers to its Services
 		g.recordIdentityHeaders(ruleAction)
 	}
 
@@ -49,12 +49,18 @@ func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, 
 			draft := routeDraft{match: m, scope: sc, route: r, ruleIndex: index, action: ruleAction}
 			if invalid != nil {
 				g.addErrorDraft(draft, invalid)
-			} else if reason := g.addDraftUnlessRejected(draft); reason != "" {
-				rejected = ruleAction.explainRejection(reason).withPlace(rule.place)
-				g.addErrorDraft(draft, rejected)
-				if ruleAction.middlewareNames != nil {
-					ruleAction.badReference = ruleAction.explainRejection(reason).withReason(invalidMiddleware)
-				}
+				continue
+			}
+			reason := g.addDraftUnlessRejected(draft)
+			if reason == "" {
+				continue
+			}
+
+			rejected = ruleAction.explainRejection(reason).withPlace(rule.place)
+			g.addErrorDraft(draft, rejected)
+			// If the rule uses Middleware, also report the rejection as a reference to an invalid one.
+			if ruleAction.middlewareNames != nil {
+				ruleAction.badReference = ruleAction.explainRejection(reason).withReason(invalidMiddleware)
 			}
 		}
 
@@ -116,7 +122,7 @@ func (g *gateway) addDraftUnlessRejected(draft routeDraft) (reason string) {
 func (g *gateway) addErrorDraft(draft routeDraft, fault *problem) {
 	draft.fault = fault
 	draft.action = errorAction(http.StatusInternalServerError)
-	if draft.invalid != nil && !draft.keepsRankIfInvalid {
+	if draft.match.invalid != nil && !draft.keepsRankIfInvalid {
 		draft.rank = rankWidened // below the valid routes for the same path
 	}
 	if g.addDraftUnlessRejected(draft) == "" {
