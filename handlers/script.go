@@ -101,7 +101,7 @@ func (h *Script) Provision(ctx caddy.Context) error {
 	return nil
 }
 
-// validateOptions validates the options.
+// validateOptions checks that the modules have exactly one source, and validates the other options.
 func (h *Script) validateOptions() error {
 	switch {
 	case len(h.Modules) == 0 && len(h.Files) == 0:
@@ -181,7 +181,8 @@ func (h *Script) Cleanup() error {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.Normalize(r)
-	// upload is nil if the body needs no guarding. ReplaceIfBodyTimeout below accepts a nil receiver.
+	// GuardUpload takes over an HTTP/1 request body that is still arriving, and returns nil for other requests.
+	// ReplaceIfBodyTimeout below accepts a nil receiver.
 	const runsModules = true
 	upload := request.GuardUpload(w, r, runsModules)
 	if upload != nil {

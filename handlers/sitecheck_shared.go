@@ -91,6 +91,7 @@ func (c *siteCheck) findEntrances() map[string]*entrances {
 		}
 	}
 
+	// Trace sample requests through each site, to see which dgate handlers they reach and with what protection.
 	for _, s := range c.sites {
 		if !c.hasDGateHandler[s] {
 			continue
@@ -149,6 +150,8 @@ func fixFor(route *gateway.Route, protected, open entrance) string {
 // missingRule returns the description of an access rule that some path of the route has at the protected entrance, if
 // that path can be reached with less protection through the open entrance. Otherwise it returns "".
 func missingRule(route *gateway.Route, protected, open entrance) string {
+	// arrivalsFor traces sample requests for the route through one site and host. Both calls take their sample paths
+	// from both sites, so that the results can be compared by path.
 	strictest := map[string]site.Access{} // by path
 	for _, a := range arrivalsFor(route, protected.site, protected.host, protected.site, open.site) {
 		if a.gateway == protected.gateway && a.access.Level > strictest[a.path].Level {

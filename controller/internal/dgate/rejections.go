@@ -68,6 +68,8 @@ func (p *project) bisect(ctx context.Context, ops []operation) map[translate.Dig
 		return err != nil
 	})
 
+	// The search narrows toward the shortest failing prefix, so the last error is the culprit's. If no dry run has
+	// failed, failure is nil, and culprit is out of range.
 	if failure := asRejection(lastDryRunErr); failure != nil && ops[culprit].resource != nil {
 		return map[translate.Digest]string{ops[culprit].resource.RejectionKey: failure.Message}
 	}

@@ -81,7 +81,8 @@ func newCluster(config *rest.Config, httpClient *http.Client) (*cluster, error) 
 	return c, c.informers["ListenerSet"].SetWatchErrorHandlerWithContext(c.tolerateMissingListenerSets)
 }
 
-// tolerateMissingListenerSets lets the controller start with older CRDs, or with the role of an older chart.
+// tolerateMissingListenerSets lets the controller start with CRDs that lack ListenerSets, or with the RBAC role of an
+// older Helm chart, which may not list them.
 func (c *cluster) tolerateMissingListenerSets(ctx context.Context, r *cache.Reflector, err error) {
 	if !apierrors.IsNotFound(err) && !apierrors.IsForbidden(err) {
 		cache.DefaultWatchErrorHandler(ctx, r, err)

@@ -21,7 +21,7 @@ type routeDraft struct {
 	fault        *problem // why it only responds with 500
 
 	// The results of the comparison:
-	lostCells        []cell // where other drafts take all its requests
+	lostCells        []cell // the pairs of host and pattern in which other drafts take all its requests
 	needsOrderedName bool   // whether its name must decide between it and another draft
 }
 
@@ -43,6 +43,7 @@ func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, 
 			m.caseInsensitivePrefix = ""
 		}
 
+		// The rule is invalid if the whole route, its action or this match has a problem.
 		invalid := cmp.Or(r.invalid, cmp.Or(ruleAction.invalid, m.invalid).withPlace(rule.place))
 		var rejected *problem
 		for _, sc := range scopes {
@@ -76,7 +77,8 @@ func (g *gateway) addRule(r *route, group ruleGroup, index int, scopes []scope, 
 	summary.anyBadReference = summary.anyBadReference || ruleAction.badReference != nil
 }
 
-// allMatches returns the matches of a rule. A rule without any matches all requests.
+// allMatches returns the matches of a rule: r.matches if they have been converted already, and otherwise those of the
+// HTTPRoute rule. A rule without matches gets one that accepts all requests.
 func (r rule) allMatches() (all []match) {
 	if r.matches != nil {
 		return r.matches
@@ -130,7 +132,8 @@ func (g *gateway) addErrorDraft(draft routeDraft, fault *problem) {
 	}
 
 	// DGate has rejected even the error draft, perhaps because a route that the controller does not own has one of the
-	// patterns. Try each pattern on its own.
+	// patterns. Try each pattern on its own, without the original condition. A pattern that is rejected again gets no
+	// route.
 	for _, pattern := range draft.patterns {
 		draft.match = match{
 			patterns:              []string{pattern},

@@ -19,8 +19,8 @@ type gateway struct {
 	listenerSets []object.Ref
 	steps        []fields // of its Middleware
 	settings     object.GatewaySettings
-	// badParameters is why its Middleware is invalid. The Gateway is then also closed, unless the last valid version
-	// can be used.
+	// badParameters is why its Middleware is invalid. closedBecause is then set too, unless the last valid version can
+	// be used.
 	badParameters *problem
 	// closedBecause is why the Gateway responds to all requests with 500.
 	closedBecause *problem
@@ -30,7 +30,7 @@ type gateway struct {
 	clientCertificate        *Resource
 	clientCertificateProblem *problem
 
-	added              map[Key]bool
+	added              map[Key]bool // the keys of Resources
 	middlewares        map[object.Ref]*middleware
 	plainServices      map[backendUse][]*Resource
 	identityHeaders    map[object.Ref][]string // the headers that guards set, by Service
@@ -69,6 +69,7 @@ func (g *gateway) status() *Status { return g.ensureStatus("Gateway", g.Object) 
 // Gateway stays, because replacing the class would otherwise delete all load balancers. A finalizer would work too, but
 // nobody would remove it after helm uninstall.
 func (g *gateway) outlivesClass() bool {
+	// The Gateway has been ours if the previous translation gave a port to its DGate namespace.
 	for _, portUser := range g.Input.Ports {
 		if portUser.Namespace == g.Namespace {
 			g.status().
@@ -114,8 +115,8 @@ func (g *gateway) finish() *Gateway {
 // writeStatus sets the conditions of the Gateway, of its listeners and of its ListenerSets.
 func (g *gateway) writeStatus() {
 	status := g.status()
-	// firstRefused and firstUnresolved are the first such problems of any listener. whyNoneAccepted and whyNoneServes
-	// are set only if all listeners have a problem.
+	// firstRefused is why the first listener that is not accepted was refused, and firstUnresolved the first bad
+	// reference of a listener. whyNoneAccepted and whyNoneServes are set only if all listeners have a problem.
 	var firstRefused, firstUnresolved, whyNoneAccepted, whyNoneServes *problem
 	for _, l := range g.listenersOf(g.Ref) {
 		status.Listeners = append(status.Listeners, l.status(g.closedBecause))
@@ -135,6 +136,7 @@ func (g *gateway) writeStatus() {
 
 	badAddressType, unusableAddress := g.chooseAddress()
 	g.HasUnsupportedAddressType = badAddressType != nil
+	// newCondition returns a condition that is true if all its problems are nil, and otherwise reports the first.
 	accepted := newCondition("Accepted", g.closedBecause, badAddressType, whyNoneAccepted)
 	// With some valid listeners, the Gateway is accepted, but its condition names the problem of the others.
 	if accepted.True && firstRefused != nil {

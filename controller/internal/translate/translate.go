@@ -85,6 +85,7 @@ func Translate(in Input) Result {
 	t.indexGrants()
 	t.indexPolicies()
 
+	// Translate the Gateways of our classes, and those that we served before their class was deleted.
 	ownershipByClass := t.acceptClasses()
 	var gateways []*gateway
 	for _, o := range oldestFirst[*gatewayv1.Gateway](t, "Gateway") {
