@@ -121,7 +121,7 @@ func (u *Upstreams) applyEgressGuard(ctx caddy.Context, h *reverseproxy.Handler)
 
 // resolveAllowed resolves the host:port in dial and checks each of its IP addresses with the guard. It returns the
 // first as ip:port, because the name could resolve differently when it is dialed.
-func resolveAllowed(ctx context.Context, guard Guard, dial string) (string, error) {
+func resolveAllowed(ctx context.Context, filter Guard, dial string) (string, error) {
 	host, port, err := net.SplitHostPort(dial)
 	if err != nil {
 		return "", fmt.Errorf("upstream: %w", err)
@@ -138,7 +138,7 @@ func resolveAllowed(ctx context.Context, guard Guard, dial string) (string, erro
 	}
 
 	for _, ip := range ips {
-		if err := guard.Forbidden(netip.AddrPortFrom(ip, uint16(portNumber))); err != nil { //nolint:gosec // a port
+		if err := filter.Forbidden(netip.AddrPortFrom(ip, uint16(portNumber))); err != nil { //nolint:gosec // a port
 			return "", err
 		}
 	}

@@ -24,7 +24,7 @@ func (s *Set) TryCondition(when string) error {
 // example, with ?a=1&a=2 an upstream may use either value. repeats is the number of such combinations of repeated
 // values ([condition.Condition.CountValueCombinations]), which tells the caller whether there are further readings.
 // Holds sets no placeholder, because the route may be a candidate's.
-func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading) (holds bool, repeats int, err error) {
+func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading) (holds bool, combinations int, err error) {
 	compiledChain := s.acquire(when)
 	defer s.release(compiledChain)
 	if compiledChain.compileErr != nil {

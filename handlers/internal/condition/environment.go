@@ -168,7 +168,7 @@ func (in input) placeholder(key string) any {
 
 	value, _ := in.r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Get(key)
 	// A claim that has no text form, such as an object, must not look unset.
-	if name, ofUser := strings.CutPrefix(key, "http.auth.user."); ofUser && value == "" {
+	if name, isUserField := strings.CutPrefix(key, "http.auth.user."); isUserField && value == "" {
 		return request.StateOf(in.r).Script.Identity.Claims.OpaqueText(name)
 	}
 	return value

@@ -180,16 +180,16 @@ func memberType(t reflect.Type, name string) reflect.Type {
 
 // decodeStrict decodes JSON without conversions. It rewords the errors of encoding/json, such as an unknown field or a
 // wrong type, as errors about an option.
-func decodeStrict(field string, data json.RawMessage, to any) error {
-	err := resource.UnmarshalStrict(data, to)
+func decodeStrict(field string, data json.RawMessage, target any) error {
+	err := resource.UnmarshalStrict(data, target)
 	if err == nil {
 		return nil
 	}
 
 	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok &&
-		reflect.TypeOf(to).Elem().Kind() == reflect.Struct {
+		reflect.TypeOf(target).Elem().Kind() == reflect.Struct {
 		var known []string
-		for _, option := range Describe(to) {
+		for _, option := range Describe(target) {
 			known = append(known, option.Name)
 		}
 		name = strings.Trim(name, `"`)
@@ -200,7 +200,7 @@ func decodeStrict(field string, data json.RawMessage, to any) error {
 
 	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		// The message should ask for a size, not for its underlying type.
-		if t := reflect.TypeOf(to).Elem(); t.String() == sizeTypeName {
+		if t := reflect.TypeOf(target).Elem(); t.String() == sizeTypeName {
 			typeErr.Type = t
 		}
 		return resource.Invalid(
