@@ -69,8 +69,8 @@ func (s *Set) LiveInput(when *gateway.Chain) string {
 
 // setCaptures sets the placeholders {re.*} from the regular expressions in the condition of the matched route.
 func (s *Set) setCaptures(when *gateway.Chain, r *http.Request) {
-	if s.isForRehearsal { // a rehearsal adds chains as it encounters them
-		_ = s.Add(when) // the error is also in c.err
+	if s.isForRehearsal { // a set that replays requests against a change adds chains as it encounters them
+		_ = s.Add(when) // the error is also in c.compileErr
 	}
 	c := s.acquire(when)
 	defer s.release(c)
