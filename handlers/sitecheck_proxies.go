@@ -18,7 +18,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// findUnguardedProxies finds the guarded routes whose requests can also reach their service through a reverse_proxy.
+// findUnguardedProxies finds the routes with a guard (a step that admits only some clients) whose requests can also
+// reach their service through a reverse_proxy.
 func (c *siteCheck) findUnguardedProxies() []siteFinding {
 	var found []siteFinding
 	for _, namespace := range slices.Sorted(maps.Keys(c.table.Namespaces)) {

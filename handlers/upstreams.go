@@ -106,7 +106,7 @@ func (u *Upstreams) Provision(ctx caddy.Context) error {
 	return u.app.RequireStore()
 }
 
-// applyEgressGuard keeps the reverse proxy from dialing forbidden addresses, such as Caddy's admin endpoint.
+// applyEgressFilter keeps the reverse proxy from dialing forbidden addresses, such as Caddy's admin endpoint.
 func (u *Upstreams) applyEgressGuard(ctx caddy.Context, h *reverseproxy.Handler) error {
 	if h.Transport == nil {
 		rt := new(reverseproxy.HTTPTransport)
@@ -119,8 +119,8 @@ func (u *Upstreams) applyEgressGuard(ctx caddy.Context, h *reverseproxy.Handler)
 	return nil
 }
 
-// resolveAllowed resolves the host:port in dial and checks each of its IP addresses with the guard. It returns the
-// first as ip:port, because the name could resolve differently when it is dialed.
+// resolveAllowed resolves the host:port in dial and checks each of its IP addresses with filter. It returns the first
+// as ip:port, because the name could resolve differently when it is dialed.
 func resolveAllowed(ctx context.Context, filter Guard, dial string) (string, error) {
 	host, port, err := net.SplitHostPort(dial)
 	if err != nil {
@@ -169,7 +169,8 @@ func (u *Upstreams) dialAddresses(ctx context.Context) ([]string, error) {
 	return dials, err
 }
 
-// GetUpstreams implements [reverseproxy.UpstreamSource].
+// GetUpstreams implements [reverseproxy.UpstreamSource]. If the transport cannot check addresses when it dials, they
+// are resolved and checked here.
 func (u *Upstreams) GetUpstreams(r *http.Request) ([]*reverseproxy.Upstream, error) {
 	if err := awaitResources(r.Context(), u.app); err != nil {
 		return nil, errors.Join(fmt.Errorf("service %s/%s", u.Namespace, u.Service), err)

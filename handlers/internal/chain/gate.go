@@ -18,8 +18,8 @@ import (
 )
 
 // serveGated calls serve with a [gate] as the response writer of a step, so that under strictGuards the step cannot
-// respond before the guards have accepted the request. If the gate withholds the response, the headers that the step
-// has set are undone and the result is an error with status 403.
+// respond with a success before the guards (the steps that admit only some clients) have accepted the request. If the
+// gate withholds the response, the headers that the step has set are undone and the result is an error with status 403.
 func (run *run) serveGated(
 	st *step, w http.ResponseWriter, r *http.Request, serve func(http.ResponseWriter) error,
 ) (err error) {
@@ -64,9 +64,9 @@ var errWithheld = errors.New("strictGuards withholds the response")
 // gate is the response writer of a step that runs while a guard has yet to accept the request.
 type gate struct {
 	httpwriter.Interceptor
-	state          *admission.State
-	step           admission.Step
-	earlierHeaders http.Header // the response headers of earlier steps
+	state          *admission.State // whether the guards have accepted the request
+	step           admission.Step   // whether this step is exempt from strictGuards
+	earlierHeaders http.Header      // the response headers of earlier steps
 	preflight      bool
 	decided        bool // BeforeHeader has seen the final status
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// TryCondition checks the condition of a route.
+// TryCondition compiles the condition of a route, only to return its error.
 func (s *Set) TryCondition(when string) error {
 	c := newCompiled()
 	defer s.release(c)
@@ -21,9 +21,9 @@ func (s *Set) TryCondition(when string) error {
 }
 
 // Holds evaluates the condition of a route for one reading: a way in which an upstream may interpret the request. For
-// example, with ?a=1&a=2 an upstream may use either value. repeats is the number of such combinations of repeated
-// values ([condition.Condition.CountValueCombinations]), which tells the caller whether there are further readings.
-// Holds sets no placeholder, because the route may be a candidate's.
+// example, with ?a=1&a=2 an upstream may use either value. combinations counts the ways to choose among such repeated
+// values, which tells the caller whether there are further readings. Holds sets no placeholder, because the route may
+// belong to a change that is only being tested.
 func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading) (holds bool, combinations int, err error) {
 	compiledChain := s.acquire(when)
 	defer s.release(compiledChain)
@@ -40,6 +40,7 @@ func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading
 	if reading.Path != "" {
 		u = &url.URL{Path: reading.Path, RawQuery: u.RawQuery}
 	}
+	// Nth selects one combination of repeated values, counting from 1. With 0, all values are kept.
 	holds, err = compiledChain.when.MatchAs(r, condition.Reading{
 		Method: reading.Method, URL: u, Nth: reading.Nth, Param: func(name string) string {
 			for _, p := range reading.Params {
@@ -57,7 +58,7 @@ func (s *Set) Holds(when *gateway.Chain, r *http.Request, reading router.Reading
 	return holds, compiledChain.when.CountValueCombinations(r), err
 }
 
-// LiveInput is [condition.Condition.LiveInput] for the condition of a route.
+// LiveInput names something that the condition of a route reads and only a real request has, or returns "".
 func (s *Set) LiveInput(when *gateway.Chain) string {
 	c := s.acquire(when)
 	defer s.release(c)

@@ -41,7 +41,7 @@ type Compiler struct {
 	env func() (*cel.Env, error)
 }
 
-// NewCompiler returns a compiler that builds its environment for the first condition.
+// NewCompiler returns a compiler. Its CEL environment is built when it compiles its first condition.
 func NewCompiler(ctx caddy.Context) *Compiler {
 	return &Compiler{ctx: ctx, env: sync.OnceValues(func() (*cel.Env, error) { return newEnvironment(ctx) })}
 }
@@ -144,7 +144,7 @@ func (cc *Compiler) precompileMatcher(node interpreter.Interpretable) (interpret
 	if !ok || matchers[call.Function()].build == nil {
 		return node, nil
 	}
-	// Argument 0 is the request, and argument 1 has those of the matcher.
+	// Argument 0 is the request, and argument 1 holds the matcher's own arguments.
 	args, ok := call.Args()[1].(interpreter.InterpretableConst)
 	if !ok {
 		return node, nil

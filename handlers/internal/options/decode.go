@@ -131,7 +131,7 @@ func (d *decoder) decodeValue(field string, data json.RawMessage, t reflect.Type
 	return nil, err
 }
 
-// decodeObject is decodeValue for the members of an object.
+// decodeObject is like decodeValue for an object, whose members it converts.
 func (d *decoder) decodeObject(field string, data json.RawMessage, t reflect.Type) (_ json.RawMessage, err error) {
 	var members map[string]json.RawMessage
 	_ = json.Unmarshal(data, &members) // a handler may decode itself from a string
@@ -149,7 +149,7 @@ func (d *decoder) decodeObject(field string, data json.RawMessage, t reflect.Typ
 	return json.Marshal(members)
 }
 
-// decodeArray is decodeValue for the items of an array, whose type is t.
+// decodeArray is like decodeValue for an array whose items have the type t.
 func (d *decoder) decodeArray(field string, data json.RawMessage, t reflect.Type) (_ json.RawMessage, err error) {
 	var items []json.RawMessage
 	if err := json.Unmarshal(data, &items); err != nil {
@@ -211,7 +211,7 @@ func decodeStrict(field string, data json.RawMessage, target any) error {
 	return resource.Invalid(field, "", "is invalid: %s", err)
 }
 
-// checkUnits rejects durations that lack their unit: 5 would be 5 ns.
+// checkUnits rejects durations below a millisecond, which probably lack their unit: 5 would be 5 ns.
 func checkUnits(field string, handler any) error {
 	v := reflect.ValueOf(handler).Elem()
 	for _, f := range fieldsOf(v.Type()) {
