@@ -96,15 +96,15 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 		m.patterns = []string{literalPattern(value)}
 	case "RegularExpression":
 		value = strings.TrimPrefix(value, "^")
-		withoutFlag, ignoresCase := strings.CutPrefix(value, "(?i)")
+		expression, ignoresCase := strings.CutPrefix(value, "(?i)")
 		if ignoresCase {
-			withoutFlag = strings.TrimPrefix(withoutFlag, "^")
+			expression = strings.TrimPrefix(expression, "^")
 		}
 
 		// Find the literal text with which all matching paths begin. literalPrefixPattern estimates it for an invalid
 		// expression.
-		literalPrefix := literalPrefixPattern.FindString(withoutFlag)
-		if compiled, err := regexp.Compile(withoutFlag); err == nil {
+		literalPrefix := literalPrefixPattern.FindString(expression)
+		if compiled, err := regexp.Compile(expression); err == nil {
 			literalPrefix, _ = compiled.LiteralPrefix()
 		}
 		if ignoresCase && len(literalPrefix) > len("/") {
