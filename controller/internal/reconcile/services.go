@@ -156,12 +156,16 @@ func (s *services) apply(
 	}
 
 	request, err := json.Marshal(s.serviceFor(g, ref.Name, adminService))
+	if err != nil {
+		return current, err
+	}
+
+	// The request is skipped if it equals the last one, and nobody has changed the Service since.
 	last := s.applied[ref]
 	unchangedSinceApply := current != nil && last.result != nil &&
 		current.ResourceVersion == last.result.ResourceVersion
-	// The request is skipped if it equals the last one, and nobody has changed the Service since.
-	if err != nil || (unchangedSinceApply && bytes.Equal(request, last.request)) {
-		return current, err
+	if unchangedSinceApply && bytes.Equal(request, last.request) {
+		return current, nil
 	}
 
 	result := &corev1.Service{}

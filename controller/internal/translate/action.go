@@ -49,10 +49,10 @@ func errorAction(status int) *action {
 	return &action{Use: []fields{errorStep(status)}, Public: true, isFiller: true}
 }
 
-// newAction translates the filters and backends of a rule of the object from. scopes are the hosts and ports on which
-// it is served. Problems are recorded in the action.
-func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
-	a := &action{gateway: g, route: from, scopes: scopes, revision: g.settingsRevision, invalid: r.invalid}
+// newAction translates the filters and backends of rule r, which belongs to the object route. scopes are the hosts and
+// ports on which the rule is served. Problems are recorded in the action.
+func (g *gateway) newAction(route object.Ref, r rule, scopes []scope) *action {
+	a := &action{gateway: g, route: route, scopes: scopes, revision: g.settingsRevision, invalid: r.invalid}
 	if r.Retry != nil || r.SessionPersistence != nil {
 		a.invalidate(unsupportedf("retry and sessionPersistence are not supported: remove them"))
 	}
@@ -69,37 +69,46 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 
 	const noBackendPlace = "" // the filters are those of the rule itself
 	a.Use = slices.Concat(stepsBefore, a.translateFilters(noBackendPlace, r.Filters, &forward), stepsAfter)
-	weighted := a.weightedBackends(r.BackendRefs, forward)
-	switch {
-	case a.redirect != nil:
-		// The redirect comes last, because it would otherwise skip a guard or a header in a later filter.
-		a.Use = append(a.Use, a.redirect)
-	case len(weighted) > 1:
-		a.Split = weighted
-	case len(weighted) == 1:
-		a.Service = weighted[0].Service
-		a.Use = append(a.Use, weighted[0].Use...)
-	case a.middlewareNames == nil || len(r.BackendRefs) > 0:
-		// No backend takes requests. That is an error, unless the rule lists none and leaves the response to a
-		// Middleware.
-		a.Use = append(a.Use, errorStep(http.StatusInternalServerError))
-	}
+	a.setDestination(r.BackendRefs, forward)
 
-	// A rule without a Middleware is declared public if it serves ACME challenges, or if it reaches no backend, and so
-	// is only a redirect or an error.
 	hasMiddleware := a.middlewareNames != nil
-	if forwardsNothing := a.Service == "" && a.Split == nil; forwardsNothing {
+	forwardsNothing := a.Service == "" && a.Split == nil
+	if forwardsNothing {
 		a.pathRewrite = nil
-		a.Public = a.Public || !hasMiddleware
 		a.isFiller = !hasMiddleware && a.redirect == nil
 	}
-	a.Public = a.Public || (!hasMiddleware && servesACMEChallenge(r.Matches))
+
+	// Public declares that the route needs no access check. That holds for a rule without a Middleware that is only a
+	// redirect or an error, or that serves ACME challenges.
+	if !hasMiddleware && (forwardsNothing || servesACMEChallenge(r.Matches)) {
+		a.Public = true
+	}
 
 	// If DGate has rejected a resource that the route needs, the action is invalid.
 	rejected := g.earlierRejection(a.neededResources...)
 	a.invalidate(rejected)
 	a.badReference = cmp.Or(a.badReference, rejected.withReason(invalidMiddleware))
 	return a
+}
+
+// setDestination translates the backends of a rule, and decides what responds once the steps in a.Use have run: the
+// redirect, a split between backends, a single backend, or an error.
+func (a *action) setDestination(refs []gatewayv1.HTTPBackendRef, forward forwarding) {
+	weighted := a.weightedBackends(refs, forward)
+	switch {
+	case a.redirect != nil:
+		// The redirect comes last, because it would otherwise skip an access check or a header in a later filter.
+		a.Use = append(a.Use, a.redirect)
+	case len(weighted) > 1:
+		a.Split = weighted
+	case len(weighted) == 1:
+		a.Service = weighted[0].Service
+		a.Use = append(a.Use, weighted[0].Use...)
+	case a.middlewareNames == nil || len(refs) > 0:
+		// No backend takes requests. That is an error, unless the rule lists none and leaves the response to a
+		// Middleware.
+		a.Use = append(a.Use, errorStep(http.StatusInternalServerError))
+	}
 }
 
 const acmeChallengePath = "/.well-known/acme-challenge/"
