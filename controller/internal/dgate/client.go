@@ -26,10 +26,11 @@ import (
 )
 
 const (
-	// requestTimeout is above the 5 seconds for which a node waits for a leader. Large requests get more.
+	// requestTimeout is above the 5 seconds for which a node waits for a leader. A request also gets timePerKiB for
+	// each KiB of its body.
 	requestTimeout = 8 * time.Second
 	timePerKiB     = 50 * time.Millisecond
-	// confirmTimeout is short because other changes wait meanwhile.
+	// confirmTimeout bounds the wait for a node to apply a change. It is short because other changes wait meanwhile.
 	confirmTimeout = 2 * time.Second
 )
 
@@ -45,7 +46,8 @@ type Client struct {
 	tokens []string // the most recently accepted one comes first
 }
 
-// NewClient returns a client for the nodes whose admin addresses the function returns, as a new slice each time.
+// NewClient returns a client for the nodes whose admin addresses the function nodes returns. That function must return
+// a new slice each time, because the client reorders it.
 func NewClient(token string, nodes func() []string) *Client {
 	dialer := net.Dialer{Timeout: 2 * time.Second}
 	return &Client{tokens: []string{token}, readyNodes: nodes, http: http.Client{Transport: &http.Transport{
@@ -202,7 +204,7 @@ func (c *Client) sendWithToken(ctx context.Context, token, method, url string, p
 	return res, err
 }
 
-// awaitAllNodes waits until every ready node serves the changes up to an index.
+// awaitAllNodes waits until every ready node has applied the transaction with the given index.
 func (c *Client) awaitAllNodes(ctx context.Context, index string) error {
 	nodes := c.readyNodes()
 	if len(nodes) == 0 {

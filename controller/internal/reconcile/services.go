@@ -52,11 +52,11 @@ type appliedService struct {
 // exposure is how clients reach a Gateway.
 type exposure struct {
 	addresses []string
-	// hasOnlyInternalAddresses is set if clients use the addresses of the machines instead, so DNS records must not
-	// point to addresses.
+	// hasOnlyInternalAddresses is set for a NodePort Service. Clients then use the addresses of the machines, so DNS
+	// records must not point to the ones in the field addresses.
 	hasOnlyInternalAddresses bool
-	// unreachableReason and message say why clients cannot reach the Gateway, for its condition Programmed. They are
-	// empty if clients can.
+	// unreachableReason and unreachableMessage say why clients cannot reach the Gateway, for its condition Programmed.
+	// They are empty if clients can.
 	unreachableReason, unreachableMessage string
 }
 
@@ -81,7 +81,7 @@ func (s *services) recoverPorts() translate.Ports {
 	ports := translate.Ports{}
 	for _, service := range s.owned() {
 		for _, port := range service.Spec.Ports {
-			// A port's name is such as https-443; see serviceFor.
+			// The name of a port starts with its protocol, as in https-443; see serviceFor.
 			protocol, _, _ := strings.Cut(strings.ToUpper(port.Name), "-")
 			ports[port.TargetPort.IntVal] = translate.PortUser{
 				Namespace: service.Annotations[namespaceAnnotation], Protocol: protocol, Number: port.Port,
@@ -110,6 +110,7 @@ func (s *services) sync(ctx context.Context, outcome dgate.Outcome) (map[object.
 		// of the nodes may still lead to the Gateway that had it before.
 		pending, isPending := outcome.Pending[g.Ref]
 		isStored := !isPending || pending.Committed
+		// A Gateway that asks for an unsupported type of address must not get another address, which could be public.
 		if isStored && !g.HasUnsupportedAddressType {
 			service, err = s.apply(ctx, ref, g, service)
 		}
@@ -235,7 +236,8 @@ func (s *services) serviceFor(g *translate.Gateway, name string, adminService *c
 	return service
 }
 
-// nodePort returns a fixed node port, or 0. Only one Service can have it, so it goes to the chart's own Gateway.
+// nodePort returns the node port that the operator has chosen for a port, or 0. Only one Service can have a node port,
+// so it goes to the Gateway that the Helm chart creates.
 func (s *services) nodePort(g *translate.Gateway, number int32) int32 {
 	isChartGateway := g.Ref.Key()+"-admin" == s.AdminService.Key()
 	for _, port := range s.ServiceSettings.Ports {

@@ -44,7 +44,7 @@ type share struct {
 	Use     []fields `json:"use,omitempty"`
 }
 
-// errorAction returns an action that only responds with a status. It reveals nothing, so it needs no guard.
+// errorAction returns an action that only responds with a status. It reveals nothing, so it is declared public.
 func errorAction(status int) *action {
 	return &action{Use: []fields{errorStep(status)}, Public: true, isFiller: true}
 }

@@ -115,7 +115,8 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 		m.rank = rankExpression
 		m.patterns = []string{"/" + literalPattern(strings.TrimPrefix(literalPrefix, "/")) + "*"}
 
-		// expressionTerm returns "" for an invalid expression, and then only the literal start is tested.
+		// expressionTerm returns "" for an invalid expression. Only the literal start is then tested: by m.patterns,
+		// and by prefixCondition if case is ignored.
 		return cmp.Or(m.expressionTerm("path_regexp(", kind, value), m.prefixCondition())
 	default:
 		if kind != "PathPrefix" {
@@ -142,7 +143,7 @@ func literalPattern(path string) string {
 
 // headerTerm returns the condition for a header. kind is Exact or RegularExpression.
 func (m *match) headerTerm(name, kind, value string) string {
-	// Go keeps Host apart from the other headers, so only the matcher sees it.
+	// Go keeps Host apart from the other headers, so header_regexp sees it but a {header.…} placeholder does not.
 	if isPlainValue(kind, value) && placeholderSafeName.MatchString(name) && name != "host" {
 		return fmt.Sprintf("{header.%s} == %q", name, value)
 	}
@@ -169,8 +170,8 @@ func isPlainValue(kind, value string) bool {
 	return kind == "Exact" && !strings.ContainsAny(value, "{}")
 }
 
-// expressionTerm completes call, the beginning of a function call, with a regular expression that must match the whole
-// value. An invalid expression makes the match invalid.
+// expressionTerm completes call, the beginning of a function call such as "path_regexp(", with a regular expression
+// that must match the whole value. If the expression is invalid, it makes the match invalid and returns "".
 func (m *match) expressionTerm(call, kind, value string) string {
 	if kind == "Exact" {
 		value = literalBraces.Replace(regexp.QuoteMeta(value))

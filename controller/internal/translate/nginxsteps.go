@@ -16,7 +16,7 @@ import (
 const overHTTPS = "(protocol('https') || {vars.trusted_proxy} == true && {header.X-Forwarded-Proto} == 'https')"
 
 var (
-	// nginxVariables relies on the header that [forwardedSteps] sets.
+	// nginxVariables replaces the variables of nginx with placeholders. [forwardedSteps] sets the header X-Scheme.
 	nginxVariables = strings.NewReplacer(
 		"$scheme", "{header.X-Scheme}", "$host", "{host}", "$http_host", "{hostport}", "$request_uri", "{uri}",
 	)
@@ -43,7 +43,7 @@ func (p *nginxPath) stepsBefore(a *action, servesChallenge bool) []fields {
 	}
 
 	if values.boolOr("force-ssl-redirect", false) || (p.host.hasTLS && values.boolOr("ssl-redirect", true)) {
-		steps = slices.Insert(steps, 0, fields{
+		steps = slices.Insert(steps, 0, fields{ // before all other steps
 			"redirect": fields{"scheme": "https", "status": http.StatusPermanentRedirect},
 			"when":     "!" + overHTTPS + " && !path('" + acmeChallengePath + "*')",
 		})
@@ -72,8 +72,8 @@ func (p *nginxPath) stepsBefore(a *action, servesChallenge bool) []fields {
 	return steps
 }
 
-// stepsAfter returns the steps for rewrite-target. They follow those of the Middlewares, so that these see the client's
-// path.
+// stepsAfter returns the steps for rewrite-target. They follow the steps of the Middlewares, so that the Middlewares
+// see the client's path.
 func (p *nginxPath) stepsAfter(a *action) (steps []fields) {
 	if p.redirect != nil || !p.rewrites() {
 		return nil
@@ -121,7 +121,8 @@ func expandRepetitions(expression string) string {
 	return expression
 }
 
-// forwardedSteps set the headers that ingress-nginx overwrites and Caddy does not, because applications trust them.
+// forwardedSteps returns steps that set the headers that ingress-nginx overwrites and Caddy does not. Applications
+// trust these headers.
 func forwardedSteps() []fields {
 	schemeHeaders := func(name, port string) fields {
 		return fields{"X-Scheme": name, "X-Forwarded-Scheme": name, "X-Forwarded-Port": port}
