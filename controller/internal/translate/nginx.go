@@ -149,7 +149,7 @@ func (n *nginxIngress) applyAnnotations() {
 // checkPathless returns the problem of an Ingress without paths, which has no rule to report it. ingress-nginx applies
 // its annotations to all requests of its hosts that no other Ingress takes.
 func (n *nginxIngress) checkPathless() *problem {
-	hasPaths := func(s ruleGroup) bool { return len(s.rules) > 0 }
+	hasPaths := func(group ruleGroup) bool { return len(group.rules) > 0 }
 	if slices.ContainsFunc(n.route.ruleGroups, hasPaths) {
 		n.warnOfPathlessHosts()
 		return nil
@@ -170,10 +170,10 @@ func (n *nginxIngress) warnOfPathlessHosts() {
 		return
 	}
 
-	for _, s := range n.route.ruleGroups {
-		if len(s.rules) == 0 {
+	for _, group := range n.route.ruleGroups {
+		if len(group.rules) == 0 {
 			status := n.gateway.ensureStatus("Ingress", n.Ingress)
-			status.addWarning("its redirect has no effect on %s without a path: add the path /", s.hostnames)
+			status.addWarning("its redirect has no effect on %s without a path: add the path /", group.hostnames)
 		}
 	}
 }

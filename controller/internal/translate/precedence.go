@@ -45,7 +45,7 @@ func (g *gateway) resolveCell(at cell, competitors []*routeDraft) {
 	// A portSet is a bit mask.
 	portsByCondition := map[string]portSet{} // the ports that earlier drafts serve; "" is no condition
 	var conditional []*routeDraft
-	var used, shared portSet // the ports of at least one, and of several, conditional drafts
+	var usedPorts, sharedPorts portSet // the ports of at least one, and of several, conditional drafts
 	for _, draft := range competitors {
 		// An earlier draft takes the requests on its ports if it has the same condition, or none.
 		takenPorts := portsByCondition[""] | portsByCondition[draft.condition]
@@ -56,13 +56,13 @@ func (g *gateway) resolveCell(at cell, competitors []*routeDraft) {
 		portsByCondition[draft.condition] |= draft.ports
 		if draft.condition != "" || g.portCondition(draft.ports) != "" {
 			conditional = append(conditional, draft)
-			shared |= used & draft.ports
-			used |= draft.ports
+			sharedPorts |= usedPorts & draft.ports
+			usedPorts |= draft.ports
 		}
 	}
 
 	for _, draft := range conditional {
-		draft.needsOrderedName = draft.needsOrderedName || (draft.ports&shared != 0)
+		draft.needsOrderedName = draft.needsOrderedName || (draft.ports&sharedPorts != 0)
 	}
 }
 

@@ -83,12 +83,12 @@ func (f *requestFields) nthCombination(r *http.Request, nth int) map[field]int {
 
 	// nth-1 is a mixed-radix number with one digit for each field.
 	rest := nth - 1
-	f.countReadings(r, func(of field, count int) {
-		picks[of] = rest%count + 1
+	f.countReadings(r, func(read field, count int) {
+		picks[read] = rest%count + 1
 		rest /= count
 	})
 	if rest > 0 {
-		f.countReadings(r, func(of field, count int) { picks[of] = count })
+		f.countReadings(r, func(read field, count int) { picks[read] = count })
 	}
 	return picks
 }
