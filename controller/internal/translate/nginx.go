@@ -77,17 +77,22 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 		for _, entry := range n.Spec.TLS {
 			host.hasTLS = host.hasTLS || len(tlsHosts(entry, group)) > 0
 		}
-		for i := range group.rules {
-			p := &nginxPath{
-				HTTPIngressPath: *group.rules[i].path, ingress: n, host: host, redirect: n.nginxValues.redirectStep(),
-			}
-			p.Path = cmp.Or(p.Path, "/")
-			group.rules[i].nginx = p
-			host.paths = append(host.paths, p)
-			host.usesRegex = host.usesRegex || p.isExpression()
-		}
+		n.addPaths(host, group)
 	}
 	return n
+}
+
+// addPaths gives each rule of a group its nginxPath, and adds these paths to the group's host.
+func (n *nginxIngress) addPaths(host *nginxHost, group ruleGroup) {
+	for i := range group.rules {
+		p := &nginxPath{
+			HTTPIngressPath: *group.rules[i].path, ingress: n, host: host, redirect: n.nginxValues.redirectStep(),
+		}
+		p.Path = cmp.Or(p.Path, "/")
+		group.rules[i].nginx = p
+		host.paths = append(host.paths, p)
+		host.usesRegex = host.usesRegex || p.isExpression()
+	}
 }
 
 func checkForwardedFor(class *networkingv1.IngressClass) *problem {
@@ -129,21 +134,28 @@ func (n *nginxIngress) applyAnnotations() {
 			r := n.redirectRule("app-root", host, gatewayv1.PathMatchExact, redirectTo(root, "302"))
 			n.route.ruleGroups[i].rules = slices.Insert(group.rules, 0, r)
 		}
-
-		otherHost, hasWWW := strings.CutPrefix(host.name, "www.")
-		if !hasWWW {
-			otherHost = "www." + host.name
-		}
-		// The other host, with or without www, redirects to this one, unless an Ingress serves it.
-		if n.nginxValues.boolOr("from-to-www-redirect", false) && isExactHost(host.name) &&
-			n.gateway.nginxHosts[otherHost] == nil {
-			step := fields{"redirect": fields{"host": host.name, "status": http.StatusPermanentRedirect}}
-			r := n.redirectRule("from-to-www-redirect", &nginxHost{}, gatewayv1.PathMatchPathPrefix, step)
-			r.isLastResort = true
-			hostnames := []gatewayv1.Hostname{gatewayv1.Hostname(otherHost)}
-			n.route.ruleGroups = append(n.route.ruleGroups, ruleGroup{hostnames: hostnames, rules: []rule{r}})
+		if n.nginxValues.boolOr("from-to-www-redirect", false) && isExactHost(host.name) {
+			n.addWWWRedirect(host.name)
 		}
 	}
+}
+
+// addWWWRedirect redirects www.example.com to the host example.com, or example.com to the host www.example.com. It does
+// nothing if an Ingress serves the name that would be redirected.
+func (n *nginxIngress) addWWWRedirect(host string) {
+	otherHost, hasWWW := strings.CutPrefix(host, "www.")
+	if !hasWWW {
+		otherHost = "www." + host
+	}
+	if n.gateway.nginxHosts[otherHost] != nil {
+		return
+	}
+
+	step := fields{"redirect": fields{"host": host, "status": http.StatusPermanentRedirect}}
+	r := n.redirectRule("from-to-www-redirect", &nginxHost{}, gatewayv1.PathMatchPathPrefix, step)
+	r.isLastResort = true
+	hostnames := []gatewayv1.Hostname{gatewayv1.Hostname(otherHost)}
+	n.route.ruleGroups = append(n.route.ruleGroups, ruleGroup{hostnames: hostnames, rules: []rule{r}})
 }
 
 // checkPathless returns the problem of an Ingress without paths, which has no rule to report it. ingress-nginx applies
