@@ -176,7 +176,7 @@ func (n *nginxIngress) checkPathless() *problem {
 	return nil
 }
 
-// warnOfPathlessHosts names the hosts that lose the redirect of an Ingress whose other hosts get it.
+// warnOfPathlessHosts warns about each host to which the Ingress's redirect does not apply, because it has no paths.
 func (n *nginxIngress) warnOfPathlessHosts() {
 	if n.nginxValues.redirectStep() == nil {
 		return
@@ -209,8 +209,8 @@ func (n *nginxIngress) matchLikeNginx(r *rule) {
 
 	// Discard any problem that setIngressPath has found with the path: its checks do not apply to [NginxMode].
 	r.invalid = nil
-	// An Ingress with the annotation canary is refused, but must leave the requests to the Ingress that has the same
-	// paths.
+	// An Ingress with the annotation canary is refused. Its rules rank last, so that the main Ingress with the same
+	// paths still gets the requests.
 	r.isLastResort = n.Annotations[nginxPrefix+"canary"] == "true"
 	pathType := stringOr(p.PathType, "Prefix")
 	switch {
@@ -242,8 +242,9 @@ func (p *nginxPath) expressionMatch(path string) match {
 		return m
 	}
 
-	// The Ingress may have a guard, which a rule with a shorter path may lack, and it is unknown which requests the
-	// invalid expression means. So the invalid rule takes all requests that it could match, at its usual rank.
+	// A guard is a step that admits only some clients. If the Ingress may have one, its requests must not fall through
+	// to a rule with a shorter path, which may lack it. It is unknown which requests an invalid expression means, so
+	// the invalid rule takes all that it could match, at its usual rank.
 	if invalid != nil {
 		m = prefixExpression(requiredPrefix(path))
 		m.invalid = invalid

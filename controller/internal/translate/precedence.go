@@ -42,7 +42,7 @@ func (g *gateway) resolveCell(at cell, competitors []*routeDraft) {
 	// rule.
 	slices.SortStableFunc(competitors, func(a, b *routeDraft) int { return cmp.Compare(a.rank, b.rank) })
 
-	// A portSet is a bit mask.
+	// A portSet is a bit mask of the Gateway's ports.
 	portsByCondition := map[string]portSet{} // the ports that earlier drafts serve; "" is no condition
 	var conditional []*routeDraft
 	var usedPorts, sharedPorts portSet // the ports of at least one, and of several, conditional drafts
@@ -83,8 +83,8 @@ func (g *gateway) addRoutesOfDraft(draft *routeDraft) {
 		}
 	}
 
-	// Warn if the draft has lost all its cells. That is expected of error routes and fallbacks, whose ranks are
-	// rankWidened or greater.
+	// Warn if the draft has lost all its cells. That is expected of the drafts that only stand in for an invalid rule
+	// or serve as a fallback, whose ranks are rankWidened or greater.
 	if len(draft.lostCells) == len(draft.hosts)*len(draft.patterns) && draft.rank < rankWidened {
 		g.ensureStatus(draft.route.ref.Kind, draft.route.object).addWarning(
 			"a rule for %s%s gets no requests on %s, because an older route or an earlier rule has the same match",
@@ -115,7 +115,7 @@ func (g *gateway) addDGateRoute(draft *routeDraft, hosts, patterns []string) {
 	tags := append(revisionTags(draft.action.revision), faultTags(draft.fault)...)
 	resource := newResource(g.Namespace, Key{Kind: "route", Name: name}, draft.route.ref, body, tags...)
 	resource.RejectionKey = draft.rejectionKey
-	resource.IsFiller = draft.action.isFiller
+	resource.IsFiller = draft.action.isFiller // a filler only responds with 404 or 500
 
 	g.addResources(draft.action.neededResources...)
 	g.addResources(resource)

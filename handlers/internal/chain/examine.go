@@ -12,7 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// markStepsBeforeCaches finds the steps that a later cache must know about.
+// markStepsBeforeCaches marks the steps that a later cache must know about: those that may examine the client, and
+// those that may edit only some requests.
 func (c *compiled) markStepsBeforeCaches(chain *gateway.Chain) {
 	cacheFollows := chain.MayChangeService // a hook may choose another service, whose chain may have a cache
 	for i, st := range slices.Backward(c.steps) {
@@ -29,13 +30,13 @@ func (c *compiled) mayExamineClient(st *step, policyName string) bool {
 	switch t := &st.traits; {
 	case t.ChecksAddress: // a list of addresses only admits or rejects
 		return false
-	case t.AdmitsAsGuard:
+	case t.AdmitsAsGuard: // a guard admits only some clients, so it must look at them
 		return true
 	case st.handler == nil, t.CacheSafe: // the hook of a module records what it reads
 		return false
 	case t.Guard == policy.UnknownGuard:
 		return true
-	case policyName == "caddy": // its placeholders are all that it reads
+	case policyName == "caddy": // a step of Caddy directives reads nothing but its placeholders
 		return !t.NeverRewritesRequest && c.describesClient(t.PlaceholderReads)
 	default:
 		return !t.NeverRewritesRequest
@@ -52,7 +53,7 @@ func (c *compiled) describesClient(reads policyinfo.Reads) bool {
 // examined the client and passes the request on without identifying a user, that is recorded for the cache.
 func (st *step) recordClientDependence(r *http.Request, next caddyhttp.Handler) caddyhttp.Handler {
 	if st.splitsCache {
-		request.StateOf(r).Chain.NoteEdit(st.index)
+		request.StateOf(r).Chain.NoteEdit(st.index) // the cache keeps the responses to edited requests apart
 	}
 	if !st.examinesClient {
 		return next

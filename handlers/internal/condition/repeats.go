@@ -87,7 +87,7 @@ func (f *requestFields) nthCombination(r *http.Request, nth int) map[field]int {
 		picks[read] = rest%count + 1
 		rest /= count
 	})
-	if rest > 0 {
+	if rest > 0 { // nth is beyond the last combination
 		f.countReadings(r, func(read field, count int) { picks[read] = count })
 	}
 	return picks
