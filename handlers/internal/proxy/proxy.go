@@ -60,7 +60,7 @@ func New(ctx caddy.Context, filter egress.Filter) (*Proxy, error) {
 		handler: &reverseproxy.Handler{StreamBufferSize: 8 << 10},
 	}
 
-	var counterErr, err error
+	var counterErr error
 	p.requestCounter, counterErr = caddycompat.FindRequestCounter(reflect.TypeFor[reverseproxy.Host]())
 	if counterErr != nil {
 		ctx.Logger().Warn(
@@ -68,6 +68,7 @@ func New(ctx caddy.Context, filter egress.Filter) (*Proxy, error) {
 		)
 	}
 
+	var err error
 	// An offline gateway, which runs in memory for checks and tests, must leave the process's metric of healthy
 	// upstreams as it is. Provision resets that metric.
 	if egress.IsOffline(filter) {
@@ -90,7 +91,9 @@ func New(ctx caddy.Context, filter egress.Filter) (*Proxy, error) {
 // Forward implements [upstream.Forwarder].
 func (p *Proxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	exchange := upstream.ExchangeFrom(r.Context())
-	defer request.LiftBodyIdle(r, exchange.Service.StallLimit() > 0)()
+	// While the request body is being proxied, it may pause for longer than Caddy's idle timeout allows.
+	restoreIdleTimeout := request.LiftBodyIdle(r, exchange.Service.StallLimit() > 0)
+	defer restoreIdleTimeout()
 
 	if service := exchange.ProxiedService(); service != nil {
 		return p.withServiceProxy(service, func(s *serviceProxy) error { return s.serve(p.fastPath, w, r) })
