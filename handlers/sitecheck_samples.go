@@ -43,7 +43,7 @@ type arrival struct {
 	access  site.Access
 }
 
-// arrivalsAt returns the dgate handlers of a site that a request may reach.
+// arrivalsAt follows a sample request through a site, and returns an arrival for each dgate handler that it may reach.
 func arrivalsAt(s *site.Site, host, path string) []arrival {
 	fallsThrough := func(handler caddyhttp.MiddlewareHandler, _ string) bool { return hasFallthrough(handler) }
 	sample := site.Sample{Host: host, Path: path, FallsThrough: fallsThrough}

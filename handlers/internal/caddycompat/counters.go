@@ -10,12 +10,12 @@ import (
 )
 
 // RequestCounter sets the unexported number of requests of a [reverseproxy.Host]. Caddy's selection policies have no
-// other way to learn the load of an upstream, or that it is unavailable. It is only for hosts that no reverse proxy
+// other way to learn the load of an upstream, or that it is unavailable. Use it only on hosts that no reverse proxy
 // uses.
 type RequestCounter struct{ offset uintptr }
 
 // FindRequestCounter locates the counter in host, which is the type [reverseproxy.Host]. It fails if Caddy has changed
-// it.
+// the counter's name or type.
 func FindRequestCounter(host reflect.Type) (*RequestCounter, error) {
 	field, ok := host.FieldByName("numRequests")
 	if !ok || len(field.Index) != 1 || field.Type != reflect.TypeFor[atomic.Int64]() {

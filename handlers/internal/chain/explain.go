@@ -20,8 +20,8 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 	if m.Routing.Ambiguity != nil {
 		rejection = m.Routing.Ambiguity.Err
 	}
-	// denied is the error for a request that no guard accepts, or nil if the route needs no guard. The trace is empty
-	// because no guard has run yet.
+	// denied is the error for a request that no guard (a step that admits only some clients) accepts, or nil if the
+	// route needs no guard. The trace is empty because no guard has run yet.
 	denied := m.DenyByDefaultError(new(gateway.Trace))
 	// Neither error applies if routing has rejected the request for another reason, or if a step answers it as a
 	// preflight.
@@ -60,7 +60,7 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 		case !runs:
 			explained.State = explain.Skipped
 			explained.Why = "its condition does not hold"
-		case denied != nil && st.traits.NeedsAdmission:
+		case denied != nil && st.traits.NeedsAdmission: // it serves only admitted requests
 			explained.State = explain.Skipped
 			explained.Why = "no guard has accepted the request yet"
 		case denied != nil && st.traits.MayReachUpstream && !st.admission.Public:

@@ -10,8 +10,8 @@ import (
 )
 
 // The policy llm removes the headers by which a client chooses an account at the provider, but keeps them if a step has
-// set them. If both choose the same account, comparing values cannot show who set a header, so steps record it. Modules
-// do so through their Headers object.
+// set them. If the client and a step choose the same account, comparing values cannot show who set a header, so steps
+// record the headers that they set. Modules do so through their Headers object.
 
 // recordHeadersSetBySteps fills in the field setHeaders of the steps.
 func (c *compiled) recordHeadersSetBySteps() {

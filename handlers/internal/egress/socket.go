@@ -11,13 +11,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
-// UseSocket makes a transport that has been through [Protect] send all requests to a Unix socket.
+// UseSocket makes a transport that has been through [Protect] send all requests to the Unix socket at path, as long as
+// filter allows that socket.
 func UseSocket(t *http.Transport, filter Filter, path string) {
 	dial := t.DialContext
 	t.Proxy = nil
 	t.DialTLSContext = nil
 	t.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
-		if IsOffline(filter) {
+		if IsOffline(filter) { // an in-memory gateway, for checks and tests
 			return dial(ctx, "unix", path)
 		}
 

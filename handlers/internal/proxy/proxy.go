@@ -122,7 +122,7 @@ func (p *Proxy) withServiceProxy(service *upstream.Proxied, f func(*serviceProxy
 }
 
 // Close closes idle connections, and each service's proxy after its last request. Active connections stay open unless
-// the process exits: the reverse proxy's own Cleanup would close WebSockets.
+// the process exits. Close does not call the reverse proxy's own Cleanup, which would close WebSockets.
 func (p *Proxy) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -212,7 +212,7 @@ func (*Proxy) Health(service *upstream.Proxied) (upstream.Health, error) {
 }
 
 // healthByAddress reports for each address of the services with a `proxy` object whether it passes the health checks
-// of all services that use it. Canaries are left out.
+// of all services that use it. The services of a canary, which is a change under test, are left out.
 func (p *Proxy) healthByAddress() map[string]bool {
 	p.mu.Lock()
 	services := p.current

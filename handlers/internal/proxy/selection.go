@@ -67,6 +67,7 @@ func (s *selector) substituteForIneligible(eligible []*upstream.Target) *reverse
 // this request. The policy may set a cookie on w.
 func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.ResponseWriter) *upstream.Target {
 	if s.policy.cookieName != "" {
+		// Continue a sticky session whose cookie has the name that all services shared in earlier releases.
 		r = adoptSharedCookie(r, s.policy.cookieName)
 	}
 

@@ -11,8 +11,8 @@ import (
 // placeholderPattern matches anything that Caddy may replace. That is more than a condition can contain.
 var placeholderPattern = regexp.MustCompile(`\{[a-zA-Z][^{}\s"']*\}`)
 
-// VariesByRequest reports whether text has a placeholder that is not known to read only the given parts of a request.
-// Shorthands must be expanded.
+// VariesByRequest reports whether text has a placeholder that may read other parts of a request than those in fixed.
+// The Caddyfile's shorthands for placeholders must already be expanded.
 func VariesByRequest(text string, fixed policyinfo.Parts) bool {
 	return slices.ContainsFunc(placeholderPattern.FindAllString(text, -1), func(name string) bool {
 		return policyinfo.PartsOf(strings.Trim(name, "{}"))&^fixed != 0

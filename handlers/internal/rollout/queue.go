@@ -12,7 +12,8 @@ import (
 // maxWaiting is the capacity of the queue. Further requests are skipped.
 const maxWaiting = 128
 
-// Queue replays finished requests in the background, so that clients never wait for a rehearsal.
+// Queue replays finished requests in the background, so that clients never wait for a rehearsal (a replay of live
+// requests against a change under test, the candidate).
 type Queue struct {
 	mu      sync.Mutex
 	waiting []func()

@@ -8,12 +8,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// responseForm describes which part of a response a request asks for, and in which encodings. A route whose hooks
-// read responses asks for an encoding that they can decode. That difference matters only if it
-// would have changed the upstream's response.
+// responseForm describes which part of a response a request asks for, and in which encodings. Two routes may forward
+// the same request in different forms, because a route whose hooks read responses asks for an encoding that they can
+// decode. That difference matters only if it would have changed the upstream's response.
 type responseForm struct {
-	head           bool // without the body
-	partialHeaders []string
+	head           bool     // without the body
+	partialHeaders []string // the values of the range and conditional headers
 	encoding       string
 }
 
