@@ -151,7 +151,7 @@ type backendUse struct {
 // newService translates a port of a Kubernetes Service to a DGate service. It returns the resources that the service
 // refers to, followed by the service itself. If DGate has rejected the same service before, the resources come with
 // that rejection as a problem.
-func (g *gateway) newService(service *corev1.Service, use backendUse, rule forwarding) ([]*Resource, *problem) {
+func (g *gateway) newService(service *corev1.Service, use backendUse, settings forwarding) ([]*Resource, *problem) {
 	port := use.port
 	name := service.Namespace + "." + service.Name + "." + strconv.Itoa(int(port.Port))
 	backend := Backend{
@@ -166,9 +166,9 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, rule forwa
 	}
 
 	protocol := strings.TrimPrefix(strings.ToLower(stringOr(port.AppProtocol, "")), "kubernetes.io/")
-	if rule.protocol != "" {
+	if settings.protocol != "" {
 		// The final S of HTTPS and GRPCS only selects TLS, which is handled below.
-		protocol = strings.ToLower(strings.TrimSuffix(rule.protocol, "S"))
+		protocol = strings.ToLower(strings.TrimSuffix(settings.protocol, "S"))
 	}
 	body := serviceBody{
 		Instances:        backend.instanceList,
@@ -176,13 +176,13 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, rule forwa
 		PreserveHost:     true,
 		HideDGateHeaders: true,
 		HTTP2Only:        use.grpc || protocol == "h2c" || protocol == "grpc",
-		TotalTimeout:     stringOr(rule.timeouts.Request, ""),
-		RequestTimeout:   stringOr(rule.timeouts.BackendRequest, ""),
-		ConnectTimeout:   rule.connectTimeout,
+		TotalTimeout:     stringOr(settings.timeouts.Request, ""),
+		RequestTimeout:   stringOr(settings.timeouts.BackendRequest, ""),
+		ConnectTimeout:   settings.connectTimeout,
 	}
-	body.Proxy.Headers = proxyHeaders(rule)
-	if rule.cookie != "" {
-		body.Proxy.LoadBalancing = fields{"selection_policy": fields{"policy": "cookie", "name": rule.cookie}}
+	body.Proxy.Headers = proxyHeaders(settings)
+	if settings.cookie != "" {
+		body.Proxy.LoadBalancing = fields{"selection_policy": fields{"policy": "cookie", "name": settings.cookie}}
 	}
 
 	var dependencies []*Resource
@@ -200,7 +200,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, rule forwa
 			dependencies = append(dependencies, secret)
 			body.ClientCertificate = secret.Name
 		}
-	case strings.HasSuffix(rule.protocol, "S"): // HTTPS or GRPCS
+	case strings.HasSuffix(settings.protocol, "S"): // HTTPS or GRPCS
 		scheme = "https"
 		body.TLSSkipVerify = true // as in ingress-nginx
 	case protocol == "https" || protocol == "wss":

@@ -243,17 +243,17 @@ func (g *gateway) assignCertificateOnListeners(
 	owner object.Ref,
 	host string,
 	pair *keyPair,
-) (failed *problem) {
+) (firstProblem *problem) {
 	found := false
 	for _, l := range listeners {
 		canHaveCertificate := l.port.Protocol == "HTTPS" && l.isUsable() && (l.obtainsCertificates || pair != nil)
 		if canHaveCertificate && hostCovers(l.host, host) && g.isMostSpecificFor(l, host) {
 			found = true
-			failed = cmp.Or(failed, g.assignCertificate(owner, hostOnPort{host, l.port}, pair))
+			firstProblem = cmp.Or(firstProblem, g.assignCertificate(owner, hostOnPort{host, l.port}, pair))
 		}
 	}
 	if !found {
 		return unsupportedf("%s needs an HTTPS listener of %s, which must be automatic without secretName", host, g.Ref)
 	}
-	return failed
+	return firstProblem
 }
