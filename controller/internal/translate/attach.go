@@ -89,10 +89,8 @@ func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment 
 			continue
 		}
 		admitted = true
-		if slices.ContainsFunc(
-			r.ruleGroups,
-			func(s ruleGroup) bool { return commonHosts(l.host, s.hostnames) != nil },
-		) {
+		sharesHost := func(group ruleGroup) bool { return commonHosts(l.host, group.hostnames) != nil }
+		if slices.ContainsFunc(r.ruleGroups, sharesHost) {
 			a.listeners = append(a.listeners, l)
 		}
 	}

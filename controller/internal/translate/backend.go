@@ -70,13 +70,14 @@ func (b Backend) Addresses(endpointSlices []*discoveryv1.EndpointSlice) []string
 
 // portIn returns the port of a slice's endpoints, or 0. When a port is renamed, the Service and its slices disagree
 // for a moment, so the name is not the only way to recognize it.
-func (b Backend) portIn(slice *discoveryv1.EndpointSlice) (fallback int32) {
+func (b Backend) portIn(slice *discoveryv1.EndpointSlice) int32 {
+	var fallback int32
 	for _, port := range slice.Ports {
 		switch number := ptr.Deref(port.Port, 0); {
 		case stringOr(port.Name, "") == b.PortName:
 			return number
-			// Without the name, a port with the right number will do, or the only port of both.
 		case number == b.targetPort, b.isOnlyPort && len(slice.Ports) == 1:
+			// If no name matches, a port with the right number will do, or the only port of both Service and slice.
 			fallback = number
 		}
 	}

@@ -228,7 +228,7 @@ func (g *gateway) addIngressCertificates(r *route, listeners []*listener) {
 func tlsHosts(entry networkingv1.IngressTLS, group ruleGroup) (hosts []string) {
 	listed := entry.Hosts
 	if len(listed) == 0 {
-		listed = []string{""}
+		listed = []string{""} // the pattern for all hosts
 	}
 	for _, host := range listed {
 		hosts = append(hosts, commonHosts(host, group.hostnames)...)
