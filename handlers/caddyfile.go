@@ -75,7 +75,7 @@ func parseNamespaceOption(d *caddyfile.Dispenser, namespace *string) error {
 	return nil
 }
 
-// parseScript reads the directive dgate_js. A matcher that is probably meant to be a file is an error.
+// parseScript reads the directive dgate_js. It rejects a matcher that is probably meant to be a file, such as /app.js.
 func parseScript(h httpcaddyfile.Helper) ([]httpcaddyfile.ConfigValue, error) {
 	h.Next()
 	if h.NextArg() && hasModuleExt(h.Val()) && (h.Val()[0] == '/' || h.Val()[0] == '@') {

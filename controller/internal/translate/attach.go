@@ -30,8 +30,8 @@ type scope struct {
 	ports portSet
 }
 
-// addRoute attaches a route to the listeners that admit it, adds drafts of DGate routes for its rules, and writes its
-// status.
+// addRoute attaches a Kubernetes route to the listeners that admit it, adds drafts of DGate routes for its rules, and
+// writes its status.
 func (g *gateway) addRoute(r *route) {
 	var attachments []attachment
 	var listeners []*listener

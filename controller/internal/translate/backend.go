@@ -17,7 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/controller/internal/object"
 )
 
-// maxInstances is DGate's limit for one list.
+// maxInstances is DGate's limit for the addresses in one list of instances.
 const maxInstances = 10000
 
 // Backend is a port of a Service. Its addresses change too often to be part of a translation.
@@ -143,7 +143,8 @@ func (g *gateway) serviceResources(
 	return resources, invalid
 }
 
-// backendUse identifies a service without timeouts or headers, which most rules share.
+// backendUse is a port of a Service, and whether a GRPCRoute uses it. It identifies a DGate service without special
+// settings, which most rules share.
 type backendUse struct {
 	port *corev1.ServicePort
 	grpc bool

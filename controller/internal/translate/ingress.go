@@ -17,7 +17,7 @@ import (
 const defaultBackendPlace = "defaultBackend"
 
 // ingresses converts the Ingresses of this controller's IngressClasses to routes. Each route attaches to the Gateway
-// that the parameters of its class name.
+// that is named in the parameters of its class.
 func (t *translation) ingresses() (routes []*route) {
 	classes := map[string]*networkingv1.IngressClass{}
 	for _, class := range oldestFirst[*networkingv1.IngressClass](t, "IngressClass") {
@@ -185,8 +185,8 @@ func (r *rule) setIngressPath(pathType, value string) {
 	r.Matches = []gatewayv1.HTTPRouteMatch{{Path: path}}
 }
 
-// addIngressCertificates adds the certificates of an Ingress to its HTTPS listeners. Their problems are only warnings:
-// the rules must keep working, because an issuer may need them to create the Secret.
+// addIngressCertificates adds the certificates of an Ingress to its HTTPS listeners. A problem with a certificate is
+// only a warning: the rules must keep working, because an issuer may need them to create the Secret.
 func (g *gateway) addIngressCertificates(r *route, listeners []*listener) {
 	if listeners == nil {
 		return
@@ -224,7 +224,7 @@ func (g *gateway) addIngressCertificates(r *route, listeners []*listener) {
 	}
 }
 
-// tlsHosts returns the hosts that both a TLS entry and a group of rules match.
+// tlsHosts returns the hosts that both a TLS entry and a group of rules match. It omits "", which stands for all hosts.
 func tlsHosts(entry networkingv1.IngressTLS, group ruleGroup) (hosts []string) {
 	listed := entry.Hosts
 	if len(listed) == 0 {
@@ -237,7 +237,7 @@ func tlsHosts(entry networkingv1.IngressTLS, group ruleGroup) (hosts []string) {
 }
 
 // assignCertificateOnListeners gives a host a certificate on each of the HTTPS listeners that serves it. A nil pair
-// asks for an automatic one.
+// asks for an automatic one. It returns the first problem, or nil.
 func (g *gateway) assignCertificateOnListeners(
 	listeners []*listener,
 	owner object.Ref,
