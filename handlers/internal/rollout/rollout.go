@@ -80,7 +80,7 @@ func Begin(
 	req := &Request{candidate: candidateTable, env: env, live: live, cand: cand, rerouted: rerouted}
 	ctx := r.Context()
 	served := live
-	mode := overlay.Baseline
+	viewMode := overlay.Baseline
 	req.tallyEntry.Route = countedRoute(cand, live)
 	candidateTable.Record.AssignGroup(&req.tallyEntry, request.ClientIP(r))
 
@@ -92,7 +92,7 @@ func Begin(
 		state.SetField("canary", candidateTable.Record.ID)
 		ctx = candidateTable.ServingContext(ctx)
 		served = cand
-		mode = overlay.InCanary
+		viewMode = overlay.InCanary
 	case candidateTable.Record.Mode == candidate.Canary:
 		// The client is in the control group; the cases below are rehearsals.
 	case r.Header["Upgrade"] != nil || r.Method == http.MethodConnect:
@@ -102,7 +102,7 @@ func Begin(
 		ctx = req.recording.start.With(ctx)
 	}
 
-	req.view = candidateTable.Overlay.View(mode)
+	req.view = candidateTable.Overlay.View(viewMode)
 	if candidateTable.Record.Mode == candidate.Canary {
 		storageCaller.OnSharedUse = req.view.RecordStorageUse
 		storageCaller.Changes = candidateTable.Overlay.HasChangeOf
@@ -256,7 +256,7 @@ func (req *Request) CountFallThrough(fallsThrough func(error) bool) {
 
 // End counts the outcome for a canary, or queues the replay for a rehearsal. sent is the status that the client has
 // got, and status is the one that the request counts as.
-func (req *Request) End(sent, status int, state *request.State) {
+func (req *Request) End(sentStatus, status int, state *request.State) {
 	if !req.candidate.Tally.UnregisterRequest(&req.tallyEntry) { // the candidate has ended
 		return
 	}
@@ -264,7 +264,7 @@ func (req *Request) End(sent, status int, state *request.State) {
 	if req.candidate.Record.Mode == candidate.Canary {
 		req.endInCanary(status, state)
 	} else {
-		req.endInRehearsal(sent, state)
+		req.endInRehearsal(sentStatus, state)
 	}
 }
 
@@ -294,7 +294,7 @@ func (req *Request) endInCanary(status int, state *request.State) {
 
 // endInRehearsal queues the replay of a request, or counts why there is none. sent is the status that the client has
 // got.
-func (req *Request) endInRehearsal(sent int, state *request.State) {
+func (req *Request) endInRehearsal(sentStatus int, state *request.State) {
 	tally := req.candidate.Tally
 
 	// Only version 2 of the rules for judging a candidate, and later ones, count coverage.
@@ -308,7 +308,7 @@ func (req *Request) endInRehearsal(sent int, state *request.State) {
 		tally.CountUntouched()
 	case req.upgrade:
 		req.countUpgrade()
-	case req.queueReplay(sent, state):
+	case req.queueReplay(sentStatus, state):
 		return // the replay calls DoneCounting
 	default:
 		tally.MarkReached(req.reachableChanges())
@@ -341,7 +341,7 @@ func isFailure(outcome tail.Outcome, status int) bool {
 
 // queueReplay counts a finished request as touched by the candidate, and queues its replays. It reports false if the
 // request was not recorded, the candidate has ended, or the queue does not take the replays.
-func (req *Request) queueReplay(status int, liveState *request.State) bool {
+func (req *Request) queueReplay(sentStatus int, liveState *request.State) bool {
 	tally := req.candidate.Tally
 	id := req.candidate.Record.ID
 	tally.CountTouched()
@@ -364,7 +364,7 @@ func (req *Request) queueReplay(status int, liveState *request.State) bool {
 		live:             req.live,
 		cand:             req.cand,
 		table:            req.env.Table,
-		clientStatus:     status,
+		clientStatus:     sentStatus,
 		affected:         req.affected(),
 		reachableChanges: req.tallyEntry.ReachableChanges,
 	}
