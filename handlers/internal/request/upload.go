@@ -187,12 +187,13 @@ func (u *Upload) protectUnreadBody(sendingHeader, streaming bool) {
 			keepConn = u.duplex
 		default: // read the short body into memory
 			data, err := io.ReadAll(body.src)
-			body.reader = io.MultiReader(bytes.NewReader(data), body.src)
-			keepConn = err == nil
-			if keepConn {
+			if err == nil {
 				body.reader = bytes.NewReader(data)
+				keepConn = true
+			} else {
+				body.reader = io.MultiReader(bytes.NewReader(data), body.src)
 			}
-			body.fullyRead.Store(keepConn)
+			body.fullyRead.Store(err == nil)
 		}
 	}
 
