@@ -56,7 +56,7 @@ type Upload struct {
 type uploadBody struct {
 	src            io.ReadCloser
 	fullyRead      atomic.Bool // nothing is left on the connection
-	closed         atomic.Bool // net/http may discard the rest
+	closed         atomic.Bool // reads fail unless fullyRead is set, because net/http may discard the rest
 	mayBeDiscarded atomic.Bool // net/http may discard the unread part unnoticed, if an outer handler flushes the header
 
 	readStarted atomic.Bool

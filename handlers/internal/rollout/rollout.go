@@ -1,5 +1,5 @@
-// Package rollout applies a candidate to live requests: a canary serves a share of them, and a
-// rehearsal replays requests without side effects and compares the results.
+// Package rollout applies a candidate, which is a change under test, to live requests: a canary serves a share of them
+// with the change, and a rehearsal replays requests without side effects and compares the results.
 //
 // rollout.go follows a live request: it assigns the client to the canary or its control group, and counts the result.
 // upstreamcalls.go counts what only a canary can show. For a rehearsal, recording.go records the request, queue.go
@@ -41,14 +41,15 @@ type MatchResult struct {
 	Err   error // set if no route matches
 }
 
-// Request tracks a request that a candidate may affect.
+// Request tracks a request that a candidate may affect. It is counted in the candidate's tally: as touched if the
+// candidate affects it, and otherwise as untouched.
 type Request struct {
 	candidate  *gateway.Candidate
 	env        Env
 	live, cand MatchResult // the matches in the live table and the candidate's
 
-	// view records the changes that the request uses. The request is affected if it uses any, or if rerouted is set
-	// because the live table and the candidate's handle it differently.
+	// view records which of the candidate's changes the request uses. The request is affected if it uses any, or if
+	// rerouted is set because the live table and the candidate's handle it differently.
 	view     *overlay.View
 	rerouted bool
 
@@ -80,7 +81,7 @@ func Begin(
 	req := &Request{candidate: candidateTable, env: env, live: live, cand: cand, rerouted: rerouted}
 	ctx := r.Context()
 	served := live
-	viewMode := overlay.Baseline
+	viewMode := overlay.Baseline // the view hides the candidate's changes
 	req.tallyEntry.Route = countedRoute(cand, live)
 	candidateTable.Record.AssignGroup(&req.tallyEntry, request.ClientIP(r))
 
@@ -125,9 +126,9 @@ func Begin(
 }
 
 // revealCanaryStorage lets the modules of an unaffected route read what a canary has put in dgate/storage, if the
-// client belongs to it. The request does not count for the canary.
+// client is in the canary's group. The request does not count for the canary.
 func revealCanaryStorage(record *candidate.Record, r *http.Request, m gateway.Match) {
-	// An ambiguous path also meets the guards of other routes.
+	// A request with an ambiguous path also passes the guards of other routes, which may be modules.
 	mayRunModules := (m.Route != nil && (m.HasSteps() || m.RunsScripts())) || m.Routing.Ambiguity != nil
 	if record.Mode != candidate.Canary || !mayRunModules {
 		return
@@ -162,8 +163,8 @@ func (req *Request) mayHideChange() bool {
 
 func (req *Request) usesChange() bool { return req.rerouted || len(req.view.UsedChangePositions()) > 0 }
 
-// reachableChanges returns the positions of the changes that a request may use. It is an upper bound, for a request
-// that no replay follows to its end.
+// reachableChanges returns the changes that a request may use, as positions in the candidate's list of changes. It is
+// an upper bound, for a request that no replay follows to its end.
 func (req *Request) reachableChanges() []int {
 	view := req.candidate.Overlay.View(overlay.Baseline)
 	// Assume that every module runs, and that the upstream is called.
@@ -254,8 +255,8 @@ func (req *Request) CountFallThrough(fallsThrough func(error) bool) {
 	}
 }
 
-// End counts the outcome for a canary, or queues the replay for a rehearsal. sent is the status that the client has
-// got, and status is the one that the request counts as.
+// End counts the outcome for a canary, or queues the replay for a rehearsal. sentStatus is the status that the client
+// has got, and status is the one that the request counts as.
 func (req *Request) End(sentStatus, status int, state *request.State) {
 	if !req.candidate.Tally.UnregisterRequest(&req.tallyEntry) { // the candidate has ended
 		return
@@ -292,14 +293,14 @@ func (req *Request) endInCanary(status int, state *request.State) {
 	}
 }
 
-// endInRehearsal queues the replay of a request, or counts why there is none. sent is the status that the client has
-// got.
+// endInRehearsal queues the replay of a request, or counts why there is none.
 func (req *Request) endInRehearsal(sentStatus int, state *request.State) {
 	tally := req.candidate.Tally
 
-	// Only version 2 of the rules for judging a candidate, and later ones, count coverage.
+	// Coverage says which routes and changes the requests have reached. Candidates that are judged by rules older than
+	// version 2 do not count it.
 	if req.candidate.Record.Rules >= candidate.Rules2 && req.affected() {
-		// The live route comes first, because findings have its name.
+		// The live route comes first, because reports name that route.
 		tally.CountCoverage(countedRoute(req.live, req.cand), req.reachableChanges())
 	}
 

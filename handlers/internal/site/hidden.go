@@ -8,10 +8,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// Hidden is a rule or a proxy that comes after a dgate handler, and misses requests that it was written for.
+// Hidden is an access rule, such as basic_auth, or a proxy that comes after a dgate handler, and misses requests that
+// it was written for.
 type Hidden struct {
 	Stop
-	Gateway caddyhttp.MiddlewareHandler
+	Gateway caddyhttp.MiddlewareHandler // the dgate handler that hides it
 	// AffectedHosts are the hosts whose requests it misses.
 	AffectedHosts []string
 	// InSameBlock is true if it stands beside the dgate handler, so that only their order is wrong.
@@ -86,15 +87,15 @@ func (s *hiddenSearch) mayBeMeantFor(gateway, later Stop) bool {
 		return true
 	case Response:
 		// With fallthrough, the site is meant to respond to the paths that have no route. A response that depends on
-		// more than the method and the URL, such as on a header, is a rule all the same.
+		// more than the method and the URL, such as on a header, is an access rule all the same.
 		return !s.hasFallthrough(gateway.Handler) || clientPartsRead(laterBlocks) != 0
 	default:
 		return false
 	}
 }
 
-// isCopyOfOneBefore reports whether s is a login or plugin, and a handler of the same name already protects the last of
-// stops.
+// isCopyOfOneBefore reports whether s is a login or plugin, and an earlier stop with the same name already protects the
+// last of stops.
 func (s Stop) isCopyOfOneBefore(stops []Stop) bool {
 	if s.Role != Login && s.Role != Plugin {
 		return false
