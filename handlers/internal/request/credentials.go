@@ -73,8 +73,8 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 		}
 
 		// A header that selects an account also stays if a script has set it, even to the value that the client sent.
-		chosenByStep := hasAnySuffix(name, accountSuffixes) && StateOf(r).Script.HasSetHeader(name, value)
-		if !chosenByStep {
+		chosenByScript := hasAnySuffix(name, accountSuffixes) && StateOf(r).Script.HasSetHeader(name, value)
+		if !chosenByScript {
 			r.Header.Del(name)
 		}
 	}
