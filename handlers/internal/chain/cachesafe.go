@@ -25,7 +25,7 @@ func mayFollowCache(traits *policyinfo.Traits, condition string) bool {
 // capturesDependOnlyOnURL reports whether the placeholders {re.*} of a chain, which hold the groups of regular
 // expressions, are known to be determined by the URL. That is so if at least one condition sets them, and every
 // condition that sets them reads only the URL.
-func capturesDependOnlyOnURL(chain *gateway.Chain, steps []step) (anySetsCaptures bool) {
+func capturesDependOnlyOnURL(chain *gateway.Chain, steps []step) bool {
 	var readsOfConditions []policyinfo.Reads
 	if chain.CaptureCondition != nil {
 		readsOfConditions = append(readsOfConditions, when.Reads(chain.CaptureCondition.When))
@@ -38,6 +38,7 @@ func capturesDependOnlyOnURL(chain *gateway.Chain, steps []step) (anySetsCapture
 		readsOfConditions = append(readsOfConditions, st.when.Reads())
 	}
 
+	anySetsCaptures := false
 	for _, reads := range readsOfConditions {
 		if reads.SetsCaptures && !dependsOnlyOnURL(reads) {
 			return false

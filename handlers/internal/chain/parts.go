@@ -42,18 +42,23 @@ func (s *Set) Try(field string, source resource.Step) error {
 	defer s.release(c)
 
 	st, err := s.newStep(c, field, source)
-	// The step's flags guard and public must suit its policy.
-	if err == nil && source.Guard && !st.traits.AdmitsAsGuard {
+	if err != nil {
+		return err
+	}
+
+	// The step's flags must suit its policy. guard declares that the step admits only some clients, and public that it
+	// may respond to a client that no guard has admitted.
+	if source.Guard && !st.traits.AdmitsAsGuard {
 		return resource.Invalid(
 			field+".guard", "", "cannot be true: with these options, %s admits anonymous clients", source.Policy,
 		)
 	}
-	if err == nil && source.Public && (servesNoContent(st.traits, source) || st.traits.NeedsAdmission) {
+	if source.Public && (servesNoContent(st.traits, source) || st.traits.NeedsAdmission) {
 		return resource.Invalid(
 			field+".public", "", "has no effect on %s: set it on a step that responds, or on the route", source.Policy,
 		)
 	}
-	return err
+	return nil
 }
 
 // newStep loads the condition and the handler of the step that source declares. A module step has no handler here.
@@ -87,7 +92,8 @@ func (s *Set) newStep(owner *compiled, field string, source resource.Step) (st s
 	})
 	st.handler = shared.handler
 	st.traits = shared.traits.WithDeclaredGuard(source.Guard) // a step with guard: true counts as a guard
-	if !st.traits.NeverRejects {                              // as for a module, above
+	// Like a module, a policy that may reject requests runs if one item of a list claim satisfies its condition.
+	if !st.traits.NeverRejects {
 		st.when = st.when.MatchingAnyItem()
 	}
 

@@ -62,12 +62,12 @@ func convertScalar(data json.RawMessage, t reflect.Type) json.RawMessage {
 // warnIfSuspicious warns about a value that decodes, but probably not as intended.
 func (d *decoder) warnIfSuspicious(field string, data json.RawMessage, t reflect.Type) {
 	text := scalarText(data)
-	n, _ := strconv.ParseInt(text, 10, 64)
+	n, _ := strconv.ParseInt(text, 10, 64) // 0 unless the value is a number without a unit
 	switch duration := time.Duration(n); {
 	case string(data) == "null" && !d.forSite:
 		d.warn(lint.EmptyOption, field, "empty: give it a value, or remove it")
 	case d.forSite && t == durationType && (duration == time.Millisecond || duration%(50*time.Millisecond) == 0):
-		// The Caddyfile adapter writes nanoseconds, also for a duration such as 500ms.
+	// No warning: for a site's handler, the Caddyfile adapter writes a duration such as 500ms as nanoseconds.
 	case t == durationType && duration%time.Second != 0:
 		d.warn(
 			lint.OptionUnit, field, `%s, because a number without a unit is nanoseconds: add the unit, as in "%ds"`,
@@ -90,7 +90,8 @@ var (
 // sizeWarning explains a valid size whose separators are misread, or returns "".
 func sizeWarning(text string) string {
 	if (strings.Contains(text, ",") && !thousands.MatchString(text)) || partialByte.MatchString(text) {
-		n, _ := ParseSize(text, 1)
+		const minWithoutUnit = 1
+		n, _ := ParseSize(text, minWithoutUnit)
 		return fmt.Sprintf("%d bytes, because a comma separates thousands and a point decimals: write it like 1.5KB", n)
 	}
 	return ""

@@ -163,19 +163,7 @@ func newConnPool(
 		transport.TLS.HandshakeTimeout = transport.DialTimeout
 	}
 
-	// Choose the HTTP versions. The versions in base take precedence over key.HTTP2, but are ignored for a health check
-	// that chooses its own protocol (key.OwnScheme). An upgrade, as to a WebSocket, uses HTTP/1.1 if that is allowed.
-	if key.OwnScheme {
-		transport.Versions = nil
-	}
-	forceHTTP2 := key.HTTP2 && transport.Versions == nil
-	if forceHTTP2 && !key.TLS {
-		transport.Versions = []string{"h2c"}
-	}
-	allowsHTTP1 := !forceHTTP2 && (transport.Versions == nil || slices.Contains(transport.Versions, "1.1"))
-	if key.Upgrade && allowsHTTP1 {
-		transport.Versions = []string{"1.1"}
-	}
+	forceHTTP2 := chooseVersions(transport, key)
 
 	if err := transport.Provision(ctx); err != nil {
 		return nil, fmt.Errorf("transport: %w", err)
@@ -187,8 +175,35 @@ func newConnPool(
 		egress.UseSocket(transport.Transport, filter, key.Socket)
 	}
 
-	customizesTLS := key.TLS && (forceHTTP2 || key.Certificate != nil || key.AltNames != "")
-	if customizesTLS && transport.Transport.TLSClientConfig == nil {
+	customizeTLS(transport, key, forceHTTP2)
+	return &connPool{Transport: newHTTP1(transport), fallback: transport}, nil
+}
+
+// chooseVersions sets the HTTP versions of a transport that is not yet provisioned. It reports whether the transport
+// must use only HTTP/2.
+//
+// Versions that the transport already has take precedence over key.HTTP2, but are ignored for a health check that
+// chooses its own protocol (key.OwnScheme). An upgrade, as to a WebSocket, uses HTTP/1.1 if that is allowed.
+func chooseVersions(transport *reverseproxy.HTTPTransport, key upstream.TransportKey) (forceHTTP2 bool) {
+	if key.OwnScheme {
+		transport.Versions = nil
+	}
+	forceHTTP2 = key.HTTP2 && transport.Versions == nil
+	if forceHTTP2 && !key.TLS {
+		transport.Versions = []string{"h2c"}
+	}
+	allowsHTTP1 := !forceHTTP2 && (transport.Versions == nil || slices.Contains(transport.Versions, "1.1"))
+	if key.Upgrade && allowsHTTP1 {
+		transport.Versions = []string{"1.1"}
+	}
+	return forceHTTP2
+}
+
+// customizeTLS gives a provisioned transport the client certificate of key, and the subject alternative names to verify
+// in place of the server name. With forceHTTP2, TLS connections offer only HTTP/2.
+func customizeTLS(transport *reverseproxy.HTTPTransport, key upstream.TransportKey, forceHTTP2 bool) {
+	needsTLSConfig := key.TLS && (forceHTTP2 || key.Certificate != nil || key.AltNames != "")
+	if needsTLSConfig && transport.Transport.TLSClientConfig == nil {
 		transport.Transport.TLSClientConfig = new(tls.Config)
 	}
 	// Send the client certificate even if the upstream asks for one from another CA, because the upstream's error is
@@ -208,7 +223,6 @@ func newConnPool(
 		transport.Transport.Protocols.SetHTTP2(true)
 		transport.Transport.TLSClientConfig.NextProtos = []string{"h2"}
 	}
-	return &connPool{Transport: newHTTP1(transport), fallback: transport}, nil
 }
 
 // newHTTP1 returns an HTTP/1.1 transport with the settings of fallback, which gets the requests that it does not

@@ -79,19 +79,20 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 		}
 	}
 
-	if e.ClientQuery != "" {
-		clientParams, _ := url.ParseQuery(e.ClientQuery) // a malformed pair has no usable key
-		r.URL = new(*r.URL)
-		pairs := slices.DeleteFunc(strings.Split(r.URL.RawQuery, "&"), func(pair string) bool {
-			name, value, _ := strings.Cut(pair, "=")
-			name, _ = url.QueryUnescape(name)
-			value, _ = url.QueryUnescape(value)
-			// Remove a parameter if it has the client's value, or if the client has repeated it.
-			return mustWithhold(name, value, e.Credentials.Params) &&
-				(clientParams.Get(name) == value || len(clientParams[name]) > 1)
-		})
-		r.URL.RawQuery = strings.Join(pairs, "&")
+	if e.ClientQuery == "" {
+		return
 	}
+	clientParams, _ := url.ParseQuery(e.ClientQuery) // a malformed pair has no usable key
+	r.URL = new(*r.URL)
+	pairs := slices.DeleteFunc(strings.Split(r.URL.RawQuery, "&"), func(pair string) bool {
+		name, value, _ := strings.Cut(pair, "=")
+		name, _ = url.QueryUnescape(name)
+		value, _ = url.QueryUnescape(value)
+		// A parameter counts as the client's if it has the client's value, or if the client has repeated it.
+		isFromClient := clientParams.Get(name) == value || len(clientParams[name]) > 1
+		return isFromClient && mustWithhold(name, value, e.Credentials.Params)
+	})
+	r.URL.RawQuery = strings.Join(pairs, "&")
 }
 
 // gatewayCredentials returns the secrets with which the client has authenticated to the gateway: an API key that a step
