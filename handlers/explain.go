@@ -25,7 +25,7 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 	if err != nil {
 		return nil, err
 	}
-	if err := app.Wait(ctx); err != nil {
+	if err := app.Wait(ctx); err != nil { // until the stored resources can be served
 		return nil, err
 	}
 
@@ -40,6 +40,7 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 		*r = *r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, &net.TCPAddr{Port: port}))
 	}
 
+	// A canary is a change that is served to a share of the requests.
 	canaryNotes := check.CanaryNotes(app.Gateway(), query.Namespace, r)
 	match, answer := check.Explain(app.Gateway(), query.Namespace, r)
 	answer.Notes = append(answer.Notes, canaryNotes...)
@@ -61,7 +62,8 @@ func Explain(ctx context.Context, app App, query explain.Request) (*explain.Answ
 		)
 	}
 
-	// The callback explains the steps. It runs once, or once for each share of a route that splits its traffic.
+	// The callback explains the steps, which are the policies and modules of the route. It runs once, or once for each
+	// share of a route that splits its traffic.
 	check.ExplainSplit(*match, r, answer, func(m gateway.Match, a *explain.Answer) {
 		request.StateOf(r).Names = m.Names() // the names of the matched resources
 		if err := app.Policies().chains.Explain(m, r, a.Steps); err != nil {

@@ -17,8 +17,8 @@ func mayFollowCache(traits *policyinfo.Traits, condition string) bool {
 		return true
 	}
 
-	// A step with a condition is safe only if the URL decides whether it runs. One that declares no phase might do
-	// anything.
+	// A step with a condition is safe only if the URL decides whether it runs. A step whose policy declares no phase
+	// (its place in a chain) might do anything.
 	return traits.HasPhase && dependsOnlyOnURL(when.Reads(condition))
 }
 
@@ -27,7 +27,7 @@ func mayFollowCache(traits *policyinfo.Traits, condition string) bool {
 // condition that sets them reads only the URL.
 func capturesDependOnlyOnURL(chain *gateway.Chain, steps []step) bool {
 	var readsOfConditions []policyinfo.Reads
-	if chain.CaptureCondition != nil {
+	if chain.CaptureCondition != nil { // the route's own condition has regular expressions
 		readsOfConditions = append(readsOfConditions, when.Reads(chain.CaptureCondition.When))
 	}
 

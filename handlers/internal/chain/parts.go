@@ -24,7 +24,7 @@ type part struct {
 	handler policy.Handler
 	traits  policyinfo.Traits
 	when    *condition.Condition
-	err     error // its field is relative to the step
+	err     error // the path in a FieldError is relative to the step
 }
 
 // Destruct implements [caddy.Destructor].
@@ -144,7 +144,8 @@ func (s *Set) newHandler(spec policy.Spec, options json.RawMessage) *part {
 		return &part{err: err}
 	}
 
-	// A rehearsal must have no side effects, so only policies that declare it safe really run.
+	// A rehearsal replays live requests against a change, and must have no side effects. A policy is therefore replaced
+	// with a stand-in unless it declares that it is safe to run.
 	if s.isForRehearsal && declaredTraits.Rehearsal != policy.Run {
 		_, caches := handler.(policy.Cacher)
 		handler = standIn{name: spec.Name, mode: declaredTraits.Rehearsal, options: string(options), caches: caches}
@@ -157,6 +158,7 @@ func (s *Set) newHandler(spec policy.Spec, options json.RawMessage) *part {
 		err = validator.Validate()
 	}
 
+	// Make the error name the option, or else the policy, relative to the step.
 	if optionErr, ok := err.(*resource.FieldError); ok { //nolint:errorlint // a wrapped one is not about an option
 		err = resource.Invalid(spec.Name+"."+optionErr.Field, optionErr.Value, "%s", optionErr.Problem)
 	} else if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// Package policy imports this one, so its types are known by name.
+// Package policy imports this package, so its types can only be identified by name here.
 const (
 	stringListTypeName = "policy.StringList"
 	sizeTypeName       = "policy.Size"
@@ -45,7 +45,8 @@ var (
 	numberPattern = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
 )
 
-// convertScalar rewrites a scalar as the JSON type of t. The result is empty if that is not possible.
+// convertScalar rewrites a scalar that has the wrong JSON type as the JSON type of t, such as 1 as "1" or "on" as true.
+// The result is empty if that is not possible.
 func convertScalar(data json.RawMessage, t reflect.Type) json.RawMessage {
 	switch text := strings.TrimSpace(scalarText(data)); {
 	case data[0] == '{', data[0] == '[': // not a scalar

@@ -139,8 +139,8 @@ func (t *transports) close() {
 	}
 }
 
-// newConnPool creates the connection pool for key, with its HTTP versions, TLS settings and egress filter. base is the
-// JSON of the service's proxy.transport, whose settings take precedence.
+// newConnPool creates the connection pool for key, with its HTTP versions, TLS settings and egress filter (which blocks
+// forbidden addresses). base is the JSON of the service's proxy.transport, whose settings take precedence.
 func newConnPool(
 	ctx caddy.Context, base json.RawMessage, key upstream.TransportKey, filter egress.Filter,
 ) (*connPool, error) {
@@ -230,8 +230,9 @@ func customizeTLS(transport *reverseproxy.HTTPTransport, key upstream.TransportK
 func newHTTP1(fallback *reverseproxy.HTTPTransport) *http1.Transport {
 	t := http1.New(fallback.Transport, fallback)
 	t.ReadTimeout = time.Duration(fallback.ReadTimeout)
+	// Only fallback can use HTTP/3, so it gets all TLS connections if that version is allowed.
 	if slices.Contains(fallback.Versions, "3") {
-		t.LeaveTLSToFallback() // leave TLS connections to fallback, which may use HTTP/3
+		t.LeaveTLSToFallback()
 	}
 	return t
 }

@@ -26,7 +26,8 @@ func PrepareWithReplacer(
 	return r
 }
 
-// Detach returns a copy of a request, with its user, variables and placeholders, that can outlive the original.
+// Detach returns a copy of a request, with its user, variables and placeholders, that can outlive the original. The
+// copy has the context ctx.
 func Detach(ctx context.Context, r *http.Request, w http.ResponseWriter) *http.Request {
 	server, _ := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	vars, _ := ctx.Value(caddyhttp.VarsCtxKey).(map[string]any)

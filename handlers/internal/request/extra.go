@@ -82,7 +82,7 @@ func (s *State) MatchForChosenService(ctx context.Context, m gateway.Match) (_ g
 	return m, err
 }
 
-// usage returns the Usage of e, which may be nil.
+// usage returns e.Usage, or nil if e is nil.
 func (e *Extra) usage() *tail.Usage {
 	if e == nil {
 		return nil

@@ -41,6 +41,7 @@ func SetIdentity(r *http.Request, verifier any, who identity.Identity) {
 func setUserPlaceholders(repl *caddy.Replacer, who identity.Identity) {
 	for claim, value := range who.Claims {
 		if _, isObject := value.(map[string]any); value != nil && !isObject {
+			// Delete an earlier static value, which would hide the claim.
 			repl.Delete(policyinfo.UserPrefix + claim)
 		}
 	}
