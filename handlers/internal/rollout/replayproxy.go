@@ -104,7 +104,7 @@ func (p *replayProxy) recordedResponse(out *http.Request) (*http.Response, error
 	}
 
 	headerTime, bodyTime := p.recording.timing()
-	if live, limit := p.baseline, p.outcome.timeout; live != nil { // this replay is the candidate's
+	if live, timeout := p.baseline, p.outcome.timeout; live != nil { // this replay is the candidate's
 		if live.upstreamRequest == nil { // the live replay has called no upstream
 			return nil, nil
 		}
@@ -114,10 +114,10 @@ func (p *replayProxy) recordedResponse(out *http.Request) (*http.Response, error
 			return nil, nil
 		}
 
-		tightened := limit > 0 && (live.timeout == 0 || limit < live.timeout)
-		if tightened && headerTime > limit {
+		tightened := timeout > 0 && (live.timeout == 0 || timeout < live.timeout)
+		if tightened && headerTime > timeout {
 			return nil, httpmsg.Errorf(
-				http.StatusGatewayTimeout, "the response took longer than the timeout of %s", limit,
+				http.StatusGatewayTimeout, "the response took longer than the timeout of %s", timeout,
 			)
 		}
 	}

@@ -42,13 +42,13 @@ func (c *comparison) whyUndecided(live, cand *outcome) string {
 }
 
 // replayReproducesStatus reports whether the replay of the live table explains the status that the client got.
-func (c *comparison) replayReproducesStatus(status int, cached bool) bool {
+func (c *comparison) replayReproducesStatus(replayStatus int, hasCache bool) bool {
 	switch c.clientStatus {
-	case status, httpmsg.StatusClientClosed:
+	case replayStatus, httpmsg.StatusClientClosed:
 		return true
 	case http.StatusNotModified, http.StatusPartialContent, http.StatusPreconditionFailed,
 		http.StatusRequestedRangeNotSatisfiable:
-		return cached // a cache derives these from a complete response
+		return hasCache // a cache derives these from a complete response
 	}
 	return false
 }
