@@ -73,12 +73,12 @@ var (
 // unknown type it returns the filter, which the caller must then check itself.
 func ApplyEgressFilter(p *Proxy, rt http.RoundTripper) egress.Filter {
 	filter := p.transports.egressFilter
-	// false: these upstreams come from a service, and are not chosen by a script.
+	const chosenByScript = false // these upstreams come from a service
 	switch rt := rt.(type) {
 	case *reverseproxy.HTTPTransport:
-		egress.Protect(rt.Transport, filter, false)
+		egress.Protect(rt.Transport, filter, chosenByScript)
 	case *Transport:
-		egress.Protect(rt.HTTPTransport.Transport, filter, false)
+		egress.Protect(rt.HTTPTransport.Transport, filter, chosenByScript)
 		rt.http1 = newHTTP1(&rt.HTTPTransport) // it copies the settings
 	default:
 		return filter

@@ -44,7 +44,9 @@ func (w *Writer) WriteHeader(status int) {
 			w.OnFinalHeader()
 		}
 		if status == http.StatusOK && w.Request != nil && mayStream(w.Request) {
-			LiftBodyIdle(w.Request, false) // a module or a Caddy handler may be proxying it
+			// A module or a Caddy handler may be proxying a two-way stream, so let the request body pause.
+			const serviceLimitsPauses = false
+			LiftBodyIdle(w.Request, serviceLimitsPauses)
 		}
 
 		w.Headers.addMissing(w.Header(), w.Request)

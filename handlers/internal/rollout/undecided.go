@@ -28,7 +28,8 @@ func (c *comparison) whyUndecided(live, cand *outcome) string {
 		return "the upstream request asks for another encoding, range or condition than the live response has"
 	case live.stopped != cand.stopped:
 		return "the upstream's response is not known"
-		// A replay that pretends that stored values have expired need not reproduce the live status.
+
+	// A replay that pretends that stored values have expired need not reproduce the live status.
 	case c.isStorageKeyExpired == nil && !c.replayReproducesStatus(live.status, liveHasCache):
 		return "the replay did not reproduce the live status"
 	case !sameCaching(c.live.Match, c.cand.Match) && (liveHasCache || !rejectedAnyway):
