@@ -13,7 +13,7 @@ import (
 )
 
 // provisioningMu serializes the provisioning of reverse proxies, during which Caddy writes package variables, including
-// the metric that health wraps.
+// the gauge of upstream health that healthMetric wraps.
 //
 //nolint:gochecknoglobals // they guard Caddy's globals
 var (

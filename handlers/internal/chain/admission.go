@@ -11,12 +11,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// planAdmission sets the admission field of each step. Package admission uses it to keep a step from serving content
-// before the guards have admitted the request. A step that has to be watched for that is "gated". If a chain begins
-// with its guards, none of its steps is gated.
+// planAdmission sets the admission field of each step. A request is admitted once the guards, the steps that accept
+// only some clients, have let it pass. Package admission uses the field to keep a step from serving content before
+// then. A step that has to be watched for that is "gated". If a chain begins with its guards, none of its steps is
+// gated.
 func (c *compiled) planAdmission(chain *gateway.Chain) {
-	// The loop goes backward, to learn what follows each step. guardPending means that this step or a later one is a
-	// guard that every request meets, whatever the conditions of the steps.
+	// The loop goes backward, to learn what follows each step. guardPending means that every request has met a guard,
+	// whatever the conditions of the steps, once it is past this step or a later one.
 	laterStepIsGuard := false
 	guardPending := false
 	for i, st := range slices.Backward(c.steps) {
@@ -40,8 +41,7 @@ func (c *compiled) planAdmission(chain *gateway.Chain) {
 		laterStepIsGuard = laterStepIsGuard || st.traits.AdmitsAsGuard
 	}
 
-	// A step that may serve content is gated. A step that is allowed to respond itself is gated only if it follows a
-	// gated step.
+	// A step that may serve content is gated. A step with MayAlwaysRespond is gated only if it follows a gated step.
 	behindGate := false
 	for i, st := range c.steps {
 		if st.admission.MayAlwaysRespond {

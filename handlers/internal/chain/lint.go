@@ -15,7 +15,7 @@ func Describe(source resource.Step, lintCtx policy.LintContext) *lint.Step {
 	st := &lint.Step{Step: source, Condition: lint.Condition{Reads: reads, Unset: options.UnsetPlaceholders(reads)}}
 
 	if spec, ok := policy.Lookup(source.Policy); ok {
-		handler, _, _ := spec.Decode(new(policy.Env), source.Options) // Try reports the error
+		handler, _, _ := spec.Decode(new(policy.Env), source.Options) // [Set.Try] reports the error
 		notes, _ := options.Decode(source.Policy, source.Options, spec.New(new(policy.Env)))
 		st.Advice = append(policy.Findings(handler, lintCtx), notes.Warnings...)
 		st.Traits = policyinfo.TraitsOf(source.Policy, source.Options)

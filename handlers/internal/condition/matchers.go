@@ -27,7 +27,7 @@ type arguments struct {
 var matchers = map[string]struct {
 	example   string
 	min, max  int    // how many strings it takes; both are 0 if it takes a map
-	liveInput string // see [Condition.LiveInput]
+	liveInput string // what it reads of the connection, if anything; see [Condition.LiveInput]
 	build     func(arguments) matcher
 }{
 	"method": {
@@ -72,7 +72,8 @@ var matchers = map[string]struct {
 	},
 }
 
-// regexp returns the last argument as a pattern. If all maxArgs arguments are given, the first names its captures.
+// patternMatcher returns a matcher for the last argument, which is a regular expression. If all maxArgs arguments are
+// given, the first names its captures.
 func (a arguments) regexp(maxArgs int) *caddyhttp.MatchRegexp {
 	re := &caddyhttp.MatchRegexp{Pattern: a.list[len(a.list)-1]}
 	if len(a.list) == maxArgs {

@@ -46,7 +46,6 @@ func WriteResponse(w http.ResponseWriter, res *http.Response) error {
 	if len(res.Trailer) == 0 {
 		return nil
 	}
-	// Flush, because otherwise net/http could send a Content-Length, which leaves no place for trailers.
 	//nolint:errcheck // without it, net/http could send a length instead of trailers
 	http.NewResponseController(w).Flush()
 

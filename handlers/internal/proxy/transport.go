@@ -69,8 +69,8 @@ var (
 	_ reverseproxy.ProxyProtocolTransport              = (*Transport)(nil)
 )
 
-// ApplyEgressFilter applies the egress filter of p to a transport of another reverse proxy. For a transport of an
-// unknown type it returns the filter, which the caller must then check itself.
+// ApplyEgressFilter applies the egress filter of p to a transport of another reverse proxy, and returns nil. For a
+// transport of an unknown type it returns the filter, which the caller must then check itself.
 func ApplyEgressFilter(p *Proxy, rt http.RoundTripper) egress.Filter {
 	filter := p.transports.egressFilter
 	const chosenByScript = false // these upstreams come from a service
@@ -79,7 +79,7 @@ func ApplyEgressFilter(p *Proxy, rt http.RoundTripper) egress.Filter {
 		egress.Protect(rt.Transport, filter, chosenByScript)
 	case *Transport:
 		egress.Protect(rt.HTTPTransport.Transport, filter, chosenByScript)
-		rt.http1 = newHTTP1(&rt.HTTPTransport) // it copies the settings
+		rt.http1 = newHTTP1(&rt.HTTPTransport) // rebuild it, because it has a copy of the old settings
 	default:
 		return filter
 	}

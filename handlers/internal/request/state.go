@@ -34,8 +34,8 @@ import (
 type State struct {
 	gateway.Trace
 	CurrentPolicy string              // the policy that is running or has responded, or ""
-	StepID        string              // the ID of its step
-	Reason        string              // why it rejected the request, or ""
+	StepID        string              // the ID of that policy's step
+	Reason        string              // why that policy rejected the request, or ""
 	Stats         *gateway.RouteStats // nil without a route
 
 	ProxyPlaceholders Placeholders // {http.reverse_proxy.*} on the fast path, or nil
@@ -46,12 +46,12 @@ type State struct {
 	FinalOutcome   tail.Outcome // of the whole request, once it has ended
 	WasRateLimited bool         // whether the last rate limit has rejected the request
 	idle           idleSetting  // see LimitBodyIdleTime
-	StepIndex      uint16       // of StepID in the chain
+	StepIndex      uint16       // the position in the chain of the step StepID
 	Chain          *Chain       // the one that is running, or nil
 	CountedLimits  *Counted     // the rate limits that the request has passed
 
 	RouteRevision uint64       // of the route; see [gateway.Match.Revision]
-	TableOutdated *atomic.Bool // of the routing table; nil before a gateway has seen the request
+	TableOutdated *atomic.Bool // whether the routing table is outdated; nil before a gateway has seen the request
 
 	// verifiedHash covers the handler that authenticated the request last, and the identity before that. It is 0 if
 	// no handler has.

@@ -20,7 +20,8 @@ type Writer struct {
 	edit func(http.Header) // see EditLast
 }
 
-// EditLast registers edit to change the final header after all steps and hooks, if w belongs to the dgate handler.
+// EditLast registers edit to change the final header after all steps and hooks, if w is or wraps the dgate handler's
+// [Writer]. Of several edits, the one that was registered first runs last.
 func EditLast(w http.ResponseWriter, edit func(http.Header)) {
 	switch w := w.(type) {
 	case *Writer:
@@ -36,7 +37,8 @@ func EditLast(w http.ResponseWriter, edit func(http.Header)) {
 	}
 }
 
-// WriteHeader implements [http.ResponseWriter].
+// WriteHeader implements [http.ResponseWriter]. For the final header, it records the status, adds the global headers
+// and applies the edits of [EditLast].
 func (w *Writer) WriteHeader(status int) {
 	if w.Status == 0 && (status >= 200 || status == http.StatusSwitchingProtocols) {
 		w.Status = status

@@ -17,7 +17,8 @@ import (
 var errStopped = errors.New("the rehearsal stops here")
 
 // replayProxy takes the place of the reverse proxy in a rehearsal, which replays a request against the live routing
-// table and then against the candidate's. It sends nothing and returns the recorded response.
+// table and then against that of the candidate, the change under test. It sends nothing and returns the recorded
+// response.
 type replayProxy struct {
 	outcome       *outcome // what this replay has observed, for the comparison
 	recording     *recording
@@ -77,7 +78,7 @@ func (p *replayProxy) recordRequest(exchange *upstream.Exchange, out *http.Reque
 	}
 
 	// If a step has read a request body of unknown length before the proxy, it has buffered that body. This is compared
-	// like a setting. For a stream it also affects the response.
+	// like a setting for sending the request, or for a stream like one for delivering the response.
 	if clientRequest := p.recording.request; clientRequest.ContentLength < 0 && p.upload != nil &&
 		p.upload.wasRead.Load() {
 		affected := o.sendingParts
@@ -122,7 +123,8 @@ func (p *replayProxy) recordedResponse(out *http.Request) (*http.Response, error
 		}
 	}
 
-	// A stream counts as buffered if it ends before the client has got any of it.
+	// A stream counts as buffered if it ends before the client has got any of it. A body that arrived slowly counts as
+	// a stream.
 	arrivedSlowly := res.ContentLength < 0 && bodyTime >= minStreamDuration
 	if body, ok := res.Body.(*replayBody); ok && body.Len() > 0 && (isStream(res.Header) || arrivedSlowly) {
 		body.atEnd = func() { p.outcome.streamWasBuffered.CompareAndSwap(false, !p.clientGotBody.Load()) }

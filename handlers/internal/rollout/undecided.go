@@ -14,9 +14,9 @@ import (
 // cachePolicy does not run in replays, although it decides which requests reach modules and upstreams.
 const cachePolicy = "cache"
 
-// whyUndecided is for a request whose two replays agree: live, against the routes in use, and cand, against the
-// candidate's. It returns the reason why that does not prove that the request would be handled as before, or "" if it
-// does.
+// whyUndecided is for a request whose two replays agree: live, against the routes in use, and cand, against those of
+// the candidate, the change under test. It returns the reason why that agreement does not prove that the request would
+// be handled as before, or "" if it does.
 func (c *comparison) whyUndecided(live, cand *outcome) string {
 	isCache := func(s resource.Step) bool { return s.Policy == cachePolicy }
 	liveHasCache := len(selectSteps(c.live.Match, isCache)) > 0
@@ -84,8 +84,8 @@ func (c *comparison) sameBodySteps(live, cand *outcome) bool {
 	return sameEditors && (!bodyIsRead || c.sameResponsePath(cand))
 }
 
-// sameCaching reports whether two routes have the same caches, with the same steps behind them. A step that moves from
-// one side of a cache to the other runs for other requests.
+// sameCaching reports whether two routes have the same caches, with the same policies and modules behind them, whatever
+// the options of those. A step that moves from one side of a cache to the other runs for other requests.
 func sameCaching(a, b gateway.Match) bool {
 	fromFirstCache := func(m gateway.Match) (all []resource.Step) {
 		for _, s := range selectSteps(m, func(resource.Step) bool { return true }) {
