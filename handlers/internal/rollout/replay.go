@@ -128,13 +128,13 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		clientGotBody: &recorder.bodyStarted,
 	}
 	upstream.upload, _ = r.Body.(*replayBody)
-	end := &chain.FinalHandler{Chains: rp.state.chains, Gateway: rp.rehearser.Gateway(), Match: m, Forwarder: upstream}
+	final := &chain.FinalHandler{Chains: rp.state.chains, Gateway: rp.rehearser.Gateway(), Match: m, Forwarder: upstream}
 	serve := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		if result.stopped { // a policy mistook the stop for a failure, and is retrying
 			return errStopped
 		}
 		result.addHookNeeds(ctx, m, request.StateOf(r))
-		return end.ServeHTTP(w, r)
+		return final.ServeHTTP(w, r)
 	})
 
 	result.addHookNeeds(ctx, m, state)
