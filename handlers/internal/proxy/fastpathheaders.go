@@ -60,12 +60,12 @@ func setForwarded(h http.Header, r *http.Request) {
 				values[forIndex] += ", " + client
 			}
 		}
-		// For the other two headers, the last value from the proxy wins. The name at forIndex is empty and finds
-		// nothing.
-		for i, name := range [...]string{protoIndex: "X-Forwarded-Proto", hostIndex: "X-Forwarded-Host"} {
-			if prior := h[name]; len(prior) > 0 && prior[len(prior)-1] != "" {
-				values[i] = prior[len(prior)-1]
-			}
+		// For the other two headers, the last value from the proxy wins.
+		if proto := lastValueOf(h, "X-Forwarded-Proto"); proto != "" {
+			values[protoIndex] = proto
+		}
+		if host := lastValueOf(h, "X-Forwarded-Host"); host != "" {
+			values[hostIndex] = host
 		}
 	}
 
@@ -76,6 +76,15 @@ func setForwarded(h http.Header, r *http.Request) {
 	if r.RemoteAddr == inProcessAddr && values[forIndex] == "" {
 		delete(h, "X-Forwarded-For")
 	}
+}
+
+// lastValueOf returns the last value of the header with a canonical name, or "".
+func lastValueOf(h http.Header, name string) string {
+	values := h[name]
+	if len(values) == 0 {
+		return ""
+	}
+	return values[len(values)-1]
 }
 
 // viaHeader returns the Via header for an HTTP version.
@@ -89,9 +98,8 @@ func viaHeader(major, minor int) string {
 // isHopByHop reports whether a proxy must drop a header. The list is the same as Caddy's.
 func isHopByHop(name string) bool {
 	switch name {
-	case "Alt-Svc", "Connection", "Proxy-Connection", "Keep-Alive", "Proxy-Authenticate", "Proxy-Authorization", "Te",
-		"Trailer",
-		"Transfer-Encoding", "Upgrade":
+	case "Alt-Svc", "Connection", "Proxy-Connection", "Keep-Alive", "Proxy-Authenticate", "Proxy-Authorization",
+		"Te", "Trailer", "Transfer-Encoding", "Upgrade":
 		return true
 	}
 	return false

@@ -170,6 +170,18 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 		return result
 	}
 
+	rp.addResponse(result, matched.Match, recorder, r, err)
+	if err != nil && extra != nil && extra.WriteError != nil { // a policy would write the error response
+		result.response[errorFormatPart] = "that of " + extra.ErrorPolicy
+	}
+	return result
+}
+
+// addResponse adds to result the response that the client would get for r. err is the error from serving r, or nil.
+func (rp *replayer) addResponse(
+	result *outcome, m gateway.Match, recorder *responseRecorder, r *http.Request, err error,
+) {
+	state := request.StateOf(r)
 	result.respondingPolicy = state.CurrentPolicy
 	result.reason = state.Reason
 	result.status = (&request.Writer{Status: recorder.Status, HandlerReturned: true}).FinalStatus(err)
@@ -180,13 +192,9 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	// An error that no step has written still needs the CORS headers that the real handler would add.
 	errorUnwritten := err != nil && recorder.Status == 0
 	if errorUnwritten && r.Method != http.MethodOptions && !request.HasCORS(recorder.Header()) {
-		_ = rp.serveCORS(matched.Match, recorder, r, nil) // with a nil failure, it only sets headers
+		_ = rp.serveCORS(m, recorder, r, nil) // with a nil failure, it only sets headers
 	}
-	result.response = responseParts(recorder, matched.Match, err)
-	if err != nil && extra != nil && extra.WriteError != nil {
-		result.response[errorFormatPart] = "that of " + extra.ErrorPolicy
-	}
-	return result
+	result.response = responseParts(recorder, m, err)
 }
 
 // serveCORS runs the CORS steps of a namespace that has "errors: json", as the real handler does before it writes an
