@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// Budget is a limit of tokens or cost that a request has passed.
+// Budget is a limit on tokens or cost that has admitted a request, and to which the request's usage is charged.
 type Budget struct {
 	Limiter *ratelimit.Limiter
 	Claim   ratelimit.Claim
@@ -27,7 +27,7 @@ type Budget struct {
 	Reject func(ratelimit.Decision) error
 }
 
-// ServedBy reports whether the current attempt goes to a service. It is true for "".
+// ServedBy reports whether the current attempt goes to the given service. It is true for "".
 func (s *State) ServedBy(service string) bool {
 	return service == "" || service == cmp.Or(s.EnsureExtra().Service, s.Chain.Match.Route.Resource.Service)
 }
@@ -40,7 +40,7 @@ func (s *State) Budgets() []Budget {
 	)
 }
 
-// reservationWait is how long a request waits for other requests to release their reservations. Those mostly use far
+// reservationWait is how long a request waits for other requests to release their reservations. Most requests use far
 // less than they have reserved.
 const reservationWait = 10 * time.Second
 
@@ -49,7 +49,7 @@ const reservationWait = 10 * time.Second
 // is the rejection by a budget.
 func (s *State) Reserve(ctx context.Context, tokens int, cost float64) (release func(), _ error) {
 	budgets := s.Budgets()
-	// The replay of a rehearsal reserves nothing.
+	// A request that is only replayed, to try out a change, reserves nothing.
 	if len(budgets) == 0 || rehearsal.RunOf(ctx) != nil {
 		return func() {}, nil
 	}
@@ -117,7 +117,7 @@ func (s *State) Charge(ctx context.Context, unit string, amount float64) {
 			b.Claim.Cost = int(roundedUp)
 			// Excess is what rounding has added, in millionths.
 			b.Claim.Excess = uint32(math.Round(max(roundedUp-rest, 0) * ratelimit.Million))
-			// For a live request, rehearsal.DecideOrReplay passes the claim to the limiter, which charges it.
+			// Unless the request is only a replay, DecideOrReplay passes the claim to the limiter, which charges it.
 			total.Used += rehearsal.DecideOrReplay(ctx, b.Limiter, &b.Claim).Receipt.Cost()
 		}
 		if b.Entry != nil {

@@ -9,15 +9,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 
-// Chain is the chain that a request is going through.
+// Chain is the list of steps that a request is going through.
 type Chain struct {
 	Source *gateway.Chain
 	Match  gateway.Match
 	Params *router.ParamReader
 	// Errors reports whether a step of the chain writes the error responses. It may be nil.
 	Errors interface{ Formatted(*http.Request) bool }
-	// EditsHash is a hash of the conditional steps that have edited the request before a cache, which is part of its
-	// key.
+	// EditsHash is a hash of the conditional steps that have edited the request before a cache step. It is part of the
+	// cache key.
 	EditsHash uint64
 }
 
@@ -66,7 +66,7 @@ func (c *Counted) Has(key ratelimit.Key) bool {
 // the writer that the next handler was given, and err is what it returned.
 func (s *State) Throttled(w http.ResponseWriter, err error) bool {
 	switch {
-	case s.Upstream() != "":
+	case s.Upstream() != "": // the request reached an upstream, so a 429 is not the gateway's
 		return false
 	case s.WasRateLimited:
 		return true

@@ -144,7 +144,7 @@ func AsStatusError(err error) error {
 	return &httpmsg.StatusError{Status: status, Err: nextError{err}}
 }
 
-// nextError wraps the error of a following handler, to give scripts a plain message. Caddy unwraps the original.
+// nextError wraps the error of the next handler, to give scripts a plain message. Caddy unwraps the original.
 type nextError struct{ error }
 
 // Error omits the ID and trace that Caddy adds for its log.

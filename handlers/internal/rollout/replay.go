@@ -88,10 +88,12 @@ type replayer struct {
 	candidate *gateway.Candidate
 }
 
-// replay serves a recorded request against one routing table, without side effects, and returns what happened.
-// baseline is nil if matched comes from the live table. If it comes from the candidate's table, baseline is the outcome
-// of the replay against the live table. The candidate gets the recorded response even if its upstream request differs,
-// which shows what the gateway itself changes.
+// replay serves a recorded request against one routing table, without side effects, and returns what happened. The
+// table is either the live one, or that of the candidate: the change that is being tried out.
+//
+// For the live table, baseline is nil. For the candidate's, it is the outcome of the replay against the live table. The
+// candidate gets the recorded response even if its upstream request differs, which shows what the gateway itself
+// changes.
 func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.Run, baseline *outcome) *outcome {
 	result := new(outcome)
 	recorder := newResponseRecorder(http.Header{})
@@ -101,6 +103,7 @@ func (rp *replayer) replay(rec *recording, matched MatchResult, run *rehearsal.R
 	ctx, cancel := context.WithTimeout(context.Background(), maxReplay)
 	defer cancel()
 	if baseline != nil {
+		// The view lets the replay read the candidate's resources in place of the stored ones.
 		result.view = rp.candidate.Overlay.View(overlay.InReplay)
 	}
 	r := rec.replayRequest(result.view.AttachTo(ctx), run, recorder)

@@ -35,8 +35,8 @@ func (rule Rule) Covers(r *http.Request) bool {
 	})
 }
 
-// CoversBelow reports whether some path with a prefix may reach the rule. That requires each enclosing route to have a
-// matcher set whose paths do not exclude the prefix.
+// CoversBelow reports whether some path with the given prefix may reach the rule. That requires each enclosing route to
+// have a matcher set whose paths do not exclude the prefix.
 func (rule Rule) CoversBelow(prefix string) bool {
 	overlapsPrefix := func(pattern string) bool {
 		literal, _, wild := strings.Cut(pattern, "*")

@@ -19,9 +19,9 @@ const AnyHost = "*"
 type Site struct {
 	// Name is for messages: the first host, or else the first address of the server.
 	Name string
-	// SampleHosts and SamplePaths are those of the samples.
+	// SampleHosts and SamplePaths are the hosts and paths of the sample requests.
 	SampleHosts, SamplePaths []string
-	// StrippedPrefixes are those that handle_path and uri strip_prefix remove.
+	// StrippedPrefixes are the path prefixes that handle_path and uri strip_prefix remove.
 	StrippedPrefixes []string
 
 	tree   routeWalk
