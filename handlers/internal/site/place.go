@@ -60,12 +60,12 @@ func FindPlaces(server *caddyhttp.Server, selects func(caddyhttp.MiddlewareHandl
 		return nil
 	}
 
-	t := routeWalk{server: server}
-	for _, pos := range t.locate(server.Routes, selects) {
+	walk := routeWalk{server: server}
+	for _, pos := range walk.locate(server.Routes, selects) {
 		var later collector
-		later.collectRoutes(t, pos.later, nil)
-		place := Place{Hosts: pos.hosts, LaterRules: later.rules, Unreachable: t.blocksAll(pos.earlier)}
-		place.noteEarlier(t, pos.earlier, false) // false: all clients reach these routes
+		later.collectRoutes(walk, pos.later, nil)
+		place := Place{Hosts: pos.hosts, LaterRules: later.rules, Unreachable: walk.blocksAll(pos.earlier)}
+		place.noteEarlier(walk, pos.earlier, false) // false: all clients reach these routes
 		places = append(places, place)
 	}
 	return places

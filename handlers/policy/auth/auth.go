@@ -289,9 +289,9 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 
 // hasCredentials implements [method].
 func (j *JWT) hasCredentials(r *http.Request, _ error) bool {
-	token, several := j.token(r)
+	token, hasSeveralTokens := j.token(r)
 	// The cookie counts even if the token is read from the header, because an anonymous request would forward it.
-	return token != "" || several || (j.Cookie != "" && strings.Join(cookieValues(r, j.Cookie), "") != "")
+	return token != "" || hasSeveralTokens || (j.Cookie != "" && strings.Join(cookieValues(r, j.Cookie), "") != "")
 }
 
 // verify implements [method].

@@ -341,12 +341,12 @@ func (p *provider) revoke(ctx context.Context, config *oauth2.Config, s *session
 		return
 	}
 
-	if r, ok := p.renewals.Peek(s.refreshHash()); ok { // another request may have replaced the token
-		r.mu.Lock()
-		if !s.End.After(r.session.End) {
-			s = r.session
+	if shared, ok := p.renewals.Peek(s.refreshHash()); ok { // another request may have replaced the token
+		shared.mu.Lock()
+		if !s.End.After(shared.session.End) {
+			s = shared.session
 		}
-		r.mu.Unlock()
+		shared.mu.Unlock()
 	}
 
 	ctx = context.WithoutCancel(ctx) // the user may close the page at once
