@@ -23,9 +23,9 @@ type Attempt struct {
 	Observe func(*http.Response)
 }
 
-// TryService runs next with a service of the namespace. Unless the attempt is the last, it fails if the service gives
-// no response or one with a status of its retryOn. Nothing is written to w then, and the caller can try again with a
-// new copy of the request.
+// TryService runs next with a service of the namespace. Unless the attempt is the last, failed is true if the service
+// gives no response, or one whose status is in its retryOn. Nothing is written to w then, and the caller can try again
+// with a new copy of the request.
 func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, a Attempt) (failed bool, err error) {
 	state := request.StateOf(r)
 	extra := state.EnsureExtra()
@@ -88,7 +88,7 @@ type heldResponse struct {
 // BeforeHeader discards an error response that follows from a failure of the service, also if a hook has written it.
 func (h *heldResponse) BeforeHeader(status int) {
 	if !h.decided && status >= http.StatusOK {
-		failed := request.StateOf(h.request).Fault != h.earlierFault
+		failed := request.StateOf(h.request).Fault != h.earlierFault // this attempt has recorded a new fault
 		h.decided = true
 		h.DropResponse = failed && status >= http.StatusBadRequest && h.request.Context().Err() == nil
 	}

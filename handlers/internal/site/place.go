@@ -1,10 +1,10 @@
-// Package site finds out what the directives around one of DGate's do in a Caddy site. Caddy sorts directives, so a
+// Package site finds out what the directives around a DGate directive do in a Caddy site. Caddy sorts directives, so a
 // rule such as `abort @outside` runs after dgate_cache, dgate_admin and dgate_js, wherever it is written.
 //
 // A [Place] describes the surroundings of one handler, whatever the request. A [Site] follows sample requests, to find
 // the rules that some of them avoid.
 //
-// It reads provisioned routes, so it cannot be asked before the whole server is provisioned.
+// The package reads provisioned routes, so it cannot be used before the whole server is provisioned.
 //
 // Places are in place.go, earlier.go and later.go, and intercept.go finds a handler that an earlier directive hides.
 // Sites are in site.go: follow.go and match.go follow a sample, role.go classifies the handlers that it meets, and
@@ -77,7 +77,7 @@ type routeWalk struct {
 	invoked []string // the named routes that the walk is within; they can invoke each other
 }
 
-// enter returns the routes within a handler, such as those of a handle block.
+// enter returns the routes within a handler, such as those of a handle block, and the state for walking them.
 func (t routeWalk) enter(handler caddyhttp.MiddlewareHandler) (_ routeWalk, routes caddyhttp.RouteList) {
 	switch h := handler.(type) {
 	case *caddyhttp.Subroute:
@@ -103,7 +103,7 @@ func (t routeWalk) enterBlock(handler caddyhttp.MiddlewareHandler) (routeWalk, c
 	return t.enter(handler)
 }
 
-// position has the routes that a request can pass before and after a handler.
+// position has the routes that a request can pass before and after a handler, and the hosts of the handler's site.
 type position struct {
 	earlier, later caddyhttp.RouteList
 	hosts          []string

@@ -243,8 +243,8 @@ func (a *Auth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	return a.reject(w, r, failures)
 }
 
-// dropIdentityHeaders removes the identity headers of all methods, in case the client has sent them. On a route, the
-// chain has already removed them.
+// dropIdentityHeaders removes the identity headers of all methods, in case the client has sent them. That is needed
+// only for a directive in a Caddyfile site: on a route, the chain has already removed them.
 func (a *Auth) dropIdentityHeaders(r *http.Request) {
 	if a.env == nil || a.env.Site {
 		for _, name := range a.traits.IdentityHeaders {
@@ -278,8 +278,8 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 	err := cmp.Or[error](errByStatus[http.StatusForbidden], errByStatus[http.StatusServiceUnavailable],
 		caddyhttp.Error(http.StatusUnauthorized, errors.New("the request has no valid credentials")))
 
-	// In reverse order, a challenge with parameters comes before its bare scheme, because some clients read only the
-	// first.
+	// The sorted challenges are sent in reverse, so that one with parameters comes before its bare scheme, because some
+	// clients read only the first.
 	challenges := slices.Compact(slices.Sorted(slices.Values(challengesByStatus[request.StatusOf(err)])))
 	for _, challenge := range slices.Backward(challenges) {
 		w.Header().Add("WWW-Authenticate", challenge)

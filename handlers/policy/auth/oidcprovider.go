@@ -75,8 +75,8 @@ func (m *metadata) isMultiTenant() bool { return strings.Contains(m.Issuer, jwt.
 type renewal struct {
 	mu          sync.Mutex // held during the token request
 	session     *session   // the latest
-	lastAttempt time.Time
-	err         error
+	lastAttempt time.Time  // time of the last token request
+	err         error      // error of the last token request
 }
 
 func newProvider(issuer string, client *http.Client, keys *jwt.Remote) *provider {
@@ -199,6 +199,7 @@ func (p *provider) newSession(
 	}
 	// Renewal is due after three quarters of the token's lifetime.
 	renewAt := now.Add(token.Expiry.Sub(now) * 3 / 4)
+	// End is when the session expires.
 	s = &session{Refresh: token.RefreshToken, Renew: renewAt, End: token.Expiry}
 	s.IDToken, _ = token.Extra("id_token").(string)
 
@@ -215,7 +216,7 @@ func (p *provider) newSession(
 }
 
 // renew returns the latest state of a session, with one token request for all concurrent callers. A session that
-// cannot be renewed stays valid until it expires.
+// cannot be renewed stays valid until it expires at s.End.
 func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session) (*session, error) {
 	// All requests of a session find the same renewal by the hash of their refresh token.
 	shared := &renewal{session: s}

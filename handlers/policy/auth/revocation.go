@@ -83,7 +83,7 @@ func (w *revocationWriter) WriteHeader(status int) {
 }
 
 // newKeyWatch returns a *keyWatch for the pool. Its timer looks the key up again, and either cancels the request or
-// schedules the next check. It does not fire until serveUntilRevoked resets it.
+// schedules the next check. The timer does not fire until serveUntilRevoked resets it.
 func (k *KeyAuth) newKeyWatch() any {
 	watch := new(keyWatch)
 	watch.timer = time.AfterFunc(math.MaxInt64, func() {
