@@ -28,20 +28,21 @@ func (s *State) decideOutcome(w *Writer, err error, runsModules bool) (tail.Outc
 	aborted := !w.HandlerReturned && err == nil // the handler is panicking, for example to break off a response
 	clientLeft := w.Request.Context().Err() != nil
 
-	// Here and below, s.Outcome is the proxy's verdict on the last exchange with an upstream. It does not count that
-	// the client has left if the client got the complete response first.
+	// Here and below, s.Outcome is the proxy's verdict on the last exchange with an upstream. That the client has left
+	// is ignored if it got the complete response first.
 	proxyBlamesClient := clientLeft && proxyStatus == httpmsg.StatusClientClosed && s.Outcome == tail.Client
-	if delivered := w.HandlerReturned && err == nil; proxyBlamesClient && delivered {
+	delivered := w.HandlerReturned && err == nil
+	if proxyBlamesClient && delivered {
 		proxyStatus = 0
 	}
 
 	switch {
-	// The proxy's verdict stands, unless a script has failed and the upstream is not to blame.
 	case proxyStatus != 0 && (s.Outcome == tail.Upstream || s.Script.FirstHookError == nil):
+		// The proxy's verdict stands, unless a script has failed and the upstream is not to blame.
 		return s.Outcome, proxyStatus
-		// A script has waited in vain for the client's body.
 	case errors.Is(s.Script.FirstHookError, httpmsg.ErrStalled),
 		js.KindOf(s.Script.FirstHookError) == js.Timeout && upload.isPartlyRead():
+		// A script has waited in vain for the client's body.
 		return tail.Client, http.StatusRequestTimeout
 	case s.Script.FirstHookError != nil && aborted:
 		return tail.Script, http.StatusInternalServerError

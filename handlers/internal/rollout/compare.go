@@ -85,7 +85,11 @@ func (c *comparison) compare() {
 		tally.CountSame()
 		return
 	}
+	c.countDifference(result)
+}
 
+// countDifference adds a conclusive difference to the candidate's tally, with the request as an example.
+func (c *comparison) countDifference(result pairResult) {
 	example := c.recording.exampleWithDetail(result.cand.reason)
 	if result.cand.hookErr != nil {
 		example.Detail = result.cand.hookErr.Error()
@@ -97,7 +101,7 @@ func (c *comparison) compare() {
 	if !c.candidate.Record.Unattended {
 		result.ClientParts = ""
 	}
-	tally.CountDifference(result.Difference, example)
+	c.candidate.Tally.CountDifference(result.Difference, example)
 }
 
 func (c *comparison) replayBoth() (result pairResult) {
