@@ -42,7 +42,7 @@ func (c *call) serveWith(h *reverseproxy.Handler, r *http.Request) error {
 }
 
 // Select implements [reverseproxy.Selector]. It saves the header that the reverse proxy has prepared, and returns the
-// dummy upstream.
+// dummy upstream. r belongs to the call that serveWith has put in its context.
 func (viaExchange) Select(_ reverseproxy.UpstreamPool, r *http.Request, _ http.ResponseWriter) *reverseproxy.Upstream {
 	r.Context().Value(callKey{}).(*call).upstreamRequest.Header = r.Header
 	return &reverseproxy.Upstream{Dial: upstream.PlaceholderAddress, Host: new(reverseproxy.Host)}
@@ -57,7 +57,7 @@ func (viaExchange) RoundTrip(r *http.Request) (*http.Response, error) {
 		c.via.On1xxResponse = trace.Got1xxResponse
 	}
 	if repl, ok := ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
-		repl.DeleteByPrefix(proxyPrefix + "upstream.") // they describe the dummy upstream
+		repl.DeleteByPrefix(proxyPrefix + "upstream.") // these placeholders describe the dummy upstream
 	}
 
 	// Use the context from before the reverse proxy, because Caddy's transport would dial the dummy address in ctx.

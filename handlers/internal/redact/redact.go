@@ -23,8 +23,8 @@ import (
 
 const redacted = "REDACTED"
 
-// The names are kept for the whole process and never forgotten: a client also sends its key to paths without a
-// route, and after the policy that reads it has changed.
+// The names of the headers and query parameters that carry credentials. They are kept for the whole process and never
+// forgotten: a client also sends its key to paths without a route, and after the policy that reads it has changed.
 var credentialHeaders, credentialParams sync.Map //nolint:gochecknoglobals // see above
 
 func init() { AddCredentialNames([]string{"X-API-Key"}, nil) }
@@ -39,8 +39,8 @@ func AddCredentialNames(headerNames, paramNames []string) {
 	}
 }
 
-// WrapServerLoggers redacts the error and access logs of all servers, if ctx is provisioning one. Clients also send
-// keys to the others, such as the one that redirects to HTTPS.
+// WrapServerLoggers redacts the error and access logs of all servers, if ctx is provisioning one. That includes the
+// servers without DGate, such as the one that redirects to HTTPS, because clients send their keys there too.
 func WrapServerLoggers(ctx caddy.Context) error {
 	if ctx.Value(caddyhttp.ServerCtxKey) == nil {
 		return nil
@@ -64,13 +64,13 @@ func WrapServerLoggers(ctx caddy.Context) error {
 	return err
 }
 
-// ProxyLog redacts the log of a provisioned reverse proxy.
+// WrapProxyLogger redacts the log of a provisioned reverse proxy.
 func ProxyLog(h *reverseproxy.Handler) error {
 	return wrapLoggerField(h, "logger", redactingCore{logsModuleChanges: true})
 }
 
 // WrapHandlerLoggers redacts the logs of a provisioned handler, and of those in its subroutes. Caddy's handlers that
-// log requests, such as rewrite and reverse_proxy, keep their logger in a field of the same name.
+// log requests, such as rewrite and reverse_proxy, all keep their logger in a field named "logger".
 func WrapHandlerLoggers(h caddyhttp.MiddlewareHandler) {
 	if subroute, ok := h.(*caddyhttp.Subroute); ok {
 		for _, route := range subroute.Routes {
@@ -114,8 +114,8 @@ func wrapLoggerField(owner any, name string, wrapper redactingCore) error {
 type redactingCore struct {
 	zapcore.Core
 
-	// logsModuleChanges is true for a handler, which logs a request with the changes of modules. The server logs the
-	// client's.
+	// logsModuleChanges is true for a handler, which logs a request after modules have changed it. The headers that
+	// modules have set are then left out. A server logs the request as the client sent it.
 	logsModuleChanges bool
 	// scriptRequest is the request in the fields of this core, if a script has made it.
 	scriptRequest *http.Request
@@ -146,7 +146,7 @@ type pendingEntry struct {
 	selected *zapcore.CheckedEntry
 }
 
-// Write implements [zapcore.Core].
+// Write implements [zapcore.Core]. It drops the warning that Caddy's proxy logs when a script stops reading a response.
 func (p pendingEntry) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	if e.Level == zap.WarnLevel && p.scriptRequest != nil && canceledByScript(p.scriptRequest, fields) {
 		return nil
@@ -159,7 +159,7 @@ func (p pendingEntry) Write(e zapcore.Entry, fields []zapcore.Field) error {
 }
 
 // cleanFields returns a copy of fields in which URIs, requests and headers have no credentials. If the server has
-// log_credentials, they stay in requests and headers.
+// log_credentials, the credentials stay in requests and headers.
 func (c redactingCore) cleanFields(fields []zapcore.Field) []zapcore.Field {
 	fields = slices.Clone(fields)
 	for i, f := range fields {

@@ -19,8 +19,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// comparison replays a finished request against the live table and the candidate's. Throughout this package, live and
-// cand name what belongs to each of the two.
+// comparison replays a finished request against the live routing table and that of the candidate, which is the change
+// under test. Throughout this package, live and cand name what belongs to each of the two.
 type comparison struct {
 	replayer
 	recording        *recording
@@ -97,7 +97,8 @@ func (c *comparison) countDifference(result pairResult) {
 	if strings.Contains(result.Parts, responseBody) {
 		example.Body = diffBodies(result.live.body, result.cand.body, &c.state.secrets)
 	}
-	// Only an unattended rehearsal needs to know which of the differing parts are visible to clients.
+	// Only an unattended rehearsal, which the command deploy starts, needs to know which of the differing parts are
+	// visible to clients.
 	if !c.candidate.Record.Unattended {
 		result.ClientParts = ""
 	}
@@ -197,8 +198,10 @@ func (c *comparison) replayLive() *outcome {
 	return result
 }
 
-// exercisedChanges returns the positions of the changes that the request has used, or no longer uses.
+// exercisedChanges returns the positions of the changes that the request has used, or no longer uses. A position is an
+// index into the candidate's list of changes.
 func (c *comparison) exercisedChanges(live, cand *outcome) []int {
+	// The view maps each resource whose use is recorded to the change that concerns it.
 	view := cmp.Or(cand.view, c.candidate.Overlay.View(overlay.Baseline))
 	view.RecordUse(c.candidate.MatchingDomains(c.table, c.live.Match, c.recording.request.Host)...)
 	view.RecordUse(c.cand.Match.UsedResources(cand.ranHookOf, cand.upstream != "")...)
@@ -215,7 +218,7 @@ func (c *comparison) exercisedChanges(live, cand *outcome) []int {
 // between identical requests.
 func describeDifference(live, cand *outcome, varying []string) (d candidate.Difference) {
 	d = candidate.Difference{Namespace: cmp.Or(live.Namespace, cand.Namespace), Route: live.Route, NewRoute: cand.Route}
-	if !cand.stopped { // otherwise its status is unknown
+	if !cand.stopped { // otherwise no upstream response was recorded for it, so its status is unknown
 		d.Status = live.status
 		d.NewStatus = cand.status
 	}
@@ -256,7 +259,7 @@ func describeDifference(live, cand *outcome, varying []string) (d candidate.Diff
 }
 
 // clientParts names the differences that are visible to clients or in stored data. Responses and writes count only if
-// both replays got equally far.
+// both replays got equally far: both or neither stopped for lack of a recorded response.
 func clientParts(live, cand *outcome) (names []string) {
 	if live.stopped == cand.stopped {
 		names = append(
@@ -274,6 +277,7 @@ func clientParts(live, cand *outcome) (names []string) {
 // does not count.
 func upstreamParts(live, cand *outcome) (names []string) {
 	if live.upstreamRequest != nil && cand.upstreamRequest != nil {
+		// adapted is the live request after the gateway's own change. Only differences that remain with it count.
 		adapted := live.upstreamRequest.Clone(live.upstreamRequest.Context())
 		if cand.needs.ReadableEncoding && !live.needs.ReadableEncoding {
 			httpmsg.DropUnreadableEncodings(adapted.Header)

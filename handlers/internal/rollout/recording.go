@@ -26,7 +26,8 @@ import (
 // maxRecordedBody is the size of the largest body that a rehearsal records.
 const maxRecordedBody = 256 << 10
 
-// recording holds a request as it arrived, and the upstream's response.
+// recording holds a request as it arrived, and the upstream's response. A rehearsal replays both against a change,
+// without affecting clients.
 type recording struct {
 	start       *rehearsal.Start
 	request     *http.Request
@@ -43,8 +44,8 @@ type recording struct {
 	waited       time.Duration // how long the last attempt took
 }
 
-// newRecording starts recording a request and its upstream's response. index is that of the stored state which the
-// replays read. It must be called before any step changes the request.
+// newRecording starts recording a request and its upstream's response. index is the transaction index of the stored
+// state that the replays read. It must be called before any step changes the request.
 func newRecording(r *http.Request, state *request.State, index uint64) *recording {
 	original := *r
 	original.Header = r.Header.Clone()
