@@ -77,15 +77,15 @@ func (l *listener) status(gatewayProblem *problem) ListenerStatus {
 	refused := l.refused.withPlace(l.place())
 	badCertificate := l.badCertificate.withPlace(l.place())
 	hasConflict := refused != nil && strings.HasSuffix(refused.reason, "Conflict")
-	notServedReason := cmp.Or(refused, l.noCertificate.withPlace(l.place()), gatewayProblem).withReason("Invalid")
+	notServed := cmp.Or(refused, l.noCertificate.withPlace(l.place()), gatewayProblem).withReason("Invalid")
 	if hasConflict && l.owner.Kind == "ListenerSet" {
-		notServedReason = refused // the Gateway API wants the conflict's reason here, not "Invalid"
+		notServed = refused // the Gateway API wants the conflict's reason here, not "Invalid"
 	}
 
 	conditions := []Condition{
 		newCondition("Accepted", refused),
 		newCondition("ResolvedRefs", badCertificate, l.badRouteKinds.withPlace(l.place())),
-		newCondition("Programmed", notServedReason),
+		newCondition("Programmed", notServed),
 	}
 	if hasConflict {
 		conditions = append(conditions, Condition{
