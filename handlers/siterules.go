@@ -55,28 +55,28 @@ func WarnOfSkippedRules(ctx caddy.Context, logger *zap.Logger) {
 	}
 
 	for _, server := range serversOf(ctx) {
-		for directive, mayBeMeantToProtect := range earlyDirectiveRules {
-			isDirective := func(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == directive }
-			for _, place := range site.FindPlaces(server, isDirective) {
-				// A place is where the directive occurs in a site. Only the first rule that runs too late is reported.
-				i := slices.IndexFunc(place.LaterRules, mayBeMeantToProtect)
-				if i < 0 {
-					continue
-				}
+		warnOfLateRules(server, logger)
+	}
+}
 
-				rule := place.LaterRules[i]
-				logger.Warn(
-					fmt.Sprintf(
-						"%s runs before %s, which does not protect it: %s",
-						directive,
-						rule.Name,
-						rule.Advice(directive),
-					),
-					zap.Strings("listen", server.Listen),
-					zap.Strings("hosts", place.Hosts),
-					zap.String("rule", string(lint.SkippedSiteRule)),
-				)
+// warnOfLateRules logs, for each place in a server's sites where dgate_admin or dgate_js occurs, the first access rule
+// that runs too late to protect the directive.
+func warnOfLateRules(server *caddyhttp.Server, logger *zap.Logger) {
+	for directive, mayBeMeantToProtect := range earlyDirectiveRules {
+		isDirective := func(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == directive }
+		for _, place := range site.FindPlaces(server, isDirective) {
+			i := slices.IndexFunc(place.LaterRules, mayBeMeantToProtect)
+			if i < 0 {
+				continue
 			}
+
+			rule := place.LaterRules[i]
+			logger.Warn(
+				fmt.Sprintf("%s runs before %s, which does not protect it: %s", directive, rule.Name, rule.Advice(directive)),
+				zap.Strings("listen", server.Listen),
+				zap.Strings("hosts", place.Hosts),
+				zap.String("rule", string(lint.SkippedSiteRule)),
+			)
 		}
 	}
 }

@@ -184,22 +184,22 @@ func (g *gateway) misdirectionSteps() (steps []fields) {
 			}
 		}
 
-		if port.Protocol == "HTTPS" && len(matchesHost) > 1 {
-			step := errorStep(http.StatusMisdirectedRequest)
-			hostIsNotServerName := allOf(
-				g.portCondition(g.portSetOf(port)), serverName+" != {host}", serverName+" != ''",
-			)
-			when := allOf(
+		if port.Protocol != "HTTPS" || len(matchesHost) <= 1 {
+			continue // a request can only be misdirected between two TLS listeners of a port
+		}
+
+		step := errorStep(http.StatusMisdirectedRequest)
+		hostIsNotServerName := allOf(g.portCondition(g.portSetOf(port)), serverName+" != {host}", serverName+" != ''")
+		if len(g.listeners) > maxComparedListeners {
+			step["when"] = hostIsNotServerName // with this many listeners, each name needs its own connection
+		} else {
+			step["when"] = allOf(
 				hostIsNotServerName,
 				"("+strings.Join(matchesOnlyOne, " || ")+")",
 				"("+strings.Join(matchesHost, " || ")+")",
 			)
-			if len(g.listeners) > maxComparedListeners {
-				when = hostIsNotServerName // with this many listeners, each name needs its own connection
-			}
-			step["when"] = when
-			steps = append(steps, step)
 		}
+		steps = append(steps, step)
 	}
 	return steps
 }

@@ -83,27 +83,9 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		steps[i].index = i
 	}
 
-	// Captures are the placeholders {re.*}, which regular expressions in conditions set. If they may vary for one URL,
-	// so may the response of a step that reads them, unless the step is a limit, such as a rate limit.
-	for _, st := range steps {
-		if st.when.Reads().IsKnownToRead(policyinfo.Captures) ||
-			st.traits.PlaceholderReads.IsKnownToRead(policyinfo.Captures) {
-			c.readsCaptures = true
-			mayVary := !st.traits.IsLimit && !capturesDependOnlyOnURL(chain, steps)
-			c.uncacheable = c.uncacheable || mayVary
-		}
-	}
-
-	// A cache is bypassed if a later step may respond differently to requests for the same URL. The loop runs backward,
-	// so that c.uncacheable covers the steps after st.
+	c.noteCaptureReads(chain, steps)
 	c.steps = groupExclusiveSteps(chain, steps)
-	for i, st := range slices.Backward(c.steps) {
-		if cacher, ok := st.handler.(policy.Cacher); ok && c.uncacheable {
-			c.steps[i].handler = cacher.Bypassed()
-		}
-		c.uncacheable = c.uncacheable || !mayFollowCache(&st.traits, chain.Steps[st.index].When)
-	}
-
+	c.bypassUnsafeCaches(chain)
 	c.collectHeaders()
 	c.planAdmission(chain)
 	c.markStepsBeforeCaches(chain)
@@ -125,6 +107,32 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		c.compileErr = fmt.Errorf("%s: no step counts tokens: add llm", chain.IDs[i])
 	}
 	return c
+}
+
+// noteCaptureReads sets c.readsCaptures if a step reads captures: the placeholders {re.*}, which regular expressions in
+// conditions set. If the captures may vary for one URL, so may the response of a step that reads them, which makes c
+// uncacheable. Limits, such as rate limits, are exempt.
+func (c *compiled) noteCaptureReads(chain *gateway.Chain, steps []step) {
+	for _, st := range steps {
+		if st.when.Reads().IsKnownToRead(policyinfo.Captures) ||
+			st.traits.PlaceholderReads.IsKnownToRead(policyinfo.Captures) {
+			c.readsCaptures = true
+			mayVary := !st.traits.IsLimit && !capturesDependOnlyOnURL(chain, steps)
+			c.uncacheable = c.uncacheable || mayVary
+		}
+	}
+}
+
+// bypassUnsafeCaches disables each cache that precedes a step that may respond differently to requests for the same
+// URL, and sets c.uncacheable if there is such a step. If c is already uncacheable, it disables all caches.
+func (c *compiled) bypassUnsafeCaches(chain *gateway.Chain) {
+	// The loop runs backward, so that c.uncacheable covers the steps after st.
+	for i, st := range slices.Backward(c.steps) {
+		if cacher, ok := st.handler.(policy.Cacher); ok && c.uncacheable {
+			c.steps[i].handler = cacher.Bypassed()
+		}
+		c.uncacheable = c.uncacheable || !mayFollowCache(&st.traits, chain.Steps[st.index].When)
+	}
 }
 
 // groupExclusiveSteps returns the steps in the order in which they run. Of the steps of an exclusive policy, only the

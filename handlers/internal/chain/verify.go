@@ -96,14 +96,15 @@ func (s *Set) verifyForRoute(
 	// Wrap the final handler in the steps, from the last to the first.
 	limitFollows := false
 	for _, step := range slices.Backward(otherChain.steps) {
-		missing := m.Route == nil || !m.Route.HasStepOf(other.Route, step.index)
 		if !step.traits.CanRunOnCopy {
 			continue
 		}
+
+		matchedRouteLacksStep := m.Route == nil || !m.Route.HasStepOf(other.Route, step.index)
 		// A limit may count by user, so the authentication steps before it must run, even if the matched route has them
 		// too.
 		identifiesForLimit := limitFollows && step.when == nil && step.traits.IdentifiesClients
-		if needed := missing || identifiesForLimit; !needed {
+		if !matchedRouteLacksStep && !identifiesForLimit {
 			continue
 		}
 

@@ -42,8 +42,9 @@ type itemRewriter struct {
 }
 
 func rewriteForItems(tree *ast.AST) {
-	w := itemRewriter{ast.NewExprFactory(), ast.MaxID(tree)}
-	w.rewrite(tree.Expr(), false)
+	w := itemRewriter{ExprFactory: ast.NewExprFactory(), lastID: ast.MaxID(tree)}
+	const negated = false
+	w.rewrite(tree.Expr(), negated)
 }
 
 func (w *itemRewriter) nextID() int64 {

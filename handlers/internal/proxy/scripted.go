@@ -95,17 +95,20 @@ func (s scriptForwarder) Probe(
 	r = r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, caddy.NewEmptyReplacer()))
 	err = s.withServiceProxy(service, func(proxy *serviceProxy) error {
 		pool, err := proxy.transports.poolFor(key)
+		if err != nil {
+			return err
+		}
 
 		// A health check gets a pool of its own (key.Check) if it closes its connection, or if the service's pool has a
 		// connection limit.
-		key.Check = err == nil && (r.Close || pool.fallback.MaxConnsPerHost > 0)
+		key.Check = r.Close || pool.fallback.MaxConnsPerHost > 0
 		if key.Check {
-			pool, err = proxy.transports.poolFor(key)
+			if pool, err = proxy.transports.poolFor(key); err != nil {
+				return err
+			}
 		}
 
-		if err == nil {
-			res, err = pool.RoundTrip(r) //nolint:bodyclose // the caller does
-		}
+		res, err = pool.RoundTrip(r) //nolint:bodyclose // the caller does
 		return err
 	})
 	return res, err
