@@ -69,7 +69,8 @@ func registerDirective(spec policy.Spec, module caddy.Module) {
 		return handler, handler.(caddyfile.Unmarshaler).UnmarshalCaddyfile(h.Dispenser)
 	})
 
-	// Policies for admitted requests (cache and mirror) run after encode. The others run before basic_auth.
+	// Policies for requests that have passed the access checks (cache and mirror) run after encode. The others run
+	// before basic_auth.
 	if spec.Traits.Phase == policy.PhaseDelivery {
 		httpcaddyfile.RegisterDirectiveOrder(name, httpcaddyfile.After, "encode")
 	} else {

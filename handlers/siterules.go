@@ -18,7 +18,7 @@ import (
 // reports whether a rule may have been meant to protect that directive.
 var earlyDirectiveRules = map[string]func(site.Rule) bool{
 	"dgate_admin": func(rule site.Rule) bool { return rule.CoversBelow("/dgate/") },
-	// A later matcher on a header may well be for one that the script sets.
+	// A later rule that matches on a header may well be meant for a header that the script sets.
 	"dgate_js": func(rule site.Rule) bool { return rule.Reads&(policyinfo.Client|policyinfo.User) != 0 },
 }
 

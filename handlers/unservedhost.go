@@ -53,7 +53,8 @@ func countGateways(routes caddyhttp.RouteList, r *http.Request) (count int, reac
 	return count, reached
 }
 
-// acceptsHost reports whether any of the matcher sets accepts the host of r. Other matchers than host are ignored.
+// acceptsHost reports whether any of the matcher sets accepts the host of r, or there are no sets. Only host matchers
+// are considered.
 func acceptsHost(sets caddyhttp.MatcherSets, r *http.Request) bool {
 	for _, set := range sets {
 		accepted := true

@@ -27,7 +27,7 @@ type listener struct {
 	obtainsCertificates bool  // whether DGate obtains its certificates
 	attachedRoutes      int32 // the number of attached routes
 
-	// With one of these problems, it serves no routes.
+	// A listener with one of these problems serves no routes.
 	refused, noCertificate *problem
 	// These problems concern only one of its certificates or route kinds.
 	badCertificate, badRouteKinds *problem

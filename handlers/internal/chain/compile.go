@@ -34,11 +34,11 @@ type compiled struct {
 	params        router.ParamReader
 	readsCaptures bool // whether a step has a placeholder such as {re.1}
 
-	when *condition.Condition // of a route, in a chain without steps
+	when *condition.Condition // the condition of a route; the chain then has no steps
 
 	parts         []partKey    // the cached handlers and conditions that it uses
 	refs          atomic.Int64 // counts the Set and the requests in flight
-	lastKeepRound int          // the last call of Keep that listed it
+	lastKeepRound int          // the most recent call of [Set.Keep] that listed the chain
 }
 
 // step is one compiled policy or module of a chain.
@@ -48,7 +48,7 @@ type step struct {
 	when         *condition.Condition // nil for all requests
 	handler      policy.Handler       // nil for a module, whose script belongs to the route
 	traits       policyinfo.Traits
-	admission    admission.Step
+	admission    admission.Step // keeps it from serving content before the access checks have passed
 
 	examinesClient bool // it may examine the client, and a cache follows
 	splitsCache    bool // it edits only some requests, and a cache follows

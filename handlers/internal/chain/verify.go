@@ -14,7 +14,7 @@ import (
 )
 
 // preferAmbiguityError chooses the error for a request that a step has rejected. ambiguity is non-nil if the step ran
-// only because the path can also be read as that of another route. It then replaces a 401 or 403.
+// only because the path can also be read as that of another route. That error then replaces a 401 or 403.
 func preferAmbiguityError(rejection, ambiguity error) error {
 	status := request.StatusOf(rejection)
 	if ambiguity != nil && (status == http.StatusUnauthorized || status == http.StatusForbidden) {
@@ -31,7 +31,7 @@ func (s *Set) VerifyAmbiguousPath(
 ) error {
 	ambiguity := m.Routing.Ambiguity
 	if len(ambiguity.Routes) == 0 {
-		return ambiguity.Err
+		return ambiguity.Err // no steps can make the path acceptable
 	}
 
 	request.StateOf(r).MarkUncacheable() // the result depends on the client, so no cache may store it
@@ -72,7 +72,7 @@ func (s *Set) verifyForRoute(
 	// The steps run on a copy of the request. Given a request whose context cannot be canceled, Detach copies its
 	// placeholders at once, instead of when the request ends.
 	detached := request.Detach(r.Context(), r.WithContext(context.WithoutCancel(r.Context())), w)
-	request.StateOf(detached).Names = other.Names
+	request.StateOf(detached).Names = other.Names // the route, service and namespace, for logs and metrics
 	chain := &request.Chain{
 		Source: other.Chain,
 		Match:  gateway.Match{Route: other, Routing: router.Match{Route: other.Route, Path: m.Routing.Path}},

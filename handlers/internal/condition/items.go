@@ -25,8 +25,8 @@ func (c *Condition) MatchingAnyItem() *Condition {
 // itemReaders maps each function that reads a claim as one value to the function that lists the claim's items.
 var itemReaders = map[string]string{placeholderFunc: itemsFunc, stringFunc: itemsFunc, typedFunc: typedItemsFunc}
 
-// items is like list, but does not split a claim that is a string. A rule for read-only tokens, `scope == 'read'`, must
-// not apply to the scope "read write".
+// items is like [input.list], but returns nil for a claim that is a string, instead of splitting it. A rule for
+// read-only tokens, `scope == 'read'`, must not apply to the scope "read write".
 func (in input) items(key string) []string {
 	claim := request.StateOf(in.r).Script.Identity.Claims.Lookup(strings.TrimPrefix(key, policyinfo.UserPrefix))
 	if text, ok := claim.(string); ok && in.placeholder(key) == text {
@@ -113,6 +113,7 @@ func (w *itemRewriter) copyWithNewIDs(e ast.Expr) ast.Expr {
 func claimIn(comparison ast.CallExpr) ast.Expr {
 	for _, operand := range append([]ast.Expr{comparison.Target()}, comparison.Args()...) {
 		if reader := operand.AsCall(); itemReaders[reader.FunctionName()] != "" && len(reader.Args()) == 2 {
+			// The second argument of a reader is the name of the placeholder, such as http.auth.user.role.
 			name, _ := reader.Args()[1].AsLiteral().(types.String)
 			if policyinfo.PartsOf(string(name)) == policyinfo.User {
 				return operand

@@ -10,7 +10,8 @@ import (
 
 // requireAltName makes config accept only certificates with one of names, in place of the server name.
 func requireAltName(config *tls.Config, names []string) {
-	// crypto/tls cannot skip only the name. Unlike VerifyPeerCertificate, the callback also sees resumed sessions.
+	// crypto/tls cannot skip only the check of the name, so VerifyConnection replaces its whole verification. Unlike
+	// VerifyPeerCertificate, that callback also runs for resumed sessions.
 	config.InsecureSkipVerify = true
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		if err := verifyAltName(state.PeerCertificates, config.RootCAs, names); err != nil {

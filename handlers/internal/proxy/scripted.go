@@ -128,7 +128,7 @@ func (s scriptForwarder) HealthChanged(address string, healthy bool) {
 type countedBody struct {
 	io.ReadCloser
 	done func()
-	stop func() bool // true if done has not been called, and no longer will be
+	stop func() bool // cancels the call of done when the context ends; false if that is too late
 }
 
 // Arrived reports whether the rest of the body can be read without waiting.
