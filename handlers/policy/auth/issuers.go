@@ -118,12 +118,14 @@ func expandIfOnSite(env *policy.Env, text string) (string, error) {
 	if !env.Site {
 		return text, nil
 	}
-	return caddy.NewReplacer().ReplaceOrErr(text, true, true)
+	const errOnEmpty, errOnUnknown = true, true
+	return caddy.NewReplacer().ReplaceOrErr(text, errOnEmpty, errOnUnknown)
 }
 
 // expandSiteSecret replaces the placeholders in a secret option of a site, and warns if the result could be guessed.
 func expandSiteSecret(ctx caddy.Context, option, text string) (string, error) {
-	text, err := caddy.NewReplacer().ReplaceOrErr(text, true, true)
+	const errOnEmpty, errOnUnknown = true, true
+	text, err := caddy.NewReplacer().ReplaceOrErr(text, errOnEmpty, errOnUnknown)
 	if err == nil && resource.IsUnexpandedReference(text) {
 		ctx.Logger().Warn(
 			option+" "+resource.UnexpandedProblem, zap.String("rule", string(lint.GuessableCredential)),

@@ -141,19 +141,7 @@ func (c *Cache) newEntry(
 		e.lifetime = time.Duration(c.TTL)
 	}
 
-	// The option stale is the default for how long the entry may be served stale. Directives override it.
-	if !cc.has("no-cache", "must-revalidate", "proxy-revalidate") {
-		if e.lifetime > 0 && !cc.has("s-maxage") {
-			e.staleWhileRevalidate = time.Duration(c.Stale)
-			e.staleIfError = time.Duration(c.Stale)
-		}
-		if window, ok := cc.duration("stale-while-revalidate"); ok {
-			e.staleWhileRevalidate = window
-		}
-		if window, ok := cc.duration("stale-if-error"); ok {
-			e.staleIfError = window
-		}
-	}
+	c.setStaleWindows(e, cc)
 
 	h = request.EndToEndHeader(h)
 	maps.DeleteFunc(h, func(name string, _ []string) bool { return isRequestSpecificHeader(name) })
@@ -167,6 +155,25 @@ func (c *Cache) newEntry(
 		return nil // it would never be used
 	}
 	return e
+}
+
+// setStaleWindows sets how long e may be served stale, which needs e.lifetime. The option stale is the default, and the
+// response's directives in cc override it.
+func (c *Cache) setStaleWindows(e *entry, cc cacheControl) {
+	if cc.has("no-cache", "must-revalidate", "proxy-revalidate") {
+		return
+	}
+
+	if e.lifetime > 0 && !cc.has("s-maxage") {
+		e.staleWhileRevalidate = time.Duration(c.Stale)
+		e.staleIfError = time.Duration(c.Stale)
+	}
+	if window, ok := cc.duration("stale-while-revalidate"); ok {
+		e.staleWhileRevalidate = window
+	}
+	if window, ok := cc.duration("stale-if-error"); ok {
+		e.staleIfError = window
+	}
 }
 
 const acceptEncoding = "Accept-Encoding"

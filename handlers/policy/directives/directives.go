@@ -131,10 +131,8 @@ func (h *Handler) AdjustTraits(t *policy.Traits) {
 	t.KeepsRequest = !slices.ContainsFunc(usedDirectives, rewritesRequest)
 	t.CacheSafe = !slices.Contains(usedDirectives, "basic_auth") && !variesByRequest(h.text)
 	t.Rejects = slices.Contains(usedDirectives, "request_body")
-	if !slices.ContainsFunc(
-		usedDirectives,
-		func(name string) bool { return slices.Contains(respondingDirectives, name) },
-	) {
+	canRespond := func(name string) bool { return slices.Contains(respondingDirectives, name) }
+	if !slices.ContainsFunc(usedDirectives, canRespond) {
 		t.Guard = policy.NoGuard
 	}
 }
@@ -305,7 +303,8 @@ func (h *Handler) Lint(where policy.LintContext) []string { return h.Findings(wh
 
 // Findings returns the warnings of Lint with their rules.
 func (h *Handler) Findings(where policy.LintContext) lint.Findings {
-	return lint.DirectiveFindings(h.text, options.UnsetPlaceholders(policyinfo.ReadsOf(h.text)), where.Routed != nil)
+	onRoute := where.Routed != nil
+	return lint.DirectiveFindings(h.text, options.UnsetPlaceholders(policyinfo.ReadsOf(h.text)), onRoute)
 }
 
 var (

@@ -72,7 +72,7 @@ func (e *eventReader) Write(p []byte) (_ int, err error) {
 
 // Close implements [io.Closer]. Some servers do not terminate their last event.
 func (e *eventReader) Close() error {
-	if e.countEvent(e.partial) {
+	if onlyUsage := e.countEvent(e.partial); onlyUsage {
 		return nil
 	}
 	return e.forwardToClient(e.partial, nil)
@@ -145,8 +145,8 @@ func (e *eventReader) countEvent(event []byte) (onlyUsage bool) {
 	counts.awaitsUsage = counts.awaitsUsage && !counts.hasFinalUsage // this event may have brought the usage
 
 	choices := root.Get("choices")
-	return root.Get("usage").IsObject() && choices.Exists() && len(choices.Array()) == 0 &&
-		root.Get("error").Type == gjson.Null
+	hasEmptyChoices := choices.Exists() && len(choices.Array()) == 0
+	return root.Get("usage").IsObject() && hasEmptyChoices && root.Get("error").Type == gjson.Null
 }
 
 // mayHaveCounts reports whether an event mentions a field in which providers report tokens.
