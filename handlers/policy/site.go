@@ -22,7 +22,7 @@ func (e *Env) LogWarnings(ctx caddy.Context, handler Handler) {
 }
 
 // Findings returns the warnings of a handler with their rules. Those of a plugin have the rule plugin-NAME, where NAME
-// is that of its policy. It is for the gateway; a plugin implements [Linter].
+// is that of its policy. Only the gateway calls Findings; a plugin implements [Linter].
 func Findings(handler Handler, lintCtx LintContext) lint.Findings {
 	switch h := handler.(type) {
 	case lint.Linter[LintContext]: // a built-in policy

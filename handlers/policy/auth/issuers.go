@@ -112,8 +112,8 @@ func parseRoots(text string) (*x509.CertPool, error) {
 	return roots, nil
 }
 
-// expandIfOnSite replaces the placeholders in text, but only on a site, because the author of a resource may not read
-// files or the environment.
+// expandIfOnSite replaces the placeholders in text, but only for a directive of a Caddyfile site, because the author of
+// a resource may not read files or the environment.
 func expandIfOnSite(env *policy.Env, text string) (string, error) {
 	if !env.Site {
 		return text, nil

@@ -13,7 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
 )
 
-// provisionKeys checks that the options select exactly one source of keys, and sets it up.
+// provisionKeys checks that the options select exactly one source of keys, and sets it up. Which secret option is
+// allowed depends on j.env.Site, which is set for a directive in a Caddyfile, and unset for a step in a resource.
 func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
 	var sources []string
 	for _, option := range [...]struct{ name, value string }{
@@ -45,7 +46,6 @@ func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
 		}
 		return j.useRemoteKeys(issuerKey{jwks: j.JWKS, ca: j.CA})
 
-		// env.Site is set for a directive in a Caddyfile, and unset for a step in a stored resource.
 	case j.SharedSecret != "" && !j.env.Site:
 		return errors.New(
 			"shared_secret could be read by everybody who can read resources: store it in a secret, and write its name as secret",

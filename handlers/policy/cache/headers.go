@@ -63,7 +63,7 @@ func (d draftHeader) keepsEarlierValues(name string) bool {
 	return true
 }
 
-// trailers returns the trailers that were not announced, or nil.
+// trailers returns the trailers that were not announced in the Trailer header, or nil.
 func (d draftHeader) trailers() (found http.Header) {
 	for name, values := range d.Header {
 		if strings.HasPrefix(name, http.TrailerPrefix) {
@@ -105,8 +105,8 @@ func (e headerEdits) withHeader(header http.Header) headerEdits {
 	return e
 }
 
-// appliesAfter reports whether the edits are valid for a response to which earlier steps have given these headers. They
-// must be the ones that the edits were recorded with: for any other, it is unknown whether later steps would keep it.
+// appliesAfter reports whether the edits are valid for a response to which earlier steps have given these headers. The
+// headers must be those that the edits were recorded with: it is unknown whether later steps would keep any other.
 func (e *headerEdits) appliesAfter(earlier http.Header) bool {
 	if len(earlier) != len(e.earlier) {
 		return false
@@ -143,7 +143,7 @@ func (e *headerEdits) applyTo(header http.Header, spare int) []string {
 	return allValues[:spare:spare]
 }
 
-// appendValues adds values to a header, which takes over the slice if it had none.
+// appendValues adds values to the header field name. If the field has no values yet, it takes over the slice.
 func appendValues(h http.Header, name string, values []string) {
 	if before := h[name]; len(before) > 0 {
 		values = slices.Concat(before, values)

@@ -90,7 +90,7 @@ func (c *Cache) newEntry(
 		expires = nil
 	}
 	if cc.has("must-understand") && http.StatusText(status) != "" {
-		delete(cc, "no-store") // it is for caches that do not know the status
+		delete(cc, "no-store") // with must-understand, no-store is only for caches that do not know the status
 	}
 
 	describesResource := status >= 200 && !isRequestSpecificStatus(status) && status != http.StatusUnauthorized

@@ -126,7 +126,7 @@ func (h *Handler) AdjustTraits(t *policy.Traits) {
 		return // a directive beyond the default ones can do anything
 	}
 
-	t.Rehearsal = policy.Run // the default directives are safe to run in a rehearsal
+	t.Rehearsal = policy.Run // the default directives are safe to run when requests are replayed
 	rewritesRequest := func(name string) bool { return slices.Contains(rewritingDirectives, name) }
 	t.KeepsRequest = !slices.ContainsFunc(usedDirectives, rewritesRequest)
 	t.CacheSafe = !slices.Contains(usedDirectives, "basic_auth") && !variesByRequest(h.text)
@@ -156,8 +156,8 @@ func (h *Handler) Serves() bool {
 	return false
 }
 
-// renameGroups gives the route groups in config unique names, which it also returns. Caddy runs one route of each group
-// in a request, and every step and the site would have a group0.
+// renameGroups gives the route groups in config unique names, which it also returns. Caddy runs only one route of each
+// group in a request, and the adapter uses the same names, such as group0, for every step and for the site.
 func renameGroups(config []byte) (renamed []byte, names []string) {
 	prefix := rand.Text()
 	for _, found := range groupNamePattern.FindAllSubmatch(config, -1) {

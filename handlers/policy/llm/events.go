@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	// maxEvent is the size of the largest event that is parsed. The last one of the Responses API repeats the output.
+	// maxEvent is the size of the largest event that is parsed. It is large because the last event of OpenAI's
+	// Responses API repeats the whole output.
 	maxEvent = 16 << 20
 
 	// maxRetainedBuffer is the capacity of the largest buffer that a stream keeps between events.
@@ -70,7 +71,8 @@ func (e *eventReader) Write(p []byte) (_ int, err error) {
 	return len(p), err
 }
 
-// Close implements [io.Closer]. Some servers do not terminate their last event.
+// Close implements [io.Closer]. It handles an incomplete event like a complete one, because some servers do not
+// terminate their last event.
 func (e *eventReader) Close() error {
 	if onlyUsage := e.countEvent(e.partial); onlyUsage {
 		return nil
@@ -155,7 +157,8 @@ func (e *eventReader) mayHaveCounts(event []byte) bool {
 		(e.isLineDelimited && (hasMember(event, `eval_count"`) || hasMember(event, `meta"`)))
 }
 
-// hasMember reports whether an event has a member whose name ends with suffix, and which is not null.
+// hasMember reports whether an event has a member whose name ends with suffix, and which is not null. suffix includes
+// the closing quote of the name.
 func hasMember(event []byte, suffix string) bool {
 	for {
 		event = afterMemberName(event, suffix)
