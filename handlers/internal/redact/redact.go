@@ -115,7 +115,7 @@ type redactingCore struct {
 	zapcore.Core
 
 	// logsModuleChanges is true for a handler, which logs a request after modules have changed it. The headers that
-	// modules have set are then left out. A server logs the request as the client sent it.
+	// modules have set are then redacted. A server logs the request as the client sent it.
 	logsModuleChanges bool
 	// scriptRequest is the request in the fields of this core, if a script has made it.
 	scriptRequest *http.Request
