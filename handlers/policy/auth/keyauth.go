@@ -204,11 +204,11 @@ var errNotAllowed = errors.New("does not have the required plan or tag")
 // verifyKey returns the key of a request and its consumer. It does not change the request. If the consumer lacks a
 // required plan or tag, it is returned together with the error.
 func (k *KeyAuth) verifyKey(r *http.Request) (key string, consumer *policy.Consumer, err error) {
-	key, otherToken, several := k.findKey(r)
+	key, otherToken, hasSeveralKeys := k.findKey(r)
 	switch {
 	case key == "":
 		err = resource.Errorf(resource.Unauthorized, "the request has no key")
-	case several:
+	case hasSeveralKeys:
 		err = severalKeysError()
 	case otherToken != "":
 		err = k.checkApplicationToken(r, otherToken)

@@ -96,12 +96,12 @@ func (s *cacheStore) find(k cacheKey) *variants {
 // does nothing if invalidated is set, which means that the URL was invalidated after the request was sent.
 func (s *cacheStore) put(k cacheKey, e, replaced *entry, invalidated *atomic.Bool, now time.Time) {
 	// A slot is the part of the key that selects a list of variants. v is its current list, or nil.
-	s.urls.Compute(k.slot, func(v *variants, _ bool) (*variants, otter.ComputeOp) {
+	s.urls.Compute(k.slot, func(current *variants, _ bool) (*variants, otter.ComputeOp) {
 		// Index the slot before checking the flag, so that a concurrent invalidation either finds the slot or has set
 		// the flag.
 		s.index.add(k.slot, k.slot)
 		if invalidated.Load() {
-			if v == nil {
+			if current == nil {
 				s.index.remove(k.slot, k.slot)
 			}
 			return nil, otter.CancelOp
@@ -112,11 +112,11 @@ func (s *cacheStore) put(k cacheKey, e, replaced *entry, invalidated *atomic.Boo
 			next.noCollapseUntil = now.Add(noCollapseDuration)
 		}
 
-		if v != nil && v.revision == k.revision {
+		if current != nil && current.revision == k.revision {
 			// The responses of a slot are evicted together, so the oldest are dropped here to stay within half of the
 			// store.
 			room := s.maxBytes/2 - e.weight()
-			for _, old := range v.entries {
+			for _, old := range current.entries {
 				if old == replaced || old.sameVariant(e) {
 					continue
 				}
