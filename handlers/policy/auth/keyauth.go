@@ -154,11 +154,15 @@ func (k *KeyAuth) Provision(ctx caddy.Context) error {
 		}
 	}
 
-	// The rest is only for sites. Their handler must get the consumers from the app, and must itself have its key
-	// headers and parameters redacted from the logs.
-	if !k.env.Site {
-		return nil
+	if k.env.Site {
+		return k.provisionForSite(ctx)
 	}
+	return nil
+}
+
+// provisionForSite does what the gateway does for a route's step: it gets the consumers from the app, and has the
+// headers and parameters that can carry a key redacted from the logs.
+func (k *KeyAuth) provisionForSite(ctx caddy.Context) error {
 	app, err := ctx.App("dgate")
 	if err != nil {
 		return fmt.Errorf("dgate app: %w", err)

@@ -178,18 +178,8 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	if len(o.Scopes) == 0 {
 		o.Scopes = policy.StringList{"profile", "email"}
 	}
-	for path, defaultPath := range map[*string]string{&o.Callback: defaultCallback, &o.Logout: defaultLogout} {
-		if *path == "" {
-			*path = defaultPath
-		}
-		if !strings.HasPrefix(*path, "/") || strings.ContainsAny(*path, "?#;") {
-			return fmt.Errorf("%q must be a path such as %s", *path, defaultPath)
-		}
-	}
-	if o.LoggedOut != "" && !strings.HasPrefix(o.LoggedOut, "/") {
-		if err := checkURL("logged_out", o.LoggedOut); err != nil {
-			return err
-		}
+	if err := o.provisionPaths(); err != nil {
+		return err
 	}
 
 	if o.Cookie == "" {
@@ -207,6 +197,23 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	o.provider = sharedIssuer.provider
 	o.provider.logger.Store(ctx.Logger())
 	o.provider.events.Store(request.NewEventReporter(ctx, o.env.Site, o.env.Values))
+	return nil
+}
+
+// provisionPaths fills in the defaults of Callback and Logout, and validates them and LoggedOut.
+func (o *OIDC) provisionPaths() error {
+	for path, defaultPath := range map[*string]string{&o.Callback: defaultCallback, &o.Logout: defaultLogout} {
+		if *path == "" {
+			*path = defaultPath
+		}
+		if !strings.HasPrefix(*path, "/") || strings.ContainsAny(*path, "?#;") {
+			return fmt.Errorf("%q must be a path such as %s", *path, defaultPath)
+		}
+	}
+
+	if o.LoggedOut != "" && !strings.HasPrefix(o.LoggedOut, "/") {
+		return checkURL("logged_out", o.LoggedOut)
+	}
 	return nil
 }
 
