@@ -47,7 +47,7 @@ func (e *Env) ReportUsage(r *http.Request, usage Usage) {
 	total.Estimated = total.Estimated || usage.Estimated
 
 	state.Charge(ctx, ratelimit.Tokens, float64(usage.Input+usage.Output))
-	// Replays of a rehearsal are not billed.
+	// A request that is only replayed, to try out a change, is not billed.
 	if rehearsal.RunOf(ctx) == nil && usage.Input+usage.Output > 0 {
 		e.billTokens(r, usage)
 	}

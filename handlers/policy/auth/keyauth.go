@@ -208,6 +208,7 @@ var errNotAllowed = errors.New("does not have the required plan or tag")
 // verifyKey returns the key of a request and its consumer. It does not change the request. If the consumer lacks a
 // required plan or tag, it is returned together with the error.
 func (k *KeyAuth) verifyKey(r *http.Request) (key string, consumer *policy.Consumer, err error) {
+	// otherToken is a bearer token that the request has beside its key.
 	key, otherToken, hasSeveralKeys := k.findKey(r)
 	switch {
 	case key == "":
@@ -254,8 +255,8 @@ func (k *KeyAuth) keyNamespace(r *http.Request) string {
 	return request.StateOf(r).Namespace
 }
 
-// lookupConsumer returns the consumer that owns a key. If it lacks a required plan or tag, it is returned with an error
-// that wraps errNotAllowed.
+// lookupConsumer returns the consumer that owns a key. A consumer that lacks a required plan or tag is returned with an
+// error that wraps errNotAllowed.
 func (k *KeyAuth) lookupConsumer(ctx context.Context, namespace, key string) (*policy.Consumer, error) {
 	c, err := k.env.Consumers.Consumer(ctx, namespace, key)
 	if err != nil {
@@ -313,7 +314,7 @@ func (k *KeyAuth) setConsumer(r *http.Request, c *policy.Consumer) {
 	policy.Log(r, "key", c.Key)
 }
 
-// consumerFields are the values that the option headers can send.
+// consumerFields has the values that the "headers" option can send, by name.
 var consumerFields = map[string]func(*policy.Consumer) string{
 	"id":   func(c *policy.Consumer) string { return c.Name },
 	"plan": func(c *policy.Consumer) string { return c.Plan },
@@ -370,7 +371,7 @@ func (k *KeyAuth) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"tags":       options.Strings(d, &k.Tags),
 		"forward":    options.Flag(&k.Forward),
 		"namespace":  options.String(d, &k.Namespace),
-	}, "header")
+	}, "header") // this option may be repeated
 }
 
 var (

@@ -143,7 +143,7 @@ func (*OIDC) CaddyModule() caddy.ModuleInfo {
 // Provision implements [caddy.Provisioner]. It validates the options, fills in their defaults, and acquires the
 // provider that handlers with the same issuer and client share.
 func (o *OIDC) Provision(ctx caddy.Context) (err error) {
-	o.env.LogWarnings(ctx, o)
+	o.env.LogWarnings(ctx, o)               // accepts a nil o.env
 	o.env = cmp.Or(o.env, policy.SiteEnv()) // env is nil for a directive in a Caddyfile
 
 	if err := checkURL("issuer", o.Issuer); err != nil {
@@ -217,8 +217,8 @@ func (o *OIDC) provisionPaths() error {
 	return nil
 }
 
-// provisionSecret checks that the client secret is given in the way that a site or a resource requires. On a site, it
-// also replaces the placeholders in ClientSecret.
+// provisionSecret checks that the client secret is given in the right way: by value in a Caddyfile site, and by name in
+// a stored resource. On a site, it also replaces the placeholders in ClientSecret.
 func (o *OIDC) provisionSecret(ctx caddy.Context) (err error) {
 	switch {
 	case !o.env.Site && o.ClientSecret != "":

@@ -38,11 +38,13 @@ const (
 	// entryWeight is about what an entry needs beside its body and headers, in bytes.
 	entryWeight = 512
 
-	// noCollapseDuration is how long requests for an uncacheable URL are not collapsed.
+	// noCollapseDuration is how long requests for an uncacheable URL are not collapsed, that is, do not wait to share
+	// one upstream response.
 	noCollapseDuration = 2 * time.Minute
 )
 
-// slotWeight estimates the memory of a slot and its variants, in bytes.
+// slotWeight estimates the memory of a slot (the part of a cache key that selects a list of variants) and of its
+// variants, in bytes.
 func slotWeight(k slot, v *variants) uint32 {
 	keyBytes := len(k.host) + len(k.path) + len(k.clientPath) + len(k.query)
 	weight := entryWeight*(1+len(k.invalidationTargets())) + keyBytes
@@ -92,13 +94,12 @@ func (s *cacheStore) find(k cacheKey) *variants {
 	return nil
 }
 
-// put stores the entry e. It drops the entry replaced, which may be nil, and any other entry for the same requests. It
-// does nothing if invalidated is set, which means that the URL was invalidated after the request was sent.
+// put stores the entry e. It drops replaced, which may be nil, and any other entry for the same requests. It does
+// nothing if invalidated is set, which means that the URL was invalidated after the request was sent.
 func (s *cacheStore) put(k cacheKey, e, replaced *entry, invalidated *atomic.Bool, now time.Time) {
-	// A slot is the part of the key that selects a list of variants. v is its current list, or nil.
 	s.urls.Compute(k.slot, func(current *variants, _ bool) (*variants, otter.ComputeOp) {
 		// Index the slot before checking the flag, so that a concurrent invalidation either finds the slot or has set
-		// the flag.
+		// the flag. The slot is both the value in the index and the source of the URLs under which it is listed.
 		s.index.add(k.slot, k.slot)
 		if invalidated.Load() {
 			if current == nil {
