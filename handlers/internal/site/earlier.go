@@ -28,7 +28,7 @@ func (p *Place) MayHaveExaminedClient(r *http.Request) bool {
 }
 
 // noteEarlier records what the routes before the handler do. onlySomeClients is true if not all clients reach them.
-func (p *Place) noteEarlier(t routeWalk, routes caddyhttp.RouteList, onlySomeClients bool) {
+func (p *Place) noteEarlier(walk routeWalk, routes caddyhttp.RouteList, onlySomeClients bool) {
 	for _, route := range routes {
 		onlySomeClients := onlySomeClients || len(nonURLMatchers(route.MatcherSets)) > 0
 		for _, handler := range route.Handlers {
@@ -40,8 +40,8 @@ func (p *Place) noteEarlier(t routeWalk, routes caddyhttp.RouteList, onlySomeCli
 			for _, value := range selectingValues(handler) {
 				p.personalizes = p.personalizes || onlySomeClients || describesClient(value)
 			}
-			inner, nested := t.enter(handler)
-			p.noteEarlier(inner, nested, onlySomeClients)
+			nestedWalk, nestedRoutes := walk.enter(handler)
+			p.noteEarlier(nestedWalk, nestedRoutes, onlySomeClients)
 		}
 	}
 }
