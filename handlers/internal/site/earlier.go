@@ -18,8 +18,11 @@ import (
 // MayHaveExaminedClient reports whether an earlier directive may have told the upstream something about the client that
 // a cache does not know. With forward_auth, that depends on whether it has run for this request.
 func (p *Place) MayHaveExaminedClient(r *http.Request) bool {
-	if p.personalizes || !p.forwardsAuth {
-		return p.personalizes
+	if p.personalizes {
+		return true
+	}
+	if !p.forwardsAuth {
+		return false
 	}
 
 	repl := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
@@ -30,7 +33,7 @@ func (p *Place) MayHaveExaminedClient(r *http.Request) bool {
 // noteEarlier records what the routes before the handler do. onlySomeClients is true if not all clients reach them.
 func (p *Place) noteEarlier(walk routeWalk, routes caddyhttp.RouteList, onlySomeClients bool) {
 	for _, route := range routes {
-		onlySomeClients := onlySomeClients || len(nonURLMatchers(route.MatcherSets)) > 0
+		forSomeClients := onlySomeClients || len(nonURLMatchers(route.MatcherSets)) > 0
 		for _, handler := range route.Handlers {
 			if _, ok := handler.(*reverseproxy.Handler); ok {
 				p.forwardsAuth = true
@@ -38,10 +41,10 @@ func (p *Place) noteEarlier(walk routeWalk, routes caddyhttp.RouteList, onlySome
 			}
 
 			for _, value := range selectingValues(handler) {
-				p.personalizes = p.personalizes || onlySomeClients || describesClient(value)
+				p.personalizes = p.personalizes || forSomeClients || describesClient(value)
 			}
 			nestedWalk, nestedRoutes := walk.enter(handler)
-			p.noteEarlier(nestedWalk, nestedRoutes, onlySomeClients)
+			p.noteEarlier(nestedWalk, nestedRoutes, forSomeClients)
 		}
 	}
 }

@@ -97,16 +97,18 @@ func hasValue(claim any, want string) bool {
 
 // hasScopes reports whether a claim grants all the space-separated scopes of want, which must have at least one. The
 // claim may be a list or a space-separated string.
-func hasScopes(claim any, want string) (found bool) {
+func hasScopes(claim any, want string) bool {
 	granted, _ := claim.(string)
+	wantsAny := false
 	for scope := range strings.FieldsSeq(want) {
-		found = hasValue(claim, scope)
+		wantsAny = true
+		isGranted := hasValue(claim, scope)
 		for grantedScope := range strings.SplitSeq(granted, " ") {
-			found = found || grantedScope == scope
+			isGranted = isGranted || grantedScope == scope
 		}
-		if !found {
+		if !isGranted {
 			return false
 		}
 	}
-	return found
+	return wantsAny
 }
