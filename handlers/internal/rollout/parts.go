@@ -19,7 +19,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
-// parts are the named values that a rehearsal compares, such as "response header Location".
+// parts are the named values that a rehearsal compares, such as "response header Location". A rehearsal replays live
+// requests against a change, without affecting clients.
 type parts map[string]string
 
 // headParts splits the request line and the header of an upstream request.
@@ -36,7 +37,8 @@ func headParts(r *http.Request) parts {
 	return p
 }
 
-// bodyDigest reads the body of an upstream request. It returns "" if there is none, or only part of it was recorded.
+// bodyDigest returns the SHA-256 digest of the body of an upstream request, which it consumes. It returns "" if there
+// is no body, if only part of it was recorded, or if it cannot be read.
 func bodyDigest(r *http.Request) string {
 	body, recorded := r.Body.(*replayBody)
 	truncated := recorded && !body.fullyRecorded
@@ -122,7 +124,7 @@ func (w *responseRecorder) bodyDigest() string {
 
 // parts splits the response into its body, headers and trailers.
 func (w *responseRecorder) parts() parts {
-	w.Flush()
+	w.Flush() // sets SentHeader if nothing has been written
 	p := parts{responseBody: w.bodyDigest()}
 	for name, values := range w.SentHeader {
 		p["response header "+name] = strings.Join(values, "\n")

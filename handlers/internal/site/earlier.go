@@ -35,7 +35,7 @@ func (p *Place) noteEarlier(walk routeWalk, routes caddyhttp.RouteList, onlySome
 	for _, route := range routes {
 		forSomeClients := onlySomeClients || len(nonURLMatchers(route.MatcherSets)) > 0
 		for _, handler := range route.Handlers {
-			if _, ok := handler.(*reverseproxy.Handler); ok {
+			if _, ok := handler.(*reverseproxy.Handler); ok { // forward_auth is a reverse proxy
 				p.forwardsAuth = true
 				continue
 			}

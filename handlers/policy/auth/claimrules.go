@@ -18,10 +18,10 @@ type claimRule struct {
 	values []string
 }
 
-// claimRules is the compiled option claims. All rules must match.
+// claimRules is the compiled form of the "claims" option. All rules must match.
 type claimRules []claimRule
 
-// compileClaims validates the option claims, and returns its rules sorted by name.
+// compileClaims validates the "claims" option, and returns its rules sorted by name.
 func compileClaims(claims map[string]json.RawMessage) (rules claimRules, _ error) {
 	for _, name := range slices.Sorted(maps.Keys(claims)) {
 		if err := checkClaimName(name); err != nil {

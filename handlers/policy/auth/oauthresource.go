@@ -22,8 +22,8 @@ type protectedResource struct {
 
 const metadataPrefix = "/.well-known/oauth-protected-resource"
 
-// newProtectedResource validates the options resource and scopes of a jwt policy, and returns the OAuth metadata that
-// they describe. It returns nil if the option resource is not set.
+// newProtectedResource validates the "resource" and "scopes" options of a jwt policy, and returns the OAuth metadata
+// that they describe. It returns nil if "resource" is not set.
 func newProtectedResource(options *JWT) (*protectedResource, error) {
 	if options.Resource == "" && options.Scopes != nil {
 		return nil, policy.OptionError(
@@ -51,7 +51,7 @@ func newProtectedResource(options *JWT) (*protectedResource, error) {
 		Issuers:  []string{options.Issuer},
 		Methods:  []string{"header"},
 	}
-	// Advertise the scopes that the option claims requires, unless the option scopes lists others.
+	// Advertise the scopes that the "claims" option requires, unless the "scopes" option lists others.
 	metadata.Scopes = strings.Fields(options.Claims["scope"] + " " + options.Claims["scp"])
 	if options.Scopes != nil {
 		metadata.Scopes = strings.Fields(strings.Join(options.Scopes, " "))
@@ -88,7 +88,7 @@ func (p *protectedResource) serveMetadata(w http.ResponseWriter, r *http.Request
 	return policy.Reject(http.StatusMethodNotAllowed, "The metadata of a protected resource can only be read.")
 }
 
-// extendChallenge adds the parameters that lead a client to the metadata to a Bearer challenge. p may be nil.
+// extendChallenge extends a Bearer challenge with the URL of the metadata and with the scopes. p may be nil.
 func (p *protectedResource) extendChallenge(challenge string) string {
 	if p == nil {
 		return challenge
@@ -105,8 +105,8 @@ func (p *protectedResource) extendChallenge(challenge string) string {
 	return challenge
 }
 
-// addProtectedResource adds the metadata of a method of auth to a list. Methods with the same resource list all their
-// issuers.
+// addProtectedResource adds to a list a copy of p, the metadata of one method of an auth policy. If the list already
+// has that resource, only p's issuer is added to it.
 func addProtectedResource(all []*protectedResource, p *protectedResource) []*protectedResource {
 	i := slices.IndexFunc(all, func(other *protectedResource) bool { return other.path == p.path })
 	if i < 0 {

@@ -55,7 +55,7 @@ func (s *session) claims() (map[string]any, error) {
 	return claims, nil
 }
 
-// tokenClaims returns the claims of the ID token that have no newer source.
+// tokenClaims returns the claims of the ID token. If the token is outdated, it omits those that UserInfo renews.
 func (s *session) tokenClaims() (map[string]any, error) {
 	parts := strings.Split(s.IDToken, ".")
 	if len(parts) != 3 {

@@ -100,6 +100,7 @@ func (f *fetch) run(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	}()
 
 	out := r.WithContext(ctx)
+	// If the length of the body is unknown, find out whether it has content, on which the response may depend.
 	if r.ContentLength < 0 && r.Body != nil {
 		f.requestBody = &bodyProbe{ReadCloser: r.Body}
 		out.Body = f.requestBody
@@ -162,7 +163,7 @@ func (f *fetch) WriteHeader(status int) {
 
 	cacheStatus := "dgate; fwd=" + f.fwdReason
 	f.entry = f.newEntryIfStorable(now)
-	f.removeSuperseded(status)
+	f.removeSuperseded(status) // drops stored entries that this response shows to be outdated
 	if f.entry != nil {
 		f.disposition = storing
 		f.outlivesClient.Store(true)
@@ -269,7 +270,8 @@ func (f *fetch) FlushError() error {
 }
 
 // finish stores the response or serves the stored one, after the later handlers have returned err. A new response is
-// stored only if its body is complete. finish returns err, unless it serves the stored response instead.
+// stored only if its body is complete and it has no trailers. finish returns err, unless it serves the stored response
+// instead.
 func (f *fetch) finish(err error) error {
 	now := clock.Now()
 	switch {
@@ -293,7 +295,7 @@ func (f *fetch) finish(err error) error {
 		)
 		if refreshed == nil {
 			f.discardStale()
-		} else if !f.isClientSpecific() && f.isSafeForKeyUsers(refreshed) {
+		} else if !f.isClientSpecific() && f.isSafeForKeyUsers(refreshed) { // other clients with this key may get it
 			refreshed.timeToHeader = f.staleEntry.timeToHeader // keep the latency of a full response; a 304 is quicker
 			f.storeAndShare(refreshed, now)
 		}
@@ -301,6 +303,7 @@ func (f *fetch) finish(err error) error {
 		return response.serve(f.ResponseWriter, f.r, now, "dgate; fwd=stale; fwd-status=304")
 
 	case f.disposition == storing && err == nil && f.header.trailers() == nil:
+		// The body is complete unless it is shorter or longer than announced.
 		if length := f.header.Get("Content-Length"); length == "" || length == strconv.Itoa(len(f.body.data)) {
 			f.entry.body = bytes.Clone(f.body.data) // without the spare capacity of the buffer
 			f.storeAndShare(f.entry, now)

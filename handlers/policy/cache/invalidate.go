@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
-// storeSet has the stores of all caches, because the route that changes a URL may have other options than the one
-// that reads it.
+// storeSet has the stores of all caches, because the route that changes a URL may have other cache options, and so
+// another store, than the route that reads it.
 type storeSet struct {
 	mu     sync.RWMutex
 	stores []*cacheStore // replaced, never modified
@@ -46,7 +46,7 @@ func (c *Cache) serveUnsafe(w http.ResponseWriter, r *http.Request, next caddyht
 	inv.HeaderHook = inv
 	err := next.ServeHTTP(inv, r)
 	if err == nil {
-		inv.BeforeHeader(http.StatusOK)
+		inv.BeforeHeader(http.StatusOK) // in case the handlers have written nothing, which means 200
 	}
 	return err
 }
@@ -56,7 +56,7 @@ func (c *Cache) serveUnsafe(w http.ResponseWriter, r *http.Request, next caddyht
 type invalidator struct {
 	httpwriter.Interceptor
 	stores    *storeSet
-	slot      slot
+	slot      slot // identifies the request's URL in the cache
 	responded bool
 }
 
