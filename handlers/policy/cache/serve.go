@@ -187,25 +187,24 @@ func (c *Cache) revalidateInBackground(
 	w := request.DiscardWriter()
 	maps.Copy(w.Header(), earlierHeader.Clone())
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), revalidateTimeout)
-	clientReq := r
-	r = request.Detach(context.WithValue(ctx, insideFetchKey{}, true), r, w)
+	revalidation := request.Detach(context.WithValue(ctx, insideFetchKey{}, true), r, w)
 	for _, name := range [...]string{"Range", "If-Range", validatorHeaders[0], validatorHeaders[1]} {
-		delete(r.Header, name)
+		delete(revalidation.Header, name)
 	}
-	r.Method = http.MethodGet
-	r.Body = http.NoBody
-	r.ContentLength = 0
+	revalidation.Method = http.MethodGet
+	revalidation.Body = http.NoBody
+	revalidation.ContentLength = 0
 
 	refresh := fetch{
 		cache:      c,
 		key:        key,
 		staleEntry: staleEntry,
 		flight:     flight,
-		state:      request.StateOf(r),
+		state:      request.StateOf(revalidation),
 		fwdReason:  "stale",
-		subject:    request.IdentityOf(clientReq).Subject,
+		subject:    request.IdentityOf(r).Subject,
 	}
-	eventSubject := request.SubjectOf(clientReq.Context(), "cache revalidation", request.StateOf(clientReq).Route)
+	eventSubject := request.SubjectOf(r.Context(), "cache revalidation", request.StateOf(r).Route)
 
 	go func() {
 		defer cancel()
@@ -218,7 +217,7 @@ func (c *Cache) revalidateInBackground(
 
 		// Clients get an error only once the entry is too old. Until then, the event that is recorded here is the only
 		// sign of a failure.
-		_ = refresh.run(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
+		_ = refresh.run(w, revalidation, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 			err := next.ServeHTTP(w, r)
 			c.events.Attempted(ctx, eventSubject, revalidationProblem(refresh.status, err))
 			return err

@@ -134,7 +134,8 @@ func (c *Concurrency) Findings(where policy.LintContext) lint.Findings {
 func (c *Concurrency) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	state := request.StateOf(r)
 	repl := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
-	requester := clientOf(r, repl, c.By, c.By == "") // without the option by, count users
+	countsUsers := c.By == ""
+	requester := clientOf(r, repl, c.By, countsUsers)
 	key := c.counterKey(state, requester)
 	limit := c.limitOf(repl)
 
