@@ -64,7 +64,8 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, key cacheKey)
 	}
 
 	stores := []*cacheStore{c.store}
-	// The canary's version of the route may have a cache with other options, so purge all caches while a canary runs.
+	// A canary serves a changed version of the route to a share of the requests. That version may have a cache with
+	// other options, so purge all caches while a canary runs.
 	if request.StateOf(r).CanaryID != nil {
 		purgeRequest.Cache = ""
 		stores = c.stores.all()
@@ -93,7 +94,8 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, key cacheKey)
 	return err
 }
 
-// Receive implements [policy.Receiver]. After a missed or unreadable purge, everything is removed.
+// Receive implements [policy.Receiver]. It applies a purge that another node has broadcast. After a missed or
+// unreadable message, it removes everything.
 func (c *Cache) Receive(message []byte) {
 	var p purge
 	switch {

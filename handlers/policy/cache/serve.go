@@ -60,7 +60,8 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 }
 
 // needsUpstream reports whether a GET or HEAD request has something that only the upstream can evaluate: an upgrade, a
-// precondition for the origin server (RFC 9111, section 4.3.2) or a body. In HTTP/3, every length can be unknown.
+// precondition for the origin server (RFC 9111, section 4.3.2) or a body. An unknown length indicates a body only
+// before HTTP/3, where any request may have an unknown length.
 func needsUpstream(r *http.Request) bool {
 	hasPrecondition := r.Header["If-Match"] != nil || r.Header["If-Unmodified-Since"] != nil
 	hasBody := r.ContentLength > 0 || (r.ContentLength < 0 && r.ProtoMajor < 3)
@@ -79,7 +80,7 @@ func (c *Cache) serveSafe(
 		key = sharedKey
 	}
 	stored := c.store.find(key)
-	cached := stored.match(r.Header, earlierHeader) // the one of the stored responses that fits this request, or nil
+	cached := stored.match(r.Header, earlierHeader) // the stored response that fits this request, or nil
 
 	if cached != nil && !cached.satisfiesRange(r.Header["Range"]) {
 		return next.ServeHTTP(w, r)

@@ -8,11 +8,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 )
 
-// The tool image_generation of the Responses API runs a second model. A response reports its tokens beside usage, and
-// does not name that model.
+// The tool image_generation of the Responses API runs a second model. A response reports that model's tokens in
+// tool_usage instead of usage, and does not name the model.
 
-// tokensPerImage is the estimate for a picture whose tokens were not reported. It is that of a large one in high
-// quality.
+// tokensPerImage is the estimate for an image whose tokens were not reported. It assumes a large image in high quality.
 const tokensPerImage = 6000
 
 // imageToolModel returns the model that a request body names for the tool image_generation. It is "" unless the body
@@ -41,7 +40,7 @@ func imageToolModel(body []byte) string {
 	return strings.Clone(models[0]) // a copy does not keep the whole body in memory
 }
 
-// readImageTool takes the tool's tokens from a response or an event.
+// readImageTool takes the tool's tokens from a response or an event, and counts the images that the tool has started.
 func (c *responseCounts) readImageTool(doc gjson.Result) {
 	u := firstOf(doc, "tool_usage.image_gen", "response.tool_usage.image_gen")
 	c.images.input = max(c.images.input, highestCount(u, "input_tokens"))
@@ -55,7 +54,7 @@ func (c *responseCounts) readImageTool(doc gjson.Result) {
 }
 
 // imageTokens returns the tool's tokens. A stream reports them only in its last event, so they are estimated if the
-// client has left before that, perhaps with the picture.
+// client has left before that, perhaps after receiving the image.
 func (c *responseCounts) imageTokens() tokenCounts {
 	if c.hasFinalUsage || c.images != (tokenCounts{}) {
 		return c.images
@@ -63,8 +62,8 @@ func (c *responseCounts) imageTokens() tokenCounts {
 	return tokenCounts{output: c.startedImages * tokensPerImage}
 }
 
-// imageCost returns the cost of the tool's tokens in millionths. If its model is unknown, that is the highest cost
-// among the models of the service.
+// imageCost returns the cost of the tool's tokens, in millionths of the currency unit. If the tool's model has no known
+// price, it returns the highest cost among the models of the service.
 func (x *exchange) imageCost(images tokenCounts) float64 {
 	u := usage{Usage: policy.Usage{Input: images.input, Output: images.output}}
 	if p := x.priceOf(x.imageModel); p != nil {

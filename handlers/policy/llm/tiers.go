@@ -109,9 +109,10 @@ func (p *price) factorOf(requested, served string) float64 {
 	return max(p.tiers[requested], 1)
 }
 
-// entriesAllowingTier sets c.tier from the request body, and returns those of a model's entries whose price allows that
-// tier. If no entry declares tiers, all are returned. If one does, a price without tiers allows only the default.
-// Otherwise a client could get a more expensive tier from a fallback.
+// entriesAllowingTier returns those of a model's entries whose price allows the tier that the request body asks for,
+// and stores that tier in c.tier. If no entry declares tiers, it returns all entries without reading the body.
+// Otherwise a price without tiers allows only the default, so that a client cannot get a more expensive tier from a
+// fallback.
 func (l *LLM) entriesAllowingTier(c *call, entries []Entry) ([]Entry, error) {
 	if !slices.ContainsFunc(entries, Entry.hasTiers) {
 		return entries, nil

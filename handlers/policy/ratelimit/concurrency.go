@@ -96,8 +96,8 @@ func (c *Concurrency) Provision(ctx caddy.Context) error {
 		return fmt.Errorf("by: %w", err)
 	}
 
-	// A step's counts are also keyed by its resource, so they need not depend on the limit, and survive a new one. A
-	// directive in a Caddyfile has only its options to tell it from others.
+	// A step's counts are also keyed by its resource, so their ID need not include the limit, and they survive a change
+	// of the limit. A directive in a Caddyfile has only its options to tell it from others.
 	c.counterID = c.By
 	if c.env.Site {
 		c.counterID = fmt.Sprintf("%d %v %s", c.Limit, c.Plans, c.By)
@@ -160,8 +160,8 @@ func (c *Concurrency) ServeHTTP(w http.ResponseWriter, r *http.Request, next cad
 	return err
 }
 
-// counterKey identifies the count of a client at the running step. It never leaves the process, so it needs no SHA-256
-// as in [ratelimit.NewKey], which would take a third of the step's time.
+// counterKey identifies the count of a client at the running step. The key never leaves the process, so it needs no
+// SHA-256 as in [ratelimit.NewKey], which would take a third of the step's time.
 func (c *Concurrency) counterKey(state *request.State, cl client) (key ratelimit.Key) {
 	counter := struct {
 		where  place
