@@ -51,9 +51,9 @@ func (c *siteCheck) findSkippedRule(route *gateway.Route) (_ *site.Site, rule st
 		address := comparableAddress(target.Dial)
 
 		for _, s := range c.proxySites[address] {
-			for _, a := range c.arrivalsOfRoute(s, route) {
+			for _, arrived := range c.arrivalsOfRoute(s, route) {
 				// A higher level is a stricter rule.
-				if proxy := accessToProxy(s, a.sample, address); proxy.Level > a.access.Level {
+				if proxy := accessToProxy(s, arrived.sample, address); proxy.Level > arrived.access.Level {
 					return s, proxy.Rule
 				}
 			}

@@ -178,10 +178,10 @@ func (s *Set) prepareRequest(
 // before a guard has accepted the request.
 func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r) // not kept in the run: a cache continues with a copy of the request
-	progress := &state.Script.Admission
+	admissionState := &state.Script.Admission
 	state.CurrentPolicy = ""
 	if l.followsGuard {
-		progress.Accept()
+		admissionState.Accept()
 	}
 
 	// The common steps, those of the namespace and the route, come first and are the same for every service. After one
@@ -198,7 +198,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		applies, ambiguityErr, err := st.runsForAnyReading(&l.chain, r)
 
 		// A step that runs only as a precaution must not admit a request that still needs a guard.
-		passingWouldAdmit := applies && progress.LacksRequiredGuard(l.route) && next.followsGuard
+		passingWouldAdmit := applies && admissionState.LacksRequiredGuard(l.route) && next.followsGuard
 		if passingWouldAdmit && (ambiguityErr != nil || !st.countsAsGuard(&l.chain, r)) {
 			next.followsGuard = false
 		}
@@ -206,9 +206,9 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 			state.AddHeadersToIdentity(r.Header, l.identityHeaders)
 		}
 
-		switch decision := progress.BeginStep(l.route, st.admission); {
+		switch decision := admissionState.BeginStep(l.route, st.admission); {
 		case err != nil:
-			progress.MarkGuardsUnknown() // the step may have been a guard
+			admissionState.MarkGuardsUnknown() // the step may have been a guard
 			return err
 		case !applies, decision == admission.Skip:
 			continue
@@ -222,7 +222,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		return next.runStep(st, w, r, state, ambiguityErr)
 	}
 
-	progress.EndSteps(l.route)
+	admissionState.EndSteps(l.route)
 	return l.finishChain(w, r, state)
 }
 
