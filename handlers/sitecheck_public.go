@@ -45,7 +45,8 @@ func (c *siteCheck) findRoutesSkippingProxyRules() []siteFinding {
 	return found
 }
 
-// findSkippedRule returns a site on which a route avoids the rule of a proxy to its service, and that rule.
+// findSkippedRule returns a site on which a route avoids the access rule of a proxy to its service, and that rule. The
+// site is nil if there is none.
 func (c *siteCheck) findSkippedRule(route *gateway.Route) (_ *site.Site, rule string) {
 	for _, target := range route.Service.URLTargets() {
 		address := comparableAddress(target.Dial)
@@ -62,7 +63,8 @@ func (c *siteCheck) findSkippedRule(route *gateway.Route) (_ *site.Site, rule st
 	return nil, ""
 }
 
-// arrivalsOfRoute returns the sample requests that reach a route through a site.
+// arrivalsOfRoute returns the sample requests that reach a route through a site, each with the access rule that it has
+// passed.
 func (c *siteCheck) arrivalsOfRoute(s *site.Site, route *gateway.Route) []arrival {
 	if !c.hasDGateHandler[s] {
 		return nil
@@ -70,6 +72,7 @@ func (c *siteCheck) arrivalsOfRoute(s *site.Site, route *gateway.Route) []arriva
 
 	var all []arrival
 	for _, host := range s.SampleHosts {
+		// The last argument takes the sample paths from the same site.
 		for _, a := range arrivalsFor(route, s, host, s) {
 			if servesHost(route, host) && slices.Contains(c.namespacesOf(a.gateway, host), route.Resource.Namespace) {
 				all = append(all, a)

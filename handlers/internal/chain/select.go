@@ -42,8 +42,9 @@ func (st *step) runsForAnyReading(chain *request.Chain, r *http.Request) (runs b
 	return ambiguity != nil, ambiguity, nil
 }
 
-// countsAsGuard reports whether a step that runs counts as a guard. It does not if its condition is false for a reading
-// of the path, or for one value of a repeated header or parameter, because the upstream may use that one.
+// countsAsGuard reports whether a step that runs counts as a guard, so that passing it admits the request. It does not
+// if its condition is false for a reading of the path, or for one value of a repeated header or parameter, because the
+// upstream may use that one.
 func (st *step) countsAsGuard(chain *request.Chain, r *http.Request) bool {
 	if !st.traits.AdmitsAsGuard || st.when == nil {
 		return st.traits.AdmitsAsGuard

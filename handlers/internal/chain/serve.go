@@ -16,7 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// run is one request on its way through a chain.
+// run is one request on its way through a chain, which is the list of steps (policies and modules) of its route.
 type run struct {
 	*compiled
 	set           *Set
@@ -26,12 +26,13 @@ type run struct {
 	inlineLinks   [3]link     // holds the links of up to two steps, which saves an allocation
 	clientHeaders http.Header // the headers as the client sent them; see saveClientRequest
 
-	// reservedHeaders are the headers of strictGuards that carry credentials, and so are removed after the last step.
+	// reservedHeaders are the headers that the setting strictGuards reserves for steps, but that carry credentials, and
+	// so are removed only after the last step.
 	reservedHeaders []string
 
 	route              admission.Route
 	ambiguousPreflight bool  // a CORS preflight that skips VerifyAmbiguousPath, and must not reach the upstream
-	serviceChanges     uint8 // how often a hook has replaced its service
+	serviceChanges     uint8 // how often a hook has replaced the request's service
 }
 
 // link is the handler that a step calls as its next: it runs the rest of the chain.
@@ -39,11 +40,12 @@ type link struct {
 	*run
 	resumeAt     int16 // the position in steps at which to continue
 	stepIndex    int16 // the index of the step in the source chain; -1 for the start
-	followsGuard bool  // the step is a guard, so a request that gets here has been accepted
+	followsGuard bool  // the step is a guard (it admits only some clients), and has accepted a request that gets here
 }
 
 // Serve sends a request through the steps of its match, and to last if all of them admit it. If the path is ambiguous,
-// which means that an upstream may read it as the path of other routes, the request must first pass the steps of those.
+// which means that an upstream may read it as the path of other routes, the request must first pass the steps of those
+// routes.
 func (s *Set) Serve(match gateway.Match, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler) error {
 	state := request.StateOf(r)
 	chain := match.Chain()
@@ -123,7 +125,7 @@ func (run *run) saveClientRequest(state *request.State, r *http.Request) {
 // noteOutcome records why a request has ended with err, which may be nil, and which step writes the error response. It
 // returns err.
 func (run *run) noteOutcome(state *request.State, r *http.Request, err error) error {
-	// state.Policy names the step at which the request has stopped.
+	// state.CurrentPolicy names the step at which the request has stopped.
 	if err != nil && state.CurrentPolicy != "" && state.Reason == "" {
 		state.Reason = request.PlainMessage(err)
 	}
@@ -142,7 +144,7 @@ func (run *run) noteOutcome(state *request.State, r *http.Request, err error) er
 // errorWriter returns the first step that writes error responses and applies to the request, or nil.
 func (c *compiled) errorWriter(r *http.Request) *step {
 	for i, st := range c.errorWriters {
-		if applies, _ := st.conditionHolds(r); applies { // the request has failed already
+		if applies, _ := st.conditionHolds(r); applies { // the request has failed already, so ignore errors
 			return &c.errorWriters[i]
 		}
 	}
@@ -174,8 +176,8 @@ func (s *Set) prepareRequest(
 	return chain.Match.DropReservedHeaders(r.Header, c.credentials.Headers)
 }
 
-// ServeHTTP runs the next step that applies, or finishes the chain. Package [admission] decides whether a step may run
-// before a guard has accepted the request.
+// ServeHTTP runs the next step that applies, or finishes the chain. Package [admission] tracks whether a guard has
+// accepted the request, and decides whether a step may run before one has.
 func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r) // not kept in the run: a cache continues with a copy of the request
 	admissionState := &state.Script.Admission
@@ -268,7 +270,8 @@ func (l *link) runStep(
 	return preferAmbiguityError(err, ambiguityErr)
 }
 
-// serve runs a policy. If that may respond without the proxy, it keeps the response headers that hooks have set.
+// serve runs a policy. If the policy may respond without the proxy, serve keeps the response headers that hooks have
+// set.
 func (st *step) serve(w http.ResponseWriter, r *http.Request, state *request.State, next caddyhttp.Handler) error {
 	if !st.traits.Caches && !st.traits.MayReachUpstream {
 		return st.handler.ServeHTTP(w, r, next)
@@ -291,8 +294,9 @@ func (l *link) finishChain(w http.ResponseWriter, r *http.Request, state *reques
 	}
 
 	state.Script.Admission.LeaveChain()
-	// A header that still has the client's value was not set by a step.
+	// Dual-use headers carry a client's credentials, and are also set by steps once they have verified these.
 	for _, name := range append(slices.Clip(l.dualUseHeaders), l.reservedHeaders...) {
+		// A header that still has the client's value was not set by a step.
 		if slices.Equal(r.Header[name], l.clientHeaders[name]) {
 			delete(r.Header, name)
 		}
@@ -313,7 +317,8 @@ func (l *link) finishChain(w http.ResponseWriter, r *http.Request, state *reques
 		return l.last.ServeHTTP(w, r)
 	}
 
-	// Run the deferred check here too, because a module may respond in place of the proxy.
+	// Run the checks that policies have deferred, such as budgets, here too, because a module may respond in place of
+	// the proxy.
 	if err := state.Script.RunFinalCheck(r); err != nil {
 		return err
 	}
@@ -357,7 +362,7 @@ func (s *Set) ServeCORS(chain *gateway.Chain, w http.ResponseWriter, r *http.Req
 	c := s.acquire(chain)
 	defer s.release(c)
 	for _, st := range c.steps {
-		if applies, _ := st.conditionHolds(r); applies { // the request has failed already
+		if applies, _ := st.conditionHolds(r); applies { // the request has failed already, so ignore errors
 			return st.handler.ServeHTTP(w, r, last)
 		}
 	}

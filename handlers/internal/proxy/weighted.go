@@ -48,7 +48,8 @@ func (s *smoothRoundRobin) Select(
 	return pool[best]
 }
 
-// cookieSelector is the policy cookie with a fallback that Caddy cannot load, such as [smoothRoundRobin].
+// cookieSelector is Caddy's selection policy "cookie" with a fallback that Caddy cannot load, such as
+// [smoothRoundRobin].
 type cookieSelector struct{ cookie, fallback reverseproxy.Selector }
 
 // loadCookieSelector returns a cookie policy whose fallback is loaded by [loadSelector], instead of by Caddy.
@@ -60,6 +61,7 @@ func loadCookieSelector(
 		return nil, err
 	}
 
+	// This fallback is only a stand-in: Select never uses it to choose among several upstreams.
 	cookie.FallbackRaw = json.RawMessage(`{"policy":"first"}`)
 	return cookieSelector{cookie: cookie, fallback: loadedFallback}, cookie.Provision(ctx)
 }

@@ -63,7 +63,8 @@ func (s *State) LimitBodyIdleTime(r *http.Request) {
 }
 
 // LiftBodyIdle lets a body that is being proxied pause without limit, until restore is called. bounded says whether the
-// service limits the pauses itself. If it does not, an ordinary upload keeps Caddy's default as its only limit.
+// service limits the pauses itself. If it does not, an ordinary upload keeps Caddy's default as its only limit. A
+// duration that the user has chosen always stays in force.
 func LiftBodyIdle(r *http.Request, bounded bool) (restore func()) {
 	if reader := idleReader(r); reader != nil {
 		limitIsNeedless := bounded || mayStream(r)
@@ -101,6 +102,6 @@ func (u *Upload) limitWaitForUnusedBody() {
 	// Without a response so far, Caddy's error routes may still want to read the body.
 	mayBeRead := u.status == 0 && hasErrorRoutes(u.request)
 	if !mayBeRead && StateOf(u.request).idle != idleFixed {
-		reader.Override(lingerTime, 0)
+		reader.Override(lingerTime, 0) // 0: no minimum rate
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 // Login is a value that changes whenever a handler identifies the user of a request.
 type Login struct {
-	verified uint64
+	verified uint64 // a hash of the handlers that have authenticated the request
 	subject  string // Caddy's own authentication changes only this
 }
 
