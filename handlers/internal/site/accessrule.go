@@ -47,7 +47,7 @@ func (s Stop) protectionOf(target Stop) Level {
 		return Open
 	}
 
-	ownBlocks, inOtherHandleBlock := s.blocksApartFrom(target)
+	unsharedBlocks, inOtherHandleBlock := s.blocksApartFrom(target)
 	switch s.Role {
 	case Login, Plugin:
 		// A login in another handle block does not apply to the target's requests.
@@ -60,12 +60,12 @@ func (s Stop) protectionOf(target Stop) Level {
 		// A response keeps clients out if its matchers check the client's address, or if they check something else
 		// about the client and the response is a rejection. A reply to a CORS preflight, for example, keeps no client
 		// out.
-		clientParts := clientPartsRead(ownBlocks)
+		clientParts := clientPartsRead(unsharedBlocks)
 		keepsOut := checksAddress(clientParts) || (clientParts != 0 && s.rejects())
 		if !keepsOut {
 			return Open
 		}
-		if slices.ContainsFunc(ownBlocks, excludesClients) {
+		if slices.ContainsFunc(unsharedBlocks, excludesClients) {
 			return AllowList
 		}
 		return DenyList

@@ -208,11 +208,11 @@ func (j *JWT) reject(w http.ResponseWriter, err error) error {
 func (j *JWT) setIdentity(r *http.Request, claims map[string]any) {
 	if j.Cookie != "" {
 		// Only the cookie that was verified may reach the upstream.
-		verifiedCookies := 0
+		numToKeep := 0
 		if j.readsCookie(r) {
-			verifiedCookies = 1
+			numToKeep = 1
 		}
-		dropCookies(r, verifiedCookies, func(name string) bool { return name == j.Cookie })
+		dropCookies(r, numToKeep, func(name string) bool { return name == j.Cookie })
 	}
 
 	user := identity.OfUser(claims)
