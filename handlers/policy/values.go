@@ -35,7 +35,8 @@ func (s *Size) UnmarshalJSON(data []byte) error {
 		return json.Unmarshal(data, (*int64)(s))
 	}
 
-	bytes, err := options.ParseSize(text, 1)
+	const minWithoutUnit = 1
+	bytes, err := options.ParseSize(text, minWithoutUnit)
 	if err != nil {
 		// The decoder adds the name of the field to an error of this type.
 		return &json.UnmarshalTypeError{Value: strconv.Quote(text), Type: reflect.TypeFor[Size]()}

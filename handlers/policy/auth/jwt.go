@@ -273,14 +273,7 @@ func (j *JWT) verifyToken(r *http.Request) (map[string]any, error) {
 	if invalid, ok := errors.AsType[*jwt.InvalidError](err); ok {
 		rejected := &bearerError{status: http.StatusUnauthorized, code: "invalid_token", description: invalid.Reason}
 		if refreshErr != nil && errors.Is(err, jwt.ErrSignature) {
-			// The token may be signed with a new key that could not be fetched. The details are for the operator: the
-			// client sees only the WWW-Authenticate header that is built from rejected.
-			eventSubject := request.SubjectOf(r.Context(), "JWT", request.StateOf(r).Route)
-			const noDetail, noQuery = "", ""
-			j.events.Warn(r.Context(), eventSubject, "a token got 401 while the issuer's keys are stale", noDetail)
-			return nil, fmt.Errorf(
-				"%w, which are stale: %s", rejected, traffic.Redact(refreshErr.Error(), noQuery, nil),
-			)
+			return nil, j.reportStaleKeys(r, rejected, refreshErr)
 		}
 		return nil, rejected
 	}
@@ -297,6 +290,16 @@ func (j *JWT) verifyToken(r *http.Request) (map[string]any, error) {
 		}
 	}
 	return claims, nil
+}
+
+// reportStaleKeys records that a rejected token may be signed with a new key that could not be fetched. It returns
+// rejected, wrapped with refreshErr, the error of that fetch. Those details are for the operator: the client sees only
+// the WWW-Authenticate header that is built from rejected.
+func (j *JWT) reportStaleKeys(r *http.Request, rejected *bearerError, refreshErr error) error {
+	eventSubject := request.SubjectOf(r.Context(), "JWT", request.StateOf(r).Route)
+	const noDetail, noQuery = "", ""
+	j.events.Warn(r.Context(), eventSubject, "a token got 401 while the issuer's keys are stale", noDetail)
+	return fmt.Errorf("%w, which are stale: %s", rejected, traffic.Redact(refreshErr.Error(), noQuery, nil))
 }
 
 // token returns the token of a request or "", and reports whether the request has more than one.

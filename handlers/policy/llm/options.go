@@ -102,12 +102,12 @@ func (l *LLM) Provision(ctx caddy.Context) error {
 		}
 	}
 
-	if len(names) > maxListedNames {
-		names = append(names[:maxListedNames], "…")
-	}
-
 	if l.Models != nil {
 		l.eventReporter = request.NewEventReporter(ctx, l.env.Site, l.env.Values)
+	}
+
+	if len(names) > maxListedNames {
+		names = append(names[:maxListedNames], "…")
 	}
 	l.modelNamesForErrors = strings.Join(names, ", ")
 	l.health.entries = map[entryKey]failures{}
