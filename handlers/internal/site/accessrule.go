@@ -24,7 +24,8 @@ const (
 	AllowList       // the rule admits only some, as a login does
 )
 
-// AccessTo returns the rule that protects the last of the stops.
+// AccessTo returns the rule that protects the last of the stops, which are the handlers that a request meets on its way
+// through a site.
 func AccessTo(stops []Stop) Access {
 	target := stops[len(stops)-1]
 	if checksAddress(clientPartsRead(target.blocks)) {
@@ -40,8 +41,7 @@ func AccessTo(stops []Stop) Access {
 	return strictest
 }
 
-// protectionOf returns how strictly the handler at s restricts the requests that go on to target. A stop is a handler
-// that a request meets on its way through a site.
+// protectionOf returns how strictly the handler at s restricts the requests that go on to target.
 func (s Stop) protectionOf(target Stop) Level {
 	if !s.Reached {
 		return Open
@@ -50,7 +50,8 @@ func (s Stop) protectionOf(target Stop) Level {
 	unsharedBlocks, inOtherHandleBlock := s.blocksApartFrom(target)
 	switch s.Role {
 	case Login, Plugin:
-		// A login in another handle block does not apply to the target's requests.
+		// A plugin counts as a login, because it may be a firewall. Neither applies to the target's requests if it is
+		// in another handle block.
 		if inOtherHandleBlock {
 			return Open
 		}

@@ -89,13 +89,13 @@ func compress(plain []byte) []byte {
 	return compressed.Bytes()
 }
 
-// defaultCookieName returns a name that differs between clients, so that several can share a host.
+// defaultCookieName returns a name that differs between OIDC clients, so that several can share a host.
 func defaultCookieName(issuer, clientID string) string {
 	sum := sha256.Sum256([]byte(issuer + "\x00" + clientID))
 	return "oidc_" + hex.EncodeToString(sum[:4])
 }
 
-// clientCookies reads and writes the cookies of one client: name, name.1 and so on for the session, and those of
+// clientCookies reads and writes the cookies of one OIDC client: name, name.1 and so on for the session, and those of
 // pending logins.
 type clientCookies struct {
 	name   string

@@ -30,7 +30,7 @@ func parseCacheControl(lines []string) cacheControl {
 	return cc
 }
 
-// cutUnquoted cuts a string at the first comma that is not in quotes.
+// cutAtComma cuts a string at the first comma that is not in quotes.
 func cutUnquoted(text string) (before, after string) {
 	quoted := false
 	for i := 0; i < len(text); i++ {
@@ -70,7 +70,7 @@ func parseSeconds(text string) (span time.Duration, ok bool) {
 		return 0, false
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || n > int64(maxLifetime/time.Second) { // it has too many digits
+	if err != nil || n > int64(maxLifetime/time.Second) { // only digits remain, so an error means overflow
 		return maxLifetime, true
 	}
 	return time.Duration(n) * time.Second, true

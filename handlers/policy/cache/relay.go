@@ -5,7 +5,8 @@ import (
 	"sync"
 )
 
-// relay writes a buffered body at the client's pace, so that a slow client does not delay waiting requests.
+// relay writes a buffered body at the client's pace, so that a slow client does not delay the requests that wait for
+// the same response.
 type relay struct {
 	client http.ResponseWriter
 	done   chan struct{} // closed when the client has the whole body, or has left

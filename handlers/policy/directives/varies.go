@@ -10,7 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// userPlaceholder matches the placeholders of the authenticated user, for whom a cache keeps separate responses.
+// userPlaceholder matches the placeholders of the authenticated user. They need not count as varying in a request
+// header, because a cache keeps separate responses for each user.
 var userPlaceholder = regexp.MustCompile(`\{http\.auth\.user\.[^{}]*\}`)
 
 // variesByRequest reports whether the Caddyfile directives in text can give different responses to requests for the
@@ -37,7 +38,6 @@ func variesByRequest(text string) bool {
 			if setsHeader {
 				word = userPlaceholder.ReplaceAllString(word, "")
 			}
-			// Placeholders of the URL and of regular expression groups are not counted as varying.
 			if request.VariesByRequest(word, policyinfo.URL|policyinfo.Captures) {
 				return true
 			}

@@ -8,7 +8,7 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// maxMember is the size of the largest member that is parsed.
+// maxMemberSize is the size at which a member is truncated. Collecting also stops once the collected members reach it.
 const maxMember = 64 << 10
 
 // objectReader reads a JSON object in constant memory, because a response with embeddings can have hundreds of
@@ -54,8 +54,8 @@ func (o *objectReader) Write(p []byte) (int, error) {
 			o.endMember(p[unconsumed:i])
 			unconsumed = i + 1
 		case c == ',' && o.depth == 2:
-			// Each item of the array "output" is read separately, as if it began a new such member, because a large
-			// image can precede it.
+			// Split the array "output" into items, each as a member "output" of its own. Otherwise a large item, such
+			// as an image, would push the later ones beyond maxMemberSize.
 			o.appendToMember(p[unconsumed:i])
 			unconsumed = i
 			if bytes.HasPrefix(o.member, []byte(`"output"`)) {
@@ -70,7 +70,7 @@ func (o *objectReader) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// maxName is more than the size of any name in reportMembers.
+// maxNameSize is more than the size of any name in reportMembers.
 const maxName = 24
 
 // isReportMember reports whether the current member is one of reportMembers.
@@ -78,8 +78,8 @@ func (o *objectReader) isReportMember() bool {
 	return slices.ContainsFunc(reportMembers, func(name string) bool { return bytes.HasPrefix(o.member, []byte(name)) })
 }
 
-// appendToMember appends p to the current member. Of a member that is not in reportMembers, only maxName bytes are
-// kept.
+// appendToMember appends p to the current member. It keeps at most maxMemberSize bytes of a member in reportMembers,
+// and maxNameSize bytes of any other.
 func (o *objectReader) appendToMember(p []byte) {
 	if len(o.member) == 0 {
 		p = skipSpace(p)
@@ -92,7 +92,8 @@ func (o *objectReader) appendToMember(p []byte) {
 	}
 }
 
-// endMember completes the current member with p, and collects it if it is one of reportMembers.
+// endMember completes the current member with p, and collects it if it is one of reportMembers. Of the member "output",
+// it records only the IDs of the items.
 func (o *objectReader) endMember(p []byte) {
 	o.appendToMember(p)
 	if bytes.HasPrefix(o.member, []byte(`"output"`)) { // not collected: it may be truncated, and would displace usage
@@ -103,7 +104,7 @@ func (o *objectReader) endMember(p []byte) {
 	o.member = o.member[:0]
 }
 
-// Close implements [io.Closer].
+// Close implements [io.Closer]. It updates o.counts from the collected members.
 func (o *objectReader) Close() error {
 	o.counts.updateFrom(gjson.Parse("{" + strings.TrimSuffix(string(o.collected), ",") + "}"))
 	return nil

@@ -127,7 +127,8 @@ func (l *LLM) AdjustTraits(t *policy.Traits) {
 }
 
 // featureLevel returns the feature level that the members of an entry need, or 0. A step is stored only if all nodes
-// have reached its level, so that older nodes never get options that they do not understand.
+// have reached its level, so that older nodes never get options that they do not understand. A level is named after
+// one of the features that it adds, which may be unrelated to this policy.
 func (e Entry) featureLevel() int {
 	switch {
 	case gjson.GetBytes(e.Price, "tiers").Exists():
