@@ -76,7 +76,7 @@ func (w *walk) followRoutes(t routeWalk, routes caddyhttp.RouteList, outer []blo
 
 		canEnter := reached && !takenGroups[route.Group]
 		urlBefore := *w.request.URL
-		knownBefore := maps.Clone(w.impliedMatches)
+		impliedBefore := maps.Clone(w.impliedMatches)
 		skippedGatewaysBefore := w.skippedGateways
 		canLeave := w.followHandlers(t, append(slices.Clip(outer), block{route, matched}), canEnter)
 
@@ -90,7 +90,7 @@ func (w *walk) followRoutes(t routeWalk, routes caddyhttp.RouteList, outer []blo
 			*w.request.URL = urlBefore
 		}
 		if !certainlyEnters {
-			w.impliedMatches = knownBefore
+			w.impliedMatches = impliedBefore
 		}
 
 		switch {

@@ -154,11 +154,11 @@ func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 
 // burstWait returns how long the client must wait for the step's own token bucket, which is in use only if an earlier
 // step has the same counter.
-func (l *RateLimit) burstWait(r *http.Request, shared *ratelimit.Claim, where place, cl client) time.Duration {
+func (l *RateLimit) burstWait(r *http.Request, shared *ratelimit.Claim, where place, requester client) time.Duration {
 	if l.Burst == 0 {
 		return 0
 	}
-	claim := l.burstClaim(shared, where, cl)
+	claim := l.burstClaim(shared, where, requester)
 	claim.Mode = ratelimit.ModePeek
 	if d := rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, claim); !d.Pass {
 		return d.More
@@ -167,7 +167,7 @@ func (l *RateLimit) burstWait(r *http.Request, shared *ratelimit.Claim, where pl
 }
 
 // placeClientAndRule returns where the limit is running, the client of a request, and the rule for its plan.
-func (l *RateLimit) placeClientAndRule(r *http.Request) (where place, cl client, rule limitRule) {
+func (l *RateLimit) placeClientAndRule(r *http.Request) (where place, requester client, rule limitRule) {
 	repl := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 	if !l.env.Site {
 		where = currentPlace(request.StateOf(r))
