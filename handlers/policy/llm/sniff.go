@@ -13,16 +13,18 @@ type sniffer struct {
 	formatKnown, isEvents bool
 }
 
-// Write implements [io.Writer]. The first byte after the preamble decides which reader gets the body.
+// Write implements [io.Writer]. The first byte after the preamble (white space and a byte order mark) decides which
+// reader gets the body.
 func (s *sniffer) Write(p []byte) (int, error) {
 	if start := skipPreamble(p); !s.formatKnown && len(start) > 0 {
-		// An event stream begins with a comment, or with the field data, event, id or retry.
 		s.formatKnown = true
+		// An event stream begins with a comment (a colon), or with the field data, event, id or retry.
 		s.isEvents = strings.ContainsRune(":deir", rune(start[0]))
 		// The preamble goes to the client, but does not count as output, whether or not it came in an earlier write.
 		if s.isEvents {
 			s.events.counts.outputEstimate = 0
-			err := s.events.forwardToClient(p[:len(p)-len(start)], nil)
+			preamble := p[:len(p)-len(start)]
+			err := s.events.forwardToClient(preamble, nil)
 			_, writeErr := s.events.Write(start)
 			return len(p), cmp.Or(err, writeErr)
 		}

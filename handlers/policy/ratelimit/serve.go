@@ -25,19 +25,17 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	ctx := r.Context()
 	state := request.StateOf(r)
 	where, requester, rule := l.placeClientAndRule(r)
+	// A claim asks the limiter to admit and count one request. counterKey identifies the client's counter.
 	claim, counterKey := l.newClaim(where, requester, rule)
 
 	var decision ratelimit.Decision
 	if state.CountedLimits.Has(counterKey) { // an earlier step has the same counter
 		decision = l.decideAlreadyCounted(r, &claim, where, requester)
 	} else {
-		if claim.Key != counterKey {
-			// The keys differ while the cluster has older nodes, which key a counter by the position of its step in the
-			// use list. Record that position, so that its counts still apply after the upgrade. The routing table of
-			// this request may be one whose positions have not been recorded.
-			limitKey := l.keyByClientID(where, client{}) // without a client, it identifies the limit itself
-			l.env.Limiter.AddPosition(limitKey, where.step, time.Duration(l.Window))
+		if claim.Key != counterKey { // the cluster has older nodes
+			l.recordPosition(where)
 		}
+		// If the request is a replay for a rehearsal, the live request's decision is reused.
 		decision = rehearsal.DecideOrReplay(ctx, l.env.Limiter, &claim)
 	}
 
@@ -79,6 +77,14 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 		}
 	}
 	return err
+}
+
+// recordPosition records the position of this limit's step in its use list. Older nodes key a counter by that position,
+// and the record keeps their counts valid after the upgrade. It is made for each request, because the request's routing
+// table may be one whose positions have not been recorded.
+func (l *RateLimit) recordPosition(where place) {
+	limitKey := l.keyByClientID(where, client{}) // without a client, it identifies the limit itself
+	l.env.Limiter.AddPosition(limitKey, where.step, time.Duration(l.Window))
 }
 
 // addHeaders adds the headers RateLimit-Policy, RateLimit and Retry-After for a decision. It returns the item that it
