@@ -16,7 +16,7 @@ import (
 // Sample is a request of which only the host and the path are known.
 type Sample struct {
 	Host, Path string
-	// FallsThrough reports whether a dgate handler, which gets the request with a path, passes it on.
+	// FallsThrough reports whether the dgate handler gateway passes on a request for path, instead of responding to it.
 	FallsThrough func(gateway caddyhttp.MiddlewareHandler, path string) bool
 	// WithoutGateway follows the request as if the site had no dgate, and no handle block that ends with one.
 	WithoutGateway bool
@@ -64,7 +64,7 @@ type walk struct {
 
 // followRoutes adds the stops of routes, which lie within the blocks outer. reached says whether the request can get to
 // the routes, and the result says whether it can get past them. The matchers of a route accept the sample never, maybe
-// or always, because only its host and path are known.
+// or always, because only its host and path are known. t finds the nested routes and the role of each handler.
 func (w *walk) followRoutes(t routeWalk, routes caddyhttp.RouteList, outer []block, reached bool) (passes bool) {
 	takenGroups := map[string]bool{} // Caddy runs only one route of a group, such as one handle block
 	for i := range routes {

@@ -26,7 +26,8 @@ func (j JWT) MarshalJSON() ([]byte, error) {
 }
 
 // UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields, and records the feature level that the
-// options need: see [requiredFeatureLevel]. The state.Level constants are the feature levels that added each option.
+// options need: see [requiredFeatureLevel]. Each state.Level constant is named after the main feature of its level,
+// which may be unrelated to the option that came with it.
 func (j *JWT) UnmarshalJSON(data []byte) error {
 	type fields JWT
 	if err := resource.UnmarshalStrict(data, (*fields)(j)); err != nil {

@@ -29,7 +29,7 @@ type flight struct {
 }
 
 // joinOrStartFlight returns the flight to wait for, or starts one that the caller leads. v has the responses that are
-// stored for k, whose Vary tells which request headers matter. It may be nil.
+// stored for k, or is nil. Their Vary header tells which of the request headers h matter.
 func (s *cacheStore) joinOrStartFlight(k cacheKey, v *variants, h http.Header) (f *flight, leads bool) {
 	key := flightKey{cacheKey: k}
 	if v != nil && len(v.entries) > 0 {

@@ -34,7 +34,7 @@ func (s *sniffer) Write(p []byte) (int, error) {
 		return s.events.Write(p)
 	}
 	n, err := s.other.Write(p)
-	return n, s.events.forwardToClient(p, err)
+	return n, s.events.forwardToClient(p, err) // forwards p only if err is nil
 }
 
 // skipPreamble skips white space and the bytes of a byte order mark, which may be split between writes.

@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// maxIDs is how many item IDs of one response get a recorded owner. It also limits its other IDs.
+	// maxIDs is how many item IDs of one response get a recorded owner. The same limit applies to its other IDs.
 	maxIDs = 1024
 
-	// minItemID is the length from which the ID of an item is taken to be unique. Some clients and servers use short
-	// sequence numbers.
+	// minItemIDLength is the length from which the ID of an item is taken to be unique. Some clients and servers use
+	// short sequence numbers.
 	minItemID = 16
 )
 
@@ -177,14 +177,15 @@ func (l *LLM) rejectForeignPath(r *http.Request, kind llmapi.Kind) error {
 }
 
 // rejectForeignReferences rejects a request body, or a value in it, that has the ID of another user's stored data.
+// depth is how deeply value is nested in the body.
 func (x *exchange) rejectForeignReferences(value gjson.Result, user owner, depth int) (err error) {
-	const maxReferenceDepth = 3 // the container of a tool
+	const maxReferenceDepth = 3 // deep enough for the container of a tool
 	value.ForEach(func(key, member gjson.Result) bool {
 		// Converting to upper case first also folds characters such as "ſ", which some JSON decoders treat as "s".
 		switch strings.ToLower(strings.ToUpper(key.Str)) {
 		case "previous_response_id", "previous_interaction_id", "conversation", "container", "container_id", "id":
 			err = x.rejectForeignID(x.state.Namespace, key.Str, member.Str, user)
-			fallthrough // its value may be an object with further IDs
+			fallthrough // instead of a string, the value may be an object with further IDs
 		case "input", "tools", "environment", "": // an element of an array has no name
 			if member.Type == gjson.JSON && depth < maxReferenceDepth {
 				err = x.rejectForeignReferences(member, user, depth+1)

@@ -54,8 +54,8 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	earlierCounted := state.CountedLimits
 	refunded := false
 	if entry := l.billingEntry(r, where, rule); entry != nil && !earlierCounted.Has(counterKey) {
-		defer l.env.Limiter.ExpectBill(r)()
-		defer func() { // also if the response breaks off
+		defer l.env.Limiter.ExpectBill(r)() // a shutdown waits until the request is billed
+		defer func() {                      // also if the response breaks off
 			if !refunded {
 				l.bill(state, counterKey, entry)
 			}
@@ -71,6 +71,7 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	refunded = state.Throttled(w, err) || (l.SkipGatewayErrors && state.FailedByGateway(w, err))
 	if refunded {
 		rehearsal.Refund(ctx, l.env.Limiter, decision.Receipt)
+		// Correct the header, which still shows the request as counted.
 		if items := header["Ratelimit"]; itemIndex < len(items) && items[itemIndex] == remainingItem {
 			decision.Left++
 			items[itemIndex] = rule.remainingItem(decision)
@@ -98,7 +99,7 @@ func (l *RateLimit) addHeaders(header http.Header, rule limitRule, d ratelimit.D
 	header["Ratelimit-Policy"] = append(header["Ratelimit-Policy"], policyItem)
 	header["Ratelimit"] = append(header["Ratelimit"], remaining)
 	if !d.Pass {
-		header["Retry-After"] = []string{formatSeconds(d.More)}
+		header["Retry-After"] = []string{formatSeconds(d.More)} // More is the time until more requests may pass
 	}
 	return remaining
 }
@@ -119,7 +120,7 @@ func (l *RateLimit) decideAlreadyCounted(
 	claim.Mode = ratelimit.ModePeekCounted
 	decision := rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, claim)
 	if !decision.Pass {
-		decision.More = max(decision.More, l.burstWait(r, claim, where, requester)) // More is the time to wait
+		decision.More = max(decision.More, l.burstWait(r, claim, where, requester))
 	}
 	if !decision.Pass || l.Burst == 0 {
 		return decision
@@ -175,7 +176,7 @@ func (l *RateLimit) burstWait(r *http.Request, shared *ratelimit.Claim, where pl
 // placeClientAndRule returns where the limit is running, the client of a request, and the rule for its plan.
 func (l *RateLimit) placeClientAndRule(r *http.Request) (where place, requester client, rule limitRule) {
 	repl := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
-	if !l.env.Site {
+	if !l.env.Site { // a directive of a Caddyfile site has the zero place
 		where = currentPlace(request.StateOf(r))
 	}
 	plan, _ := repl.GetString("http.auth.user.plan")
