@@ -20,7 +20,8 @@ func (c *comparison) replayWithExpiredStorage(hits []any) (all []pairResult) {
 		result.Cold = true
 
 		if result.undecided != "" {
-			if sameCode && len(result.cand.view.UsedChangePositions()) == 0 {
+			dependsOnChange := !sameCode || len(result.cand.view.UsedChangePositions()) > 0
+			if !dependsOnChange {
 				continue // an unchanged computation, such as fetching a token, says nothing about the change
 			}
 			result.undecided += ", once dgate/storage has no value"

@@ -61,7 +61,9 @@ func (k *KeyAuth) findKey(r *http.Request) (key, otherToken string, conflicting 
 		key = otherToken
 		otherToken = ""
 	}
-	if key == "" && k.acceptsBareKey { // beside a key, a value without a scheme is for the upstream
+	// A key may also be the whole value of Authorization, without a scheme. If another key was found, such a value is
+	// meant for the upstream.
+	if key == "" && k.acceptsBareKey {
 		collect(r.Header[authorization]...)
 	}
 	return key, otherToken, conflicting
@@ -74,10 +76,8 @@ func (k *KeyAuth) removeKey(r *http.Request, key string) {
 
 	for _, name := range k.KeyHeader {
 		// Authorization stays if it has the application's own credentials.
-		if name != authorization ||
-			slices.ContainsFunc(r.Header[name], func(value string) bool {
-				return value == key || bearerToken(value) == key
-			}) {
+		holdsKey := func(value string) bool { return value == key || bearerToken(value) == key }
+		if name != authorization || slices.ContainsFunc(r.Header[name], holdsKey) {
 			delete(r.Header, name)
 		}
 	}
@@ -92,6 +92,7 @@ func (k *KeyAuth) removeKey(r *http.Request, key string) {
 	}
 
 	if k.KeyCookie != "" {
-		dropCookies(r, 0, func(name string) bool { return name == k.KeyCookie }) // keep none of them
+		const numToKeep = 0
+		dropCookies(r, numToKeep, func(name string) bool { return name == k.KeyCookie })
 	}
 }

@@ -104,8 +104,9 @@ func (c clientCookies) evictLogins(w http.ResponseWriter, r *http.Request, added
 
 // deleteLogin deletes the cookie of a pending login, which has the given path, and its marker.
 func (c clientCookies) deleteLogin(w http.ResponseWriter, path, state string) {
-	c.set(w, c.markerCookieName(state), "/", "", -1)
-	c.set(w, c.loginCookieName(state), path, "", -1)
+	const expireNow = -1
+	c.set(w, c.markerCookieName(state), "/", "", expireNow)
+	c.set(w, c.loginCookieName(state), path, "", expireNow)
 }
 
 // takeLogin returns the pending login for an OAuth state, and deletes its cookies. It returns nil if there is none.
