@@ -25,7 +25,8 @@ type State interface {
 	IsModuleHeader(name string) bool
 }
 
-// MarkScripted declares that the gateway itself sends r, as for a script. All its headers count as a module's.
+// MarkScripted declares that the gateway itself sends r, for example for a script. All headers of r then count as
+// written by a module.
 func MarkScripted(r *http.Request) { caddyhttp.SetVar(r.Context(), scriptedVar, true) }
 
 func isScripted(r *http.Request) bool { return caddyhttp.GetVar(r.Context(), scriptedVar) == true }

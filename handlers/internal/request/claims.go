@@ -2,8 +2,8 @@ package request
 
 import "github.com/dgate-io/caddy-dgate/internal/auth/identity"
 
-// VerifiedClaims returns the claims of the user, or nil. Package adminext cannot import this one, and calls the method
-// on the request variable [stateKey].
+// VerifiedClaims returns the claims of the user, or nil. Package adminext cannot import this package, so it calls the
+// method through [identity.ClaimsHolder], on the request variable [stateKey].
 func (s *State) VerifiedClaims() identity.Claims { return s.Script.Identity.Claims }
 
 var _ identity.ClaimsHolder = (*State)(nil)

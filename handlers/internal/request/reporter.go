@@ -17,9 +17,9 @@ import (
 // Reporter records the events of a policy.
 type Reporter struct{ log func() *event.Log }
 
-// NewEventReporter returns the reporter for a policy, which finds the event log in the shared values. A site's
-// directive uses the event log of the dgate app instead. Without that app, and in test gateways, events are only
-// logged.
+// NewEventReporter returns the reporter for a policy. A policy of a route finds the event log in values, which policies
+// share. A site's directive uses the event log of the dgate app instead. Without that app, and in test gateways, events
+// are only logged.
 func NewEventReporter(ctx caddy.Context, isSiteDirective bool, values *sync.Map) *Reporter {
 	logger := ctx.Logger()
 	// The lookup waits for the first request, because a later handler may be what loads the app.
@@ -47,7 +47,8 @@ func SubjectOf(ctx context.Context, task, name string) event.Subject {
 	return subject
 }
 
-// Attempted is like [event.Log.Attempted], but removes from err what may come from a request or a response.
+// RecordAttempt is like [event.Log.RecordAttempt], but removes from err what may come from a request or a response. It
+// ignores requests that a rehearsal replays.
 func (r *Reporter) Attempted(ctx context.Context, s event.Subject, err error) {
 	if rehearsal.RunOf(ctx) != nil {
 		return
@@ -58,7 +59,7 @@ func (r *Reporter) Attempted(ctx context.Context, s event.Subject, err error) {
 	r.log().Attempted(s, err)
 }
 
-// Warn is like [event.Log.Warn].
+// Warn is like [event.Log.Warn], but ignores requests that a rehearsal replays.
 func (r *Reporter) Warn(ctx context.Context, s event.Subject, message, detail string) {
 	if rehearsal.RunOf(ctx) == nil {
 		r.log().Warn(s, message, detail)

@@ -19,7 +19,8 @@ const (
 	excerptLead = 30
 )
 
-// diffBodies shows where two bodies begin to differ, without the secrets. It returns nothing if they are not text.
+// diffBodies returns excerpts from where the bodies of the live version and the candidate (the change under test) begin
+// to differ, with the secrets redacted. The result is empty if the excerpts are equal or are not text.
 func diffBodies(live, cand []byte, secrets *sync.Map) candidate.BodyDiff {
 	redactor := newSecretRedactor(secrets)
 	before := redactor.Replace(decompressed(live))

@@ -7,10 +7,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// replayWithExpiredStorage compares the versions as they behave once values in dgate/storage have expired ("cold"),
-// because a hit skips the code that computes the value. hits has the keys that the request has found there. The first
-// pair of replays has an empty cache, and each further pair keeps one more of the hits. That is needed because without
-// an earlier value, such as a session, a request may never get to a later one.
+// replayWithExpiredStorage compares the live version and the candidate (the change under test) as they behave once
+// values in dgate/storage have expired, because a hit skips the code that computes the value. hits has the keys that
+// the request has found there. In the first pair of replays all values have expired, and each further pair keeps one
+// more of the hits. That is needed because without an earlier value, such as a session, a request may never get to a
+// later one.
 func (c *comparison) replayWithExpiredStorage(hits []any) (all []pairResult) {
 	sameCode := c.live.Err == nil && c.cand.Err == nil && c.live.Match.RunsSameModules(c.cand.Match)
 	for i := range hits {
@@ -19,7 +20,7 @@ func (c *comparison) replayWithExpiredStorage(hits []any) (all []pairResult) {
 		result := cold.replayBoth()
 		result.Cold = true
 
-		if result.undecided != "" {
+		if result.undecided != "" { // the replays are inconclusive, for this reason
 			dependsOnChange := !sameCode || len(result.cand.view.UsedChangePositions()) > 0
 			if !dependsOnChange {
 				continue // an unchanged computation, such as fetching a token, says nothing about the change

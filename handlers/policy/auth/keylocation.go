@@ -56,7 +56,7 @@ func (k *KeyAuth) findKey(r *http.Request) (key, otherToken string, conflicting 
 		collect(removed.Value)
 	}
 
-	// The bearer token is the key if there is no other.
+	// The bearer token is the key if no different key was found.
 	if key == "" || key == otherToken {
 		key = otherToken
 		otherToken = ""

@@ -29,7 +29,8 @@ const (
 	// maxReturnURL is the maximum length of the URL to return to after a login.
 	maxReturnURL = 2000
 
-	// maxSessionReturnURL is the maximum length of that URL in a session, which is sent with every request.
+	// maxSessionReturnURL is the lower maximum for a return URL that is kept in the session, which is sent with every
+	// request.
 	maxSessionReturnURL = 200
 
 	// maxIDTokenHint is the maximum length of id_token_hint. Many servers reject a URL of 8 KiB.
@@ -297,7 +298,8 @@ const unknownLoginPage = `<!doctype html><meta charset="utf-8"><title>Login expi
 <p>If you came from a bookmark, bookmark the site instead of its login page.
 `
 
-// rejectUnknownLogin responds to a callback without a pending login, unless the site has error pages of its own.
+// rejectUnknownLogin rejects a callback without a pending login. A browser gets unknownLoginPage, unless the site has
+// error pages of its own.
 func rejectUnknownLogin(w http.ResponseWriter, r *http.Request) error {
 	err := errors.New("this login did not begin in this browser, or too long ago; open the page again")
 	server, _ := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)

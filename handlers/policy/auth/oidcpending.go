@@ -13,7 +13,7 @@ import (
 const (
 	// maxPendingBytes limits the cookies of pending logins, all of which the browser sends to the callback.
 	maxPendingBytes = 6000
-	// maxCookieBytes limits them together with all other cookies.
+	// maxCookieBytes limits the cookies of pending logins together with all other cookies.
 	maxCookieBytes = 14 << 10
 )
 
@@ -35,7 +35,7 @@ type loginMarker struct {
 	path         string // path of the login cookie
 }
 
-// markerFormat is the format of a marker cookie's value: size, page and path.
+// markerFormat is the format of a marker cookie's value: size, pageChecksum and path.
 const markerFormat = "%d:%x:%s"
 
 func (c clientCookies) loginCookieName(state string) string  { return c.name + ".login." + state }

@@ -28,7 +28,8 @@ type entry struct {
 	allowsAuthorization  bool          // whether it may also serve requests with Authorization
 	sharedBetweenUsers   bool          // whether it may be shared between authenticated users
 
-	// routesChanged is set when the routes of a gateway behind the cache change. It is nil if there is none.
+	// routesChanged is set when the routes of a gateway behind the cache change. It is nil if no gateway is behind the
+	// cache.
 	routesChanged *atomic.Bool
 }
 
@@ -71,7 +72,8 @@ func tagsOf(h http.Header) []string {
 	)
 }
 
-// sameVariant reports whether two entries are for the same requests.
+// sameVariant reports whether two entries are for the same requests: they agree in the request headers that Vary names,
+// and in the response headers that steps before the cache had set.
 func (e *entry) sameVariant(other *entry) bool {
 	return slices.Equal(e.vary, other.vary) && slices.Equal(e.varyValues, other.varyValues) &&
 		slices.EqualFunc(e.earlier, other.earlier, earlierField.equal)
@@ -146,6 +148,7 @@ func (e *entry) satisfiesRange(ranges []string) bool {
 
 	spec, inBytes := strings.CutPrefix(ranges[0], "bytes=")
 	from, to, isRange := strings.Cut(spec, "-")
+	// A suffix range such as -500 is parsed as 0-500, and an open range such as 500- as 500-500.
 	first, firstErr := strconv.ParseUint(cmp.Or(from, "0"), 10, 63)
 	last, lastErr := strconv.ParseUint(cmp.Or(to, from), 10, 63)
 
