@@ -193,11 +193,11 @@ func (c *Cache) Provision(ctx caddy.Context) (err error) {
 	}
 	c.optionsHash = fmt.Sprintf("%x", sha256.Sum256(optionsJSON))
 
-	signs := [...]struct {
+	numericOptions := [...]struct {
 		name     string
 		negative bool
 	}{{"ttl", c.TTL < 0}, {"stale", c.Stale < 0}, {"size", c.Size < 0}, {"max_body", c.MaxBody < 0}}
-	for _, option := range signs {
+	for _, option := range numericOptions {
 		if option.negative {
 			return fmt.Errorf("%s must not be negative", option.name)
 		}

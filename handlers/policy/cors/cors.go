@@ -213,13 +213,13 @@ func isCrossOrigin(r *http.Request, origin string) bool {
 
 // setPreflightHeaders sets the headers of the response to a preflight request. An origin that is not allowed gets only
 // Vary.
-func (c *CORS) setPreflightHeaders(response, requestHeader http.Header, origin string) {
-	response["Vary"] = append(response["Vary"], "Origin, Access-Control-Request-Method, Access-Control-Request-Headers")
+func (c *CORS) setPreflightHeaders(responseHeader, requestHeader http.Header, origin string) {
+	responseHeader["Vary"] = append(responseHeader["Vary"], "Origin, Access-Control-Request-Method, Access-Control-Request-Headers")
 	if !c.allows(origin) {
 		return
 	}
 
-	c.setOrigin(response, origin)
+	c.setOrigin(responseHeader, origin)
 	methods := strings.Join(c.Methods, ", ")
 	headers := strings.Join(c.Headers, ", ")
 	if slices.Contains(c.Methods, "*") { // with credentials, browsers take * for a method's name
@@ -229,23 +229,23 @@ func (c *CORS) setPreflightHeaders(response, requestHeader http.Header, origin s
 		headers = strings.Join(requestHeader["Access-Control-Request-Headers"], ", ")
 	}
 
-	response.Set("Access-Control-Allow-Methods", methods)
+	responseHeader.Set("Access-Control-Allow-Methods", methods)
 	if headers != "" {
-		response.Set("Access-Control-Allow-Headers", headers)
+		responseHeader.Set("Access-Control-Allow-Headers", headers)
 	}
 	if c.MaxAge > 0 {
-		response.Set("Access-Control-Max-Age", strconv.FormatInt(int64(time.Duration(c.MaxAge)/time.Second), 10))
+		responseHeader.Set("Access-Control-Max-Age", strconv.FormatInt(int64(time.Duration(c.MaxAge)/time.Second), 10))
 	}
 }
 
 // setOrigin names the origin that may read a response.
-func (c *CORS) setOrigin(response http.Header, origin string) {
+func (c *CORS) setOrigin(responseHeader http.Header, origin string) {
 	if c.anyOrigin {
 		origin = "*"
 	}
-	response.Set("Access-Control-Allow-Origin", origin)
+	responseHeader.Set("Access-Control-Allow-Origin", origin)
 	if c.Credentials {
-		response.Set("Access-Control-Allow-Credentials", "true")
+		responseHeader.Set("Access-Control-Allow-Credentials", "true")
 	}
 }
 
