@@ -101,8 +101,10 @@ func (pr *providerResponse) Close() error {
 	if pr.expectsUsage.Load() {
 		defer time.AfterFunc(lingerTime, func() { pr.cancel(nil) }).Stop()
 		pr.mu.Lock()
-		for buffer := make([]byte, 4<<10); pr.expectsUsage.Load(); pr.output.Reset() {
+		buffer := make([]byte, 4<<10)
+		for pr.expectsUsage.Load() {
 			pr.readAndCount(buffer)
+			pr.output.Reset()
 		}
 		pr.mu.Unlock()
 	}

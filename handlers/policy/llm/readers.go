@@ -102,7 +102,7 @@ func readMessages(c *responseCounts, doc gjson.Result) {
 	if reported := messageTokens(usage); reported.input > 0 {
 		if firstOf(usage, "cache_read_input_tokens", "cache_creation_input_tokens", "iterations").Type == gjson.Null {
 			// The event has no cache counts, so the earlier ones still apply.
-			reported.input = reported.input + c.cached + c.cacheWrite
+			reported.input += c.cached + c.cacheWrite
 			reported.cached = c.cached
 		} else {
 			// message_delta may repeat the total of cache writes without saying how many of them last for an hour.
