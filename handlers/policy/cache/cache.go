@@ -10,23 +10,20 @@
 //  1. The request ([Cache.ServeHTTP]). Only GET and HEAD are looked up, and not if they have a body, Upgrade, If-Match
 //     or If-Unmodified-Since, or if a hit would skip a guard of the route or a rule of the site. A miss becomes a
 //     fetch, which forwards the request and acts as its response writer.
-//
-// 2. What has happened behind the cache (fetch.newEntryIfStorable), checked when the response header arrives. Nothing
-// is stored
-//
-//	   for HEAD, or if later code has checked the client, identified a user, put the request into a canary or set a
-//	   request header that Vary names. If earlier code has examined the client without naming a user, different users
-//	   may have the same key, and the response must say public or s-maxage.
-//	3. The response header (Cache.newEntry). It rules out storing with no-store, private, Set-Cookie, Vary: *, trailers,
-//	   a stream, or a status that concerns only this request, such as 206, 401 or 429. If the request has Authorization,
-//	   the response needs public, s-maxage or must-revalidate. It also needs a lifetime: s-maxage, max-age or Expires,
-//	   in this order, or no-cache, which is a lifetime of zero. Failing that, the option ttl provides one, but only for
-//	   200, 203, 204, 300, 301 and 308, and such an entry is neither made from nor served to a request with a cookie. A
-//	   valid CDN-Cache-Control takes the place of Cache-Control and Expires.
-//	4. The body (fetch.finish), which streams to the client while it is collected. It must end without an error, match
-//	   its Content-Length and fit into max_body. Finally, cacheStore.put drops the entry if its URL was invalidated, or
-//	   anything was purged, after the request was forwarded. Cache-Status was sent before this stage, so it may say
-//	   "stored" for a response that fails here.
+//  2. What has happened behind the cache (fetch.newEntryIfStorable), checked when the response header arrives. Nothing
+//     is stored for HEAD, or if later code has checked the client, identified a user, put the request into a canary or
+//     set a request header that Vary names. If earlier code has examined the client without naming a user, different
+//     users may have the same key, and the response must say public or s-maxage.
+//  3. The response header (Cache.newEntry). It rules out storing with no-store, private, Set-Cookie, Vary: *, trailers,
+//     a stream, or a status that concerns only this request, such as 206, 401 or 429. If the request has Authorization,
+//     the response needs public, s-maxage or must-revalidate. It also needs a lifetime: s-maxage, max-age or Expires,
+//     in this order, or no-cache, which is a lifetime of zero. Failing that, the option ttl provides one, but only for
+//     200, 203, 204, 300, 301 and 308, and such an entry is neither made from nor served to a request with a cookie. A
+//     valid CDN-Cache-Control takes the place of Cache-Control and Expires.
+//  4. The body (fetch.finish), which streams to the client while it is collected. It must end without an error, match
+//     its Content-Length and fit into max_body. Finally, cacheStore.put drops the entry if its URL was invalidated, or
+//     anything was purged, after the request was forwarded. Cache-Status was sent before this stage, so it may say
+//     "stored" for a response that fails here.
 //
 // The fetch owns its entry until the last stage. Then the entry belongs to the store and never changes, so hits can
 // share it. The store may evict it at any time to stay within its size.
@@ -229,7 +226,8 @@ func (c *Cache) Cleanup() error {
 	return nil
 }
 
-// Bypassed implements [policy.Cacher]. Unsafe methods and purges still remove stored responses.
+// Bypassed implements [policy.Cacher]. It returns a copy of c that neither serves nor stores responses. Unsafe methods
+// and purges still remove stored responses.
 func (c *Cache) Bypassed() policy.Handler {
 	bypassed := *c
 	bypassed.bypassed = true

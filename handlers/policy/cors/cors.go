@@ -204,8 +204,8 @@ func (c *CORS) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	return next.ServeHTTP(cw, r)
 }
 
-// isCrossOrigin reports whether a request comes from a page of another host. Browsers also send Origin with a POST to
-// the page's own.
+// isCrossOrigin reports whether a request comes from a page of another host. An Origin header alone does not show that,
+// because browsers also send it with a POST to the page's own host.
 func isCrossOrigin(r *http.Request, origin string) bool {
 	_, host, _ := strings.Cut(origin, "://")
 	return origin != "" && !strings.EqualFold(host, r.Host) && r.Header.Get("Sec-Fetch-Site") != "same-origin"

@@ -12,11 +12,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
-// lingerTime is how long the rest of a response is read for its usage when nobody else wants it. A client that leaves
-// at finish_reason has all the text, but the usage chunk is still to come.
+// lingerTime is how long the rest of a response is read for its usage (its token counts) when nobody else wants it. A
+// client that leaves at finish_reason has all the text, but the usage chunk is still to come.
 const lingerTime = 2 * time.Second
 
-// providerResponse reads the counts from the provider's response, before hooks can change or replace it.
+// providerResponse reads the token counts from the provider's response, before hooks can change or replace it.
 type providerResponse struct {
 	call         *call
 	cancel       context.CancelCauseFunc
@@ -48,7 +48,8 @@ func (pr *providerResponse) detachContext(client context.Context) (ctx context.C
 	}
 }
 
-// meterResponse starts to meter a response of the provider. If it is successful, pr takes the place of its body.
+// meterResponse starts to count the tokens of a response from the provider. If the response is a success, pr takes the
+// place of its body.
 func (pr *providerResponse) meterResponse(res *http.Response) {
 	// This is the first meter of the response, so it needs no meteredElsewhere.
 	pr.meter = newMeter(&httpwriter.Recorder{Discard: httpwriter.Discard(res.Header), Body: &pr.output}, pr.call, nil)
@@ -65,7 +66,8 @@ func (pr *providerResponse) meterResponse(res *http.Response) {
 	res.Body = pr
 }
 
-// Read implements [io.Reader]. It returns the body as it is, or what the meter has left of it if that filters it.
+// Read implements [io.Reader]. It returns the body unchanged, or, if the meter filters the body, what the meter passes
+// on.
 func (pr *providerResponse) Read(p []byte) (int, error) {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()

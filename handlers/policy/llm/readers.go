@@ -6,9 +6,9 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// usageReaders has one reader for each API. A response or an event goes to the first reader one of whose markers, which
-// are JSON paths, it has. The request's path does not decide, because rewrites and hooks can send a request to another
-// API.
+// usageReaders has one reader for each API. Markers are JSON paths. A response or an event goes to the first reader
+// that finds one of its markers in it. The request's path does not decide, because rewrites and hooks can send a
+// request to another API.
 var usageReaders = []struct {
 	markers []string
 	read    func(*responseCounts, gjson.Result)

@@ -13,9 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 )
 
-// A client is part of the counters' keys, which are saved and sent to other nodes: its kind and ID must not change.
-
-// client identifies the requests that count together.
+// client identifies the requests that count together. It is part of the counters' keys, which are saved and sent to
+// other nodes, so its kind and id must not change.
 type client struct {
 	kind, id string
 	user     identity.Key // if it is set, kind and id name only the counter of releases up to 0.5.0

@@ -63,8 +63,9 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 		}
 	}
 
-	// Find the feature level that the options need, which numbers what a version of DGate understands. The tests go
-	// from the lowest level to the highest. An older node rejects a new option even if it is empty.
+	// Find the feature level that the options need. Feature levels number the versions of DGate by what they
+	// understand. The tests go from the lowest level to the highest. An older node rejects a new option even if it is
+	// empty.
 	var present struct {
 		Name, Timezone, Count json.RawMessage
 		SkipGatewayErrors     json.RawMessage `json:"skip_gateway_errors"`
