@@ -194,7 +194,7 @@ const (
 
 // tokensToReserve returns how many tokens to reserve for a number of choices with a limit on the output of each. Either
 // is 0 if the request does not give it.
-func (c *call) tokensToReserve(choices, output float64) int {
+func (c *call) tokensToReserve(choices, outputLimit float64) int {
 	switch c.kind {
 	case llmapi.Counts:
 		return 0
@@ -203,7 +203,7 @@ func (c *call) tokensToReserve(choices, output float64) int {
 	}
 
 	choiceCount := min(max(clampCount(choices), 1), maxChoices)
-	outputPerChoice := min(cmp.Or(clampCount(output), defaultOutput), maxOutput)
+	outputPerChoice := min(cmp.Or(clampCount(outputLimit), defaultOutput), maxOutput)
 	return c.inputEstimate + choiceCount*outputPerChoice
 }
 
@@ -271,12 +271,12 @@ func lacksUsage(options gjson.Result) (bool, error) {
 }
 
 // setStreamOptions asks for a usage chunk, or removes stream_options if the provider does not accept it.
-func (c *call) setStreamOptions(body []byte, accepted bool) ([]byte, error) {
-	c.hideUsage = accepted && c.lacksUsage
+func (c *call) setStreamOptions(body []byte, providerAccepts bool) ([]byte, error) {
+	c.hideUsage = providerAccepts && c.lacksUsage
 	switch {
 	case c.hideUsage:
 		return sjson.SetBytes(body, "stream_options.include_usage", true)
-	case !accepted && !c.isForm:
+	case !providerAccepts && !c.isForm:
 		return sjson.DeleteBytes(body, "stream_options")
 	}
 	return body, nil

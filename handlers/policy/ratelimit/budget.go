@@ -136,12 +136,12 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 
 // requirePrice rejects a request that could use a model without being charged to its cost budgets.
 func requirePrice(state *request.State, r *http.Request) error {
-	limited := slices.ContainsFunc(state.Budgets(), func(b request.Budget) bool { return b.Count == ratelimit.Cost })
+	hasCostBudget := slices.ContainsFunc(state.Budgets(), func(b request.Budget) bool { return b.Count == ratelimit.Cost })
 	// BeforeProxy shows that llm has run. It rejects WebSockets, so an Upgrade header is then only an offer of h2c.
 	onlyReads := r.ContentLength == 0 && (r.Header["Upgrade"] == nil || state.EnsureExtra().BeforeProxy != nil)
 
 	switch priced := state.EnsureExtra().AllModelsPriced; { // priced is nil unless llm is serving a call
-	case !limited: // no cost budget applies
+	case !hasCostBudget: // no cost budget applies
 	case priced != nil && !priced(r):
 		return policy.Reject(http.StatusForbidden,
 			"a cost budget applies, but a model of this request has no price: the gateway needs one in llm.models")
