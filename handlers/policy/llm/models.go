@@ -179,10 +179,10 @@ func (l *LLM) serveModels(w http.ResponseWriter, r *http.Request) error {
 			"last_id":  data[len(data)-1]["id"],
 		}
 	} else {
-		body = describe(requested)
 		if l.Models[requested] == nil {
 			return l.unknownModelError(requested)
 		}
+		body = describe(requested)
 	}
 
 	w.Header().Set("Content-Type", "application/json")

@@ -157,23 +157,9 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	}
 	c.tokenReservation = c.tokensToReserve(choices.Float(), outputLimit)
 
-	// Note anything besides the JSON member "model" that may select a model. A step with the option "models" rejects
-	// such a call, and names otherModelSelector in its error.
-	collectedAll := c.collectMentions(root, false, 0) // false: root is not the value of a model member; 0: its depth
-	switch {
-	case !collectedAll:
-		c.otherModelSelector = fmt.Sprintf(
-			"options that name more than %d models or are nested more than %d deep", maxMentions, maxDepth,
-		)
-	case models.Type != gjson.Null: // OpenRouter
-		c.otherModelSelector = "models"
-	case fallbacks.Type != gjson.Null: // Anthropic
-		c.otherModelSelector = "fallbacks"
-	case slices.Contains(llmapi.Segments(r.URL.Path), "deployments"): // Azure
-		c.otherModelSelector = "the deployment from the path, and use /openai/v1"
-	case kind == llmapi.Other && slices.Contains(llmapi.Segments(r.URL.Path), "models"): // Gemini
-		c.otherModelSelector = "the model from the path"
-	}
+	const isModelMember, depth = false, 0
+	collectedAll := c.collectMentions(root, isModelMember, depth)
+	c.otherModelSelector = findOtherModelSelector(r, kind, collectedAll, models, fallbacks)
 
 	if c.wantsStream && acceptsStreamOptions(r, root, messages.Exists()) {
 		if c.lacksUsage, err = lacksUsage(streamOptions); err != nil {
@@ -183,6 +169,25 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 
 	c.originalBody.Store(&body)
 	return c, nil
+}
+
+// findOtherModelSelector describes anything besides the JSON member "model" that may select a model, or returns "". A
+// step with the option "models" rejects such a call, and tells the client to remove what is described. collectedAll
+// says whether all model names in the body were found. models and fallbacks are the body's members of those names.
+func findOtherModelSelector(r *http.Request, kind llmapi.Kind, collectedAll bool, models, fallbacks gjson.Result) string {
+	switch {
+	case !collectedAll:
+		return fmt.Sprintf("options that name more than %d models or are nested more than %d deep", maxMentions, maxDepth)
+	case models.Type != gjson.Null: // OpenRouter
+		return "models"
+	case fallbacks.Type != gjson.Null: // Anthropic
+		return "fallbacks"
+	case slices.Contains(llmapi.Segments(r.URL.Path), "deployments"): // Azure
+		return "the deployment from the path, and use /openai/v1"
+	case kind == llmapi.Other && slices.Contains(llmapi.Segments(r.URL.Path), "models"): // Gemini
+		return "the model from the path"
+	}
+	return ""
 }
 
 // Bounds of the output that is reserved for a request.

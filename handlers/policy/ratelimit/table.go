@@ -59,9 +59,10 @@ func limitsInChains(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[l
 // RecordPositions tells a limiter the ID of the step at which each limit of a table is used. Older nodes, which use the
 // limiter's format 2, key their counters by that position. It is for the dgate app.
 func RecordPositions(limiter *ratelimit.Limiter, table *gateway.Table) {
-	seen := map[ratelimit.Key]bool{} // two steps with one identity have counted the same requests
+	seen := map[ratelimit.Key]bool{} // two steps with the same key have counted the same requests
 	for limit := range limitsInChains(limiter, table) {
-		if key := limit.keyByClientID(limit.place, client{}); limit.supportsPosition() && !seen[key] {
+		key := limit.keyByClientID(limit.place, client{}) // without a client, the key identifies the limit
+		if limit.supportsPosition() && !seen[key] {
 			seen[key] = true
 			limiter.AddPosition(key, limit.step, time.Duration(limit.Window))
 		}
