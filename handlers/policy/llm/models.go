@@ -16,7 +16,7 @@ import (
 // modelMention is a string in a request body that names a model.
 type modelMention struct {
 	name       string
-	start, end int
+	start, end int // the offsets of the JSON string in the body
 }
 
 // Bounds of the search for mentions.
@@ -133,8 +133,8 @@ func (l *LLM) eligibleEntries(c *call, routeService string) (eligible []Entry, _
 	return l.entriesAllowingTier(c, eligible)
 }
 
-// resolveModel returns the name under which the service of the selected entry has a model, or "" if it does not serve
-// it.
+// resolveModel returns the name that the service of the selected entry has for a model, or "" if that service does not
+// serve the model.
 func (l *LLM) resolveModel(name string, selected Entry, routeService string) string {
 	if l.Models == nil {
 		return name
@@ -153,7 +153,8 @@ func (l *LLM) unknownModelError(name string) error {
 	)
 }
 
-// serveModels responds with the list of Models, or with the one that the path names, in the format of the client's API.
+// serveModels responds with the list of l.Models, which must not be empty, or with the model that the path names. It
+// uses the format of the client's API.
 func (l *LLM) serveModels(w http.ResponseWriter, r *http.Request) error {
 	type object = map[string]any
 	describe := func(name string) object {

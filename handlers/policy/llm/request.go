@@ -31,7 +31,7 @@ type call struct {
 	kind               llmapi.Kind
 	isForm             bool           // whether the body is multipart/form-data instead of JSON
 	model              string         // "" if the provider chooses
-	modelMentions      []modelMention // the model names in original
+	modelMentions      []modelMention // the model names in originalBody
 	otherModelSelector string         // what else in the request may select a model, or ""
 	wantsStream        bool
 	lacksUsage         bool // whether the stream has usage only if the gateway asks for it
@@ -43,7 +43,7 @@ type call struct {
 
 	// These belong to the current attempt.
 	hideUsage  bool     // whether the stream has a usage chunk that the client did not ask for
-	toolModels []string // what the provider calls the other mentions
+	toolModels []string // the provider's names of the mentioned models other than model
 }
 
 const modelSyntax = "1 to 200 bytes without control characters"
@@ -67,8 +67,8 @@ func lastPathSegment(r *http.Request) string {
 	return strings.ToLower(path[strings.LastIndexByte(path, '/')+1:])
 }
 
-// isAnthropic reports whether a request is for Anthropic's API. The path comes first, because the client could add the
-// header to keep a stream from reporting its usage.
+// isAnthropic reports whether a request is for Anthropic's API. The path takes precedence over the Anthropic-Version
+// header, which a client could add to keep a stream from reporting its usage.
 func isAnthropic(r *http.Request) bool {
 	switch lastPathSegment(r) {
 	case "messages", "count_tokens":
@@ -108,6 +108,7 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	if kind == llmapi.ListsModels {
 		return nil, badRequest("A request for the list of models must not have a body.")
 	}
+	// Only the endpoints for images and audio accept a form.
 	if kind == llmapi.Renders || kind == llmapi.Transcribes {
 		if media, params, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); media == "multipart/form-data" {
 			return readForm(body, params["boundary"], kind)
@@ -275,7 +276,8 @@ func lacksUsage(options gjson.Result) (bool, error) {
 	return include[0].Type != gjson.True, err
 }
 
-// setStreamOptions asks for a usage chunk, or removes stream_options if the provider does not accept it.
+// setStreamOptions returns body with a request for a usage chunk if the stream would lack one, or without
+// stream_options if the provider does not accept that member. It also sets c.hideUsage.
 func (c *call) setStreamOptions(body []byte, providerAccepts bool) ([]byte, error) {
 	c.hideUsage = providerAccepts && c.lacksUsage
 	switch {

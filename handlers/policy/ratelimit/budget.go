@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
-// isBudget reports whether the limit counts what llm reports after the response.
+// isBudget reports whether the limit counts the tokens or the cost that the policy llm reports after the response.
 func (l *RateLimit) isBudget() bool { return l.Count == ratelimit.Tokens || l.Count == ratelimit.Cost }
 
 // decideOnlyMode returns the mode of a claim that decides without counting. A claim is a request to the limiter.
@@ -73,13 +73,13 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 	}
 
 	claim, _ := l.newClaim(where, requester, rule)
-	claim.Mode = ratelimit.ModePeekBelow
+	claim.Mode = ratelimit.ModePeekBelow // a budget admits a request while its count is below the limit
 	chain := state.Chain
 	stepIndex := int(state.StepIndex)
 	header := w.Header()
 	decision := rehearsal.DecideOrReplay(r.Context(), l.env.Limiter, &claim)
 	itemIndex := len(header["Ratelimit"]) // where this limit's item will be in the header
-	// Retry-After is left to reject, so the headers describe a request that passes.
+	// Only reject may add Retry-After, so describe the request as one that passes.
 	l.addHeaders(header, rule, ratelimit.Decision{Pass: true, Left: decision.Left, More: decision.More})
 
 	// reject is also called later, if a reservation fails. Then d.Pass may be true: the budget is not used up, but what
@@ -105,7 +105,7 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 
 	isUnconditionalLLM := func(s resource.Step) bool { return s.Policy == "llm" && s.When == "" }
 	extra := state.EnsureExtra()
-	llmHasRun := extra.BeforeProxy != nil
+	llmHasRun := extra.BeforeProxy != nil             // the policy llm sets it
 	usesNoTokens := llmHasRun && r.ContentLength == 0 // such as a request for the list of models
 	if !decision.Pass {
 		// A service's budget that is used up need not reject yet, because a later llm step may choose another service.
@@ -137,11 +137,11 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 // requirePrice rejects a request that could use a model without being charged to its cost budgets.
 func requirePrice(state *request.State, r *http.Request) error {
 	hasCostBudget := slices.ContainsFunc(state.Budgets(), func(b request.Budget) bool { return b.Count == ratelimit.Cost })
-	// BeforeProxy shows that llm has run. It rejects WebSockets, so an Upgrade header is then only an offer of h2c.
+	// BeforeProxy is set if llm has run. llm rejects WebSockets, so an Upgrade header is then only an offer of h2c.
 	onlyReads := r.ContentLength == 0 && (r.Header["Upgrade"] == nil || state.EnsureExtra().BeforeProxy != nil)
 
 	switch priced := state.EnsureExtra().AllModelsPriced; { // priced is nil unless llm is serving a call
-	case !hasCostBudget: // no cost budget applies
+	case !hasCostBudget:
 	case priced != nil && !priced(r):
 		return policy.Reject(http.StatusForbidden,
 			"a cost budget applies, but a model of this request has no price: the gateway needs one in llm.models")

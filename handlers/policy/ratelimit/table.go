@@ -56,8 +56,8 @@ func limitsInChains(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[l
 	}
 }
 
-// RecordPositions tells a limiter the ID of the step at which each limit of a table is used. Older nodes, which use the
-// limiter's format 2, key their counters by that position. It is for the dgate app.
+// RecordPositions tells a limiter the position of each limit of a table, which is the ID of its step. Older nodes,
+// which use the limiter's format 2, key their counters by that position. It is for the dgate app.
 func RecordPositions(limiter *ratelimit.Limiter, table *gateway.Table) {
 	seen := map[ratelimit.Key]bool{} // two steps with the same key have counted the same requests
 	for limit := range limitsInChains(limiter, table) {
@@ -135,6 +135,7 @@ func (l *RateLimit) clientOfConsumer(c *resource.Consumer) (client, bool) {
 		return client{kind: byValue, id: c.Name, user: identity.ConsumerKey(c.Name)}, true
 	}
 
+	// The option by must name the user, and may otherwise have only the placeholder of the plan.
 	text := strings.NewReplacer(defaultBy, c.Name, "{http.auth.user.plan}", c.Plan).Replace(l.By)
 	return client{kind: byValue, id: text}, strings.Contains(l.By, defaultBy) && !strings.Contains(text, "{")
 }
