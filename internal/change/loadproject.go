@@ -308,7 +308,7 @@ func (l *loader) recordUnlisted() error {
 
 // displacedByEdits returns the stored resources that conflict with those that this load applies.
 func (l *loader) displacedByEdits() (map[resource.Key]bool, error) {
-	displaced := map[resource.Key]bool{}
+	conflicting := map[resource.Key]bool{}
 	for _, item := range l.decisions {
 		if !item.apply || item.matchesStored {
 			continue
@@ -318,8 +318,8 @@ func (l *loader) displacedByEdits() (map[resource.Key]bool, error) {
 			return nil, err
 		}
 		for _, key := range keys {
-			displaced[key] = true
+			conflicting[key] = true
 		}
 	}
-	return displaced, nil
+	return conflicting, nil
 }

@@ -85,7 +85,7 @@ func (l *loader) planRequiredNamespaces(ctx context.Context) error {
 			return err
 		}
 
-		isAppliedInNamespace := func(it resourceDecision) bool { return it.apply && it.Object.Key().Namespace == namespace.Name }
+		isAppliedInNamespace := func(item resourceDecision) bool { return item.apply && item.Object.Key().Namespace == namespace.Name }
 		if mustApply || (stored == nil && slices.ContainsFunc(l.decisions, isAppliedInNamespace)) {
 			l.requirements = append(l.requirements, namespace)
 		} else if stored != nil {

@@ -118,8 +118,8 @@ func (s *partSchema) groupDeepObjects(top *fieldTree, fields, rest map[string][]
 
 		t := top.child(name)
 		if nested {
-			for _, key := range strings.SplitN(strings.TrimSuffix(brackets, "]"), "][", maxBrackets) {
-				t = t.child(key)
+			for _, memberKey := range strings.SplitN(strings.TrimSuffix(brackets, "]"), "][", maxBrackets) {
+				t = t.child(memberKey)
 			}
 		}
 		t.texts = append(t.texts, texts...)
