@@ -149,6 +149,7 @@ func (l *loader) planPruning() error {
 
 	var spareErr error
 	shouldSpare := func(key resource.Key) bool {
+		// The files rely on the safe defaults of a required namespace without listing it.
 		if l.files.RequiredNamespaces.Has(key) {
 			return true
 		}
@@ -201,8 +202,8 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 		return "the files have the changes of a canary that is running or was aborted", nil
 	case status.hasOutdatedResource:
 		return "a later version of the files has been applied", nil
-		// A reload deletes every unlisted resource. A start deletes only what these files have removed, and not what
-		// someone may have created with a command.
+	// A reload deletes every unlisted resource. A start deletes only what these files have removed, and not what
+	// someone may have created with a command.
 	case l.mode == LoadAndRestore, removedHere, status.filesAge != latestFiles && !broughtBack:
 		return "", nil
 	}
@@ -285,25 +286,31 @@ func (l *loader) recordUnlisted() error {
 		if key.Kind == projectKind {
 			continue
 		}
-		if err := l.updateListing(listingKey(key), func(list *listing, name string) error {
+		err = l.updateListing(listingKey(key), func(list *listing, name string) error {
 			if pruned[name] {
 				l.recordRemoval(list, name, list.latest().Serial)
 				return nil
 			}
-
-			// An edition without a digest records a removal. recordRemoval appends one only if this node had the latest
-			// edition.
-			justRemoved := list.latest().Digest != ""
-			l.recordRemoval(list, name, l.oldSerials[name])
-			if list.latest().Digest != "" {
-				return nil // another node's files still list the resource
-			}
-			return l.handleLeftover(key, list, justRemoved)
-		}); err != nil {
+			return l.recordLeftover(key, list, name)
+		})
+		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// recordLeftover records in list, the listing with the given name, that this node's files no longer have the resource
+// at key, although this load does not prune it. If no other node's files list the resource, it calls handleLeftover.
+func (l *loader) recordLeftover(key resource.Key, list *listing, name string) error {
+	// An edition without a digest records a removal. recordRemoval appends one only if this node had the latest
+	// edition.
+	wasListed := list.latest().Digest != ""
+	l.recordRemoval(list, name, l.oldSerials[name])
+	if list.latest().Digest != "" {
+		return nil // another node's files still list the resource
+	}
+	return l.handleLeftover(key, list, wasListed)
 }
 
 // displacedByEdits returns the stored resources that conflict with those that this load applies.

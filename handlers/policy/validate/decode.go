@@ -270,24 +270,23 @@ func (d *decoder) decodeField(texts []string, s *shape) any {
 func (d *decoder) decodePairs(items []string, exploded bool, s *shape) any {
 	t := &fieldTree{children: map[string]*fieldTree{}}
 	for len(items) > 0 {
-		key, value, ok := strings.Cut(items[0], "=")
-		if !exploded {
-			key = items[0]
-			ok = len(items) > 1
-			if ok {
-				value = items[1]
-				items = items[1:]
-			}
+		var key, value string
+		var hasValue bool
+		switch {
+		case exploded:
+			key, value, hasValue = strings.Cut(items[0], "=")
+			items = items[1:]
+		case len(items) > 1:
+			key, value, hasValue = items[0], items[1], true
+			items = items[2:]
 		}
-
-		if !ok {
+		if !hasValue {
 			d.addViolation("must have a value for each name")
 			return nil
 		}
 
 		child := t.child(key)
 		child.texts = append(child.texts, value)
-		items = items[1:]
 	}
 	return d.decodeTree(t, s)
 }
