@@ -13,12 +13,12 @@ import (
 
 // projectAge is how a node's version of a whole project relates to those that the cluster has loaded. The cluster keeps
 // a "listing" for each resource and project: the contents ("editions") that files have had for it, each with a serial
-// number. See [loader].
+// number. l.oldSerials and l.newSerials have the serials that this node loaded last time and loads now. See [loader].
 type projectAge int
 
 const (
-	// Files have no age if they lack a project, are incomplete, or have the changes of a canary. Each resource is then
-	// decided on its own.
+	// Files have no age if they lack a project, are incomplete, or have the changes of a canary (a change under test,
+	// which must not be applied yet). Each resource is then decided on its own.
 	_ projectAge = iota
 	// editedFiles are new to the cluster, or a rollback.
 	editedFiles
@@ -313,7 +313,7 @@ func (l *loader) recordLeftover(key resource.Key, list *listing, name string) er
 	return l.handleLeftover(key, list, wasListed)
 }
 
-// displacedByEdits returns the stored resources that conflict with those that this load applies.
+// findConflictsWithEdits returns the stored resources that conflict with those that this load applies.
 func (l *loader) displacedByEdits() (map[resource.Key]bool, error) {
 	conflicting := map[resource.Key]bool{}
 	for _, item := range l.decisions {

@@ -11,7 +11,8 @@ import (
 )
 
 // WithRequiredNamespaces returns the changes of some resource files, preceded by changes that give the safe defaults to
-// the namespaces that the files require to have them. It skips a namespace that the changes already cover.
+// the required namespaces. These are the namespaces whose safe defaults the files rely on without listing them. It
+// skips a namespace that the changes already cover.
 func WithRequiredNamespaces(
 	db *state.DB, namespaces required.Namespaces, changes []Change,
 ) (all []Change, warnings lint.Findings, _ error) {
@@ -86,6 +87,7 @@ func (l *loader) planRequiredNamespaces(ctx context.Context) error {
 		}
 
 		isAppliedInNamespace := func(item resourceDecision) bool { return item.apply && item.Object.Key().Namespace == namespace.Name }
+		// A missing namespace is also created if this load stores a resource in it.
 		if mustApply || (stored == nil && slices.ContainsFunc(l.decisions, isAppliedInNamespace)) {
 			l.requirements = append(l.requirements, namespace)
 		} else if stored != nil {
@@ -120,6 +122,7 @@ func (l *loader) decideRequirement(ctx context.Context, namespace required.Names
 		mustApply, err = l.decideAndRecord(ctx, decision, list, name)
 		return err
 	})
+	// A reload (LoadAndRestore) also undoes what commands have changed, unless the cluster has a later edition.
 	return mustApply || (l.mode == LoadAndRestore && !decision.hasOutdatedResource), err
 }
 

@@ -144,7 +144,8 @@ func (s *partSchema) groupExplodedObjects(top *fieldTree, fields, rest map[strin
 		isMemberField := func(key string) bool { return fields[key] != nil && (key == name || s.properties[key] == nil) }
 		hasMemberFields := slices.ContainsFunc(members, isMemberField)
 		hasFieldWithObjectName := fields[name] != nil && !slices.Contains(members, name)
-		// The field holds the object as JSON, or a value of another type that the schema allows.
+		// A field with the object's own name holds the object as JSON, or a value of another type that the schema
+		// allows.
 		if hasFieldWithObjectName && !hasMemberFields {
 			continue
 		}
@@ -167,6 +168,7 @@ func (s *partSchema) groupExplodedObjects(top *fieldTree, fields, rest map[strin
 			}
 		}
 
+		// An object is open if its schema allows members that it does not name.
 		if prop.hasKeyword("additionalProperties") || prop.hasKeyword("patternProperties") ||
 			!prop.hasKeyword("properties") {
 			openObjects = append(openObjects, name)
@@ -291,11 +293,13 @@ func (d *decoder) decodePairs(items []string, exploded bool, s *shape) any {
 	return d.decodeTree(t, s)
 }
 
+// prefersString reports whether the current field is read as a string, which is one of the alternative types of s.
 func (d *decoder) prefersString(s *shape) bool {
 	return d.asString && !s.hasFixedTypes && s.allowsType("string")
 }
 
-// decodeValues converts the values of a field that may be repeated.
+// decodeValues converts the values of a field that may be repeated. A single value becomes a scalar if the schema
+// allows no array, or if a string is preferred among alternative types. Otherwise the values become a list.
 func (d *decoder) decodeValues(texts []string, s *shape) any {
 	hasScalar := slices.ContainsFunc(s.types, func(typ string) bool { return typ != "array" && typ != "null" })
 	prefersScalar := d.asString && !s.hasFixedTypes && hasScalar
