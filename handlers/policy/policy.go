@@ -122,12 +122,12 @@ var (
 
 // Register adds a policy. Call it from an init function. It panics if the spec is invalid or its name is taken.
 func Register(spec Spec) {
-	other, taken := registry[spec.Name]
+	registered, taken := registry[spec.Name]
 	if taken && spec.yieldsToPlugin() {
 		return
 	}
 	isStepKey := slices.Contains([]string{"when", "module", "options"}, spec.Name) // reserved in the syntax of a step
-	if (taken && !other.yieldsToPlugin()) || isStepKey {
+	if (taken && !registered.yieldsToPlugin()) || isStepKey {
 		panic(fmt.Sprintf("policy name %q is taken", spec.Name))
 	}
 
