@@ -161,7 +161,7 @@ func Register(spec Spec) {
 	_, decodesItself := sample.(json.Unmarshaler)
 	info.TakesString = decodesItself && len(info.Options) == 0 // a step has a string in place of options
 
-	// The gateway asks for the traits of the same options again and again, so they are cached.
+	// The gateway asks for the traits of the same options repeatedly, so they are cached.
 	var traitsByOptions memoize.Table[policyinfo.Traits]
 	policyinfo.Register(policyinfo.Entry{
 		Policy:          info,
@@ -186,7 +186,7 @@ func Register(spec Spec) {
 var lateBuiltinNames = []string{policyinfo.Authenticate, "concurrency", "headers", "redirect"}
 
 // yieldsToPlugin reports whether s is a built-in policy that leaves its name to a plugin, in whichever order the two
-// are registered. Only built-in policies have a level.
+// are registered. Only built-in policies set [Traits.Level].
 func (s Spec) yieldsToPlugin() bool {
 	return slices.Contains(lateBuiltinNames, s.Name) && s.Traits.Level > 0
 }

@@ -75,8 +75,9 @@ func (t Traits) toPolicyInfo(handler Handler) policyinfo.Traits {
 		ServesContent:        declaresServes && responder.Serves(),
 		CanRunOnCopy:         t.Guard != UnknownGuard && t.KeepsRequest && checksClientOnly && !wrapsRequest,
 		HasOwnCounters:       isLimiter && !limiter.SharesCounters(),
-		NeedsAdmission:       caches || (t.Phase == PhaseDelivery && t.Guard == NoGuard),
-		MayReachUpstream:     t.Guard == UnknownGuard && t.Rehearsal != Run,
+		// A step that serves or copies admitted requests is skipped before a guard, under denyByDefault.
+		NeedsAdmission:   caches || (t.Phase == PhaseDelivery && t.Guard == NoGuard),
+		MayReachUpstream: t.Guard == UnknownGuard && t.Rehearsal != Run,
 
 		NeedsIdentity:     t.NeedsIdentity,
 		Exclusive:         t.Exclusive,
@@ -118,7 +119,7 @@ const (
 // Access classifies the options of a guard as allow lists, deny lists or neutral.
 type Access = policyinfo.Access
 
-// Rehearsal is the behavior of a policy when requests are replayed against a candidate.
+// Rehearsal is the behavior of a policy when requests are replayed against a proposed change.
 type Rehearsal int
 
 // The behaviors in a rehearsal.

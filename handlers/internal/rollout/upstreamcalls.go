@@ -9,9 +9,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// A rehearsal calls no upstream. This file records what only a canary can show: how upstreams respond to the changes.
+// A rehearsal replays requests against a change without calling upstreams. This file records what only a canary, which
+// serves the change to real clients, can show: how upstreams respond to it.
 
-// wasRedirected reports whether an upstream has redirected the request, and the canary judges that.
+// wasRedirected reports whether an upstream has redirected the request, and the canary's version of the rules judges
+// redirects like rejections.
 func (req *Request) wasRedirected(status int, state *request.State) bool {
 	isRedirect := status/100 == 3 && status != http.StatusNotModified
 	return isRedirect && req.candidate.Record.Rules >= candidate.Rules2 && state.CalledService() != ""
@@ -25,8 +27,8 @@ func (req *Request) countAwaitedChanges(state *request.State, succeeded bool) {
 		return
 	}
 
-	// A view records which changes are used. req.view has the services that hooks and steps have chosen, but not the
-	// route or its service, so those are recorded in a second view.
+	// A view of the overlay records which of the canary's changes are used. req.view has the services that hooks and
+	// steps have chosen, but not the route or its service, so those are recorded in a second view.
 	routeView := req.candidate.Overlay.View(overlay.Baseline)
 	if match, calledService := req.cand.Match, state.CalledService(); calledService != "" {
 		noHookRan := func(string) bool { return false }

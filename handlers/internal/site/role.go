@@ -66,7 +66,8 @@ func isAuthenticator(name string) bool {
 	return false
 }
 
-// rejects reports whether a stop with the role [Response] rejects the request.
+// rejects reports whether a stop (a handler on a request's way through the site) with the role [Response] rejects the
+// request.
 func (s Stop) rejects() bool {
 	h, ok := s.Handler.(*caddyhttp.StaticResponse)
 	if !ok || h.Abort {

@@ -68,7 +68,7 @@ func AuthenticateSpec() policy.Spec {
 
 // Provision implements [caddy.Provisioner].
 func (a *authenticate) Provision(caddy.Context) (err error) {
-	if a.env == nil || a.env.Site {
+	if a.env == nil || a.env.Site { // Site: it is used as a directive in a Caddyfile
 		return errors.New("it runs a stored module, so it belongs in use of a route, a service or a namespace")
 	}
 	if a.Module == "" {
@@ -107,7 +107,7 @@ var errLacksClaim = errors.New("the user lacks")
 
 // verify implements [method]. It runs the module's hook, and checks the claims that the hook returns. An error means
 // that the user is not admitted. Otherwise the caller must call the returned function, which passes the request to
-// next, or only returns the hook's error if the hook has failed or responded.
+// next. If the hook has failed or has responded itself, that function only returns the hook's error, which may be nil.
 func (a *authenticate) verify(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler,
 ) (caddyhttp.HandlerFunc, error) {

@@ -21,7 +21,7 @@ type slot struct {
 	clientPath  string // before any rewrite; a route's parameters come from it
 	routedHost  string // the Host header, also behind a proxy
 	route, step string
-	canary      string // the candidate that served the request, or ""
+	canary      string // the ID of the canary that served the request, or ""
 	user        user
 	editsHash   uint64 // of the conditional steps that have edited the request
 	upstream    upstreamChoice
@@ -134,8 +134,9 @@ func userOf(r *http.Request, state *request.State) user {
 	return u
 }
 
-// allUsersKey returns the key under which the user of k shares responses with others, if the options allow that.
-// Anonymous clients stay apart, because a login may be optional. So do certificates, which may be unverified.
+// allUsersKey returns the key under which the user of k shares responses with others. ok is false unless the options
+// allow that and the user is authenticated: anonymous clients stay apart, because a login may be optional. Clients with
+// different certificates also stay apart, because a certificate may be unverified.
 func (c *Cache) allUsersKey(k cacheKey) (_ cacheKey, ok bool) {
 	if !c.SharePublic {
 		return k, false
