@@ -124,16 +124,16 @@ func (c *responseCounts) usageByModel(call *call) []usage {
 	// tool of the request names that model, and otherwise to the request's own model.
 	all := []usage{{Usage: own, oneHourCacheWrite: c.oneHourCacheWrite}}
 	for _, extra := range c.iterations {
-		total := &all[0]
+		charged := &all[0]
 		if slices.Contains(call.toolModels, extra.model) {
 			all = append(all, usage{Usage: policy.Usage{Model: extra.model}})
-			total = &all[len(all)-1]
+			charged = &all[len(all)-1]
 		}
-		total.Input += extra.input
-		total.Cached += extra.cached
-		total.Output += extra.output
-		total.CacheWrite += extra.cacheWrite
-		total.oneHourCacheWrite += extra.oneHourCacheWrite
+		charged.Input += extra.input
+		charged.Cached += extra.cached
+		charged.Output += extra.output
+		charged.CacheWrite += extra.cacheWrite
+		charged.oneHourCacheWrite += extra.oneHourCacheWrite
 	}
 	return all
 }

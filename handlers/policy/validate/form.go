@@ -113,16 +113,16 @@ func (s *partSchema) escapeReserved(encoded string) string {
 		return name
 	}
 
-	setsDeclaredField := func(part string) bool {
-		return strings.Contains(part, "=") && s.properties[nameOf(part)] != nil
+	setsDeclaredField := func(piece string) bool {
+		return strings.Contains(piece, "=") && s.properties[nameOf(piece)] != nil
 	}
 
 	pairs := strings.Split(encoded, "&")
 	for i, pair := range pairs {
-		parts := strings.Split(pair, ";")
-		allowsReserved := s.styles[nameOf(parts[0])].AllowReserved && strings.Contains(parts[0], "=")
-		if allowsReserved && !slices.ContainsFunc(parts[1:], setsDeclaredField) {
-			pairs[i] = strings.Join(parts, "%3B")
+		pieces := strings.Split(pair, ";")
+		allowsReserved := s.styles[nameOf(pieces[0])].AllowReserved && strings.Contains(pieces[0], "=")
+		if allowsReserved && !slices.ContainsFunc(pieces[1:], setsDeclaredField) {
+			pairs[i] = strings.Join(pieces, "%3B")
 		}
 	}
 	return strings.Join(pairs, "&")
