@@ -58,10 +58,10 @@ func (p *IP) Provision(ctx caddy.Context) error {
 		return errors.New("allow or deny is required")
 	}
 
-	var errs [2]error
-	p.allow, errs[0] = options.ParseIPRanges(p.Allow)
-	p.deny, errs[1] = options.ParseIPRanges(p.Deny)
-	return errors.Join(errs[:]...)
+	var allowErr, denyErr error
+	p.allow, allowErr = options.ParseIPRanges(p.Allow)
+	p.deny, denyErr = options.ParseIPRanges(p.Deny)
+	return errors.Join(allowErr, denyErr)
 }
 
 // AdjustTraits implements [policy.TraitsAdjuster]. Only a list of allowed addresses keeps strangers out.

@@ -46,21 +46,25 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 		return violations
 	}
 
-	var regrouped map[string][]string   // nil until a field is read differently
-	var styles map[string]serialization // a copy of s.styles that goes with regrouped
+	// regrouped and styles are copies of fields and s.styles, made when the first field is read differently.
+	var regrouped map[string][]string
+	var styles map[string]serialization
 	for key, texts := range fields {
-		normalized := request.NormalizeBrackets(key)
-		baseName, _, _ := strings.Cut(normalized, "[") // a for a[b]
-		// extendsMember is set for an undeclared key such as b[], where b is a member of an exploded object.
-		extendsMember := key != baseName && s.properties[baseName] == nil && s.isExplodedMember(baseName) &&
-			!s.isExplodedMember(key)
-		if declaredAsSent := s.properties[key] != nil; declaredAsSent {
-			continue
+		if s.properties[key] != nil {
+			continue // declared as it was sent
 		}
-		unknown := s.properties[baseName] == nil && !extendsMember
-		alreadyChecked := key == normalized && s.styles[baseName].Style == "deepObject"
-		if unknown || alreadyChecked {
-			continue
+
+		normalized := request.NormalizeBrackets(key)   // a[b] for [a][b]
+		baseName, _, _ := strings.Cut(normalized, "[") // a for a[b]
+		isBaseDeclared := s.properties[baseName] != nil
+		// An exploded object sends each of its members as a field. extendsMember is set for a key such as b[], where b
+		// is such a member.
+		extendsMember := key != baseName && !isBaseDeclared && s.isExplodedMember(baseName) && !s.isExplodedMember(key)
+		if !isBaseDeclared && !extendsMember {
+			continue // not a part of anything that the schema declares
+		}
+		if key == normalized && s.styles[baseName].Style == "deepObject" {
+			continue // the first check has already read it as a part of baseName
 		}
 
 		if regrouped == nil {
