@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// This file has the texts about cluster nodes on which other code depends, each with the only function that recognizes
-// it. No field can say the same: the texts travel between nodes of different versions, and through public types such as
-// [Member]. For the same reason, the constants must keep their values.
+// This file has the texts about cluster nodes that other code must recognize, each with the only function that
+// recognizes it. A separate field cannot replace them, because the texts travel between nodes of different versions,
+// and through public types such as [Member]. For the same reason, the constants must keep their values.
 
 const (
 	sparePrefix       = "spare: "

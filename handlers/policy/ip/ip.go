@@ -64,7 +64,8 @@ func (p *IP) Provision(ctx caddy.Context) error {
 	return errors.Join(allowErr, denyErr)
 }
 
-// AdjustTraits implements [policy.TraitsAdjuster]. Only a list of allowed addresses keeps strangers out.
+// AdjustTraits implements [policy.TraitsAdjuster]. The policy is a full guard only if its allow list keeps strangers
+// out, so not with an empty list or with a range such as 0.0.0.0/0.
 func (p *IP) AdjustTraits(t *policy.Traits) {
 	allow, _ := options.ParseIPRanges(p.Allow) // Provision reports the error
 	if len(p.Allow) == 0 || slices.ContainsFunc(allow, func(prefix netip.Prefix) bool { return prefix.Bits() == 0 }) {

@@ -76,7 +76,7 @@ func (c *responseCounts) updateFrom(doc gjson.Result) {
 	}
 }
 
-// addOutput adds the output of an event to the estimate.
+// addOutput adds size bytes of streamed output to the estimate.
 func (c *responseCounts) addOutput(size int) {
 	if size > 0 {
 		c.streamedBytes += max(size, bytesPerToken) // at least one token

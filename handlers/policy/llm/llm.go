@@ -65,7 +65,7 @@ type LLM struct {
 
 const defaultMaxBody = 32 << 20
 
-// The counters.
+// The names of the policy's metrics.
 const (
 	inputTokensCounter    = "llm_input_tokens_total"    //nolint:gosec // not a credential
 	cachedTokensCounter   = "llm_cached_tokens_total"   //nolint:gosec // not a credential
@@ -116,11 +116,12 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 
 	kind := kindOf(r)
 	extra := request.StateOf(r).EnsureExtra()
+	// These are the IDs of the responses stored at the provider that the request reads or deletes.
 	storedIDs, err := l.requestedStoredIDs(r, kind)
 	if err != nil {
 		return err
 	}
-	modelCall, err := readCall(r, kind, int64(l.MaxBody))
+	modelCall, err := readCall(r, kind, int64(l.MaxBody)) // nil for a request that only reads
 	if err != nil {
 		return err
 	}
@@ -161,7 +162,7 @@ func (l *LLM) serveRead(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 func (l *LLM) allowsStored() bool { return l.AllowStored != nil && *l.AllowStored }
 
 // kindOf classifies a request by its path, and by the paths that its route and service turn that into. If any of them
-// is for stored data, so is the request.
+// is for stored data, so is the request. Otherwise the last path of a known kind decides.
 func kindOf(r *http.Request) llmapi.Kind {
 	kind := llmapi.KindOf(r.Method, r.URL.Path)
 	for _, path := range upstreamPaths(r) {

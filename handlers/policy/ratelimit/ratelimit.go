@@ -193,10 +193,10 @@ func (l *RateLimit) prepareWindow() (err error) {
 	return nil
 }
 
-// prepareKey validates the option by, and sets the fields that identify the limit's counters.
+// prepareKey validates the "by" option, and sets the fields that identify the limit's counters, and isBilled.
 func (l *RateLimit) prepareKey() error {
 	l.By = options.ExpandShorthands(l.By)
-	if err := options.CheckPlaceholders(l.By); !l.env.Site && err != nil {
+	if err := options.CheckPlaceholders(l.By); !l.env.Site && err != nil { // a site's author may use any placeholder
 		return fmt.Errorf("by: %w", err)
 	}
 
@@ -205,17 +205,18 @@ func (l *RateLimit) prepareKey() error {
 		l.measure += "/" + l.Count
 	}
 
-	// Ask with an arbitrary consumer whether the counter depends on nothing but the consumer.
+	// Only a calendar quota of a resource whose counters depend on nothing but the consumer is billed. Any consumer
+	// will do to find that out.
 	_, perUser := l.clientOfConsumer(&resource.Consumer{Name: "any", Plan: "any"})
 	l.isBilled = perUser && l.calendar != nil && !l.env.Site
 
 	l.counterID = l.measure + " " + l.By
-	if l.env.Site {
+	if l.env.Site { // the limits of a site have no resource that would tell them apart
 		l.counterID = fmt.Sprint(l.counterID, l.Limit, l.Burst, l.Plans)
 	}
 
-	// Users and addresses have their own pools of counters. A by without placeholders has only one counter, which goes
-	// with those of users. Any other value of by keeps the default pool.
+	// Users and addresses have their own pools of counters. If By has no placeholders, there is only one counter, which
+	// goes with those of users. Any other By keeps the default pool.
 	isInBy := func(name string) bool { return strings.Contains(l.By, "{"+name+"}") }
 	switch {
 	case !policyinfo.Placeholder.MatchString(l.By), strings.Contains(l.By, "{http.auth.user."):

@@ -9,7 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
-// billingItem names the limit in totals. Limits have the same item if and only if they share their counters.
+// billingItem names the limit in totals, which record each account's usage for billing. Limits have the same item if
+// and only if they share their counters.
 func (l *RateLimit) billingItem(where place) ratelimit.Item {
 	item := ratelimit.Item{Quota: l.Name, Window: l.Period, Count: cmp.Or(l.Count, "requests")}
 	if !l.countsUsers() {
@@ -24,7 +25,8 @@ func (l *RateLimit) billingItem(where place) ratelimit.Item {
 	return item
 }
 
-// billingEntry returns the total to which a request is billed, or nil.
+// billingEntry returns the total to which a request is billed. It returns nil if the limit is not billed, or if the
+// request is a replay or has no account.
 func (l *RateLimit) billingEntry(r *http.Request, where place, rule limitRule) *ratelimit.Entry {
 	if !l.isBilled || rehearsal.RunOf(r.Context()) != nil {
 		return nil

@@ -72,7 +72,7 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 			styles = maps.Clone(s.styles)
 		}
 		if extendsMember {
-			normalized = baseName
+			normalized = baseName // read b[] as another value of the member b
 		} else {
 			// Read a[b] as a part of the declared field a.
 			styles[baseName] = serialization{Style: "deepObject", Explode: new(false)}
@@ -101,8 +101,9 @@ func (s *partSchema) isExplodedMember(field string) bool {
 	return false
 }
 
-// escapeReserved encodes the semicolons in the fields with allow_reserved. Some upstreams split fields at a semicolon,
-// so one that is followed by a declared field stays as it is, which makes the input invalid.
+// escapeReserved encodes the semicolons in the values of fields with allow_reserved, so that url.ParseQuery accepts
+// them. Some upstreams split fields at a semicolon, so a value such as x;b=1 stays as it is if b is a declared field,
+// which makes the input invalid.
 func (s *partSchema) escapeReserved(encoded string) string {
 	if !strings.Contains(encoded, ";") {
 		return encoded
@@ -172,7 +173,7 @@ func (s *partSchema) checkMultipart(body []byte, boundary string) []violation {
 	return []violation{{Field: s.part, Problem: fmt.Sprintf("must have at most %d parts", maxParts)}}
 }
 
-// isFile reports whether the schema takes a field for binary data, or says nothing about it.
+// isFile reports whether the schema declares a field as binary data, or says nothing about it.
 func (s *partSchema) isFile(name string) bool {
 	prop := s.property(name)
 
