@@ -33,9 +33,9 @@ func (f *fetch) mayServeStale(status int, now time.Time) bool {
 // user.
 func (f *fetch) isClientSpecific() bool {
 	// Code that examines the client raises this count.
-	passedGuard := f.state.UncacheableCount() != f.uncacheableCountBefore
+	examinedClient := f.state.UncacheableCount() != f.uncacheableCountBefore
 	enteredCanary := f.state.InCanary && f.key.canary == ""
-	return passedGuard || enteredCanary || request.IdentityOf(f.r).Subject != f.subject
+	return examinedClient || enteredCanary || request.IdentityOf(f.r).Subject != f.subject
 }
 
 // newEntryIfStorable returns a cache entry for the response, or nil if the response must not be stored. It checks what

@@ -15,9 +15,9 @@ func (l *RateLimit) Lint(where policy.LintContext) []string { return l.Findings(
 
 // Findings returns the warnings of Lint with their rules.
 func (l *RateLimit) Findings(where policy.LintContext) lint.Findings {
-	site := l.env == nil || l.env.Site
+	isSiteDirective := l.env == nil || l.env.Site
 	windowWarnings := l.warnings
-	if site {
+	if isSiteDirective {
 		windowWarnings = options.SiteWarnings(&slidingWindow{l.Window})
 	}
 	return slices.Concat(windowWarnings, lint.RateLimit{
@@ -26,6 +26,6 @@ func (l *RateLimit) Findings(where policy.LintContext) lint.Findings {
 		Plans:             slices.Sorted(maps.Keys(l.Plans)),
 		HasCalendarWindow: l.Period != "",
 		Named:             l.Name != "",
-		Place:             lint.Place{Site: site, HasRouteForPath: where.Routed},
+		Place:             lint.Place{Site: isSiteDirective, HasRouteForPath: where.Routed},
 	}.Findings())
 }

@@ -41,7 +41,7 @@ func (q *billedQuota) entryOf(consumer, plan string) ratelimit.Entry {
 // Report returns the rows of [ReportIn] for the current or the previous period.
 func Report(
 	limiter *ratelimit.Limiter, table *gateway.Table, namespace string, previous bool,
-) (of func(*resource.Consumer) []ratelimit.PeriodUsage, rest iter.Seq[ratelimit.PeriodUsage]) {
+) (rowsOfConsumer func(*resource.Consumer) []ratelimit.PeriodUsage, remainingRows iter.Seq[ratelimit.PeriodUsage]) {
 	r := ReportIn(limiter, table, namespace, ratelimit.Span{Previous: previous})
 	return r.RowsOfConsumer, r.RemainingRows
 }
@@ -169,14 +169,14 @@ func CarryOver(limiter *ratelimit.Limiter, table *gateway.Table, plans map[resou
 	for _, previous := range []bool{true, false} {
 		quotas := billedQuotas(limiter, table, now, previous)
 		month := ratelimit.Months().Period(now, previous)
-		for c, plan := range plans {
-			for _, q := range quotas[c.Namespace] {
-				cl, _ := q.clientOfConsumer(&resource.Consumer{Name: c.Name, Plan: plan})
-				limiter.CarryQuota(q.entryOf(c.Name, plan), q.period, q.keyByClientID(q.place, cl))
+		for consumer, plan := range plans {
+			for _, q := range quotas[consumer.Namespace] {
+				counted, _ := q.clientOfConsumer(&resource.Consumer{Name: consumer.Name, Plan: plan})
+				limiter.CarryQuota(q.entryOf(consumer.Name, plan), q.period, q.keyByClientID(q.place, counted))
 			}
-			account := ratelimit.Account{Consumer: c.Name}
-			for _, model := range limiter.Models(c.Namespace) {
-				limiter.CarryModel(ratelimit.ModelEntry(c.Namespace, account, plan, model), month)
+			account := ratelimit.Account{Consumer: consumer.Name}
+			for _, model := range limiter.Models(consumer.Namespace) {
+				limiter.CarryModel(ratelimit.ModelEntry(consumer.Namespace, account, plan, model), month)
 			}
 		}
 	}
