@@ -50,8 +50,8 @@ func (f *fetch) newEntryIfStorable(now time.Time) *entry {
 	if f.status >= http.StatusBadRequest && (f.requestHeader["Range"] != nil || isConditional(f.requestHeader)) {
 		return nil
 	}
-	if length, err := strconv.ParseInt(f.header.Get("Content-Length"), 10, 64); err == nil &&
-		length > int64(f.cache.MaxBody) {
+	length, err := strconv.ParseInt(f.header.Get("Content-Length"), 10, 64)
+	if err == nil && length > int64(f.cache.MaxBody) {
 		return nil
 	}
 
@@ -108,10 +108,12 @@ func (f *fetch) variesByLaterHeader(e *entry) bool {
 func (f *fetch) removeSuperseded(status int) {
 	switch {
 	case f.staleEntry == nil || status >= 500 || isRequestSpecificStatus(status):
+		// Nothing is known to be outdated.
 	case (status == http.StatusNotFound || status == http.StatusGone) && f.staleEntry.status < 400:
 		f.cache.store.removeURL(f.key.target)
-	case f.r.Method == http.MethodHead && status == f.staleEntry.status && !f.validating: // the body may be the same
-	case f.entry == nil: // otherwise the stale entry serves until the new one is complete
+	case f.r.Method == http.MethodHead && status == f.staleEntry.status && !f.validating:
+		// The body may still be the same: the upstream was not asked whether it has changed.
+	case f.entry == nil: // no new entry is being stored; if one is, the stale entry serves until that is complete
 		f.discardStale()
 	}
 }

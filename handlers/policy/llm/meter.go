@@ -38,14 +38,17 @@ func newMeter(w http.ResponseWriter, c *call, meteredElsewhere func() bool) *met
 
 // BeforeHeader starts to meter a successful response.
 func (m *meter) BeforeHeader(status int) {
-	if status >= http.StatusOK {
-		// The request will not be sent again, so its body can be freed.
-		m.call.originalBody.Store(nil)
-		m.call.body.Store(nil)
-		m.status = status
-		if status < http.StatusMultipleChoices && (m.meteredElsewhere == nil || !m.meteredElsewhere()) {
-			m.chooseReader(m.Header())
-		}
+	if status < http.StatusOK {
+		return
+	}
+
+	// The request will not be sent again, so its body can be freed.
+	m.call.originalBody.Store(nil)
+	m.call.body.Store(nil)
+
+	m.status = status
+	if status < http.StatusMultipleChoices && (m.meteredElsewhere == nil || !m.meteredElsewhere()) {
+		m.chooseReader(m.Header())
 	}
 }
 
@@ -63,11 +66,10 @@ func (m *meter) chooseReader(h http.Header) {
 		m.countsReader = events
 	case readable && (mediaType == "application/x-ndjson" || mediaType == "application/stream+json"):
 		m.countsReader = &eventReader{counts: &m.counts, isLineDelimited: true}
-		// One JSON object, or media such as audio.
-	default:
+	default: // one JSON object, or media such as audio
 		m.counts.awaitsUsage = !m.call.wantsStream
-		m.counts.binary = m.call.kind == llmapi.Renders || strings.HasPrefix(mediaType, "audio/") ||
-			strings.HasPrefix(mediaType, "image/")
+		producesMedia := m.call.kind == llmapi.Renders
+		m.counts.binary = producesMedia || strings.HasPrefix(mediaType, "audio/") || strings.HasPrefix(mediaType, "image/")
 		m.countsReader = &objectReader{counts: &m.counts} // it estimates what it cannot parse
 	}
 

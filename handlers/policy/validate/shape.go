@@ -52,19 +52,25 @@ func newShape(root any, schemas ...any) *shape {
 		add(schema)
 	}
 
+	s.collectTypes(len(schemas) == 1)
+	return s
+}
+
+// collectTypes sets s.types, s.hasFixedTypes and s.isBinary from s.nodes. If the shape began with a single schema,
+// which is then the first node, the type of that schema is binding, whatever its subschemas allow.
+func (s *shape) collectTypes(hasSingleSchema bool) {
 	for i, node := range s.nodes {
 		s.isBinary = s.isBinary || node["format"] == "binary" ||
 			(node["contentMediaType"] != nil && node["contentEncoding"] == nil)
 		if !s.hasFixedTypes {
 			s.types = append(s.types, typesOf(node)...)
 		}
-		// The type of a single starting schema is binding, whatever its subschemas allow.
-		isOnlyStartingSchema := i == 0 && len(schemas) == 1
-		s.hasFixedTypes = s.hasFixedTypes || (isOnlyStartingSchema && node["type"] != nil)
+		if i == 0 && hasSingleSchema && node["type"] != nil {
+			s.hasFixedTypes = true
+		}
 	}
 	slices.Sort(s.types)
 	s.types = slices.Compact(s.types)
-	return s
 }
 
 // typesOf returns the types that a schema names, or else those of the values that it lists.
@@ -170,14 +176,15 @@ func resolveRef(root any, ref string) any {
 		return nil
 	}
 
+	node := root
 	for _, token := range strings.Split(pointer, "/")[1:] {
-		if i, err := strconv.Atoi(token); err == nil && i >= 0 && i < len(listOf(root)) {
-			root = listOf(root)[i]
+		if i, err := strconv.Atoi(token); err == nil && i >= 0 && i < len(listOf(node)) {
+			node = listOf(node)[i]
 		} else {
-			root = objectOf(root)[pointerUnescaper.Replace(token)]
+			node = objectOf(node)[pointerUnescaper.Replace(token)]
 		}
 	}
-	return root
+	return node
 }
 
 var pointerUnescaper = strings.NewReplacer("~1", "/", "~0", "~")
