@@ -29,8 +29,8 @@ func (f *fetch) mayServeStale(status int, now time.Time) bool {
 }
 
 // isClientSpecific reports whether the response depends on a decision that was made behind the cache, and that a hit
-// would skip: a guard or a hook has looked at the client, a canary has taken the request, or a step has identified its
-// user.
+// would skip: an access check or a hook has looked at the client, the request has been assigned to a canary (a change
+// that only a share of the traffic gets), or a step has identified its user.
 func (f *fetch) isClientSpecific() bool {
 	// Code that examines the client raises this count.
 	examinedClient := f.state.UncacheableCount() != f.uncacheableCountBefore
@@ -73,8 +73,9 @@ func (f *fetch) newEntryIfStorable(now time.Time) *entry {
 	return e
 }
 
-// isSafeForKeyUsers reports whether a response is right for all users who have the request's key: it is public, or the
-// key names one user. RFC 9111 would also share one with must-revalidate, which applications send on personal pages.
+// isSafeForKeyUsers reports whether a response is right for all users whose requests have this cache key: it is public,
+// or the key names one user. RFC 9111 would also share a response with must-revalidate, which applications send on
+// personal pages.
 func (f *fetch) isSafeForKeyUsers(e *entry) bool {
 	if f.key.user.allUsers {
 		return e.suitsAllUsers()

@@ -39,7 +39,7 @@ func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
 		case name == "stream":
 			c.wantsStream = bytes.EqualFold(value, []byte("true"))
 		case part.FileName() != "":
-			textBytes += len(value) / mediaBytesPerTextByte
+			textBytes += len(value) / mediaBytesPerTextByte // a file counts as much less text
 		default:
 			textBytes += len(value)
 		}

@@ -25,7 +25,7 @@ type meter struct {
 	status       int
 	size         int            // the bytes of the body so far
 	countsReader io.WriteCloser // reads the counts from the body; nil unless the status is 2xx
-	filtersBody  bool           // whether reader writes to the client, instead of getting a copy
+	filtersBody  bool           // whether countsReader writes to the client, instead of getting a copy
 }
 
 func newMeter(w http.ResponseWriter, c *call, meteredElsewhere func() bool) *meter {

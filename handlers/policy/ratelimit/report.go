@@ -14,7 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// billedQuota is a calendar quota that exists now, and whose use is totaled for each consumer.
+// billedQuota is a calendar quota that exists now, and whose use is totaled for each consumer. A calendar quota is a
+// limit per period of the calendar, such as a month.
 type billedQuota struct {
 	limitInChain
 	item   ratelimit.Item
@@ -62,7 +63,7 @@ func ReportIn(
 		r.quotas = billedQuotas(limiter, table, now, span.Previous)[namespace]
 	}
 
-	totals, gaps := limiter.Totals(namespace, now, span)
+	totals, gaps := limiter.Totals(namespace, now, span) // gaps says why the totals may be unfit for an invoice
 	for _, t := range totals {
 		r.totals[t.Account] = append(r.totals[t.Account], t)
 	}

@@ -132,6 +132,7 @@ func (s *shape) property(name string) *shape {
 		patterns := objectOf(node["patternProperties"])
 		others = slices.AppendSeq(others, maps.Values(patterns))
 		if node["additionalProperties"] != nil || patterns != nil {
+			// This may append nil. newShape skips it, but then does not take the type of a lone pattern as binding.
 			others = append(others, node["additionalProperties"])
 		}
 	}
