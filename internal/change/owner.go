@@ -8,8 +8,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// assignOwners sets the project that each resource will be stored with. A manual change to a member of a project leaves
-// it a member. Files may change only the members of their own project, and adopt resources that have none.
+// assignOwners sets the project that each resource will be stored with. A project is a set of resource files that are
+// deployed together, and its members are the resources that it owns. A manual change to a member leaves it a member.
+// Files may change only the members of their own project, and adopt resources that have none.
 func (a *attempt) assignOwners(ctx context.Context) error {
 	fromFile := state.OriginOf(ctx).Source == "file"
 	fromModule := !fromFile && !isAdminRequest(ctx)

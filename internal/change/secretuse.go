@@ -37,7 +37,7 @@ func checkSecretUnused(db *state.DB, secret resource.Key) error {
 		)
 	}
 
-	// Name the first user in the error, and the field that needs the secret if the use is not by a policy.
+	// The error names the first resource that uses the secret, and the field unless the use is by a policy.
 	user := users[0].Key()
 	neededBy := "a policy"
 	for _, use := range resource.SecretUses(users[0]) {
@@ -133,7 +133,8 @@ func (a *attempt) secretValueAfterChanges(
 
 	stored, _, err := storedSecret(a.db, fieldRef{key, "data"})
 	if stored.ciphertext != "" && a.writer.Sealer != nil {
-		// An error is already in the log, and does not mean that the secret is wrong.
+		// Open decrypts the value. If that fails, the error is already in the log, and does not mean that the secret is
+		// wrong.
 		value, _ = a.writer.Sealer.Open(key, "data", stored.ciphertext)
 	}
 	return value, isChanged || stored.object != nil, err

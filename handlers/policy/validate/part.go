@@ -96,10 +96,12 @@ type violation struct {
 	Problem string `json:"problem"`
 }
 
-// nestedField matches the name data where a message about alternatives uses it as the root of a field.
+// nestedField matches the word "data" where a message about alternatives uses it as the root of a field, as in "(1)
+// data.id".
 var nestedField = regexp.MustCompile(`(\(\d+\) |, )data([.\[])`)
 
-// check returns the violations of the schema.
+// check returns the violations of the schema. The validator calls the root of every field "data", which is replaced
+// with the name of the part.
 func (s *partSchema) check(data []byte) []violation {
 	var all []violation
 	err := s.schema.Check(data)

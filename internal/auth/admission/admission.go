@@ -135,10 +135,11 @@ func (s *State) MaySend(step Step, status int) bool {
 // NoteIfRefusal reports whether a response with this status refuses the request. isError is true for an error in place
 // of a response. A refusal remains one for the hooks of earlier modules, however a hook rewords it.
 func (s *State) NoteIfRefusal(status int, isError bool) bool {
+	// Any error before a guard refuses. Elsewhere only 401, 403 and 429 do, as for an undeclared step.
 	errorRefuses := s.guardAhead || Undeclared.refuses(status)
 	refused := s.current.refuses(status) || (isError && errorRefuses)
 	if refused {
-		s.current = Guard
+		s.current = Guard // from now on, every status but a success is a refusal
 	}
 	return refused
 }

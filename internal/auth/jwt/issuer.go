@@ -68,7 +68,8 @@ func CheckIssuer(claims map[string]any, issuer string, tenants []string) error {
 	return nil
 }
 
-// CheckDiscoveredIssuer checks the issuer of a discovery document against the configured one.
+// CheckDiscoveredIssuer checks the issuer of a discovery document against the configured one. A multi-tenant endpoint
+// may publish its issuer with [TenantPlaceholder].
 func CheckDiscoveredIssuer(got, issuer string) error {
 	if got != issuer && got != TenantIssuer(issuer, TenantPlaceholder) {
 		return fmt.Errorf("the discovery document has the issuer %q, expected %q", got, issuer)
@@ -76,7 +77,7 @@ func CheckDiscoveredIssuer(got, issuer string) error {
 	return nil
 }
 
-// IsMultiTenant recognizes the shared endpoints of Entra ID without discovery.
+// IsMultiTenant reports whether issuer is a shared endpoint of Entra ID, judging by its URL alone.
 func IsMultiTenant(issuer string) bool {
 	return TenantIssuer(issuer, "") != issuer && slices.ContainsFunc(
 		[]string{"/v2.0", ".microsoftonline.", ".windows.net/", TenantPlaceholder},
