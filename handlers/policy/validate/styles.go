@@ -52,54 +52,45 @@ func (v *Validate) provisionStyles() error {
 
 	var errs []error
 	for _, field := range slices.Sorted(maps.Keys(v.Styles)) {
-		option := resource.MemberField("styles", field)
-		style := serialization{}
-		if resource.UnmarshalStrict(v.Styles[field], &style) != nil {
-			errs = append(
-				errs,
-				errors.New(
-					option+
-						" must be an object with style (a string), explode, allow_empty and allow_reserved (true or false), or some of them",
-				),
-			)
-			continue
-		}
-
-		part, name, _ := strings.Cut(field, ".")
-		allowedStyles := stylesByPart[part]
-		if allowedStyles == nil {
-			errs = append(
-				errs, errors.New(option+" must begin with query, headers, cookies, path or body, as in query.ids"),
-			)
-			continue
-		}
-
-		style.Style = cmp.Or(style.Style, allowedStyles[0]) // the first is the default
-		if !slices.Contains(allowedStyles, style.Style) {
-			hint := resource.SuggestionSuffix(style.Style, "the styles are", allowedStyles)
-			errs = append(
-				errs,
-				errors.New(
-					option+".style is not a style of the "+part+hint,
-				),
-			)
-			continue
-		}
-
-		style.Explode = cmp.Or(style.Explode, new(style.Style == "form"))
-		isDeclared := false
-		for _, s := range schemasByPart[part] {
-			if s != nil && s.setStyle(name, style) {
-				isDeclared = true
-			}
-		}
-		if !isDeclared {
-			errs = append(
-				errs, errors.New(option+" names no property of "+strings.Replace(part, "body", "a form in content", 1)),
-			)
+		if err := v.provisionStyle(field, schemasByPart); err != nil {
+			errs = append(errs, err)
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// provisionStyle is provisionStyles for one key of the option, such as "query.ids".
+func (v *Validate) provisionStyle(field string, schemasByPart map[string][]*partSchema) error {
+	option := resource.MemberField("styles", field)
+	style := serialization{}
+	if resource.UnmarshalStrict(v.Styles[field], &style) != nil {
+		return errors.New(option +
+			" must be an object with style (a string), explode, allow_empty and allow_reserved (true or false), or some of them")
+	}
+
+	part, name, _ := strings.Cut(field, ".")
+	allowedStyles := stylesByPart[part]
+	if allowedStyles == nil {
+		return errors.New(option + " must begin with query, headers, cookies, path or body, as in query.ids")
+	}
+
+	style.Style = cmp.Or(style.Style, allowedStyles[0]) // the first is the default
+	if !slices.Contains(allowedStyles, style.Style) {
+		hint := resource.SuggestionSuffix(style.Style, "the styles are", allowedStyles)
+		return errors.New(option + ".style is not a style of the " + part + hint)
+	}
+	style.Explode = cmp.Or(style.Explode, new(style.Style == "form"))
+
+	isDeclared := false
+	for _, s := range schemasByPart[part] {
+		if s != nil && s.setStyle(name, style) {
+			isDeclared = true
+		}
+	}
+	if !isDeclared {
+		return errors.New(option + " names no property of " + strings.Replace(part, "body", "a form in content", 1))
+	}
+	return nil
 }
 
 // setStyle sets the style of a property, and reports whether the schema declares it.

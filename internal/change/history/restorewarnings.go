@@ -28,6 +28,12 @@ func joinFirstNames(names []string) string {
 	return strings.Join(names, ", ")
 }
 
+// revival is a key, token or secret that a restore would bring back.
+type revival struct {
+	key    resource.Key
+	reason string // what has happened to it since the backup, such as "deleted"
+}
+
 // RestoreWarnings compares a backup with the store, and warns about what a restore would do:
 //
 //   - bring back a key, token or secret that has been deleted, replaced or restricted since
@@ -36,10 +42,6 @@ func joinFirstNames(names []string) string {
 //   - end the suspension of a consumer
 //   - change the lists of instances of services. keepInstances says whether the restore would keep the current lists.
 func RestoreWarnings(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.Findings, err error) {
-	type revival struct {
-		key    resource.Key
-		reason string
-	}
 	var revivals []revival
 	instanceLists := map[resource.Key][]byte{}
 	suspendedInBackup := map[resource.Key]bool{} // also has the consumers that are not suspended
@@ -90,11 +92,26 @@ func RestoreWarnings(db *state.DB, backup io.Reader, keepInstances bool) (warnin
 			"the backup has no usage, so quotas and the usage report have only what these nodes have counted")
 	}
 
+	// The seal ID identifies a cluster's encryption, and survives a restore. So it also matches the cluster that this
+	// one was restored or recovered from.
+	isOwnBackup := header.SealID == db.SealID()
+	revived := revivalWarnings(revivals, isOwnBackup)
+
+	lifted, err := liftedSuspensions(db, suspendedInBackup)
+	if err != nil {
+		return nil, err
+	}
+	instances, err := instanceWarnings(db, instanceLists, keepInstances)
+	return slices.Concat(warnings, revived, lifted, instances), err
+}
+
+// revivalWarnings returns a warning for each revival. For the backup of another cluster, it returns at most one
+// warning, which lists the keys and tokens.
+func revivalWarnings(revivals []revival, isOwnBackup bool) (warnings lint.Findings) {
 	var foreignCredentials []string
 	for _, r := range revivals {
-		// The seal ID identifies a cluster's encryption, and survives a restore.
 		switch {
-		case header.SealID == db.SealID(): // this cluster, or the one that it was restored or recovered from
+		case isOwnBackup:
 			warnings = append(warnings, lint.RevivedCredential.At(
 				r.key, "", "the restore revives %s, which was %s after the backup", r.key, r.reason,
 			))
@@ -102,6 +119,7 @@ func RestoreWarnings(db *state.DB, backup io.Reader, keepInstances bool) (warnin
 			foreignCredentials = append(foreignCredentials, r.key.String())
 		}
 	}
+
 	if len(foreignCredentials) > 0 {
 		warnings.Add(
 			lint.RevivedCredential,
@@ -110,13 +128,7 @@ func RestoreWarnings(db *state.DB, backup io.Reader, keepInstances bool) (warnin
 			joinFirstNames(foreignCredentials),
 		)
 	}
-
-	lifted, err := liftedSuspensions(db, suspendedInBackup)
-	if err != nil {
-		return nil, err
-	}
-	instances, err := instanceWarnings(db, instanceLists, keepInstances)
-	return slices.Concat(warnings, lifted, instances), err
+	return warnings
 }
 
 // liftedSuspensions names the consumers that are suspended now, but would not be after a restore. inBackup has the
