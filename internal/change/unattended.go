@@ -16,7 +16,7 @@ func WithUnattended(ctx context.Context) context.Context {
 	return context.WithValue(ctx, unattendedKey{}, true)
 }
 
-// IsUnattended reports whether a context is [WithUnattended].
+// IsUnattended reports whether ctx derives from [WithUnattended].
 func IsUnattended(ctx context.Context) bool { return ctx.Value(unattendedKey{}) != nil }
 
 // MarkPreexistingFindings sets [lint.Finding.Old] in those findings of a plan that the live configuration has too. To

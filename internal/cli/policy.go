@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// policyCommand returns the commands that describe policies. They ask the server, which may have another version than
-// this program.
+// policyCommand returns the commands that describe policies. They ask the server, whose version may differ from this
+// program's.
 func (s *commands) policyCommand() *cobra.Command {
 	policies := &cobra.Command{
 		Use: "policy", Aliases: []string{"policies"}, Short: "Show the policies that resources can use",

@@ -74,6 +74,7 @@ func Format(value any) (text string, ok bool) {
 }
 
 // OpaqueText formats a claim that has no placeholder value, such as an object, so that conditions see that it is set.
+// It returns "" for a claim that is missing, or that [Format] can represent.
 func (c Claims) OpaqueText(name string) string {
 	claim := c.Lookup(name)
 	if _, ok := Format(claim); ok || claim == nil {
