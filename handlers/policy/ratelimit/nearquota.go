@@ -63,18 +63,18 @@ const maxOwners = 10
 
 // Near returns the quotas that a consumer of their namespace has nearly used up.
 func (qs Quotas) Near(consumer *resource.Consumer) (near []ratelimit.Quota) {
-	for _, u := range qs {
-		cl, _ := u.clientOfConsumer(consumer)
-		rule := u.ruleOf(consumer.Plan)
-		claim, _ := u.newClaim(u.place, cl, rule)
-		claim.Mode = u.decideOnlyMode()
-		used := u.env.Limiter.Decide(&claim).Used
+	for _, limit := range qs {
+		consumerClient, _ := limit.clientOfConsumer(consumer)
+		rule := limit.ruleOf(consumer.Plan)
+		claim, _ := limit.newClaim(limit.place, consumerClient, rule)
+		claim.Mode = limit.decideOnlyMode()
+		used := limit.env.Limiter.Decide(&claim).Used
 		if used == 0 || float64(used) < nearFraction*float64(rule.Limit()) {
 			continue
 		}
 
-		quota := u.currentQuota(claim)
-		quota.Of = u.owners
+		quota := limit.currentQuota(claim)
+		quota.Of = limit.owners
 		near = append(near, *quota)
 	}
 	return near

@@ -167,7 +167,7 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 
 // mediaTypeOf returns the media type of a request, which is "" without the header. It is not valid if the upstream
 // could read another one.
-func mediaTypeOf(h http.Header) (media string, params map[string]string, valid bool) {
+func mediaTypeOf(h http.Header) (media string, params map[string]string, isUnambiguous bool) {
 	if len(h["Content-Type"]) != 1 {
 		return "", nil, len(h["Content-Type"]) == 0
 	}
