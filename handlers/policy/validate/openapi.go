@@ -74,6 +74,7 @@ func (t *translator) translateSchema(schema any, in scope) any {
 	in.readOnly = slices.Concat(in.readOnly, t.readOnlyOf(source))
 	asBaseType := in.asBaseType
 	in.asBaseType = false // it applies to this schema only, not to its subschemas
+	mayListSubtypes := asBaseType || source["discriminator"] != nil
 
 	result := object{}
 	for _, keyword := range slices.Sorted(maps.Keys(source)) {
@@ -89,9 +90,9 @@ func (t *translator) translateSchema(schema any, in scope) any {
 		case keyword == "$defs", keyword == "definitions", keyword == "nullable", keyword == "discriminator":
 			// A definition is translated when a $ref refers to it. nullable and discriminator are translated after the
 			// loop.
-		case (keyword == "oneOf" || keyword == "anyOf") && (asBaseType || source["discriminator"] != nil) &&
-			keyword == subtypesKeywordOf(source):
-			// The list of subtypes is left to translateDiscriminator, and is dropped from a base type.
+		case mayListSubtypes && keyword == subtypesKeywordOf(source):
+			// This oneOf or anyOf lists the subtypes. It is left to translateDiscriminator, and is dropped from a base
+			// type.
 		case keyword == "$dynamicRef", keyword == "$recursiveRef":
 			t.err = cmp.Or(t.err, fmt.Errorf("cannot have %s with openapi: true; use $ref", keyword))
 		case keyword == "$ref":
@@ -109,11 +110,7 @@ func (t *translator) translateSchema(schema any, in scope) any {
 				return slices.Contains(in.readOnly, fmt.Sprint(name))
 			})
 		case slices.Contains(keywordsWithSchemaMaps, keyword):
-			members := object{}
-			for _, name := range slices.Sorted(maps.Keys(objectOf(value))) {
-				members[name] = t.translateSchema(objectOf(value)[name], inner)
-			}
-			result[keyword] = members
+			result[keyword] = t.translateMap(objectOf(value), inner)
 		case slices.Contains(keywordsWithSubschemas, keyword) && listOf(value) != nil:
 			result[keyword] = t.translateList(listOf(value), inner)
 		case slices.Contains(keywordsWithSubschemas, keyword):
@@ -130,6 +127,15 @@ func (t *translator) translateSchema(schema any, in scope) any {
 		allowNull(result)
 	}
 	return result
+}
+
+// translateMap translates each member of a keyword such as properties.
+func (t *translator) translateMap(schemas object, in scope) object {
+	members := object{}
+	for _, name := range slices.Sorted(maps.Keys(schemas)) {
+		members[name] = t.translateSchema(schemas[name], in)
+	}
+	return members
 }
 
 func (t *translator) translateList(schemas []any, in scope) []any {

@@ -37,7 +37,7 @@ func NormalizeNumbers(value any) any {
 		case writtenAsInteger && magnitude > maxSafeInteger:
 			return string(v)
 		case writtenAsInteger, magnitude >= 1e21, magnitude > 0 && magnitude < 1e-6:
-		// An integer is normal already, and very large or very small numbers keep their exponent.
+			// An integer is normal already, and very large or very small numbers keep their exponent.
 		case magnitude <= maxSafeInteger:
 			return json.Number(strconv.FormatFloat(f, 'f', -1, 64))
 		default: // too large for JavaScript, and written with a point or an exponent
