@@ -14,10 +14,12 @@ import (
 
 // price is what a model costs.
 type price struct {
-	// perMillion has the cost of a million tokens of each kind, which is also that of one token in millionths.
+	// perMillion has the cost of a million tokens of each kind. The same number is the cost of one token in millionths
+	// of the currency unit.
 	perMillion map[string]float64
 
-	// tiers has the factors of the service tiers. It is nil if the price declares none, which allows any.
+	// tiers has the price factor of each of the provider's service tiers. It is nil if the price declares none, which
+	// allows any tier.
 	tiers map[string]float64
 }
 
@@ -85,7 +87,7 @@ func parseAmount(value json.RawMessage, limit float64) (n float64, valid bool) {
 	return n, err == nil && n >= 0 && n <= limit
 }
 
-// cost returns the cost of some tokens in millionths. It is 0 for a nil price.
+// cost returns the cost of some tokens in millionths of the currency unit. It is 0 for a nil price.
 func (p *price) cost(u usage) float64 {
 	if p == nil {
 		return 0

@@ -12,18 +12,18 @@ import (
 // nearFraction is the share of a limit that a consumer must have used to count as near it.
 const nearFraction = 0.8
 
-// Quotas are the limits of a namespace that [Usage] lists, prepared to check many consumers. They are for the dgate
-// app.
+// Quotas are the limits of a namespace that [Usage] lists, prepared to check many consumers. Only the dgate app uses
+// them.
 type Quotas []*sharedUse
 
-// sharedUse is a limit with the resources that use it.
+// sharedLimit is a limit with the resources that use it.
 type sharedUse struct {
 	limitInChain
-	owners []string
+	owners []string // such as "route orders"
 }
 
 // QuotasOf returns the quotas of a routing table by namespace: the limits that count each consumer over a long window.
-// A limit that several resources share is listed once, with their names.
+// A limit that several resources share is listed once, with up to maxOwners of their names.
 func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quotas {
 	type identity struct {
 		key     ratelimit.Key
@@ -66,6 +66,7 @@ func (qs Quotas) Near(consumer *resource.Consumer) (near []ratelimit.Quota) {
 	for _, limit := range qs {
 		consumerClient, _ := limit.clientOfConsumer(consumer)
 		rule := limit.ruleOf(consumer.Plan)
+		// A claim is a request to the limiter. This one only reads the count.
 		claim, _ := limit.newClaim(limit.place, consumerClient, rule)
 		claim.Mode = limit.decideOnlyMode()
 		used := limit.env.Limiter.Decide(&claim).Used

@@ -59,8 +59,8 @@ func (v *Validate) provisionContent() (err error) {
 	return nil
 }
 
-// releaseUnusedShapes frees the decoded schemas (shapes) that only JSON bodies use. They serve to convert the strings
-// of a form to their types, which JSON does not need.
+// releaseUnusedShapes frees the decoded schemas (shapes) that only JSON bodies use. A shape serves to convert the
+// strings of a form to their types, which JSON does not need.
 func (v *Validate) releaseUnusedShapes() {
 	needed := map[*partSchema]bool{v.body: false}
 	for media, s := range v.bodySchemas {
@@ -165,8 +165,8 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 	return 0, schema.checkJSON(body), nil
 }
 
-// mediaTypeOf returns the media type of a request, which is "" without the header. It is not valid if the upstream
-// could read another one.
+// mediaTypeOf returns the media type of a request, which is "" without the header. isUnambiguous is false if the header
+// is repeated or malformed, so that the upstream could read another type.
 func mediaTypeOf(h http.Header) (media string, params map[string]string, isUnambiguous bool) {
 	if len(h["Content-Type"]) != 1 {
 		return "", nil, len(h["Content-Type"]) == 0

@@ -31,7 +31,7 @@ type translator struct {
 type refContext struct {
 	ref        string
 	asBaseType bool   // a subtype inherits from it, so it does not select a subtype again
-	readOnly   string // the properties that other subschemas of the same value mark
+	readOnly   string // the properties that other subschemas of the same value mark as readOnly, joined by NUL
 }
 
 // scope is the context in which a subschema is translated.
@@ -59,8 +59,9 @@ func translateOpenAPI(root any) (any, error) {
 	return translated, t.err
 }
 
-// translateSchema returns the translation of one subschema. An error is recorded in t.err. It copies the keywords one
-// by one, translates their subschemas, and drops readOnly properties from required.
+// translateSchema returns the translation of one subschema. It copies the keywords one by one, translates their
+// subschemas, and drops readOnly properties from required. An error is recorded in t.err. The owner is the definition
+// that the subschema belongs to.
 func (t *translator) translateSchema(schema any, in scope) any {
 	source, ok := schema.(object)
 	t.count++
