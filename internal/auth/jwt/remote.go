@@ -85,8 +85,8 @@ func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // find implements [Keys]. It returns the key for a token with the given key ID and algorithm, or nil if there is none;
 // see findCached for accept. It fetches the key set if no cached key matches, or if the set is older than keysTTL. Old
 // keys are used until a refresh succeeds.
-func (s *Remote) find(ctx context.Context, id, algorithm string, accept func(key any) bool) (any, error) {
-	found, fetchedAt := s.findCached(id, algorithm, accept)
+func (s *Remote) find(ctx context.Context, keyID, algorithm string, accept func(key any) bool) (any, error) {
+	found, fetchedAt := s.findCached(keyID, algorithm, accept)
 	if run := rehearsal.RunOf(ctx); run != nil { // a rehearsal sends no requests
 		if found == nil {
 			run.MarkUndecided("no cached key of " + redactURL(s.name) + " matches the token")
@@ -119,7 +119,7 @@ func (s *Remote) find(ctx context.Context, id, algorithm string, accept func(key
 	case hasNoKeys:
 		return nil, fmt.Errorf("the keys of the issuer cannot be read: %w", lastErr)
 	case renewed:
-		found, _ = s.findCached(id, algorithm, accept)
+		found, _ = s.findCached(keyID, algorithm, accept)
 	}
 	return found, nil
 }
@@ -136,14 +136,14 @@ func (s *Remote) Problem() error {
 
 // findCached returns the cached key that matches a token's header and that accept returns true for, or nil. A key need
 // not have an ID. It also returns the time of the last successful fetch.
-func (s *Remote) findCached(id, algorithm string, accept func(key any) bool) (found any, fetchedAt time.Time) {
+func (s *Remote) findCached(keyID, algorithm string, accept func(key any) bool) (found any, fetchedAt time.Time) {
 	s.mu.Lock()
 	keys := s.keys
 	fetchedAt = s.fetchedAt
 	s.mu.Unlock()
 
 	for _, key := range keys {
-		idMatches := id == "" || key.KeyID == "" || key.KeyID == id
+		idMatches := keyID == "" || key.KeyID == "" || key.KeyID == keyID
 		algorithmMatches := key.Algorithm == "" || key.Algorithm == algorithm
 		if !idMatches || !algorithmMatches {
 			continue
