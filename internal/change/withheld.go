@@ -32,7 +32,7 @@ func (a *attempt) withholdOps(ctx context.Context, c *candidate.Record) ([]state
 		return nil, nil
 	}
 
-	l := &loader{attempt: a}
+	l := &loader{attempt: a} // only collects the operations
 	for i, change := range a.changes {
 		if a.ops[i].Only { // a mere precondition
 			continue
@@ -59,7 +59,7 @@ func (a *attempt) withholdOlderCanaries(ctx context.Context) error {
 			return err
 		}
 
-		l := &loader{attempt: a}
+		l := &loader{attempt: a} // only collects the operations
 		for _, op := range ops {
 			list := withheldListings[withheldKey(op.Key)]
 			recorded := list != nil &&
@@ -241,10 +241,8 @@ func (l *loader) markWithheld(ctx context.Context) error {
 	}
 
 	// A canary counts as corrected if the files have new edits of its resources, and none as the canary had it.
-	return l.markWithheldRemovals(
-		withheldListings,
-		func(id string) bool { return asInCanary[id] == nil && edited[id] != nil },
-	)
+	isFixed := func(id string) bool { return asInCanary[id] == nil && edited[id] != nil }
+	return l.markWithheldRemovals(withheldListings, isFixed)
 }
 
 // isNewEdition reports whether no file has had the edition with these digests before.
