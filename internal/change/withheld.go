@@ -14,7 +14,8 @@ import (
 )
 
 // maxWithheld is how many editions of a resource are remembered from canaries that were not promoted. An edition is one
-// content of a resource, identified by its digests, and a listing holds the editions of one resource; see [loader].
+// content of a resource, identified by its digests, and a listing is a stored record with the editions of one resource.
+// A withheld edition is not applied when a node loads its resource files; see [loader].
 const maxWithheld = 20
 
 // withheldKey returns the key of the listing with a resource's editions from canaries that were not promoted.
@@ -143,8 +144,9 @@ func (l *loader) removalDigest(key resource.Key) (string, error) {
 	return fmt.Sprint("without version ", rec.Version), err
 }
 
-// markWithheldRemovals sets l.withheldRemovals to the members that the files would delete, as a canary that was not
-// promoted did. It ignores a canary for which isFixed reports that the files have corrected its other changes.
+// markWithheldRemovals sets l.withheldRemovals to the project members that the files no longer list, and whose deletion
+// was part of a canary that was not promoted. It ignores a canary for which isFixed reports that the files have
+// corrected its other changes.
 func (l *loader) markWithheldRemovals(lists map[resource.Key]*listing, isFixed func(canary string) bool) error {
 	l.withheldRemovals = map[resource.Key]bool{}
 	for recordKey, list := range lists {
@@ -208,8 +210,8 @@ func (l *loader) markWithheld(ctx context.Context) error {
 		editionIndex, found := l.findEdition(key, list, item.digest, item.secretDigest)
 		switch {
 		case found && item.matchesStored:
-			// A command has applied the canary's edition since. Passing no canary removes the mark.
-			err = l.setWithheld(ctx, Change{Object: item.Object}, nil)
+			// A command has applied the canary's edition since, so it is no longer withheld.
+			err = l.setWithheld(ctx, Change{Object: item.Object}, nil) // nil removes the mark
 		case found:
 			canaryID := list.Editions[editionIndex].Canary
 			asInCanary[canaryID] = append(asInCanary[canaryID], item)

@@ -87,7 +87,7 @@ func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // keys are used until a refresh succeeds.
 func (s *Remote) find(ctx context.Context, keyID, algorithm string, accept func(key any) bool) (any, error) {
 	found, fetchedAt := s.findCached(keyID, algorithm, accept)
-	if run := rehearsal.RunOf(ctx); run != nil { // a rehearsal sends no requests
+	if run := rehearsal.RunOf(ctx); run != nil { // a replayed request must not cause a fetch
 		if found == nil {
 			run.MarkUndecided("no cached key of " + redactURL(s.name) + " matches the token")
 		}
@@ -97,7 +97,7 @@ func (s *Remote) find(ctx context.Context, keyID, algorithm string, accept func(
 	switch {
 	case found != nil && time.Since(fetchedAt) < keysTTL:
 		return found, nil
-	case found != nil: // one request refreshes, and the others do not wait
+	case found != nil: // the keys are old: one request refreshes them, and the others do not wait
 		if !s.fetching.TryLock() {
 			return found, nil
 		}
@@ -157,7 +157,7 @@ func (s *Remote) findCached(keyID, algorithm string, accept func(key any) bool) 
 	return found, fetchedAt
 }
 
-// signsForTenant reports whether the signing key of a token is valid for the token's tenant.
+// signsForTenant reports whether the signing key of a token is valid for the Entra ID tenant in the token's tid claim.
 func (s *Remote) signsForTenant(token *verifiedToken) bool {
 	tenant, _ := token.claims["tid"].(string)
 	s.mu.Lock()
