@@ -270,8 +270,8 @@ func NeededKeys(obj resource.Object) (keys []resource.Key) {
 	for _, ref := range obj.References() {
 		keys = append(keys, ref.Target)
 	}
-	if user, ok := obj.(resource.PolicyHolder); ok {
-		for _, use := range resource.SecretUses(user) {
+	if holder, ok := obj.(resource.PolicyHolder); ok {
+		for _, use := range resource.SecretUses(holder) {
 			keys = append(keys, use.Secret)
 		}
 	}

@@ -14,9 +14,9 @@ import (
 )
 
 // WithStrictness returns a client with other [Options.WarningOptions].
-func (c *Client) WithStrictness(findings lint.Options) *Client {
+func (c *Client) WithStrictness(warningOptions lint.Options) *Client {
 	other := *c
-	other.options.WarningOptions = findings
+	other.options.WarningOptions = warningOptions
 	return &other
 }
 
