@@ -50,8 +50,9 @@ func ParseRows(data json.RawMessage) ([]map[string]json.RawMessage, error) {
 	return []map[string]json.RawMessage{row}, nil
 }
 
-// writeResources writes a table with a column for each key field, and for each other field that some row has set.
-func writeResources(w *tabwriter.Writer, kind *resource.Kind, rows []map[string]json.RawMessage) {
+// resourceColumns returns the columns of a table of resources: each key field, and each other field that some row has
+// set.
+func resourceColumns(kind *resource.Kind, rows []map[string]json.RawMessage) []*resource.Field {
 	keys := kind.KeyFields()
 	columns := make([]*resource.Field, 0, len(kind.Fields))
 	for _, key := range slices.Backward(keys) { // the name first
@@ -76,7 +77,12 @@ func writeResources(w *tabwriter.Writer, kind *resource.Kind, rows []map[string]
 	if f, _ := kind.FieldByName("value"); IsKeyOrToken(kind) && len(rows) == 1 && deservesColumn(f, rows[0][f.Name]) {
 		columns = append(columns, f)
 	}
+	return columns
+}
 
+// writeResources writes a table with a heading and one line for each resource in rows.
+func writeResources(w *tabwriter.Writer, kind *resource.Kind, rows []map[string]json.RawMessage) {
+	columns := resourceColumns(kind, rows)
 	for i, f := range columns {
 		fmt.Fprint(w, TabBeforeColumn(i), strings.ToUpper(f.Name))
 	}
@@ -159,7 +165,8 @@ func IsKeyOrToken(k *resource.Kind) bool {
 // AlignColumns returns the output of write with its tab-separated columns aligned.
 func AlignColumns(write func(*tabwriter.Writer)) string {
 	var b strings.Builder
-	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	const minWidth, tabWidth, padding, noFlags = 0, 0, 2, 0
+	w := tabwriter.NewWriter(&b, minWidth, tabWidth, padding, ' ', noFlags)
 	write(w)
 	_ = w.Flush() // writing to a strings.Builder cannot fail
 	return b.String()
