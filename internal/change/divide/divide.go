@@ -129,7 +129,8 @@ func (l Limits) Split(ops []Op) ([]Batch, error) {
 			continue
 		}
 		group := d.withInseparable(i)
-		if !ops[i].GoesBeforePuts && !d.fitsLastBatch(group) { // such deletions all stay in the first batch
+		// The deletions that go before the puts all stay in the first batch.
+		if !ops[i].GoesBeforePuts && !d.fitsLastBatch(group) {
 			d.startBatch()
 		}
 		for _, member := range group {
@@ -183,8 +184,8 @@ func (d *divider) startBatch() {
 }
 
 // withInseparable returns the index of operation i together with the unassigned operations that must not be in a later
-// batch: those on the resources that it displaces, and the puts of those that it refers to. The latter can follow it in
-// ops: for example, a service is listed before the modules in its steps.
+// batch: the operations on the resources that i displaces (see [Op.Displaces]), and the puts of the resources that i
+// refers to. Those puts can follow i in ops: for example, a service is listed before the modules in its steps.
 func (d *divider) withInseparable(i int) []int {
 	group := []int{i}
 	include := func(opIndexByKey map[resource.Key]int, key resource.Key) {

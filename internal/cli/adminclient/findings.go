@@ -20,8 +20,8 @@ func (c *Client) WithStrictness(warningOptions lint.Options) *Client {
 	return &other
 }
 
-// CheckUnattended fails if the server ignores [Options.Unattended]. Its plans would lack findings that must stop a
-// deployment.
+// CheckUnattended fails if the server ignores [Options.Unattended], which the command deploy sets. The plans of such a
+// server would lack findings that must stop a deployment.
 func (c *Client) CheckUnattended(ctx context.Context) error {
 	if !c.options.Unattended {
 		return nil
