@@ -322,7 +322,7 @@ func (l *loader) decideAndRecord(
 	list *listing,
 	name string,
 ) (apply bool, err error) {
-	key := listingKey(parseListingName(name))
+	listKey := listingKey(parseListingName(name))
 	publicDigest := item.digest
 	secretDigest := item.secretDigest
 	if publicDigest == "" {
@@ -334,7 +334,7 @@ func (l *loader) decideAndRecord(
 	oldSerial := l.oldSerials[name]
 	// editionIndex is negative if the listing does not have this content. The match is uncertain if the edition's
 	// secret digest cannot be decrypted.
-	editionIndex, isCertainMatch := l.findEdition(key, list, publicDigest, secretDigest)
+	editionIndex, isCertainMatch := l.findEdition(listKey, list, publicDigest, secretDigest)
 	rollbackBelow := oldSerial // going back to an edition with a lower serial is a rollback
 	if item.filesAge == editedFiles {
 		rollbackBelow = list.latest().Serial // this node may have missed versions of the project
@@ -356,7 +356,7 @@ func (l *loader) decideAndRecord(
 		}
 
 		newEdition := edition{Digest: publicDigest}
-		if newEdition.Secrets, err = l.sealDigest(ctx, key, secretDigest); err != nil {
+		if newEdition.Secrets, err = l.sealDigest(ctx, listKey, secretDigest); err != nil {
 			return false, err
 		}
 
@@ -390,7 +390,7 @@ func (l *loader) decideAndRecord(
 		// This is the edition that the node loaded last, but its secret digest was encrypted with a key that is gone,
 		// so encrypt it again. That fails while the keys of a restored backup are missing. The reload that adds them
 		// tries again.
-		if sealed, err := l.sealDigest(ctx, key, secretDigest); err == nil {
+		if sealed, err := l.sealDigest(ctx, listKey, secretDigest); err == nil {
 			matched.Secrets = sealed
 		}
 	}
@@ -432,12 +432,12 @@ func (l *loader) findEdition(
 const secretsField = "secrets"
 
 // sealDigest encrypts the digest of a resource's secret fields for [edition.Secrets].
-func (l *loader) sealDigest(ctx context.Context, key resource.Key, secret string) (string, error) {
-	if secret == "" {
+func (l *loader) sealDigest(ctx context.Context, key resource.Key, secretDigest string) (string, error) {
+	if secretDigest == "" {
 		return "", nil
 	}
 	// There is no stored ciphertext ("") to reuse.
-	return l.writer.sealerFor(ctx)(key, secretsField, "", secret)
+	return l.writer.sealerFor(ctx)(key, secretsField, "", secretDigest)
 }
 
 // recordRemoval records that the node's files no longer list a resource. If their edition, which has the given serial,
@@ -477,20 +477,20 @@ func (l *loader) changesToApply() (changes []Change, skipped []Listed, err error
 	missing := map[resource.Key]*resourceDecision{}
 	var applied []*resourceDecision
 	for i := range l.decisions {
-		it := &l.decisions[i]
-		if key := it.Object.Key(); it.apply {
-			applied = append(applied, it)
-		} else if it.version == 0 && !resource.MustKind(key.Kind).IsCredential {
-			missing[key] = it
+		item := &l.decisions[i]
+		if key := item.Object.Key(); item.apply {
+			applied = append(applied, item)
+		} else if item.version == 0 && !resource.MustKind(key.Kind).IsCredential {
+			missing[key] = item
 		}
 	}
 
 	// applied grows during the loop, so that references are followed transitively.
 	for i := 0; i < len(applied); i++ {
 		for _, ref := range applied[i].Object.References() {
-			if it := missing[ref.Target]; it != nil && !it.apply {
-				it.apply = true
-				applied = append(applied, it)
+			if target := missing[ref.Target]; target != nil && !target.apply {
+				target.apply = true
+				applied = append(applied, target)
 			}
 		}
 	}

@@ -36,7 +36,7 @@ func withoutMisplacedDefaults(db *state.DB, node string, files Files) (Files, li
 
 // wasSetUpWithoutDefaults reports whether the default namespace is already in use, and the package's project had no
 // part in setting it up.
-func wasSetUpWithoutDefaults(db *state.DB, node string) (without bool, err error) {
+func wasSetUpWithoutDefaults(db *state.DB, node string) (isWithoutDefaults bool, err error) {
 	var serials map[string]uint64 // has an entry for each project and resource that the node has loaded
 	if _, err := readJSON(db, nodeRecordKey(node), &serials); err != nil {
 		return false, err
@@ -51,9 +51,9 @@ func wasSetUpWithoutDefaults(db *state.DB, node string) (without bool, err error
 		// The namespace is in use if it has routes, or was edited.
 		inUse := r.Count("route", resource.DefaultNamespace, "") > 0 || stored.UpdatedAt.After(stored.CreatedAt)
 		// The package's project had a part too if this node has loaded it together with the namespace's owner.
-		shared := nodeHasLoaded(owner) && nodeHasLoaded(resource.PackagedProject)
-		without = inUse && owner != resource.PackagedProject && !shared
+		loadedTogether := nodeHasLoaded(owner) && nodeHasLoaded(resource.PackagedProject)
+		isWithoutDefaults = inUse && owner != resource.PackagedProject && !loadedTogether
 		return err
 	})
-	return without, err
+	return isWithoutDefaults, err
 }
