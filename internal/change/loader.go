@@ -436,8 +436,8 @@ func (l *loader) sealDigest(ctx context.Context, key resource.Key, secretDigest 
 	if secretDigest == "" {
 		return "", nil
 	}
-	// There is no stored ciphertext ("") to reuse.
-	return l.writer.sealerFor(ctx)(key, secretsField, "", secretDigest)
+	const noStoredCiphertext = ""
+	return l.writer.sealerFor(ctx)(key, secretsField, noStoredCiphertext, secretDigest)
 }
 
 // recordRemoval records that the node's files no longer list a resource. If their edition, which has the given serial,
