@@ -17,8 +17,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// A listing keeps at most maxEditions, and fewer if the files have many resources: totalEditions bounds the size of a
-// command that changes all listings. An edition that has been dropped counts as an edit if a node loads it again.
+// A listing keeps at most maxEditions editions (see [loader] for both terms), and fewer if the files have many
+// resources: totalEditions bounds the size of a command that changes all listings. An edition that has been dropped
+// counts as an edit if a node loads it again.
 const (
 	maxEditions   = 200
 	totalEditions = 50_000
@@ -28,7 +29,7 @@ const (
 const joinGracePeriod = time.Hour
 
 // loader decides which resources of a node's files (the Caddyfile's option resources) to apply. A loader serves one try
-// of [Writer.LoadFiles]. It plans the changes and the records described below, which Load then stores together.
+// of [Writer.LoadFiles]. It plans the changes and the records described below, which LoadFiles then stores together.
 //
 // # The problem
 //
@@ -54,13 +55,10 @@ const joinGracePeriod = time.Hour
 //   - Its serial is lower than the node's. The node has gone back to an earlier file, which is a rollback: the edition
 //     is applied, at a start as well as a reload, and becomes the latest under a new serial. So the same old file is a
 //     rollback on a node that has loaded a newer one, but only lags on a node that has not.
-//
-// - It is the latest edition. A start (mode [LoadEdits]) leaves the store alone. A reload (mode [LoadAndRestore])
-// applies it
-//
-//	  again, which undoes commands. Credentials and suspended consumers are exempt, so that a reload gives nobody
-//	  their access back.
-//	- Otherwise, the node lags behind another node's files. Neither a start nor a reload applies it.
+//   - It is the latest edition. A start (mode [LoadEdits]) leaves the store alone. A reload (mode [LoadAndRestore])
+//     applies it again, which undoes commands. Credentials and suspended consumers are exempt, so that a reload gives
+//     nobody their access back.
+//   - Otherwise, the node lags behind another node's files. Neither a start nor a reload applies it.
 //
 // A listed resource that is missing from the store is also applied if an applied one refers to it, unless it is a
 // credential. A resource that differs from the store and is not applied is reported in [Loaded.Skipped].
@@ -91,16 +89,18 @@ const joinGracePeriod = time.Hour
 //   - The latest files delete unlisted members on a reload. A start keeps those that a command has created.
 //
 // Deletion is postponed while the files are [Files.MayBeIncomplete], although their edits apply. [loader.reasonToSpare]
-// has the exact rules. If the edits of a project conflict with the store at a start, Load tries again as for a reload.
+// has the exact rules. If the edits of a project conflict with the store at a start, LoadFiles tries again as for a
+// reload.
 //
 // Each of several projects has its own listing and age, so a node can have an edit of one and lag in another. They are
 // still stored together, because they may refer to each other, and a resource may move between them.
 //
 // # Canaries
 //
-// The files may already contain a change that a canary is still testing, or that was aborted. Loading it would give it
-// all traffic. Such an edition is withheld: neither a start nor a reload applies or records it, until the canary is
-// promoted or a command applies it. Edits of unrelated resources still apply. See [loader.markWithheld].
+// A canary serves a change to a share of the requests. The files may already contain a change that a canary is still
+// testing, or that was aborted. Loading it would give it all traffic. Such an edition is withheld: neither a start nor
+// a reload applies or records it, until the canary is promoted or a command applies it. Edits of unrelated resources
+// still apply. See [loader.markWithheld].
 //
 // # Concurrent loads
 //
@@ -127,7 +127,7 @@ type loader struct {
 	// withheldRemovals are the unlisted members whose deletion is part of a canary that was not promoted.
 	withheldRemovals map[resource.Key]bool
 
-	displaced        map[resource.Key]bool // see [loader.displacedByEdits]
+	displaced        map[resource.Key]bool // the stored resources that conflict with applied ones
 	removals         []Change
 	requirements     required.Namespaces // the namespaces to which this load must give the safe defaults
 	unlistedWarnings lint.Findings       // warnings about resources that are no longer listed
@@ -191,12 +191,15 @@ func (l *loader) plan(ctx context.Context, node string) error {
 		}
 	}
 
+	// Files may require a namespace to have the safe defaults, such as denyByDefault, without listing it.
 	if err := l.planRequiredNamespaces(ctx); err != nil {
 		return err
 	}
 	if l.displaced, err = l.displacedByEdits(); err != nil {
 		return err
 	}
+	// Plan the deletion of project members that are no longer listed, and update the listings of all unlisted
+	// resources.
 	if err := l.planPruning(); err != nil {
 		return err
 	}
@@ -263,7 +266,7 @@ func (l *loader) readItems() error {
 		}
 		item.projectStatus = cmp.Or(l.projects[listed.project()], l.projects[""])
 
-		// Encoding a module is avoided with its cached hashes: the edition's digest, and a hash of the form that is
+		// A module's cached hashes avoid encoding it. They are the edition's digest, and a hash of the form that is
 		// stored.
 		if cached, ok := moduleHashes[listed.Object.Key()]; ok {
 			item.digest = cached.digest
@@ -271,7 +274,7 @@ func (l *loader) readItems() error {
 		} else if item.digest, item.secretDigest, err = editionDigests(listed.Object); err != nil {
 			return err
 		}
-		if !item.matchesStored {
+		if !item.matchesStored { // not known to match, so compare in full
 			if item.version, item.matchesStored, err = l.compareWithStored(listed.Object); err != nil {
 				return err
 			}
@@ -299,7 +302,7 @@ func (l *loader) updateListing(key resource.Key, edit func(list *listing, name s
 	if err := edit(&list, key.Name); err != nil {
 		return err
 	}
-	if list.latest() != latestBefore {
+	if list.latest() != latestBefore { // only a new edition drops old ones
 		list.Editions = list.Editions[max(len(list.Editions)-keep, 0):]
 	}
 	return l.addRecordOp(key, rec, list)
@@ -443,6 +446,7 @@ func (l *loader) sealDigest(ctx context.Context, key resource.Key, secretDigest 
 // recordRemoval records that the node's files no longer list a resource. If their edition, which has the given serial,
 // was the latest, no file defines it any more. The node keeps the serial, so that listing it again counts as an edit.
 func (l *loader) recordRemoval(list *listing, name string, serial uint64) {
+	// A removal is recorded as an edition without a digest. A listing has at most one.
 	removalIndex := slices.IndexFunc(list.Editions, func(e edition) bool { return e.Digest == "" })
 	if latest := list.latest(); latest.Digest != "" && latest.Serial == serial {
 		serial = list.appendEdition(edition{}, removalIndex)

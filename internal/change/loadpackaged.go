@@ -50,7 +50,8 @@ func wasSetUpWithoutDefaults(db *state.DB, node string) (isWithoutDefaults bool,
 		owner := resource.ProjectOf(stored.Data)
 		// The namespace is in use if it has routes, or was edited.
 		inUse := r.Count("route", resource.DefaultNamespace, "") > 0 || stored.UpdatedAt.After(stored.CreatedAt)
-		// The package's project had a part too if this node has loaded it together with the namespace's owner.
+		// The package's project has also had a part if this node has loaded it together with the project that owns the
+		// namespace.
 		loadedTogether := nodeHasLoaded(owner) && nodeHasLoaded(resource.PackagedProject)
 		isWithoutDefaults = inUse && owner != resource.PackagedProject && !loadedTogether
 		return err

@@ -38,7 +38,8 @@ func RejectWarningsIfStrict(ctx context.Context, warnings lint.Findings) error {
 	)
 }
 
-// recordStrictness stores the strictness options of ctx in a candidate, so that its later stages use them too.
+// recordStrictness stores the strictness options of ctx in a candidate (the change under test in a rehearsal or
+// canary), so that its later stages use them too.
 func recordStrictness(ctx context.Context, c *candidate.Record) {
 	options := strictOptions(ctx)
 	c.Strict = options.Strictness != lint.Lenient
@@ -49,8 +50,8 @@ func recordStrictness(ctx context.Context, c *candidate.Record) {
 	}
 }
 
-// withCandidateStrictness returns a context that is at least as strict as the one that the candidate c was started in,
-// and that also ignores the warnings which that one ignored.
+// withCandidateStrictness returns a context that is at least as strict as the options recorded in c, and that also
+// ignores the warnings that those options ignore.
 func withCandidateStrictness(ctx context.Context, c *candidate.Record) context.Context {
 	options := strictOptions(ctx)
 	if c.StrictAll {

@@ -2,8 +2,8 @@ package identity
 
 import "net/url"
 
-// Key tells users and consumers apart. It is the same on every route, and with or without the policy auth. The zero
-// value has no subject. Keys are saved and sent to other nodes, so their parts must not change.
+// Key tells users and consumers apart. It is the same on every route, whether or not the "auth" policy is used. The
+// zero value has no subject. Keys are saved and sent to other nodes, so their parts must not change.
 type Key struct {
 	// Kind is "consumer", "user", or the [Method.Signer] of a user.
 	Kind            string
@@ -67,7 +67,7 @@ func (who Identity) LegacyRateLimitName() string {
 }
 
 // LegacyOwnerName returns the name under which releases up to 0.5.0 record what an LLM provider stores for the subject.
-// Where a token supplies that name, it has a space, so it never equals a [Key.String].
+// If the subject comes from a token, the name contains a space, so it never equals a [Key.String].
 func (who Identity) LegacyOwnerName() string {
 	withoutIssuer := who.label() == "" && (who.Claims == nil || who.Key().IsConsumer())
 	if withoutIssuer || who.Subject == "" {
