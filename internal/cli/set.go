@@ -91,10 +91,10 @@ func (in *input) mergedBody(storedFields map[string]json.RawMessage) (json.RawMe
 	}
 
 	merged := maps.Clone(storedFields)
-	if rule, ok := extensionRules[in.kind.Name]; ok && in.fieldValues[rule.from] != nil {
+	if extensionRule, ok := extensionRules[in.kind.Name]; ok && in.fieldValues[extensionRule.from] != nil {
 		// A field such as moduleType was deduced from the extension of the file that is being replaced, so its stored
 		// value no longer applies.
-		delete(merged, rule.field)
+		delete(merged, extensionRule.field)
 	}
 	if in.kind.Name == "route" && in.fieldValues["preserveHost"] != nil {
 		// A response shows an unset preserveHost as false. In a body with a version, which may be such a response sent
