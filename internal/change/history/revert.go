@@ -46,29 +46,9 @@ func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) 
 
 	undo := &Undo{Reverts: index}
 	return undo, db.View(func(r *state.Reader) error {
-		tx, err := r.Transaction(index)
-		switch {
-		case err != nil:
+		tx, err := revertibleTransaction(r, index)
+		if err != nil {
 			return err
-		case tx == nil:
-			return resource.Errorf(resource.NotFound, "the history has no transaction %d", index)
-		case len(tx.Changes) == 0 && tx.Canary.ID != "":
-			return resource.Errorf(
-				resource.Conflict, "transaction %d records that a canary was %s, and changed no resource", index,
-				tx.Canary.Action,
-			)
-		case len(tx.Changes) == 0:
-			return resource.Errorf(
-				resource.Conflict,
-				"transaction %d restored a backup and cannot be reverted: restore another backup instead",
-				index,
-			)
-		case tx.OmitsOldData:
-			return resource.Errorf(
-				resource.Conflict,
-				"transaction %d cannot be reverted: the previous values were too large to keep",
-				index,
-			)
 		}
 
 		p := &planner{r: r, undo: undo, afterIndex: index, credentials: credentials}
@@ -93,6 +73,36 @@ func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) 
 		}
 		return p.combinedError(fmt.Sprintf("transaction %d cannot be reverted", index))
 	})
+}
+
+// revertibleTransaction reads a transaction from the history. It fails unless the transaction has changed resources,
+// and the history has kept their previous values.
+func revertibleTransaction(r *state.Reader, index uint64) (*state.Transaction, error) {
+	tx, err := r.Transaction(index)
+	switch {
+	case err != nil:
+		return nil, err
+	case tx == nil:
+		return nil, resource.Errorf(resource.NotFound, "the history has no transaction %d", index)
+	case len(tx.Changes) == 0 && tx.Canary.ID != "":
+		return nil, resource.Errorf(
+			resource.Conflict, "transaction %d records that a canary was %s, and changed no resource", index,
+			tx.Canary.Action,
+		)
+	case len(tx.Changes) == 0:
+		return nil, resource.Errorf(
+			resource.Conflict,
+			"transaction %d restored a backup and cannot be reverted: restore another backup instead",
+			index,
+		)
+	case tx.OmitsOldData:
+		return nil, resource.Errorf(
+			resource.Conflict,
+			"transaction %d cannot be reverted: the previous values were too large to keep",
+			index,
+		)
+	}
+	return tx, nil
 }
 
 // errUndecided returns the error that asks for a choice of [Credentials]. Its field error lets the console offer the
@@ -225,40 +235,56 @@ func (p *planner) addDanglingReferenceProblems() error {
 	}
 
 	for _, step := range p.undo.steps {
-		// The step deletes the resource, so nothing that stays may refer to it.
+		var err error
 		if step.target.Data == nil {
-			for referrer, err := range p.r.Referrers(step.target.Key) {
-				if err != nil {
-					return err
-				}
-				if _, touched := existsAfter[referrer]; !touched {
-					p.addProblem(
-						"%s needs %s, %s", referrer, step.target.Key,
-						p.describeLastChange(referrer, "revert that first, or delete the dependent resource"),
-					)
-				}
-			}
-			continue
+			err = p.addProblemsOfDeleting(step.target.Key, existsAfter)
+		} else {
+			err = p.addProblemsOfRestoring(step.target, existsAfter)
 		}
-
-		// The step restores the resource, so all that it refers to must exist.
-		obj, err := step.target.Object()
 		if err != nil {
 			return err
 		}
-		for _, ref := range obj.References() {
-			exists, touched := existsAfter[ref.Target]
-			if !touched {
-				if _, exists, err = p.r.Get(ref.Target); err != nil {
-					return err
-				}
+	}
+	return nil
+}
+
+// addProblemsOfDeleting adds a problem for each resource that refers to key, and that no step touches. existsAfter has
+// the resources that the steps touch.
+func (p *planner) addProblemsOfDeleting(key resource.Key, existsAfter map[resource.Key]bool) error {
+	for referrer, err := range p.r.Referrers(key) {
+		if err != nil {
+			return err
+		}
+		if _, touched := existsAfter[referrer]; !touched {
+			p.addProblem(
+				"%s needs %s, %s", referrer, key,
+				p.describeLastChange(referrer, "revert that first, or delete the dependent resource"),
+			)
+		}
+	}
+	return nil
+}
+
+// addProblemsOfRestoring adds a problem for each resource that restored refers to, and that will not exist after the
+// steps. existsAfter has the resources that the steps touch.
+func (p *planner) addProblemsOfRestoring(restored state.Record, existsAfter map[resource.Key]bool) error {
+	obj, err := restored.Object()
+	if err != nil {
+		return err
+	}
+
+	for _, ref := range obj.References() {
+		exists, touched := existsAfter[ref.Target]
+		if !touched {
+			if _, exists, err = p.r.Get(ref.Target); err != nil {
+				return err
 			}
-			if !exists {
-				p.addProblem(
-					"%s needs %s, which was deleted, %s", step.target.Key, ref.Target,
-					p.describeLastChange(ref.Target, "revert that first, or create it"),
-				)
-			}
+		}
+		if !exists {
+			p.addProblem(
+				"%s needs %s, which was deleted, %s", restored.Key, ref.Target,
+				p.describeLastChange(ref.Target, "revert that first, or create it"),
+			)
 		}
 	}
 	return nil

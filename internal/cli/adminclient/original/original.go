@@ -105,25 +105,29 @@ func (r *reader) readNamespace(ctx context.Context, namespace string) error {
 		}
 
 		for _, raw := range list {
-			obj := r.decodeOrRecordUnread(kind, raw, namespace)
-			if obj == nil {
-				continue
-			}
-			keep, err := r.repairListedFields(ctx, obj)
-			if err != nil {
-				return err
-			}
-			if keep {
-				r.found.Objects = append(r.found.Objects, obj)
-			}
-
-			if kind.Name != "collection" {
-				continue
-			}
-			if err := r.readDocuments(ctx, obj.Key()); err != nil {
-				return err
+			if obj := r.decodeOrRecordUnread(kind, raw, namespace); obj != nil {
+				if err := r.addListed(ctx, obj); err != nil {
+					return err
+				}
 			}
 		}
+	}
+	return nil
+}
+
+// addListed repairs a resource of a listing, and adds it to the result if it is usable. For a collection, it also reads
+// the documents.
+func (r *reader) addListed(ctx context.Context, obj resource.Object) error {
+	keep, err := r.repairListedFields(ctx, obj)
+	if err != nil {
+		return err
+	}
+	if keep {
+		r.found.Objects = append(r.found.Objects, obj)
+	}
+
+	if _, isCollection := obj.(*resource.Collection); isCollection {
+		return r.readDocuments(ctx, obj.Key())
 	}
 	return nil
 }
