@@ -73,7 +73,7 @@ func (in *input) hasNonKeyField() bool {
 // mergedBody returns the request body for set: storedFields, with those that the user gave replaced. For a document,
 // it is the stored data with the given data applied as a merge patch.
 func (in *input) mergedBody(storedFields map[string]json.RawMessage) (json.RawMessage, error) {
-	if in.kind.Scope == resource.InCollection {
+	if in.kind.Scope == resource.InCollection { // a document
 		if in.fieldValues["data"] == nil {
 			return storedFields["data"], nil
 		}

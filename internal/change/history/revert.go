@@ -13,7 +13,8 @@ import (
 
 // Undo is a plan to return resources to earlier versions.
 type Undo struct {
-	// Reverts is the transaction that it undoes, or 0.
+	// Reverts is the index of the transaction that it undoes. It is 0 for a rollback, which returns chosen resources to
+	// earlier versions.
 	Reverts uint64
 	// Warnings name the resources that are not reverted.
 	Warnings lint.Findings
@@ -137,9 +138,10 @@ func (u *Undo) Changes(w *change.Writer) ([]change.Change, error) {
 			if c, err = w.ChangeToRestore(step.target, step.cond); err != nil {
 				return nil, err
 			}
-			// Unlike a revert, a rollback leaves an existing resource in its present project.
+			// Unlike a revert, a rollback leaves an existing resource in its present project. A change that names no
+			// project and does not adopt the resource has that effect.
 			isRollback := u.Reverts == 0
-			if isRollback && step.cond.Version != 0 {
+			if isRollback && step.cond.Version != 0 { // version 0 means that the resource does not exist now
 				c.Object = resource.InProject(c.Object, "")
 				c.Adopt = false
 			}
@@ -182,6 +184,7 @@ func (p *planner) planRevertOf(rev state.Revision) error {
 	}
 
 	revivesCredential := isCredential(rev.Key) && rev.Before.Exists()
+	// A state.Content is a hash that identifies the data of one version.
 	switch currentContent := state.ContentOf(current.Data); {
 	case currentContent == rev.Before:
 		return nil // it is undone already

@@ -12,7 +12,7 @@ import (
 // The CLI must work with older servers, which say some things only in their messages. The functions in this file search
 // those messages. Their texts are those of released versions, so they must not follow a rewording in the server.
 
-// causeFromMessage returns the cause of an error response without the field cause, which servers up to 0.7.0 lack.
+// causeFromMessage derives the cause of an error from its message. Servers up to 0.7.0 do not send the field cause.
 func causeFromMessage(code resource.Code, message string) resource.Cause {
 	if code == resource.Conflict && strings.Contains(message, "another candidate") {
 		return resource.CandidateActive
@@ -20,7 +20,8 @@ func causeFromMessage(code resource.Code, message string) resource.Cause {
 	return ""
 }
 
-// causesFromReason returns the causes of a canary's report without the field causes, which servers up to 0.7.0 lack.
+// causesFromReason derives the causes in a canary's report from its reason. Servers up to 0.7.0 do not send the field
+// causes.
 func causesFromReason(r *candidate.Report) []candidate.Cause {
 	var causes []candidate.Cause
 	if strings.HasPrefix(r.Reason, "inconclusive: ") {

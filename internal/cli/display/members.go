@@ -79,7 +79,7 @@ func writeMembers(w *tabwriter.Writer, prefix string, data json.RawMessage) erro
 
 		objects, ok := splitObjectList(m.Value)
 		if !ok {
-			fmt.Fprintf(w, "%s\t%s\n", name, FormatCell(nil, m.Value))
+			fmt.Fprintf(w, "%s\t%s\n", name, FormatCell(nil, m.Value)) // nil: the value is not a field of a resource
 			continue
 		}
 		for i, object := range objects {
@@ -128,7 +128,7 @@ func writeObjects(w *tabwriter.Writer, data json.RawMessage) error {
 			if !slices.Contains(columns, m.Name) {
 				columns = append(columns, m.Name)
 			}
-			rows[i][m.Name] = FormatCell(nil, m.Value)
+			rows[i][m.Name] = FormatCell(nil, m.Value) // nil: the value is not a field of a resource
 		}
 	}
 
