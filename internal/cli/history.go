@@ -125,8 +125,11 @@ func (s *commands) printHistory(transactions []resource.Transaction, limit int) 
 		}
 	})
 
-	if _, err := s.Stdout.Write(display.TrimTrailingSpaces(table)); err != nil || len(transactions) < limit {
+	if _, err := s.Stdout.Write(display.TrimTrailingSpaces(table)); err != nil {
 		return err
+	}
+	if len(transactions) < limit {
+		return nil
 	}
 	_, err := fmt.Fprintf(s.Stderr, "for older ones: --before %d\n", transactions[len(transactions)-1].Index)
 	return err

@@ -231,34 +231,33 @@ Only local or authenticated requests may read it.
 				return err
 			}
 
-			return s.WithClient(cmd, func(client *adminclient.Client) error {
-				data, err := adminclient.PostWithGetFallback(func(method string) (json.RawMessage, error) {
-					return client.FetchData(cmd.Context(), adminclient.Call{
-						Method: method, Path: []string{"cluster", "token"},
-					})
-				})
-				if err != nil {
-					return err
-				}
-
-				// With -o, the whole response is printed, and otherwise the bare token.
-				if cmd.Flags().Changed("output") {
-					return s.Print(nil, data) // nil: the data is not a resource
-				}
-
-				var body struct {
-					Token string `json:"token"`
-				}
-				if err := json.Unmarshal(data, &body); err != nil {
-					return err
-				}
-				_, err = fmt.Fprintln(s.Stdout, display.SafeLine(body.Token))
-				return err
-			})
+			return s.WithClient(cmd, func(client *adminclient.Client) error { return s.printJoinToken(cmd, client) })
 		},
 	}
 	cmd.Flags().BoolVar(&generate, "new", false, "generate a secret without contacting a server")
 	return cmd
+}
+
+// printJoinToken fetches the join token. With -o, it prints the whole response, and otherwise the bare token.
+func (s *commands) printJoinToken(cmd *cobra.Command, client *adminclient.Client) error {
+	data, err := adminclient.PostWithGetFallback(func(method string) (json.RawMessage, error) {
+		return client.FetchData(cmd.Context(), adminclient.Call{Method: method, Path: []string{"cluster", "token"}})
+	})
+	if err != nil {
+		return err
+	}
+	if cmd.Flags().Changed("output") {
+		return s.Print(nil, data) // nil: the data is not a resource
+	}
+
+	var body struct {
+		Token string `json:"token"`
+	}
+	if err := json.Unmarshal(data, &body); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(s.Stdout, display.SafeLine(body.Token))
+	return err
 }
 
 // newSecret returns 32 random bytes as base64. It tries until the text has a digit and both cases of letters.
