@@ -152,8 +152,9 @@ func summarizeChanges(tx resource.Transaction) string {
 
 	var summary string
 	switch {
-	// If the first change is to the canary's own record, the transaction is an event of the canary, which describes
-	// itself. If other changes come first, the transaction is the canary's promotion.
+	// A canary is a change that is served to a share of the requests. If the first change is to the canary's own
+	// record, the transaction is an event of the canary, which describes itself. If other changes come first, the
+	// transaction promotes the canary to all requests.
 	case tx.Changes[0].Kind == resource.CanaryKind && tx.Canary != nil:
 		return display.SafeLine(tx.Canary.String())
 	case tx.Canary != nil:

@@ -149,14 +149,15 @@ func (c *Client) fetchEffects(ctx context.Context, call Call) (*Effects, *Respon
 	}, response, nil
 }
 
-// StartCandidate starts a rehearsal or canary of the operations on live requests. The query has its options.
+// StartCandidate starts to test the operations on live requests, in a rehearsal (replays that clients do not notice) or
+// a canary (a share of the real traffic). The change under test is the candidate. The query has its options.
 func (c *Client) StartCandidate(ctx context.Context, ops []Operation, query url.Values) (*candidate.Report, error) {
 	return c.fetchReport(ctx, Call{
 		Method: http.MethodPut, Path: []string{"candidate"}, Query: query, JSON: map[string]any{"operations": ops},
 	})
 }
 
-// Candidate returns the current report of the candidate with an ID.
+// Candidate returns the current report of the candidate with the given ID.
 func (c *Client) Candidate(ctx context.Context, id string) (*candidate.Report, error) {
 	return c.fetchReport(ctx, Call{Method: http.MethodGet, Path: []string{"candidate"}, Query: url.Values{"id": {id}}})
 }
@@ -170,7 +171,7 @@ func (c *Client) Candidates(ctx context.Context) (all []candidate.Report, _ erro
 	return all, err
 }
 
-// AbortCandidate ends the candidate with an ID, and returns its last report.
+// AbortCandidate ends the candidate with the given ID, and returns its last report.
 func (c *Client) AbortCandidate(ctx context.Context, id string) (*candidate.Report, error) {
 	return c.fetchReport(ctx, Call{
 		Method: http.MethodDelete, Path: []string{"candidate"}, Query: url.Values{"id": {id}},
@@ -193,7 +194,7 @@ func (c *Client) fetchReport(ctx context.Context, call Call) (*candidate.Report,
 	return r, nil
 }
 
-// Revert undoes a transaction, or with dryRun only plans that. credentials is restore, keep or empty.
+// Revert undoes a transaction, or with dryRun only plans that. credentials is "restore", "keep" or "".
 func (c *Client) Revert(ctx context.Context, index uint64, credentials string, dryRun bool) (*Effects, error) {
 	query := url.Values{}
 	if credentials != "" {

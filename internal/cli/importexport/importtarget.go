@@ -24,7 +24,7 @@ type importTarget struct {
 	namespace     *resource.Namespace
 	exists        bool // whether the namespace exists on the server
 	stored        []resource.Object
-	kongUsernames map[string]string // of Kong's consumers, by the consumer's name here
+	kongUsernames map[string]string // the usernames of Kong's consumers, by their names in DGate
 }
 
 func newNamespace(name string) *resource.Namespace {
@@ -32,7 +32,7 @@ func newNamespace(name string) *resource.Namespace {
 }
 
 // readTargetNamespace reads the named namespace from the server, together with its resources of the given kinds. If the
-// namespace does not exist, the result has a new one, and exists is false.
+// namespace does not exist, the result has a new one, and its field exists is false.
 func readTargetNamespace(
 	ctx context.Context,
 	client *adminclient.Client,
