@@ -84,7 +84,14 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 	if err != nil {
 		return err
 	}
+	return s.printCredentialOrDelete(ctx, client, in, credential, written)
+}
 
+// printCredentialOrDelete prints a generated credential that has just been stored, after the warnings in written. If
+// printing fails, it deletes the key or token.
+func (s *commands) printCredentialOrDelete(
+	ctx context.Context, client *adminclient.Client, in *input, credential string, written *adminclient.Written,
+) (err error) {
 	// A closed pipe must be a write error, and not end the process, so that the deletion below can run.
 	sigpipe := make(chan os.Signal, 1)
 	signal.Notify(sigpipe, syscall.SIGPIPE)
@@ -99,10 +106,8 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 		_, err = fmt.Fprintln(s.Stdout, credential)
 	} else {
 		// If the user gave no namespace, the output names the default one.
-		err = s.Print(
-			in.kind,
-			in.objectWithFallbacks(map[string]string{"namespace": string(display.JSONString(in.key().Namespace))}),
-		)
+		fallbacks := map[string]string{"namespace": string(display.JSONString(in.key().Namespace))}
+		err = s.Print(in.kind, in.objectWithFallbacks(fallbacks))
 	}
 	if err == nil {
 		return nil

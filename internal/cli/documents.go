@@ -90,11 +90,12 @@ func (in *input) collection() (namespace, collection string, err error) {
 	}
 
 	values := in.keyValues() // namespace, collection and ID
-	if values[0] == session.AllNamespaces {
+	namespace, collection = values[0], values[1]
+	if namespace == session.AllNamespaces {
 		return "", "", errors.New("input error: documents require a single namespace, not *")
 	}
-	if values[1] == "" {
+	if collection == "" {
 		return "", "", errors.New("missing required keys: collection")
 	}
-	return values[0], values[1], nil
+	return namespace, collection, nil
 }
