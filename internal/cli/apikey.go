@@ -17,7 +17,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// newKeyFields returns the fields for creating a key or a token. The name is optional, because one can be generated.
+// newKeyFields returns the fields for creating an API key or a token. The name is optional, because one can be
+// generated.
 func newKeyFields(k *resource.Kind) (allowed, required []string) {
 	allowed, required = everyField(k)
 	return allowed, without(required, "name")

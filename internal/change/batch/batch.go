@@ -32,7 +32,7 @@ const MaxBody = state.MaxCommandSize + 8<<20
 // TooLargeHint ends the error message for a batch that is too large.
 const TooLargeHint = "; apply the resources in several batches"
 
-// operation is one element of the list operations in the body.
+// operation is one element of the list "operations" in the body.
 type operation struct {
 	Kind      string             `json:"kind"`
 	Put       json.RawMessage    `json:"put"`
@@ -137,7 +137,8 @@ func decodeStrict(data []byte, into any) error {
 	return nil
 }
 
-// decodeOperation converts one element of the list operations into a change.
+// decodeOperation converts one element of the list "operations" into a change. namespace is the default for its
+// resource.
 func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, err error) {
 	var op operation
 	if err := decodeStrict(raw, &op); err != nil {

@@ -26,6 +26,7 @@ func ChangedFields(
 		return nil, false, err
 	}
 	for i := range diffs {
+		// The values of the empty stand-in for a missing resource are not real ones.
 		if !rev.Before.Exists() {
 			diffs[i].Old = nil
 		}
