@@ -24,10 +24,7 @@ func (w *Writer) RestartCandidate(ctx context.Context, canary, stored *candidate
 		// op.Only marks a mere precondition: the resource is listed but unchanged, so its data is the stored one.
 		if op.Only {
 			var found bool
-			if err := w.Store.DB().View(func(r *state.Reader) (err error) {
-				rec, found, err = r.Get(op.Key)
-				return err
-			}); err != nil {
+			if rec, found, err = w.Store.DB().Get(op.Key); err != nil {
 				return Results{}, err
 			}
 			if !found {
@@ -45,7 +42,9 @@ func (w *Writer) RestartCandidate(ctx context.Context, canary, stored *candidate
 	}
 
 	canary.Follows = stored.ID // the canary takes over the changes of the stored candidate
-	if stored.Deployment {     // the changes come from resource files
+
+	// A deployment is a set of changes that come from resource files.
+	if stored.Deployment {
 		ctx = state.AsDeployment(ctx)
 	}
 
