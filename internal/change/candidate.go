@@ -18,7 +18,7 @@ func CandidateKey(namespace string) resource.Key {
 	return resource.Key{Kind: state.Candidate, Namespace: namespace, Name: "candidate"}
 }
 
-// Candidate is a stored candidate.
+// Candidate is a stored candidate: a change under test in a rehearsal or canary.
 type Candidate struct {
 	*candidate.Record
 	// Version is the version of the stored record, for use in preconditions.

@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// RestartCandidate is [Writer.StartCandidate] for the changes of a stored candidate. The canary c replaces a rehearsal,
-// or gives a running canary new settings.
+// RestartCandidate is [Writer.StartCandidate] for the changes of a stored candidate (a change under test). The new
+// canary replaces the stored candidate if that is a rehearsal, or gives it new settings if it is a running canary.
 func (w *Writer) RestartCandidate(ctx context.Context, canary, stored *candidate.Record) (Results, error) {
 	ops, err := CandidateOps(stored)
 	if err != nil {
