@@ -272,18 +272,18 @@ func (x *exchange) modelIn(body []byte) string {
 // chargeCall runs when a call has ended. It records which user owns the objects that the provider has stored, and
 // charges the tokens if the provider may charge for them.
 func (x *exchange) chargeCall(r *http.Request) {
-	provider := x.provider.end() // the meter of the provider's response, or nil if there was none
+	providerMeter := x.provider.end() // the meter of the provider's response, or nil if there was none
 	x.client.end()
-	if user := x.objectOwnerOf(r).name; provider != nil && user != "" && rehearsal.RunOf(r.Context()) == nil {
-		x.env.Limiter.AddOwner(x.state.Namespace, user, provider.counts.stored.all())
+	if user := x.objectOwnerOf(r).name; providerMeter != nil && user != "" && rehearsal.RunOf(r.Context()) == nil {
+		x.env.Limiter.AddOwner(x.state.Namespace, user, providerMeter.counts.stored.all())
 	}
 
-	counts := &cmp.Or(provider, x.client).counts
+	counts := &cmp.Or(providerMeter, x.client).counts
 	usages := counts.usageByModel(x.call)
 	switch {
 	case usages == nil: // an error response without counts
 		return
-	case provider != nil && provider.countsReader == nil: // the provider's status was not 2xx
+	case providerMeter != nil && providerMeter.countsReader == nil: // the provider's status was not 2xx
 		return
 	case usages[0].Estimated && x.call.kind == llmapi.Counts: // it uses no tokens unless it reports some
 		return
@@ -291,7 +291,7 @@ func (x *exchange) chargeCall(r *http.Request) {
 
 	// Without a provider's response, an estimate is charged only if a provider may have worked on the call. So a module
 	// that responds itself is charged only what it reports.
-	if provider == nil && usages[0].Estimated {
+	if providerMeter == nil && usages[0].Estimated {
 		if !x.clientLeftAfterSend(r) {
 			return
 		}

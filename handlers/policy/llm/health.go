@@ -39,41 +39,41 @@ type failures struct {
 func (f *failures) mayBeTried() bool { return f.probe == nil && !time.Now().Before(f.nextProbe) }
 
 // isAvailable reports whether claimAttempt would now return true.
-func (h *health) isAvailable(t entryKey) bool {
+func (h *health) isAvailable(key entryKey) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	f := h.entries[t]
+	f := h.entries[key]
 	return f.mayBeTried()
 }
 
 // claimAttempt reports whether a call may try an entry before the others. If the entry is being skipped and a probe is
 // due, the call becomes that probe. After true, the caller must call recordAttempt.
-func (h *health) claimAttempt(t entryKey, c *call) bool {
+func (h *health) claimAttempt(key entryKey, c *call) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	f := h.entries[t]
+	f := h.entries[key]
 	if f.interval > 0 && f.mayBeTried() {
 		f.probe = c
-		h.entries[t] = f
+		h.entries[key] = f
 	}
 	return f.interval == 0 || f.probe == c
 }
 
 // recordResponse records that an entry has responded, so that it is no longer skipped.
-func (h *health) recordResponse(t entryKey) {
+func (h *health) recordResponse(key entryKey) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.entries[t] = failures{lastResponse: time.Now()}
+	h.entries[key] = failures{lastResponse: time.Now()}
 }
 
 // recordAttempt records the end of an attempt. A failure does not count against the entry if it has responded to other
 // requests since the attempt began.
-func (h *health) recordAttempt(t entryKey, c *call, began time.Time, failed bool) {
+func (h *health) recordAttempt(key entryKey, c *call, began time.Time, failed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	f := h.entries[t]
+	f := h.entries[key]
 	if failed && !began.Before(f.lastResponse) {
 		f.count++
 		// Start skipping the entry, or skip it for longer after a failed probe.
@@ -85,5 +85,5 @@ func (h *health) recordAttempt(t entryKey, c *call, began time.Time, failed bool
 	if f.probe == c {
 		f.probe = nil
 	}
-	h.entries[t] = f
+	h.entries[key] = f
 }

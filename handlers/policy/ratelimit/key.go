@@ -67,7 +67,7 @@ func (l *RateLimit) keyOf(where place, clientParts ...string) ratelimit.Key {
 // counterKeys returns the key of the counter in which a client counts now. A user's name has two forms: that of
 // releases up to 0.5.0, and the current one. For a user, also has the key with the other form, whose counter may have
 // counts too.
-func (l *RateLimit) counterKeys(where place, cl client) (key ratelimit.Key, also []ratelimit.Key) {
+func (l *RateLimit) counterKeys(where place, cl client) (key ratelimit.Key, otherKeys []ratelimit.Key) {
 	formerKey := l.keyByClientID(where, cl)
 	if cl.user.Subject == "" {
 		return formerKey, nil
