@@ -25,6 +25,7 @@ func identityHeaders(text string) (names []string) {
 			}
 		case "request_header":
 			args := d.RemainingArgs() // [matcher] name value
+			// A matcher is a path, * or @name.
 			if len(args) == 3 && strings.ContainsAny(args[0], "/*@") {
 				args = args[1:]
 			}

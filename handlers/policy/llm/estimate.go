@@ -73,14 +73,14 @@ func estimateInput(body []byte, root gjson.Result) int {
 	return max(estimateTokens(e.size), 1)
 }
 
-// deltaOutputSize returns the size of the output in a server-sent event, in bytes of text. Comments name the API whose
-// events have each form.
+// deltaOutputSize returns the size of the output in a server-sent event, in bytes of text. The comments in it name the
+// API whose events have each form.
 func deltaOutputSize(event []byte) int {
 	delta := afterMemberName(event, `delta"`)
 	switch {
 	case delta == nil: // Completions
 		return outputSize(afterMemberName(event, `choices"`))
-	case len(delta) > 100 && delta[0] == '"' && bytes.Contains(event, []byte(`audio.delta"`)): // Responses
+	case len(delta) > 100 && delta[0] == '"' && bytes.Contains(event, []byte(`audio.delta"`)): // audio in Responses
 		return len(delta) / mediaBytesPerTextByte
 	}
 	return outputSize(delta)
@@ -160,10 +160,11 @@ func indexOfClosingQuote(p []byte, start int) int {
 	return i
 }
 
-// stringSize returns how many bytes of text the string value of a member counts as. Unknown members count as base64.
+// stringSize returns how many bytes of text the string value of a member counts as. The values of unknown members count
+// as base64 media.
 func stringSize(name, value []byte) int {
 	switch string(name) {
-	case "name":
+	case "name": // a tool's name; if it is not empty, half the markup of a call is added
 		return len(value) + min(len(value), 1)*callMarkup/2
 	case "", "content", "text", "response", "refusal", "transcript", "thinking", "reasoning", "reasoning_content",
 		"reasoning_text",

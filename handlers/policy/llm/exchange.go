@@ -41,11 +41,11 @@ type exchange struct {
 	imageModel         string // the model that it has named for the tool image_generation, or ""
 	reachedProxy       bool   // whether the attempt has reached the proxy
 	isLastAvailable    bool   // whether only skipped entries are left, so that any response beats moving on
-	releaseReservation func() // ends its reservation; may be nil
+	releaseReservation func() // ends the attempt's reservation against the budgets; may be nil
 }
 
 // serveCall tries the entries of a call until one does not fail, and charges for the call. An entry that has failed
-// repeatedly is being skipped: it is tried only after the others.
+// repeatedly is "skipped" for a while, which means that it is tried only after the others.
 func (l *LLM) serveCall(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, c *call) error {
 	x := &exchange{LLM: l, call: c, state: request.StateOf(r), provider: providerResponse{call: c}}
 	extra := x.state.EnsureExtra()
@@ -114,7 +114,7 @@ func (x *exchange) tryEntry(
 	attempt := policy.Attempt{Service: entry.Service, Last: isLastEntry, Observe: x.provider.meterResponse}
 	if tracksHealth {
 		healthKey := x.healthKey(out, entry)
-		earlierFault := x.state.Fault // a later fault belongs to this attempt
+		earlierFault := x.state.Fault // the last upstream failure so far; a later one belongs to this attempt
 		began := time.Now()
 		attempt.Observe = func(res *http.Response) {
 			x.health.recordResponse(healthKey)
@@ -194,9 +194,9 @@ func (x *exchange) chargeIfTimedOut(r *http.Request, earlier *services.Fault) {
 	}
 }
 
-// reserveBudgets holds the most that the call may use against its budgets. Before that, it rejects a call that refers
-// to objects which the provider stores for another user, such as a conversation. It runs after the last step, when the
-// user and all budgets are known.
+// reserveBudgets reserves the most that the call may use in each of its budgets. Before that, it rejects a call that
+// refers to objects which the provider stores for another user, such as a conversation. It runs after the last step,
+// when the user and all budgets are known.
 func (x *exchange) reserveBudgets(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
 	if body := x.call.originalBody.Load(); body != nil && !x.allowsStored() {
 		const topLevel = 0 // the depth within the body
@@ -232,7 +232,7 @@ func (x *exchange) unreserve() {
 }
 
 // observeProxyRequest records the model of a request that is about to be proxied, which a step or hook may have
-// changed.
+// changed. If the entry is the last available one, it also stops any status from causing a retry.
 func (x *exchange) observeProxyRequest(_ gateway.Copier, r *http.Request) (done func()) {
 	if x.isLastAvailable {
 		x.state.EnsureExtra().RetryOn = nil

@@ -27,9 +27,10 @@ type health struct {
 	entries map[entryKey]failures
 }
 
-// failures describes the failures of an entry since its last response.
+// failures describes the failures of an entry since its last response. A probe is a single call that tries a skipped
+// entry, to find out whether it works again.
 type failures struct {
-	lastResponse time.Time // the time of the last response
+	lastResponse time.Time
 	count        int
 	interval     time.Duration // between probes; 0 until the entry is skipped
 	nextProbe    time.Time     // when the next probe is due

@@ -37,7 +37,7 @@ func currentPlace(state *request.State) place {
 // namespace returns the owner's namespace, or its name if the owner is a namespace.
 func (p place) namespace() string { return cmp.Or(p.owner.Namespace, p.owner.Name) }
 
-// countsUsers reports whether the option by has its default. A named limit that spells the default out counts too, so
+// countsUsers reports whether the option "by" has its default. So does a named limit that spells the default out, so
 // that it shares its counters with those that omit it.
 func (l *RateLimit) countsUsers() bool { return l.By == "" || (l.Name != "" && l.By == defaultBy) }
 
@@ -65,8 +65,8 @@ func (l *RateLimit) keyOf(where place, clientParts ...string) ratelimit.Key {
 }
 
 // counterKeys returns the key of the counter in which a client counts now. A user's name has two forms: that of
-// releases up to 0.5.0, and the current one. For a user, also has the key with the other form, whose counter may have
-// counts too.
+// releases up to 0.5.0, and the current one. If the client is a user, otherKeys holds the key with the other form,
+// whose counter may have counts too.
 func (l *RateLimit) counterKeys(where place, cl client) (key ratelimit.Key, otherKeys []ratelimit.Key) {
 	formerKey := l.keyByClientID(where, cl)
 	if cl.user.Subject == "" {
