@@ -25,8 +25,8 @@ func (n projectNames) renameClashing(services []*resource.Service, routes []*res
 	storedByClaim := map[string]*resource.Route{}
 	taken := map[resource.Key]bool{} // the names that this import uses
 	claimOf := func(r *resource.Route) string { return r.Claims()[0].Token }
-	for _, stored := range reimport.OfType[*resource.Route](n.target.stored) {
-		storedByClaim[claimOf(stored)] = stored
+	for _, route := range reimport.OfType[*resource.Route](n.target.stored) {
+		storedByClaim[claimOf(route)] = route
 	}
 
 	previousService := map[string]string{} // by imported name, the stored service that now has its routes
