@@ -37,10 +37,11 @@ func (n projectNames) renameClashing(services []*resource.Service, routes []*res
 		taken[route.Key()] = true
 	}
 
-	newServiceNames := map[string]string{} // by imported name
 	for _, service := range services {
 		taken[service.Key()] = true
 	}
+
+	newServiceNames := map[string]string{} // by imported name
 	for _, service := range services {
 		importedName := service.Name
 		stored := n.target.StoredResource(service.Key())

@@ -180,16 +180,28 @@ func pruneWithoutProject(
 		}
 	}
 
-	// The rest only produces warnings, from what the history says about which resources came from files.
-	// The empty project selects the resources that came from files without a project.
-	stored, err := client.FetchUnlistedMembers(ctx, "", maps.Keys(listed))
-	if adminclient.IsUnsupportedEndpoint(err) || resource.CodeOf(err) == resource.TooLarge {
-		return ops, nil, nil // only the advice is missing
-	}
+	warnings, err = originWarnings(ctx, client, ops, kinds, listed, inScope)
 	if err != nil {
 		return nil, nil, err
 	}
+	return ops, warnings, nil
+}
 
+// originWarnings warns about unlisted resources that came from a file but are not pruned, and about the deletions in
+// ops whose resources came from no file. It relies on the server's history, and returns no warnings if the server
+// cannot provide the list. The other arguments are those of pruneWithoutProject.
+func originWarnings(
+	ctx context.Context, client *adminclient.Client, ops []adminclient.Operation, kinds map[string]bool,
+	listed map[resource.Key]bool, inScope scopes,
+) (warnings lint.Findings, _ error) {
+	// The empty project selects the resources that came from files without a project.
+	stored, err := client.FetchUnlistedMembers(ctx, "", maps.Keys(listed))
+	if adminclient.IsUnsupportedEndpoint(err) || resource.CodeOf(err) == resource.TooLarge {
+		return nil, nil // only the advice is missing
+	}
+	if err != nil {
+		return nil, err
+	}
 	fromFile := map[resource.Key]bool{}
 	for _, effect := range stored.PerOperation {
 		key, _ := effect.ResourceKey()
@@ -213,5 +225,5 @@ func pruneWithoutProject(
 			))
 		}
 	}
-	return ops, warnings.LimitPerRule(), nil
+	return warnings.LimitPerRule(), nil
 }

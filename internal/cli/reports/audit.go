@@ -54,7 +54,8 @@ func (s *commands) printAudit(report audit.Report) error {
 		hostsByNamespace[n.Name] = formatHosts(n.Hosts)
 	}
 
-	w := tabwriter.NewWriter(s.Stdout, 0, 0, 2, ' ', 0)
+	const minWidth, tabWidth, padding, noFlags = 0, 0, 2, 0
+	w := tabwriter.NewWriter(s.Stdout, minWidth, tabWidth, padding, ' ', noFlags)
 	fmt.Fprintln(w, "ACCESS\tHOSTS\tMETHODS\tPATH\tROUTE\tGUARDS")
 	for _, e := range report.Endpoints {
 		if e.When != "" {

@@ -204,6 +204,7 @@ func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client,
 		defer stop()
 	}
 
+	// This uses cmd.Context() and not ctx, so a signal does not interrupt the request that starts the candidate.
 	report, err := startCandidate(cmd.Context(), p, client, t.query(cmd))
 	if err != nil {
 		return err
