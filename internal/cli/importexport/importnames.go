@@ -14,14 +14,14 @@ import (
 type projectNames struct {
 	target  *importTarget
 	project string
-	adopt   bool
+	adopt   bool // whether the project may take over resources of other projects
 }
 
 // renameClashing renames the imported services and routes whose names are used by another API, and points the routes to
 // the renamed services. It edits them in place.
 func (n projectNames) renameClashing(services []*resource.Service, routes []*resource.Route) {
-	// A claim, such as "GET /pets", identifies requests that a route matches. The first one recognizes a stored route
-	// whatever its name.
+	// A claim, such as "GET /pets", identifies requests that a route matches. A route's first claim serves to recognize
+	// its stored version, whatever that is named.
 	storedByClaim := map[string]*resource.Route{}
 	taken := map[resource.Key]bool{} // the names that this import uses
 	claimOf := func(r *resource.Route) string { return r.Claims()[0].Token }

@@ -16,7 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// planRemovals returns the operations that delete what the files no longer list, and warns about what stays.
+// planRemovals returns the operations that delete what the files no longer list, and warns about what stays. It returns
+// none unless prune is true.
 func planRemovals(
 	ctx context.Context,
 	s *session.Session,

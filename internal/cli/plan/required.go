@@ -14,7 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// requiredNamespace is a namespace that files use without listing it, and its state on the server.
+// requiredNamespace is a namespace that files use without listing it, and that must have the safe defaults, together
+// with its state on the server.
 type requiredNamespace struct {
 	required.Namespace
 	stored *resource.Namespace // nil if there is none

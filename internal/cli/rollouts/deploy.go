@@ -203,7 +203,8 @@ func (d *deployment) applyNow(qualifier string) error {
 	return nil
 }
 
-// certainlyHadNoEffect reports whether the server has refused a request, unlike one whose response may have been lost.
+// certainlyHadNoEffect reports whether err shows that the server has refused a request. After other errors, such as a
+// lost response, the request may have been applied.
 func certainlyHadNoEffect(err error) bool {
 	return slices.Contains([]resource.Code{
 		resource.BadRequest, resource.ValidationFailed, resource.Conflict, resource.PreconditionFailed,

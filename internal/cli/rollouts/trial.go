@@ -23,7 +23,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// trial holds the flags with which apply tests changes in a rehearsal or a canary, instead of applying them.
+// trial holds the flags with which apply tests changes instead of applying them: in a rehearsal, which replays live
+// requests against them, or in a canary, which serves them to a share of the traffic. Either is called a candidate.
 type trial struct {
 	rehearse, step, deadline                     time.Duration
 	canary, maxErrors, maxUndecided, minRequests string
