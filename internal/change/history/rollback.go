@@ -67,27 +67,27 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 // version uses got its value in the same transaction as one of the undone versions. After a move to another vendor,
 // that would send the new vendor's credential to the old one. target is the version to restore.
 func (p *planner) checkServiceSecret(target, current state.Record, undone []resourceVersion) error {
-	before, err := target.Object()
+	targetObj, err := target.Object()
 	if err != nil {
 		return err
 	}
-	after, err := current.Object()
+	currentObj, err := current.Object()
 	if err != nil {
 		return err
 	}
 
-	oldService := before.(*resource.Service)
+	oldService := targetObj.(*resource.Service)
 	secretName := resource.CredentialOf(oldService).Secret
-	if secretName == "" || slices.Equal(oldService.URLs, after.(*resource.Service).URLs) {
+	if secretName == "" || slices.Equal(oldService.URLs, currentObj.(*resource.Service).URLs) {
 		return nil
 	}
 
-	key := resource.MustKind("secret").KeyOf(oldService.Namespace, secretName)
-	secret, found, err := p.r.Get(key)
+	secretKey := resource.MustKind("secret").KeyOf(oldService.Namespace, secretName)
+	secret, found, err := p.r.Get(secretKey)
 	if found && slices.ContainsFunc(undone, func(v resourceVersion) bool { return v.version == secret.Version }) {
 		p.addProblem(
 			"its old URLs would get the new value of %s: use revert %d --credentials restore, or keep",
-			key, secret.Version,
+			secretKey, secret.Version,
 		)
 	}
 	return err
