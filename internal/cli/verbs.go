@@ -111,13 +111,12 @@ func (s *commands) kindCommands() []*cobra.Command {
 			kindCmd.AddCommand(s.verbCommand(kind, v))
 		}
 
-		if kind.Name == "service" {
+		switch kind.Name {
+		case "service":
 			kindCmd.AddCommand(s.verbCommand(kind, subresourceVerb("health", "Show the upstream health of a %s")))
-		}
-		if kind.Name == "domain" {
+		case "domain":
 			kindCmd.AddCommand(s.verbCommand(kind, subresourceVerb("status", "Show the certificates of a %s")))
-		}
-		if kind.Name == "consumer" {
+		case "consumer":
 			kindCmd.AddCommand(s.usageCommand(kind))
 		}
 
@@ -188,7 +187,12 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 		},
 		ValidArgsFunction: s.completeArgs(kind, allowed),
 	}
+	s.addVerbFlags(cmd, kind, v, &dryRun)
+	return cmd
+}
 
+// addVerbFlags adds to the command of a verb the flags that the verb has for this kind. --dry-run sets dryRun.
+func (s *commands) addVerbFlags(cmd *cobra.Command, kind *resource.Kind, v verb, dryRun *bool) {
 	if kind.Scope == resource.InCollection {
 		s.addDocumentFlags(cmd, v)
 	}
@@ -202,11 +206,9 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 		s.addSafeDefaultsFlag(cmd)
 	}
 	if dryRunOperations[v.name] != nil {
-		cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the changes without applying them")
+		cmd.Flags().BoolVar(dryRun, "dry-run", false, "show the changes without applying them")
 		s.AddShowValuesFlag(cmd)
 	}
-
-	return cmd
 }
 
 func runDelete(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
@@ -223,8 +225,10 @@ func runList(ctx context.Context, s *commands, client *adminclient.Client, in *i
 	}
 
 	// The scope is all of a resource's key but its name: the namespace, if the kind has one.
+	keyFields := in.kind.KeyFields()
+	nameField := keyFields[len(keyFields)-1]
 	var scope []string
-	for _, name := range without(in.kind.KeyFields(), in.kind.KeyFields()[len(in.kind.KeyFields())-1]) {
+	for _, name := range without(keyFields, nameField) {
 		scope = append(scope, in.stringValue(name))
 	}
 

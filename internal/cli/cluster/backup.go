@@ -243,7 +243,8 @@ func (s *commands) confirmRestore(cmd *cobra.Command, name, identityFile string)
 	}
 
 	fmt.Fprintln(s.Stderr, effect)
-	return s.Confirm(false) // false: --yes was not given
+	const hasYesFlag = false
+	return s.Confirm(hasYesFlag)
 }
 
 // uploadBackup sends the backup in the file name to be restored or previewed, and prints the warnings of the response.
