@@ -37,10 +37,11 @@ type Program struct {
 	Version version.Info
 	// Getenv reads the environment. Default: [os.Getenv].
 	Getenv func(string) string
-	// Setenv sets a variable of an --envfile, unless it is set. Default: [envfile.Setenv].
+	// Setenv sets a variable of an --envfile, unless that variable is already set. Default: [envfile.Setenv].
 	Setenv func(name, value string) error
-	// Commands returns the commands that this program has besides those of dgate-cli, which need the script engine or
-	// Caddy. Their group is [GroupAuthors], and their errors can carry an exit code; see [Exit]. Default: none.
+	// Commands returns the commands that this program has besides those of dgate-cli, namely those that need the script
+	// engine or Caddy. Their group is [GroupAuthors], and their errors can carry an exit code; see [Exit]. Default:
+	// none.
 	Commands func() []*cobra.Command
 	// Limits bound the batches of apply. Default: those of a server.
 	Limits divide.Limits

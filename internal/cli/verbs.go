@@ -103,7 +103,7 @@ func (s *commands) kindCommands() []*cobra.Command {
 		}
 
 		for _, v := range verbs {
-			// Keys and tokens have a create of their own, which generates the credential.
+			// Keys and tokens have their own create verb, which generates the credential.
 			if display.IsKeyOrToken(kind) && v.name == "create" {
 				v.fields = newKeyFields
 				v.run = runCreateKey

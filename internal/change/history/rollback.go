@@ -10,7 +10,7 @@ import (
 )
 
 // Rollback plans the return of one resource to an earlier version, even if the resource was deleted. Version 0 selects
-// the latest version that differs from the current content.
+// the latest version that differs from the current content, and is not a deletion.
 func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 	undo := &Undo{}
 	return undo, db.View(func(r *state.Reader) error {
@@ -54,7 +54,7 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 		}
 
 		if key.Kind == "service" && current.Data != nil && len(undo.steps) > 0 {
-			// The versions are ordered newest first, so those before i are the ones that the rollback undoes.
+			// The versions are ordered newest first, so those before targetIndex are the ones that the rollback undoes.
 			if err := p.checkServiceSecret(undo.steps[0].target, current, versions[:targetIndex]); err != nil {
 				return err
 			}
@@ -64,8 +64,8 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 }
 
 // checkServiceSecret adds a problem if a rollback would give a service its old URLs, although the secret that the old
-// version uses got its value in the same transaction as one of the undone versions. After a move to another vendor,
-// that would send the new vendor's credential to the old one. target is the version to restore.
+// version uses got its value in the same transaction as one of the undone versions. If the service has moved to another
+// vendor, the rollback would send the new vendor's credential to the old vendor. target is the version to restore.
 func (p *planner) checkServiceSecret(target, current state.Record, undone []resourceVersion) error {
 	targetObj, err := target.Object()
 	if err != nil {
@@ -110,8 +110,8 @@ func versionsOf(r *state.Reader, key resource.Key) (versions []resourceVersion, 
 				continue
 			}
 
-			// A change's index is the version that it creates. That version is already listed if a later change has
-			// replaced it.
+			// The transaction's index is the version that it creates. That version is already listed if a later
+			// transaction has replaced it.
 			if len(versions) == 0 || versions[len(versions)-1].version != tx.Index {
 				versions = append(versions, resourceVersion{version: tx.Index, content: rev.After})
 			}

@@ -104,7 +104,7 @@ func (s *commands) downloadBackup(
 		out = encrypted
 	}
 
-	// A backup has secrets, so it is requested with POST, or with GET from a server that does not allow that.
+	// A backup has secrets, so it is requested with POST. GET is the fallback for a server that does not allow POST.
 	header, err := adminclient.PostWithGetFallback(func(method string) (http.Header, error) {
 		return client.Download(
 			cmd.Context(),
@@ -162,8 +162,8 @@ func readKeyFile(name string) ([]byte, error) {
 	return text.DecodeToUTF8(data)
 }
 
-// writeAtomically creates a file with the output of write, or leaves none. Only with force does it replace an existing
-// one.
+// writeAtomically creates a file with the output of write. After an error, it leaves no partial file. It replaces an
+// existing file only if force is set.
 func writeAtomically(name string, force bool, write func(io.Writer) error) error {
 	if _, err := os.Lstat(name); err == nil && !force {
 		return fmt.Errorf("%s exists; use --force to overwrite it", name)
