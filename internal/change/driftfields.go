@@ -12,7 +12,8 @@ import (
 // fieldValues maps each field of a resource to its JSON, or for a secret field to its plaintext.
 type fieldValues map[string]string
 
-// driftVersions holds the versions of a [drift] in a form that can be compared field by field.
+// driftVersions holds the versions of a [drift] in a form that can be compared field by field. A drift is a series of
+// manual changes to a resource since its last deployment from resource files.
 type driftVersions struct {
 	next, current fieldValues
 	earlier       []fieldValues // newest first
@@ -64,7 +65,7 @@ func fieldValuesOf(obj resource.Object) (fieldValues, error) {
 }
 
 // decryptedFieldValues decodes a record and decrypts its secret fields. A value that cannot be decrypted keeps its
-// ciphertext, and so equals no plaintext.
+// ciphertext, and so equals no plaintext. It returns nil for a record without data.
 func decryptedFieldValues(rec state.Record, sealer Sealer) (fieldValues, error) {
 	if rec.Data == nil {
 		return nil, nil
@@ -115,7 +116,7 @@ func (v driftVersions) undoneFields(kind *resource.Kind) (fields []string) {
 
 		// Normally, the files may replace a manually changed value with a third one without a warning. There are two
 		// exceptions. In a credential, a new role may lift a restriction. In code (type "bytes") that was edited by
-		// hand, and not restored, the new code may lack the manual fix.
+		// hand, rather than restored by a revert or rollback, the new code may lack the manual fix.
 		allowThirdValue := !kind.IsCredential && (f.Type != "bytes" || v.restored)
 		if v.restoresOldValue(f.Name) ||
 			!keepsEdit(deployed[f.Name], v.current[f.Name], v.next[f.Name], allowThirdValue) {

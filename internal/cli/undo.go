@@ -52,7 +52,8 @@ func (u *undoFlags) previewAndApply(
 		}
 	}
 
-	// Stop after the preview if it failed, if only a dry run was asked for, or if nothing would change.
+	// Stop after the preview if it failed, if --strict rejects a warning, if only a dry run was asked for, or if
+	// nothing would change.
 	if err := cmp.Or(err, s.FailIfStrictWarnings()); err != nil || u.dryRun || !plan.HasChanges(effects) {
 		return err
 	}

@@ -1,5 +1,5 @@
-// Package changetest provides a store for testing code that writes resources. The store applies changes to a real state
-// at once. It has no Raft log, and keeps nothing after the test.
+// Package changetest provides a store for testing code that writes resources. The store applies changes to a real
+// state database at once. It has no Raft log, and keeps nothing after the test.
 package changetest
 
 import (
@@ -49,7 +49,7 @@ func New(tb testing.TB) *Store {
 func (s *Store) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, error) {
 	cmd := state.Command{Ops: ops}
 	origin := state.OriginOf(ctx)
-	if origin.KeepsInHistory(ops) { // the history keeps this command
+	if origin.KeepsInHistory(ops) {
 		cmd.Origin = &origin
 	}
 
