@@ -146,7 +146,12 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 	case im.fromAddress == "":
 		return errors.New("input error: no server to import from; specify it with --from <url>")
 	}
+	return im.importOriginal(cmd)
+}
 
+// importOriginal reads the original DGate at --from, stores its resources or writes them to --dir, and lists what it
+// has skipped.
+func (im *importer) importOriginal(cmd *cobra.Command) error {
 	if err := im.session.CheckOutputFormat(nil); err != nil { // nil: there is no source code to print
 		return err
 	}
@@ -175,10 +180,10 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 	default:
 		err = im.planAndStore(cmd, source.Objects)
 	}
-	if err == nil {
-		err = im.reportSkipped()
+	if err != nil {
+		return err
 	}
-	return err
+	return im.reportSkipped()
 }
 
 // readOriginal reads the resources of the original DGate at --from.
