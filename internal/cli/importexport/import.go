@@ -283,7 +283,8 @@ func skippedGroupKey(u original.Unread) original.Unread {
 	return u
 }
 
-// failIfStrictAndIncomplete fails if --strict is set and there are warnings or skipped resources.
+// failIfStrictAndIncomplete fails if --strict is set and there are warnings or skipped resources. In that case, it also
+// prints the skipped ones.
 func (im *importer) failIfStrictAndIncomplete() error {
 	if im.session.Flags.WarningOptions.Strictness != lint.Lenient && im.reportSkipped() != nil {
 		return errors.New("--strict: the import would be incomplete; nothing was stored")

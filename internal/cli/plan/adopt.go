@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// formerProject returns the project that an effect takes a resource from, or "".
+// formerProject returns the project that an effect, the planned result of one operation, takes a resource from, or "".
 func formerProject(e adminapi.Effect) (project string) {
 	for _, d := range e.Fields {
 		if d.Field == "project" && e.Action == adminapi.Changed {

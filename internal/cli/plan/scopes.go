@@ -26,7 +26,7 @@ func (sc scopes) add(namespace, collection string) {
 }
 
 // listUnowned lists the resources of a kind in these scopes that belong to no project. It returns none for a global
-// kind.
+// kind. A namespace or collection that does not exist is no error, but ends the search in that namespace.
 func (sc scopes) listUnowned(
 	ctx context.Context, client *adminclient.Client, kind *resource.Kind,
 ) ([]resource.Key, error) {

@@ -36,7 +36,8 @@ func (s *commands) candidateCommand() *cobra.Command {
 several, select one with -n; -n '*' selects the one that covers all namespaces.`,
 	}
 
-	// NewRequestCommand supplies the name, help and argument checks of each subcommand. Its RunE is then replaced.
+	// NewRequestCommand supplies the name, help and argument checks of each subcommand. The RunE that it sets is then
+	// replaced.
 	status := s.NewRequestCommand(
 		"status", "Show how the candidate affects requests on all nodes", http.MethodGet, "candidate",
 	)
@@ -98,8 +99,8 @@ func (s *commands) candidateCall(method string, path ...string) adminclient.Call
 }
 
 // checkRunningCanaries runs when the files match the stored resources. It warns if a running canary would still change
-// one of their resources, as happens after the canary's commit was reverted. With failIfFound, that is an error. prune
-// is the flag --prune.
+// one of their resources, as happens after the Git commit that started the canary was reverted. With failIfFound, that
+// is an error. prune is the flag --prune.
 func (s *commands) checkRunningCanaries(
 	ctx context.Context,
 	client *adminclient.Client,
@@ -215,6 +216,7 @@ func (s *commands) canaryLines(r *candidate.Report) string {
 		return ""
 	}
 
+	// A pipe gets the wording of earlier releases, which scripts may match.
 	text := fmt.Sprintf(
 		s.ForTerminalOrPipe(
 			"%s; %[3]d of %[2]d requests are affected\n",
@@ -315,7 +317,8 @@ func (s *commands) rejectedLine(n candidate.ByGroup, limit *float64) string {
 const maxUntestedShown = 50
 
 // rehearsalLines formats what a rehearsal has found, and what it could not decide or test. A request is decided if the
-// rehearsal knows whether it would change, and touched if the changes affect it.
+// rehearsal knows whether it would change, and touched if the changes affect it. Where there are two wordings, a pipe
+// gets that of earlier releases.
 func (s *commands) rehearsalLines(r *candidate.Report) string {
 	var text strings.Builder
 	switch {

@@ -15,14 +15,15 @@ import (
 )
 
 const (
-	// deployShares are the canary's stages, in percent. They end at 90, so that a baseline remains to compare with.
+	// deployShares are the canary's stages: the shares of the traffic that it serves in turn, in percent. They end at
+	// 90, so that a baseline remains to compare with.
 	deployShares = "5,25,90"
 	// deployMax4xx is by how much the share of 4xx responses may rise, and also that of redirects.
 	deployMax4xx = 0.05
 )
 
 // runCanary follows the rehearsal with a canary, and waits for its end. It returns nil if the canary is promoted. If it
-// is aborted, the error lists what the user could accept.
+// is aborted, the error lists the reasons to stop, which the user could override with --accept.
 func (d *deployment) runCanary(ctx context.Context) error {
 	for _, c := range d.rehearsal.Changes {
 		if c.Kind == "collection" && c.Action == adminapi.Created {
@@ -59,9 +60,11 @@ func (d *deployment) runCanary(ctx context.Context) error {
 	}
 
 	// Tell whether someone else has ended the canary. The server keeps the report of a canary that it has aborted by
-	// itself. A report without a start time comes from the history instead, so someone has removed the canary.
+	// itself. A report without a start time comes from the history instead, so someone has removed the canary. A broken
+	// canary no longer applies to the stored resources, so someone has changed those.
 	d.overtaken = report.Began.IsZero() || report.State == candidate.Broken
 
+	// A precaution suggests accepting a change untested, which would be wrong for one that has just failed.
 	d.dropPrecautionsOfFailedChanges(report)
 	if report.Waiting != "" { // the canary was still waiting for requests when it ended
 		d.stopReasons = append(d.stopReasons, d.reasonsForWaiting(report)...)
@@ -144,7 +147,8 @@ func (d *deployment) reasonsForWaiting(r *candidate.Report) (reasons []stopReaso
 	return reasons
 }
 
-// thinTrafficObserver returns an observer of the canary that reacts once if its traffic is too thin.
+// thinTrafficObserver returns an observer of the canary that reacts once if its traffic is too thin: with d.stopIfQuiet
+// it calls giveUp, and otherwise it prints what the user could accept.
 func (d *deployment) thinTrafficObserver(giveUp context.CancelCauseFunc) func(*candidate.Report) {
 	began := time.Now()
 	noticed := false
@@ -176,8 +180,8 @@ func (d *deployment) isTrafficTooThin(r *candidate.Report, elapsed time.Duration
 		return false
 	}
 
-	// predictRequests estimates how many more requests the canary gets until the deadline, if the traffic of both
-	// groups together continues at seen requests per period.
+	// predictRequests estimates how many more requests the canary gets until the deadline, if the whole traffic, with
+	// and without the changes, continues at seen requests per period. d.deadline is a duration from the canary's start.
 	predictRequests := func(seen uint64, period time.Duration) float64 {
 		return float64(seen) * r.Share * float64(d.deadline-elapsed) / float64(period)
 	}
