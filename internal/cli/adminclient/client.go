@@ -191,9 +191,9 @@ func (c *Client) Do(ctx context.Context, call Call) (*Response, error) {
 	}
 
 	adminURL := target
-	// Credentials are sent only while redirects stay at the origin of the admin API.
 	for range maxRedirects {
-		response, next, err := c.doOnce(ctx, call, target, sameOrigin(adminURL, target))
+		withCredentials := sameOrigin(adminURL, target) // a redirect must not reveal them to another server
+		response, next, err := c.doOnce(ctx, call, target, withCredentials)
 		if err != nil || next == nil {
 			return response, err
 		}

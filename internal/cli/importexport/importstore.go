@@ -65,31 +65,39 @@ func (im *importer) planAndStore(cmd *cobra.Command, objs []resource.Object, del
 		return err
 	}
 
+	if err := im.applyPlans(cmd.Context(), client, plans); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(im.session.NotesWriter(cmd), "imported")
+	return err
+}
+
+// applyPlans applies the plans that have changes. The first plan has the resources, and the others are batches of
+// documents.
+func (im *importer) applyPlans(ctx context.Context, client *adminclient.Client, plans []*plan.Plan) error {
 	status := im.session.StatusLine()
 	for i, p := range plans {
 		if !p.HasChanges() {
 			continue
 		}
-		if i == 0 { // resourcePlan; the other plans are batches of documents
-			if _, err := p.Apply(cmd.Context(), client, im.session.Warn); err != nil {
+		if i == 0 {
+			if _, err := p.Apply(ctx, client, im.session.Warn); err != nil {
 				return err
 			}
 			continue
 		}
 
 		status.Set("applying batch %d of %d", i+1, len(plans))
-		// Unlike p.Apply, this does not require the versions that the plan saw, because storing resourcePlan has
-		// changed the collections.
-		effects, err := client.Apply(cmd.Context(), p.Ops)
+		// Unlike p.Apply, this does not require the versions that the plan saw, because the first plan has changed the
+		// collections.
+		effects, err := client.Apply(ctx, p.Ops)
 		status.Clear()
 		if err != nil {
 			return fmt.Errorf("batch %d of %d, after %d were stored: %w", i+1, len(plans), i, p.ExplainApplyError(err))
 		}
 		im.session.Warn(effects.Warnings...)
 	}
-
-	_, err = fmt.Fprintln(im.session.NotesWriter(cmd), "imported")
-	return err
+	return nil
 }
 
 // These limit one batch of documents, well below what a transaction may hold.

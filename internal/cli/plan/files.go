@@ -77,47 +77,9 @@ func (in *Input) RunWithPlan(
 		return err
 	}
 
-	status := s.StatusLine()
-	if !slices.Contains(names, manifest.Stdin) { // the user may be typing standard input on the same terminal
-		status.Set("reading files")
-	}
-	getenv := func(name string) (string, bool) {
-		value := s.Getenv(name)
-		return value, value != ""
-	}
-	reader := manifest.Reader{
-		LookupEnv:            getenv,
-		UnrestrictedEnvNames: in.env,
-		Namespace:            s.Flags.Namespace,
-		Stdin:                s.Stdin,
-		MaxSize:              manifest.MaxExportSize,
-	}
-
-	files, err := reader.Read(names)
-	// The read may have failed only for lack of secret values, which a caller with a read-only token does not need.
-	// Standard input cannot be read again.
-	if err != nil && !slices.Contains(names, manifest.Stdin) {
-		files, err = rereadWithoutSecrets(s, cmd, reader, names, err)
-	}
-	status.Clear()
-	// Warn about files that a directory or pattern seems to include, but does not.
-	s.Warn(manifest.UnreadFileWarnings(names)...)
+	files, err := in.readFiles(s, cmd, names)
 	if err != nil {
-		// Local secrets must not reach a server by accident, so .env is only suggested.
-		_, statErr := os.Stat(".env")
-		hasUnusedEnvFile := statErr == nil && len(in.envfiles) == 0
-		_, lacksVariable := errors.AsType[*manifest.VariableError](err)
-		if hasUnusedEnvFile && lacksVariable {
-			return fmt.Errorf("%w\nto use the values in .env, add --envfile .env", err)
-		}
 		return err
-	}
-
-	if len(files.UnmatchedPatterns) > 0 { // --prune would take this for files that list nothing
-		return fmt.Errorf("no file matches %s", strings.Join(files.UnmatchedPatterns, ", "))
-	}
-	for _, name := range files.SkippedFiles {
-		fmt.Fprintf(s.Stderr, "skipped: %s lists no resources\n", name)
 	}
 
 	if in.CheckFiles != nil {
@@ -154,6 +116,54 @@ func (in *Input) RunWithPlan(
 	}
 	s.Warn(warnings...)
 	return use(client, p)
+}
+
+// readFiles reads the resource files with the given names, and tells the user about files that it has left out.
+func (in *Input) readFiles(s *session.Session, cmd *cobra.Command, names []string) (manifest.Files, error) {
+	readsStdin := slices.Contains(names, manifest.Stdin)
+	status := s.StatusLine()
+	if !readsStdin { // the user may be typing standard input on the same terminal
+		status.Set("reading files")
+	}
+	getenv := func(name string) (string, bool) {
+		value := s.Getenv(name)
+		return value, value != ""
+	}
+	reader := manifest.Reader{
+		LookupEnv:            getenv,
+		UnrestrictedEnvNames: in.env,
+		Namespace:            s.Flags.Namespace,
+		Stdin:                s.Stdin,
+		MaxSize:              manifest.MaxExportSize,
+	}
+
+	files, err := reader.Read(names)
+	// The read may have failed only for lack of secret values, which a caller with a read-only token does not need.
+	// Standard input cannot be read again.
+	if err != nil && !readsStdin {
+		files, err = rereadWithoutSecrets(s, cmd, reader, names, err)
+	}
+	status.Clear()
+	// Warn about files that a directory or pattern seems to include, but does not.
+	s.Warn(manifest.UnreadFileWarnings(names)...)
+	if err != nil {
+		// Local secrets must not reach a server by accident, so .env is only suggested.
+		_, statErr := os.Stat(".env")
+		hasUnusedEnvFile := statErr == nil && len(in.envfiles) == 0
+		_, lacksVariable := errors.AsType[*manifest.VariableError](err)
+		if hasUnusedEnvFile && lacksVariable {
+			return files, fmt.Errorf("%w\nto use the values in .env, add --envfile .env", err)
+		}
+		return files, err
+	}
+
+	if len(files.UnmatchedPatterns) > 0 { // --prune would take this for files that list nothing
+		return files, fmt.Errorf("no file matches %s", strings.Join(files.UnmatchedPatterns, ", "))
+	}
+	for _, name := range files.SkippedFiles {
+		fmt.Fprintf(s.Stderr, "skipped: %s lists no resources\n", name)
+	}
+	return files, nil
 }
 
 // Plan has the server plan the changes that make its resources match the files, and prints the warnings. The operations
