@@ -178,7 +178,7 @@ func (c *Client) Do(ctx context.Context, call Call) (*Response, error) {
 			return nil, err
 		}
 	}
-	// In strict mode, a write first asks whether the server supports that mode, and then gets its parameters.
+	// In strict mode, a write first asks whether the server supports that mode. call.Query then gets its parameters.
 	if call.Method != http.MethodGet {
 		if call.Query, err = c.negotiateStrictQuery(ctx, call.Query); err != nil {
 			return nil, err
@@ -203,6 +203,7 @@ func (c *Client) Do(ctx context.Context, call Call) (*Response, error) {
 }
 
 // doOnce sends a request to target without following a redirect. For a redirect, it returns only the next URL.
+// withCredentials says whether target may get the token or password.
 func (c *Client) doOnce(
 	ctx context.Context, call Call, target *url.URL, withCredentials bool,
 ) (response *Response, next *url.URL, err error) {

@@ -175,8 +175,9 @@ func splitDocuments(documents []documentWithParents) (batches [][]resource.Objec
 	return batches
 }
 
-// planSkippingRejected returns a plan of the resources that the server accepts. It skips those that the server rejects
-// and plans again, which in turn rejects the resources that refer to them.
+// planSkippingRejected returns a plan of the resources that the server accepts. It skips those that the server rejects,
+// and plans again. The server then rejects the resources that refer to the skipped ones, so this may take several
+// rounds.
 func (im *importer) planSkippingRejected(
 	ctx context.Context, client *adminclient.Client, objs []resource.Object, deleted ...resource.Key,
 ) (*plan.Plan, error) {
@@ -288,7 +289,8 @@ func (im *importer) showPlans(cmd *cobra.Command, plans []*plan.Plan) error {
 	return err
 }
 
-// keepNamespaceSettings copies the settings of [resource.SafeNamespace] from the stored namespaces to those in objs.
+// keepNamespaceSettings copies the security settings, which are those of [resource.SafeNamespace], from the stored
+// namespaces to those in objs, so that an import does not change them.
 func keepNamespaceSettings(ctx context.Context, client *adminclient.Client, objs []resource.Object) error {
 	for _, obj := range objs {
 		ns, ok := obj.(*resource.Namespace)

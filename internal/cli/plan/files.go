@@ -167,7 +167,8 @@ func (in *Input) readFiles(s *session.Session, cmd *cobra.Command, names []strin
 }
 
 // Plan has the server plan the changes that make its resources match the files, and prints the warnings. The operations
-// are in this order: required namespaces, the resources of the files, and deletions.
+// are in this order: required namespaces, the resources of the files, and deletions. A namespace is required if the
+// files use it without listing it, and their edition (a line that selects a set of defaults) demands safe settings.
 func (in *Input) Plan(
 	ctx context.Context, s *session.Session, client *adminclient.Client, files manifest.Files,
 ) (*Plan, error) {
@@ -176,7 +177,6 @@ func (in *Input) Plan(
 	}
 
 	p := &Plan{Files: files, statusLine: s.StatusLine(), limits: s.Limits}
-	// Files with an edition require safe settings of the namespaces that they use but do not list.
 	requiredNamespaces, err := readRequiredNamespaces(ctx, client, files)
 	if err != nil {
 		return nil, err
@@ -197,7 +197,7 @@ func (in *Input) Plan(
 
 	if len(p.Ops) > 0 {
 		if err := p.FetchEffects(ctx, client); err != nil {
-			return nil, files.Resources.AddPlacesTo(err) // adds the places in the files
+			return nil, files.Resources.AddPlacesTo(err)
 		}
 	}
 
