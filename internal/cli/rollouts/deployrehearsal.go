@@ -147,12 +147,12 @@ func (d *deployment) addReasonsForUntestedChanges(report *candidate.Report) {
 			)
 		}
 
-		dropped := strings.Join(droppedMatches(d.plan, key), ", ")
+		droppedText := strings.Join(droppedMatches(d.plan, key), ", ")
 		switch {
-		case inUse && dropped != "":
+		case inUse && droppedText != "":
 			d.addStopReason(
 				"untested:"+d.nameForAccept(key),
-				key.String()+" is in use, and would no longer serve "+dropped,
+				key.String()+" is in use, and would no longer serve "+droppedText,
 			)
 		case reached: // the rehearsal has tested the change
 		case slices.Contains(report.Coverage.Shadowing, i): // it can take requests from a rarely used route
