@@ -46,11 +46,14 @@ func (im *importer) importOpenAPI(cmd *cobra.Command, file string) error {
 	} else {
 		err = im.storeOpenAPI(cmd, file, converted)
 	}
+	if err != nil {
+		return err
+	}
 
-	if err == nil && converted.IsIncomplete {
+	if converted.IsIncomplete {
 		return session.Exit(exitIncomplete, "")
 	}
-	return err
+	return nil
 }
 
 // storeOpenAPI stores the routes and services of an OpenAPI description on the server. It merges them with those that
@@ -80,31 +83,10 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *ope
 	}
 
 	storedRoutes := reimport.OfType[*resource.Route](target.stored)
-	// With --prune, the resources of an earlier import of this API are updated to match the description, even if they
-	// lose their authentication that way. A service that the user has edited is exempt.
-	followsDescription := func(key resource.Key) bool {
-		if !im.prune || !target.Owns(key) {
-			return false
-		}
-		service, isService := target.StoredResource(key).(*resource.Service)
-		return !isService || !converted.HasUserEdits(service)
+	isReimport, err := im.mergeRoutes(target, converted, storedRoutes)
+	if err != nil {
+		return err
 	}
-	// Leave out the operations whose requests already belong to the import of another API.
-	converted.SkipForeignOperations(storedRoutes, target.IsFromOtherImport)
-	isReimport := converted.Merge(storedRoutes, followsDescription)
-
-	if !target.namespace.DenyByDefault { // applyDenyByDefault would close such routes anyway
-		// This fails if a forgotten --security would leave routes unguarded.
-		if err := converted.CheckSecurity(storedRoutes, target.Owns); err != nil {
-			return err
-		}
-	}
-	// Disown the existing routes that the merge has left as they are, so that they do not count as leftovers of an
-	// earlier import.
-	for _, key := range converted.UnchangedRoutes {
-		target.Disown(key)
-	}
-
 	services, err := im.mergeServices(target, converted, isReimport)
 	if err != nil {
 		return err
@@ -130,6 +112,40 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, converted *ope
 		im.suggestPreflight()
 	}
 	return im.reportSkipped()
+}
+
+// mergeRoutes merges the converted routes with the stored routes for the same requests, and reports whether there are
+// any such stored routes.
+func (im *importer) mergeRoutes(
+	target *importTarget, converted *openapi.Result, storedRoutes []*resource.Route,
+) (isReimport bool, _ error) {
+	// With --prune, the resources of an earlier import of this API are updated to match the description, even if they
+	// lose their authentication that way. A service that the user has edited is exempt.
+	followsDescription := func(key resource.Key) bool {
+		if !im.prune || !target.Owns(key) {
+			return false
+		}
+		service, isService := target.StoredResource(key).(*resource.Service)
+		return !isService || !converted.HasUserEdits(service)
+	}
+
+	// Leave out the operations whose requests already belong to the import of another API.
+	converted.SkipForeignOperations(storedRoutes, target.IsFromOtherImport)
+	isReimport = converted.Merge(storedRoutes, followsDescription)
+
+	if !target.namespace.DenyByDefault { // applyDenyByDefault would close unguarded routes anyway
+		// This fails if a forgotten --security would leave routes unguarded.
+		if err := converted.CheckSecurity(storedRoutes, target.Owns); err != nil {
+			return false, err
+		}
+	}
+
+	// Disown the existing routes that the merge has left as they are, so that they do not count as leftovers of an
+	// earlier import.
+	for _, key := range converted.UnchangedRoutes {
+		target.Disown(key)
+	}
+	return isReimport, nil
 }
 
 // applyDenyByDefault prepares the routes for the namespace's denyByDefault setting, if it is on. services are those to

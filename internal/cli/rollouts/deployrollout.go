@@ -83,7 +83,8 @@ func (d *deployment) startAfterOtherCandidates(
 ) (*waiter, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.deadline)
 	defer cancel()
-	for announced := ""; ; {
+	announced := ""
+	for {
 		blocker, err := d.otherCandidate(ctx, ownRehearsalID)
 		if err != nil {
 			return nil, err
