@@ -23,7 +23,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// importOpenAPI converts an OpenAPI document, and stores the result or writes it to --dir.
+// importOpenAPI converts an OpenAPI document, and stores the result or writes it to --dir. If parts of the document
+// could not be converted, the command exits with exitIncomplete.
 func (im *importer) importOpenAPI(cmd *cobra.Command, file string) error {
 	s := im.session
 	if s.Flags.Namespace == session.AllNamespaces {
@@ -319,7 +320,7 @@ func (im *importer) describedServices(converted *openapi.Result) ([]*resource.Se
 	return services, nil
 }
 
-// writeOpenAPI writes a resource file.
+// writeOpenAPI writes the converted services and routes to a resource file in --dir.
 func (im *importer) writeOpenAPI(file string, converted *openapi.Result) error {
 	previousImport, err := im.readPreviousImport(file)
 	if err != nil {

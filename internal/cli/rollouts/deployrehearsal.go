@@ -15,8 +15,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// judgedByCanary are the differences that a rehearsal does not count as effects on clients, because they matter only if
-// requests are rejected or fail. A rehearsal reports a rejection as a new status, and only a canary can show failures.
+// judgedByCanary are the differences that a rehearsal (a replay of live requests against a change) does not count as
+// effects on clients, because they matter only if requests are rejected or fail. A rehearsal reports a rejection as a
+// new status, and only a canary, which serves the change to a share of the real requests, can show failures.
 var judgedByCanary = []string{
 	"the counter of a rate limit", "dgate/limit calls",
 	"response header Ratelimit", "response header Ratelimit-Policy", "response header Retry-After",
@@ -127,8 +128,8 @@ func keyOfChange(c candidate.Change) resource.Key {
 	return key
 }
 
-// addReasonsForUntestedChanges adds a reason to stop for each change that matters to requests which the rehearsal has
-// not seen.
+// addReasonsForUntestedChanges adds a reason to stop for each change that may affect requests of a kind that the
+// rehearsal has not seen.
 func (d *deployment) addReasonsForUntestedChanges(report *candidate.Report) {
 	for i, c := range report.Changes {
 		key := keyOfChange(c)
@@ -147,6 +148,7 @@ func (d *deployment) addReasonsForUntestedChanges(report *candidate.Report) {
 			)
 		}
 
+		// These are the paths, methods and hosts that a route loses, and that no other route takes over.
 		droppedText := strings.Join(droppedMatches(d.plan, key), ", ")
 		switch {
 		case inUse && droppedText != "":
@@ -163,8 +165,8 @@ func (d *deployment) addReasonsForUntestedChanges(report *candidate.Report) {
 	}
 }
 
-// shadowingReason is the reason to stop for a change that takes over the requests of a route with too little traffic to
-// test that.
+// shadowingReason is the reason to stop for a change that takes over the requests of a route whose traffic is too low
+// to test the takeover.
 func (d *deployment) shadowingReason(key resource.Key) stopReason {
 	return stopReason{
 		text:        key.String() + " takes requests from a rarely used route",
@@ -190,7 +192,7 @@ func (d *deployment) untestedReason(key resource.Key, action string) stopReason 
 		acceptValue: "untested:" + d.nameForAccept(key),
 	}
 	// For a route, both "untested:" and "quiet:" accept the reason. "quiet:" is the printed value if all nodes run a
-	// release after 0.7.0, which has the revised rules for judging candidates.
+	// release after 0.7.0, which has the revised rules for judging a deployment.
 	switch {
 	case key.Kind != "route":
 	case d.usesRevisedRules():

@@ -21,9 +21,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// rollOut rehearses the plan, and then commits it or runs its canary. What the rehearsal finds, and new warnings, are
-// reasons to stop unless --accept lists them. A warning does not prevent the rehearsal, which has no effects, so that
-// one run prints all that needs accepting.
+// rollOut rehearses the plan, that is, has live requests replayed against it. It then runs a canary, which serves the
+// plan to a share of the traffic, or applies the plan at once if it affects no traffic.
+//
+// What the rehearsal finds, and new warnings, are reasons to stop unless --accept lists them. A warning does not
+// prevent the rehearsal, which has no effects, so that one run prints all that needs accepting.
 func (d *deployment) rollOut() error {
 	ctx, stop := signal.NotifyContext(d.cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -53,7 +55,7 @@ func (d *deployment) rollOut() error {
 
 	report := rehearsal.report
 	if report.State != candidate.Over || report.Coverage == nil {
-		d.overtaken = report.State == candidate.Broken
+		d.overtaken = report.State == candidate.Broken // the stored resources have changed meanwhile
 		return errors.New(strings.TrimSuffix("the rehearsal has no result: "+report.Reason, ": "))
 	}
 
@@ -76,8 +78,8 @@ func (d *deployment) rollOut() error {
 	return d.applyNow("without a canary, because the changes affect no traffic")
 }
 
-// startAfterOtherCandidates starts a candidate as soon as no other is in the way, and gives up after --deadline.
-// ownRehearsalID is "" if this deployment has not rehearsed yet.
+// startAfterOtherCandidates starts a candidate (a rehearsal or canary) as soon as no other is in the way, and gives up
+// after --deadline. ownRehearsalID is "" if this deployment has not rehearsed yet.
 func (d *deployment) startAfterOtherCandidates(
 	ctx context.Context, ownRehearsalID string, query url.Values,
 ) (*waiter, error) {
@@ -119,11 +121,12 @@ func (d *deployment) startAfterOtherCandidates(
 func (d *deployment) startCandidate(query url.Values) (*waiter, error) {
 	report, err := startCandidate(d.cmd.Context(), d.plan, d.client, query)
 	if err != nil {
+		// A canary that did start would already serve requests.
 		d.outcomeUnknown = query.Has("canary") && !certainlyHadNoEffect(err)
 		return nil, err
 	}
 
-	// An older node ignores that the request is from deploy. A load balancer may have chosen one this time.
+	// Only a node that supports deploy sets Unattended. A load balancer may have chosen an older node this time.
 	if !report.Unattended {
 		_, err := d.client.AbortCandidate(d.cmd.Context(), report.ID)
 		return nil, errors.Join(errors.New("this server is too old for deploy: upgrade it, or use apply"), err)

@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// AddWarningFlags adds --strict and --ignore to a command. strictUsage describes the first.
+// AddWarningFlags adds --strict and --ignore to a command. strictUsage is the help text of --strict.
 func AddWarningFlags(cmd *cobra.Command, options *lint.Options, strictUsage string) {
 	cmd.Flags().VarPF((*strictValue)(&options.Strictness), "strict", "", strictUsage).NoOptDefVal = "true"
 	cmd.Flags().Var(
