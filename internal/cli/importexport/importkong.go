@@ -329,12 +329,12 @@ func (im *importer) suggestJSONErrors(name string) {
 
 // writeKong writes resource files. They do not list the namespace, because applying them would reset its settings.
 func (im *importer) writeKong(source string, files []kong.File, options kong.Options) (*kong.Result, error) {
-	dir, err := im.readPreviousImport(source)
+	previous, err := im.readPreviousImport(source)
 	if err != nil {
 		return nil, err
 	}
 
-	options.AddPasswordHashes(dir.previousFiles[kong.ResourceFile])
+	options.AddPasswordHashes(previous.previousFiles[kong.ResourceFile])
 	// The files may be applied to any namespace, so they must also work in one that has both of these settings.
 	options.DenyByDefault = true
 	options.PreserveHost = true
@@ -351,7 +351,7 @@ func (im *importer) writeKong(source string, files []kong.File, options kong.Opt
 	if err != nil {
 		return nil, err
 	}
-	if err := im.writeGenerated(dir, outputFiles, len(result.Objects)); err != nil {
+	if err := im.writeGenerated(previous, outputFiles, len(result.Objects)); err != nil {
 		return nil, err
 	}
 

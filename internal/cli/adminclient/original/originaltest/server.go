@@ -185,14 +185,14 @@ func (s *Server) serveDomain(w http.ResponseWriter, r *http.Request) {
 func (s *Server) serveDocuments(w http.ResponseWriter, r *http.Request) {
 	namespace := s.namespace(r)
 	collection := r.URL.Query().Get("collection")
-	collectionIndex := slices.IndexFunc(s.Resources[namespace]["collection"], func(c Resource) bool {
+	i := slices.IndexFunc(s.Resources[namespace]["collection"], func(c Resource) bool {
 		return c["name"] == collection
 	})
 	switch {
-	case collectionIndex < 0:
+	case i < 0:
 		writeError(w, http.StatusNotFound, "collection not found")
 		return
-	case s.Resources[namespace]["collection"][collectionIndex]["visibility"] == "private":
+	case s.Resources[namespace]["collection"][i]["visibility"] == "private":
 		writeError(w, http.StatusForbidden, "collection is private")
 		return
 	}
