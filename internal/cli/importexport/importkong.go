@@ -220,7 +220,14 @@ func (im *importer) storeKong(
 			result.SuggestedProject,
 		)
 	}
+	return im.storeKongWithoutProject(cmd, client, target, result, options.Namespace)
+}
 
+// storeKongWithoutProject stores converted resources that belong to no project, in place of those of earlier imports of
+// the same source. It returns result if they were stored, along with an error if the import is incomplete.
+func (im *importer) storeKongWithoutProject(
+	cmd *cobra.Command, client *adminclient.Client, target *importTarget, result *kong.Result, namespace string,
+) (*kong.Result, error) {
 	if err := target.checkUnsetKeys(result); err != nil {
 		return nil, err
 	}
@@ -230,12 +237,8 @@ func (im *importer) storeKong(
 		return nil, err
 	}
 
-	if err := checkKongOperations(
-		cmd.Context(),
-		client,
-		putAndDeleteOperations(changes.Put, changes.Delete),
-		result,
-	); err != nil {
+	ops := putAndDeleteOperations(changes.Put, changes.Delete)
+	if err := checkKongOperations(cmd.Context(), client, ops, result); err != nil {
 		return nil, err
 	}
 	if err := im.planAndStore(cmd, changes.Put, changes.Delete...); err != nil {
@@ -243,14 +246,18 @@ func (im *importer) storeKong(
 	}
 
 	if target.namespace.Errors == "" {
-		im.suggestJSONErrors(options.Namespace)
+		im.suggestJSONErrors(namespace)
 	}
-	// If a route that cannot be imported now responds with 501 (BlocksRoute), the import is incomplete too. Report that
-	// here only if the conversion was complete, because the caller reports an incomplete conversion.
-	if err := im.reportSkipped(); err != nil || !changes.BlocksRoute || result.CountUnconverted() > 0 {
+	if err := im.reportSkipped(); err != nil {
 		return result, err
 	}
-	return result, session.Exit(exitIncomplete, "")
+
+	// If a route that cannot be imported now responds with 501 (BlocksRoute), the import is incomplete too. Report that
+	// here only if the conversion was complete, because importKong reports an incomplete conversion.
+	if changes.BlocksRoute && result.CountUnconverted() == 0 {
+		return result, session.Exit(exitIncomplete, "")
+	}
+	return result, nil
 }
 
 // checkUnsetKeys prevents a forgotten environment variable from revoking a key. It fails if a consumer whose key comes

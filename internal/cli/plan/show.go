@@ -216,11 +216,14 @@ func describeDifference(kindName string, d resource.Difference, showWhole bool) 
 
 	before := format(d.Old)
 	after := format(d.New)
-	if before == after && showWhole { // only the type or a masked part differs
+	if before == after {
+		if !showWhole { // the difference is in the part that was cut off
+			return name
+		}
+
+		// Only the type or a masked part differs, so show the JSON.
 		before = display.SafeLine(string(d.Old))
 		after = display.SafeLine(string(d.New))
-	} else if before == after { // the difference is in the part that was cut off
-		return name
 	}
 	return name + ": " + before + " → " + after
 }
