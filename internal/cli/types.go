@@ -10,7 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/types"
 )
 
-// typesCommand returns the command that prints the TypeScript declarations for modules. It needs no server.
+// typesCommand returns the command that prints the TypeScript declarations for modules. It needs no server. An edition
+// is a year that selects a set of defaults; the declarations of 2027 extend those of 2026.
 func (s *commands) typesCommand() *cobra.Command {
 	var edition int
 	cmd := &cobra.Command{

@@ -116,5 +116,5 @@ func (c *Client) streamError(resp *http.Response, target *url.URL) error {
 		}
 		return c.responseError(resp, data, target)
 	}
-	return c.responseError(resp, nil, target)
+	return c.responseError(resp, nil, target) // fails if the response is not from DGate
 }

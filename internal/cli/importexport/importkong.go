@@ -168,7 +168,7 @@ func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.
 }
 
 // storeKong converts Kong files, reconciles the result with what earlier imports have stored, and stores it. It stores
-// all resources or none: if a guarded route were skipped, a wider one would get its requests.
+// all resources or none: if a route with an access check were skipped, a wider route would get its requests.
 func (im *importer) storeKong(
 	cmd *cobra.Command, source string, files []kong.File, options kong.Options,
 ) (*kong.Result, error) {
@@ -336,6 +336,7 @@ func (im *importer) suggestJSONErrors(name string) {
 
 // writeKong writes resource files. They do not list the namespace, because applying them would reset its settings.
 func (im *importer) writeKong(source string, files []kong.File, options kong.Options) (*kong.Result, error) {
+	// readPreviousImport fails if the directory has files that must not be replaced.
 	previous, err := im.readPreviousImport(source)
 	if err != nil {
 		return nil, err

@@ -36,8 +36,8 @@ func Print(s *session.Session, data json.RawMessage) error {
 	return s.PrintData(display.ObjectOf(append(members, display.Member{Name: "findings", Value: findings})))
 }
 
-// maskVariables returns the effects and the JSON of the plan. Unless showVariables is true, it hides the values that
-// came from variables, which the server cannot distinguish from other values.
+// maskVariables returns the effects and the JSON of the plan. Variables may hold secrets, and the server cannot
+// distinguish their values from others, so it hides those values unless showVariables is true.
 func (p *Plan) maskVariables(showVariables bool) ([]adminapi.Effect, json.RawMessage, error) {
 	// A template is a field whose value in the file has a variable, such as {env.X}.
 	templates := map[resource.Key][]resource.Template{}

@@ -146,6 +146,7 @@ func (s *Server) serveList(w http.ResponseWriter, r *http.Request) {
 		shown := Resource{"namespace": namespace}
 		maps.Copy(shown, res)
 		switch kind {
+		// The original omits the priority and the type from its lists, and hides secrets.
 		case "domain":
 			shown["priority"] = 0
 		case "collection":
