@@ -77,13 +77,13 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 	var steps []resource.Step
 	var ids []string
 	var owners []resource.Key
-	var ends [4]int // where the steps of each holder end: namespace, route, and so on
+	var holderEnds [4]int // where the steps of each holder end: namespace, route, and so on
 	for i, holder := range holders {
 		own := holder.Steps()
 		steps = append(steps, own...)
 		ids = append(ids, stepIDs(holder, own)...)
 		owners = append(owners, slices.Repeat([]resource.Key{holder.Key()}, len(own))...)
-		ends[i] = len(steps)
+		holderEnds[i] = len(steps)
 	}
 	if len(steps) == 0 {
 		return nil, nil
@@ -105,7 +105,7 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 		}
 	}
 
-	namespaceSteps, commonSteps := ends[0], ends[1]
+	namespaceSteps, commonSteps := holderEnds[0], holderEnds[1]
 
 	// The key covers the steps, the route's condition if it sets captures, namespaceSteps and mayChangeService.
 	var keyData []byte

@@ -267,8 +267,8 @@ func (b *builder) publish(index uint64) {
 
 	if b.domainsChanged {
 		next.Domains, compileErr = router.NewDomains(b.domains)
-		if h := b.gateway.domainObserver; h != nil {
-			h.Update(next.Domains.All())
+		if observer := b.gateway.domainObserver; observer != nil {
+			observer.Update(next.Domains.All())
 		}
 		b.domainsChanged = compileErr != nil // if it has failed, the next publish tries again
 	}

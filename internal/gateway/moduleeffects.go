@@ -48,8 +48,8 @@ func (rt *Route) effectsBeforeProxy(b *script.Bundle) (e router.Effects) {
 }
 
 // proxiesElsewhere implements [router.Effects.ProxiesElsewhere].
-func (rt *Route) proxiesElsewhere(than *router.Route) bool {
-	other, ok := than.Owner.(*Route)
+func (rt *Route) proxiesElsewhere(otherRoute *router.Route) bool {
+	other, ok := otherRoute.Owner.(*Route)
 	if !ok || !rt.usesOnlyService() || !other.usesOnlyService() {
 		return false
 	}

@@ -45,9 +45,9 @@ func (c *checker) canaryWarnings() {
 			}
 		}
 
-		ofCanaryAlone := openingWarningsOf(canaryChanges, c.table, affectedNamespaces)
+		warningsOfCanaryAlone := openingWarningsOf(canaryChanges, c.table, affectedNamespaces)
 		for _, warning := range openingWarningsOf(canaryChanges, tableAfter, affectedNamespaces) {
-			if !slices.Contains(ofCanaryAlone, warning) {
+			if !slices.Contains(warningsOfCanaryAlone, warning) {
 				warning.Message = "in the running canary, " + warning.Message
 				c.warn(warning)
 			}
