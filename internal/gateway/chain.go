@@ -138,12 +138,20 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 		Scripts:           make([]*script.Step, len(steps)),
 	}
 
-	for i, step := range steps {
+	if err := chain.addModules(objs, route, bundles); err != nil {
+		return nil, err
+	}
+	return chain, nil
+}
+
+// addModules fills in c.Scripts, c.Authenticators and c.runsModules from the modules that the steps name.
+func (c *Chain) addModules(objs *namespaceObjects, route *resource.Route, bundles script.Bundles) error {
+	for i, step := range c.Steps {
 		for _, m := range step.Modules() {
-			chain.runsModules = true
-			modules, err := objs.modulesWithImports(route, bundleOf(owners[i], route, m.Name))
+			c.runsModules = true
+			modules, err := objs.modulesWithImports(route, bundleOf(c.StepOwners[i], route, m.Name))
 			if err != nil {
-				return nil, err
+				return err
 			}
 
 			names := telemetry.Names{
@@ -151,13 +159,13 @@ func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bu
 			}
 			moduleStep := bundles.NewStep(modules, names, m.Options)
 			if m.IsAuthenticator {
-				chain.addAuthenticator(i, moduleStep)
+				c.addAuthenticator(i, moduleStep)
 			} else {
-				chain.Scripts[i] = moduleStep
+				c.Scripts[i] = moduleStep
 			}
 		}
 	}
-	return chain, nil
+	return nil
 }
 
 func (c *Chain) addAuthenticator(step int, s *script.Step) {
