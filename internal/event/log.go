@@ -25,8 +25,8 @@ type Log struct {
 	version        uint64
 }
 
-// LogHolder is the dgate app, as a site's handlers see it when they look for the node's log. Without one, their events
-// are not kept.
+// LogHolder is the dgate app, as a site's handlers see it when they look for the node's log. If the app is absent, the
+// events of those handlers are not kept.
 type LogHolder interface {
 	Events() *Log
 }

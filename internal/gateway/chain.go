@@ -64,8 +64,9 @@ type Chain struct {
 }
 
 // newChain returns the chain of a route, or nil if it has no steps. compiled is the route as compiled so far, and
-// supplies its condition, share and service. A holder is a resource that has a use list.
+// supplies its condition, share and service.
 func newChain(objs *namespaceObjects, route *resource.Route, compiled *Route, bundles script.Bundles) (*Chain, error) {
+	// A holder is a resource that has a use list.
 	holders := []resource.PolicyHolder{objs.namespace, route}
 	if compiled.Share != nil {
 		holders = append(holders, compiled.Share)
@@ -175,8 +176,8 @@ func (c *Chain) addAuthenticator(step int, s *script.Step) {
 	c.Authenticators[step] = append(c.Authenticators[step], s)
 }
 
-// corsChain returns the CORS steps of a namespace with errors: json, for responses that no route's chain has seen, or
-// nil.
+// corsChain returns a chain with the CORS steps of a namespace, for error responses that no route's chain has seen. It
+// returns nil unless the namespace has such steps and the option "errors: json".
 func corsChain(n *resource.Namespace) *Chain {
 	if n.Errors != resource.ErrorsJSON {
 		return nil
@@ -262,8 +263,9 @@ func (rt *Route) appendChains(all []*Chain) []*Chain {
 	return all
 }
 
-// bundleOf names the modules that a step of a resource runs with, apart from their own imports. Only a route's own
-// steps can import its modules: one of a namespace or a service is the same program on every route.
+// bundleOf names the modules that a step of holder runs with, apart from their own imports. entry is the step's module.
+// Only a route's own steps can import the route's modules: a step of a namespace or a service is the same program on
+// every route.
 func bundleOf(holder resource.Key, route *resource.Route, entry string) []string {
 	if holder.Kind != "route" {
 		return []string{entry}

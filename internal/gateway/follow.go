@@ -42,9 +42,8 @@ func (g *Gateway) CompileStored(db *state.DB) (*Follower, error) {
 	return &Follower{builder: b, db: db, sub: sub}, nil
 }
 
-// Follow compiles changes as they are applied, until ctx is done or the store is closed. It
-// returns an error only if the store cannot be read. End ctx only once the gateway accepts no more requests; see
-// [Gateway.WaitUntilLive].
+// Follow compiles changes as they are applied, until ctx is done or the store is closed. It returns an error only if
+// the store cannot be read. End ctx only once the gateway accepts no more requests; see [Gateway.WaitUntilLive].
 func (f *Follower) Follow(ctx context.Context) (err error) {
 	defer func() {
 		if err == nil { // after an error, the gateway keeps serving by its last table
@@ -67,7 +66,8 @@ func (f *Follower) Follow(ctx context.Context) (err error) {
 		if ctx.Err() != nil || errors.Is(err, state.ErrClosed) {
 			return nil
 		}
-		// A candidate has reached its end time. Nothing was stored, but the table must stop serving it.
+		// A candidate (a change under test in a rehearsal or canary) has reached its end time. Nothing was stored, but
+		// the table must stop serving it.
 		if err != nil && candidateEnded {
 			f.builder.candidates.changed = true
 			f.builder.publish(f.builder.table.Index)
@@ -104,7 +104,8 @@ func IsRoutedKind(kind string) bool {
 	return ok && k.AffectsRouting
 }
 
-// builder compiles one table after another. It runs on the goroutine of Load, and then on that of Follow.
+// builder compiles one table after another. It runs on the goroutine of [Gateway.CompileStored], and then on that of
+// [Follower.Follow].
 type builder struct {
 	gateway         *Gateway
 	db              *state.DB
@@ -158,7 +159,7 @@ func (b *builder) readChanges(r *state.Reader, changes []state.Change) error {
 			if key.Kind == state.Candidate || b.candidates.changedKeys[key] {
 				candidatesAffected = true
 			}
-			if key.Kind == state.Instances {
+			if key.Kind == state.Instances { // the addresses that have registered for a service
 				if err := b.readInstances(r, key); err != nil {
 					return err
 				}
@@ -241,8 +242,9 @@ func (b *builder) editObjects(name string) *namespaceObjects {
 	return objs
 }
 
-// publish compiles the dirty namespaces and swaps the table. A namespace that fails to compile keeps its previous
-// version, and does not block the others. A change of domains compiles no namespace.
+// publish compiles the dirty namespaces and swaps the table. index is the log index that the new table reflects. A
+// namespace that fails to compile keeps its previous version, and does not block the others. A change of domains
+// compiles no namespace.
 func (b *builder) publish(index uint64) {
 	b.gateway.building.Lock()
 	defer b.gateway.building.Unlock()
@@ -312,7 +314,8 @@ func (b *builder) publish(index uint64) {
 	b.gateway.liveProgress.advanceTo(index, compileErr)
 }
 
-// warnOfClashes logs the clashes between routes that before, which may be nil, did not have.
+// warnOfClashes logs the clashes between the routes of n that its previous version, before, did not have. before may
+// be nil.
 func (b *builder) warnOfClashes(before, n *Namespace) {
 	for _, clash := range n.Router.Clashes {
 		if before == nil || !slices.Contains(before.Router.Clashes, clash) {

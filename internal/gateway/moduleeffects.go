@@ -11,8 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// moduleEffects returns, by module name, what the entry module of the route and those of its steps can do to a request.
-// It may have to compile them.
+// moduleEffects returns, by module name, what the final module of the route and the modules of its steps can do to a
+// request. It may have to compile them.
 func (rt *Route) moduleEffects() map[string]router.Effects {
 	all := map[string]router.Effects{}
 	for _, step := range rt.Scripts() {

@@ -14,9 +14,10 @@ import (
 )
 
 // canaryWarnings reports the openings (requests that lose a guard) that a running canary has only in combination with
-// the changes. The canary serves that combination at once, and may be promoted without a further review.
+// c.changes. A canary is another change, which is served to a share of the traffic. It serves that combination at once,
+// and may be promoted without a further review.
 func (c *checker) canaryWarnings() {
-	var changed map[resource.Key]bool
+	var changed map[resource.Key]bool // the keys of c.changes; built on first use
 	for _, cand := range c.table.Candidates() {
 		if !cand.GetsRequests() || cand.Record.Mode != candidate.Canary {
 			continue
@@ -67,7 +68,8 @@ func openingWarningsOf(changes []change.Change, table *gateway.Table, namespaces
 	return e.openingWarnings()
 }
 
-// uncompiledExposure returns an exposure with drafts of the changes, without compiling their modules.
+// uncompiledExposure returns an exposure, the analysis of which requests lose a guard, with drafts of the changes. It
+// does not compile their modules.
 func uncompiledExposure(changes []change.Change, table *gateway.Table) *exposure {
 	unknown := func(*router.Route, string) *js.Program { return nil }
 	e := newExposure(table, programs{before: unknown, after: unknown})
