@@ -101,7 +101,7 @@ type pruner struct {
 
 // findNeededMembers fills p.neededBy with the members that have to stay. members are the deletions of all unlisted
 // ones.
-func (p *pruner) findNeededMembers(members []Change) error {
+func (p *pruner) findNeededMembers(deletions []Change) error {
 	var staying []resource.Key // resources whose dependencies have to stay too
 	for key := range p.listed {
 		if namespace := (resource.Key{Kind: "namespace", Name: key.Namespace}); namespace != defaultNamespace {
@@ -122,7 +122,7 @@ func (p *pruner) findNeededMembers(members []Change) error {
 	}
 
 	return p.db.View(func(r *state.Reader) error {
-		for _, c := range members {
+		for _, c := range deletions {
 			user, found, err := p.outsideReferrer(r, c.Key)
 			if err != nil {
 				return err
