@@ -50,7 +50,7 @@ func UnlistedRemovals(
 		// The namespace "default" is not deleted. It is reset to its initial settings, and leaves the project.
 		if c.Key == defaultNamespace {
 			c.Object = resource.InitialNamespace()
-			c.Adopt = true
+			c.Adopt = true // store it without a project, although it has one now
 		}
 		changes = append(changes, c)
 	}
