@@ -38,7 +38,7 @@ type Fault struct {
 // Faults is the result of a self-check, in the order of [Checks].
 type Faults []Fault
 
-// CheckNames names the checks that have failed.
+// FailedChecks returns the names of the checks that have failed. [CheckJoin] only warns, and is left out.
 func (faults Faults) CheckNames() (names []string) {
 	for _, f := range faults {
 		if f.Check != CheckJoin {

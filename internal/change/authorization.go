@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// errNoAuthorizer is a mistake of the program, and not of its user.
+// errNoAuthorizer indicates a bug in the program, not a mistake of its user.
 var errNoAuthorizer = errors.New("a change has no authorizer, and its writer is not trusted")
 
 // authorizerKey is the context key of the function that [WithAuthorizer] sets. Only requests to the admin API have one.

@@ -9,10 +9,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// UnlistedRemovals returns the changes that remove the members of the given projects that are not in listed, the
-// resources of their files. Together with the listed resources, these changes make the store match the files. A member
-// stays if the function spare, which may be nil, reports true for it. It also stays if a resource that the files do not
-// control depends on it. kept has a warning for each member that stays for that reason.
+// UnlistedRemovals returns the changes that remove the members of the given projects that are not in listed. A project
+// is a set of resource files, its members are the stored resources that it owns, and listed has the resources that its
+// files contain now. Together with the listed resources, these changes make the store match the files.
+//
+// A member stays if the function spare, which may be nil, reports true for it. It also stays if a resource that the
+// files do not control depends on it. kept has a warning for each member that stays for that reason.
 func UnlistedRemovals(
 	db *state.DB, projects []string, listed map[resource.Key]bool, spare func(resource.Key) bool,
 ) (changes []Change, kept lint.Findings, err error) {
@@ -99,13 +101,14 @@ type pruner struct {
 	neededBy map[resource.Key]resource.Key    // for each member that stays, one resource that needs it
 }
 
-// findNeededMembers fills p.neededBy with the members that have to stay. members are the deletions of all unlisted
-// ones.
+// findNeededMembers fills p.neededBy with the members that have to stay. deletions has a change for each unlisted
+// member.
 func (p *pruner) findNeededMembers(deletions []Change) error {
 	var staying []resource.Key // resources whose dependencies have to stay too
 	for key := range p.listed {
 		if namespace := (resource.Key{Kind: "namespace", Name: key.Namespace}); namespace != defaultNamespace {
-			// The user is a dummy key, which the warning prints as "a listed resource".
+			// A dummy key stands for the resource that needs the namespace. The warning prints it as "a listed
+			// resource".
 			staying = p.keepIfUnlisted(staying, namespace, resource.Key{Kind: "a listed", Name: "resource"})
 		}
 	}

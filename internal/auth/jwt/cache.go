@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// maxCacheSize is the memory of all caches of the process together, in bytes.
+	// maxCacheSize limits the memory of all caches of the process together, in bytes.
 	maxCacheSize = 64 << 20
-	// maxCachedToken is how long a token in a cache can be, in bytes.
+	// maxCachedToken is the length of the longest token that is cached, in bytes.
 	maxCachedToken = 8 << 10
 )
 

@@ -1,4 +1,5 @@
-// Package overlay lets requests read the store as if a candidate had been applied.
+// Package overlay lets requests read the store as if a candidate, the change under test in a rehearsal or canary, had
+// been applied.
 package overlay
 
 import (
@@ -19,8 +20,8 @@ type Overlay struct {
 	began   time.Time
 	changes map[resource.Key]indexedOp
 
-	apiKeysByHash map[keyHash]resource.Key        // the API keys that the candidate stores
-	documents     map[resource.Key][]resource.Key // by collection
+	apiKeysByHash map[keyHash]resource.Key        // the API keys that the candidate creates or replaces
+	documents     map[resource.Key][]resource.Key // the changed documents, by collection
 	changedKinds  map[resource.Key]bool           // the changed kinds, once with and once without a namespace
 	changesData   bool                            // see [View.ChangesData]
 
@@ -265,8 +266,8 @@ func (v *View) Get(r *state.Reader, key resource.Key) (state.Record, bool, error
 
 	op := v.overlay.changes[key]
 	switch {
-	// The operation's precondition has the version that was stored when the candidate began.
 	case stored.Version != op.If.Version:
+		// The resource has changed: the precondition has the version that was stored when the candidate began.
 		return stored, found, nil
 	case op.Delete, !op.Expires.IsZero() && op.Expires.Before(time.Now()):
 		return state.Record{}, false, nil
