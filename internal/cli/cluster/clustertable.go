@@ -106,9 +106,9 @@ func (s *commands) printStatus(data json.RawMessage) error {
 		return fmt.Errorf("print response: %w", err)
 	}
 
-	nodeFields := slices.DeleteFunc(statusFields, func(m display.Member) bool {
+	nodeFields := slices.DeleteFunc(statusFields, func(field display.Member) bool {
 		// These are printed separately below. selfCheck is left out, because the advice under "next" covers its faults.
-		return slices.Contains([]string{"members", "candidates", "events", "failing", "next", "selfCheck"}, m.Name)
+		return slices.Contains([]string{"members", "candidates", "events", "failing", "next", "selfCheck"}, field.Name)
 	})
 	if err := s.Print(nil, display.ObjectOf(nodeFields)); err != nil {
 		return err
