@@ -163,18 +163,24 @@ func (s *commands) completeArgs(kind *resource.Kind, allowed []string) cobra.Com
 
 		offersStoredNames := namesStoredResource && slices.Contains(allowed, field)
 		if f, ok := kind.FieldByName(field); ok && offersStoredNames && !f.Secret {
-			// Only the last item of a list such as field=a,b is completed.
-			start := strings.LastIndexAny(word, "=,") + 1
-			if found := s.fetchStoredNames(cmd, referencedKind.Name, args, word[start:]); len(found) > 0 {
-				for i := range found {
-					found[i] = word[:start] + found[i]
-				}
+			if found := s.completeLastItem(cmd, referencedKind.Name, args, word); len(found) > 0 {
 				return found, cobra.ShellCompDirectiveNoFileComp
 			}
 		}
 
 		return completeFieldNames(kind, allowed)(cmd, args, word)
 	}
+}
+
+// completeLastItem completes the last item of a word such as field=a,b with the stored names of a kind. Each result is
+// a whole word.
+func (s *commands) completeLastItem(cmd *cobra.Command, kind string, args []string, word string) []cobra.Completion {
+	start := strings.LastIndexAny(word, "=,") + 1
+	found := s.fetchStoredNames(cmd, kind, args, word[start:])
+	for i := range found {
+		found[i] = word[:start] + found[i]
+	}
+	return found
 }
 
 // completeKindAndName completes a kind, and then the name of one of its resources.

@@ -21,7 +21,7 @@ import (
 type exporter struct {
 	namespace          string // may be session.AllNamespaces
 	dir, project       string
-	documents, secrets bool
+	documents, secrets bool // whether to export these kinds; secrets are exported without their values
 	portable           bool
 }
 
@@ -42,39 +42,7 @@ The output is collected in a temporary file, so a failed export writes nothing.`
 		Example: "  " + s.ProgramName + " export --project shop > gateway.yaml\n  " + s.ProgramName +
 			" export -n prod --dir ./dgate --documents",
 		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			asJSON := false
-			if cmd.Flags().Changed("output") {
-				switch s.Flags.Output {
-				case session.FormatJSON:
-					asJSON = true
-				case session.FormatYAML: // the default
-				default:
-					return errors.New("output of export must be one of json, yaml")
-				}
-			}
-
-			client, err := s.NewClient(cmd.Flags().Changed)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
-
-			e.namespace = cmp.Or(s.Flags.Namespace, session.AllNamespaces)
-			if e.portable && e.namespace == session.AllNamespaces {
-				return errors.New("--portable exports one namespace: select it with -n")
-			}
-			if cmd.Flags().Changed("project") {
-				// The project's ID is qualified by the namespace of -n, as in staging/shop. The exported file declares
-				// that ID, so applying it gives the same project with and without -n.
-				namespace := strings.TrimPrefix(e.namespace, session.AllNamespaces) // "" without -n
-				if e.project, err = resource.ProjectID(e.project, namespace); err != nil {
-					return err
-				}
-			}
-
-			return e.exportWithRetries(cmd.Context(), s, client, asJSON)
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return e.run(s, cmd) },
 	}
 
 	cmd.Flags().StringVar(&e.dir, "dir", "", "output `directory`; created if needed")
@@ -83,6 +51,41 @@ The output is collected in a temporary file, so a failed export writes nothing.`
 	cmd.Flags().BoolVar(&e.documents, "documents", false, "export documents too")
 	cmd.Flags().BoolVar(&e.secrets, "secrets", true, "export secrets, without their values")
 	return cmd
+}
+
+// run checks the flags, completes the options in e, and exports the resources.
+func (e *exporter) run(s *commands, cmd *cobra.Command) error {
+	asJSON := false
+	if cmd.Flags().Changed("output") {
+		switch s.Flags.Output {
+		case session.FormatJSON:
+			asJSON = true
+		case session.FormatYAML: // the default
+		default:
+			return errors.New("output of export must be one of json, yaml")
+		}
+	}
+
+	client, err := s.NewClient(cmd.Flags().Changed)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+
+	e.namespace = cmp.Or(s.Flags.Namespace, session.AllNamespaces)
+	if e.portable && e.namespace == session.AllNamespaces {
+		return errors.New("--portable exports one namespace: select it with -n")
+	}
+	if cmd.Flags().Changed("project") {
+		// The project's ID is qualified by the namespace of -n, as in staging/shop. The exported file declares that ID,
+		// so applying it gives the same project with and without -n.
+		namespace := strings.TrimPrefix(e.namespace, session.AllNamespaces) // "" without -n
+		if e.project, err = resource.ProjectID(e.project, namespace); err != nil {
+			return err
+		}
+	}
+
+	return e.exportWithRetries(cmd.Context(), s, client, asJSON)
 }
 
 // exportAttempts is how often an export starts over because resources were created while it ran.
