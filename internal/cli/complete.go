@@ -140,7 +140,7 @@ func (s *commands) completeNames(kind string) cobra.CompletionFunc {
 }
 
 // completeArgs completes the arguments of a verb, such as get or create: the name of its resource, the allowed field
-// names, and the resources that fields refer to.
+// names, and the resources that fields refer to. If no stored name fits, it offers field names.
 func (s *commands) completeArgs(kind *resource.Kind, allowed []string) cobra.CompletionFunc {
 	// The last of the fields that identify a resource is its name, or the ID of a document.
 	nameField := kind.KeyFields()[len(kind.KeyFields())-1]

@@ -83,8 +83,8 @@ func memberProblem(m adminapi.Member) string {
 	return m.Problem
 }
 
-// printStatus prints the status of a node. As a table, it has the node's own state, the members, and then what to do
-// next.
+// printStatus prints the status of a node. As a table, it has the node's own state, the members, the candidates
+// (rehearsals and canaries), the last events, what is failing, and then what to do next.
 func (s *commands) printStatus(data json.RawMessage) error {
 	if s.Flags.Output != session.FormatTable {
 		return s.Print(nil, data) // nil: the data is not a resource

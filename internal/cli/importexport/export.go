@@ -22,7 +22,7 @@ type exporter struct {
 	namespace          string // may be session.AllNamespaces
 	dir, project       string
 	documents, secrets bool // whether to export these kinds; secrets are exported without their values
-	portable           bool
+	portable           bool // name no namespace in the files
 }
 
 // exportCommand returns the command that writes the server's resources as a resource file.
@@ -88,7 +88,7 @@ func (e *exporter) run(s *commands, cmd *cobra.Command) error {
 	return e.exportWithRetries(cmd.Context(), s, client, asJSON)
 }
 
-// exportAttempts is how often an export starts over because resources were created while it ran.
+// exportAttempts is how often an export is tried. It starts over if resources were created while it ran.
 const exportAttempts = 3
 
 var errInconsistent = errors.New("resources are changing during the export; try again")

@@ -37,8 +37,9 @@ func HasChanges(effects *adminclient.Effects) bool {
 	)
 }
 
-// RecordAgreementWithManualChanges applies a plan without differences if its files now contain a change that was first
-// made by hand. The server then knows that a later edit of the files overwrites no manual change.
+// RecordAgreementWithManualChanges is for a plan without differences. It applies the plan anyway if its files now
+// contain a change that was first made by hand. The server then knows that a later edit of the files overwrites no
+// manual change.
 func (p *Plan) RecordAgreementWithManualChanges(ctx context.Context, client *adminclient.Client) (err error) {
 	if slices.ContainsFunc(p.Effects.PerOperation, func(e adminapi.Effect) bool { return e.Copied }) {
 		_, err = p.Apply(ctx, client, func(...lint.Finding) {})
@@ -46,8 +47,8 @@ func (p *Plan) RecordAgreementWithManualChanges(ctx context.Context, client *adm
 	return err
 }
 
-// ConditionalOps returns the operations, each conditional on the version that the plan saw. Unchanged resources are
-// included, because they must still be unchanged.
+// ConditionalOps returns the operations, each conditional on the version that the plan saw, unless it already requires
+// a version. Unchanged resources are included, because they must still be unchanged.
 func (p *Plan) ConditionalOps() []adminclient.Operation {
 	ops := make([]adminclient.Operation, len(p.Ops))
 	for i, op := range p.Ops {

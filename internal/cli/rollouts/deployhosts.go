@@ -11,7 +11,7 @@ import (
 )
 
 // withoutHosts replaces each list of the plan's hosts in the message of a warning with "<hosts>", because hosts differ
-// between environments. That mark keeps the result from ever equaling a message that has named no host.
+// between environments. The placeholder keeps the result from equaling a message that has named no host.
 func (d *deployment) withoutHosts(message string) string {
 	var quoted []string
 	for _, host := range hostsOf(d.plan) {

@@ -13,7 +13,7 @@ import (
 var upstreamFields = []string{"urls", "discovery", "instances", "credential", "clientCertificate"}
 
 // changesUpstream reports whether the change with the given index in the rehearsal's report gives requests another
-// upstream address or credential, which no rehearsal can test.
+// upstream address or credential. A rehearsal cannot test that, because it replays requests without sending them.
 func (d *deployment) changesUpstream(index int) bool {
 	change := d.rehearsal.Changes[index]
 	key := keyOfChange(change)
@@ -27,7 +27,8 @@ func (d *deployment) changesUpstream(index int) bool {
 		return d.takesOverRoute(key)
 	case change.Kind == "secret" && change.Action == adminapi.Changed:
 		// A module may send any secret upstream, so a secret also counts if few requests have used it in the rehearsal.
-		// A secret that many requests use will be tested by the canary anyway.
+		// A secret that many requests use will be tested anyway by the canary, which serves a share of the live
+		// requests.
 		return d.isUpstreamCredential(key) || d.isQuietChange(index)
 	case change.Kind == "route":
 		return d.movesRequests(key)
