@@ -26,7 +26,7 @@ import (
 // so it is streamed.
 func (s *commands) usageReportCommand() *cobra.Command {
 	var period string
-	var byPlan, strict, isIncomplete bool
+	var byPlan, strict bool
 	cmd := &cobra.Command{
 		Use: "usage", Short: "List the quotas and LLM tokens of all consumers, for billing", GroupID: session.GroupNode,
 		Long: `List what each consumer and user of a namespace has used of each calendar quota
@@ -62,34 +62,12 @@ The output formats are table, json and csv.`,
 				return errors.New("output must be one of table, json, csv")
 			}
 
+			var isIncomplete bool
 			err := s.WithClient(cmd, func(client *adminclient.Client) error {
-				download := func(w io.Writer) error {
-					header, err := client.Download(cmd.Context(), adminclient.Get(query, "api", "v1", "usage"), w)
-					// Headers name the nodes that did not respond, and other reasons why the report is incomplete.
-					missing := header.Values(adminapi.MissingHeader)
-					gaps := header.Values(adminapi.IncompleteHeader)
-					s.WarnOfMissingNodes(missing)
-					for _, gap := range gaps {
-						s.Warn(lint.IncompleteReport.New("%s", display.SafeLine(gap)))
-					}
-					isIncomplete = len(missing)+len(gaps) > 0
+				return s.streamReport(printReport, func(w io.Writer) (err error) {
+					isIncomplete, err = s.downloadUsage(cmd, client, query, w)
 					return err
-				}
-
-				if printReport == nil {
-					return download(s.Stdout)
-				}
-				// The report is formatted while it is being downloaded.
-				body, pipeWriter := io.Pipe()
-				defer body.Close()
-				go func() { pipeWriter.CloseWithError(download(pipeWriter)) }()
-				out := bufio.NewWriter(s.Stdout)
-				if err := printReport(out, body); err != nil {
-					return err
-				}
-				// Wait until download has ended, because it prints the warnings.
-				_, err := io.Copy(io.Discard, body)
-				return cmp.Or(err, out.Flush())
+				})
 			})
 
 			if err == nil && strict && isIncomplete {
@@ -103,6 +81,39 @@ The output formats are table, json and csv.`,
 	cmd.Flags().BoolVar(&byPlan, "by-plan", false, "list a row for each plan under which a quota or model was used")
 	cmd.Flags().BoolVar(&strict, "strict", false, "fail if the report is incomplete or mixes two months")
 	return cmd
+}
+
+// downloadUsage copies the usage report to w, and prints a warning for each reason why it is incomplete.
+func (s *commands) downloadUsage(
+	cmd *cobra.Command, client *adminclient.Client, query url.Values, w io.Writer,
+) (isIncomplete bool, err error) {
+	header, err := client.Download(cmd.Context(), adminclient.Get(query, "api", "v1", "usage"), w)
+	missingNodes := header.Values(adminapi.MissingHeader) // the nodes that did not respond
+	gaps := header.Values(adminapi.IncompleteHeader)      // all other reasons
+	s.WarnOfMissingNodes(missingNodes)
+	for _, gap := range gaps {
+		s.Warn(lint.IncompleteReport.New("%s", display.SafeLine(gap)))
+	}
+	return len(missingNodes)+len(gaps) > 0, err
+}
+
+// streamReport formats a report with printReport while download is still writing it. If printReport is nil, the report
+// goes to standard output unchanged.
+func (s *commands) streamReport(printReport func(w io.Writer, body io.Reader) error, download func(io.Writer) error) error {
+	if printReport == nil {
+		return download(s.Stdout)
+	}
+
+	body, pipeWriter := io.Pipe()
+	defer body.Close()
+	go func() { pipeWriter.CloseWithError(download(pipeWriter)) }()
+	out := bufio.NewWriter(s.Stdout)
+	if err := printReport(out, body); err != nil {
+		return err
+	}
+	// Wait until download has ended, because it prints the warnings.
+	_, err := io.Copy(io.Discard, body)
+	return cmp.Or(err, out.Flush())
 }
 
 // eachRow decodes the elements of the list in a response such as {"data":[…]}, one at a time. data must be the first
