@@ -41,7 +41,8 @@ func SimplifyForTable(kind *resource.Kind, data json.RawMessage) (json.RawMessag
 	return resource.MarshalUnescaped(rows)
 }
 
-// WithDurationUnits replaces the nanoseconds in a resource, or a list of them, with strings such as 5s.
+// WithDurationUnits replaces the durations in a resource or a list of resources, which are in nanoseconds, with strings
+// such as 5s.
 func WithDurationUnits(kind *resource.Kind, data json.RawMessage) json.RawMessage {
 	var list []json.RawMessage
 	if json.Unmarshal(data, &list) == nil {
@@ -79,7 +80,8 @@ func Duration(d time.Duration) string {
 	return text
 }
 
-// stepNames returns the names of the policies in steps, which are the members other than those that qualify a step.
+// stepNames returns the names of the policies in steps. A step is an object whose member is named after its policy,
+// besides members such as "when" that qualify the step.
 func stepNames(steps []json.RawMessage) (names []string) {
 	for _, step := range steps {
 		members, _ := ParseObject(step) // the server sends objects

@@ -13,7 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// checkGuardsInStoredNamespace checks the guards in the files against the stored namespace that -n selects.
+// checkGuardsInStoredNamespace fails if -n moves the routes of the files into a stored namespace that lacks the guards
+// (the steps that admit only some clients) of the namespace for which they were written.
 func checkGuardsInStoredNamespace(
 	ctx context.Context,
 	s *session.Session,

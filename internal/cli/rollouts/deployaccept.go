@@ -23,7 +23,8 @@ type stopReason struct {
 	alternatives []string // other values that accept it
 
 	// isPrecaution is set if the reason stops nothing now, but may at the next attempt. For example, a quiet route, one
-	// with very few requests, gets a request in a rehearsal only by chance.
+	// with very few requests, gets a request in a rehearsal (a replay of live requests against the change) only by
+	// chance.
 	isPrecaution bool
 }
 
@@ -86,7 +87,7 @@ func listReasons(reasons []stopReason) string {
 	return texts.String() + values.String()
 }
 
-// stopUnlessAccepted reports whether each value of --accept was needed, and returns an error if a reason to stop
+// stopUnlessAccepted prints whether each value of --accept was needed, and returns an error if a reason to stop
 // remains. An unused value is not an error, because one commit goes to several environments, and their traffic differs.
 func (d *deployment) stopUnlessAccepted() error {
 	for _, value := range d.acceptedValues {
@@ -118,8 +119,8 @@ func (d *deployment) nameForAccept(key resource.Key) string {
 }
 
 // expectedResponses returns the error responses that the values of --accept imply, such as "route/shop/users:401".
-// These must not abort the canary. They come from the values and not from the rehearsal, which may have seen no such
-// request this time.
+// These must not abort the canary, which serves the change to a share of the requests. They come from the values and
+// not from the rehearsal, which may have seen no such request this time.
 func (d *deployment) expectedResponses() (expected []string) {
 	for _, value := range d.acceptedValues {
 		// A value such as response:route/users:401 becomes the expectation route/<namespace>/users:401.
@@ -130,7 +131,8 @@ func (d *deployment) expectedResponses() (expected []string) {
 		text, _ := url.QueryUnescape("route/" + routeAndStatus) // empty, and so invalid, after an error
 		expectation, isValid := candidate.ParseExpectation(text)
 
-		// A server without the revised rules, of release 0.7.0, does not judge redirects, and refuses to expect one.
+		// A server of release 0.7.0, which lacks the revised rules, does not judge redirects, and refuses to expect
+		// one.
 		isRedirect := strings.HasPrefix(expectation.Status, "3")
 		if isResponse && isValid && (!isRedirect || d.usesRevisedRules()) {
 			expected = append(expected, text)

@@ -27,7 +27,8 @@ const (
 	maxOutage = time.Minute
 )
 
-// waiter follows a candidate until it ends.
+// waiter follows a candidate until it ends. A candidate is a change under test: a rehearsal replays live requests
+// against it, and a canary serves it to a growing share of the requests.
 type waiter struct {
 	*commands
 	cmd    *cobra.Command
@@ -39,7 +40,7 @@ type waiter struct {
 	overtaken      bool                    // someone else has ended the candidate, and it is unknown how
 }
 
-// errTooQuiet is the cause with which an observer ends the wait for a canary.
+// errTooQuiet is the cause with which a caller cancels the wait for a canary that gets too few requests.
 var errTooQuiet = errors.New("the changes get too few requests to pass before the deadline")
 
 // pollUntil fetches the report until done returns true for it. It returns the error of ctx if that ends first. It
@@ -96,7 +97,8 @@ func progressText(r *candidate.Report) string {
 	)
 }
 
-// awaitFinalReport waits for the final report of a rehearsal. It ends the rehearsal if ctx ends first.
+// awaitFinalReport waits for the final report of a rehearsal. If ctx ends first, it ends the rehearsal, prints the
+// report so far, and returns an error.
 func (w *waiter) awaitFinalReport(ctx context.Context) error {
 	var endedAt time.Time // by this clock, which may differ from the server's
 	err := w.pollUntil(ctx, func(r *candidate.Report) bool {
@@ -145,8 +147,8 @@ func (w *waiter) awaitRehearsal(ctx context.Context, accept string) error {
 			return session.Exit(exitInconclusive, "inconclusive: "+display.SafeLine(strings.Join(r.Doubts, "; ")))
 		}
 	case accept != "" && r.Impact == candidate.ImpactUpstream:
-		// Only the requests to upstreams differ, which either value of --accept allows. Reasons, if there are any, say
-		// why the responses may change as well.
+		// Only the requests to upstreams differ, which both --accept upstream and --accept response allow. Reasons, if
+		// there are any, say why the responses may change as well.
 		if len(r.Reasons) > 0 {
 			return session.Exit(exitInconclusive, "")
 		}
@@ -257,7 +259,8 @@ func (w *waiter) abortCanary(ctx context.Context) error {
 // lastRunning is the last report from while it ran.
 func (w *waiter) printCanaryResult(lastRunning *candidate.Report) error {
 	r := w.report
-	// A report without a start time was rebuilt from the history, so the comparison is printed from lastRunning.
+	// A report without a start time was rebuilt from the history, and lacks the comparison of the canary with the live
+	// version. Print that from lastRunning.
 	if r.Began.IsZero() {
 		if len(r.Nodes) > 0 { // the server still has the nodes' final counts, which are more recent
 			lastRunning.Counts = r.Counts
@@ -281,7 +284,7 @@ func (w *waiter) printCanaryResult(lastRunning *candidate.Report) error {
 	if err := w.printReport(w.cmd, r); err != nil || r.State == candidate.Promoted {
 		return err
 	}
-	if r.HasCause(candidate.CauseDoubt) {
+	if r.HasCause(candidate.CauseDoubt) { // aborted for lack of evidence, not for harm
 		return session.Exit(exitInconclusive, "")
 	}
 	return session.Exit(exitAborted, "")
