@@ -206,16 +206,17 @@ func (b *builder) compileCandidate(stored *storedCandidate, next *Table, running
 // not in use yet.
 func (g *Gateway) reportIgnored(record *candidate.Record, index uint64, problem error) {
 	subject := event.Subject{Namespace: record.Namespace, Task: "candidate", Name: record.ID}
+	stillExists := func() bool {
+		t := g.table.Load()
+		if t == nil || t.Index < index { // the table that has the candidate is not in use yet
+			return true
+		}
+		c := t.Candidate(subject.Name)
+		return c != nil && !c.Record.HasEndedBy(time.Now())
+	}
 	g.Scripts.Events.RecordingLogger(g.options.Load().Logger).Warn(
 		"ignoring the candidate: it conflicts with the current resources", zap.Error(problem),
-		event.SubjectStateField(subject, func() bool {
-			t := g.table.Load()
-			if t == nil || t.Index < index {
-				return true
-			}
-			c := t.Candidate(subject.Name)
-			return c != nil && !c.Record.HasEndedBy(time.Now())
-		}),
+		event.SubjectStateField(subject, stillExists),
 	)
 }
 

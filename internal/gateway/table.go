@@ -19,8 +19,8 @@ type Table struct {
 
 	Namespaces map[string]*Namespace
 	Domains    *router.Domains
-	outdated   *atomic.Bool
-	candidates *tableCandidates // nil without candidates, which makes the check cheap for requests
+	outdated   *atomic.Bool     // set once a newer table has replaced this one
+	candidates *tableCandidates // the rehearsals and canaries; nil if there are none, which is cheap to check
 }
 
 // servingNamespaces yields the namespaces that serve requests: those of the table and of its canaries. t may be nil.
