@@ -10,14 +10,14 @@ const (
 	// other sign that it is no longer in use.
 	failureLapse = 15 * time.Minute
 
-	// settleTime is how long a flapping task must work before it has recovered.
+	// settleTime is how long a flapping task must work before it counts as recovered.
 	settleTime = time.Minute
 
-	// maxTasks bounds the tasks that requests can add. The number of the others follows from the resources.
+	// maxTasks bounds the tasks that requests can add. The number of other tasks is bounded by the stored resources.
 	maxTasks = 10_000
 )
 
-// task is the state of a subject that has failed.
+// task is the state of a subject, such as a health check or a key fetch, that has failed.
 type task struct {
 	since, last time.Time   // its first and its latest failure
 	message     string      // the message of the latest failure
@@ -80,7 +80,8 @@ func (l *Log) Attempted(s Subject, err error) {
 	}
 }
 
-// mustRecord reports whether the result of an attempt must be recorded. Successes usually need not be.
+// mustRecord reports whether the result of an attempt must be recorded. A failure must, unless it would add a task
+// beyond maxTasks. A success must only if it ends a failure, which for a flapping task takes settleTime.
 func (l *Log) mustRecord(s Subject, err error) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()

@@ -20,7 +20,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// storedCandidates is the builder's copy of the stored candidates.
+// storedCandidates is the builder's copy of the stored candidates. A candidate is a change under test: a rehearsal
+// replays live requests against it, and a canary serves it to a share of them. Its overlay has its changes to the
+// resources that are not part of routing tables, such as secrets.
 type storedCandidates struct {
 	all         []*storedCandidate
 	changedKeys map[resource.Key]bool // the resources that their operations change
@@ -37,8 +39,8 @@ type storedCandidate struct {
 	problem error // why it can never run again: a resource that it replaces has changed, or it has failed to compile
 }
 
-// readCandidates replaces b.stored with the candidates in the store. Those that it already knows keep their counts. An
-// unreadable candidate is only logged, because it must not block other changes.
+// readCandidates replaces b.candidates.all with the candidates in the store. Those that it already knows keep their
+// counts. An unreadable candidate is only logged, because it must not block other changes.
 func (b *builder) readCandidates(r *state.Reader) error {
 	previous := b.candidates.all
 	logger := b.gateway.Scripts.Events.RecordingLogger(b.gateway.options.Load().Logger)
@@ -94,6 +96,7 @@ func (c *storedCandidate) markIfConflicting(r *state.Reader) error {
 			return err
 		}
 
+		// The condition of an operation records the state in which the candidate has found the resource.
 		existed := op.If.Mode == state.AtVersion
 		changed := found != existed || (found && rec.Version != op.If.Version)
 		if c.problem == nil && changed {
@@ -202,8 +205,8 @@ func (b *builder) compileCandidate(stored *storedCandidate, next *Table, running
 	return cand
 }
 
-// reportIgnored marks a candidate as failing until it ends. index is that of the first table that ignores it, which is
-// not in use yet.
+// reportIgnored logs that a candidate is ignored, and marks it as a failing task until it ends. index is that of the
+// first table that ignores it, which is not in use yet.
 func (g *Gateway) reportIgnored(record *candidate.Record, index uint64, problem error) {
 	subject := event.Subject{Namespace: record.Namespace, Task: "candidate", Name: record.ID}
 	stillExists := func() bool {
@@ -295,7 +298,7 @@ func (b *builder) applyCandidate(c *storedCandidate) error {
 		}
 		if op.Key.Kind == "namespace" {
 			copyOnWrite(op.Key.Name)
-		} else if op.Key.Kind != "domain" {
+		} else if op.Key.Kind != "domain" { // domains are not kept by namespace
 			copyOnWrite(op.Key.Namespace)
 		}
 

@@ -19,7 +19,7 @@ import (
 // timeout, and a node that reports the failure may get no request that would try again.
 const moduleRetry = time.Minute
 
-// bundlesOf returns the bundles that some namespaces run.
+// bundlesOf returns the bundles that some namespaces run. A bundle is an entry module together with its imports.
 func bundlesOf(namespaces iter.Seq[*Namespace]) map[*script.Bundle]bool {
 	used := map[*script.Bundle]bool{}
 	for n := range namespaces {
@@ -136,7 +136,7 @@ func (g *Gateway) AwaitModules(ctx context.Context) error {
 	}
 }
 
-// ModuleErrors returns a sorted error for each module of the table that has failed to load.
+// ModuleErrors returns an error for each module of the table that has failed to load, sorted by message.
 func (g *Gateway) ModuleErrors() (errs []error) {
 	for b := range bundlesOf(maps.Values(g.namespaces())) {
 		if _, err := b.LoadStatus(); err != nil {

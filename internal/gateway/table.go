@@ -95,7 +95,7 @@ type Route struct {
 	rehearser        *Rehearser // set in a copy for replays
 }
 
-// Scripts returns the modules of the route's steps, and its last one.
+// Scripts returns the modules of the route's steps, those of its shares, and its final module.
 func (rt *Route) Scripts() []*script.Step {
 	all := rt.Chain.ScriptSteps()
 	for _, share := range rt.shares {
@@ -110,7 +110,8 @@ func (rt *Route) Scripts() []*script.Step {
 // RouteOf returns the compiled route that a router of a table has found.
 func RouteOf(r *router.Route) *Route { return r.Owner.(*Route) }
 
-// NamespaceOf returns the namespace of a canonical host, or nil.
+// NamespaceOf returns the namespace of a canonical host, or nil. If no domain matches, withDefault allows the default
+// namespace as the fallback.
 func (t *Table) NamespaceOf(host string, withDefault bool) *Namespace {
 	if d := t.Domains.Find(host); d != nil {
 		return t.Namespaces[d.Resource.Namespace]

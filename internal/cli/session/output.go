@@ -118,8 +118,8 @@ func (s *Session) NotesWriter(cmd *cobra.Command) io.Writer {
 	return s.Stdout
 }
 
-// SetDefaultOutput makes tables the default of lists and status reports on a terminal. Output to a pipe does not
-// change.
+// SetDefaultOutput sets s.StdoutIsTerminal, and on a terminal makes tables the default of lists and status reports.
+// Output to a pipe does not change.
 func (s *Session) SetDefaultOutput(cmd *cobra.Command) {
 	s.StdoutIsTerminal = IsTerminal(s.Stdout)
 	if s.StdoutIsTerminal && !cmd.Flags().Changed("output") &&

@@ -10,8 +10,8 @@ import (
 )
 
 // skippedServiceStepWarnings warns if a step such as llm or mirror sends requests directly to a service, so that they
-// skip that service's own guards and token limits. It covers the changed resources, and the stored routes with such a
-// step for a service whose steps change.
+// skip that service's own guards (steps that admit only some clients) and token limits. It covers the changed
+// resources, and the stored routes with such a step for a service whose steps change.
 func (c *checker) skippedServiceStepWarnings() {
 	for _, list := range c.stepLists {
 		for _, ref := range resource.ServiceReferences(list.holder) {
@@ -19,6 +19,7 @@ func (c *checker) skippedServiceStepWarnings() {
 		}
 	}
 
+	// A draft is a namespace as it will be after the changes.
 	for _, draft := range c.exposure.changedDrafts() {
 		if len(draft.services) == 0 {
 			continue

@@ -36,7 +36,7 @@ func (u moduleUse) checkHooks(prog *js.Program) error {
 	switch {
 	case u.IsAuthenticator:
 		return nil
-	case u.step.Origin: // a Worker in front of the service
+	case u.step.Origin: // a Cloudflare-style Worker, whose origin is the service
 		return script.CheckRunsInFront(prog)
 	}
 	return script.CheckRunsAroundHandler(prog)
@@ -121,6 +121,7 @@ func (c *checker) compileSharedModule(holder resource.Key, use moduleUse) {
 
 	prog, err := c.compile(modules)
 	if err == nil {
+		// An edition is a line in a resource file that selects a set of defaults. Imports may differ in it.
 		c.checkBundleEditions(holder, modules, prog)
 		c.sharedPrograms[module] = prog
 		err = use.checkHooks(prog)
@@ -137,7 +138,7 @@ func (c *checker) compileSharedModule(holder resource.Key, use moduleUse) {
 	}
 }
 
-// compileRoutes checks that the modules of each touched route work together.
+// compileRoutes checks that the modules of each route that the changes affect work together.
 func (c *checker) compileRoutes() {
 	for _, route := range c.affectedModuleRoutes {
 		for stepField, step := range resource.ListedSteps(route) {
@@ -151,6 +152,7 @@ func (c *checker) compileRoutes() {
 			}
 		}
 
+		// The first of the route's own modules is the entry, which may import the others.
 		if len(route.Modules) > 0 {
 			if modules, prog := c.compileBundle(route, "modules", route.Modules[0]); prog != nil {
 				c.routeHookWarnings(route, modules, prog)
