@@ -51,14 +51,14 @@ type Hub struct {
 
 // New returns a hub. The cluster need not have other nodes.
 func New(cluster Cluster) *Hub {
-	open, end := context.WithCancel(context.Background())
+	lifetime, endLifetime := context.WithCancel(context.Background())
 	return &Hub{
 		cluster:      cluster,
 		queues:       map[*queue]bool{},
 		localWatches: map[string]*queue{},
 		leases:       map[string]*time.Timer{},
-		lifetime:     open,
-		endLifetime:  end,
+		lifetime:     lifetime,
+		endLifetime:  endLifetime,
 	}
 }
 
