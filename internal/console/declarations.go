@@ -61,7 +61,8 @@ func declarationsJSON() ([]byte, error) {
 			r.comment = append(r.comment, strings.Trim(text, "/* "))
 			continue
 		}
-		r.readLine(text, len(line)-len(strings.TrimLeft(line, "\t")))
+		indentation := len(line) - len(strings.TrimLeft(line, "\t"))
+		r.readLine(text, indentation)
 		r.comment = nil
 	}
 	return json.Marshal(r.all)

@@ -18,11 +18,12 @@ func (d *deployment) addReasonsForNewWarnings() {
 	for _, f := range d.Warnings {
 		if d.isPreexisting(f) {
 			preexisting++
-		} else {
-			// Version 0.7.0 printed the digest of the message with its hosts, so that is accepted too.
-			// The arguments are the value to print, the text, and an alternative value.
-			d.addStopReason(d.acceptValueOf(f, d.withoutHosts(f.Message)), f.String(), d.acceptValueOf(f, f.Message))
+			continue
 		}
+
+		acceptValue := d.acceptValueOf(f, d.withoutHosts(f.Message))
+		oldAcceptValue := d.acceptValueOf(f, f.Message) // what version 0.7.0 printed, which is accepted too
+		d.addStopReason(acceptValue, f.String(), oldAcceptValue)
 	}
 
 	if preexisting > 0 {

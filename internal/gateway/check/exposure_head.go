@@ -26,15 +26,8 @@ func servesHEADThroughGET(route *router.Route) bool {
 func (t *takeovers) findShadowedHEAD(
 	pair takeover, excludedPaths func(path string) *overlap.Set, isServed func(path string) bool,
 ) (string, bool) {
-	if t.getEndpoints == nil { // built on first use
-		t.getEndpoints = new(overlap.Index[endpoint])
-		for _, route := range slices.AppendSeq(slices.Collect(maps.Keys(t.routesLosingPatterns)), maps.Values(t.contenders)) {
-			for getEndpoint := range endpoints(route) {
-				if servesHEADThroughGET(route) {
-					t.getEndpoints.Add(getEndpoint.key(nil), getEndpoint)
-				}
-			}
-		}
+	if t.getEndpoints == nil {
+		t.indexGETEndpoints()
 	}
 
 	// The path must match both patterns of the pair, so it is enough to search the narrower one.
@@ -63,4 +56,18 @@ func (t *takeovers) findShadowedHEAD(
 		}
 	}
 	return "", false
+}
+
+// indexGETEndpoints sets t.getEndpoints to an index of the endpoints that serve HEAD only because they serve GET. It
+// covers the stored routes that lose patterns, and the new routes that may get their requests.
+func (t *takeovers) indexGETEndpoints() {
+	t.getEndpoints = new(overlap.Index[endpoint])
+	routes := slices.AppendSeq(slices.Collect(maps.Keys(t.routesLosingPatterns)), maps.Values(t.contenders))
+	for _, route := range routes {
+		for getEndpoint := range endpoints(route) {
+			if servesHEADThroughGET(route) {
+				t.getEndpoints.Add(getEndpoint.key(nil), getEndpoint)
+			}
+		}
+	}
 }
