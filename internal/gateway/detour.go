@@ -24,8 +24,8 @@ func (m Match) RetryOn() []int {
 }
 
 // Service returns a transport for the requests of scripts to a service, with its load balancing, retries, health
-// checks, timeouts and TLS, but without its policies. Their URLs begin with base. In a canary, it is the candidate's
-// service.
+// checks, timeouts and TLS, but without its policies. The URLs of those requests begin with base. A request that a
+// canary serves gets the canary's version of the service.
 func (g *Gateway) Service(ctx context.Context, namespace, name string) (base *url.URL, to http.RoundTripper, _ error) {
 	s, err := g.callableService(ctx, namespace, name)
 	if err != nil {
@@ -88,7 +88,8 @@ func (n *Namespace) AsRoute(to http.RoundTripper, route *resource.Route, r hook.
 }
 
 // lookUpAndRecordService finds a service that a request is about to use. If the request runs in a rehearsal or canary,
-// it records that use in the candidate's view. n is nil if the namespace does not exist.
+// it records that use in the view, which tracks the changes that the request uses. n is nil if the namespace does not
+// exist.
 func (n *Namespace) lookUpAndRecordService(ctx context.Context, namespace, name string) (*upstream.Service, error) {
 	candidateView := overlay.ViewOf(ctx)
 	// This does nothing for a nil view.

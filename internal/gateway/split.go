@@ -14,8 +14,9 @@ import (
 // after the match, so that all steps know the service. Health plays no part, so that an outage does not move requests
 // to another service.
 
-// compileSplit compiles a route with a split. It reuses those shares of before, which may be nil, that are up to date.
-// That way a change of one service leaves the caches of the others alone, and does not affect them in a canary.
+// compileSplit compiles a route with a split. before is the route's earlier compiled form, or nil. Its shares are
+// reused if they are up to date, so that a change of one service leaves the caches of the others alone, and does not
+// affect them in a canary.
 func (n *Namespace) compileSplit(
 	route *resource.Route, before *Route, stats *RouteStats, objs *namespaceObjects, bundles script.Bundles,
 ) (_ *Route, err error) {
@@ -45,8 +46,8 @@ func (n *Namespace) compileSplit(
 }
 
 // PickSplitShare moves a match of a split to the share whose turn it is. The requests of a route are numbered from 1,
-// and that number is the turn. If live is not nil, it is the same request's match in the live table. A candidate takes
-// the same turn, so that it differs only where the weights do.
+// and that number is the turn. live is nil, unless m is a match in the table of a canary or rehearsal. It is then the
+// same request's match in the live table, whose turn m takes, so that the two differ only where the weights do.
 func (m *Match) PickSplitShare(r *http.Request, live *Match) {
 	if m.Route == nil || m.Route.Share == nil {
 		return

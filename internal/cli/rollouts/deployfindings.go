@@ -45,7 +45,7 @@ func (d *deployment) isPreexisting(f lint.Finding) bool {
 	case f.Rule == lint.SkippedFile: // it matters if resources have been moved there
 		deletes := func(e adminapi.Effect) bool { return e.Action == adminapi.Deleted }
 		return !slices.ContainsFunc(d.plan.Effects.PerOperation, deletes)
-	case f.Rule == lint.MixedEditions: // it names the first resource of a file
+	case f.Rule == lint.MixedEditions: // the finding names the first resource of a file
 		return action != adminapi.Created
 	}
 	return action == adminapi.Unchanged || !d.plan.HasChanges()
@@ -62,8 +62,8 @@ func effectOn(p *plan.Plan, key resource.Key) adminapi.Effect {
 }
 
 // acceptValueOf returns the value of --accept for a finding. It ends with a digest of the message, so that it does not
-// cover another finding of the same rule about the same resource. Like the subject, the digest omits the namespace of
-// -n.
+// cover another finding of the same rule about the same resource. Like the resource's name in the value, the digest
+// omits the namespace of -n.
 func (d *deployment) acceptValueOf(f lint.Finding, message string) string {
 	namespace := regexp.QuoteMeta(d.namespace())
 	detail := regexp.MustCompile(` `+namespace+`/|namespace `+namespace+`\b`).ReplaceAllString(message, " ")
@@ -76,13 +76,14 @@ func (d *deployment) acceptValueOf(f lint.Finding, message string) string {
 }
 
 // rejectNewFindings returns options that make the server refuse a change that has gained a finding since its plan, as
-// it can through another project. Three rules are always ignored. The two about candidates appear in no plan, so they
-// could not be accepted, and an older server warns that it does not know the parameter "rules".
+// it can through another project. Three rules are always ignored. The two about rehearsals and canaries appear in no
+// plan, so they could not be accepted. The third is how an older server warns that it does not know the parameter
+// "rules".
 func rejectNewFindings(p *plan.Plan) lint.Options {
 	ignore := []string{string(lint.RehearsedOwnFiles), string(lint.CanaryNewCollection), string(lint.UnknownParameter)}
 	for _, f := range p.Effects.Warnings {
 		entry := string(f.Rule) + ":" + f.Resource.String()
-		if lint.CheckIgnore(entry) != nil {
+		if lint.CheckIgnore(entry) != nil { // the server would not accept the entry, so ignore the whole rule
 			entry = string(f.Rule)
 		}
 		ignore = append(ignore, entry)

@@ -272,7 +272,7 @@ func (h *Hub) forward(ctx context.Context, leaseID, to string, subscription mess
 	}
 }
 
-// waitForBatch waits for batchPause, so that events can accumulate.
+// pauseBetweenBatches waits for batchPause, so that events can accumulate.
 func waitForBatch(ctx context.Context) {
 	select {
 	case <-time.After(batchPause):

@@ -8,8 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// subtreeWarnings reports the guarded paths such as /admin below which a wider route such as /* begins to lead to the
-// same upstream without the guard. In Kong and nginx, such a path is a prefix.
+// subtreeWarnings warns if, after the change, the paths below a guarded one such as /admin reach the same upstream
+// without the guard, through a wider route such as /*. In Kong and nginx, /admin would be a prefix and cover them.
 func (c *checker) subtreeWarnings(d *namespaceDraft, near *neighborhood) {
 	count := 0
 	for guarded, found := range near.newBypasses(d.findOpenSubtree) {
@@ -31,7 +31,7 @@ func (c *checker) subtreeWarnings(d *namespaceDraft, near *neighborhood) {
 	}
 }
 
-// findOpenSubtree looks for a path below a route's i-th that a wider route serves without the guards.
+// findOpenSubtree looks for a path below route.Resource.Paths[i] that a wider route serves without the route's guards.
 func (d *namespaceDraft) findOpenSubtree(rt *router.Router, route *router.Route, i int) *audit.Bypass {
 	path := strings.TrimSuffix(route.Resource.Paths[i], "/")
 	if path == "" || strings.HasSuffix(path, "*") {
