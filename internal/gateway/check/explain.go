@@ -23,7 +23,7 @@ import (
 // site has selected, or "". The answer marks all steps as running, and leaves their conditions to the caller. Its
 // Others are the similar domains and routes that do not get the request. If no route matches, the returned match is
 // nil.
-func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *explain.Answer) {
+func Explain(g *gateway.Gateway, siteNamespace string, r *http.Request) (*gateway.Match, *explain.Answer) {
 	r.URL.RawPath = urlpath.EscapeInvalidChars(r.URL.RawPath) // as the handler does
 	table := g.Table()
 	host := resource.CanonicalHost(r.Host)
@@ -41,9 +41,9 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 		Others:    []explain.Other{},
 	}
 
-	namespace := explainNamespace(table, ns, host, gateway.PortOf(ns, r), !g.Options().NoDefaultNamespace, answer)
+	namespace := explainNamespace(table, siteNamespace, host, gateway.PortOf(siteNamespace, r), !g.Options().NoDefaultNamespace, answer)
 	conditions := offlineEvaluator{g.Options()}
-	m, err := g.MatchWithEvaluator(table, ns, r, conditions)
+	m, err := g.MatchWithEvaluator(table, siteNamespace, r, conditions)
 	method := httpmsg.Method(r)
 	path := urlpath.NormalOf(r.URL) // routing has already removed its dot segments
 	if m.Routing.Rejection != nil {

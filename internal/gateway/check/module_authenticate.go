@@ -59,8 +59,8 @@ func skippedHooks(route *router.Route, program programOf) (skipped []skippedHook
 }
 
 // moduleWithUnusedAuth returns a module whose hook authenticate a route skips, or "".
-func moduleWithUnusedAuth(p *router.Route, program programOf) string {
-	for _, s := range skippedHooks(p, program) {
+func moduleWithUnusedAuth(route *router.Route, program programOf) string {
+	for _, s := range skippedHooks(route, program) {
 		if s.hook == hook.Authenticate {
 			return s.module
 		}
@@ -70,12 +70,12 @@ func moduleWithUnusedAuth(p *router.Route, program programOf) string {
 
 // guardModuleWithSkippedAuth returns a module with guard: true whose hook authenticate the route skips, or "". It
 // counts as a guard, but may admit everyone.
-func guardModuleWithSkippedAuth(p *router.Route, program programOf) string {
-	for _, step := range p.Steps {
+func guardModuleWithSkippedAuth(route *router.Route, program programOf) string {
+	for _, step := range route.Steps {
 		if !step.Guard || step.Module == "" {
 			continue
 		}
-		if slices.Contains(skippedHooks(p, program), skippedHook{step.Module, hook.Authenticate}) {
+		if slices.Contains(skippedHooks(route, program), skippedHook{step.Module, hook.Authenticate}) {
 			return step.Module
 		}
 	}
@@ -144,8 +144,8 @@ func (c *checker) checkSkippedHooks() {
 func (d *namespaceDraft) runsAnywhere(run moduleRun) bool {
 	if d.runs == nil {
 		d.runs = map[moduleRun]bool{}
-		for p := range d.eachRoute {
-			for _, routeRun := range moduleRuns(p) {
+		for route := range d.eachRoute {
+			for _, routeRun := range moduleRuns(route) {
 				d.runs[routeRun] = true
 			}
 		}
