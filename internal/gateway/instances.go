@@ -12,11 +12,12 @@ import (
 func (b *builder) readInstances(r *state.Reader, key resource.Key) error {
 	rec, _, readErr := r.Get(key)
 	addresses, err := rec.Addresses()
-	if err = cmp.Or(readErr, err); err == nil {
-		// false: the lists of other services stay.
-		b.gateway.pools.StageInstances(upstream.InstanceLists{{key.Namespace, key.Name}: addresses}, false)
+	if err = cmp.Or(readErr, err); err != nil {
+		return err
 	}
-	return err
+	const replaceAll = false // the other lists stay
+	b.gateway.pools.StageInstances(upstream.InstanceLists{{key.Namespace, key.Name}: addresses}, replaceAll)
+	return nil
 }
 
 // readAllInstances passes all lists of instances to the pools, in place of the previous ones.
@@ -29,6 +30,7 @@ func (b *builder) readAllInstances(r *state.Reader) error {
 		}
 		lists[[2]string{rec.Key.Namespace, rec.Key.Name}] = addresses
 	}
-	b.gateway.pools.StageInstances(lists, true) // true: these replace all lists
+	const replaceAll = true
+	b.gateway.pools.StageInstances(lists, replaceAll)
 	return nil
 }

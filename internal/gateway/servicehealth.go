@@ -42,20 +42,37 @@ func (g *Gateway) Upstreams() iter.Seq2[telemetry.Names, upstream.TargetHealth] 
 	}
 }
 
-// Addresses yields the upstreams of the services that have been used or have a `proxy` object, also those of a canary.
-func (g *Gateway) Addresses() iter.Seq[upstream.TargetHealth] {
-	return func(yield func(upstream.TargetHealth) bool) {
+// servingServices yields the services of the selected namespaces, each with the name of its namespace. They include
+// the services of a canary: a change that is served to a share of the requests.
+func (g *Gateway) servingServices(selected func(namespace string) bool) iter.Seq2[string, *upstream.Service] {
+	return func(yield func(string, *upstream.Service) bool) {
+		// A canary's namespace can share its unchanged services with the live one, so each is yielded only once.
 		seen := map[*upstream.Service]bool{}
 		for n := range g.table.Load().servingNamespaces() {
+			if !selected(n.Resource.Name) {
+				continue
+			}
 			for _, s := range n.Services {
-				if seen[s] || (!s.HasKnownHealth() && s.Resource.Proxy == nil) {
-					continue
+				if !seen[s] && !yield(n.Resource.Name, s) {
+					return
 				}
 				seen[s] = true
-				for up := range distinctUpstreams(s.Health()) {
-					if !yield(up) {
-						return
-					}
+			}
+		}
+	}
+}
+
+// Addresses yields the upstreams of the services that have been used or have a `proxy` object, also those of a canary.
+func (g *Gateway) Addresses() iter.Seq[upstream.TargetHealth] {
+	anyNamespace := func(string) bool { return true }
+	return func(yield func(upstream.TargetHealth) bool) {
+		for _, s := range g.servingServices(anyNamespace) {
+			if !s.HasKnownHealth() && s.Resource.Proxy == nil {
+				continue
+			}
+			for up := range distinctUpstreams(s.Health()) {
+				if !yield(up) {
+					return
 				}
 			}
 		}
@@ -114,23 +131,12 @@ func (g *Gateway) ServiceProblems(ctx context.Context) []string {
 // those of a canary.
 func (g *Gateway) UnhealthyUpstreams(selected func(namespace string) bool) iter.Seq[traffic.Upstream] {
 	return func(yield func(traffic.Upstream) bool) {
-		// A canary's namespace can share its unchanged services with the live one, so each is reported only once.
-		seen := map[*upstream.Service]bool{}
-		for n := range g.table.Load().servingNamespaces() {
-			if !selected(n.Resource.Name) {
-				continue
-			}
-			for _, s := range n.Services {
-				if seen[s] {
-					continue
-				}
-				seen[s] = true
-				for _, problem := range problemsOf(s.Health()) {
-					problem.Namespace = n.Resource.Name
-					problem.Service = s.Resource.Name
-					if !yield(problem) {
-						return
-					}
+		for namespace, s := range g.servingServices(selected) {
+			for _, problem := range problemsOf(s.Health()) {
+				problem.Namespace = namespace
+				problem.Service = s.Resource.Name
+				if !yield(problem) {
+					return
 				}
 			}
 		}

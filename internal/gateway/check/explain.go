@@ -41,7 +41,8 @@ func Explain(g *gateway.Gateway, siteNamespace string, r *http.Request) (*gatewa
 		Others:    []explain.Other{},
 	}
 
-	namespace := explainNamespace(table, siteNamespace, host, gateway.PortOf(siteNamespace, r), !g.Options().NoDefaultNamespace, answer)
+	withDefault := !g.Options().NoDefaultNamespace
+	namespace := explainNamespace(table, siteNamespace, host, gateway.PortOf(siteNamespace, r), withDefault, answer)
 	conditions := offlineEvaluator{g.Options()}
 	m, err := g.MatchWithEvaluator(table, siteNamespace, r, conditions)
 	method := httpmsg.Method(r)
@@ -142,10 +143,10 @@ func ExplainSplit(
 
 	for _, share := range m.Shares() {
 		shareAnswer := &explain.Answer{Steps: []explain.Step{}, Upstreams: []string{}}
-		common := 0 // the number of steps that all shares have in common
 		explainProcessing(share, r, shareAnswer)
 		finish(share, shareAnswer)
 
+		common := 0 // the number of steps that all shares have in common
 		if share.Chain() != nil {
 			common = share.Chain().NumCommonSteps
 		}
