@@ -12,13 +12,13 @@ import (
 )
 
 // origin sends the requests of a Worker (a module in the style of Cloudflare Workers) to its route's service, as the
-// route would send the client's. It has copies of what it needs from the client's request, which background work
-// outlives.
+// route would send the client's. It has copies of what it needs from the client's request, because background work can
+// outlive that request.
 type origin struct {
 	pools      *upstream.Pools
 	request    upstream.Request
-	chosen     *url.URL // by fetchUpstream, or nil
-	path       string   // the client's, decoded
+	chosen     *url.URL // the URL that a fetchUpstream hook has chosen, or nil
+	path       string   // the client's path, decoded
 	prefix     string   // what stripPath removes, with a final slash; "" if nothing
 	remoteAddr string
 	tls        *tls.ConnectionState

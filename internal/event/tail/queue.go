@@ -14,8 +14,8 @@ type Batch struct {
 	Events []Event `json:"events,omitempty"`
 	// Missed is the number of events that were dropped.
 	Missed uint64 `json:"missed,omitempty"`
-	// Since is set on a first batch that has the failed requests since that time. Missing names the nodes whose
-	// requests it lacks.
+	// Since is set on a first batch that has the failed requests since that time. Missing names the nodes whose failed
+	// requests that batch lacks.
 	Since   time.Time `json:"since,omitzero"`
 	Missing []string  `json:"missing,omitempty"`
 }
@@ -31,7 +31,8 @@ type queue struct {
 
 func newQueue(f Filter) *queue { return &queue{filter: f, ready: make(chan struct{}, 1)} }
 
-// add appends the events that fit, and counts the others as missed, along with the given number. It never blocks.
+// add appends the events that fit. It adds the number of the others, and missed, to the batch's Missed. It never
+// blocks.
 func (q *queue) add(missed uint64, events ...Event) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -19,9 +19,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// Explain matches a request as [gateway.Gateway.MatchIn] does, and describes the result. ns is the namespace that the
-// site has selected, or "". The answer marks all steps as running, and leaves their conditions to the caller. Its
-// Others are the similar domains and routes that do not get the request. If no route matches, the returned match is
+// Explain matches a request as [gateway.Gateway.MatchIn] does, and describes the result. siteNamespace is the namespace
+// that the site has selected, or "". The answer marks all steps as running, and leaves their conditions to the caller.
+// Its Others are the similar domains and routes that do not get the request. If no route matches, the returned match is
 // nil.
 func Explain(g *gateway.Gateway, siteNamespace string, r *http.Request) (*gateway.Match, *explain.Answer) {
 	r.URL.RawPath = urlpath.EscapeInvalidChars(r.URL.RawPath) // as the handler does
@@ -169,8 +169,7 @@ func ExplainSplit(
 		}
 	}
 
-	// If every share is rejected, so is the request.
-	// The Status of a share is 0 unless the share is rejected.
+	// If every share is rejected, so is the request. Only a rejected share has a Status.
 	if !slices.ContainsFunc(answer.Split, func(share explain.Share) bool { return share.Status == 0 }) {
 		answer.Status = answer.Split[0].Status
 		answer.Error = answer.Split[0].Error
@@ -230,8 +229,8 @@ func explainProcessing(m gateway.Match, r *http.Request, answer *explain.Answer)
 }
 
 // ExplainFetchUpstream adds to answer a note for each fetchUpstream hook that may run. If such a hook may choose
-// another service, the steps of the route's service are marked as depending on it. The states of the steps must be
-// final.
+// another service, the steps of the route's service are marked as depending on the hook. The states of the steps must
+// be final.
 func ExplainFetchUpstream(m gateway.Match, answer *explain.Answer) {
 	hookName := hook.Hooks[hook.FetchUpstream].Name
 	addNote := func(module string) {

@@ -18,7 +18,7 @@ import (
 // moduleRun is a module, and the way in which a route runs it.
 type moduleRun struct {
 	name          string
-	authenticates bool
+	authenticates bool // through the policy authenticate, not as a module step
 }
 
 func moduleRuns(route *router.Route) (runs []moduleRun) {
@@ -36,7 +36,7 @@ func moduleRuns(route *router.Route) (runs []moduleRun) {
 // skippedHook is a hook that a route does not call, although it runs the module.
 type skippedHook struct {
 	module string
-	hook   int
+	hook   int // an index into hook.Hooks
 }
 
 // skippedHooks returns the hooks that a route does not call because it runs their module in only one of the two ways.
@@ -68,8 +68,8 @@ func moduleWithUnusedAuth(route *router.Route, program programOf) string {
 	return ""
 }
 
-// guardModuleWithSkippedAuth returns a module with guard: true whose hook authenticate the route skips, or "". It
-// counts as a guard, but may admit everyone.
+// guardModuleWithSkippedAuth returns a module with guard: true whose hook authenticate the route skips, or "". Such a
+// module counts as a guard, but may admit everyone.
 func guardModuleWithSkippedAuth(route *router.Route, program programOf) string {
 	for _, step := range route.Steps {
 		if !step.Guard || step.Module == "" {

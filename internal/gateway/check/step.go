@@ -173,7 +173,7 @@ func (c *checker) checkConditions() {
 	}
 }
 
-// stepWarnings reports what is probably unintended about the steps of the changed resources.
+// warnAboutSteps reports what is probably unintended about the steps of the changed resources.
 func (c *checker) stepWarnings() {
 	if c.options.Policies == nil {
 		return
