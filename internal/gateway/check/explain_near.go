@@ -105,7 +105,7 @@ func explainNearRoutes(
 
 // pathSimilarity returns the length of the longest common prefix of path and any of the route's patterns, ignoring
 // case, and whether the whole literal prefix of a pattern matches.
-func pathSimilarity(route *router.Route, path string) (common int, whole bool) {
+func pathSimilarity(route *router.Route, path string) (commonPrefix int, matchesLiteral bool) {
 	for _, pattern := range route.Patterns {
 		literal := pattern.Text
 		if !pattern.IsLiteral {
@@ -116,10 +116,10 @@ func pathSimilarity(route *router.Route, path string) (common int, whole bool) {
 		for i < min(len(literal), len(path)) && strings.EqualFold(literal[i:i+1], path[i:i+1]) {
 			i++
 		}
-		common = max(common, i)
-		whole = whole || i == len(literal)
+		commonPrefix = max(commonPrefix, i)
+		matchesLiteral = matchesLiteral || i == len(literal)
 	}
-	return common, whole
+	return commonPrefix, matchesLiteral
 }
 
 // explainUnmetCondition is for a route that matches the request's host, method and path. If the route would take

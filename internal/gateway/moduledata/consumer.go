@@ -91,15 +91,15 @@ type keyID struct {
 
 // noteCandidateUse tells the view that the request depends on a key and its consumer, and reports whether the candidate
 // changes either. live is nil if the store lacks the key.
-func noteCandidateUse(view *overlay.View, id keyID, live *keyOwner) bool {
+func noteCandidateUse(view *overlay.View, id keyID, storedOwner *keyOwner) bool {
 	var keys []resource.Key
 	if key, ok := view.APIKeyByHash(id.namespace, hex.EncodeToString(id.hash[:])); ok {
 		keys = append(keys, key)
 	}
-	if live != nil {
+	if storedOwner != nil {
 		keys = append(keys,
-			resource.Key{Kind: "key", Namespace: id.namespace, Name: live.Key},
-			resource.Key{Kind: "consumer", Namespace: id.namespace, Name: live.Name},
+			resource.Key{Kind: "key", Namespace: id.namespace, Name: storedOwner.Key},
+			resource.Key{Kind: "consumer", Namespace: id.namespace, Name: storedOwner.Name},
 		)
 	}
 	return view.RecordUse(keys...)
