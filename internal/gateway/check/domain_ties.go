@@ -79,17 +79,19 @@ func forEachTie(all []*router.Domain, visit func(a, b domainPattern)) {
 		}
 	}
 
-	for _, d := range all {
-		for i, p := range d.Patterns {
-			own := domainPattern{d.Resource, i}
-			for _, key := range coveringPatterns(p, own.Priority) {
-				for _, rival := range byPattern[key] {
-					if rival.Namespace != own.Namespace && sharePort(own.Domain, rival.Domain) {
-						visit(own, rival)
-						visit(rival, own)
-					}
+	visitTiesOf := func(own domainPattern, p resource.HostPattern) {
+		for _, key := range coveringPatterns(p, own.Priority) {
+			for _, rival := range byPattern[key] {
+				if rival.Namespace != own.Namespace && sharePort(own.Domain, rival.Domain) {
+					visit(own, rival)
+					visit(rival, own)
 				}
 			}
+		}
+	}
+	for _, d := range all {
+		for i, p := range d.Patterns {
+			visitTiesOf(domainPattern{d.Resource, i}, p)
 		}
 	}
 }

@@ -64,7 +64,8 @@ func (c *checker) cookieAffinityWarnings() {
 				continue
 			}
 			// The changes take precedence over the stored service.
-			isSticky, changed := changedServiceIsSticky[resource.Key{Kind: "service", Namespace: route.Namespace, Name: share.Service}]
+			serviceKey := resource.Key{Kind: "service", Namespace: route.Namespace, Name: share.Service}
+			isSticky, changed := changedServiceIsSticky[serviceKey]
 			if s, err := c.table.Service(route.Namespace, share.Service); err == nil && !changed {
 				isSticky = hasCookieAffinity(s.Resource)
 			}

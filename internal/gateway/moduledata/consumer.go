@@ -112,7 +112,7 @@ func readKey(r *state.Reader, view *overlay.View, id keyID) (*resource.APIKey, e
 	if view != nil && err == nil {
 		if key, inCandidate := view.APIKeyByHash(id.namespace, hash); inCandidate {
 			rec, ok, err = view.Get(r, key)
-		} else if ok {
+		} else if ok { // the candidate may change or delete the stored key
 			rec, ok, err = view.Get(r, rec.Key)
 		}
 	}
