@@ -18,8 +18,8 @@ type rankedPattern struct {
 
 // tieWarnings reports changed domains that share hosts with another namespace at equal priority, whichever one wins.
 func (c *checker) tieWarnings() {
-	// mayReport has an entry for each changed domain. It is false if the caller must learn nothing about other
-	// namespaces.
+	// mayReport has an entry for each changed domain. It is false if the author of the change is confined to some
+	// namespaces, and so must learn nothing about the others.
 	mayReport := map[resource.Key]bool{}
 	var domains []*router.Domain
 	for _, ch := range c.changes {

@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// These limit how many similar resources are examined and shown.
+// maxExamined limits how many similar routes are examined, and maxNear how many similar resources are shown.
 const (
 	maxExamined = 1000
 	maxNear     = 5
@@ -31,7 +31,7 @@ type neighbour struct {
 // similarity is higher for routes that are more like the request.
 func (n neighbour) similarity() int {
 	if n.otherHosts {
-		return n.commonPrefix - math.MaxInt32
+		return n.commonPrefix - math.MaxInt32 // ranks below all routes that have the host
 	}
 	return n.commonPrefix
 }

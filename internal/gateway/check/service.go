@@ -30,6 +30,7 @@ func (c *checker) instanceWarnings() {
 	}
 }
 
+// hasAddresses reports whether a service has its own addresses, or names a list of instances that is not empty.
 func (c *checker) hasAddresses(s *resource.Service) bool {
 	if s.Instances == "" {
 		return true
@@ -83,7 +84,7 @@ func (c *checker) cookieAffinityWarnings() {
 	}
 }
 
-// unchangedSplits returns the routes outside the change that have a service in their split.
+// unchangedSplits returns the routes outside the change that split their traffic, and send a share of it to s.
 func (c *checker) unchangedSplits(s *resource.Service) (routes []*resource.Route) {
 	n := c.table.Namespaces[s.Namespace]
 	if n == nil {

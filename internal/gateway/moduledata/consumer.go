@@ -50,8 +50,8 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*identity.
 	}
 
 	owner, err := d.consumers.find(db, id)
-	// The cache has only stored keys. If the request is served by a candidate that changes this key or its consumer,
-	// both are read again with the candidate's changes.
+	// The cache has only stored keys. If the request is served by a candidate (a change under test) that changes this
+	// key or its consumer, both are read again with the candidate's changes.
 	if view := overlay.ViewOf(ctx); view != nil && noteCandidateUse(view, id, owner) && view.SeesChanges() {
 		owner, err = readConsumer(db, view, id)
 	}
@@ -90,7 +90,7 @@ type keyID struct {
 }
 
 // noteCandidateUse tells the view that the request depends on a key and its consumer, and reports whether the candidate
-// changes either. live is nil if the store lacks the key.
+// changes either. storedOwner is nil if the store lacks the key.
 func noteCandidateUse(view *overlay.View, id keyID, storedOwner *keyOwner) bool {
 	var keys []resource.Key
 	if key, ok := view.APIKeyByHash(id.namespace, hex.EncodeToString(id.hash[:])); ok {
@@ -128,7 +128,8 @@ func readKey(r *state.Reader, view *overlay.View, id keyID) (*resource.APIKey, e
 	return key, nil
 }
 
-// readConsumer reads a key and its consumer. The view may be nil.
+// readConsumer reads a key and its consumer. If either is missing, the error has the code unauthorized. view is as for
+// readKey.
 func readConsumer(db *state.DB, view *overlay.View, id keyID) (owner *keyOwner, err error) {
 	var consumerRecord state.Record
 	err = db.View(func(r *state.Reader) error {

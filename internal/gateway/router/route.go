@@ -9,8 +9,8 @@ type Route struct {
 	Patterns []resource.Pattern
 	hosts    []HostKey // nil: all
 
-	// Shares is nil unless the route splits its traffic, and is the result of [NewSplit]. It then has one route for
-	// each part, and its Steps and Guards are those of all of them.
+	// Shares is nil unless the route splits its traffic, in which case the route is the result of [NewSplit]. Shares
+	// then has one route for each part, and Steps and Guards are those of all parts.
 	Shares []*Route
 	// Owner is for the caller, to find the rest of the route.
 	Owner any
@@ -28,7 +28,7 @@ type Route struct {
 	RewriteKey  string  // equal for routes that rewrite the path in the same way; empty if this one does not
 
 	guardsToCheck       []Guard // what an ambiguous path must not avoid: Protections, then all else that can reject
-	accessChecks        []Guard // the start of checks: Protections, and the 403 of denyByDefault
+	accessChecks        []Guard // guardsToCheck begins with these: Protections, and the 403 of denyByDefault
 	stepGuards          []Guard // by index in Steps
 	denyByDefault       bool
 	rejectsByPathParams bool                   // a rejecting step has a path parameter in its options
