@@ -62,7 +62,8 @@ func fromFile(field *resource.Field, p keyValuePair, content []byte) (json.RawMe
 	return content, nil
 }
 
-// invalidJSONError returns an error that says where and why data, the value of p, is not valid JSON.
+// invalidJSONError returns an error that says where and why data, the value of p or the content of its file, is not
+// valid JSON.
 func invalidJSONError(p keyValuePair, data []byte) error {
 	place := ""
 	err := json.Unmarshal(data, new(any))
@@ -126,8 +127,8 @@ func fromText(field *resource.Field, p keyValuePair, text string) (json.RawMessa
 
 		d, err := duration.Parse(text)
 		if err == nil && d > 0 && d < time.Millisecond {
-			// Send it as a string with a unit, because the server would take so few nanoseconds for a value whose unit
-			// was forgotten.
+			// Send it as a string with a unit. The server would take such a small number of nanoseconds for a value
+			// whose unit was forgotten.
 			return display.JSONString(d.String()), nil
 		}
 		return jsonOrInputError(int64(d), p, err)

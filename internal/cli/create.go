@@ -34,7 +34,7 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 
 	existing, _ := client.WithoutTracing().Get(ctx, in.key()) // only for the prompt and the note, so errors are ignored
 
-	// A script inherits the standard input of its terminal, so there is no prompt with redirected output either.
+	// A script inherits the standard input of its terminal, so redirected output also rules out a prompt.
 	interactive := s.StdoutIsTerminal && session.IsTerminal(s.Stdin) && session.IsTerminal(s.Stderr)
 	if existing != nil && interactive && !s.yes {
 		fmt.Fprintf(
@@ -46,7 +46,8 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 		}
 	}
 
-	// The write is unconditional. The stored fields are nil, so a document does not keep its earlier expiry time.
+	// The write is unconditional. nil stands for the fields of the replaced resource, so a document does not keep its
+	// earlier expiry time.
 	written, err := in.put(ctx, client, in.body(), nil, adminclient.Condition{})
 	if err != nil {
 		return in.withFileHint(err)

@@ -18,8 +18,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// outputFile is a resource file for standard output or a directory. Nothing is written to either before commit, because
-// truncated YAML is still valid, and apply --prune would delete the resources that it lacks.
+// outputFile is a resource file for standard output or a directory. Nothing is written to either before
+// [outputFile.commit], because truncated YAML is still valid, and apply --prune would delete the resources that it
+// lacks.
 type outputFile struct {
 	dir, name     string // dir is "" for standard output
 	encoder       *manifest.Encoder

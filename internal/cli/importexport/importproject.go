@@ -41,7 +41,8 @@ func (im *importer) planProject(
 	return (&plan.Input{Prune: true, Adopt: im.adopt}).Plan(ctx, im.session.Session, client, files)
 }
 
-// storeProject makes converted resources the members of the project.
+// storeProject stores the imported resources objs as the members of the project. It also creates their namespace if
+// that does not exist.
 func (im *importer) storeProject(cmd *cobra.Command, target *importTarget, objs []resource.Object) error {
 	// Warn about resources of an earlier import that the project does not list, and so will never delete.
 	im.session.Warn(target.UnadoptedWarnings(objs)...)

@@ -20,8 +20,8 @@ const (
 	deletionsFirst = true
 )
 
-// splitIntoBatches divides the operations at the given indexes of p.Ops into batches, which also hold indexes of p.Ops.
-// If deleteFirst is true, deletions other than those of documents come first.
+// splitIntoBatches divides the operations at the given indexes of p.Ops into batches that each fit in one transaction.
+// The batches also hold indexes of p.Ops. If deleteFirst is true, deletions other than those of documents come first.
 func (p *Plan) splitIntoBatches(limits divide.Limits, indexes []int, deleteFirst bool) ([]divide.Batch, error) {
 	ops := make([]divide.Op, len(indexes))
 	for i, opIndex := range indexes {
@@ -53,7 +53,7 @@ func (p *Plan) splitIntoBatches(limits divide.Limits, indexes []int, deleteFirst
 
 // FetchEffects has the server plan p.Ops, and sets p.Effects and p.Transactions. If the operations do not fit in one
 // transaction, it leaves out those that change nothing, and divides the rest only if that is still too much. Each batch
-// then becomes one part, that is, one transaction.
+// then becomes one element of p.Transactions, which this file calls a part.
 func (p *Plan) FetchEffects(ctx context.Context, client *adminclient.Client) error {
 	p.statusLine.Set("planning")
 	defer p.statusLine.Clear()
@@ -120,6 +120,7 @@ func (p *Plan) recordEffects(indexes []int, effects *adminclient.Effects) {
 	p.Effects.Warnings = append(p.Effects.Warnings, effects.Warnings...)
 }
 
+// planBatch has the server plan the operations with the given indexes, and records their effects.
 func (p *Plan) planBatch(ctx context.Context, client *adminclient.Client, indexes []int) error {
 	if len(indexes) == 0 {
 		return nil
@@ -153,9 +154,9 @@ func (p *Plan) findChangedOps(ctx context.Context, client *adminclient.Client, b
 	return changed, nil
 }
 
-// warningsOfOmitted returns the warnings about the unchanged operations in p.omitted, which they would have got if the
-// files had fit in one transaction. changed has the indexes of the other operations. If there is room, each batch of
-// unchanged operations is planned together with those, because a change may remove the cause of a warning.
+// warningsOfOmitted returns the warnings that the unchanged operations in p.omitted would have got if the files had fit
+// in one transaction. changed has the indexes of the other operations. If there is room, each batch of unchanged
+// operations is planned together with the changed ones, because a change may remove the cause of a warning.
 func (p *Plan) warningsOfOmitted(
 	ctx context.Context, client *adminclient.Client, changed []int,
 ) (warnings lint.Findings, _ error) {
@@ -259,8 +260,8 @@ func (p *Plan) Apply(
 	return historyIndexes, nil
 }
 
-// warningsAcrossParts plans the routing changes of all parts together. Parts that are harmless alone can open a
-// path in combination: one deletes a guarded route, and another adds a wider one.
+// warningsAcrossParts plans the routing changes of all transactions together, and returns the warnings. Transactions
+// that are harmless alone can open a path in combination: one deletes a guarded route, and another adds a wider one.
 func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Client) (lint.Findings, error) {
 	var routingOps []int
 	partsWithRouting := map[int]bool{}
