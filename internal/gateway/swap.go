@@ -14,16 +14,16 @@ func (g *Gateway) swap(next *Table) {
 	g.swapping.Lock()
 	defer g.swapping.Unlock()
 
-	before := g.table.Load()
+	prev := g.table.Load()
 	publish := func() {
 		options := g.options.Load()
-		options.retainChains(before, next)
-		next.supersede(before)
+		options.retainChains(prev, next)
+		next.supersede(prev)
 		g.table.Store(next)
 		options.retainChains(next)
 	}
 
-	if next.hasServicesOf(before) {
+	if next.hasServicesOf(prev) {
 		publish()
 		return
 	}

@@ -33,8 +33,8 @@ func (d *deployment) quietAcceptValue(route resource.Key) string {
 // isTooFewRequests reports whether this number of requests in the rehearsal is so low that chance decides the next
 // rehearsal or the canary.
 func (d *deployment) isTooFewRequests(requests uint64) bool {
-	untilDeadline := float64(requests) * float64(d.deadline) / float64(d.rehearsalDuration)
-	return d.usesRevisedRules() && (requests < fewRequests || untilDeadline < 2*candidate.EnoughRequests)
+	expectedByDeadline := float64(requests) * float64(d.deadline) / float64(d.rehearsalDuration)
+	return d.usesRevisedRules() && (requests < fewRequests || expectedByDeadline < 2*candidate.EnoughRequests)
 }
 
 func (d *deployment) isQuietRoute(route resource.Key) bool {
@@ -85,8 +85,8 @@ func (d *deployment) addPrecautions() {
 
 		// A deleted route needs no precaution, unless another route may take its requests (Diverts). The responses to
 		// those are listed under the deleted route's name.
-		endsRequests := effectOn(d.plan, route).Action == adminapi.Deleted && !coverage.Diverts
-		if d.isQuietRoute(route) && !endsRequests {
+		getsNoMoreRequests := effectOn(d.plan, route).Action == adminapi.Deleted && !coverage.Diverts
+		if d.isQuietRoute(route) && !getsNoMoreRequests {
 			addPrecaution(d.quietAcceptValue(route), quietRouteExplanation)
 		}
 	}

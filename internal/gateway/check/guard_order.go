@@ -31,10 +31,10 @@ func (c *checker) lateGuardWarnings() {
 	}
 
 	var found lint.Findings
-	for _, d := range c.exposure.changedDrafts() {
-		for _, route := range d.expandSplits(d.affectedRouteNames()) {
+	for _, draft := range c.exposure.changedDrafts() {
+		for _, route := range draft.expandSplits(draft.affectedRouteNames()) {
 			key := route.Resource.Key()
-			for _, f := range c.exposure.lateGuardFindings(route, d.namespaceAfter, c.exposure.programs.after) {
+			for _, f := range c.exposure.lateGuardFindings(route, draft.namespaceAfter, c.exposure.programs.after) {
 				if f.Rule != lint.AvoidableGuard || !route.Resource.Public {
 					found = append(found, f.Rule.At(key, "use", "route %s: %s", key.Name, f.Message))
 				}
@@ -92,14 +92,14 @@ func (c traitCache) anonymousQuotaFindings(
 	route *router.Route,
 	isQuota func(resource.Step) bool,
 ) (found lint.Findings) {
-	login := slices.IndexFunc(route.Steps, func(step resource.Step) bool {
+	loginIndex := slices.IndexFunc(route.Steps, func(step resource.Step) bool {
 		return c.traitsOf(routerGuardOf(step)).IdentifiesClients
 	})
-	if login > 0 && slices.ContainsFunc(route.Steps[:login], isQuota) {
+	if loginIndex > 0 && slices.ContainsFunc(route.Steps[:loginIndex], isQuota) {
 		found.Add(lint.QuotaBeforeAuthentication, "",
 			"rate-limit runs before %s, so it counts by address and bills no consumer: "+
 				`move the guard before it, on the route or the namespace, or set by: "{client_ip}"`,
-			routerGuardOf(route.Steps[login]))
+			routerGuardOf(route.Steps[loginIndex]))
 	}
 	return found
 }
