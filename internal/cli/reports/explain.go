@@ -68,54 +68,7 @@ func formatExplanation(answer explain.Answer) string {
 		)
 	}
 
-	text += "\n" + display.AlignColumns(func(w *tabwriter.Writer) {
-		// A row without a value is left out.
-		row := func(name, value, detail string) {
-			if value != "" {
-				fmt.Fprintln(
-					w,
-					strings.TrimRight(name+"\t"+display.SafeLine(value)+"\t"+display.SafeLine(detail), "\t"),
-				)
-			}
-		}
-
-		if answer.Domain != nil {
-			row("domain", answer.Domain.Name, strings.Join(answer.Domain.Patterns, ", "))
-		}
-		row("namespace", cmp.Or(answer.Namespace, "none"), answer.Because) // why that namespace was selected
-		if answer.Route != nil {
-			matched := strings.Join(answer.Route.Methods, ",") + " " + answer.Route.Host + answer.Route.Path
-			if answer.Route.When != "" {
-				matched += " when " + answer.Route.When
-			}
-			row("route", answer.Route.Name, matched)
-		}
-
-		for i, step := range answer.Steps {
-			row(fmt.Sprintf("step %d", i+1), stepName(step), describeStep(step))
-		}
-		row("module", answer.Module, strings.Join(answer.Hooks, ", "))
-		row("service", answer.Service, "")
-		for _, url := range answer.Upstreams {
-			row("upstream", url, "")
-		}
-
-		// A split divides the route's requests between services. The steps of each follow the common ones.
-		for _, part := range answer.Split {
-			row(fmt.Sprintf("share %.4g%%", part.Percent), cmp.Or(part.Service, "no service"), part.Error)
-			for i, step := range part.Steps {
-				row(fmt.Sprintf("  step %d", len(answer.Steps)+i+1), stepName(step), describeStep(step))
-			}
-			for _, url := range part.Upstreams {
-				row("  upstream", url, "")
-			}
-		}
-
-		for _, note := range answer.Notes {
-			row("note", note, "")
-		}
-	})
-
+	text += "\n" + display.AlignColumns(func(w *tabwriter.Writer) { writeRoutingRows(w, answer) })
 	if len(answer.Others) == 0 {
 		return text
 	}
@@ -130,6 +83,52 @@ func formatExplanation(answer explain.Answer) string {
 			)
 		}
 	})
+}
+
+// writeRoutingRows writes a table row for each thing that the request passes, from its domain to its upstreams.
+func writeRoutingRows(w *tabwriter.Writer, answer explain.Answer) {
+	// A row without a value is left out.
+	row := func(name, value, detail string) {
+		if value != "" {
+			fmt.Fprintln(w, strings.TrimRight(name+"\t"+display.SafeLine(value)+"\t"+display.SafeLine(detail), "\t"))
+		}
+	}
+
+	if answer.Domain != nil {
+		row("domain", answer.Domain.Name, strings.Join(answer.Domain.Patterns, ", "))
+	}
+	row("namespace", cmp.Or(answer.Namespace, "none"), answer.Because) // why that namespace was selected
+	if answer.Route != nil {
+		matched := strings.Join(answer.Route.Methods, ",") + " " + answer.Route.Host + answer.Route.Path
+		if answer.Route.When != "" {
+			matched += " when " + answer.Route.When
+		}
+		row("route", answer.Route.Name, matched)
+	}
+
+	for i, step := range answer.Steps {
+		row(fmt.Sprintf("step %d", i+1), stepName(step), describeStep(step))
+	}
+	row("module", answer.Module, strings.Join(answer.Hooks, ", "))
+	row("service", answer.Service, "")
+	for _, url := range answer.Upstreams {
+		row("upstream", url, "")
+	}
+
+	// A split divides the route's requests between services. The steps of each follow the common ones.
+	for _, part := range answer.Split {
+		row(fmt.Sprintf("share %.4g%%", part.Percent), cmp.Or(part.Service, "no service"), part.Error)
+		for i, step := range part.Steps {
+			row(fmt.Sprintf("  step %d", len(answer.Steps)+i+1), stepName(step), describeStep(step))
+		}
+		for _, url := range part.Upstreams {
+			row("  upstream", url, "")
+		}
+	}
+
+	for _, note := range answer.Notes {
+		row("note", note, "")
+	}
 }
 
 func stepName(s explain.Step) string {

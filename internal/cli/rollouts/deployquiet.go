@@ -71,7 +71,10 @@ func (d *deployment) addPrecautions() {
 		// The resource was in use before the rehearsal, or a request of the rehearsal has exercised the change.
 		hasRequests := slices.Contains(coverage.InUse, i) || slices.Contains(coverage.Reached, i)
 		switch {
-		case !hasRequests, d.changeAtOnlyAdds(i) && !d.changesUpstream(i): // nothing to test
+		case !hasRequests:
+			// There is nothing to test.
+		case d.changeAtOnlyAdds(i) && !d.changesUpstream(i):
+			// Existing requests cannot test a change that only adds something.
 		case change.Kind == "route" && change.Action != adminapi.Deleted:
 			addPrecaution(d.quietAcceptValue(key), quietRouteExplanation)
 		default:
