@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// IndexPage is the name of the page itself. The others are below /dgate/console/.
+// IndexPage is the name of the page itself. The other files are below /dgate/console/.
 const IndexPage = "index.html"
 
 // contentTypes has the Content-Type of each file.

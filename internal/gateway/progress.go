@@ -102,7 +102,8 @@ func (g *Gateway) AwaitCurrentTable(ctx context.Context, db *state.DB) (*Table, 
 		return nil, err
 	}
 
-	// Find the last change that affects routing. If changes were missed, wait for any newer table.
+	// Find the last change that affects routing. If the subscription has missed changes, wait for any newer table.
+	// Without either, index stays 0, which needs no wait.
 	var index uint64
 	if missed {
 		index = min(table.Index+1, db.AppliedIndex())

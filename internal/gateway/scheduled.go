@@ -17,7 +17,8 @@ type scheduled struct {
 	modules []*resource.Module // the scheduled module, followed by the others
 }
 
-// scheduledOf prepares the modules of a namespace that have a schedule. prev is its previous version.
+// scheduledOf prepares those modules of a namespace that have a schedule. prev is the previous version of the
+// namespace, whose entries are reused if their modules are unchanged.
 func scheduledOf(objs *namespaceObjects, prev *Namespace, bundles script.Bundles) map[string]*scheduled {
 	all := map[string]*scheduled{}
 	for name, m := range objs.modules {
@@ -35,8 +36,8 @@ func scheduledOf(objs *namespaceObjects, prev *Namespace, bundles script.Bundles
 	return all
 }
 
-// ScheduledModules returns the modules with a schedule, by namespace and name, and a channel that is closed when they
-// may change.
+// ScheduledModules returns the modules with a schedule, sorted by namespace and name, and a channel that is closed when
+// they may have changed.
 func (g *Gateway) ScheduledModules() ([]*resource.Module, <-chan struct{}) {
 	g.liveProgress.mu.Lock()
 	changed := g.liveProgress.changed
@@ -72,7 +73,8 @@ func (g *Gateway) namespaceOfScheduled(key resource.Key) (*Namespace, error) {
 	return n, nil
 }
 
-// RunScheduled runs a module's hook scheduled for the time due. A failure is also logged.
+// RunScheduled calls the hook "scheduled" of a module, for the run that is due at the given time. A failure is also
+// logged.
 func (g *Gateway) RunScheduled(ctx context.Context, key resource.Key, due time.Time) error {
 	if t := g.Table(); t != nil {
 		ctx = storage.Caller{Table: t.Index, Scheduled: true}.AddToContext(ctx)

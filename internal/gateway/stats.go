@@ -42,7 +42,8 @@ const maxLabels = 50
 // Count increments a policy's counter. s may be nil.
 func (s *RouteStats) Count(counter, label string) { s.Add(counter, label, 1) }
 
-// Add is Count with an amount. Beyond maxLabels values for one counter, new labels are counted as "(other)".
+// Add is [RouteStats.Count] with an amount. A label that is not valid UTF-8 is counted as "(other)", and so is a new
+// label of a counter that already has maxLabels values.
 func (s *RouteStats) Add(counter, label string, n uint64) {
 	if s == nil {
 		return
@@ -104,8 +105,8 @@ func (m Match) CountPolicy(name string, status int) {
 	}
 }
 
-// CountUnmatched counts a request that no route took.
-// Metrics have one series for all of them, and statistics one for each namespace.
+// CountUnmatched counts a request that no route took. Metrics have one series for all such requests, and traffic
+// statistics have one for each namespace.
 func (g *Gateway) CountUnmatched(m *Match, status int, took time.Duration) {
 	g.unmatched.observe(status, took)
 	s := &g.noNamespace

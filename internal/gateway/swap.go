@@ -8,7 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
-// swap puts a table in use. The proxies and policies that it needs exist before that, and those that only the previous
+// swap puts a table in use. The proxies and policies that it needs are created first, and those that only the previous
 // table needed are released afterwards.
 func (g *Gateway) swap(next *Table) {
 	g.swapping.Lock()
@@ -35,7 +35,8 @@ func (g *Gateway) swap(next *Table) {
 	g.pools.Swap(services, publish) // calls publish while the proxies of both tables exist
 }
 
-// hasServicesOf reports whether t is known to have the same services as prev, which may be nil.
+// hasServicesOf reports whether t is known to have the same services as prev, which may be nil. It returns false if
+// either table has candidates (changes under test), without comparing their services.
 func (t *Table) hasServicesOf(prev *Table) bool {
 	if prev == nil || prev.candidates != nil || t.candidates != nil {
 		return false

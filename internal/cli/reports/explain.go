@@ -148,6 +148,7 @@ func describeStep(s explain.Step) string {
 		text += ", " + strings.Join(s.Hooks, ", ")
 	}
 
+	// A step without a condition is expected to run, so only exceptions are mentioned.
 	if s.When == "" {
 		switch s.State {
 		case explain.Skipped:
@@ -157,6 +158,8 @@ func describeStep(s explain.Step) string {
 		}
 		return text
 	}
+
+	// For a step with a condition, the state is always shown, followed by the condition.
 	stateText := s.State // an unknown state is shown as it is
 	switch s.State {
 	case explain.Runs:

@@ -10,9 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// A quiet route has so few requests that it gets one in a rehearsal only by chance. If it does, its response may
-// differ, and if not, it is untested. So that the next attempt passes either way, a stopped deployment prints values
-// of --accept for both cases.
+// A rehearsal replays live requests against a change. A quiet route has so few requests that it gets one in a rehearsal
+// only by chance. If it does, its response may differ, and if not, it is untested. So that the next attempt passes
+// either way, a stopped deployment prints values of --accept for both cases.
 
 // fewRequests is how many requests a rehearsal must have seen for the next one to see any, with a chance of over 99%.
 const fewRequests = 6
@@ -31,7 +31,7 @@ func (d *deployment) quietAcceptValue(route resource.Key) string {
 }
 
 // isTooFewRequests reports whether this number of requests in the rehearsal is so low that chance decides the next
-// rehearsal or the canary.
+// rehearsal, or the canary, which has until d.deadline to get enough requests.
 func (d *deployment) isTooFewRequests(requests uint64) bool {
 	expectedByDeadline := float64(requests) * float64(d.deadline) / float64(d.rehearsalDuration)
 	return d.usesRevisedRules() && (requests < fewRequests || expectedByDeadline < 2*candidate.EnoughRequests)
@@ -95,7 +95,8 @@ func (d *deployment) addPrecautions() {
 	}
 }
 
-// dropPrecautionsOfFailedChanges keeps a stop from suggesting to skip the test of a change that has just failed it.
+// dropPrecautionsOfFailedChanges removes the precautions for changes whose requests have all failed in the canary, so
+// that a stopped deployment does not suggest skipping the test of a change that has just failed it.
 func (d *deployment) dropPrecautionsOfFailedChanges(canary *candidate.Report) {
 	for _, c := range d.rehearsal.Changes {
 		if calls := canary.Calls[c.Name()]; calls.Requests == 0 || calls.Succeeded > 0 {

@@ -12,9 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// abortCandidatesOfProject implements --replace: it aborts the active candidates of a project. It must run before the
-// plan is made, because the plan would be outdated if one of them were promoted afterwards. For example, the files of a
-// Git revert would seem to change nothing.
+// abortCandidatesOfProject implements --replace: it aborts the active candidates (rehearsals and canaries) of a
+// project. It must run before the plan is made, because the plan would be outdated if one of them were promoted
+// afterwards. For example, the files of a Git revert would seem to change nothing.
 func (s *commands) abortCandidatesOfProject(ctx context.Context, client *adminclient.Client, project string) error {
 	if project == "" {
 		return errors.New(`--replace needs files that declare a project, as in "project: shop"; nothing was applied`)

@@ -11,7 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
-// CanaryNotes describes the canaries that affect a request, or did until they were aborted.
+// CanaryNotes describes the canaries that affect a request, or did until they were aborted. A canary is a change that
+// only a share of the traffic gets. siteNamespace is the namespace that the site selects, or "" if the host decides.
 func CanaryNotes(g *gateway.Gateway, siteNamespace string, r *http.Request) (notes []string) {
 	table := g.Table()
 	n := g.NamespaceFor(table, siteNamespace, r)
@@ -26,6 +27,7 @@ func CanaryNotes(g *gateway.Gateway, siteNamespace string, r *http.Request) (not
 		if rec.Author != "" {
 			name += " by " + rec.Author
 		}
+		// Stopped is the reason why a node has stopped the canary on its own.
 		if reason := cmp.Or(rec.Aborted, canary.Tally.Counts().Stopped); reason != "" {
 			notes = append(notes, name+" was aborted: "+reason)
 		} else if canary.GetsRequests() {
@@ -39,7 +41,6 @@ func CanaryNotes(g *gateway.Gateway, siteNamespace string, r *http.Request) (not
 }
 
 // canaryEffect describes what changes for the clients of a canary that send r. n is the request's namespace, or nil.
-// siteNamespace is the namespace that the site selects, or "" if the host decides.
 func canaryEffect(
 	g *gateway.Gateway, canary *gateway.Candidate, table *gateway.Table, n *gateway.Namespace,
 	siteNamespace string, r *http.Request,

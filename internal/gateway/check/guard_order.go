@@ -14,8 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 )
 
-// lateGuardFindings returns what goes wrong because a guard of a route runs after another step. Warnings and the audit
-// both report it, so the messages do not name the route.
+// lateGuardFindings returns what goes wrong because a guard of a route runs after another step. A guard is a step that
+// admits only some clients. Both the warnings about a change and the audit report these findings, so the messages do
+// not name the route.
 func (c traitCache) lateGuardFindings(route *router.Route, n *resource.Namespace, program programOf) lint.Findings {
 	found := append(c.avoidedServiceGuards(route, n, program), c.anonymousQuotaFindings(route, c.isUserQuota)...)
 	if n.StrictGuards {
@@ -35,6 +36,7 @@ func (c *checker) lateGuardWarnings() {
 		for _, route := range draft.expandSplits(draft.affectedRouteNames()) {
 			key := route.Resource.Key()
 			for _, f := range c.exposure.lateGuardFindings(route, draft.namespaceAfter, c.exposure.programs.after) {
+				// A public route needs no guard, so it does not matter that one can be avoided.
 				if f.Rule != lint.AvoidableGuard || !route.Resource.Public {
 					found = append(found, f.Rule.At(key, "use", "route %s: %s", key.Name, f.Message))
 				}
@@ -67,8 +69,10 @@ func (c traitCache) avoidedServiceGuards(
 			if step.Module == "" {
 				continue
 			}
-			// Without strictGuards, the rule early-response covers the module. A public step is meant to run for
-			// everyone.
+
+			// With strictGuards, a module of the route is reported if it acts before the guard has identified the
+			// client, unless its step is public, and so meant to run for everyone. Without strictGuards, the rule
+			// early-response covers the module.
 			isRouteStep := i >= len(n.Steps())
 			actsBeforeLogin := n.StrictGuards && traits.IdentifiesClients && isRouteStep && !step.Public
 			switch prog := program(route, step.Module); {
@@ -124,7 +128,8 @@ func isLimitByUser(step resource.Step) bool {
 	return step.Policy == "rate-limit" && (byPlan || strings.Contains(by, "{http.auth.user."))
 }
 
-// withheldResponses reports the steps whose content strictGuards rejects.
+// withheldResponses reports the steps that serve content before the last guard that every request must pass. The
+// setting strictGuards rejects such responses.
 func (c traitCache) withheldResponses(route *router.Route, program programOf) (found lint.Findings) {
 	guardIndex := c.stepOrderOf(route, true /* strictGuards */, program).lastRequiredGuard
 	for _, step := range route.Steps[:max(guardIndex, 0)] {

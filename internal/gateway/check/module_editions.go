@@ -9,7 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// checkEditions compares the edition of each changed module with its stored one, and with those of its imports.
+// checkEditions compares the edition of each changed module with its stored one, and with those of its imports. An
+// edition is a year that selects a set of defaults.
 func (c *checker) checkEditions(r *state.Reader) error {
 	for _, m := range c.changedModules {
 		if resource.CheckEdition(m.Edition) != nil { // reported elsewhere
@@ -33,8 +34,9 @@ func (c *checker) checkEditions(r *state.Reader) error {
 	return nil
 }
 
-// checkBundleEditions compares the edition of a holder's module with all that it imports, also indirectly or from the
-// field modules of a route.
+// checkBundleEditions compares the edition of modules[0], which the resource holder runs, with those of all modules
+// that it imports, also indirectly or from the field modules of a route. It does nothing if neither the holder nor one
+// of the modules changes.
 func (c *checker) checkBundleEditions(holder resource.Key, modules []*resource.Module, prog *js.Program) {
 	if !c.changed[c.changedModuleOrHolder(holder, modules)] {
 		return
