@@ -117,11 +117,11 @@ func (n *Namespace) ensureVariant(base *Route, service string) (*Route, error) {
 // WithService returns m as it would be if its route named another service of the namespace. The caller decides whether
 // the steps of that service run. The error is a *StatusError.
 func (m Match) WithService(ctx context.Context, service string) (Match, error) {
-	from := m.Route
-	if _, err := m.namespace.lookUpAndRecordService(ctx, from.Names.Namespace, service); err != nil {
+	current := m.Route
+	if _, err := m.namespace.lookUpAndRecordService(ctx, current.Names.Namespace, service); err != nil {
 		return m, httpmsg.Errorf(http.StatusServiceUnavailable, "%w", err)
 	}
-	if service == from.Names.Service { // keep this share, if several shares of a split have the service
+	if service == current.Names.Service { // keep this share, if several shares of a split have the service
 		return m, nil
 	}
 
@@ -130,8 +130,8 @@ func (m Match) WithService(ctx context.Context, service string) (Match, error) {
 		return m, httpmsg.Errorf(http.StatusServiceUnavailable, "%w", err)
 	}
 	// In the replay of a rehearsal, the variant must be one for replays too.
-	if from.rehearser != nil {
-		variant = from.rehearser.lockedReplayRoute(variant)
+	if current.rehearser != nil {
+		variant = current.rehearser.lockedReplayRoute(variant)
 	}
 
 	m.Route = variant

@@ -73,12 +73,12 @@ type guardedPaths struct {
 // namespace as the change would leave it.
 func (e *exposure) checkRewrites(d *namespaceDraft) {
 	// RewriteKey is "" if nothing rewrites a route's path, and equals its field rewrite if only that does.
-	rewrites := func(p *router.Route) bool {
-		return p.RewriteKey != "" && p.Resource.Service != "" && !e.deniesAllRequests(p)
+	rewrites := func(route *router.Route) bool {
+		return route.RewriteKey != "" && route.Resource.Service != "" && !e.deniesAllRequests(route)
 	}
-	destinationChanges := func(p *router.Route) bool {
-		stored := d.storedCounterpart(p)
-		return stored == nil || stored.RewriteKey != p.RewriteKey || stored.Resource.Service != p.Resource.Service
+	destinationChanges := func(route *router.Route) bool {
+		stored := d.storedCounterpart(route)
+		return stored == nil || stored.RewriteKey != route.RewriteKey || stored.Resource.Service != route.Resource.Service
 	}
 
 	mayOpenBypass := func(route *router.Route) bool {
