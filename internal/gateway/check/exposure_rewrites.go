@@ -33,12 +33,15 @@ func upstreamPathsOf(route *router.Route) *upstreamPaths {
 			paths.sets = append(paths.sets, overlap.PathsOf(pattern).WithLaxSpellings())
 		}
 	case route.RewriteKey != "" && route.RewriteKey == route.Resource.Rewrite:
-		if rw, err := resource.ParseRewrite(route.Resource.Rewrite); err == nil {
-			if set := overlap.RewrittenPaths(rw); set != nil {
-				unescapedPrefix, _, _ := strings.Cut(rw.Literals[0], "%")
-				paths.prefix = foldedPrefix(unescapedPrefix)
-				paths.sets = []*overlap.Set{set.WithLaxSpellings()}
-			}
+		rewrite, err := resource.ParseRewrite(route.Resource.Rewrite)
+		if err != nil {
+			return paths
+		}
+		if set := overlap.RewrittenPaths(rewrite); set != nil {
+			// The prefix is the text before the first placeholder or percent sign.
+			unescapedPrefix, _, _ := strings.Cut(rewrite.Literals[0], "%")
+			paths.prefix = foldedPrefix(unescapedPrefix)
+			paths.sets = []*overlap.Set{set.WithLaxSpellings()}
 		}
 	}
 	return paths
@@ -109,13 +112,14 @@ func (e *exposure) checkRewrites(d *namespaceDraft) {
 
 		e.grantSearchBudgetFor(route)
 		stored := d.storedCounterpart(route)
-		e.checkRewrite(route, guardedByService[route.Resource.Service], func(g router.Guard) bool {
+		isNewBypass := func(g router.Guard) bool {
 			if destinationChanges(route) {
 				return true
 			}
 			wasProtected := stored.Enforces(g) || deniesUnguarded(stored)
 			return d.makesPublic(route) && wasProtected
-		})
+		}
+		e.checkRewrite(route, guardedByService[route.Resource.Service], isNewBypass)
 	}
 }
 

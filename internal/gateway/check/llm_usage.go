@@ -104,7 +104,10 @@ func (u *usageCheck) lacksUsageReport(route *resource.Route) (culprit resource.K
 }
 
 // shareLacksUsageReport is lacksUsageReport for one service. all describes the steps of the share, if there is one.
-func (u *usageCheck) shareLacksUsageReport(route *resource.Route, all usageSteps) (culprit resource.Key, _ bool) {
+func (u *usageCheck) shareLacksUsageReport(
+	route *resource.Route, shareSteps usageSteps,
+) (culprit resource.Key, _ bool) {
+	all := shareSteps
 	for _, key := range []resource.Key{
 		{Kind: "namespace", Name: route.Namespace},
 		{Kind: "service", Namespace: route.Namespace, Name: route.Service},
