@@ -26,7 +26,8 @@ type Match struct {
 	port      int        // see [PortOf]
 }
 
-// NamespaceByPort replaces the name of a namespace, to select it among the domains that list the request's local port.
+// NamespaceByPort is passed instead of the name of a namespace, to select the namespace among the domains that list
+// the request's local port.
 const NamespaceByPort = "/port"
 
 // PortOf returns the port whose domains apply to a request, which is 0 unless ns is [NamespaceByPort].
@@ -38,11 +39,11 @@ func PortOf(ns string, r *http.Request) int {
 	return router.LocalPort(addr)
 }
 
-// MatchIn finds the route of a request in the namespace ns of t, or in that of its host if ns is empty. The error is a
-// *StatusError: 400 for a malformed host, 404 without a namespace, 403 if the host is not allowed, 421 for a TLS
-// request whose certificate existed only for a domain that is gone, or that of the router. With an error, the match
-// still has its namespace, if any. For a route that splits its traffic into shares, the match has the first until
-// [Match.PickSplitShare] is called.
+// MatchIn finds the route of a request in the namespace ns of t, or in that of its host if ns is empty or
+// [NamespaceByPort]. The error is a *StatusError: 400 for a malformed host, 404 without a namespace, 403 if the host is
+// not allowed, 421 for a TLS request whose certificate existed only for a domain that is gone, or that of the router.
+// With an error, the match still has its namespace, if any. For a route that splits its traffic into shares, the match
+// has the first until [Match.PickSplitShare] is called.
 func (g *Gateway) MatchIn(t *Table, ns string, r *http.Request) (Match, error) {
 	return g.MatchWithEvaluator(t, ns, r, g.options.Load())
 }
@@ -127,8 +128,8 @@ func (m Match) ModuleVersions() string {
 	return strings.Join(names, ", ")
 }
 
-// JSONErrors reports whether the request's namespace has errors: json. If so, cors has the CORS steps of the namespace,
-// or is nil.
+// JSONErrors reports whether the request's namespace has the setting "errors: json". If so, cors has the CORS steps of
+// the namespace, or is nil.
 func (m Match) JSONErrors() (cors *Chain, ok bool) {
 	if m.namespace == nil {
 		return nil, false

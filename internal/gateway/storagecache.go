@@ -8,8 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// notifyStorageCache tells the cache of dgate/storage about the canaries that were promoted, and the changes that were
-// reverted or rolled back, since the last call.
+// notifyStorageCache tells the cache behind the module dgate/storage about the canaries (changes under test on a share
+// of the requests) that were promoted, and the changes that were reverted or rolled back, since the last call.
 func (b *builder) notifyStorageCache(r *state.Reader) {
 	cache := b.gateway.Cache
 	lastSeen := b.lastTransaction

@@ -14,9 +14,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// variants holds the routes of a namespace as they would be if they named another service, which fetchUpstream or llm
-// has chosen. Any route can choose any service, so each is compiled when a request first needs it. Like other routes,
-// it then lasts until one of its resources changes, and keeps its VMs and its cached responses.
+// variants holds the routes of a namespace as they would be if they named another service, which the hook fetchUpstream
+// or the policy llm has chosen. Any route can choose any service, so each variant is compiled when a request first
+// needs it. Like other routes, it then lasts until one of its resources changes, and keeps its VMs and its cached
+// responses.
 type variants struct {
 	// building is held while a table is built. It protects bundles, so that a bundle that a variant has just got is not
 	// closed as unused.
@@ -31,8 +32,8 @@ type variants struct {
 
 type variantKey struct{ route, service string }
 
-// compileWithVariants compiles a namespace, with those variants of its previous version that are up to date. prev may
-// be nil.
+// compileWithVariants compiles a namespace, and keeps those variants of its previous version prev that are up to date.
+// prev may be nil.
 func (b *builder) compileWithVariants(objs *namespaceObjects, prev *Namespace) (*Namespace, error) {
 	n, err := compile(objs, prev, b.bundles)
 	if err != nil {
@@ -75,7 +76,7 @@ func (v *variants) find(key variantKey) *Route {
 }
 
 // ensureVariant returns the route base as it would be with another service of the namespace, and compiles it on first
-// use.
+// use. If base splits its traffic and one of the shares has that service, it returns that share.
 func (n *Namespace) ensureVariant(base *Route, service string) (*Route, error) {
 	if service == base.Resource.Service {
 		return base, nil
@@ -92,6 +93,7 @@ func (n *Namespace) ensureVariant(base *Route, service string) (*Route, error) {
 
 	v.building.Lock()
 	defer v.building.Unlock()
+	// Another request may have compiled the variant while this one waited for the lock.
 	if found := v.find(key); found != nil {
 		return found, nil
 	}
@@ -129,7 +131,7 @@ func (m Match) WithService(ctx context.Context, service string) (Match, error) {
 	if err != nil {
 		return m, httpmsg.Errorf(http.StatusServiceUnavailable, "%w", err)
 	}
-	// In the replay of a rehearsal, the variant must be one for replays too.
+	// A rehearsal replays requests against special copies of the routes, so it needs such a copy of the variant too.
 	if current.rehearser != nil {
 		variant = current.rehearser.lockedReplayRoute(variant)
 	}
@@ -139,8 +141,8 @@ func (m Match) WithService(ctx context.Context, service string) (Match, error) {
 	return m, nil
 }
 
-// RecordServiceModuleUse records for a candidate that a request enters the steps of a chosen service, and so uses their
-// modules. The original route does not list them.
+// RecordServiceModuleUse records for a candidate (a change under test) that a request enters the steps of a chosen
+// service, and so uses their modules. The original route does not list them.
 func (m Match) RecordServiceModuleUse(ctx context.Context) {
 	if view := overlay.ViewOf(ctx); view != nil {
 		for _, module := range slices.Concat(m.Route.moduleLists()...) {
@@ -149,7 +151,7 @@ func (m Match) RecordServiceModuleUse(ctx context.Context) {
 	}
 }
 
-// ChoosesUpstream reports whether a module of the route has fetchUpstream. It may compile them.
+// ChoosesUpstream reports whether a module of the route has the hook fetchUpstream. It may compile the modules.
 func (rt *Route) ChoosesUpstream(ctx context.Context) bool {
 	chooses := func(s *script.Step) bool { return s != nil && s.Bundle.HasHook(ctx, hook.FetchUpstream) }
 	return chooses(rt.FinalModule) || (rt.Chain != nil && slices.ContainsFunc(rt.Chain.Scripts, chooses))

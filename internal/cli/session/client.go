@@ -54,7 +54,7 @@ func (s *Session) WithClient(cmd *cobra.Command, use func(*adminclient.Client) e
 }
 
 // NewClient returns a client for the admin API, configured by the flags and the environment. isSet reports whether a
-// flag was given.
+// flag was given. Without --show-values, it also sets s.Flags.ShowValues to whether the output is a terminal.
 func (s *Session) NewClient(isSet func(flag string) bool) (*adminclient.Client, error) {
 	if !slices.Contains(Formats, s.Flags.Output) {
 		return nil, fmt.Errorf("output must be one of %s", strings.Join(Formats, ", "))

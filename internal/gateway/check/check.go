@@ -118,7 +118,7 @@ func (c *checker) isConfined() bool {
 
 func (c *checker) warn(found ...lint.Finding) { c.findings = append(c.findings, found...) }
 
-// reject records the errors of a resource. If several resources change, each error names the resource.
+// reject records the errors of a resource. If several resources change, each error about a field names the resource.
 func (c *checker) reject(key resource.Key, err error) {
 	fields := resource.FieldErrors(err)
 	if err != nil && len(fields) == 0 {
@@ -159,12 +159,12 @@ type checker struct {
 	now     time.Time
 
 	validated            map[resource.Object]bool // see isValid
-	changed              map[resource.Key]bool    // the routed resources that the changes put
+	changed              map[resource.Key]bool    // the keys of the stored or replaced resources that affect routing
 	changedProxyServices []*resource.Service      // changed services with a `proxy` object
 	changedHolders       []resource.PolicyHolder  // valid changed resources that can have steps
 	stepLists            []stepList               // the lists of steps that the changes affect
 	changedModules       []*resource.Module
-	affectedModuleRoutes []*resource.Route // routes that run modules, if either change
+	affectedModuleRoutes []*resource.Route // routes that run modules, if the route or a module changes
 
 	modules map[resource.Key]*resource.Module // all modules that the checks need
 	routes  map[resource.Key]*resource.Route  // nil for deleted ones

@@ -65,10 +65,10 @@ func (u *upstreamPaths) mayOverlap(other *upstreamPaths, budget *overlap.Budget)
 	})
 }
 
-// guardedPaths are what one known guard protects on a service.
+// guardedPaths are what one known guard, a step that admits only some clients, protects on a service.
 type guardedPaths struct {
 	guard             router.Guard
-	all, newlyGuarded []*upstreamPaths // the latter are those that it did not protect before the change
+	all, newlyGuarded []*upstreamPaths // newlyGuarded are those that the guard did not protect before the change
 }
 
 // checkRewrites records an opening (requests that lose a guard) for each route whose rewritten paths can now lead to
@@ -124,7 +124,8 @@ func (e *exposure) checkRewrites(d *namespaceDraft) {
 }
 
 // checkRewrite is checkRewrites for one route. isNewBypass reports whether the route's way around a guard is new. If it
-// is not, only paths that have just gained the guard are reported. The search stops when the budget of work runs out.
+// is not, only paths that have just gained the guard are reported. The search stops at the first bypass, or when the
+// budget of work runs out.
 func (e *exposure) checkRewrite(route *router.Route, guarded []*guardedPaths, isNewBypass func(router.Guard) bool) {
 	paths := upstreamPathsOf(route)
 	for _, group := range guarded {
@@ -191,8 +192,8 @@ func (d *namespaceDraft) guardedPathsByService(routes []*router.Route) map[strin
 	return byService
 }
 
-// isNewGuard reports whether a guard of a draft's route protects requests that it did not protect before, whatever its
-// options.
+// isNewGuard reports whether a guard of a route, as the change would leave it, protects requests that it did not
+// protect before. A change of the guard's options alone does not count.
 func (d *namespaceDraft) isNewGuard(route *router.Route, g router.Guard) bool {
 	stored := d.storedCounterpart(route)
 	if stored == nil || !router.SameRequests(stored.Resource, route.Resource) {

@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// usageCheck finds the routes that would have a limit of tokens, but no step that reports them.
+// usageCheck finds the routes that would have a limit of LLM tokens, but no step that reports them.
 type usageCheck struct {
 	stored  *gateway.Table
 	changed map[resource.Key]resource.PolicyHolder
@@ -103,7 +103,9 @@ func (u *usageCheck) lacksUsageReport(route *resource.Route) (culprit resource.K
 	return culprit, false
 }
 
-// shareLacksUsageReport is lacksUsageReport for one service. all describes the steps of the share, if there is one.
+// shareLacksUsageReport is lacksUsageReport for one service. If the route splits its traffic, route has the service of
+// one share, and shareSteps describes the steps of that share. The culprit is the most specific changed resource among
+// the namespace, the service and the route. Without one, the result is false.
 func (u *usageCheck) shareLacksUsageReport(
 	route *resource.Route, shareSteps usageSteps,
 ) (culprit resource.Key, _ bool) {
