@@ -160,17 +160,17 @@ func (tr *tracker) setCondition(c condition, on bool) {
 		tr.report(tr)
 	}
 
-	failedChecks := before&failsChecks != 0
+	usedToFailChecks := before&failsChecks != 0
 	nowFailsChecks := after&failsChecks != 0
 	switch {
-	case !failedChecks && nowFailsChecks:
+	case !usedToFailChecks && nowFailsChecks:
 		tr.failsChecksSince = time.Now()
 		tr.log().Warn(
 			"upstream fails its health checks",
 			zap.String("last_active_check", tr.lastCheck),
 			zap.Int("recent_failures", len(tr.passiveFailures)),
 		)
-	case failedChecks && !nowFailsChecks:
+	case usedToFailChecks && !nowFailsChecks:
 		tr.log().Info("upstream passes its health checks again")
 	}
 }
