@@ -19,7 +19,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// bundleKey identifies a bundle by the names, languages, editions, sources and limits of its modules, in order.
+// bundleKey identifies a bundle by the names, languages, editions (sets of defaults), sources and limits of its
+// modules, in order.
 type bundleKey [sha256.Size]byte
 
 // keyOf returns the key of a list of modules.
@@ -55,7 +56,8 @@ type Bundle struct {
 	closed  bool
 }
 
-// newBundle returns the bundle of modules. siteLimits is nil unless it belongs to a site. The caller must call close.
+// newBundle returns the bundle of modules, whose first is the entry module. siteLimits is nil unless the bundle belongs
+// to a site of the Caddyfile. The caller must call close.
 func (rt *Runtime) newBundle(modules []*resource.Module, siteLimits *js.Limits) *Bundle {
 	b := &Bundle{runtime: rt, Modules: modules, siteLimits: siteLimits, moduleLimits: resource.LimitsOf(modules[0])}
 	b.stats = rt.modules.use(b.name())
@@ -152,7 +154,7 @@ func (b *Bundle) ensureCompiled(ctx context.Context) (*program, error) {
 		previous.pools.close() // requests that already use the old program finish on it
 	}
 	if b.closed {
-		compiled.pools.close()
+		compiled.pools.close() // a closed bundle keeps no idle VMs
 	}
 	return compiled, nil
 }

@@ -31,7 +31,7 @@ const (
 const maxFileSize = 128 << 20
 
 type fileHeader struct {
-	Sampled  int64
+	Sampled  int64 // when the recorder last took a sample
 	Failures []tail.Event
 	Series   [2][]series // of the totals, and of the details
 	Frames   [2]int      // how many of each history follow
@@ -172,9 +172,9 @@ type fileSaver struct {
 	path     string // empty: there is no file
 	logger   func() *zap.Logger
 
-	saved   uint64 // the version in the file
+	saved   uint64 // the recorder's version that the file has
 	due     time.Time
-	failing bool
+	failing bool // whether the last save has failed
 }
 
 // version returns a number that grows whenever the recorder has something new to save.
@@ -211,8 +211,8 @@ func (s *fileSaver) read() error {
 	return s.recorder.decode(f, info.Size())
 }
 
-// savePause returns how long to wait before a file of a size is saved again. That writes 64 KiB a second on average,
-// but saves at least every 5 minutes.
+// savePause returns how long to wait before a file of a size is saved again. The pause limits writing to 64 KiB a
+// second on average, but is at most 5 minutes.
 func savePause(size int64) time.Duration {
 	return min(time.Duration(size>>16)*time.Second, 5*time.Minute)
 }

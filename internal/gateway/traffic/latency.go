@@ -32,7 +32,8 @@ func bucketOf(took time.Duration) int {
 	return sort.Search(buckets-1, func(i int) bool { return took <= upperBound(i) })
 }
 
-// quantile estimates a latency as the harmonic mean of its bucket's bounds, which is within 8% of both.
+// quantile estimates the latency at the quantile q, such as 0.95. It returns the harmonic mean of the bounds of that
+// latency's bucket, which is within 8% of both.
 func (c *Counts) quantile(q float64) time.Duration {
 	rank := q * float64(sum(c[firstBucket:]))
 	for i, n := range c[firstBucket:] {

@@ -43,8 +43,9 @@ type trackerKey struct {
 	address            string
 }
 
-// tracker is the health of one address of one URL of one service, on this node. Nodes do not share health, and a
-// canary has trackers of its own, so that its failures do not affect other requests.
+// tracker is the health of one address of one URL of one service, on this node. Nodes do not share health. A canary (a
+// change that serves a share of the requests) has trackers of its own, so that its failures do not affect other
+// requests.
 //
 // Requests should avoid a broken upstream, but a client must not be able to take a service out with requests that make
 // its upstreams fail. So doubtful evidence only moves an upstream to the back of the line, and it takes certain
@@ -101,7 +102,7 @@ type tracker struct {
 
 	state              atomic.Uint32 // a condition; it changes under mu
 	inFlight           atomic.Int64
-	completedResponses atomic.Uint64 // complete responses
+	completedResponses atomic.Uint64 // in total
 	failures           atomic.Uint64 // in total
 	recentFailures     atomic.Int64  // the length of passiveFailures
 	canary             atomic.Pointer[tracker]
@@ -120,8 +121,8 @@ type tracker struct {
 	nextProbeAt   time.Time
 	probing       bool
 
-	// A reused connection was first lost at lostAt, when served had the value servedAtLoss. Once served has grown,
-	// lostAt is outdated.
+	// A reused connection was first lost at lostAt, when completedResponses had the value servedAtLoss. Once
+	// completedResponses has grown, lostAt is outdated.
 	lostAt       time.Time
 	servedAtLoss uint64
 

@@ -23,7 +23,7 @@ func (timeoutError) Temporary() bool { return true }
 // not count against the upstream.
 type timeouts struct {
 	attempt         time.Duration // 0 for none
-	total           time.Duration // what was left of totalTimeout at since, or 0 for none
+	total           time.Duration // what was left of totalTimeout at totalCountsFrom, or 0 for none
 	totalCountsFrom time.Time
 	upload          *upload
 }
@@ -110,7 +110,8 @@ func (w *watchdog) cancelIfOverdue() {
 	w.cancel(err)
 }
 
-// stop returns the timeout, if it has fired. The context stays valid for the response body.
+// stop stops the watchdog, which may be nil, and returns the timeout's error if it has fired. Otherwise the context
+// stays valid for the response body.
 func (w *watchdog) stop() error {
 	if w == nil {
 		return nil
