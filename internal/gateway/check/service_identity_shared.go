@@ -228,11 +228,11 @@ func (c *checker) warnOfRemovedHeaders(d *namespaceDraft, th trustedHeaders) {
 
 // clientHeadersRead returns the request headers that the steps of a route read, except those that a step sets from
 // credentials.
-func (c traitCache) clientHeadersRead(p *router.Route) (names []string) {
-	for _, step := range p.Steps {
+func (c traitCache) clientHeadersRead(route *router.Route) (names []string) {
+	for _, step := range route.Steps {
 		names = slices.Concat(
 			names, when.Reads(step.When).Headers, c.traitsOf(routerGuardOf(step)).PlaceholderReads.Headers,
 		)
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return !c.forwardsHeader(p, name) })
+	return slices.DeleteFunc(names, func(name string) bool { return !c.forwardsHeader(route, name) })
 }
