@@ -256,7 +256,7 @@ func (e *exposure) pairClaims(
 			for _, p := range d.Patterns {
 				e.searchBudget.Grant(4 * patternBudget)
 				currentKey = overlap.HostKey(currentKey, p)
-				visit(d, hostClaim{d.Resource.Namespace, p})
+				visit(d, hostClaim{namespace: d.Resource.Namespace, pattern: p})
 			}
 		}
 	}

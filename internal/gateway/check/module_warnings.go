@@ -51,7 +51,8 @@ func (c *checker) routeHookWarnings(route *resource.Route, modules []*resource.M
 func (c *checker) workerWarnings(route *resource.Route, use moduleUse, prog *js.Program) {
 	isWorker := !use.IsAuthenticator && script.CanRunBeforeService(prog)
 	if isWorker && c.changed[route.Key()] && route.HasUpstream() {
-		c.warn(lint.WorkerStep(route, use.stepField, use.step, use.step.Origin && c.hasCache(route))...)
+		isCached := use.step.Origin && c.hasCache(route) // only a Worker in front of the service affects the cache
+		c.warn(lint.WorkerStep(route, use.stepField, use.step, isCached)...)
 	}
 }
 

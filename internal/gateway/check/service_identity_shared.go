@@ -41,10 +41,10 @@ func (c *checker) trustedHeadersOf(draft *namespaceDraft) trustedHeaders {
 	for _, ch := range c.changes {
 		if key := ch.TargetKey(); key.Kind == "service" && key.Namespace == draft.namespaceAfter.Name {
 			after, _ := ch.Object.(*resource.Service)
-			// th.services has no entry for this change yet, so serviceAfter still returns the old version.
+			before := headers.serviceAfter(key.Name) // this change is not recorded yet
 			// The upstream may still trust the headers of the old version, unless the service moves elsewhere.
-			if after == nil || slices.Equal(addressesOf(after), addressesOf(headers.serviceAfter(key.Name))) {
-				headers.addHeadersOf(headers.serviceAfter(key.Name))
+			if after == nil || slices.Equal(addressesOf(after), addressesOf(before)) {
+				headers.addHeadersOf(before)
 			}
 			headers.services[key.Name] = after
 			headers.changed[key.Name] = true
@@ -155,11 +155,11 @@ func (c *checker) warnOfSharedUpstreams(d *namespaceDraft, th trustedHeaders) {
 // lists it. It returns "" unless the change concerns the route or one of the two services.
 func (th trustedHeaders) forgeableHeader(d *namespaceDraft, route *router.Route) (header, owner string) {
 	service := th.serviceAfter(route.Resource.Service)
-	owners := map[string]string{}
 	if service == nil {
 		return "", ""
 	}
 
+	owners := map[string]string{} // by header
 	for _, address := range addressesOf(service) {
 		maps.Copy(owners, th.trusted[address])
 	}
