@@ -31,8 +31,7 @@ type movedHosts struct {
 }
 
 // movedHostsMatching returns the hosts that move and that match the host key of a route. A wildcard among them, which
-// has the form ".example.com", stands for the names that no route lists. It stops early if the budget for the search
-// runs out.
+// has the form ".example.com", stands for the names that no route lists. The search stops early if budget runs out.
 func (m *hostMove) movedHostsMatching(key router.HostKey, budget *overlap.Budget) (found []router.HostKey) {
 	if key.IsExact() {
 		if m.movesHost(string(key)) {
@@ -100,7 +99,8 @@ func fallbackClaim(namespace string) hostClaim {
 	return hostClaim{namespace: namespace, pattern: resource.HostPattern{Form: resource.HostAny}}
 }
 
-// mayTakeHostsOf is false if the claim certainly leads none of the other's hosts to a namespace.
+// mayTakeHostsOf reports whether some host of the claim other may go to a namespace through c. A false result is
+// certain.
 func (c hostClaim) mayTakeHostsOf(other hostClaim) bool {
 	return c.namespace != "" && (other.pattern.Form != resource.HostExact || c.pattern.Match(other.pattern.Text))
 }
@@ -196,6 +196,8 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 				to:     to.namespace,
 				before: before,
 				after:  allAfter,
+				// hostsGoingElsewhere uses only the namespaces of the claims, so this holds for the later pairs of the
+				// move too.
 				movesHost: func(host string) bool {
 					return from.hostsGoingElsewhere(before, oldFallback, host) == nil &&
 						to.hostsGoingElsewhere(allAfter(), newFallback, host) == nil
@@ -209,8 +211,9 @@ func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain
 	return moves
 }
 
-// partitionDomains groups domains by what happens to their claims. A domain whose claims change is both removed and
-// added. It modifies changed.
+// partitionDomains groups the domains in d and changed by what happens to their claims. changed has the new version of
+// each changed domain, or nil for a deleted one, and is modified. A domain whose claims change is both removed and
+// added.
 func partitionDomains(
 	d *router.Domains,
 	changed map[resource.Key]*router.Domain,
@@ -249,7 +252,7 @@ func (e *exposure) pairClaims(
 	}
 
 	// eachClaim sets currentKey to the key under which an [overlap.Index] files the claim that it visits. Each claim
-	// also enlarges the budget.
+	// also enlarges the search budget, so that it grows with the size of the configuration.
 	var currentKey overlap.Key
 	eachClaim := func(all []*router.Domain, visit func(*router.Domain, hostClaim)) {
 		for _, d := range all {
@@ -262,7 +265,7 @@ func (e *exposure) pairClaims(
 	}
 
 	var removedClaims, addedClaims overlap.Index[hostClaim]
-	contenders := map[resource.Key]*router.Domain{}
+	contenders := map[resource.Key]*router.Domain{} // the domains of the result after
 	// An added claim may take hosts from the old fallback.
 	eachClaim(added, func(d *router.Domain, c hostClaim) {
 		contenders[d.Resource.Key()] = d
@@ -311,7 +314,7 @@ func (c hostClaim) hostsGoingElsewhere(all *router.Domains, fallback, host strin
 			}
 		}
 	}
-	return overlap.Host(resource.HostPattern{Text: host})
+	return overlap.Host(resource.HostPattern{Text: host}) // only this host
 }
 
 // fallbackAfter names the namespace that gets the hosts without a domain after the change. That depends on which

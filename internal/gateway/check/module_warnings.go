@@ -47,7 +47,8 @@ func (c *checker) routeHookWarnings(route *resource.Route, modules []*resource.M
 	c.warn(lint.RouteHooks(route, hooks)...)
 }
 
-// workerWarnings reports a Worker in a step of a changed route that does not work with the service or the cache.
+// workerWarnings reports a Worker (a module in the style of Cloudflare Workers) in a step of a changed route, if it
+// does not work with the route's service or cache.
 func (c *checker) workerWarnings(route *resource.Route, use moduleUse, prog *js.Program) {
 	isWorker := !use.IsAuthenticator && script.CanRunBeforeService(prog)
 	if isWorker && c.changed[route.Key()] && route.HasUpstream() {

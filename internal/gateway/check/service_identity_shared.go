@@ -15,8 +15,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 )
 
-// trustedHeaders says which identity headers the upstreams of a namespace trust. A service lists them, but its upstream
-// trusts them through every service that leads there.
+// trustedHeaders says which identity headers the upstreams of a namespace trust. These are the request headers in which
+// a service passes on the client's identity. One service lists them, but its upstream trusts them through every service
+// that leads there.
 type trustedHeaders struct {
 	services  map[string]*resource.Service // the changed ones, nil if deleted; see serviceAfter
 	stored    *gateway.Table

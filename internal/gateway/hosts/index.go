@@ -25,7 +25,7 @@ type Index struct {
 // Ranked is a pattern with its rank. A lower rank is better.
 type Ranked struct {
 	resource.HostPattern
-	// Rank is its rank, 0 or more.
+	// Rank is 0 or more.
 	Rank int
 }
 

@@ -9,7 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// useID identifies a secret or a collection among the API keys, whose use the statistics record.
+// useID returns the ID under which the use of a secret or a collection is recorded. The statistics record it as they do
+// the use of an API key.
 func useID(key resource.Key) uint64 { return traffic.KeyID(key.Namespace, key.Kind+"/"+key.Name) }
 
 func (d *Data) recordLastUse(key resource.Key) {

@@ -25,7 +25,7 @@ func (s *search) directoryRoute(m *Match, method, path string) *Route {
 	// A condition that fails for the other path must not fail this request.
 	defer func(err *httpmsg.StatusError) { s.err = err }(s.err)
 	s.pathOverride = path + "/"
-	s.nth = 0
+	s.nth = 0 // conditions see repeated fields as they were sent
 	entry := s.lookup(method, s.pathOverride)
 	if entry == nil || !entry.matcher.EndsWithWildcard() || !s.matchAndCapture(entry.matcher, s.pathOverride) {
 		return nil
@@ -62,8 +62,8 @@ func (s *search) checkAmbiguityOrRedirect(m *Match, entry *Entry, method, path s
 	if err != nil {
 		return ErrRedirectToDirectory // instead of the rejection
 	}
-	// The request first has to pass the steps of the other routes. A client that does is served at /x, and any other is
-	// redirected.
+	// The path is ambiguous, so the request first has to pass the steps of the routes that it may also mean. A client
+	// that does is served at /x, and any other is redirected.
 	m.Ambiguity.Err = ErrRedirectToDirectory
 	return nil
 }
