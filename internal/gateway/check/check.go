@@ -159,7 +159,7 @@ type checker struct {
 	now     time.Time
 
 	validated            map[resource.Object]bool // see isValid
-	changed              map[resource.Key]bool    // the keys of the stored or replaced resources that affect routing
+	changed              map[resource.Key]bool    // created or replaced resources of the kinds in the routing table
 	changedProxyServices []*resource.Service      // changed services with a `proxy` object
 	changedHolders       []resource.PolicyHolder  // valid changed resources that can have steps
 	stepLists            []stepList               // the lists of steps that the changes affect

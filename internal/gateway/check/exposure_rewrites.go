@@ -38,7 +38,7 @@ func upstreamPathsOf(route *router.Route) *upstreamPaths {
 			return paths
 		}
 		if set := overlap.RewrittenPaths(rewrite); set != nil {
-			// The prefix is the text before the first placeholder or percent sign.
+			// The prefix is the text before the first parameter or percent sign.
 			unescapedPrefix, _, _ := strings.Cut(rewrite.Literals[0], "%")
 			paths.prefix = foldedPrefix(unescapedPrefix)
 			paths.sets = []*overlap.Set{set.WithLaxSpellings()}
