@@ -66,13 +66,17 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 					return err
 				}
 
-				// The files match the stored resources, but a running canary may still differ from them.
 				if !p.HasChanges() {
-					err := s.checkRunningCanaries(cmd.Context(), client, p, input.Prune, trialFlags.isRequested())
-					if err != nil || trialFlags.rehearse != 0 {
+					// The files match the stored resources, but a running canary may still differ from them.
+					failIfFound := trialFlags.isRequested()
+					if err := s.checkRunningCanaries(cmd.Context(), client, p, input.Prune, failIfFound); err != nil {
 						return err
 					}
-					// Tell the server if the files have caught up with a manual change. A rehearsal must not do that.
+					if trialFlags.rehearse != 0 { // a rehearsal must not store anything
+						return nil
+					}
+
+					// Tell the server if the files have caught up with a manual change.
 					return p.RecordAgreementWithManualChanges(cmd.Context(), client)
 				}
 
