@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A warning is repeated after repeatPause. With other details, it is recorded up to maxPerMinute times a minute,
-// because clients may choose the details.
+// An identical warning is recorded again only after repeatPause. Warnings that differ only in their detail are recorded
+// up to maxPerMinute times a minute, because clients may choose the details.
 const (
 	repeatPause  = 10 * time.Minute
 	maxPerMinute = 5

@@ -43,13 +43,13 @@ type Options struct {
 	MaxLimits script.MaxLimits
 	// Tags of this node, sent upstream in X-DGate-Tags.
 	Tags []string
-	// Env names the environment variables that scripts can see. VMs that saw others are replaced.
+	// Env names the environment variables that scripts can see. When it changes, the VMs are replaced.
 	Env []string
 	// AllowedDomains limits the hosts that are served unless a site selects a namespace. Default: all.
 	AllowedDomains []resource.HostPattern
 	// NoDefaultNamespace prevents requests for hosts that match no domain from going to the default namespace.
 	NoDefaultNamespace bool
-	// Proxies, Scripted, Discover and Resolvers are as in [upstream.Options]. Scripted forwards the requests that
+	// Proxies, DiscoverUpstreams and Resolvers are as in [upstream.Options]. ScriptForwarder forwards the requests that
 	// scripts make; without it, they cannot call services.
 	Proxies           upstream.Proxies
 	Scripted          upstream.Forwarder
@@ -162,7 +162,7 @@ func (g *Gateway) Configure(options Options) {
 		Logger:            options.Logger,
 		Started:           options.Started,
 	})
-	options.retainChains(g.table.Load())
+	options.retainChains(g.table.Load()) // compile the steps of the current table with the new options
 	g.Scripts.Configure(script.Options{
 		Limits:    options.Limits,
 		MaxLimits: options.MaxLimits,

@@ -12,7 +12,7 @@ import (
 func (m Match) PassesIdentity() bool { return m.namespace != nil && m.namespace.passesIdentity }
 
 // DropIdentityHeaders removes the client's values of the service's identity headers, so that no step or hook relies on
-// them. Those from which a step reads credentials stay until the request is proxied.
+// them. credentials names the headers from which a step reads credentials, and these stay until the request is proxied.
 func (m Match) DropIdentityHeaders(h http.Header, credentials []string) {
 	if m.Route.Service == nil {
 		return

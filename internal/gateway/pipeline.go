@@ -29,7 +29,7 @@ func (t *Trace) CalledService() string {
 	return t.Service
 }
 
-// ServiceSteps runs the steps of a service that the last module of a route has chosen, and then [Gateway.Serve] again.
+// ServiceSteps runs the steps of a service that the final module of a route has chosen, and then [Gateway.Serve] again.
 // m is the result of [Match.WithService].
 type ServiceSteps interface {
 	ServeService(m Match, w http.ResponseWriter, r *http.Request) error
@@ -45,7 +45,7 @@ func (g *Gateway) Serve(
 ) (err error) {
 	route := m.Route
 	decisions := trace.Script.Decisions()
-	trace.Script.Admission.MarkChecksPassed()
+	trace.Script.Admission.MarkChecksPassed() // all steps have let the request continue
 
 	if m.Routing.Rejection != nil {
 		return m.Routing.Rejection
@@ -67,8 +67,8 @@ func (g *Gateway) Serve(
 		r = r.WithContext(ctx)
 	}
 
-	// If the route has a chain, that chain has dropped the client's values already, and its steps may have set new
-	// ones.
+	// The setting strictGuards reserves some headers for steps. If the route has a chain, that chain has dropped the
+	// client's values already, and its steps may have set new ones.
 	if route.Chain == nil && !decisions.FinalModuleHasRun {
 		m.DropReservedHeaders(r.Header, nil) // nil: without steps, no header carries credentials
 	}
@@ -85,7 +85,7 @@ func (g *Gateway) Serve(
 	return route.FinalModule.ServeAsFinalModule(w, r, m.HookInfo(clientIP, trace), &trace.Record, new(dest))
 }
 
-// destination is where a request goes after the route's last module: to its service, or to one that a hook chooses.
+// destination is where a request goes after the route's final module: to its service, or to one that a hook chooses.
 type destination struct {
 	gateway   *Gateway
 	match     Match
@@ -132,6 +132,7 @@ func (d *destination) upstreamRequest(r *http.Request) upstream.Request {
 // Forward implements [script.Destination]. It proxies the request to the route's service, or to the URL that a hook has
 // chosen. hooks is nil if no module handles the response.
 func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *script.Runner) error {
+	// Policies may have deferred a check, such as a budget, until now.
 	if err := d.trace.Script.RunFinalCheck(r); err != nil {
 		return err
 	}
@@ -173,7 +174,8 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 	return d.gateway.forward(w, r, d.match.Route, exchange, forwarder)
 }
 
-// Detour implements [script.Destination].
+// Detour implements [script.Destination]. It sends the request through the steps of the service that the final module
+// has chosen.
 func (d *destination) Detour(w http.ResponseWriter, r *http.Request) error {
 	state := &d.trace.Script
 	state.EditDecisions().FinalModuleHasRun = true

@@ -34,7 +34,7 @@ of listed documents. Namespaces and tokens are then never deleted.`
 func (s *commands) applyCommand() *cobra.Command {
 	var input plan.Input
 	var yes, dryRun, replace bool
-	var trialFlags trial
+	var trialFlags trial // the flags for a rehearsal or canary
 	cmd := &cobra.Command{
 		Use: "apply -f <file>…", Short: "Apply resource files to the server", GroupID: session.GroupFiles,
 		Long: `Apply resource files to the server.

@@ -30,8 +30,8 @@ func HelpCommand(parent *cobra.Command) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			target, rest, err := parent.Find(args)
 			if err != nil || len(rest) > 0 {
-				// Name the first argument that is not a command.
-				// rest is the end of args. If Find has left none over, the last argument is named.
+				// Name the first argument that is not a command, which is where rest begins. If rest is empty, name the
+				// last argument.
 				return UnknownSubcommandError(target, args[len(args)-max(1, len(rest))])
 			}
 			target.InitDefaultHelpFlag() // cobra adds it only to the command that it runs
