@@ -92,8 +92,8 @@ func (c *Candidate) GetsRequests() bool { return c != nil && c.table != nil }
 func (c *Candidate) StoreIndex() uint64 { return c.db.AppliedIndex() }
 
 // MatchCandidate is [Gateway.MatchIn] for the candidate's table.
-func (g *Gateway) MatchCandidate(t *Candidate, ns string, r *http.Request) (Match, error) {
-	return g.MatchIn(t.table, ns, r)
+func (g *Gateway) MatchCandidate(cand *Candidate, ns string, r *http.Request) (Match, error) {
+	return g.MatchIn(cand.table, ns, r)
 }
 
 // SameMatch reports whether two tables treat a request alike, as far as matching decides that.
@@ -151,12 +151,12 @@ func (c *Candidate) ChangedRoutes(live *Table) (keys []resource.Key) {
 	}
 
 	for namespace, n := range live.Namespaces {
-		changed := c.table.Namespaces[namespace]
-		if changed == nil || changed == n {
+		inCandidate := c.table.Namespaces[namespace]
+		if inCandidate == nil || inCandidate == n {
 			continue
 		}
 		for name, route := range n.Routes {
-			if other := changed.Routes[name]; other != nil && other != route {
+			if other := inCandidate.Routes[name]; other != nil && other != route {
 				keys = append(keys, route.Resource.Key())
 			}
 		}

@@ -54,10 +54,10 @@ func (g *Gateway) ReleaseRehearser(id string) {
 	}
 
 	r.mu.Lock()
-	after := r.onEnd
+	onEnd := r.onEnd
 	r.bundles.CloseAllExcept(nil) // closes all of them
 	r.mu.Unlock()
-	for _, f := range after {
+	for _, f := range onEnd {
 		f()
 	}
 }

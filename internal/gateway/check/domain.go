@@ -172,14 +172,14 @@ func (c *checker) firstDomainWarnings() {
 			continue
 		}
 
-		isDefault := fallback.Resource.Name == resource.DefaultNamespace
+		fallbackIsDefault := fallback.Resource.Name == resource.DefaultNamespace
 		inFallback := d.Namespace == fallback.Resource.Name
-		staysFallback := isDefault && !c.options.NoDefaultNamespace
+		staysFallback := fallbackIsDefault && !c.options.NoDefaultNamespace
 		if len(d.Ports) > 0 && (staysFallback || !inFallback) {
 			continue // this domain with ports does not change the result of [router.FallbackNamespace]
 		}
 		// A confined caller must not learn of a fallback namespace other than the domain's own.
-		if inFallback || (!isDefault && !ch.Confined) {
+		if inFallback || (!fallbackIsDefault && !ch.Confined) {
 			c.warn(lint.FirstDomain.At(
 				d.Key(),
 				"patterns",
@@ -211,11 +211,11 @@ func (c *checker) domainWarnings() {
 }
 
 // namespaceTakingHost names the other namespace whose domain takes precedence over res for a host, or returns "".
-func namespaceTakingHost(d *router.Domains, res *resource.Domain, host string) string {
-	for _, port := range res.PortsOrZero() { // its ports, or 0 if it has none
-		winner := d.OnPort(port).Find(host)
-		if winner != nil && winner.Resource.Namespace != res.Namespace &&
-			router.CompareDomains(winner.Resource, res) < 0 {
+func namespaceTakingHost(domains *router.Domains, domain *resource.Domain, host string) string {
+	for _, port := range domain.PortsOrZero() { // its ports, or 0 if it has none
+		winner := domains.OnPort(port).Find(host)
+		if winner != nil && winner.Resource.Namespace != domain.Namespace &&
+			router.CompareDomains(winner.Resource, domain) < 0 {
 			return winner.Resource.Namespace
 		}
 	}

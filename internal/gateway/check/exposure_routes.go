@@ -121,7 +121,7 @@ func (e *exposure) grantSearchBudgetFor(route *router.Route) {
 
 // pairWithUnmoved pairs the removed and the added endpoints with the overlapping endpoints that the change leaves in
 // place. moved has the routes that the removed and added endpoints belong to.
-func (t *takeovers) pairWithUnmoved(d *namespaceDraft, moved []*router.Route) {
+func (t *takeovers) pairWithUnmoved(draft *namespaceDraft, moved []*router.Route) {
 	t.searchBudget.Grant(len(t.stored.Routes) * patternBudget)
 
 	var key overlap.Key
@@ -148,7 +148,7 @@ func (t *takeovers) pairWithUnmoved(d *namespaceDraft, moved []*router.Route) {
 				continue
 			}
 
-			routeAfter := d.routeAfter(route.Resource.Name)
+			routeAfter := draft.routeAfter(route.Resource.Name)
 			t.contenders[route.Resource.Name] = routeAfter
 			if i < removedCount {
 				// The staying route may get the removed one's requests.
@@ -164,7 +164,7 @@ func (t *takeovers) pairWithUnmoved(d *namespaceDraft, moved []*router.Route) {
 	servesHEAD := func(pair takeover) bool { return pair.from.route.Resource.MatchesMethod(http.MethodHead) }
 	if slices.ContainsFunc(t.pairs, servesHEAD) {
 		for _, name := range getRoutes {
-			t.contenders[name] = d.routeAfter(name)
+			t.contenders[name] = draft.routeAfter(name)
 		}
 	}
 }
@@ -173,8 +173,8 @@ func (t *takeovers) pairWithUnmoved(d *namespaceDraft, moved []*router.Route) {
 func commonPathPrefix(routes []*router.Route) string {
 	plain := func(c byte) bool { return c < utf8.RuneSelf && strings.IndexByte("{*%", c) < 0 }
 	prefix := routes[0].Patterns[0].Text
-	for _, p := range routes {
-		for _, pattern := range p.Patterns {
+	for _, route := range routes {
+		for _, pattern := range route.Patterns {
 			n := 0
 			for n < min(len(prefix), len(pattern.Text)) && prefix[n] == pattern.Text[n] && plain(prefix[n]) {
 				n++
@@ -221,17 +221,17 @@ func (t *takeovers) addPair(from, to endpoint) {
 func (t *takeovers) isAcknowledged(from, to endpoint) bool {
 	old := from.route.Resource
 	next := to.route.Resource
-	switch d := t.draftsByName[next.Namespace]; {
+	switch draft := t.draftsByName[next.Namespace]; {
 	case !next.Public:
 		return false
 	case old.Namespace != next.Namespace: // a host moves, which only a new route acknowledges
-		return d.routeBefore(next.Name) == nil
+		return draft.routeBefore(next.Name) == nil
 	case !t.routesLosingPatterns[from.route]: // to takes requests from a route that stays
 		return true
 	case t.unattended: // nobody reviews the change
 		return false
 	default:
-		return d.makesPublic(to.route) &&
+		return draft.makesPublic(to.route) &&
 			(old.Name == next.Name || overlap.PathsOf(to.pattern()).Within(overlap.PathsOf(from.pattern()), &t.searchBudget))
 	}
 }
