@@ -26,14 +26,15 @@ func (c *checker) checkCertificateDates() {
 
 		expiryProblem := ""
 		for i, cert := range chain {
-			if c.now.After(cert.NotAfter) {
-				which := ""
-				if i > 0 {
-					which = fmt.Sprintf("certificate %d of the chain, of %s, ", i+1, cert.Subject.CommonName)
-				}
-				expiryProblem = which + "expired at " + cert.NotAfter.UTC().Format(time.RFC3339)
-				break
+			if !c.now.After(cert.NotAfter) {
+				continue
 			}
+			which := "" // the first certificate is the domain's own
+			if i > 0 {
+				which = fmt.Sprintf("certificate %d of the chain, of %s, ", i+1, cert.Subject.CommonName)
+			}
+			expiryProblem = which + "expired at " + cert.NotAfter.UTC().Format(time.RFC3339)
+			break
 		}
 		if expiryProblem == "" {
 			const parentField, messagePrefix = "", "its certificate "

@@ -231,8 +231,13 @@ func (t *takeovers) isAcknowledged(from, to endpoint) bool {
 	case t.unattended: // nobody reviews the change
 		return false
 	default:
-		return draft.makesPublic(to.route) &&
-			(old.Name == next.Name || overlap.PathsOf(to.pattern()).Within(overlap.PathsOf(from.pattern()), &t.searchBudget))
+		if !draft.makesPublic(to.route) {
+			return false
+		}
+		if old.Name == next.Name {
+			return true
+		}
+		return overlap.PathsOf(to.pattern()).Within(overlap.PathsOf(from.pattern()), &t.searchBudget)
 	}
 }
 
