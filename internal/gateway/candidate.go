@@ -14,7 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// Candidate is a stored candidate on this node: a second table, which shares everything unchanged with the live one.
+// Candidate is this node's view of a stored candidate, the change under test in a rehearsal or canary. It has a second
+// routing table, which shares everything unchanged with the live one.
 type Candidate struct {
 	Record *candidate.Record
 	// TableError is the reason why the candidate has no table, or nil.
@@ -27,10 +28,10 @@ type Candidate struct {
 	Overlay *overlay.Overlay
 
 	db    *state.DB
-	table *Table // nil unless it runs
+	table *Table // nil unless the candidate is running
 
 	// serviceModules has the namespaces in which the candidate changes a module in the steps of a service. Any route
-	// with fetchUpstream can reach that.
+	// with a fetchUpstream hook can reach such a module, by choosing that service.
 	serviceModules map[string]bool
 }
 
@@ -88,7 +89,7 @@ func (g *Gateway) NamespaceFor(t *Table, ns string, r *http.Request) *Namespace 
 // GetsRequests reports whether the candidate, which may be nil, gets requests.
 func (c *Candidate) GetsRequests() bool { return c != nil && c.table != nil }
 
-// StoreIndex returns the index of the store.
+// StoreIndex returns the last log index that the store has applied.
 func (c *Candidate) StoreIndex() uint64 { return c.db.AppliedIndex() }
 
 // MatchCandidate is [Gateway.MatchIn] for the candidate's table.
@@ -185,8 +186,8 @@ func (c *Candidate) findServiceModules(live *Table) {
 	}
 }
 
-// UsedResources returns the resources that took part in a request of the candidate's table or the live one. ran reports
-// whether a module's hook has run, and proxied whether the request was sent upstream.
+// UsedResources returns the resources that took part in the request of m, which may come from a candidate's table or
+// the live one. ran reports whether a module's hook has run, and proxied whether the request was sent upstream.
 func (m Match) UsedResources(ran func(module string) bool, proxied bool) (keys []resource.Key) {
 	route := m.Route
 	if route == nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// modelServices returns the services, other than the route's own, that the steps of holders name in their option
-// models, as llm does.
+// modelServices returns the services, other than the route's own, that the steps of holders name in their "models"
+// option, as the llm policy does.
 func (objs *namespaceObjects) modelServices(
 	route *resource.Route, holders []resource.PolicyHolder,
 ) (all []*resource.Service) {
@@ -24,8 +24,8 @@ func (objs *namespaceObjects) modelServices(
 	return all
 }
 
-// modelServicesChanged reports whether the steps of one of the chain's [namespaceObjects.modelServices] have changed. c
-// may be nil.
+// modelServicesChanged reports whether one of the chain's [namespaceObjects.modelServices] is gone from objs, or has
+// other steps there. c may be nil.
 func (c *Chain) modelServicesChanged(objs *namespaceObjects) bool {
 	return c != nil && slices.ContainsFunc(c.modelServices, func(before *resource.Service) bool {
 		now := objs.services[before.Name]

@@ -10,7 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 )
 
-// Rehearser replays requests on an engine whose host modules have no effect. It has no metrics and no log.
+// Rehearser runs a rehearsal: it replays live requests against a candidate, which is a change under test. It uses a
+// script engine whose host modules have no effect, and has no metrics and no log.
 type Rehearser struct {
 	live   *Gateway
 	replay *Gateway // serves the replays
@@ -141,7 +142,8 @@ func (r *Rehearser) replayRoute(route *Route) *Route {
 // Gateway returns the gateway that serves the matches of this rehearser.
 func (r *Rehearser) Gateway() *Gateway { return r.replay }
 
-// AwaitBackgroundTasks waits for the ctx.waitUntil tasks of replays, and reports whether they have ended before ctx.
+// AwaitBackgroundTasks waits for the tasks that replayed scripts have passed to ctx.waitUntil, and reports whether they
+// have all ended before ctx is done.
 func (r *Rehearser) AwaitBackgroundTasks(ctx context.Context) bool {
 	return r.replay.Scripts.Wait(ctx) == 0
 }

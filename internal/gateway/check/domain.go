@@ -12,9 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// hostWarnings warns about each host of a changed route that the domains do not lead to the route's namespace. It says
-// nothing if no domain claims the host and the namespace has no domains, because a site may then select the namespace.
-// Changes of domains are left to takenHostWarnings.
+// hostWarnings warns about each exact host of a changed route if requests for it do not reach the route's namespace. It
+// says nothing if no domain claims the host and the namespace has no domains, because a site may then select the
+// namespace. If domains change too, takenHostWarnings does this check instead.
 func (c *checker) hostWarnings() {
 	if c.changesDomains() {
 		return
@@ -39,7 +39,7 @@ func (c *checker) hostWarnings() {
 			hasDomains := c.table.Domains.NamespacesWithDomains[route.Namespace] ||
 				c.table.Domains.NamespacesWithPorts[route.Namespace]
 			switch {
-			case isClaimedByOther && !ch.Confined: // a confined caller must not learn of other namespaces
+			case isClaimedByOther && !ch.Confined: // a caller confined to some namespaces must not learn of others
 				c.warn(lint.HostInOtherNamespace.At(
 					route.Key(), field,
 					"route %s: host %s belongs to namespace %s, by domain %s", route.Name, route.Hosts[i],
@@ -77,8 +77,8 @@ func (c *checker) domainsAfter() *router.Domains {
 	return after
 }
 
-// takenHostWarnings warns about each host of a route that will lead to another namespace after a change of domains. A
-// host that did not lead to its route before is reported only if the change also edits the route's hosts.
+// takenHostWarnings warns about each exact host of a route that will lead to another namespace after a change of
+// domains. A host that did not lead to its route before is reported only if the change also edits the route's hosts.
 func (c *checker) takenHostWarnings() {
 	if !c.changesDomains() {
 		return
@@ -202,7 +202,7 @@ func (c *checker) domainWarnings() {
 			continue
 		}
 		c.warn(lint.DomainFindings(d, func(host string) string {
-			if ch.Confined {
+			if ch.Confined { // the caller must not learn of other namespaces
 				return ""
 			}
 			return namespaceTakingHost(c.table.Domains, d, host)
@@ -210,7 +210,7 @@ func (c *checker) domainWarnings() {
 	}
 }
 
-// namespaceTakingHost names the other namespace whose domain takes precedence over res for a host, or returns "".
+// namespaceTakingHost names the other namespace whose domain takes precedence over domain for a host, or returns "".
 func namespaceTakingHost(domains *router.Domains, domain *resource.Domain, host string) string {
 	for _, port := range domain.PortsOrZero() { // its ports, or 0 if it has none
 		winner := domains.OnPort(port).Find(host)

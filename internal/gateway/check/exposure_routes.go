@@ -18,7 +18,7 @@ import (
 // endpoint is one pattern of a route on one of its hosts.
 type endpoint struct {
 	route *router.Route
-	index int
+	index int // of the pattern in route.Patterns
 	host  router.HostKey
 }
 
@@ -50,7 +50,8 @@ func (ep endpoint) compare(other endpoint) int {
 	)
 }
 
-// takeover is a pair of endpoints. A request that the change moves from the first to the second loses a guard.
+// takeover is a pair of endpoints. A request that the change moves from the first to the second loses a guard, which is
+// a step that admits only some clients.
 type takeover struct {
 	from, to endpoint
 	loss
@@ -95,6 +96,7 @@ func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*rou
 		}
 
 		t.grantSearchBudgetFor(route)
+		// Pair each of its endpoints with the added ones that may overlap it.
 		for from := range endpoints(route) {
 			key := from.key(nil)
 			t.removed.Add(key, from)
@@ -120,13 +122,15 @@ func (e *exposure) grantSearchBudgetFor(route *router.Route) {
 }
 
 // pairWithUnmoved pairs the removed and the added endpoints with the overlapping endpoints that the change leaves in
-// place. moved has the routes that the removed and added endpoints belong to.
+// place. d is the namespace as the change leaves it, and moved has the routes that the removed and added endpoints
+// belong to.
 func (t *takeovers) pairWithUnmoved(draft *namespaceDraft, moved []*router.Route) {
 	t.searchBudget.Grant(len(t.stored.Routes) * patternBudget)
 
 	var key overlap.Key
 	var found []endpoint
-	// These routes serve HEAD through GET. Whatever their precedence, their guards decide where a HEAD request goes.
+	// getRoutes names the staying routes that overlap a moved one and serve HEAD through GET. Whatever their
+	// precedence, their guards decide where a HEAD request goes.
 	var getRoutes []string
 
 	visit := func(entry *router.Entry) {
@@ -161,6 +165,7 @@ func (t *takeovers) pairWithUnmoved(draft *namespaceDraft, moved []*router.Route
 
 	t.stored.Router.VisitPrefix(moved, commonPathPrefix(moved), visit)
 
+	// The GET routes matter only if some pair may move HEAD requests.
 	servesHEAD := func(pair takeover) bool { return pair.from.route.Resource.MatchesMethod(http.MethodHead) }
 	if slices.ContainsFunc(t.pairs, servesHEAD) {
 		for _, name := range getRoutes {
@@ -185,13 +190,14 @@ func commonPathPrefix(routes []*router.Route) string {
 	return prefix
 }
 
-// outranks reports whether a certainly takes precedence over b, so that adding or removing b cannot affect it.
-// This keeps a change to a catch-all route cheap.
+// outranks reports whether a certainly takes precedence over b, so that adding or removing b cannot affect it. This
+// keeps a change to a catch-all route cheap.
 func outranks(a, b resource.Pattern) bool {
 	if a.IsLiteral || b.IsLiteral {
 		return !b.IsLiteral
 	}
 
+	// Skip the common beginning, but not past a colon.
 	i := 0
 	for i < len(a.Text) && i < len(b.Text) && a.Text[i] == b.Text[i] && a.Text[i] != ':' {
 		i++
@@ -203,7 +209,8 @@ func outranks(a, b resource.Pattern) bool {
 	return atSegmentStart && isVariable(b.Text[i]) && !isVariable(a.Text[i])
 }
 
-// addPair keeps a pair of endpoints for confirmPairs, if moving between them loses a guard and the budget allows it.
+// addPair keeps a pair of endpoints for confirmPairs if the budget allows it, and if moving between them loses a guard
+// or all moves are recorded.
 func (t *takeovers) addPair(from, to endpoint) {
 	how := handover{
 		acknowledged: t.isAcknowledged(from, to),

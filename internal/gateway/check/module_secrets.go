@@ -25,7 +25,7 @@ func (c *checker) secretExistsFunc(m *resource.Module) func(name string) bool {
 	}
 }
 
-// isSecretStored reports whether a secret exists before the changes. A damaged one is not worth a warning.
+// isSecretStored reports whether a secret exists before the changes. One that cannot be read counts as absent.
 func (c *checker) isSecretStored(key resource.Key) bool {
 	secret, _, _ := state.Load[*resource.Secret](c.db, key)
 	return secret != nil
@@ -60,8 +60,9 @@ func (c *checker) newSecretWarnings() {
 	}
 }
 
-// modulesMentioning returns the stored modules whose source contains "process" and one of the names. Compiling all
-// modules would make creating a secret slow. A module that computes the name is reported when it runs.
+// modulesMentioning returns the stored modules whose source contains "process", as in process.env, and one of the
+// names. Compiling all modules would make creating a secret slow. A module that computes the name is reported when it
+// runs.
 func (c *checker) modulesMentioning(namespace string, names []string) (modules []*resource.Module) {
 	_ = c.db.View(func(r *state.Reader) error { // a damaged module is no reason to reject a secret
 		for rec, err := range r.List("module", namespace) {
