@@ -116,13 +116,13 @@ func isCostBudget(s resource.Step) bool {
 
 // unpricedCallWarnings reports the routes on which a module can call a model past a cost budget.
 func (c *checker) unpricedCallWarnings() {
-	c.warnOfAffectedRoutes(func(_ *namespaceDraft, p *router.Route) (lint.Finding, bool) {
-		module := responderModuleAfterLLM(p, c.exposure.programs.after)
-		if module == "" || !slices.ContainsFunc(p.Steps, isCostBudget) {
+	c.warnOfAffectedRoutes(func(_ *namespaceDraft, route *router.Route) (lint.Finding, bool) {
+		module := responderModuleAfterLLM(route, c.exposure.programs.after)
+		if module == "" || !slices.ContainsFunc(route.Steps, isCostBudget) {
 			return lint.Finding{}, false
 		}
 
-		key := p.Resource.Key()
+		key := route.Resource.Key()
 		return lint.UnpricedCalls.At(key, "use",
 			"route %s: module %s sends its own requests after llm, so the cost budget misses a second call or "+
 				"another model: change the request in a requestModifier instead",

@@ -65,9 +65,9 @@ func (d *namespaceDraft) routesOfAffectedServices() map[string][]*router.Route {
 }
 
 // affects reports whether a route, or the steps that it inherits, change.
-func (d *namespaceDraft) affects(p *router.Route) bool {
-	_, changed := d.routes[p.Resource.Name]
-	return changed || d.inheritsChange(p.Resource)
+func (d *namespaceDraft) affects(route *router.Route) bool {
+	_, changed := d.routes[route.Resource.Name]
+	return changed || d.inheritsChange(route.Resource)
 }
 
 // preferredRouteForWarning returns the one of two routes that a warning should name: an affected one, and otherwise the
@@ -146,9 +146,9 @@ func (c *checker) warnOfForgeableHeaders(
 }
 
 // forwardsHeader reports whether a client's value of a header may pass the steps of a route.
-func (c traitCache) forwardsHeader(p *router.Route, header string) bool {
-	if c.deniesAllRequests(p) ||
-		slices.ContainsFunc(p.Protections, func(g router.Guard) bool { return g.Header() == header }) {
+func (c traitCache) forwardsHeader(route *router.Route, header string) bool {
+	if c.deniesAllRequests(route) ||
+		slices.ContainsFunc(route.Protections, func(g router.Guard) bool { return g.Header() == header }) {
 		return false
 	}
 
@@ -156,7 +156,7 @@ func (c traitCache) forwardsHeader(p *router.Route, header string) bool {
 		matched, _ := path.Match(strings.ToLower(pattern), strings.ToLower(header)) // a bad pattern matches nothing
 		return matched
 	}
-	return !slices.ContainsFunc(p.Steps, func(step resource.Step) bool {
+	return !slices.ContainsFunc(route.Steps, func(step resource.Step) bool {
 		return step.When == "" && slices.ContainsFunc(c.traitsOf(routerGuardOf(step)).RemovedHeaders, matches)
 	})
 }
@@ -184,6 +184,6 @@ func (c *checker) warnOfReplacedHeaders(d *namespaceDraft, service *resource.Ser
 }
 
 // serviceSetsHeader reports whether a header is in the identityHeaders of the service of a draft's route.
-func (e *exposure) serviceSetsHeader(p *router.Route, header string) bool {
-	return resource.IdentityHeadersOf(e.draftOf(p.Resource.Namespace).serviceAfter(p.Resource.Service))[header].Claim != ""
+func (e *exposure) serviceSetsHeader(route *router.Route, header string) bool {
+	return resource.IdentityHeadersOf(e.draftOf(route.Resource.Namespace).serviceAfter(route.Resource.Service))[header].Claim != ""
 }
