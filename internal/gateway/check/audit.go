@@ -42,18 +42,21 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 	})
 
 	for _, name := range slices.Sorted(maps.Keys(table.Namespaces)) {
-		if n := table.Namespaces[name]; selected(name) {
-			namespaceHosts := append([]string{}, hostsByNamespace[name]...) // not nil, so that it is encoded as []
-			slices.Sort(namespaceHosts)
-			report.Namespaces = append(report.Namespaces, audit.Namespace{
-				Name:          name,
-				Hosts:         slices.Compact(namespaceHosts),
-				StrictPaths:   n.Resource.StrictPaths,
-				DenyByDefault: n.Resource.DenyByDefault,
-				StrictGuards:  n.Resource.StrictGuards,
-			})
-			report.Endpoints = append(report.Endpoints, traits.auditNamespace(n, program)...)
+		if !selected(name) {
+			continue
 		}
+
+		n := table.Namespaces[name]
+		namespaceHosts := append([]string{}, hostsByNamespace[name]...) // not nil, so that it is encoded as []
+		slices.Sort(namespaceHosts)
+		report.Namespaces = append(report.Namespaces, audit.Namespace{
+			Name:          name,
+			Hosts:         slices.Compact(namespaceHosts),
+			StrictPaths:   n.Resource.StrictPaths,
+			DenyByDefault: n.Resource.DenyByDefault,
+			StrictGuards:  n.Resource.StrictGuards,
+		})
+		report.Endpoints = append(report.Endpoints, traits.auditNamespace(n, program)...)
 	}
 
 	leastProtectedFirst := []string{audit.Public, audit.Unknown, audit.Conditional, audit.Guarded, audit.Denied}
@@ -101,15 +104,8 @@ func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (end
 	for _, route := range routes {
 		endpoint := c.auditRoute(n, route, program)
 
-		// An unguarded route may expose a service that another route guards.
 		if endpoint.Access == audit.Public || endpoint.Access == audit.Unknown {
-			endpoint.SharesServiceWith = guardedByService[endpoint.Service]
-			for _, ref := range resource.ServiceReferences(route.Resource) {
-				if other := guardedByService[ref.Target.Name]; endpoint.SharesServiceWith == "" && other != "" {
-					endpoint.SharesServiceWith = other
-					endpoint.SharedService = ref.Target.Name
-				}
-			}
+			noteSharedService(&endpoint, route.Resource, guardedByService)
 		}
 
 		for i, path := range route.Resource.Paths {
@@ -124,6 +120,19 @@ func (c traitCache) auditNamespace(n *gateway.Namespace, program programOf) (end
 
 	slices.SortStableFunc(endpoints, func(a, b audit.Endpoint) int { return strings.Compare(a.Path, b.Path) })
 	return endpoints
+}
+
+// noteSharedService records in the endpoint of an unguarded route whether the route exposes a service that another
+// route guards. That is the route's own service, or else one that a step such as mirror calls. guardedByService has the
+// name of a guarded route for each service that has one.
+func noteSharedService(endpoint *audit.Endpoint, route *resource.Route, guardedByService map[string]string) {
+	endpoint.SharesServiceWith = guardedByService[endpoint.Service]
+	for _, ref := range resource.ServiceReferences(route) {
+		if other := guardedByService[ref.Target.Name]; endpoint.SharesServiceWith == "" && other != "" {
+			endpoint.SharesServiceWith = other
+			endpoint.SharedService = ref.Target.Name
+		}
+	}
 }
 
 // auditRoute returns what all endpoints of a route have in common: its guards, the resulting level of access, and a
@@ -202,7 +211,9 @@ func (c traitCache) accessInOrder(
 	route *router.Route, n *resource.Namespace, program programOf,
 ) (access, caveat string) {
 	steps := route.Steps
-	order := c.stepOrderOf(route, n.StrictGuards, program) // indexes of steps; -1 for none
+	// The fields of order are indexes of steps, or -1 for none. A responder is a step before the last guard that can
+	// respond, and a required guard is one that every request must pass.
+	order := c.stepOrderOf(route, n.StrictGuards, program)
 
 	describeEarly := func(i int, verb string) string {
 		return fmt.Sprintf(
@@ -212,18 +223,16 @@ func (c traitCache) accessInOrder(
 
 	switch {
 	case order.responderBlocked && order.firstPublic < 0:
-		return audit.Denied, describeEarly(
-			order.unconditionalResponder, "responds",
-		) + ", which strictGuards turns into 403"
-	case order.unconditionalResponder >= 0:
-		steps = steps[:order.unconditionalResponder+1]
 		caveat = describeEarly(order.unconditionalResponder, "responds")
-	case order.firstPossibleResponder >= 0 && order.lastRequiredGuard >= 0:
-		caveat = describeEarly(
-			order.firstPossibleResponder, "can respond",
-		) + "; set strictGuards on namespace " + n.Name
+		return audit.Denied, caveat + ", which strictGuards turns into 403"
+	case order.unconditionalResponder >= 0:
+		steps = steps[:order.unconditionalResponder+1] // the later steps never run
+		caveat = describeEarly(order.unconditionalResponder, "responds")
 	case order.firstPossibleResponder >= 0:
 		caveat = describeEarly(order.firstPossibleResponder, "can respond")
+		if order.lastRequiredGuard >= 0 {
+			caveat += "; set strictGuards on namespace " + n.Name
+		}
 	case order.firstPublic >= 0:
 		caveat = describeEarly(order.firstPublic, "is public, and can respond")
 	case slices.ContainsFunc(steps[:order.lastGuard+1], func(step resource.Step) bool { return step.ServesRefused }):

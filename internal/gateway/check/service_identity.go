@@ -82,23 +82,22 @@ func (d *namespaceDraft) preferredRouteForWarning(a, b *router.Route) *router.Ro
 	return a
 }
 
-// warnOfForgeableHeaders reports the headers that a service has reason to trust, and that clients can send on some of
-// its routes. The service has such a reason if a step sets the header from credentials, or if the header was in its
-// identityHeaders before the change. reserved has the headers that strictGuards removes.
-func (c *checker) warnOfForgeableHeaders(
-	draft *namespaceDraft, service *resource.Service, routes []*router.Route, reserved map[string]bool,
-) {
-	// setters holds a route whose steps set each header, or nil for a header that only the stored service has set.
+// identityHeaderSetters returns the headers that a service has reason to trust, but that its new identityHeaders do not
+// replace. It has such a reason if a step sets the header from credentials: the value is then one of routes that has
+// such a step. The value is nil if the header was only in the service's identityHeaders before the change.
+func (d *namespaceDraft) identityHeaderSetters(
+	service *resource.Service, routes []*router.Route,
+) map[string]*router.Route {
 	setters := map[string]*router.Route{}
-	if draft.before != nil && draft.before.Services[service.Name] != nil {
-		for header := range draft.before.Services[service.Name].IdentityHeaders {
+	if d.before != nil && d.before.Services[service.Name] != nil {
+		for header := range d.before.Services[service.Name].IdentityHeaders {
 			setters[header] = nil
 		}
 	}
 
 	for _, route := range routes {
 		for _, g := range route.Protections[len(route.Guards):] { // the identity headers that steps set
-			setters[g.Header()] = draft.preferredRouteForWarning(setters[g.Header()], route)
+			setters[g.Header()] = d.preferredRouteForWarning(setters[g.Header()], route)
 		}
 	}
 
@@ -106,7 +105,15 @@ func (c *checker) warnOfForgeableHeaders(
 	for header := range resource.IdentityHeadersOf(service) {
 		delete(setters, header)
 	}
+	return setters
+}
 
+// warnOfForgeableHeaders reports the headers that a service has reason to trust, and that clients can send on some of
+// its routes. reserved has the headers that strictGuards removes.
+func (c *checker) warnOfForgeableHeaders(
+	draft *namespaceDraft, service *resource.Service, routes []*router.Route, reserved map[string]bool,
+) {
+	setters := draft.identityHeaderSetters(service, routes)
 	forgeableCount := 0
 	for _, header := range slices.Sorted(maps.Keys(setters)) {
 		var forgeableOn *router.Route
@@ -172,7 +179,8 @@ func (c *checker) warnOfReplacedHeaders(d *namespaceDraft, service *resource.Ser
 		for _, step := range route.Steps {
 			traits := d.traits.traitsOf(routerGuardOf(step))
 			for _, header := range traits.IdentityHeaders {
-				if !traits.IdentifiesClients && serviceHeaders[http.CanonicalHeaderKey(header)].Claim != "" {
+				isReplaced := serviceHeaders[http.CanonicalHeaderKey(header)].Claim != ""
+				if isReplaced && !traits.IdentifiesClients {
 					c.warn(lint.ReplacedIdentity.At(route.Resource.Key(), "use",
 						"route %s: identityHeaders of service %s replaces the %s that the step %s sets: remove one",
 						route.Resource.Name, service.Name, header, step.Policy))
