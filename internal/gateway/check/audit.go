@@ -16,7 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// Audit lists the endpoints of the selected namespaces with their guards. The gateway must have a routing table.
+// Audit lists the endpoints of the selected namespaces with their guards, the least protected first. A guard is a step
+// that admits only some clients. The gateway must have a routing table.
 func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Report {
 	table := g.Table()
 
@@ -177,7 +178,7 @@ func (c traitCache) auditRoute(n *gateway.Namespace, route *router.Route, progra
 		})
 	}
 
-	// Report what denyByDefault would reject, even if it is off. Only with it is the route actually denied.
+	// Report what denyByDefault would reject, even if that setting is off. The access is Denied only if it applies.
 	if denial := c.denialOf(route, program); denial.reason != "" {
 		endpoint.Denial = &audit.Denial{All: denial.rejectsAll, Reason: denial.reason}
 		if denial.rejectsAll && route.NeedsGuard() {

@@ -16,9 +16,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// checkPrices returns an error if a route would send a model without a price through a cost budget, and the changed
-// resource to which the error belongs. Where that depends on different conditions or on hooks, the budget decides for
-// each request.
+// checkPrices returns an error if a route would send requests for a language model without a price through a cost
+// budget. culprit is the changed resource to which the error belongs. If the llm step and the budget have different
+// conditions, or if hooks are involved, nothing is reported here: the budget then decides for each request.
 func (u *usageCheck) checkPrices(route *resource.Route) (culprit resource.Key, err error) {
 	if route.Split == nil {
 		return u.checkSharePrices(route, nil)
@@ -63,6 +63,7 @@ func (u *usageCheck) checkSharePrices(
 			continue
 		}
 		seenConditions[step.When] = true
+		// service is "" for the route's own service.
 		for service, fix := range unpricedEntries(step) {
 			stepsOnPath := slices.Concat(
 				routeSteps, namespaceSteps, stepsOf("service", route.Namespace, cmp.Or(service, route.Service)),

@@ -12,7 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// identityWarnings checks the identity headers of the services that change, or whose routes do.
+// identityWarnings checks the identity headers of the services that change, or whose routes do. An identity header,
+// such as X-User, tells the upstream who the client is. A draft is a namespace as it will be after the changes.
 func (c *checker) identityWarnings() {
 	if len(c.errs) > 0 {
 		return

@@ -66,7 +66,7 @@ func FindExample(a, b *Set, budget *Budget, findRival func(candidate string) *Se
 	}
 }
 
-// Within reports whether other has every member of s.
+// Within reports whether other has every member of s. It returns false if the budget does not suffice to tell.
 func (s *Set) Within(other *Set, budget *Budget) bool {
 	_, outside := search([]*Set{s, s, other}, budget)
 	return !outside && !budget.Exhausted()
@@ -188,7 +188,8 @@ func (st *state) accepts(sets []*Set, budget *Budget) bool {
 	return true
 }
 
-// alphabet returns a rune from each range that the active instructions tell apart, a readable one first.
+// alphabet returns a rune from each range that the active instructions tell apart, a readable one first. For hosts, it
+// returns all characters of a host name. x comes first, so that examples use it where any rune would do.
 func (st *state) alphabet(sets []*Set) []rune {
 	if sets[0].matchesHosts {
 		return []rune("xabcdefghijklmnopqrstuvwyz0123456789-._")
@@ -207,7 +208,7 @@ func (st *state) alphabet(sets []*Set) []rune {
 	return slices.Compact(runes)
 }
 
-// readability orders digits and letters before punctuation and control characters.
+// readability returns a sort key that puts the runes below '0', which are punctuation and control characters, last.
 func readability(r rune) int {
 	if r < '0' {
 		return 2*unicode.MaxRune - int(r)
