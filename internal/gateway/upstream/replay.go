@@ -104,31 +104,31 @@ func (x *Exchange) HeaderTimeout() time.Duration {
 // a key is a path with spaces, such as "service proxy transport".
 func (x *Exchange) SettingsToCompare() (sending, delivery map[string]string, err error) {
 	s := x.Service
-	remaining := *s.Resource
-	remaining.Project = ""
+	service := *s.Resource
+	service.Project = ""
 
 	// The replay shows the effects of these fields.
-	remaining.Name = ""
-	remaining.Namespace = ""
-	remaining.Tags = nil
-	remaining.Use = nil
-	remaining.PreserveHost = resource.ToggleUnset
-	remaining.HideDGateHeaders = false
-	remaining.DisableQueryParams = false
-	remaining.LiteralPaths = false
+	service.Name = ""
+	service.Namespace = ""
+	service.Tags = nil
+	service.Use = nil
+	service.PreserveHost = resource.ToggleUnset
+	service.HideDGateHeaders = false
+	service.DisableQueryParams = false
+	service.LiteralPaths = false
 
 	// The compiled targets, which are added below, contain these.
-	remaining.URLs = nil
-	remaining.HTTP2Only = false
-	remaining.TLSSkipVerify = false
-	remaining.ConnectTimeout = 0
+	service.URLs = nil
+	service.HTTP2Only = false
+	service.TLSSkipVerify = false
+	service.ConnectTimeout = 0
 	if x.targets[0].Transport.Scripted { // a script has chosen a URL outside the service, which gets no credentials
-		remaining.Credential = nil
-		remaining.ClientCertificate = ""
+		service.Credential = nil
+		service.ClientCertificate = ""
 	}
 
 	// Give each field of the service its own key in sending. The fields of its proxy object start out in delivery.
-	data, err := resource.Encode(&remaining)
+	data, err := resource.Encode(&service)
 	sending = map[string]string{"service": string(data)}
 	delivery = map[string]string{}
 	err = cmp.Or(
