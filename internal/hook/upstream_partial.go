@@ -147,8 +147,8 @@ func (p *partialResponse) fetchWhole() {
 	switch {
 	case err != nil:
 		p.err = repeatError(err)
-		// The hook has been shown a 200, so it would take an error page for the content.
 	case p.upstreamRes.originalStatus == http.StatusOK && res.status != http.StatusOK:
+		// The hook has been shown a 200, so it would take an error page for the content.
 		p.err = repeatError(fmt.Errorf("got status %d", res.status))
 	default:
 		p.whole = res

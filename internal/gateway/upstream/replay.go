@@ -104,7 +104,33 @@ func (x *Exchange) HeaderTimeout() time.Duration {
 // a key is a path with spaces, such as "service proxy transport".
 func (x *Exchange) SettingsToCompare() (sending, delivery map[string]string, err error) {
 	s := x.Service
-	service := *s.Resource
+	service := x.resourceToCompare()
+	sending, delivery, err = splitSettings(&service)
+
+	for _, t := range x.targets {
+		if len(x.targets) > 1 { // the replayed request shows only the first target
+			sending["service urls"] += t.comparisonKey()
+		}
+		for field, value := range reflect.ValueOf(t.Transport).Fields() {
+			if !value.IsZero() {
+				sending["connection setting "+field.Name] += fmt.Sprintln(t.Dial, value)
+			}
+		}
+	}
+
+	// Secrets are not compared. It is enough to know that the candidate changes one that the service sends.
+	sendsCredentials := !x.targets[0].Transport.Scripted && s.auth != nil
+	belongsToCandidate := sendsCredentials && s.auth.overlay != nil
+	if belongsToCandidate && slices.ContainsFunc(CredentialKeys(s.Resource), s.auth.overlay.HasChangeOf) {
+		sending["service secret"] = "changed"
+	}
+	return sending, delivery, err
+}
+
+// resourceToCompare returns a copy of the service's resource without the fields that need no direct comparison. It
+// clears fields instead of selecting them, so that a new field is compared by default.
+func (x *Exchange) resourceToCompare() resource.Service {
+	service := *x.Service.Resource
 	service.Project = ""
 
 	// The replay shows the effects of these fields.
@@ -126,9 +152,14 @@ func (x *Exchange) SettingsToCompare() (sending, delivery map[string]string, err
 		service.Credential = nil
 		service.ClientCertificate = ""
 	}
+	return service
+}
 
+// splitSettings divides the fields of a service into sending and delivery; see [Exchange.SettingsToCompare]. Both maps
+// are non-nil, even with an error.
+func splitSettings(service *resource.Service) (sending, delivery map[string]string, err error) {
 	// Give each field of the service its own key in sending. The fields of its proxy object start out in delivery.
-	data, err := resource.Encode(&service)
+	data, err := resource.Encode(service)
 	sending = map[string]string{"service": string(data)}
 	delivery = map[string]string{}
 	err = cmp.Or(
@@ -164,24 +195,6 @@ func (x *Exchange) SettingsToCompare() (sending, delivery map[string]string, err
 			sending[name] = delivery[name]
 			delete(delivery, name)
 		}
-	}
-
-	for _, t := range x.targets {
-		if len(x.targets) > 1 { // the replayed request shows only the first target
-			sending["service urls"] += t.comparisonKey()
-		}
-		for field, value := range reflect.ValueOf(t.Transport).Fields() {
-			if !value.IsZero() {
-				sending["connection setting "+field.Name] += fmt.Sprintln(t.Dial, value)
-			}
-		}
-	}
-
-	// Secrets are not compared. It is enough to know that the candidate changes one that the service sends.
-	sendsCredentials := !x.targets[0].Transport.Scripted && s.auth != nil
-	belongsToCandidate := sendsCredentials && s.auth.overlay != nil
-	if belongsToCandidate && slices.ContainsFunc(CredentialKeys(s.Resource), s.auth.overlay.HasChangeOf) {
-		sending["service secret"] = "changed"
 	}
 	return sending, delivery, err
 }
