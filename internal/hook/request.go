@@ -16,7 +16,7 @@ import (
 )
 
 // requestView is what ctx.request() returns. It is the request's state on one VM (a [frame]), with the methods of a
-// JavaScript object. Properties that scripts add are kept in requestBag.
+// JavaScript object. Properties that scripts add are kept in the frame's requestBag.
 type requestView frame
 
 var _ goja.DynamicObject = (*requestView)(nil)
@@ -187,6 +187,7 @@ var percentEscape = regexp.MustCompile(`%[0-9A-F]{2}`)
 // controlChars are the control characters of ASCII, without the tab.
 const controlChars = "\x00\x01\x02\x03\x04\x05\x06\x07\x08\n\v\f\r\x0e\x0f\x10\x11\x12\x13\x14\x15\x16\x17\x18\x19\x1a\x1b\x1c\x1d\x1e\x1f\x7f"
 
+// requestKeys are the enumerable properties of the request.
 var requestKeys = []string{"method", "path", "headers", "query", "host", "remoteAddress", "proto", "contentLength"}
 
 // Has implements goja.DynamicObject.

@@ -11,7 +11,7 @@ import (
 )
 
 // A request that a step has refused still passes the errorHandler and responseModifier of earlier modules. They may
-// reword the refusal, but the client gets no content and causes no call:
+// reword the refusal, but the client gets no content and causes no outgoing call:
 //
 //   - The response must remain an error, or be a redirect; see [admission.MayReword].
 //   - fetch, service().fetch and WebSocket fail.

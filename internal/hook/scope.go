@@ -38,7 +38,7 @@ type Scope struct {
 	readClientData     bool // a hook may have read more than the method and URL
 
 	// lastHookErr is the most recent hook error. lastHookErrVM is the VM that threw it, the only one on which
-	// failed.Value is valid.
+	// lastHookErr.Value is valid.
 	lastHookErr   *js.Error
 	lastHookErrVM *js.VM
 

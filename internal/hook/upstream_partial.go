@@ -254,7 +254,7 @@ func (p *partialResponse) hookEnded() {
 }
 
 // mayDifferFromWhole reports whether the hook has read the whole body, and the first response may not be a part of
-// that. The first response must then not be sent, because the hook has not checked it.
+// that body. The first response must then not be sent, because the hook has not checked it.
 func (p *partialResponse) mayDifferFromWhole() bool {
 	up := p.upstreamRes
 	switch {
@@ -264,6 +264,7 @@ func (p *partialResponse) mayDifferFromWhole() bool {
 		return !p.headersIncomplete && p.whole.status != p.first.StatusCode
 	}
 
+	// up.load.raw is the body of the first response, which is the range.
 	containsRange := func(body []byte) bool {
 		return p.offset >= 0 && p.offset <= int64(len(body)) && bytes.HasPrefix(body[p.offset:], up.load.raw)
 	}

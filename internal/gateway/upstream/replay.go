@@ -17,8 +17,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// ForReplay returns a copy of the service for a rehearsal. It has no health state and no credentials, and its own
-// counters.
+// ForReplay returns a copy of the service for a rehearsal, which replays live requests against a change (the candidate)
+// without sending them. The copy has no health state and no credentials, and its own counters.
 func (s *Service) ForReplay() *Service {
 	clone := *s
 	clone.original = s
@@ -97,8 +97,7 @@ func (x *Exchange) HeaderTimeout() time.Duration {
 }
 
 // SettingsToCompare returns the settings whose effects a replayed request does not show, so that a rehearsal can
-// compare them directly. These are the compiled targets, and all fields of the service that are not cleared below, so
-// that a new field is included by default.
+// compare them directly. These are the compiled targets, and the fields of [Exchange.resourceToCompare].
 //
 // The settings in sending decide how requests are sent, and those in delivery how responses reach the client. In both,
 // a key is a path with spaces, such as "service proxy transport".
@@ -143,7 +142,7 @@ func (x *Exchange) resourceToCompare() resource.Service {
 	service.DisableQueryParams = false
 	service.LiteralPaths = false
 
-	// The compiled targets, which are added below, contain these.
+	// The compiled targets, which SettingsToCompare adds, contain these.
 	service.URLs = nil
 	service.HTTP2Only = false
 	service.TLSSkipVerify = false
