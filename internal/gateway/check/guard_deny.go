@@ -90,9 +90,9 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 }
 
 // addressExemption returns the condition of a guard that only some addresses skip, or nil.
-func (c traitCache) addressExemption(p *router.Route) *policyinfo.AddressTest {
+func (c traitCache) addressExemption(route *router.Route) *policyinfo.AddressTest {
 	everyone := func(cidr string) bool { return strings.HasSuffix(cidr, "/0") }
-	for _, g := range c.denyByDefaultGuards(p) {
+	for _, g := range c.denyByDefaultGuards(route) {
 		test := when.Reads(g.When).Address
 		if test != nil && test.Negated && !slices.ContainsFunc(test.Ranges, everyone) {
 			return test
@@ -102,14 +102,14 @@ func (c traitCache) addressExemption(p *router.Route) *policyinfo.AddressTest {
 }
 
 // skippedStep names the first step that denyByDefault skips because no guard precedes it, or returns "".
-func (c traitCache) skippedStep(p *router.Route) string {
-	for _, step := range p.Steps {
+func (c traitCache) skippedStep(route *router.Route) string {
+	for _, step := range route.Steps {
 		g := routerGuardOf(step)
 		traits := c.traitsOf(g).WithDeclaredGuard(step.Guard)
 		if traits.AdmitsAsGuard {
 			break
 		}
-		if traits.NeedsAdmission && p.NeedsGuard() {
+		if traits.NeedsAdmission && route.NeedsGuard() {
 			return g.String()
 		}
 	}
@@ -117,11 +117,11 @@ func (c traitCache) skippedStep(p *router.Route) string {
 }
 
 // shareNote returns the text that follows the name of a route in a message about one share of its split, or "".
-func shareNote(p *router.Route) string {
-	if p.Resource.Split == nil {
+func shareNote(route *router.Route) string {
+	if route.Resource.Split == nil {
 		return ""
 	}
-	return " (the share of " + cmp.Or(p.Resource.Service, "no service") + ")"
+	return " (the share of " + cmp.Or(route.Resource.Service, "no service") + ")"
 }
 
 // hasHook reports whether a program, which may be nil, has the hook with an index in [hook.Hooks].

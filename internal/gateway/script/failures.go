@@ -124,10 +124,10 @@ func (rn *Runner) logAbortedResponse(err error) {
 }
 
 // logFailure writes to the logger of a module's console.
-func (rt *Runtime) logFailure(level zapcore.Level, message string, names telemetry.Names, hook string, err error) {
+func (rt *Runtime) logFailure(level zapcore.Level, message string, names telemetry.Names, hookName string, err error) {
 	var fields []zap.Field
-	if hook != "" {
-		fields = append(fields, zap.String("hook", hook))
+	if hookName != "" {
+		fields = append(fields, zap.String("hook", hookName))
 	}
 	if kind := js.KindOf(err); kind != 0 {
 		fields = append(fields, zap.Stringer("kind", kind))
