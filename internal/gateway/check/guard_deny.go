@@ -21,15 +21,17 @@ type denial struct {
 }
 
 // denialOf says which requests of a route denyByDefault would reject, and why, even if the route's namespace does not
-// have that setting. program returns the compiled modules of the route.
-func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) {
+// have that setting. denyByDefault rejects the requests that no guard (a step that admits only some clients) has
+// accepted. program returns the compiled modules of the route.
+func (c traitCache) denialOf(route *router.Route, program programOf) denial {
 	if route.Resource.Public {
-		return d
+		return denial{}
 	}
 
-	hasHandler := func(module string) bool {
-		return module != "" && hasHook(program(route, module), hook.RequestHandler)
+	moduleHasHook := func(module string, index int) bool {
+		return module != "" && hasHook(program(route, module), index)
 	}
+	var byEarlyResponder denial // the denial for a step that can serve requests ahead of all guards, if any
 	hasConditionalGuard := false
 	possibleGuard := "" // a step that may be a guard, but is not declared as one
 	for i, step := range route.Steps {
@@ -37,21 +39,22 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 		traits := c.traitsOf(asRouterGuard).WithDeclaredGuard(step.Guard)
 		switch {
 		case traits.AdmitsAsGuard && router.CoversAllRequests(route.Steps, i): // every request passes a guard
-			return d
+			return byEarlyResponder
 		case traits.AdmitsAsGuard:
 			hasConditionalGuard = true
 		case traits.Guard != policyinfo.UnknownGuard, step.Public: // it certainly is no guard, or is meant for everyone
-		case !hasConditionalGuard && !d.rejectsAll && (traits.MayReachUpstream || hasHandler(step.Module)):
+		case !hasConditionalGuard && !byEarlyResponder.rejectsAll &&
+			(traits.MayReachUpstream || moduleHasHook(step.Module, hook.RequestHandler)):
 			// The step can serve requests itself, and no guard precedes it.
 			fix := "set guard: true on it if it is one"
-			if step.Module != "" && hasHook(program(route, step.Module), hook.Authenticate) {
+			if moduleHasHook(step.Module, hook.Authenticate) {
 				fix = authenticateAdvice(step.Module)
 			} else if step.When != "" {
 				fix += ", or public: true if anyone may get its responses"
 			}
 			reason := asRouterGuard.String() +
 				" can serve requests before a guard has accepted them: move it after a guard, or " + fix
-			d = denial{rejectsAll: step.When == "", reason: reason}
+			byEarlyResponder = denial{rejectsAll: step.When == "", reason: reason}
 			possibleGuard = asRouterGuard.String()
 		case possibleGuard == "":
 			possibleGuard = asRouterGuard.String()
@@ -61,8 +64,8 @@ func (c traitCache) denialOf(route *router.Route, program programOf) (d denial) 
 	// Some requests pass no guard. Choose the most specific advice.
 	unusedAuthModule := moduleWithUnusedAuth(route, program)
 	switch exempt := c.addressExemption(route); {
-	case hasConditionalGuard && d.reason != "": // a step serves requests ahead of the guards
-		return d
+	case hasConditionalGuard && byEarlyResponder.reason != "":
+		return byEarlyResponder
 	case exempt != nil && exempt.Matcher == "client_ip":
 		return denial{reason: fmt.Sprintf(
 			"no guard accepts the addresses that its guard skips: add the step "+
@@ -131,7 +134,6 @@ func hasHook(prog *js.Program, index int) bool { return prog != nil && prog.HasH
 // would get 403 for some requests or have a step skipped, and about unchanged routes that denyByDefault begins to
 // affect.
 func (c *checker) checkDenials() {
-	e := c.exposure
 	warnings := 0
 	warnUpToLimit := func(finding lint.Finding) {
 		warnings++
@@ -139,60 +141,62 @@ func (c *checker) checkDenials() {
 			c.warn(finding)
 		}
 	}
-	for _, draft := range e.changedDrafts() {
+
+	for _, draft := range c.exposure.changedDrafts() {
 		if !draft.namespaceAfter.DenyByDefault {
 			continue
 		}
-
-		for _, after := range draft.expandSplits(draft.affectedRouteNames()) {
-			before := draft.storedCounterpart(after)
-			name := after.Resource.Name + shareNote(after)
-			if after.Resource.Service != "" && draft.serviceAfter(after.Resource.Service) == nil { // reported elsewhere
-				continue
-			}
-			// An invalid step may be a guard once it is corrected.
-			if len(c.errs) > 0 && slices.ContainsFunc(after.Steps, c.isInvalidStep) {
-				continue
-			}
-
-			key := after.Resource.Key()
-			denied := e.denialOf(after, e.programs.after)
-			edited := c.changed[key] || before == nil
-			switch {
-			case denied.reason == "": // no request is denied, but a step may be skipped
-				if skipped := e.skippedStep(after); skipped != "" && (edited || e.skippedStep(before) != skipped) {
-					warnUpToLimit(lint.DeniedByDefault.At(
-						key,
-						"use",
-						"route %s: denyByDefault of namespace %s skips %s, because it comes before the first guard: move it after a guard",
-						name,
-						key.Namespace,
-						skipped,
-					))
-				}
-			case c.changed[key] && denied.rejectsAll:
-				c.rejectSteps(key, fmt.Sprintf(
-					"denyByDefault of namespace %s would reject every request to this route%s, because %s",
-					key.Namespace, shareNote(after), denied.reason,
-				))
-			// The route is edited, or the denial is new.
-			case edited || !before.NeedsGuard() || e.denialOf(before, e.programs.before) != denied:
-				which := "some"
-				if denied.rejectsAll {
-					which = "all"
-				}
-				warnUpToLimit(lint.DeniedByDefault.At(
-					key, "use",
-					"route %s: denyByDefault of namespace %s responds to %s of its requests with 403, because %s",
-					name, key.Namespace, which, denied.reason,
-				))
-			}
+		for _, route := range draft.expandSplits(draft.affectedRouteNames()) {
+			c.checkRouteDenial(draft, route, warnUpToLimit)
 		}
 	}
 
 	if warnings > maxListedWarnings {
 		c.warn(lint.DeniedByDefault.New(
 			"and %d more routes that denyByDefault affects; audit lists those that get 403", warnings-maxListedWarnings,
+		))
+	}
+}
+
+// checkRouteDenial does the work of checkDenials for one route, or one share of its split, as it is after the changes.
+func (c *checker) checkRouteDenial(draft *namespaceDraft, after *router.Route, warn func(lint.Finding)) {
+	before := draft.storedCounterpart(after) // nil for a new route
+	name := after.Resource.Name + shareNote(after)
+	if after.Resource.Service != "" && draft.serviceAfter(after.Resource.Service) == nil {
+		return // the missing service is reported elsewhere
+	}
+	if len(c.errs) > 0 && slices.ContainsFunc(after.Steps, c.isInvalidStep) {
+		return // an invalid step may be a guard once it is corrected
+	}
+
+	e := c.exposure
+	key := after.Resource.Key()
+	denied := e.denialOf(after, e.programs.after)
+	edited := c.changed[key] || before == nil
+	switch {
+	case denied.reason == "": // no request is denied, but a step may be skipped
+		if skipped := e.skippedStep(after); skipped != "" && (edited || e.skippedStep(before) != skipped) {
+			warn(lint.DeniedByDefault.At(
+				key, "use",
+				"route %s: denyByDefault of namespace %s skips %s, because it comes before the first guard: move it after a guard",
+				name, key.Namespace, skipped,
+			))
+		}
+	case c.changed[key] && denied.rejectsAll:
+		c.rejectSteps(key, fmt.Sprintf(
+			"denyByDefault of namespace %s would reject every request to this route%s, because %s",
+			key.Namespace, shareNote(after), denied.reason,
+		))
+	case edited || !before.NeedsGuard() || e.denialOf(before, e.programs.before) != denied:
+		// The route is edited, or the denial is new.
+		which := "some"
+		if denied.rejectsAll {
+			which = "all"
+		}
+		warn(lint.DeniedByDefault.At(
+			key, "use",
+			"route %s: denyByDefault of namespace %s responds to %s of its requests with 403, because %s",
+			name, key.Namespace, which, denied.reason,
 		))
 	}
 }
