@@ -113,7 +113,7 @@ type Step struct {
 	Why string `json:"why,omitempty"`
 }
 
-// Other is a resource that nearly matches the request. Why says why it does not get it.
+// Other is a resource that nearly matches the request. Why gives the reason that the resource does not get the request.
 type Other struct {
 	Kind      string `json:"kind"`
 	Namespace string `json:"namespace"`

@@ -8,8 +8,8 @@ import (
 )
 
 // readAllowedCollection returns the record of a collection. caller is the namespace of the calling module, and a
-// private collection of another namespace is an error. The record is decoded only for that check, because schemas can
-// be large.
+// private collection of another namespace is an error. The record is decoded only if that check is needed, because
+// schemas can be large.
 func (d *Data) readAllowedCollection(r reader, caller string, key resource.Key) (state.Record, error) {
 	rec, ok, err := r.get(key)
 	if ok {

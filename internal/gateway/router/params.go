@@ -19,8 +19,8 @@ func (pr *ParamReader) Param(m Match, name string) string {
 	return value
 }
 
-// ParamInReading is Param for another reading of the path: a normal path that an upstream may take it for. If the route
-// does not match that, the value is the request's.
+// ParamInReading is like Param for another reading of the path: a normalized path that an upstream may take it for. If
+// the route does not match that reading, the value comes from the request's own path.
 func (pr *ParamReader) ParamInReading(m Match, reading, name string) string {
 	if value, ok := pr.find(m.Route, reading, name); ok {
 		return value

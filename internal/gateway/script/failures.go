@@ -39,8 +39,8 @@ func (rt *Runtime) reportLoadFailure(ctx context.Context, names telemetry.Names,
 	return statusErr
 }
 
-// recordFailure records the failure of a hook, unless the client or the upstream has caused it by leaving, or with a
-// body that is too large or broken.
+// recordFailure records the failure of a hook, unless the hook is not to blame: the client has left, the request's body
+// is too large, or the body of the request or the upstream's response is broken.
 func (rn *Runner) recordFailure(err error) {
 	tooLarge := errors.Is(err, hook.ErrBodyTooLarge) && rn.currentHook != hook.ResponseModifier
 	broken := errors.Is(err, hook.ErrRequestBody) || errors.Is(err, hook.ErrUpstreamBody)
@@ -50,7 +50,7 @@ func (rn *Runner) recordFailure(err error) {
 	}
 }
 
-// noteFailure makes err the failure of the request, unless that has one.
+// noteFailure makes err the hook error of the request, unless the request already has one.
 func (rn *Runner) noteFailure(err error) {
 	if rn.state.FirstHookError == nil {
 		rn.state.FirstHookError = err
@@ -117,13 +117,13 @@ func (rn *Runner) logRescuedRequest(err error) {
 // logAbortedResponse logs that the rest of a response could not be produced or sent.
 func (rn *Runner) logAbortedResponse(err error) {
 	level := zapcore.WarnLevel
-	if js.KindOf(err) != 0 {
+	if js.KindOf(err) != 0 { // it is the error of a script
 		level = zapcore.ErrorLevel
 	}
 	rn.runtime.logFailure(level, msgResponseAborted, rn.names, hook.Hooks[rn.currentHook].Name, err)
 }
 
-// logFailure writes to the logger of a module's console.
+// logFailure writes to the logger of a module's console. hookName is "" if no hook has failed.
 func (rt *Runtime) logFailure(level zapcore.Level, message string, names telemetry.Names, hookName string, err error) {
 	var fields []zap.Field
 	if hookName != "" {
