@@ -40,15 +40,7 @@ func Redact(reason, query string, header http.Header) string {
 	}
 
 	if strings.IndexByte(reason, '"') >= 0 || strings.IndexByte(reason, '\'') >= 0 {
-		reason = quoted.ReplaceAllStringFunc(reason, func(s string) string {
-			if strings.HasPrefix(s, `"http://`) || strings.HasPrefix(s, `"https://`) {
-				if base, _, cut := strings.Cut(s, "?"); cut {
-					return base + `"`
-				}
-				return s
-			}
-			return s[:1] + hidden + s[:1] // keeps the quotes
-		})
+		reason = quoted.ReplaceAllStringFunc(reason, hideQuoted)
 	}
 
 	if strings.IndexByte(reason, '?') >= 0 {
@@ -75,6 +67,18 @@ func Redact(reason, query string, header http.Header) string {
 		reason = hide(reason, value[strings.IndexByte(value, ' ')+1:]) // the part after the scheme, such as Bearer
 	}
 	return reason
+}
+
+// hideQuoted hides the content of a quoted string. A URL in double quotes loses only its query.
+func hideQuoted(s string) string {
+	if strings.HasPrefix(s, `"http://`) || strings.HasPrefix(s, `"https://`) {
+		if base, _, hasQuery := strings.Cut(s, "?"); hasQuery {
+			return base + `"`
+		}
+		return s
+	}
+	quote := s[:1]
+	return quote + hidden + quote
 }
 
 // isValidationFailure reports whether a reason starts like those of the policy validate.
