@@ -9,7 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// Authenticate runs the hook authenticate, and no other. An error is a *StatusError, and nothing has been written to w.
+// Authenticate runs the hook authenticate, and no other. If the hook fails after it has responded, that is only logged.
+// Otherwise, a failure is returned as a *StatusError, and nothing has been written to w.
 func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.Info) (result hook.AuthResult, _ error) {
 	runner, err := s.newRunner(w, r, info)
 	if err != nil {
@@ -24,7 +25,7 @@ func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.In
 	})
 
 	if err == nil && !result.Responded {
-		runner.recordDecisions(hostBeforeHook)
+		runner.recordDecisions(hostBeforeHook) // tells the proxy what the hook has changed in the request
 	}
 	if err == nil || result.Responded {
 		runner.logFailures(zapcore.ErrorLevel, msgFailedAfterResponse)

@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// pools holds the VMs of a program. A module may keep whatever it reads in a variable, so requests that see a
-// candidate's changes never share a VM with requests that do not.
+// pools holds the VMs of a program. A module may keep whatever it reads in a variable, so requests that see the changes
+// of a candidate (a canary or a rehearsal) never share a VM with requests that do not.
 type pools struct {
 	create func() *js.Pool
 	live   atomic.Pointer[js.Pool] // for requests that no candidate affects
@@ -41,8 +41,7 @@ func (p *pools) poolFor(view *overlay.View) *js.Pool {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	// This is the first request of a new candidate.
-	if !p.candidateBegan.Equal(began) {
+	if !p.candidateBegan.Equal(began) { // the first request of a new candidate
 		p.closeCandidatePools()
 		p.candidateBegan = began
 		if view.ChangesData() && mode != overlay.InReplay {

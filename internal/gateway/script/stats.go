@@ -20,7 +20,7 @@ type HookStats struct {
 // moduleStats has the stats of each hook, in the order of [hook.Hooks].
 type moduleStats struct {
 	hooks [len(hook.Hooks)]HookStats
-	users int
+	users int // the calls of use, minus those of drop
 }
 
 // statsRegistry has the stats of the entry modules of routes and sites. A route and a site may have modules of the same

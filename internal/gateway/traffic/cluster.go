@@ -253,7 +253,8 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 	cq := r.newClusterQuery()
 	responses := cq.askNodes(ctx, topicTimeline, q)
 
-	// Nodes may respond with different steps. They are then asked again for the coarsest, as long as that grows.
+	// Nodes may respond with different steps. They are then asked again for the coarsest step, until they agree or that
+	// step stops growing.
 	byStep := func(a, b *nodeResponse) int { return cmp.Compare(a.Timeline.Step, b.Timeline.Step) }
 	var requestedStep int64 // in seconds
 	for {
@@ -328,7 +329,7 @@ func (r *Reporter) Ranking(ctx context.Context, q Query) Ranking {
 	// A node that has truncated its ranking may have left out its part of a row, so all are asked for these rows.
 	if len(responses) > 1 && slices.ContainsFunc(responses, func(n *nodeResponse) bool { return n.Ranking.Truncated }) {
 		for _, row := range rows {
-			q.Only = append(q.Only, row.Key)
+			q.Only = append(q.Only, row.Key) // restricts the ranking to these rows
 		}
 		responses = cq.askNodes(ctx, queryTopic, q)
 		rows = mergeRows(responses, &q)
@@ -394,7 +395,8 @@ func (r *Reporter) Failures(ctx context.Context, q Query) Failures {
 	var omitted int
 	for _, n := range cq.askNodes(ctx, topicFailures, q) {
 		for _, e := range n.Failures {
-			// An event that has a node name already is from a node that has left the cluster.
+			// An event that already has a node name was handed over by a node that has left the cluster, and keeps its
+			// node.
 			if e.NodeName == "" {
 				e.Node = n.id
 			}

@@ -29,7 +29,7 @@ var (
 
 // Redact removes from an error message what may come from a request or a response: quoted strings other than URLs, the
 // queries and user information of URLs, the values in the query and the Authorization header of the request, and the
-// names of invalid fields.
+// names of invalid fields. query and header are those of the request, and may be empty.
 func Redact(reason, query string, header http.Header) string {
 	if len(reason) > maxScanned {
 		reason = reason[:strings.LastIndexByte(reason[:maxScanned], ' ')+1] + hidden

@@ -82,7 +82,8 @@ type TransportKey struct {
 	Upgrade bool
 	// Check is set for active health checks that must not share the connections of requests.
 	Check bool
-	// OwnScheme is set for active health checks that choose their protocol, whatever the service's transport.versions.
+	// OwnScheme is set for active health checks that choose their own protocol, whatever the service's
+	// transport.versions.
 	OwnScheme bool
 	// ServerName is the name that the certificate of a discovered address must have.
 	ServerName string
@@ -106,7 +107,7 @@ type Service struct {
 	resolvers []string // the DNS servers of its `proxy` object
 	settings  settings // from its `proxy` object
 
-	canaryID    string   // the ID of the candidate that it belongs to, or ""
+	canaryID    string   // the ID of the canary that it belongs to, or ""
 	isForReplay bool     // it belongs to a rehearsal, which has one recorded response
 	original    *Service // the original, if this is a copy for a rehearsal; otherwise nil
 
@@ -232,8 +233,8 @@ func (s *Service) newTarget(u *url.URL) (*Target, error) {
 
 // targetsForScriptURL returns the targets for a URL that a script has chosen. If the URL has the scheme, host and port
 // of one of the service's URLs, discovered addresses or instances, the results are copies of the matching targets of p.
-// They keep their health and credentials, but get the URL's path and query. Any other URL gets a single target without
-// those two.
+// They keep their health and credentials, but get the URL's path and query. Any other URL gets a single target, without
+// health tracking or credentials.
 func (s *Service) targetsForScriptURL(u *url.URL, p *pool) (targets []*Target, _ error) {
 	chosen, err := s.newTarget(u)
 	if err != nil {
@@ -258,14 +259,14 @@ func (s *Service) targetsForScriptURL(u *url.URL, p *pool) (targets []*Target, _
 	}
 
 	if targets == nil {
-		// Scripted marks a target outside the service, to which the restrictions of fetch apply.
 		chosen.Transport.Scripted = true
 		targets = []*Target{chosen}
 	}
 	return targets, nil
 }
 
-// nextTurn advances the counter for round robin, and returns its previous value, which is never negative.
+// nextTurn advances the counter for round robin, and returns its previous value, which is never negative. It returns 0
+// if p has no choice of targets.
 func (s *Service) nextTurn(p *pool) int {
 	if len(p.targets) < 2 {
 		return 0
