@@ -56,16 +56,16 @@ type handover struct {
 // compareGuards compares the guards of a stored route with those of a draft's route. If none is lost, it also compares
 // their authentication: the service still trusts identity headers, which clients could forge once no step sets them.
 // A route with a split has several shares, each with its own steps and service. The first loss of a share is returned.
-func (e *exposure) compareGuards(from, to *router.Route, how handover) (l loss) {
+func (e *exposure) compareGuards(from, to *router.Route, how handover) loss {
 	for _, next := range to.ServingRoutes() {
+		// If from has a split, its shares with the same service are preferred.
 		for _, before := range predecessors(from, next) {
-			l = e.compareShareGuards(before, next, how)
-			if l.reasons != nil {
+			if l := e.compareShareGuards(before, next, how); l.reasons != nil {
 				return l
 			}
 		}
 	}
-	return l
+	return loss{}
 }
 
 // compareShareGuards is compareGuards for two shares, or for routes without a split.
@@ -74,34 +74,11 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 		return l
 	}
 
-	for i, g := range from.Guards {
-		rule := lint.GuardWeakened
-		// The first comparison uses what conditions certainly read. If that finds nothing, and the condition is opaque
-		// (it reads something that is not recognized), the second assumes that it reads everything.
-		phrase, stillPresent := e.findWeakening(from, i, to, policyinfo.Reads.IsKnownToRead)
-		if stillPresent && phrase == "" && when.Reads(g.When).IsKnownToRead(policyinfo.Unknown) {
-			rule = lint.OpaqueCondition
-			phrase, _ = e.findWeakening(from, i, to, policyinfo.Reads.MayRead)
-		}
-
-		certainGuard := e.isCertainGuard(from, g)
-		switch {
-		case stillPresent && phrase == "": // the guard is as strong as before
-		case !stillPresent && how.acknowledged: // the route is declared public
-		case !certainGuard && isDeclaredNoGuard(to, g.Module): // the module is declared not to be a guard
-		case g.Module != "" && !e.moduleMayHaveGuarded(from, to, g, stillPresent, how): // it has held nothing back
-		case i == len(from.Guards)-1 && e.editsFixedResponse(from, to): // there is nothing behind it to protect
-		case stillPresent:
-			l.add(rule, "use", "may admit more clients: "+phrase, certainGuard)
-		case certainGuard:
-			l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), certainGuard)
-		default:
-			l.add(
-				lint.GuardRemoved, "use", "is no longer checked by "+g.String()+", which may be a guard", certainGuard,
-			)
-		}
+	for i := range from.Guards {
+		e.addLossOfGuard(&l, from, i, to, how)
 	}
 
+	// With denyByDefault, a route that is not public responds with 403 unless a guard has admitted the request.
 	openToAll := !to.NeedsGuard() && !to.AlwaysRunsGuard
 	if deniesUnguarded(from) && openToAll && !how.acknowledged {
 		l.add(lint.GuardRemoved, "use", "no longer gets 403 from denyByDefault", true /* certainGuard */)
@@ -124,6 +101,34 @@ func (e *exposure) compareShareGuards(from, to *router.Route, how handover) (l l
 		}
 	}
 	return l
+}
+
+// addLossOfGuard adds to l how the guard from.Guards[i] is removed or weakened in to, if that exposes anything.
+func (e *exposure) addLossOfGuard(l *loss, from *router.Route, i int, to *router.Route, how handover) {
+	g := from.Guards[i]
+	rule := lint.GuardWeakened
+	// The first comparison uses what conditions certainly read. If that finds nothing, and the condition is opaque
+	// (it reads something that is not recognized), the second assumes that it reads everything.
+	phrase, stillPresent := e.findWeakening(from, i, to, policyinfo.Reads.IsKnownToRead)
+	if stillPresent && phrase == "" && when.Reads(g.When).IsKnownToRead(policyinfo.Unknown) {
+		rule = lint.OpaqueCondition
+		phrase, _ = e.findWeakening(from, i, to, policyinfo.Reads.MayRead)
+	}
+
+	certainGuard := e.isCertainGuard(from, g)
+	switch {
+	case stillPresent && phrase == "": // the guard is as strong as before
+	case !stillPresent && how.acknowledged: // the route is declared public
+	case !certainGuard && isDeclaredNoGuard(to, g.Module): // the module is declared not to be a guard
+	case g.Module != "" && !e.moduleMayHaveGuarded(from, to, g, stillPresent, how): // it has held nothing back
+	case i == len(from.Guards)-1 && e.editsFixedResponse(from, to): // there is nothing behind it to protect
+	case stillPresent:
+		l.add(rule, "use", "may admit more clients: "+phrase, certainGuard)
+	case certainGuard:
+		l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), certainGuard)
+	default:
+		l.add(lint.GuardRemoved, "use", "is no longer checked by "+g.String()+", which may be a guard", certainGuard)
+	}
 }
 
 // isDeclaredNoGuard reports whether a route has steps for a module, and all of them say guard: never.
@@ -380,12 +385,13 @@ func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route,
 	})
 }
 
-// stepsBefore returns the steps that precede the i-th guard.
-func (e *exposure) stepsBefore(route *router.Route, i int) []resource.Step {
+// stepsBefore returns the steps that precede route.Guards[guardIndex].
+func (e *exposure) stepsBefore(route *router.Route, guardIndex int) []resource.Step {
+	guardsSeen := 0
 	for n, step := range route.Steps {
 		if e.traitsOf(routerGuardOf(step)).Guard != policyinfo.NoGuard && !step.NeverGuards {
-			i--
-			if i < 0 {
+			guardsSeen++
+			if guardsSeen > guardIndex {
 				return route.Steps[:n]
 			}
 		}

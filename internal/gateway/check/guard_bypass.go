@@ -66,27 +66,8 @@ func (d *namespaceDraft) neighborhoodOfChange() *neighborhood {
 		return nil
 	}
 
-	// The candidates are the affected routes, and the stored ones that may match a path with the prefix.
 	n := &neighborhood{draft: d, prefix: foldedPrefix(commonPathPrefix(changed))}
-	names := d.affectedRouteNames()
-	if d.before != nil {
-		d.before.Router.VisitPrefix(changed, n.prefix, func(entry *router.Entry) {
-			names = append(names, entry.Route.Resource.Name)
-		})
-	}
-	slices.Sort(names)
-
-	var near []*router.Route
-	for _, name := range slices.Compact(names) {
-		route := d.routeAfter(name)
-		if route == nil {
-			continue
-		}
-		routePrefix := foldedPrefix(commonPathPrefix([]*router.Route{route}))
-		if prefixesOverlap(n.prefix, routePrefix) {
-			near = append(near, route)
-		}
-	}
+	near := d.routesNear(changed, n.prefix)
 
 	// Only a guard that some other nearby route lacks can be bypassed.
 	n.guarded = routesWithGuardsMissingFrom(near, near)
@@ -95,6 +76,30 @@ func (d *namespaceDraft) neighborhoodOfChange() *neighborhood {
 	}
 	n.router = d.routerWithoutStrictPaths()
 	return n
+}
+
+// routesNear returns the routes of the draft that may match a path with prefix, the case-folded common prefix of the
+// changed routes. It considers the affected routes, and the stored ones on the hosts of the changed routes.
+func (d *namespaceDraft) routesNear(changed []*router.Route, prefix string) (near []*router.Route) {
+	names := d.affectedRouteNames()
+	if d.before != nil {
+		d.before.Router.VisitPrefix(changed, prefix, func(entry *router.Entry) {
+			names = append(names, entry.Route.Resource.Name)
+		})
+	}
+	slices.Sort(names)
+
+	for _, name := range slices.Compact(names) {
+		route := d.routeAfter(name)
+		if route == nil {
+			continue
+		}
+		routePrefix := foldedPrefix(commonPathPrefix([]*router.Route{route}))
+		if prefixesOverlap(prefix, routePrefix) {
+			near = append(near, route)
+		}
+	}
+	return near
 }
 
 // routerWithoutStrictPaths returns the router of the draft. It indexes only the affected routes.
