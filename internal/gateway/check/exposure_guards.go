@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 )
 
-// loss describes the guards that are removed or weakened.
+// loss describes the guards that a change removes or weakens. A guard is a step that admits only some clients.
 type loss struct {
 	reasons         []reason // nil if nothing is lost
 	hasCertainGuard bool     // one of them certainly is a guard, unlike a module that only may be one
@@ -46,11 +46,11 @@ func (l *loss) add(rule lint.Rule, field, phrase string, certainGuard bool) {
 // ruled out.
 type readsParts func(policyinfo.Reads, policyinfo.Parts) bool
 
-// handover says how requests get from a stored route to a draft's route, which is a route as it would be after the
-// change. Throughout this file, from is the stored route and to is the draft's.
+// handover says how requests get from a stored route to a route as it would be after the change (a draft's route).
+// Throughout this file, from is the stored route and to is the draft's.
 type handover struct {
-	acknowledged bool // the change declares them public, so guards may be absent, but not weaker
-	ownRouteGone bool // another route gets them because their own is deleted or changed
+	acknowledged bool // the change declares the requests public, so guards may be absent, but not weaker
+	ownRouteGone bool // another route gets the requests because their own is deleted or changed
 }
 
 // compareGuards compares the guards of a stored route with those of a draft's route. If none is lost, it also compares
@@ -147,7 +147,7 @@ func isDeclaredNoGuard(route *router.Route, module string) bool {
 }
 
 // moduleMayHaveGuarded reports whether the module g of from may have held back requests, so that losing it matters.
-// stillPresent says whether to still has the module.
+// stillPresent says whether the new route still has the module.
 func (e *exposure) moduleMayHaveGuarded(from, to *router.Route, g router.Guard, stillPresent bool, how handover) bool {
 	if !how.ownRouteGone && e.isDestination(from, g) && firstResponderIndex(to, to.Steps, e.programs.after) >= 0 {
 		return false // the change edits the handler's step, or puts another handler in its place
@@ -271,14 +271,15 @@ func (e *exposure) loosenedOptions(before, after router.Guard) []string {
 	return names
 }
 
-// findWeakening looks in to for the guard from.Guards[oldIndex]. stillPresent reports whether to has a version of it,
-// and why says how that version is weaker, or is "" if it is not. why never quotes options, which can be long or
-// confidential.
+// findWeakening looks for the guard from.Guards[oldIndex] in the new route. stillPresent reports whether that route has
+// a version of the guard. why says how that version is weaker, or is "" if it is not; it never quotes options, which
+// can be long or confidential.
 func (e *exposure) findWeakening(
 	from *router.Route, oldIndex int, to *router.Route, readsPart readsParts,
 ) (why string, stillPresent bool) {
 	oldGuard := from.Guards[oldIndex]
 	for newIndex, newGuard := range to.Guards {
+		// A step that certainly is a guard (IsDefinite) cannot be replaced by one that may admit everyone.
 		sameKind := newGuard.Policy == oldGuard.Policy && newGuard.Module == oldGuard.Module
 		if !sameKind || (oldGuard.IsDefinite && !newGuard.IsDefinite) {
 			continue
@@ -417,7 +418,8 @@ func (e *exposure) rewritingSteps(
 	return found
 }
 
-// canInterceptOn is like canIntercept, but also counts a Worker that runs in front of the route's service.
+// canInterceptOn is like canIntercept, but also counts a Worker (a module with export default { fetch }) that runs in
+// front of the route's service.
 func canInterceptOn(route *router.Route, prog *js.Program, g router.Guard) bool {
 	return canIntercept(prog, g) || (route.Resource.Service != "" && script.CanRunBeforeService(prog))
 }

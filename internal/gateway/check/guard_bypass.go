@@ -12,9 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// bypassWarning reports the first guard that another spelling of a path avoids after the change, but not before it, on
-// the way to the same upstream. One warning is enough, because strictPaths fixes all of them. Its subject is the
-// namespace, so that accepting it for one route cannot hide the others.
+// bypassWarning reports the first guard (a step that admits only some clients) that another spelling of a path avoids
+// after the change, but not before it, on the way to the same upstream. One warning is enough, because strictPaths
+// fixes all of them. Its subject is the namespace, so that accepting it for one route cannot hide the others.
 func (c *checker) bypassWarning(d *namespaceDraft, near *neighborhood) {
 	// Turning strictPaths off has its own warning.
 	if d.namespaceAfter.StrictPaths || (d.before != nil && d.before.Resource.StrictPaths) {
@@ -35,12 +35,12 @@ func (c *checker) bypassWarning(d *namespaceDraft, near *neighborhood) {
 	}
 }
 
-// neighborhood holds the routes of a draft whose paths begin like those of a changed route. Only they can take part in
-// a new bypass.
+// neighborhood holds the routes of a draft (a namespace as it would be after the change) whose paths begin like those
+// of a changed route. Only they can take part in a new bypass.
 type neighborhood struct {
 	draft   *namespaceDraft
-	prefix  string
-	guarded []*router.Route
+	prefix  string          // the common prefix of the changed routes' paths, case-folded
+	guarded []*router.Route // the nearby routes with a guard that another of them lacks
 	router  *router.Router
 }
 
@@ -218,7 +218,7 @@ func exampleRequestsFor(rt *router.Router, route *router.Route, i int) iter.Seq2
 		for _, host := range route.HostKeys() {
 			ep := endpoint{route: route, index: i, host: host}
 			paths := overlap.PathsOf(ep.pattern())
-			budget := overlap.Budget(10 * patternBudget)
+			budget := overlap.Budget(10 * patternBudget) // limits the search, which can take exponential time
 			probe := router.Probe{Host: host, TrueConditions: [2]string{route.Resource.When}}
 			for _, method := range route.Resource.Methods {
 				// Find an example path of the pattern that no other route takes.

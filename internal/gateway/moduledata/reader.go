@@ -13,13 +13,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// reader reads the store as one request sees it: with the changes of a candidate, and in a replay as it was when the
-// live request began, plus the replay's own writes.
+// reader reads the store as one request sees it. That includes the changes of a candidate (a change under test), if the
+// request gets one. A request that a rehearsal replays sees the store as it was when the live request began, plus the
+// replay's own writes.
 type reader struct {
 	stored *state.Reader
 	db     *state.DB
-	view   *overlay.View  // or nil
-	run    *rehearsal.Run // or nil
+	view   *overlay.View  // the candidate's changes, or nil
+	run    *rehearsal.Run // the replay, or nil
 }
 
 // get reads a record. A key that cannot exist is not looked up.
