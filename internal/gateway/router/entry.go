@@ -105,15 +105,15 @@ func namedMethods[R routable](routes map[string]R) []string {
 // of those routes. The store rejects such routes, but an older release accepted them if one of the patterns was not in
 // normal form, such as /%61 for /a.
 func findClashes[R routable](routes map[string]R) []string {
-	anyNormalized := false
+	anyRespelled := false
 	for _, route := range routes {
-		anyNormalized = anyNormalized ||
+		anyRespelled = anyRespelled ||
 			slices.ContainsFunc(
 				route.routerRoute().Patterns,
 				func(pattern resource.Pattern) bool { return pattern.Respelled },
 			)
 	}
-	if !anyNormalized {
+	if !anyRespelled {
 		return nil
 	}
 

@@ -142,16 +142,16 @@ func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 			continue
 		}
 
-		when := entry.Route.condition
-		s.conditionTestedPath = s.conditionTestedPath || when.pathCondition != nil
-		if s.strictPaths && when.pathCondition != nil {
-			s.pathConditions = append(s.pathConditions, when.pathCondition)
+		condition := entry.Route.condition
+		s.conditionTestedPath = s.conditionTestedPath || condition.pathCondition != nil
+		if s.strictPaths && condition.pathCondition != nil {
+			s.pathConditions = append(s.pathConditions, condition.pathCondition)
 		}
 
 		switch holds, err := s.holds(entry, method, path); {
 		case holds:
 			return entry
-		case s.isPreflight && when.readsHeaders:
+		case s.isPreflight && condition.readsHeaders:
 			if fallback == nil || compareSpecificity(entry, fallback) < 0 {
 				fallback = entry
 			}
