@@ -152,8 +152,8 @@ func (sw *modifierWriter) WriteHeader(status int) {
 		sw.state = passing
 		sw.runner.releaseVM() // the rest can take long
 		sw.w.WriteHeader(status)
-		// The headers do not describe the whole body, as in a 304 or some range responses. See startPostponedHook.
 	case sw.runner.repeater.HeadersIncomplete(status, sw.w.Header()):
+		// The headers do not describe the whole body, as in a 304 or some range responses. See startPostponedHook.
 		sw.state = postponed
 		sw.status = status
 		sw.lateHeader = http.Header{}
@@ -246,7 +246,12 @@ func (sw *modifierWriter) finishHookAndSend() {
 		sw.lateHeader = http.Header{}
 		return
 	}
+	sw.sendModifiedResponse(run, overruled)
+}
 
+// sendModifiedResponse sends the response as the finished run has left it, or a guard's refusal unchanged if the hook
+// is overruled. What next writes afterward is dropped if the hook has replaced the body, and passed on otherwise.
+func (sw *modifierWriter) sendModifiedResponse(run *hook.ResponseModifierRun, overruled bool) {
 	res := sw.res
 	header := sw.w.Header()
 	bodyReplaced := run.BodyReplaced() || res.Body == http.NoBody

@@ -58,10 +58,9 @@ func safePartOfMessage(message string, scriptErr *js.Error, modules []*resource.
 	if strings.HasSuffix(message, errEventStream.Error()) {
 		return errEventStream.Error()
 	}
-	if fromGateway := safeGatewayMessage(
-		scriptErr.Err, modules,
-	); fromGateway != "" &&
-		!failedService.MatchString(message) {
+	// An error of service().fetch is left to the last case below.
+	fromGateway := safeGatewayMessage(scriptErr.Err, modules)
+	if fromGateway != "" && !failedService.MatchString(message) {
 		return fromGateway
 	}
 
