@@ -37,7 +37,8 @@ func New(writer func(context.Context) (*change.Writer, error), keys Opener) *Dat
 	return &Data{writer: writer, keys: keys}
 }
 
-// readState calls fn with a reader of the local state, as the request of ctx sees it.
+// readState calls fn with a reader of the local state, as the request of ctx sees it: in a rehearsal or canary, that
+// includes the change under test.
 func (d *Data) readState(ctx context.Context, fn func(reader) error) error {
 	w, err := d.writer(ctx)
 	if err != nil {
@@ -94,7 +95,8 @@ func (d *Data) Secret(ctx context.Context, namespace, name string) (value string
 
 	value, err = d.keys.Open(key, "data", stored.Data)
 	d.recordLastUse(key)
-	// A rehearsal collects the values of the secrets that it has read, so that its reports can hide them.
+	// A rehearsal, which replays requests against a change, collects the values of the secrets that it has read, so
+	// that its reports can hide them.
 	if run := rehearsal.RunOf(ctx); run != nil && run.StartState.SecretsRead != nil {
 		run.StartState.SecretsRead.Store(value, true)
 	}

@@ -11,7 +11,7 @@ import (
 // Key is a simplified pattern that matches at least what the pattern matches.
 type Key []byte
 
-// The bytes of a key that are not literal.
+// The bytes of a key below firstLiteral are wildcards.
 const (
 	anySegment = iota // everything up to the next slash
 	anyRest           // everything
@@ -122,7 +122,7 @@ func (x *Index[T]) Overlapping(found []T, key Key, budget *Budget) []T {
 	return found
 }
 
-// valueCost stands for the work that the caller does with a value.
+// valueCost is the budget that each value found costs. It stands for the work that the caller does with the value.
 const valueCost = 20
 
 func (x *Index[T]) appendValues(found []T, budget *Budget) []T {

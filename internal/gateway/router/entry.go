@@ -22,7 +22,7 @@ type Entry struct {
 // Pattern returns the parsed pattern of the entry.
 func (e *Entry) Pattern() *resource.Pattern { return &e.Route.Patterns[e.Index] }
 
-// anyMethod stands for a request that routes match whatever their methods are.
+// anyMethod is a request method that every route matches.
 const anyMethod = ""
 
 func (e *Entry) serves(method string) bool {

@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// search looks up the routes for one request, which takes several lookups for HEAD, 405 and ambiguous paths. A reading
-// is one way in which an upstream may interpret the request. Searches are pooled, so that a lookup allocates nothing.
+// search looks up the routes for one request, which takes several lookups for HEAD, 405 and ambiguous paths. Searches
+// are pooled, so that a lookup allocates nothing.
 type search struct {
 	*Router
 	host         string        // canonical; may be empty if the router has no hosts
@@ -28,7 +28,7 @@ type search struct {
 	conditionTestedPath bool                 // in any lookup of this search
 
 	folded         []byte   // the case-folded path of the last lookup
-	capturedValues []string // of the last successful call of matches
+	capturedValues []string // of the last successful call of matchAndCapture
 	conditional    []*Entry // scratch space for the entries with a condition
 }
 
@@ -76,8 +76,8 @@ func (s *search) matchAndCapture(p *pathtree.Pattern, path string) (ok bool) {
 
 // lookup returns the entry that serves a method and path, or nil.
 //
-// A GET route serves HEAD unless another route does. Upstreams run their GET handler for HEAD, so a wider
-// route cannot take HEAD from a GET route whose guards it lacks.
+// A GET route serves HEAD unless another route does. Upstreams run their GET handler for HEAD, so a wider route cannot
+// take HEAD from a GET route whose guards (steps that admit only some clients) it lacks.
 func (s *search) lookup(method, path string) *Entry {
 	s.folded = pathtree.AppendFolded(s.folded[:0], path)
 	s.pathConditions = s.pathConditions[:0]
@@ -129,8 +129,9 @@ func (s *search) bestEntry(method, path string) *Entry {
 // returns fallback, which has no condition and may be nil. A condition that cannot be evaluated counts as true, and
 // sets s.err.
 //
-// A CORS preflight lacks the headers of the request that it asks about. So if no route with a pattern matches a
-// preflight, the first one with a condition on headers gets it.
+// A CORS preflight lacks the headers of the request that it asks about. So an entry whose condition reads headers, and
+// does not hold for a preflight, replaces fallback if it is more specific. It then wins unless the condition of an
+// equally specific entry holds.
 func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 	slices.SortFunc(s.conditional, Compare)
 	for _, entry := range s.conditional {
@@ -165,7 +166,8 @@ func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 	return fallback
 }
 
-// holds evaluates the condition of an entry as if the request had the given method.
+// holds evaluates the condition of an entry as if the request had the given method, and updates s.maxRepeatCount. A
+// reading is one way in which an upstream may interpret the request.
 func (s *search) holds(entry *Entry, method, path string) (bool, error) {
 	reading := Reading{Path: s.pathOverride, Nth: s.nth}
 	if s.request != nil && method != httpmsg.Method(s.request) {

@@ -17,7 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// modifierWriter is the response writer of the next handler if there is a responseModifier or an errorHandler.
+// modifierWriter is the response writer of the next handler if there is a responseModifier or an errorHandler hook.
 // responseModifier starts when the header is written. The body is buffered only if the hook reads it.
 type modifierWriter struct {
 	runner              *Runner
@@ -102,6 +102,7 @@ func (sw *modifierWriter) serve(next Next) error {
 		sw.run.DeliverBody(sw.held)
 		sw.finishHookAndSend()
 	}
+	// Sending the modified response may have broken off too.
 	if sw.mustAbort {
 		panic(http.ErrAbortHandler)
 	}
@@ -140,8 +141,8 @@ func (sw *modifierWriter) Header() http.Header {
 	return sw.w.Header()
 }
 
-// WriteHeader implements [http.ResponseWriter]. It starts responseModifier, unless there is none, the connection is
-// upgraded, or the client has left.
+// WriteHeader implements [http.ResponseWriter]. It starts or postpones responseModifier, unless there is none, the
+// connection is upgraded, or the client has left.
 func (sw *modifierWriter) WriteHeader(status int) {
 	switch {
 	case sw.state != untouched:
@@ -190,7 +191,8 @@ func (sw *modifierWriter) startHook(status int) {
 		sw.fail(err)
 		return
 	}
-	// The response may be a guard's refusal, which the hook may reword, but not replace with content.
+	// The response may come from a guard, a step that admits only some clients. The hook may reword such a refusal, but
+	// not replace it with content.
 	const isError = false
 	if runner.state.Admission.NoteIfRefusal(status, isError) {
 		sw.refusal = header.Clone()
@@ -255,7 +257,7 @@ func (sw *modifierWriter) sendModifiedResponse(run *hook.ResponseModifierRun, ov
 	res := sw.res
 	header := sw.w.Header()
 	bodyReplaced := run.BodyReplaced() || res.Body == http.NoBody
-	if overruled { // the client gets the refusal as it was written
+	if overruled {
 		clear(header)
 		maps.Copy(header, sw.refusal)
 		res = &http.Response{StatusCode: sw.status}
@@ -370,7 +372,7 @@ func (sw *modifierWriter) hold(p []byte) {
 	sw.runner.vm.Bodies().Reserve(len(p)) // counts toward the memory budget for bodies
 	switch {
 	case int64(len(sw.held)) > limit:
-		sw.run.DeliverBody(sw.held)
+		sw.run.DeliverBody(sw.held) // it exceeds the limit, so the hook's read fails
 		sw.finishHookAndSend()
 	case sw.run.Resume(): // the hook has finished without the rest of the body
 		sw.finishHookAndSend()

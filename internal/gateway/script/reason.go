@@ -14,7 +14,7 @@ import (
 )
 
 // These patterns search text, even where the gateway has written it, because a script can copy a message into a new
-// exception, which has no Go error. They only allow text: if a message is reworded, more of it is hidden.
+// exception, which has no Go error. They form an allowlist: if a message is reworded, more of it is hidden.
 var (
 	errorName = regexp.MustCompile(`^(?:[A-Z][A-Za-z]{0,30})?Error(?:: |$)`)
 	// engineMessage matches the engine's messages for common bugs. One of the groups is an identifier.
@@ -64,7 +64,7 @@ func safePartOfMessage(message string, scriptErr *js.Error, modules []*resource.
 		return fromGateway
 	}
 
-	// So are the known messages of the engine, apart from an identifier that is not in the source.
+	// The known messages of the engine are safe too, apart from an identifier that is not in the source.
 	if groups := engineMessage.FindStringSubmatch(message); groups != nil {
 		identifier := strings.Join(groups[1:], "") // at most one group has matched
 		if !isInSource(identifier) {
