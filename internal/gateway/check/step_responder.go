@@ -13,9 +13,9 @@ import (
 
 // firstResponderIndex returns the index of the first step that no request gets past, or -1. That is a module with a
 // requestHandler and without a condition.
-func firstResponderIndex(p *router.Route, steps []resource.Step, program programOf) int {
+func firstResponderIndex(route *router.Route, steps []resource.Step, program programOf) int {
 	return slices.IndexFunc(steps, func(step resource.Step) bool {
-		return step.Module != "" && step.When == "" && hasHook(program(p, step.Module), hook.RequestHandler)
+		return step.Module != "" && step.When == "" && hasHook(program(route, step.Module), hook.RequestHandler)
 	})
 }
 
@@ -148,9 +148,9 @@ func (c *checker) warnOfAffectedRoutes(examine func(*namespaceDraft, *router.Rou
 	}
 
 	counts := map[lint.Rule]int{}
-	for _, d := range c.exposure.changedDrafts() {
-		for _, p := range d.expandSplits(d.affectedRouteNames()) {
-			if f, found := examine(d, p); found {
+	for _, draft := range c.exposure.changedDrafts() {
+		for _, route := range draft.expandSplits(draft.affectedRouteNames()) {
+			if f, found := examine(draft, route); found {
 				counts[f.Rule]++
 				if counts[f.Rule] <= maxListedWarnings {
 					c.warn(f)

@@ -52,9 +52,9 @@ func (p *Pattern) newSplitter() *regexp.Regexp {
 func (p *Pattern) needsSplitter() bool {
 	sharesSegment := false // whether an earlier parameter is in the same segment
 	for i, param := range p.params {
-		inner := !p.endsSegment(i)
-		undelimited := inner && param.literalAfter == "" // as a is in {a}{b}
-		hasNeighbor := sharesSegment || (inner && !p.isLast(i))
+		isMidSegment := !p.endsSegment(i)
+		undelimited := isMidSegment && param.literalAfter == "" // as a is in {a}{b}
+		hasNeighbor := sharesSegment || (isMidSegment && !p.isLast(i))
 		if undelimited || (param.expr != nil && hasNeighbor) {
 			return true
 		}

@@ -35,8 +35,8 @@ func (m *Match) rewrite(pattern *pathtree.Pattern, normalPath string, values []s
 	template := m.Route.rewriteTemplate
 	var b strings.Builder
 	b.Grow(len(m.Route.Resource.Rewrite) + len(m.Path))
-	for place, name := range template.Params {
-		b.WriteString(template.Literals[place])
+	for templateIndex, name := range template.Params {
+		b.WriteString(template.Literals[templateIndex])
 
 		// Find the position of the parameter in the pattern.
 		paramIndex := 0
@@ -49,7 +49,7 @@ func (m *Match) rewrite(pattern *pathtree.Pattern, normalPath string, values []s
 		value := m.Path[start:max(start, escapedOffset(normalStart+len(values[paramIndex])))]
 		// A wildcard after a slash in the template is treated as with stripPath, so that no slash is doubled.
 		if paramIndex == len(values)-1 && pattern.EndsWithWildcard() &&
-			strings.HasSuffix(template.Literals[place], "/") {
+			strings.HasSuffix(template.Literals[templateIndex], "/") {
 			m.setStrippedRest(value)
 			if !strings.HasSuffix(m.Path[:start], "/") {
 				value = strings.TrimPrefix(value, "/")
