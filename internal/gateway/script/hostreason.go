@@ -29,8 +29,11 @@ func safeGatewayMessage(cause error, modules []*resource.Module) string {
 	}
 	switch cause.(type) { //nolint:errorlint // an error that wraps one of these adds text of unknown origin
 	case *js.TypeError, *js.RangeError:
-		if !fixedStart.MatchString(cause.Error()) { // the others quote the values that they mention
-			return traffic.Redact(cause.Error(), "", nil)
+		// A message that fixedStart matches continues with an unquoted value. All others quote their values, which
+		// Redact removes.
+		if !fixedStart.MatchString(cause.Error()) {
+			const noQuery = ""
+			return traffic.Redact(cause.Error(), noQuery, nil)
 		}
 	}
 	return ""
