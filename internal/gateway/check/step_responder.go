@@ -19,8 +19,8 @@ func firstResponderIndex(route *router.Route, steps []resource.Step, program pro
 	})
 }
 
-// stepOrder describes the steps of a route that can respond before one of its guards. An index is -1 if there is no
-// such step.
+// stepOrder describes the steps of a route that can respond before one of its guards, which are the steps that admit
+// only some clients. An index is -1 if there is no such step.
 type stepOrder struct {
 	lastGuard              int
 	lastRequiredGuard      int // the last guard that every request must pass; strictGuards waits for it
@@ -38,6 +38,7 @@ type stepOrder struct {
 // program.
 func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program programOf) stepOrder {
 	order := stepOrder{lastGuard: -1, lastRequiredGuard: -1, firstPossibleResponder: -1}
+	// The loop runs backward, so firstGuard ends up as the lowest index.
 	firstGuard := -1
 	for i, step := range slices.Backward(route.Steps) {
 		if c.traitsOf(routerGuardOf(step)).WithDeclaredGuard(step.Guard).AdmitsAsGuard {
@@ -58,7 +59,7 @@ func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program 
 		if step.Public {
 			continue
 		}
-		beforeAnyGuard := route.NeedsGuard() && i < firstGuard
+		beforeAnyGuard := route.NeedsGuard() && i < firstGuard // denyByDefault applies to the route
 		beforeRequiredGuard := i < order.lastRequiredGuard
 		if strictGuards && (beforeRequiredGuard || beforeAnyGuard) { // its successful responses get 403
 			order.responderBlocked = order.responderBlocked || i == order.unconditionalResponder
@@ -74,8 +75,8 @@ func (c traitCache) stepOrderOf(route *router.Route, strictGuards bool, program 
 	return order
 }
 
-// mayServeContent reports whether a step can respond with content. beforeAnyGuard is true if denyByDefault has yet to
-// see a guard, and so runs neither a requestHandler nor a step that may reach an upstream.
+// mayServeContent reports whether a step can respond with content. beforeAnyGuard is true if the route is under
+// denyByDefault and no guard precedes the step. A requestHandler or a step that may reach an upstream is then not run.
 func (c traitCache) mayServeContent(
 	route *router.Route,
 	step resource.Step,
@@ -88,6 +89,7 @@ func (c traitCache) mayServeContent(
 		return canIntercept(prog, g) && (!beforeAnyGuard || !hasHook(prog, hook.RequestHandler))
 	}
 
+	// Only a policy whose behavior is unknown, such as a plugin, may respond.
 	traits := c.traitsOf(g)
 	denied := beforeAnyGuard && traits.MayReachUpstream
 	return traits.Guard == policyinfo.UnknownGuard && !traits.NeverServesContent && !denied
@@ -133,15 +135,16 @@ func (c *checker) checkResponders() {
 	})
 }
 
-// rejectSteps records an error in the list use of a resource.
+// rejectSteps records an error in the "use" list of a resource.
 func (c *checker) rejectSteps(key resource.Key, problem string) {
 	fe := resource.Invalid("use", "", "%s", problem)
 	fe.Sentence = "use: " + fe.Problem
 	c.reject(key, fe)
 }
 
-// warnOfAffectedRoutes examines the affected routes, unless the changes have errors. examine may also reject a route,
-// so it sees all of them, although only the first warnings are kept.
+// warnOfAffectedRoutes calls examine for each route that the changes affect, unless they have errors, and warns about
+// what it finds. examine may also reject a route, so it sees all of them, although only the first warnings of each rule
+// are kept.
 func (c *checker) warnOfAffectedRoutes(examine func(*namespaceDraft, *router.Route) (_ lint.Finding, found bool)) {
 	if len(c.errs) > 0 {
 		return

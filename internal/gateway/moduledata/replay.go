@@ -14,7 +14,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// replayWrites are the documents that a replay has written. They go nowhere else.
+// replayWrites are the documents that a replay has written. A replay runs a live request again in a rehearsal, so its
+// writes are not stored, and only that replay sees them.
 type replayWrites struct {
 	writeMu sync.Mutex // held for a whole write
 	records sync.Map   // *state.Record by resource.Key; nil if deleted
@@ -29,7 +30,8 @@ func (w *replayWrites) all(yield func(resource.Key, *state.Record) bool) {
 // errReplay is what a replay gets for a write that it cannot simulate.
 var errReplay = errors.New("a rehearsal does not change collections")
 
-// rejectInReplay rejects the change of a collection in a replay.
+// rejectInReplay notes that the request depends on a collection that it is about to change. In a replay, it returns an
+// error.
 func rejectInReplay(ctx context.Context, collection resource.Key) error {
 	overlay.ViewOf(ctx).RecordUse(collection)
 	if run := rehearsal.RunOf(ctx); run != nil {

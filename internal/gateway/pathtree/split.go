@@ -63,7 +63,8 @@ func (p *Pattern) needsSplitter() bool {
 	return false
 }
 
-// split matches the part of a path after the prefix with the splitter.
+// split matches rest, the part of a path after the pattern's literal prefix, with the splitter. It appends the values
+// of the parameters and of the wildcard to values, and reports whether the path matches.
 func (p *Pattern) split(rest string, values []string) ([]string, bool) {
 	groups := p.splitter.FindStringSubmatch(rest)
 	if groups == nil {
@@ -84,6 +85,7 @@ func (p *Pattern) spansSegments(i int) bool {
 	}
 
 	tree := syntaxTreeOf(p.params[i].expr)
+	// An anchored expression can match a slash if excluding slashes changes it. Any other is assumed to.
 	anchored := tree.Op == syntax.OpConcat && tree.Sub[0].Op == syntax.OpBeginText &&
 		tree.Sub[len(tree.Sub)-1].Op == syntax.OpEndText
 	return !anchored || excludeSlash(tree)

@@ -65,7 +65,7 @@ func (rt *Router) Match(r *http.Request, conditions Evaluator) (Match, error) {
 	s := rt.searchFor(r, conditions)
 	defer s.release()
 	m, err := s.match(httpmsg.Method(r), path)
-	if s.err != nil {
+	if s.err != nil { // a route's condition could not be evaluated
 		return Match{}, s.err
 	}
 	return m, err
@@ -123,7 +123,7 @@ func (m *Match) capture(s *search, entry *Entry, path string) error {
 		return nil
 	}
 
-	s.matchAndCapture(entry.matcher, path) // fills s.values
+	s.matchAndCapture(entry.matcher, path) // fills s.capturedValues
 	if strips {
 		// The wildcard is the last value.
 		wildcardValue := urlpath.DecodeNormal(s.capturedValues[len(s.capturedValues)-1])
@@ -164,7 +164,7 @@ func (s *search) referencedMatch(path string) (m Match) {
 	if entry := s.lookup(method, path); entry != nil && len(entry.Route.Steps) > 0 {
 		m.Route = entry.Route
 		if entry.Route.NeedsParams {
-			s.matchAndCapture(entry.matcher, path) // fills s.values
+			s.matchAndCapture(entry.matcher, path) // fills s.capturedValues
 			m.Params = paramsOf(entry.matcher, s.capturedValues)
 		}
 	}

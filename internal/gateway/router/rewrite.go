@@ -26,8 +26,8 @@ func (m *Match) setStrippedRest(rest string) {
 // them. values are the parameters that pattern has matched in normalPath, the normalized form of the escaped m.Path.
 // The error is a 400 if a value could lead out of its place in the template.
 func (m *Match) rewrite(pattern *pathtree.Pattern, normalPath string, values []string) error {
-	// escapedOffset converts a position in normalPath to the same position in m.Path. It counts decoded bytes from the
-	// end.
+	// escapedOffset converts a position in normalPath to the same position in m.Path. It finds the suffix of m.Path
+	// that decodes to as many bytes as the rest of normalPath.
 	escapedOffset := func(at int) int {
 		return len(m.Path) - len(urlpath.EscapedSuffix(m.Path, len(urlpath.DecodeNormal(normalPath[at:]))))
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
-// Destination is what follows the last module of a route. That module is the first in the route's field modules, or a
+// Destination is what follows the last module of a route. That module is the first in the route's "modules" field, or a
 // step with origin: true.
 //
 // Other steps wrap arbitrary handlers, and get the response as it is written (see modifierWriter). Nothing stands
@@ -22,7 +22,8 @@ type Destination interface {
 	Forward(w http.ResponseWriter, r *http.Request, hooks *Runner) error
 	// Detour sends the request through the steps of the service that fetchUpstream has chosen.
 	Detour(w http.ResponseWriter, r *http.Request) error
-	// Origin returns a transport for the requests that a Worker sends in place of r.
+	// Origin returns a transport for the requests that a Worker (a module with export default { fetch }) sends in place
+	// of r.
 	Origin(w http.ResponseWriter, r *http.Request) http.RoundTripper
 }
 
@@ -36,13 +37,13 @@ func (s *Step) ServeAsFinalModule(
 		return err
 	}
 	runner.destination = dest
-	return runner.trackCacheability(record).serve(nil)
+	return runner.trackCacheability(record).serve(nil) // nil: the destination takes the place of the next handler
 }
 
 // callDestination is like callNext for the last module: it sends the request to its [Destination]. If responseModifier
 // fails, the error is that of the hook, and not the proxy's.
 func (rn *Runner) callDestination(target hook.Target) error {
-	if target.Service != "" && target.Service != rn.record.Service {
+	if target.Service != "" && target.Service != rn.record.Service { // fetchUpstream has chosen another service
 		rn.record.MarkUncacheable() // a cache before the module does not know the service
 		return rn.callNext(rn.destination.Detour)
 	}
@@ -107,9 +108,9 @@ func (rn *Runner) ModifyResponse(res *http.Response) error {
 	// replaces the ResponseWriter's.
 	for _, f := range hookHeaders {
 		switch current := res.Header[f.name]; {
-		case !hasPrefix(current, f.values):
+		case !hasPrefix(current, f.values): // the hook has changed them
 			delete(rn.w.Header(), f.name)
-		case len(current) == len(f.values):
+		case len(current) == len(f.values): // the upstream has added none
 			delete(res.Header, f.name)
 		default:
 			res.Header[f.name] = current[len(f.values):]

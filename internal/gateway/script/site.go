@@ -25,7 +25,7 @@ type Site struct {
 	namespaceResource *resource.Namespace
 
 	code     atomic.Pointer[Bundle]
-	changing sync.Mutex // held while code changes
+	changing sync.Mutex // guards closed, and is held while code is replaced
 	closed   bool
 }
 
