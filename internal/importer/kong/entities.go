@@ -285,10 +285,10 @@ func (c *converter) attachPlugin(p *plugin) {
 			return strings.EqualFold(name, "Authorization")
 		}))
 
-	key := [2]string{"plugin", fmt.Sprintf("%s %p %p %p", p.name, p.route, p.service, p.consumer)}
+	identity := [2]string{"plugin", fmt.Sprintf("%s %p %p %p", p.name, p.route, p.service, p.consumer)}
 	// A space in the name comes from a suffix such as " for a consumer", which marks a plugin that cannot be converted.
 	// Such plugins may occur several times.
-	if twin, ok := c.byName[key].(*plugin); ok && !strings.Contains(p.name, " ") {
+	if twin, ok := c.byName[identity].(*plugin); ok && !strings.Contains(p.name, " ") {
 		hasOwnConfig := !isEmpty(p.node("config")) || !isEmpty(twin.node("config"))
 		if hasOwnConfig || p.has("_config") || twin.has("_config") {
 			c.addError(
@@ -300,7 +300,7 @@ func (c *converter) attachPlugin(p *plugin) {
 		return
 	}
 
-	c.byName[key] = p
+	c.byName[identity] = p
 	c.enabledPlugins = append(c.enabledPlugins, p)
 	at := scope{route: p.route, service: p.service}
 	c.plugins[at] = append(c.plugins[at], p)
