@@ -34,18 +34,21 @@ var fieldsByKind = sync.OnceValue(func() map[string]map[string]field {
 			for entry := range strings.FieldsSeq(r.names) {
 				path, harmless, _ := strings.Cut(entry, "=")
 				byKind[kind][path] = field{fieldRow: r, harmlessValues: strings.Split(harmless, "|")}
-
-				// Each prefix of a dotted path is a record.
-				for i, char := range path {
-					if char == '.' {
-						byKind[kind][path[:i]] = field{isRecord: true}
-					}
-				}
+				addRecords(byKind[kind], path)
 			}
 		}
 	}
 	return byKind
 })
+
+// addRecords marks each prefix of a dotted path as a record in fields.
+func addRecords(fields map[string]field, path string) {
+	for i, char := range path {
+		if char == '.' {
+			fields[path[:i]] = field{isRecord: true}
+		}
+	}
+}
 
 // reportUnconvertedFields reports each value of an entity that the conversion does not cover, according to the table
 // kongFields. Values that may restrict requests are added to o.blockingFindings, with which the caller closes the
@@ -76,8 +79,9 @@ func (o *object) checkRecordFields(kind string, record *object, prefix string) {
 			))
 		case f.isRecord:
 			o.checkRecordFields(kind, record.child(key.Value), path+".")
-			// The classes before omitted are those of fields that are converted or have no effect.
 		case f.class < omitted || slices.Contains(f.harmlessValues, o.converter.canonicalValue(value)):
+			// There is nothing to report. The classes before omitted are those of fields that are converted or have no
+			// effect.
 		case f.class == omitted:
 			o.converter.report(Omitted, key.Line, "%s: %s has no equivalent%s", o.label, path, advice)
 			o.omittedFields = append(o.omittedFields, path)

@@ -232,7 +232,7 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 		}
 
 		o.reportUnconvertedFields("plugin")
-		if kongFields[o.label] != nil { // the plugin's schema is known
+		if kongFields[o.label] != nil { // the plugin's schema is known; its key is the label, "plugin <name>"
 			p.config.reportUnconvertedFields(o.label)
 			p.blockingFindings = append(p.blockingFindings, p.config.blockingFindings...)
 		}
@@ -278,13 +278,7 @@ func (c *converter) attachPlugin(p *plugin) {
 		p.blockingFindings = append(p.blockingFindings, c.report(Blocked, p.startLine, problem, p.label))
 	}
 
-	c.identifiesByHeader = c.identifiesByHeader || p.name == "jwt" || p.name == "basic-auth" ||
-		(p.name == "key-auth" && p.config.text("anonymous") != "")
-	c.readsKeysFromAuthorization = c.readsKeysFromAuthorization ||
-		(p.name == "key-auth" && slices.ContainsFunc(p.config.texts("key_names"), func(name string) bool {
-			return strings.EqualFold(name, "Authorization")
-		}))
-
+	c.noteAuthentication(p)
 	identity := [2]string{"plugin", fmt.Sprintf("%s %p %p %p", p.name, p.route, p.service, p.consumer)}
 	// A space in the name comes from a suffix such as " for a consumer", which marks a plugin that cannot be converted.
 	// Such plugins may occur several times.
@@ -304,6 +298,16 @@ func (c *converter) attachPlugin(p *plugin) {
 	c.enabledPlugins = append(c.enabledPlugins, p)
 	at := scope{route: p.route, service: p.service}
 	c.plugins[at] = append(c.plugins[at], p)
+}
+
+// noteAuthentication records how an enabled plugin identifies consumers.
+func (c *converter) noteAuthentication(p *plugin) {
+	c.identifiesByHeader = c.identifiesByHeader || p.name == "jwt" || p.name == "basic-auth" ||
+		(p.name == "key-auth" && p.config.text("anonymous") != "")
+
+	isAuthorization := func(name string) bool { return strings.EqualFold(name, "Authorization") }
+	c.readsKeysFromAuthorization = c.readsKeysFromAuthorization ||
+		(p.name == "key-auth" && slices.ContainsFunc(p.config.texts("key_names"), isAuthorization))
 }
 
 // servesHTTP reports whether a list of protocols is the default or has one that is based on HTTP.
