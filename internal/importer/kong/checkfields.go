@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// field describes one field of a Kong entity, from the table kongFields. With record set, it only contains other
+// field describes one field of a Kong entity, from the table kongFields. If isRecord is set, it only contains other
 // fields.
 type field struct {
 	fieldRow
@@ -52,7 +52,7 @@ func addRecords(fields map[string]field, path string) {
 
 // reportUnconvertedFields reports each value of an entity that the conversion does not cover, according to the table
 // kongFields. Values that may restrict requests are added to o.blockingFindings, with which the caller closes the
-// routes that depend on the entity.
+// routes that depend on the entity: those routes respond with an error.
 func (o *object) reportUnconvertedFields(kind string) { o.checkRecordFields(kind, o, "") }
 
 // checkRecordFields is reportUnconvertedFields for record, which is o itself or a mapping nested in it. The paths of

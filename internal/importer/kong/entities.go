@@ -118,8 +118,8 @@ func (c *converter) load(file *object) {
 		c.loadPlugins(group, scope{})
 	}
 
-	// Filter chains are treated as a global plugin that cannot be converted, so that they close every route: it
-	// responds with an error.
+	// Filter chains are treated as a global plugin that cannot be converted. Such a plugin closes every route, which
+	// then responds with an error.
 	if file.has("filter_chains") {
 		file.startLine = file.line("filter_chains")
 		c.attachPlugin(&plugin{object: file, name: "filter_chains", config: c.newObject("", nil)})
@@ -262,8 +262,8 @@ func (p *plugin) resolveScope() {
 	}
 }
 
-// attachPlugin indexes an enabled plugin by its scope. It rejects a second plugin with the same name and scope, unless
-// neither has a configuration.
+// attachPlugin indexes an enabled plugin by its scope. A second plugin with the same name and scope is an error, unless
+// neither has a configuration. It is not indexed, and its blocking findings go to the first.
 func (c *converter) attachPlugin(p *plugin) {
 	// A plugin that runs before the consumer is known cannot be limited to one. Alone, it has no effect. On a route or
 	// service, it closes the routes.

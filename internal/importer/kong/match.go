@@ -42,8 +42,8 @@ var (
 	methodName   = regexp.MustCompile(`^[A-Z][A-Z-]*$`)
 )
 
-// matchesOf returns the ways in which the route of a chain matches requests: one for each path, with the route's
-// methods, hosts, headers and SNIs.
+// matchesOf returns the ways in which the route of a chain (a Kong route with its plugins) matches requests: one for
+// each path, with the route's methods, hosts, headers and SNIs.
 func (c *converter) matchesOf(ch *chain) (all []*match) {
 	r := ch.route
 	if r.has("expression") {
@@ -62,6 +62,7 @@ func (c *converter) matchesOf(ch *chain) (all []*match) {
 	base.readHosts()
 	base.readHeaders()
 	if names := r.texts("snis"); names != nil {
+		// Server names restrict only HTTPS requests.
 		base.conditions = append(base.conditions, or(
 			not("protocol('https')"), hostTest("{http.request.tls.server_name}", names),
 		))
