@@ -89,11 +89,11 @@ type headerKeeper struct {
 func (k *headerKeeper) BeforeHeader(int) {
 	for _, f := range k.setByHooks {
 		current := k.Header()[f.name]
-		kept := hasPrefix(current, f.values)
-		if kept && k.onReplace != nil {
+		startsWithHookValues := hasPrefix(current, f.values)
+		if startsWithHookValues && k.onReplace != nil {
 			k.onReplace(f.name, f.values, current[len(f.values):])
 		}
-		if kept || f.name == "Server" {
+		if startsWithHookValues || f.name == "Server" {
 			k.Header()[f.name] = f.values
 		}
 	}

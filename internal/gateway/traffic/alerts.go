@@ -119,10 +119,10 @@ type Certificates struct {
 
 // Certificates returns the expiring certificates of all nodes.
 func (r *Reporter) Certificates(ctx context.Context, q Query) Certificates {
-	cq := r.newClusterQuery()
+	clusterQuery := r.newClusterQuery()
 	var all []Certificate
 	var omitted int
-	for _, nodeReport := range cq.askNodes(ctx, topicCertificates, q) {
+	for _, nodeReport := range clusterQuery.askNodes(ctx, topicCertificates, q) {
 		all = append(all, nodeReport.Certificates...)
 		omitted = max(omitted, nodeReport.More)
 	}
@@ -130,7 +130,7 @@ func (r *Reporter) Certificates(ctx context.Context, q Query) Certificates {
 	slices.SortFunc(all, compareCertificates)
 	all = slices.CompactFunc(all, func(a, b Certificate) bool { return compareCertificates(a, b) == 0 })
 	all, more := truncate(all, MaxRows)
-	return Certificates{Certificates: all, More: max(more, omitted), Missing: cq.missingNodes}
+	return Certificates{Certificates: all, More: max(more, omitted), Missing: clusterQuery.missingNodes}
 }
 
 // Quota is a limit that a consumer has nearly used up.
