@@ -107,28 +107,40 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 				return err
 			}
 
-			for _, reading := range pathReadings {
-				s.pathOverride = urlpath.Normalize(reading)
-				servingEntry := s.lookup(method, s.pathOverride)
-				if s.nth == 0 && methodIndex == 0 && m.Route.escapesPublicPart(servingEntry) {
-					return ambiguousPath(
-						"an upstream may read %q as %q, which is not public (denyByDefault)", m.Path, s.pathOverride,
-					)
-				}
-
-				sameRoute := servingEntry != nil && servingEntry.Route == m.Route
-				if sameRoute && m.Route.rejectsByPathParams &&
-					!slices.Equal(s.params(matched, path), s.params(servingEntry, s.pathOverride)) {
-					return ambiguousPath(
-						"an upstream may read %q as %q, with other parameters than a step of route %s sees", m.Path,
-						s.pathOverride, m.Route.Resource.Name,
-					)
-				}
-
-				if err := s.checkReading(m, servingEntry, method, s.pathOverride); err != nil {
-					return err
-				}
+			isOwnMethod := methodIndex == 0
+			if err := s.checkPathReadings(m, matched, pathReadings, method, path, isOwnMethod); err != nil {
+				return err
 			}
+		}
+	}
+	return nil
+}
+
+// checkPathReadings checks the other readings of a request's path, for one method and the repeated value that s.nth
+// selects. matched is the entry that serves path. isOwnMethod is true if method is spelled as the client sent it.
+func (s *search) checkPathReadings(
+	m *Match, matched *Entry, readings []string, method, path string, isOwnMethod bool,
+) *httpmsg.StatusError {
+	for _, reading := range readings {
+		s.pathOverride = urlpath.Normalize(reading)
+		servingEntry := s.lookup(method, s.pathOverride)
+		if s.nth == 0 && isOwnMethod && m.Route.escapesPublicPart(servingEntry) {
+			return ambiguousPath(
+				"an upstream may read %q as %q, which is not public (denyByDefault)", m.Path, s.pathOverride,
+			)
+		}
+
+		sameRoute := servingEntry != nil && servingEntry.Route == m.Route
+		if sameRoute && m.Route.rejectsByPathParams &&
+			!slices.Equal(s.params(matched, path), s.params(servingEntry, s.pathOverride)) {
+			return ambiguousPath(
+				"an upstream may read %q as %q, with other parameters than a step of route %s sees", m.Path,
+				s.pathOverride, m.Route.Resource.Name,
+			)
+		}
+
+		if err := s.checkReading(m, servingEntry, method, s.pathOverride); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -56,7 +56,7 @@ type Upstreams struct {
 // Upstreams returns the upstreams that are unhealthy on any node.
 func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
 	clusterQuery := r.newClusterQuery()
-	var all, merged []Upstream
+	var all []Upstream
 	var omitted int
 	for _, nodeReport := range clusterQuery.askNodes(ctx, topicUpstreams, q) {
 		name := r.Cluster.NameOf(nodeReport.id)
@@ -67,12 +67,18 @@ func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
 		omitted = max(omitted, nodeReport.More) // More counts the upstreams that the node has left out
 	}
 
-	// Sort the reports, and merge those about the same upstream. The result has the earliest failure time, and the
-	// counts of the node with the fewest healthy upstreams.
-	slices.SortFunc(all, func(a, b Upstream) int {
+	merged, more := truncate(mergeUpstreamReports(all), MaxRows) // more is the number of rows that were cut
+	return Upstreams{Upstreams: merged, More: max(more, omitted), Missing: clusterQuery.missingNodes}
+}
+
+// mergeUpstreamReports sorts the reports of nodes, and merges those about the same upstream. A merged report has the
+// earliest failure time, and the counts of the node with the fewest healthy upstreams.
+func mergeUpstreamReports(reports []Upstream) (merged []Upstream) {
+	slices.SortFunc(reports, func(a, b Upstream) int {
 		return cmp.Or(compareUpstreams(a, b), slices.Compare(a.Nodes, b.Nodes))
 	})
-	for _, up := range all {
+
+	for _, up := range reports {
 		if len(merged) == 0 || compareUpstreams(merged[len(merged)-1], up) != 0 {
 			merged = append(merged, up)
 			continue
@@ -87,9 +93,7 @@ func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
 			existing.Total = up.Total
 		}
 	}
-
-	merged, more := truncate(merged, MaxRows) // more is the number of rows that were cut
-	return Upstreams{Upstreams: merged, More: max(more, omitted), Missing: clusterQuery.missingNodes}
+	return merged
 }
 
 // Certificate is a certificate of a domain.
