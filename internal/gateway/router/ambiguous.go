@@ -38,8 +38,8 @@ func ambiguousPath(format string, args ...any) *httpmsg.StatusError {
 }
 
 // checkAmbiguity looks up each reading of a request: each way in which an upstream may interpret its path, its method
-// and its repeated values. If a reading leads to a route with a step that can reject requests and that the matched
-// route lacks, it returns a 400 error or sets m.Ambiguity.
+// and its repeated values. If a reading leads to a route with a guard (a step that can reject requests) that the
+// matched route lacks, it returns a 400 error or sets m.Ambiguity.
 //
 // path is the request's path in normal form, and entry is what the last lookup of s has found for it. No other lookup
 // may come between that one and this call.
@@ -48,6 +48,7 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 	// otherwise closed, if one of its steps decides by path parameters, or if other routes have other guards.
 	var pathReadings []string
 	if !m.Route.LiteralPaths && m.mayHaveOtherReadings() {
+		// m.rest is the path that remains for the upstream after stripPath.
 		if urlpath.HasHiddenDots(m.Path) || urlpath.HasHiddenDots(m.rest) {
 			if !m.Route.Resource.HasUpstream() {
 				return httpmsg.Errorf(
@@ -152,8 +153,8 @@ func (route *Route) isPublicProxy() bool {
 }
 
 // escapesPublicPart reports whether a reading of a request to this route lies outside the part of its service that is
-// known to be published. servingEntry is the entry that would serve the reading, or nil. Its steps say something about
-// that service only if it forwards the same path to it.
+// known to be published. servingEntry is the entry that would serve the reading, or nil. The steps of that entry say
+// something about the service only if the entry forwards the same path to the same service.
 func (route *Route) escapesPublicPart(servingEntry *Entry) bool {
 	if !route.isPublicProxy() || (servingEntry != nil && servingEntry.Route == route) {
 		return false
@@ -310,7 +311,7 @@ func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusEr
 		return ambiguousPath("upstreams may read %q in too many ways", m.Path)
 	}
 
-	// The first spelling is the one that has been checked. The loop assigns to the field, which conditions read.
+	// The first spelling has been checked already. The loop assigns to s.pathOverride, which conditions read.
 	for _, s.pathOverride = range spellings[1:] {
 		if err := s.requireMissingSteps(m, s.lookup(method, path), method, s.pathOverride); err != nil {
 			return err
@@ -335,7 +336,8 @@ func (s *search) checkLooseMatches(m *Match, servingEntry *Entry, method, path s
 			return
 		}
 
-		// No copy is needed: nothing reads the values that this match captures from the buffer.
+		// s.folded is the case-folded path. No copy of that buffer is needed: nothing reads the values that this match
+		// captures.
 		folded := unsafe.String(unsafe.SliceData(s.folded), len(s.folded))
 		// Skip an entry that does not match even loosely, or that matches exactly and so was considered by the lookup.
 		if !s.matchAndCapture(entry.foldedPattern(), folded) || s.matchAndCapture(entry.matcher, path) ||

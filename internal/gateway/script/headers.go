@@ -25,7 +25,7 @@ func (rn *Runner) recordHookHeaders() {
 		}
 
 		rn.hasSetHeaders = true
-		// The proxy keeps the upstream's cookies anyway.
+		// Set-Cookie is recorded like a replaced header, but the proxy keeps the upstream's cookies anyway.
 		replacesUpstream := name == "Set-Cookie" || !rn.addsToUpstream(name, before, values)
 		if replacesUpstream {
 			rn.warnIfRestrictionReplaced(name)
@@ -44,8 +44,9 @@ func (rn *Runner) recordHookHeaders() {
 }
 
 // addsToUpstream reports whether the values of a header are added to the upstream's, instead of replacing them. They
-// are if a hook has extended the values of an earlier step. For a module outside the field modules, they also are if it
-// has appended them, and for Vary: without the upstream's Vary, a CDN would give one client's response to another.
+// are if a hook has extended the values of an earlier step. For a module that is not in the route's field "modules" (it
+// has no rn.destination), they also are if the hook has appended them, and for Vary: without the upstream's Vary, a CDN
+// would give one client's response to another.
 func (rn *Runner) addsToUpstream(name string, before, values []string) bool {
 	if len(before) > 0 && hasPrefix(values, before) {
 		return true

@@ -11,12 +11,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Step is a module in a `use` list, or the first in the field modules. Its hooks run around what follows it.
+// Step is a module in a `use` list, or the first in a route's field "modules". Its hooks run around what follows it.
 type Step struct {
 	Bundle  *Bundle
 	Modules []*resource.Module // those of Bundle may be earlier versions with the same source
 	Names   telemetry.Names
-	options json.RawMessage               // nil in the field modules
+	options json.RawMessage               // nil for a module of the field "modules"
 	filled  atomic.Pointer[filledOptions] // for the current program
 }
 
@@ -64,7 +64,7 @@ func (s *Step) optionsFor(compiled *program) (json.RawMessage, error) {
 		if s.options != nil {
 			f.options, f.err = FillOptions(compiled.prog, s.options)
 		} else if defaults, err := FillOptions(compiled.prog, json.RawMessage("{}")); err == nil {
-			f.options = defaults // the field modules gives no options, so it requires none
+			f.options = defaults // the field "modules" cannot give options, so missing ones are no error
 		}
 		s.filled.Store(f)
 	}

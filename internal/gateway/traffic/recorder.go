@@ -13,11 +13,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 )
 
-// The budgets for frames, in bytes. With names, meters and failures, a recorder holds less than 32 MiB for 10,000
-// routes and 10,000 services, which the garbage collector may double.
+// The memory budgets of the two histories, in bytes. With names, meters and failures, a recorder holds less than 32 MiB
+// for 10,000 routes and 10,000 services, which the garbage collector may double.
 const (
 	totalsBudget  = 3 << 20
-	detailsBudget = 25 << 19
+	detailsBudget = 25 << 19 // 12.5 MiB
 )
 
 // Recorder keeps the statistics and the failed requests of one node. Its methods may be called from any goroutine.
@@ -40,7 +40,7 @@ type Recorder struct {
 	version          uint64   // increases with each change of the histories
 }
 
-// changedMeter is a meter that has counted something since its last sample.
+// changedMeter is a meter, the live counters of one route or service, that has counted something since its last sample.
 type changedMeter struct {
 	key   Key
 	meter *Meter
