@@ -91,14 +91,14 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 }
 
 // leadsToOtherApp reports whether a URL with the client's host belongs to another application.
-func (x *Exchange) leadsToOtherApp(to *url.URL, base string) bool {
+func (x *Exchange) leadsToOtherApp(to *url.URL, basePath string) bool {
 	if x.LeadsToOtherRoute == nil {
 		return false
 	}
 
 	// A redirect that extends the path is the application's own. That test is useless at its root, which every path
 	// extends.
-	atRoot := strings.TrimSuffix(x.sentURL.EscapedPath(), "/") == base
+	atRoot := strings.TrimSuffix(x.sentURL.EscapedPath(), "/") == basePath
 	if !atRoot && x.extendsSentPath(to) {
 		return false
 	}
