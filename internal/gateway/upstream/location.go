@@ -148,8 +148,8 @@ func hasHost(u *url.URL, host string) bool {
 // header that causes it. It does so once for each route and version of the service.
 func (x *Exchange) warnOfPrivateRedirect(to *url.URL) {
 	svc := x.Service.Resource
-	hostIsConfigured := cmp.Or(x.RoutePreserveHost, svc.PreserveHost, x.NamespacePreserveHost) == resource.ToggleOff ||
-		x.preservesHost()
+	preserveHost := cmp.Or(x.RoutePreserveHost, svc.PreserveHost, x.NamespacePreserveHost)
+	hostIsConfigured := preserveHost == resource.ToggleOff || x.preservesHost()
 	pointsAtUpstream := hasHost(to, x.target.Host) && !hasHost(to, x.ClientHost)
 	if hostIsConfigured || !pointsAtUpstream || !isPrivate(x.Conn) {
 		return
