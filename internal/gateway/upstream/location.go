@@ -90,14 +90,15 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 	return true
 }
 
-// leadsToOtherApp reports whether a URL with the client's host belongs to another application.
+// leadsToOtherApp reports whether a URL with the client's host belongs to another application. basePath is the path of
+// the service's URL.
 func (x *Exchange) leadsToOtherApp(to *url.URL, basePath string) bool {
 	if x.LeadsToOtherRoute == nil {
 		return false
 	}
 
-	// A redirect that extends the path is the application's own. That test is useless at its root, which every path
-	// extends.
+	// A redirect that extends the path is the application's own. That test is useless at the application's root, which
+	// every path extends.
 	atRoot := strings.TrimSuffix(x.sentURL.EscapedPath(), "/") == basePath
 	if !atRoot && x.extendsSentPath(to) {
 		return false

@@ -110,8 +110,8 @@ func (o *Options) retainOnlyProxiesOf(services []*Service) {
 	o.Proxies.Keep(all)
 }
 
-// rebindServices gives each service an up-to-date pool, and drops the lookups and trackers that none of them needs. The
-// caller holds mu.
+// rebindServices gives each service an up-to-date pool, which is its current set of targets. It drops the DNS lookups
+// and the health trackers that no service needs. The caller holds mu.
 func (ps *Pools) rebindServices(options *Options) {
 	if ps.closed {
 		return
