@@ -49,7 +49,7 @@ type Domains struct {
 // be parsed. They match no host, and the result is usable nevertheless.
 func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
 	byPort := map[int][]*Domain{}
-	portOwners := map[string]bool{}
+	namespacesWithPorts := map[string]bool{}
 	var withPorts []*Domain
 	var errs []error
 
@@ -59,7 +59,7 @@ func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
 		}
 		if len(domain.Resource.Ports) > 0 {
 			withPorts = append(withPorts, domain)
-			portOwners[domain.Resource.Namespace] = true
+			namespacesWithPorts[domain.Resource.Namespace] = true
 		}
 		errs = append(errs, domain.err)
 	}
@@ -68,7 +68,7 @@ func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
 	d := RankDomains(byPort[0])
 	delete(byPort, 0)
 	d.WithPorts = withPorts
-	d.NamespacesWithPorts = portOwners
+	d.NamespacesWithPorts = namespacesWithPorts
 	d.Ports = map[int]*Domains{}
 	for port, listed := range byPort {
 		d.Ports[port] = RankDomains(listed)

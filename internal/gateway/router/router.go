@@ -69,13 +69,13 @@ type Router struct {
 
 // New returns the router for routes, which are keyed by name. If prev is not nil, it is the router for the routes
 // before, and only the routes that differ from those are indexed again. strict is the namespace's strictPaths.
-func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Router {
+func New[R routable](routes, oldRoutes map[string]R, prev *Router, strictPaths bool) *Router {
 	rt := &Router{guards: map[Guard]int{}}
 	if prev != nil {
 		*rt = *prev
 	}
 	rt.hosts = maps.Clone(rt.hosts)
-	rt.strictPaths = strict
+	rt.strictPaths = strictPaths
 
 	requestsChange := false
 	methodsChange := false
@@ -89,9 +89,9 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 
 	// Index the new and changed routes. unmatchedOld counts the old routes that have not been found again, so that the
 	// second loop, which removes them, can stop early.
-	unmatchedOld := len(before)
+	unmatchedOld := len(oldRoutes)
 	for name, route := range routes {
-		old, known := before[name]
+		old, known := oldRoutes[name]
 		if known {
 			unmatchedOld--
 			if route == old || route.routerRoute() == old.routerRoute() {
@@ -107,7 +107,7 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 			!SameRequests(route.routerRoute().Resource, old.routerRoute().Resource)
 	}
 
-	for name, old := range before {
+	for name, old := range oldRoutes {
 		if unmatchedOld == 0 {
 			break
 		}
