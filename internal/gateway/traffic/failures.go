@@ -212,9 +212,8 @@ func (c *failureClass) evict() *failureEntry {
 	return e
 }
 
-// removeOne removes and returns the group's oldest entry. If the group is a flood, it instead removes the sample that
-// is closest in time to the sample before it, relative to its age. That keeps the first failure after a pause, and
-// spreads the remaining samples over time. The caller updates g.size.
+// removeOne removes and returns the group's oldest entry, or one of its samples if the group is a flood. The caller
+// updates g.size.
 func (g *failureGroup) removeOne() *failureEntry {
 	isFlood := g.size > floodSize
 	// Move entries from the queue to the samples, until there is one, or for a flood one more than it may keep.
@@ -224,19 +223,27 @@ func (g *failureGroup) removeOne() *failureEntry {
 	}
 
 	chosen := 0
-	smallestGap := math.Inf(1)
-	for i := floodStart; isFlood && i < len(g.samples); i++ {
-		end := g.samples[i].endMillis
-		age := max(g.newest.endMillis-end, 1)
-		if gap := float64(end-g.samples[i-1].endMillis) / float64(age); gap <= smallestGap {
-			chosen = i
-			smallestGap = gap
-		}
+	if isFlood {
+		chosen = g.mostRedundantSample()
 	}
-
 	e := g.samples[chosen]
 	g.samples = slices.Delete(g.samples, chosen, chosen+1)
 	return e
+}
+
+// mostRedundantSample returns the index of the sample that is closest in time to the sample before it, relative to its
+// age. Removing that one keeps the first failure after a pause, and spreads the remaining samples over time.
+func (g *failureGroup) mostRedundantSample() (index int) {
+	smallestGap := math.Inf(1)
+	for i := floodStart; i < len(g.samples); i++ {
+		end := g.samples[i].endMillis
+		age := max(g.newest.endMillis-end, 1)
+		if gap := float64(end-g.samples[i-1].endMillis) / float64(age); gap <= smallestGap {
+			index = i
+			smallestGap = gap
+		}
+	}
+	return index
 }
 
 // list returns the selected events, oldest first.

@@ -139,13 +139,16 @@ func (w *recordWriter) merge(frames []frame) []byte {
 
 		var sum Counts
 		for i := len(readers) - 1; i >= 0; i-- {
-			if r := &readers[i]; r.id == id {
-				r.addTo(&sum)
-				if !r.next() {
-					// Remove the exhausted reader. The last one, which this round has already visited, takes its place.
-					*r = readers[len(readers)-1]
-					readers = readers[:len(readers)-1]
-				}
+			r := &readers[i]
+			if r.id != id {
+				continue
+			}
+
+			r.addTo(&sum)
+			if !r.next() {
+				// Remove the exhausted reader. The last one, which this round has already visited, takes its place.
+				*r = readers[len(readers)-1]
+				readers = readers[:len(readers)-1]
 			}
 		}
 		w.write(id, &sum)
