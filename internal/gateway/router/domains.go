@@ -145,9 +145,9 @@ func CompareDomains(a, b *resource.Domain) int {
 }
 
 // FallbackNamespace returns the namespace for hosts that no domain matches, or "". That is the default namespace, if
-// allowDefault is set and that namespace has no domain. Otherwise it is the only namespace, as long as there are no
-// domains without ports. withDomains is [Domains.NamespacesWithDomains]. withPorts is [Domains.NamespacesWithPorts];
-// those namespaces are ignored in finding the only one.
+// allowDefault is set and that namespace has no domain without ports. Otherwise it is the only namespace, as long as
+// there are no domains without ports. withDomains is [Domains.NamespacesWithDomains]. withPorts is
+// [Domains.NamespacesWithPorts]; those namespaces are ignored in finding the only one.
 func FallbackNamespace[N any](
 	namespaces map[string]N, withDomains, withPorts map[string]bool, allowDefault bool,
 ) string {

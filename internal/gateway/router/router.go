@@ -1,4 +1,5 @@
-// Package router finds the namespace of a host and the route of a request, and rejects paths that could avoid a guard.
+// Package router finds the namespace of a host and the route of a request, and rejects paths that could avoid a guard:
+// a step that admits only some clients.
 //
 // # Ambiguous paths
 //
@@ -67,8 +68,8 @@ type Router struct {
 	Clashes             []string      // method and pattern pairs that several routes have
 }
 
-// New returns the router for routes, which are keyed by name. If prev is not nil, it is the router for the routes
-// before, and only the routes that differ from those are indexed again. strict is the namespace's strictPaths.
+// New returns the router for routes, which are keyed by name. If prev is not nil, it is the router for oldRoutes, and
+// only the routes that differ from those are indexed again. strictPaths is the setting of the namespace.
 func New[R routable](routes, oldRoutes map[string]R, prev *Router, strictPaths bool) *Router {
 	rt := &Router{guards: map[Guard]int{}}
 	if prev != nil {
@@ -77,8 +78,8 @@ func New[R routable](routes, oldRoutes map[string]R, prev *Router, strictPaths b
 	rt.hosts = maps.Clone(rt.hosts)
 	rt.strictPaths = strictPaths
 
-	requestsChange := false
-	methodsChange := false
+	requestsChange := false // whether the requests that some route matches change
+	methodsChange := false  // whether an added or removed route has a nonstandard method
 	guardDelta := map[Guard]int{}
 	countRoute := func(route *Route, delta int) {
 		for _, g := range route.guardsToCheck {
@@ -120,6 +121,7 @@ func New[R routable](routes, oldRoutes map[string]R, prev *Router, strictPaths b
 	}
 
 	rt.countGuards(guardDelta)
+	// Routes can clash only if a pattern is written with escapes, so that two spellings stand for the same path.
 	if requestsChange && rt.hasRespelledPattern {
 		rt.Clashes = findClashes(routes)
 	}
@@ -154,6 +156,7 @@ func (rt *Router) add(route *Route) {
 	for i, path := range route.Resource.Paths {
 		matcher := pathtree.Compile(path)
 		rt.hasRespelledPattern = rt.hasRespelledPattern || route.Patterns[i].Respelled
+		// Only a route with guards needs to be matched in any letter case. That pattern is compiled at its first use.
 		var caseFolded func() *pathtree.Pattern
 		if len(route.guardsToCheck) > 0 {
 			caseFolded = sync.OnceValue(matcher.Folded)

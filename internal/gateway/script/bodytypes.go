@@ -48,8 +48,8 @@ func mentionsBodies(modules []*resource.Module) bool {
 }
 
 // bodyTypes returns the response bodies that a program reads: those in its export `bodies`. Without that export, its
-// source is searched for signs that it uses bodies. A module that does will test for status 200, while one that does
-// not expects to see 206 and 304 too. The result decides what the hook sees, but not what is sent to the upstream.
+// source is searched for signs that it uses bodies. A module that uses them will test for status 200, while any other
+// expects to see 206 and 304 too. The result decides what the hook sees, but not what is sent to the upstream.
 func bodyTypes(prog *js.Program, modules []*resource.Module) hook.BodyTypes {
 	if types, err := hook.ParseBodyTypes(prog.DataExportJSON("bodies")); err == nil {
 		return types

@@ -13,11 +13,12 @@ import (
 const (
 	// MaxFailures is the number of failed requests that a node keeps.
 	MaxFailures = 1000
-	// floodSize is the size above which a group is a flood, and loses its entries before all others.
+	// floodSize is the size above which a group of repeated failures is a flood, which loses its entries before all
+	// other groups.
 	floodSize = 50
 
-	// floodSamples is the number of older entries that a flood keeps beside its newest ones. The first floodStart of
-	// them are its first entries.
+	// floodSamples is the number of older entries that a flood keeps beside its newest ones. The samples always include
+	// the first floodStart entries of the flood.
 	floodSamples = 40
 	floodStart   = 3
 )
@@ -185,6 +186,7 @@ func (c *failureClass) push(e *failureEntry) {
 
 // evict removes and returns an entry of the largest flood, or else the oldest. The class must have several entries.
 func (c *failureClass) evict() *failureEntry {
+	// A group that is not a flood is smaller than any flood, so it is chosen only if there is none.
 	g := c.oldest.group
 	for _, flood := range c.floods {
 		if flood.size > g.size {

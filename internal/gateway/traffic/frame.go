@@ -93,19 +93,19 @@ func (w *recordWriter) write(id uint32, c *Counts) {
 			continue
 		}
 
-		if next == 0 {
+		if next == 0 { // this is the first column, so begin the record
 			w.data = binary.AppendUvarint(w.data, uint64(id-w.id))
 			w.id = id
 		}
 		if i > next {
-			w.data = binary.AppendUvarint(w.data, uint64(i-next)<<1|1)
+			w.data = binary.AppendUvarint(w.data, uint64(i-next)<<1|1) // skip the columns that are zero
 		}
 		w.data = binary.AppendUvarint(w.data, min(n, math.MaxInt64)<<1)
 		next = i + 1
 	}
 
 	if next > 0 {
-		w.data = append(w.data, 0)
+		w.data = append(w.data, 0) // ends the record
 	}
 }
 
