@@ -50,17 +50,17 @@ func (s *Scope) frameOn(vm *js.VM) *frame {
 		return s.frame
 	}
 
-	newFrame := &s.first
-	if newFrame.vm != nil {
-		newFrame = new(frame)
+	f := &s.first
+	if f.vm != nil {
+		f = new(frame)
 	}
 
-	newFrame.scope = s
-	newFrame.vm = vm
-	newFrame.cache = cacheOf(vm)
-	newFrame.cache.frames++
-	s.frame = newFrame
-	return newFrame
+	f.scope = s
+	f.vm = vm
+	f.cache = cacheOf(vm)
+	f.cache.frames++
+	s.frame = f
+	return f
 }
 
 // Namespace returns the namespace of the running script. Host modules that keep data per namespace call it on the
