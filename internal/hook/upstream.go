@@ -40,7 +40,7 @@ func (v *upstreamView) Get(key string) goja.Value {
 	f.CheckAccess() // throws if the request is finished
 	up := f.mustUpstream()
 	resp := up.resp
-	c := f.cache
+	cache := f.cache
 
 	switch key {
 	case "headers":
@@ -54,37 +54,37 @@ func (v *upstreamView) Get(key string) goja.Value {
 		}
 		return f.upstreamHeaders.Open(f.vm, f, resp.Header)
 	case "statusCode":
-		return c.rt.ToValue(resp.StatusCode)
+		return cache.rt.ToValue(resp.StatusCode)
 	case "ok":
-		return c.rt.ToValue(resp.StatusCode >= 200 && resp.StatusCode <= 299)
+		return cache.rt.ToValue(resp.StatusCode >= 200 && resp.StatusCode <= 299)
 	case "status":
 		if f.vm.Program().StandardObjects() { // the module's objects follow the web standards
-			return c.rt.ToValue(resp.StatusCode)
+			return cache.rt.ToValue(resp.StatusCode)
 		}
 		// Otherwise, status is a method, which is returned below. A read without a call gets a warning.
 		up.statusReads.noteRead(f.vm)
 	case "url", "redirected":
 		js.WarnOnce(f.vm, "upstream has no url or redirected: read ctx.request().url, or the header Location")
 	case "statusText":
-		return c.stringValue(resp.Status)
+		return cache.stringValue(resp.Status)
 	case "trailer":
 		if resp.Trailer == nil {
 			resp.Trailer = make(http.Header)
 		}
 		return new(headers.View).Open(f.vm, f, resp.Trailer)
 	case "protocol":
-		return c.stringValue(resp.Proto)
+		return cache.stringValue(resp.Proto)
 	case "uncompressed":
-		return c.rt.ToValue(resp.Uncompressed)
+		return cache.rt.ToValue(resp.Uncompressed)
 	case "contentLength":
 		up.partialResponse.fetchMissingHeaders()
-		return c.rt.ToValue(resp.ContentLength)
+		return cache.rt.ToValue(resp.ContentLength)
 	case "transferEncoding":
-		return native.Strings(c.vm, resp.TransferEncoding)
+		return native.Strings(cache.vm, resp.TransferEncoding)
 	case "body": // the whole body as a string, for compatibility with the Rust version of DGate
-		return c.rt.ToValue(string(up.readSync(f)))
+		return cache.rt.ToValue(string(up.readSync(f)))
 	}
-	return c.upstream.Get(f.vm, c, key) // one of upstreamMethods, or nil
+	return cache.upstream.Get(f.vm, cache, key) // one of upstreamMethods, or nil
 }
 
 // Set implements goja.DynamicObject.
