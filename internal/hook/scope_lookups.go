@@ -13,8 +13,8 @@ func (f *frame) NoteLookup(id string) {
 	}
 }
 
-// MayHaveLookedUp is false if no hook of the request has looked up the id. Background work cannot tell, because it
-// must not access the request.
+// MayHaveLookedUp is false if no hook of the request has looked up the id. It is always true once maxLookups ids are
+// recorded, and for background work, which must not access the request.
 func (f *frame) MayHaveLookedUp(id string) bool {
 	if f.background.onlyBackgroundRemains() {
 		return true
@@ -24,7 +24,8 @@ func (f *frame) MayHaveLookedUp(id string) bool {
 }
 
 // NoteCanaryValue keeps the response out of caches, because the hook has read a value that only the clients of a canary
-// may get. On a route that the canary does not affect, both groups use the same cache entries.
+// (a change under test on a share of the requests) may get. On a route that the canary does not affect, those clients
+// use the same cache entries as all others.
 func (f *frame) NoteCanaryValue() {
 	if !f.background.onlyBackgroundRemains() && f.scope.info.Record != nil {
 		f.scope.info.Record.MarkUncacheable()

@@ -34,7 +34,8 @@ func (f *frame) mustUpstream() *upstreamResponse {
 	return f.upstreamRes
 }
 
-// Get implements goja.DynamicObject. It returns a property of the upstream's response, or else a method.
+// Get implements goja.DynamicObject. It returns a property of the upstream's response, or else a method, or nil if
+// there is neither. The cases that do not return go on to the methods.
 func (v *upstreamView) Get(key string) goja.Value {
 	f := (*frame)(v)
 	f.CheckAccess() // throws if the request is finished
@@ -177,6 +178,7 @@ var upstreamMethods = withFetchBodyMethods(map[string]method{
 	}},
 	"redirect": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.currentFrame()
+		// The default is 307, unless the script has already set a redirect status. An argument overrides both.
 		status := http.StatusTemporaryRedirect
 		if s := f.mustUpstream().resp.StatusCode; f.upstreamRes.wasSetByScript(s) && s >= 300 && s <= 399 {
 			status = s

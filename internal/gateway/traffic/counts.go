@@ -31,7 +31,7 @@ var Bounds = [...]time.Duration{
 	time.Second, 2500 * time.Millisecond, 5 * time.Second, 10 * time.Second,
 }
 
-// The indexes of Counts. A request has one status and one bucket.
+// The indexes of Counts. A request is counted in one status column and in one latency bucket.
 const (
 	status2xx = iota
 	status4xx // except the next two

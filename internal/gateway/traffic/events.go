@@ -59,11 +59,11 @@ func (r *Recorder) fillEvents(q *Query, res *nodeResponse) {
 		return !inRange || q.hidesEvent(e)
 	}), q.Limit)
 	res.Failing = limitFailing(slices.DeleteFunc(r.Events.Failing(), q.hidesEvent))
-	res.Runs = slices.DeleteFunc(r.Events.Runs(1), q.excludesRun)
+	res.Runs = slices.DeleteFunc(r.Events.Runs(1), q.excludesRun) // 1: only the last run of each job
 }
 
-// limitFailing returns at most MaxRows tasks. Those of the nodes come first, so that no number of failing upstreams
-// hides them.
+// limitFailing returns at most MaxRows failing tasks. The nodes' own tasks, which have no namespace, come first, so
+// that no number of failing upstreams hides them.
 func limitFailing(failing []event.Event) []event.Event {
 	slices.SortFunc(failing, func(a, b event.Event) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), b.Time.Compare(a.Time))
@@ -122,8 +122,8 @@ func (cq *clusterQuery) collectEventsAndRuns(ctx context.Context, t topic, q Que
 	return all
 }
 
-// NodeNamer returns a function that sets the NodeName of events, unless this node is alone. It remembers the names,
-// because each takes a read of the store.
+// NodeNamer returns a function that sets the NodeName of events, unless this node is alone and no event is from a node
+// that has left. The function remembers the names, because each takes a read of the store.
 func (r *Reporter) NodeNamer() func([]tail.Event) {
 	names := map[string]string{}
 	return func(events []tail.Event) {

@@ -12,7 +12,7 @@ import (
 
 // reportHealth records that an upstream has become unhealthy or has recovered. The caller holds tr.mu.
 func (ps *Pools) reportHealth(tr *tracker) {
-	if ps.Traffic == nil || tr.key.canary != "" { // a canary has its own report
+	if ps.Traffic == nil || tr.key.canary != "" { // the health of a canary's upstreams is in its own report
 		return
 	}
 
@@ -34,7 +34,8 @@ func (ps *Pools) reportHealth(tr *tracker) {
 	ps.Traffic.Events.RecordResult(subject, err, stillExists)
 }
 
-// recordLookupEvents records a lookup's failure, recovery or new addresses in each namespace that uses it.
+// recordLookupEvents records a DNS lookup's failure, recovery or new addresses in each namespace that uses it. before
+// is the lookup's previous result.
 func (ps *Pools) recordLookupEvents(l *lookup, before *lookupResult) {
 	latest := l.result.Load()
 	changed := len(before.endpoints) > 0 && !slices.Equal(latest.endpoints, before.endpoints)

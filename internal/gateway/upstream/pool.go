@@ -84,12 +84,13 @@ func (s *Service) newPool(lookups []*lookup, results []*lookupResult, instances 
 			p.targets = configured.atInstances(instances)
 			break
 		}
-		// Without discovery, or with an IP address in its URL, a target is copied as it is.
+		// Without discovery, or with an IP address instead of a name in its URL, a target is copied as it is.
 		if len(results) == 0 || !configured.Transport.Named {
 			t := *configured
 			p.targets = append(p.targets, &t)
 			continue
 		}
+		// Replace the target with one for each address that its lookup has found.
 		for _, e := range results[0].endpoints {
 			p.targets = append(p.targets, configured.atEndpoint(e, s.Resource.Discovery == resource.DiscoverySRV))
 		}
