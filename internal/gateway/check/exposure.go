@@ -303,8 +303,8 @@ func (e *exposure) recordRouteOpening(lost loss, route *router.Route) {
 }
 
 // readsClient reports whether the condition of a route may read what a client cannot choose freely.
-func readsClient(p *router.Route) bool {
-	return when.Reads(p.Resource.When).MayRead(policyinfo.Client | policyinfo.User)
+func readsClient(route *router.Route) bool {
+	return when.Reads(route.Resource.When).MayRead(policyinfo.Client | policyinfo.User)
 }
 
 // checkClientCondition records an opening if a route has selected its clients with a condition, such as one on

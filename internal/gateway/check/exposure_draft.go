@@ -264,9 +264,9 @@ func (d *namespaceDraft) routeBefore(name string) *router.Route {
 }
 
 // makesPublic reports whether the change sets public on a route of the draft.
-func (d *namespaceDraft) makesPublic(p *router.Route) bool {
-	stored := d.routeBefore(p.Resource.Name)
-	return p.Resource.Public && (stored == nil || !stored.Resource.Public)
+func (d *namespaceDraft) makesPublic(route *router.Route) bool {
+	stored := d.routeBefore(route.Resource.Name)
+	return route.Resource.Public && (stored == nil || !stored.Resource.Public)
 }
 
 // asNamespace returns as much of the draft's compiled form as an analysis needs. Its cost grows with the number of

@@ -31,29 +31,29 @@ func (c traitCache) traitsOf(g router.Guard) policyinfo.Traits {
 }
 
 // countsForDenyByDefault reports whether a guard of a route counts for denyByDefault.
-func (c traitCache) countsForDenyByDefault(p *router.Route, g router.Guard) bool {
+func (c traitCache) countsForDenyByDefault(route *router.Route, g router.Guard) bool {
 	isDeclaration := func(s resource.Step) bool {
 		return s.Guard && s.Policy == g.Policy && s.Module == g.Module && s.When == g.When &&
 			s.OptionsText() == g.Options
 	}
-	return c.traitsOf(g).WithDeclaredGuard(slices.ContainsFunc(p.Steps, isDeclaration)).AdmitsAsGuard
+	return c.traitsOf(g).WithDeclaredGuard(slices.ContainsFunc(route.Steps, isDeclaration)).AdmitsAsGuard
 }
 
 // isCertainGuard reports whether a guard of a route is built in or declared.
-func (c traitCache) isCertainGuard(p *router.Route, g router.Guard) bool {
-	return g.IsDefinite || c.countsForDenyByDefault(p, g)
+func (c traitCache) isCertainGuard(route *router.Route, g router.Guard) bool {
+	return g.IsDefinite || c.countsForDenyByDefault(route, g)
 }
 
 // denyByDefaultGuards returns the guards of a route that count for denyByDefault.
-func (c traitCache) denyByDefaultGuards(p *router.Route) []router.Guard {
+func (c traitCache) denyByDefaultGuards(route *router.Route) []router.Guard {
 	return slices.DeleteFunc(
-		slices.Clone(p.Guards),
-		func(g router.Guard) bool { return !c.countsForDenyByDefault(p, g) },
+		slices.Clone(route.Guards),
+		func(g router.Guard) bool { return !c.countsForDenyByDefault(route, g) },
 	)
 }
 
 // deniesUnguarded reports whether denyByDefault rejects requests of a route for which no guard runs.
-func deniesUnguarded(p *router.Route) bool { return p.NeedsGuard() && !p.AlwaysRunsGuard }
+func deniesUnguarded(route *router.Route) bool { return route.NeedsGuard() && !route.AlwaysRunsGuard }
 
 // deniesAllRequests reports whether denyByDefault rejects all requests of a route, because it has no guard.
 func (c traitCache) deniesAllRequests(p *router.Route) bool {
@@ -69,9 +69,9 @@ type programs struct{ before, after programOf }
 // newProgramCache returns the programs of a table's routes. It compiles each once.
 func newProgramCache(compile func([]*resource.Module) (*js.Program, error)) programOf {
 	compiled := map[*script.Bundle]*js.Program{}
-	return func(p *router.Route, module string) *js.Program {
+	return func(route *router.Route, module string) *js.Program {
 		var bundle *script.Bundle
-		for _, s := range gateway.RouteOf(p).Scripts() {
+		for _, s := range gateway.RouteOf(route).Scripts() {
 			if s.Names.Module == module {
 				bundle = s.Bundle
 			}
