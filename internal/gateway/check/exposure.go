@@ -135,7 +135,7 @@ func (c *checker) exposureWarnings() {
 	}
 
 	e := c.exposure
-	var lostStrictPaths []string    // the namespaces and hosts to which strictPaths no longer applies
+	var lostStrictPaths []string    // the namespaces to which strictPaths no longer applies
 	var warningSubject resource.Key // the namespace that the strictPaths warning is about
 	for _, draft := range e.changedDrafts() {
 		e.findOpeningsIn(draft)
@@ -155,10 +155,35 @@ func (c *checker) exposureWarnings() {
 	}
 
 	c.canaryWarnings()
+	hostsLosingStrictPaths := c.examineHostMoves()
+	c.warn(e.openingWarnings()...)
 
-	// Hosts that move between namespaces can lose guards too.
-	namespaceOpenings := len(e.openings)
-	namespacesLosingStrictPaths := len(lostStrictPaths)
+	// The warning has a subject only if it is about exactly one namespace, and no host.
+	if len(lostStrictPaths) != 1 || len(hostsLosingStrictPaths) > 0 {
+		warningSubject = resource.Key{}
+	}
+	lostStrictPaths = append(lostStrictPaths, hostsLosingStrictPaths...)
+	if len(lostStrictPaths) > 0 {
+		c.warn(lint.GuardBypass.At(
+			warningSubject,
+			"strictPaths",
+			"%s: strictPaths no longer applies, so a path in another letter case, with a trailing slash or with ;parameters can bypass a guard",
+			joinAbbreviated(lostStrictPaths),
+		))
+	}
+
+	if e.searchBudget.Exhausted() && hasGuards(c.table) {
+		c.warn(lint.ExposureUnchecked.New(
+			"this change may admit more clients: its patterns are too complex to compare completely; run audit afterwards",
+		))
+	}
+}
+
+// examineHostMoves records the openings of the hosts that move between namespaces. It returns the hosts to which
+// strictPaths no longer applies, each as "host example.com".
+func (c *checker) examineHostMoves() (lostStrictPaths []string) {
+	e := c.exposure
+	openingsBefore := len(e.openings)
 	defaultServesOtherHosts := !c.options.NoDefaultNamespace
 	for _, move := range e.hostMoves(c.changes, defaultServesOtherHosts) {
 		from := c.table.Namespaces[move.from]
@@ -174,35 +199,15 @@ func (c *checker) exposureWarnings() {
 
 	// A caller whose token is confined to some namespaces must not learn about others, so a summary replaces the
 	// findings about hosts.
-	hostsHaveFindings := len(e.openings) > namespaceOpenings || len(lostStrictPaths) > namespacesLosingStrictPaths
-	if hostsHaveFindings && c.isConfined() {
-		e.openings = e.openings[:namespaceOpenings]
-		lostStrictPaths = lostStrictPaths[:namespacesLosingStrictPaths]
+	hasFindings := len(e.openings) > openingsBefore || len(lostStrictPaths) > 0
+	if hasFindings && c.isConfined() {
+		e.openings = e.openings[:openingsBefore]
 		c.warn(lint.GuardRemoved.New(
 			"this change may admit more clients: hosts move between namespaces; a token for all namespaces sees the details",
 		))
+		return nil
 	}
-
-	c.warn(e.openingWarnings()...)
-
-	// The warning has a subject only if it is about exactly one namespace, and no host.
-	if len(lostStrictPaths) > 1 || namespacesLosingStrictPaths == 0 {
-		warningSubject = resource.Key{}
-	}
-	if len(lostStrictPaths) > 0 {
-		c.warn(lint.GuardBypass.At(
-			warningSubject,
-			"strictPaths",
-			"%s: strictPaths no longer applies, so a path in another letter case, with a trailing slash or with ;parameters can bypass a guard",
-			joinAbbreviated(lostStrictPaths),
-		))
-	}
-
-	if e.searchBudget.Exhausted() && hasGuards(c.table) {
-		c.warn(lint.ExposureUnchecked.New(
-			"this change may admit more clients: its patterns are too complex to compare completely; run audit afterwards",
-		))
-	}
+	return lostStrictPaths
 }
 
 // loosenedSettingWarnings reports the changes to settings that weaken the guards of an existing namespace: services
