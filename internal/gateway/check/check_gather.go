@@ -121,7 +121,7 @@ func (c *checker) isValid(obj resource.Object) bool {
 	return valid
 }
 
-// loadModule adds a module and its imports to modules. A missing one is reported elsewhere.
+// loadModule adds a module and its imports to c.modules. A missing one is reported elsewhere.
 func (c *checker) loadModule(r *state.Reader, key resource.Key) error {
 	if c.loaded[key] {
 		return nil
@@ -229,8 +229,8 @@ func (c *checker) gatherSharedStepHolders(r *state.Reader) error {
 	return nil
 }
 
-// gatherImportableModules reads the modules that a changed module with a schedule can import, which are all in its
-// namespace.
+// gatherImportableModules sets c.importable to the modules that a changed module with a schedule can import, which are
+// all the modules of its namespace.
 func (c *checker) gatherImportableModules(r *state.Reader) error {
 	c.importable = map[string]map[string]*resource.Module{}
 	for _, m := range c.changedModules {

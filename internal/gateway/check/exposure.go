@@ -117,7 +117,7 @@ func (c *checker) prepareDrafts() {
 	}
 }
 
-// changedDrafts returns the namespaces that change and are not deleted, by name.
+// changedDrafts returns the drafts of the namespaces that change and are not deleted, sorted by name.
 func (e *exposure) changedDrafts() (all []*namespaceDraft) {
 	for _, name := range slices.Sorted(maps.Keys(e.draftsByName)) {
 		if d := e.draftsByName[name]; d.namespaceAfter != nil {
@@ -270,6 +270,7 @@ func (e *exposure) findOpeningsIn(d *namespaceDraft) {
 		to := d.routeAfter(name)
 		e.checkClientCondition(from, to)
 		if from != nil && to != nil && router.SameRequests(from.Resource, to.Resource) {
+			// Making the route public acknowledges that it loses its guards.
 			how := handover{acknowledged: d.makesPublic(to) && !e.unattended}
 			if lost := e.compareGuards(from, to, how); lost.reasons != nil {
 				e.recordRouteOpening(lost, to)
@@ -294,7 +295,7 @@ func (e *exposure) findOpeningsIn(d *namespaceDraft) {
 	}
 }
 
-// recordRouteOpening records an opening of all requests of a route.
+// recordRouteOpening records that all requests of a route lose guards.
 func (e *exposure) recordRouteOpening(lost loss, route *router.Route) {
 	paths := func() string { return joinAbbreviated(route.Resource.Paths) }
 	e.openings = append(e.openings, opening{
@@ -307,7 +308,8 @@ func (e *exposure) recordRouteOpening(lost loss, route *router.Route) {
 	})
 }
 
-// readsClient reports whether the condition of a route may read what a client cannot choose freely.
+// readsClient reports whether the condition of a route may read what a client cannot choose freely: its address, its
+// certificate or its authenticated user.
 func readsClient(route *router.Route) bool {
 	return when.Reads(route.Resource.When).MayRead(policyinfo.Client | policyinfo.User)
 }
@@ -383,7 +385,7 @@ func guardsDependOnPath(n *gateway.Namespace) bool {
 	return false
 }
 
-// openingWarnings turns the openings into warnings. Those that lose a definite guard, such as key-auth, come before
+// openingWarnings turns the openings into warnings. Those that lose a certain guard, such as key-auth, come before
 // those that lose only a possible one, such as a module. Warnings beyond maxListedWarnings are counted by their rule,
 // so that ignoring one rule does not hide another.
 func (e *exposure) openingWarnings() (found lint.Findings) {

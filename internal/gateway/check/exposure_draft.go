@@ -93,7 +93,8 @@ func (e *exposure) addModuleChange(holder resource.PolicyHolder) {
 	}
 }
 
-// serviceAfter returns a service as far as guards are concerned after the change, or nil.
+// serviceAfter returns a service as the change leaves it, or nil. If nothing that concerns guards changes, it is the
+// stored version.
 func (d *namespaceDraft) serviceAfter(name string) *resource.Service {
 	if s := d.services[name]; s != nil || d.before == nil || d.before.Services[name] == nil {
 		return s
@@ -241,8 +242,8 @@ func (d *namespaceDraft) storedCounterpart(route *router.Route) *router.Route {
 	return nil
 }
 
-// predecessors returns what to is compared with: the route from, which may be nil, or its shares if it has a split. If
-// some shares have the same service as to, it returns only those.
+// predecessors returns the old routes with which the new route to is compared: the route from, which may be nil, or its
+// shares if it has a split. If some shares have the same service as to, it returns only those.
 func predecessors(from, to *router.Route) []*router.Route {
 	if from == nil || from.Shares == nil {
 		return from.ServingRoutes()

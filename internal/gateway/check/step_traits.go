@@ -20,7 +20,7 @@ func routerGuardOf(step resource.Step) router.Guard {
 	return router.Guard{Policy: step.Policy, Module: step.Module, Options: step.OptionsText(), When: step.When}
 }
 
-// traitsOf returns the traits of a step, without regard to its field guard.
+// traitsOf returns the traits of a step. It ignores the step's field "guard", by which a user declares it a guard.
 func (c traitCache) traitsOf(g router.Guard) policyinfo.Traits {
 	traits, ok := c[g]
 	if !ok {
@@ -30,7 +30,8 @@ func (c traitCache) traitsOf(g router.Guard) policyinfo.Traits {
 	return traits
 }
 
-// countsForDenyByDefault reports whether a guard of a route counts for denyByDefault.
+// countsForDenyByDefault reports whether a guard of a route counts for denyByDefault: its policy is known to admit only
+// some clients, or its step is declared with guard: true.
 func (c traitCache) countsForDenyByDefault(route *router.Route, g router.Guard) bool {
 	isDeclaration := func(s resource.Step) bool {
 		return s.Guard && s.Policy == g.Policy && s.Module == g.Module && s.When == g.When &&
@@ -63,10 +64,11 @@ func (c traitCache) deniesAllRequests(p *router.Route) bool {
 // programOf returns the program of a module on a route, or nil if it cannot be analyzed.
 type programOf func(p *router.Route, module string) *js.Program
 
-// programs finds the programs of stored routes and of a draft's routes.
+// programs finds the programs of routes, as they are stored and as the changes would leave them.
 type programs struct{ before, after programOf }
 
-// newProgramCache returns the programs of a table's routes. It compiles each once.
+// newProgramCache returns a function that finds the programs of a table's routes. It compiles each program once, and
+// returns nil for one that does not compile.
 func newProgramCache(compile func([]*resource.Module) (*js.Program, error)) programOf {
 	compiled := map[*script.Bundle]*js.Program{}
 	return func(route *router.Route, module string) *js.Program {
