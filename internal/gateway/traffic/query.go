@@ -171,11 +171,11 @@ func (q *Query) score(c *Counts) score {
 }
 
 // compareRanks orders by descending score, and then by key. x is the key of a, and y that of b.
-func compareRanks(a, b *score, x, y *Key) int {
+func compareRanks(a, b *score, keyA, keyB *Key) int {
 	if order := slices.Compare(b[:], a[:]); order != 0 {
 		return order
 	}
-	return cmp.Or(cmp.Compare(x.Namespace, y.Namespace), cmp.Compare(x.Name, y.Name), cmp.Compare(x.Address, y.Address))
+	return cmp.Or(cmp.Compare(keyA.Namespace, keyB.Namespace), cmp.Compare(keyA.Name, keyB.Name), cmp.Compare(keyA.Address, keyB.Address))
 }
 
 // rowKey returns the key of the row that a series adds to.
