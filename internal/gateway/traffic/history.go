@@ -63,7 +63,7 @@ type history struct {
 	ids     map[Key]uint32
 	freeIDs []uint32 // the IDs of the free entries in series
 	frames  []frame  // sorted, and without overlaps
-	size    int      // of frames
+	size    int      // of frames, in bytes
 	writer  recordWriter
 }
 
@@ -116,7 +116,7 @@ func (h *history) replaceFrames(first, end int, with ...frame) {
 	h.frames = slices.Replace(h.frames, first, end, with...)
 }
 
-// commitFrame stores the records that were written to h.writer as the frame of a time.
+// commitFrame stores the records that were written to h.writer as the frame that contains the time at.
 func (h *history) commitFrame(at int64) {
 	h.insert(frame{Start: roundDown(at, tick), Width: tick, Data: h.writer.finish()})
 }

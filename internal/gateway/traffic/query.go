@@ -89,7 +89,7 @@ func (h *history) scan(frames []frame, selected func(Key) bool, visit func(*fram
 	}
 }
 
-// The results of this node. Those of older nodes have [coarseCounts].
+// These are the results of this node. The results of older nodes have [coarseCounts] in place of Counts.
 type (
 	timeline     = timelineOf[Counts]
 	ranking      = rankingOf[Counts]
@@ -170,7 +170,7 @@ func (q *Query) score(c *Counts) score {
 	return score{c[status5xx], c.clientErrors(), c.requests()}
 }
 
-// compareRanks orders by descending score, and then by key. x is the key of a, and y that of b.
+// compareRanks orders by descending score, and then by key.
 func compareRanks(a, b *score, keyA, keyB *Key) int {
 	if order := slices.Compare(b[:], a[:]); order != 0 {
 		return order
@@ -264,8 +264,8 @@ func (h *history) topKeys(frames []frame, q *Query) []Key {
 	return keys[:min(len(keys), MaxRows+1)]
 }
 
-// selectsFailure reports whether a failed request matches the query. Like the counts, it goes by the end of the
-// request.
+// selectsFailure reports whether a failed request matches the query. As in the counts, the time of a request is that of
+// its end.
 func (q *Query) selectsFailure(e *tail.Event) bool {
 	inPeriod := !e.End().Before(q.From) && (q.To.IsZero() || e.End().Before(q.To))
 	inScope := q.SelectsNamespace(e.Namespace) &&

@@ -59,7 +59,7 @@ type serviceAuth struct {
 	res        *resource.Service
 	credential resource.Credential
 	pools      *Pools           // nil until the service is bound
-	overlay    *overlay.Overlay // of the candidate that the service belongs to, or nil
+	overlay    *overlay.Overlay // the changes of its candidate (a rehearsal or canary), or nil
 	lastRead   atomic.Pointer[Credentials]
 }
 
@@ -94,7 +94,7 @@ func (a *serviceAuth) currentCredentials(ctx context.Context) (*Credentials, err
 	}
 
 	// A candidate's service reads secrets through a view of the candidate's changes. Any other service reads the stored
-	// ones, with a nil view. Either replaces the view that the request has in ctx, because all requests share the
+	// ones, with a nil view. In both cases, the request's own view in ctx is replaced, because all requests share the
 	// result.
 	var view *overlay.View
 	if a.overlay != nil {
@@ -171,8 +171,8 @@ func (s *Service) SecretsProblem(ctx context.Context) string {
 	return ""
 }
 
-// AssignToCandidate assigns the service to a candidate, so that it has its own health and reads the candidate's
-// secrets.
+// AssignToCandidate assigns the service to a candidate, a change under test, so that it has its own health and reads
+// the candidate's secrets.
 func (s *Service) AssignToCandidate(id string, overlay *overlay.Overlay) {
 	s.canaryID = id
 	if s.auth != nil {

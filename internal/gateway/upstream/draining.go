@@ -2,9 +2,9 @@ package upstream
 
 import "slices"
 
-// retireTrackers stops the checks of the trackers that are no longer in use, and keeps them for [Pools.Draining]. Even
-// an idle one stays until the next call, because a request that has the old pool may still choose it. The caller holds
-// mu.
+// retireTrackers stops the health checks of those trackers in before that are no longer in use, and keeps them for
+// [Pools.Draining]. Even an idle one stays until the next call, because a request that has the old pool may still
+// choose it. The caller holds mu.
 func (ps *Pools) retireTrackers(before map[trackerKey]*tracker) {
 	ps.retired = slices.DeleteFunc(ps.retired, func(tr *tracker) bool { return tr.requests() == 0 })
 	for key, tr := range before {

@@ -23,7 +23,8 @@ type Identity interface {
 
 type identityKey struct{}
 
-// WithIdentity returns a context whose requests to services are made on behalf of who. Others are anonymous.
+// WithIdentity returns a context whose requests to services are made on behalf of who. Requests with other contexts are
+// anonymous.
 func WithIdentity(ctx context.Context, who Identity) context.Context {
 	return context.WithValue(ctx, identityKey{}, who)
 }

@@ -50,7 +50,7 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 	}
 
 	// The client's value for the credential header is dropped, and Credentials.withCredential adds the real one later.
-	// A URL that a script has chosen outside the service (Scripted) gets no credential.
+	// That does not apply to a URL that a script has chosen outside the service (Scripted), which gets no credential.
 	if auth := x.Service.auth; auth != nil && auth.credential.Secret != "" && !target.Transport.Scripted {
 		delete(header, auth.credential.HeaderName())
 	}
@@ -60,7 +60,7 @@ func (x *Exchange) buildRequest(ctx context.Context, req *http.Request, keepHost
 
 	upgrade := header["Upgrade"]
 	offersH2C := len(upgrade) == 1 && upgrade[0] == "h2c"
-	// The connection may use HTTP/2, which rejects the offer.
+	// An offer to upgrade to h2c is dropped if the connection may use HTTP/2, which rejects it.
 	if offersH2C && (target.Transport.TLS || target.Transport.HTTP2) {
 		delete(header, "Upgrade")
 		delete(header, "Connection")
@@ -82,7 +82,7 @@ func (x *Exchange) preservesHost() bool {
 	return x.NamespacePreserveHost == resource.ToggleOn && !x.target.Transport.TLS
 }
 
-// routingHeaders say where a request was routed. Those that a client sent are removed.
+// routingHeaders say where a request was routed. Any values that a client has sent for them are removed.
 var routingHeaders = [...]string{"X-Dgate-Route", "X-Dgate-Service", "X-Dgate-Namespace", "X-Dgate-Tags"}
 
 // RemoveRoutingHeaders removes the X-DGate-* headers that a client has sent.
