@@ -120,14 +120,14 @@ func (r *Reporter) Keys(ctx context.Context, q Query) (KeyUses, error) {
 		return KeyUses{}, err
 	}
 
-	cq := r.newClusterQuery()
+	cluster := r.newClusterQuery()
 	for batch := range slices.Chunk(keys, keysPerMessage) {
 		ids := make([]uint64, len(batch))
 		for i := range batch {
 			ids[i] = batch[i].ID
 		}
 
-		for _, response := range cq.askNodes(ctx, topicKeys, Query{KeyIDs: ids}) {
+		for _, response := range cluster.askNodes(ctx, topicKeys, Query{KeyIDs: ids}) {
 			for i, at := range response.KeysUsed {
 				if i < len(batch) && at != 0 && unixTime(at).After(batch[i].LastUsed) {
 					batch[i].LastUsed = unixTime(at)
@@ -135,5 +135,5 @@ func (r *Reporter) Keys(ctx context.Context, q Query) (KeyUses, error) {
 			}
 		}
 	}
-	return KeyUses{Keys: append([]KeyUse{}, keys...), Missing: cq.missingNodes}, nil
+	return KeyUses{Keys: append([]KeyUse{}, keys...), Missing: cluster.missingNodes}, nil
 }

@@ -76,12 +76,12 @@ func (c *checker) run(ctx context.Context) {
 	// startup therefore does not count, and is repeated when startupEnd is closed. That channel is nil if startup is
 	// over.
 	for startupEnd := c.pools.options.Load().startedIfPending(); ; startupEnd = nil {
-		var repeat <-chan struct{}
+		var repeatAfterStartup <-chan struct{}
 		if prober, ok := c.pools.options.Load().InternalForwarder.(Prober); ok {
 			p := &probe{checkedUpstream: *c.upstream.Load(), prober: prober}
 			result, passed := c.check(ctx, p)
 			if startupEnd != nil && p.connFailed {
-				repeat = startupEnd
+				repeatAfterStartup = startupEnd
 			} else if c.recordResult(ctx, result, passed, p.connected) {
 				prober.HealthChanged(p.address, passed)
 			}
@@ -89,7 +89,7 @@ func (c *checker) run(ctx context.Context) {
 
 		select {
 		case <-ticker.C:
-		case <-repeat:
+		case <-repeatAfterStartup:
 		case <-ctx.Done():
 			return
 		}
