@@ -13,7 +13,7 @@ type InFlight struct {
 	Requests  int64  `json:"requests"`
 }
 
-// inFlight lists this node's routes that a time series covers, and that have requests in flight.
+// inFlight lists the routes of this node that the query for a time series selects, and that have requests in flight.
 func (r *Reporter) inFlight(q *Query) (routes []InFlight) {
 	if r.InFlight == nil || q.Service != "" {
 		return nil

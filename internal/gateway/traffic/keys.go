@@ -28,7 +28,7 @@ func KeyID(namespace, hash string) uint64 {
 type keyLog struct {
 	mu      sync.Mutex
 	used    map[uint64]int64 // in Unix seconds, by KeyID
-	changes atomic.Uint64
+	changes atomic.Uint64    // counts the updates of used
 }
 
 // keyTime is the last use of an API key, in Unix seconds.
@@ -70,7 +70,7 @@ func (r *Recorder) mergeKeyUses(keys []keyTime) {
 	}
 }
 
-// entries returns all keys. The caller holds mu.
+// entries returns the last use of every key. The caller holds l.mu.
 func (l *keyLog) entries() []keyTime {
 	all := make([]keyTime, 0, len(l.used))
 	for id, at := range l.used {

@@ -8,7 +8,7 @@ func (r *Recorder) SeriesKeys() (keys []Key) {
 	defer r.mu.Unlock()
 	r.flushMeters(time.Now().Unix())
 	for _, s := range r.detailHistory.series {
-		if s.Last != 0 {
+		if s.Last != 0 { // it has had counts at some time
 			keys = append(keys, s.Key)
 		}
 	}

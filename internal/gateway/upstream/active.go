@@ -44,7 +44,7 @@ type activeCheck struct {
 
 // Prober is a [Forwarder] that can send active health checks.
 type Prober interface {
-	// Probe sends a request over the connections of a service. One with Close gets a new connection.
+	// Probe sends a request over the connections of a service. If r.Close is set, it uses a new connection.
 	Probe(service *Proxied, key TransportKey, r *http.Request) (*http.Response, error)
 	// HealthChanged announces that an address has begun to pass or to fail its checks.
 	HealthChanged(address string, healthy bool)
@@ -73,8 +73,8 @@ func (c *checker) run(ctx context.Context) {
 	defer ticker.Stop()
 
 	// The upstream may be a site of this process that is not listening yet. A first check whose connection fails during
-	// startup therefore does not count, and is repeated when startupEnd is closed. That channel is nil if startup is
-	// over.
+	// startup therefore does not count, and is repeated when startupEnd is closed. startupEnd is nil if startup is
+	// already over, and for all later checks.
 	for startupEnd := c.pools.options.Load().startedIfPending(); ; startupEnd = nil {
 		var repeatAfterStartup <-chan struct{}
 		if prober, ok := c.pools.options.Load().InternalForwarder.(Prober); ok {
@@ -96,7 +96,8 @@ func (c *checker) run(ctx context.Context) {
 	}
 }
 
-// check checks the upstream once, and describes the result.
+// check checks the upstream once, and describes the result. It sets p.address, and p.target if the check has its own
+// scheme.
 func (c *checker) check(ctx context.Context, p *probe) (result string, passed bool) {
 	p.address = p.target.authority()
 	if c.Port != 0 {
@@ -190,7 +191,8 @@ func (c *checker) send(ctx context.Context, p *probe) (result string, passed boo
 
 // recordResult counts the result of a check, and reports whether the upstream has gone down or recovered because of it.
 // connected means that the check got a response from the upstream's own port. The tracker keeps the upstream's
-// conditions as bits: down if it fails its checks, skipped if requests avoid it, and unready.
+// conditions as bits: down if it fails its checks, skipped if requests avoid it, and unready if it has never passed a
+// check.
 func (c *checker) recordResult(ctx context.Context, result string, passed, connected bool) bool {
 	tr := c.tracker
 	tr.mu.Lock()
@@ -243,7 +245,7 @@ type probe struct {
 }
 
 // RoundTrip implements [http.RoundTripper]. Only a request to the upstream's own address gets the service's credential
-// header. The first request of a check on another port still gets its client certificate.
+// header. If the check uses another port, its first request still gets the service's client certificate.
 func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 	var credentials *Credentials
 	isOwnAddress := req.URL.Host == p.target.authority()

@@ -21,8 +21,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
-// Caller returns a transport for the requests of scripts to a service, and the base URL of those requests. canary is as
-// in [Request].
+// Caller returns a transport for the requests of scripts to a service, and the base URL of those requests. canary is
+// the value for [Request.Canary].
 func (ps *Pools) Caller(s *Service, canary string) (base *url.URL, transport http.RoundTripper) {
 	base = &url.URL{Scheme: s.targets[0].Scheme, Host: s.targets[0].Host}
 	urlpath.SetEscaped(base, strings.TrimSuffix(s.targets[0].path, "/"))
@@ -30,12 +30,12 @@ func (ps *Pools) Caller(s *Service, canary string) (base *url.URL, transport htt
 	return base, &caller{pools: ps, request: request, pathFromRequest: true}
 }
 
-// WithRouteSettings returns a transport like one from [Pools.Caller], but with the settings that req has for the host
-// and the prefix. host is that of the client's request. The preferred addresses apply only if both name the same
-// service.
+// WithRouteSettings returns a copy of transport, which comes from [Pools.Caller], with the route's settings in req for
+// the host and the prefix. host is that of the client's request. The preferred addresses of req apply only if req and
+// transport are for the same service.
 func WithRouteSettings(transport http.RoundTripper, req Request, host string) http.RoundTripper {
 	c, ok := transport.(*caller)
-	if !ok { // a rehearsal sends nothing
+	if !ok { // the transport of a rehearsal, which sends nothing
 		return transport
 	}
 
