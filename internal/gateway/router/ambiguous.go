@@ -48,7 +48,7 @@ func (s *search) checkAmbiguity(m *Match, entry *Entry, method, path string) *ht
 	// otherwise closed, if one of its steps decides by path parameters, or if other routes have other guards.
 	var pathReadings []string
 	if !m.Route.LiteralPaths && m.mayHaveOtherReadings() {
-		// m.rest is the path that remains for the upstream after stripPath.
+		// m.rest is the part of the path that the wildcard has matched.
 		if urlpath.HasHiddenDots(m.Path) || urlpath.HasHiddenDots(m.rest) {
 			if !m.Route.Resource.HasUpstream() {
 				return httpmsg.Errorf(

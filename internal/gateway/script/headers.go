@@ -44,8 +44,8 @@ func (rn *Runner) recordHookHeaders() {
 }
 
 // addsToUpstream reports whether the values of a header are added to the upstream's, instead of replacing them. They
-// are if a hook has extended the values of an earlier step. For a module that is not in the route's field "modules" (it
-// has no rn.destination), they also are if the hook has appended them, and for Vary: without the upstream's Vary, a CDN
+// are if a hook has extended the values of an earlier step. Unless the module is its route's final one, which alone has
+// an rn.destination, they also are if the hook has appended them, and for Vary: without the upstream's Vary, a CDN
 // would give one client's response to another.
 func (rn *Runner) addsToUpstream(name string, before, values []string) bool {
 	if len(before) > 0 && hasPrefix(values, before) {
