@@ -38,11 +38,11 @@ func (r *reader) authenticationSteps(
 		}
 	}
 
-	var single []object // the distinct alternatives that have only one scheme
+	var singleSchemes []object // the distinct alternatives that have only one scheme
 	for _, combination := range alternatives {
 		isSame := func(step object) bool { return string(encode(step)) == string(encode(combination[0])) }
-		if len(combination) == 1 && !slices.ContainsFunc(single, isSame) {
-			single = append(single, combination[0])
+		if len(combination) == 1 && !slices.ContainsFunc(singleSchemes, isSame) {
+			singleSchemes = append(singleSchemes, combination[0])
 		}
 		if len(combination) > 1 && (len(alternatives) > 1 || optional) {
 			r.warn(
@@ -53,15 +53,15 @@ func (r *reader) authenticationSteps(
 		}
 	}
 
-	enforced := single
+	enforced := singleSchemes
 	switch {
-	case optional && single != nil:
-		steps = []object{{"auth": object{"any": single, "optional": true}}}
+	case optional && singleSchemes != nil:
+		steps = []object{{"auth": object{"any": singleSchemes, "optional": true}}}
 	case optional: // no step is needed
-	case len(single) > 1:
-		steps = []object{{"auth": object{"any": single}}}
-	case single != nil:
-		steps = single
+	case len(singleSchemes) > 1:
+		steps = []object{{"auth": object{"any": singleSchemes}}}
+	case singleSchemes != nil:
+		steps = singleSchemes
 	case alternatives != nil: // only combinations are left, so enforce the first
 		steps = alternatives[0]
 		enforced = alternatives[0]
