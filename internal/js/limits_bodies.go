@@ -204,7 +204,8 @@ func (b *Bodies) returnUnusedReservation() {
 
 // release returns the reserved bytes to the budget. The call's context must already be canceled.
 func (b *Bodies) release() {
-	_ = b.lock.Acquire(context.Background(), 1) // cannot fail; the lock stays held so that Add reserves no more
+	// Acquire cannot fail. The lock stays held, so that Reserve reserves no more.
+	_ = b.lock.Acquire(context.Background(), 1)
 	if !b.hasFullReservation {
 		b.budget.partial.Add(-b.reserved)
 	}

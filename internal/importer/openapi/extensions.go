@@ -92,24 +92,28 @@ func (r *reader) readAccess(op node, enclosing ...node) (a access) {
 		// An empty requirement, {}, makes authentication optional.
 		a.admitsEveryone = a.admitsEveryone || (requirement.object() != nil && len(requirement.object()) == 0)
 		for _, name := range slices.Sorted(maps.Keys(requirement.object())) {
-			scheme := schemes.member(name)
-			// Follow the chain of references, since each link may have extensions. A broken reference just ends the
-			// chain, because it is an error only if the security requirements are imported.
-			for range maxReferences {
-				objects = append(objects, scheme)
-				ref := scheme.member("$ref").text()
-				if ref == "" {
-					break
-				}
-				var err error
-				if scheme, _, err = r.resolveRef(scheme.file, ref); err != nil {
-					break
-				}
-			}
+			objects = append(objects, r.referenceChain(schemes.member(name))...) // each link may have extensions
 		}
 	}
 
 	a.hasKongGuard = r.reportKongExtensions(objects...)
 	a.admitsEveryone = a.admitsEveryone && !a.hasKongGuard
 	return a
+}
+
+// referenceChain returns a security scheme, followed by the objects to which its $ref leads. A broken reference just
+// ends the chain, because it is an error only if the security requirements are imported.
+func (r *reader) referenceChain(scheme node) (chain []node) {
+	for range maxReferences {
+		chain = append(chain, scheme)
+		ref := scheme.member("$ref").text()
+		if ref == "" {
+			break
+		}
+		var err error
+		if scheme, _, err = r.resolveRef(scheme.file, ref); err != nil {
+			break
+		}
+	}
+	return chain
 }

@@ -72,20 +72,25 @@ func (r *reader) authenticationSteps(
 		steps = []object{{"caddy": closedBySchemeDirective}}
 	}
 
-	// key-auth removes the key from a request, so validate must not require it.
-	credentialFields = map[string]bool{}
-	for _, step := range enforced {
+	return steps, keyFieldsOf(enforced)
+}
+
+// keyFieldsOf returns the fields from which the key-auth steps among steps read a key, such as "headers.X-API-Key".
+// key-auth removes the key from a request, so validate must not require these fields.
+func keyFieldsOf(steps []object) map[string]bool {
+	fields := map[string]bool{}
+	for _, step := range steps {
 		options, _ := step["key-auth"].(object)
 		for option, requestPart := range map[string]string{
 			"key_header": "headers", "key_query": "query", "key_cookie": "cookies",
 		} {
 			if name, ok := options[option].(string); ok {
-				credentialFields[requestPart+"."+name] = true
-				credentialFields[requestPart+"."+strings.ToLower(name)] = true
+				fields[requestPart+"."+name] = true
+				fields[requestPart+"."+strings.ToLower(name)] = true
 			}
 		}
 	}
-	return steps, credentialFields
+	return fields
 }
 
 // stepForScheme returns the step for a security scheme: key-auth for an API key or an opaque bearer token, and jwt for
