@@ -37,7 +37,7 @@ type Program struct {
 	// Engine.runTrial sets these from a first run of the top-level code.
 	inTrialRun     bool              // true until that run has ended
 	hookMask       uint32            // bit i is set if hook i is defined
-	memberMask     uint32            // as in VM
+	memberMask     uint32            // the VM's defaultExportMask; see IsMemberHook
 	warnings       lint.Findings     // warnings about how the module defines its hooks
 	data           map[string][]byte // JSON of the exports that Options.DataExports names
 	unsetVariables []unsetVariable   // the variables that the run did not find in process.env
@@ -98,7 +98,7 @@ func (e *Engine) CheckWithSecrets(
 	if vm != nil && vm.leftWorkPending {
 		warnings.Add(lint.TopLevelWork, "", warnAbandonedWork)
 	}
-	// The module imports no other module, so Compile can reuse this program.
+	// If the module imports no other module, Compile can reuse this program.
 	if err == nil && p.SelfContained {
 		e.programs.put(contentHash([]Source{src}, uint64(lim.CPU)), p)
 	}

@@ -21,9 +21,9 @@ var framePC = regexp.MustCompile(`:(\d+):(\d+)\(\d+\)`)
 // framePosition matches a line of a stack trace. It captures the whole position, and then its file, line and column.
 var framePosition = regexp.MustCompile(`^\s*at (?:.* \()?(([^()\s]+):(\d+):(\d+))\)?$`)
 
-// thrownError converts a thrown value or rejection reason to an error. If frames is nil, the position comes from the
-// value's stack property. Reading the value may run JavaScript; if that exceeds a limit, the error reports the limit
-// instead.
+// thrownError converts a thrown value or rejection reason to an error. The position comes from the value's stack
+// property, or else from frames, which may be nil. Reading the value may run JavaScript; if that exceeds a limit, the
+// error reports the limit instead.
 func (vm *VM) thrownError(v goja.Value, frames []goja.StackFrame, kind Kind) *Error {
 	result := &Error{Kind: kind, Value: v}
 	if err := vm.runRecovering(func() { vm.describeThrown(result, v) }); err != nil {

@@ -77,7 +77,7 @@ type Bodies struct {
 	size     atomic.Int64 // total bytes buffered so far
 	hasGrown atomic.Bool  // whether a large body has grown since VM.prepareToProcessBodies last ran
 
-	lock               *semaphore.Weighted // guards the fields below; stays held while Add waits for the budget
+	lock               *semaphore.Weighted // guards the fields below; stays held while Reserve waits for the budget
 	reserved           int64
 	hasFullReservation bool
 }
@@ -118,7 +118,7 @@ func (vm *VM) CountBufferedBytes(n int) {
 	vm.RunBlocking(func() { b.Reserve(n) })
 }
 
-// Reader returns a reader that calls Add for everything it reads.
+// Reader returns a reader that calls [Bodies.Reserve] for everything it reads. If b is nil, it returns r.
 func (b *Bodies) Reader(r io.Reader) io.Reader {
 	if b == nil {
 		return r
@@ -191,7 +191,7 @@ func (b *Bodies) acquireOrFailCall(s *semaphore.Weighted, n int64, cause error) 
 // returnUnusedReservation returns memory to the budget if b has reserved the whole of Limits.Body but buffered less. It
 // does nothing if the smaller reservation would raise budget.partial above half of the budget.
 func (b *Bodies) returnUnusedReservation() {
-	if !b.lock.TryAcquire(1) { // Add is reserving memory for another body of this call
+	if !b.lock.TryAcquire(1) { // Reserve is reserving memory for another body of this call
 		return
 	}
 	defer b.lock.Release(1)

@@ -27,7 +27,7 @@ var (
 )
 
 // reportKongExtensions warns about the x-kong extensions in some objects, which are for Kong's tool openapi2kong. It
-// reports whether one may be a guard.
+// reports whether one may be a guard, that is, may restrict access.
 func (r *reader) reportKongExtensions(objects ...node) (mayGuard bool) {
 	const advice = "; convert the description with deck file openapi2kong, and import the result"
 	for _, n := range objects {

@@ -53,7 +53,7 @@ func (r *reader) authenticationSteps(
 		}
 	}
 
-	enforced := singleSchemes
+	enforced := singleSchemes // the steps that check credentials, also those inside auth
 	switch {
 	case optional && singleSchemes != nil:
 		steps = []object{{"auth": object{"any": singleSchemes, "optional": true}}}
@@ -141,7 +141,8 @@ func (r *reader) stepForScheme(name string, scopes []string) object {
 	return object{"jwt": options}
 }
 
-// keyAuthStep returns a key-auth step, or nil. A role becomes a tag of the consumer.
+// keyAuthStep returns a key-auth step whose option, such as key_header, has the value name. A role becomes a tag of the
+// consumer. With several roles, it warns and returns nil.
 func (r *reader) keyAuthStep(place, option, name string, roles []string) object {
 	options := object{option: name}
 	if len(roles) > 1 {
