@@ -104,24 +104,24 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 		return
 	}
 
-	before := l.result.Load()
+	previous := l.result.Load()
 	log := ps.log().With(zap.String("name", l.key.host))
 	if len(endpoints) == 0 {
-		endpoints = before.endpoints
+		endpoints = previous.endpoints
 		l.refreshSoon()
 	}
 	l.result.Store(&lookupResult{endpoints: endpoints, err: err})
-	ps.recordLookupEvents(l, before)
+	ps.recordLookupEvents(l, previous)
 
 	switch {
-	case err != nil && before.err == nil:
+	case err != nil && previous.err == nil:
 		log.Warn("service discovery failed", zap.Int("addresses_in_use", len(endpoints)), zap.Error(err))
-	case err == nil && before.err != nil:
+	case err == nil && previous.err != nil:
 		log.Info("service discovery works again")
 	}
-	if !slices.Equal(endpoints, before.endpoints) {
+	if !slices.Equal(endpoints, previous.endpoints) {
 		log.Info(
-			"discovered addresses have changed", zap.Int("from", len(before.endpoints)), zap.Int("to", len(endpoints)),
+			"discovered addresses have changed", zap.Int("from", len(previous.endpoints)), zap.Int("to", len(endpoints)),
 		)
 		ps.applyDiscoveredAddresses()
 	}
@@ -129,9 +129,9 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 
 // resolve asks the DNS servers in order, until one has the name, and returns the endpoints sorted by address. before is
 // the previous result. A list that is too long is cut, and returned with an error.
-func (k lookupKey) resolve(ctx context.Context, before []endpoint) (endpoints []endpoint, err error) {
+func (k lookupKey) resolve(ctx context.Context, previous []endpoint) (endpoints []endpoint, err error) {
 	for server := range strings.SplitSeq(k.servers, ",") {
-		endpoints, err = k.query(ctx, server, before)
+		endpoints, err = k.query(ctx, server, previous)
 		if len(endpoints) > 0 {
 			break
 		}
@@ -162,7 +162,7 @@ func (k lookupKey) resolve(ctx context.Context, before []endpoint) (endpoints []
 
 // query asks one DNS server for the endpoints. If server is "", it asks the system's DNS servers. before is the
 // previous result. If only some SRV targets can be resolved, it returns their endpoints together with an error.
-func (k lookupKey) query(ctx context.Context, server string, before []endpoint) (endpoints []endpoint, err error) {
+func (k lookupKey) query(ctx context.Context, server string, previous []endpoint) (endpoints []endpoint, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	resolver := resolverFor(server)
@@ -181,7 +181,7 @@ func (k lookupKey) query(ctx context.Context, server string, before []endpoint) 
 		// Earlier addresses may fill gaps in the answer, but only if at least one record resolves. With SRV, that may
 		// be a later record, so they are collected now, and dropped after the loop if none has resolved.
 		if anyResolved || k.srv {
-			retained, lookupErr := recheckMissingFamilies(ctx, resolver, record.Target, ips, before)
+			retained, lookupErr := recheckMissingFamilies(ctx, resolver, record.Target, ips, previous)
 			ips = append(ips, retained...)
 			recordErr = cmp.Or(recordErr, lookupErr)
 		}
@@ -210,12 +210,12 @@ func (k lookupKey) query(ctx context.Context, server string, before []endpoint) 
 // ips. It returns the addresses found, or the earlier ones and the error if the query fails. This is needed because the
 // resolver hides a failed query for one family if the other has records.
 func recheckMissingFamilies(
-	ctx context.Context, resolver *net.Resolver, name string, ips []netip.Addr, before []endpoint,
+	ctx context.Context, resolver *net.Resolver, name string, ips []netip.Addr, previous []endpoint,
 ) (retained []netip.Addr, err error) {
 	for _, network := range [...]string{"ip4", "ip6"} {
 		inFamily := func(ip netip.Addr) bool { return ip.Unmap().Is4() == (network == "ip4") }
 		var earlier []netip.Addr
-		for _, e := range before {
+		for _, e := range previous {
 			if e.name == name && inFamily(e.address.Addr()) {
 				earlier = append(earlier, e.address.Addr())
 			}

@@ -324,8 +324,8 @@ func (x *Exchange) failedToServe(result attemptResult) bool {
 	if result.fault == nil {
 		return false
 	}
-	broken := result.status == http.StatusBadGateway && result.fault.Err != nil
-	return x.retriesOn(result.fault.Status) || broken
+	isBroken := result.status == http.StatusBadGateway && result.fault.Err != nil
+	return x.retriesOn(result.fault.Status) || isBroken
 }
 
 // recordHealth applies a result to the upstream's tracker. However often a request is retried, it counts at most once
