@@ -39,9 +39,8 @@ func loadStructs(patterns ...string) (*structDocs, error) {
 			return nil, fmt.Errorf("%s has no Go files", pattern)
 		}
 		// Keep one file of each directory, so that each package is loaded once.
-		for _, file := range slices.CompactFunc(files, func(a, b string) bool {
-			return filepath.Dir(a) == filepath.Dir(b)
-		}) {
+		files = slices.CompactFunc(files, func(a, b string) bool { return filepath.Dir(a) == filepath.Dir(b) })
+		for _, file := range files {
 			if err := s.loadPackage(filepath.Dir(file)); err != nil {
 				return nil, err
 			}
@@ -99,11 +98,14 @@ func (s *structDocs) recordModule(pkg string, decl ast.Decl) {
 	}
 
 	ast.Inspect(method, func(n ast.Node) bool {
-		if kv, ok := n.(*ast.KeyValueExpr); ok {
-			if id, ok := kv.Value.(*ast.BasicLit); ok {
-				if name, err := strconv.Unquote(id.Value); err == nil {
-					s.structsByModuleID[name] = typeName(pkg, method.Recv.List[0].Type)
-				}
+		// The ID is the only field of the returned caddy.ModuleInfo whose value is a string literal.
+		kv, ok := n.(*ast.KeyValueExpr)
+		if !ok {
+			return true
+		}
+		if literal, ok := kv.Value.(*ast.BasicLit); ok {
+			if id, err := strconv.Unquote(literal.Value); err == nil {
+				s.structsByModuleID[id] = typeName(pkg, method.Recv.List[0].Type)
 			}
 		}
 		return true

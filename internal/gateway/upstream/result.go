@@ -194,8 +194,10 @@ func (x *Exchange) judgeClientLeft(upload uploadProgress) attemptResult {
 		)),
 	}
 
-	if x.Stage == http1.Connecting && x.headerWait >= initialSkip && x.Service.settings.Transport.MaxConnsPerHost == 0 {
-		// Clients may give up before connectTimeout.
+	// Clients may give up before connectTimeout, so a connection that has taken long counts as a failure. With
+	// max_conns_per_host, the attempt may only have waited behind other requests.
+	slowToConnect := x.Stage == http1.Connecting && x.headerWait >= initialSkip
+	if slowToConnect && x.Service.settings.Transport.MaxConnsPerHost == 0 {
 		result.healthEvidence = x.suspectUnlessOthersServed(true /* tookLong */)
 	}
 	return result
@@ -343,7 +345,8 @@ func (x *Exchange) recordHealth(result attemptResult) {
 		tr.recordSuccess()
 	}
 
-	if (!countsAsFailure && !result.markedUnhealthy) || slices.Contains(x.blamed, tr) {
+	isBadSign := countsAsFailure || result.markedUnhealthy
+	if !isBadSign || slices.Contains(x.blamed, tr) {
 		return
 	}
 	x.blamed = append(x.blamed, tr)
