@@ -127,8 +127,8 @@ func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 	}
 }
 
-// resolve asks the DNS servers in order, until one has the name, and returns the endpoints sorted by address. before is
-// the previous result. A list that is too long is cut, and returned with an error.
+// resolve asks the DNS servers in order, until one has the name, and returns the endpoints sorted by address. previous
+// is the result of the last lookup. A list that is too long is cut, and returned with an error.
 func (k lookupKey) resolve(ctx context.Context, previous []endpoint) (endpoints []endpoint, err error) {
 	for server := range strings.SplitSeq(k.servers, ",") {
 		endpoints, err = k.query(ctx, server, previous)
@@ -160,8 +160,9 @@ func (k lookupKey) resolve(ctx context.Context, previous []endpoint) (endpoints 
 	return endpoints, err
 }
 
-// query asks one DNS server for the endpoints. If server is "", it asks the system's DNS servers. before is the
-// previous result. If only some SRV targets can be resolved, it returns their endpoints together with an error.
+// query asks one DNS server for the endpoints. If server is "", it asks the system's DNS servers. previous is the
+// result of the last lookup. If only some SRV targets can be resolved, it returns their endpoints together with an
+// error.
 func (k lookupKey) query(ctx context.Context, server string, previous []endpoint) (endpoints []endpoint, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
@@ -206,7 +207,7 @@ func (k lookupKey) query(ctx context.Context, server string, previous []endpoint
 	return endpoints, withActualServer(err, server)
 }
 
-// recheckMissingFamilies queries each IP family (IPv4 or IPv6) in which name had addresses in before, but has none in
+// recheckMissingFamilies queries each IP family (IPv4 or IPv6) in which name has addresses in previous, but none in
 // ips. It returns the addresses found, or the earlier ones and the error if the query fails. This is needed because the
 // resolver hides a failed query for one family if the other has records.
 func recheckMissingFamilies(

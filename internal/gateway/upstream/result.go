@@ -203,8 +203,9 @@ func (x *Exchange) judgeClientLeft(upload uploadProgress) attemptResult {
 	return result
 }
 
-// suspectUnlessOthersServed returns the evidence of a failure on a working connection. If the upstream has served other
-// requests during a long attempt, the failure is attributed to this request, and is inconclusive.
+// suspectUnlessOthersServed returns the evidence of a failure that the request may have caused. If the attempt took
+// long, and the upstream has served other requests meanwhile, the failure is attributed to this request, and is
+// inconclusive.
 func (x *Exchange) suspectUnlessOthersServed(tookLong bool) evidence {
 	// x.servedBefore is the tracker's count at the start of the attempt.
 	if tookLong && x.tracker != nil && x.tracker.completedResponses.Load() != x.servedBefore {
@@ -339,7 +340,8 @@ func (x *Exchange) recordHealth(result attemptResult) {
 		tr.failures.Add(1)
 	}
 
-	// If this attempt was the probe of a skipped upstream, report how it went.
+	// An upstream that keeps failing is skipped until one request, the probe, finds that it works again. If this
+	// attempt was that probe, report how it went.
 	x.endProbe(countsAsFailure || result.markedUnhealthy)
 	if result.healthEvidence == healthy {
 		tr.recordSuccess()
