@@ -81,17 +81,7 @@ func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string
 	var requests []string
 	names := map[string][]string{} // last path segments, by methods and parent path
 	for _, path := range slices.Sorted(maps.Keys(methods)) {
-		parent := strings.TrimPrefix(path, "/dgate")
-		name := ""
-		for _, group := range []string{"/api/v1/", "/raftadmin/"} {
-			rest, ok := strings.CutPrefix(parent, group)
-			isDirectChild := ok && !strings.Contains(rest, "/")
-			if isDirectChild && (group != "/api/v1/" || kindOfPath(path) != "") {
-				parent = group
-				name = rest
-			}
-		}
-
+		parent, name := splitGroupedPath(path)
 		request := strings.Join(methods[path], ", ") + " " + cmp.Or(parent, "/")
 		if names[request] == nil {
 			requests = append(requests, request)
@@ -99,13 +89,28 @@ func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string
 		names[request] = append(names[request], name)
 	}
 
+	formatted := make([]string, len(requests))
 	for i, request := range requests {
-		requests[i] = "`" + request + "`"
+		formatted[i] = "`" + request + "`"
 		if names[request][0] != "" { // a group of paths
-			requests[i] = "`" + request + "…` (" + strings.Join(names[request], ", ") + ")"
+			formatted[i] = "`" + request + "…` (" + strings.Join(names[request], ", ") + ")"
 		}
 	}
-	return strings.Join(requests, "; ")
+	return strings.Join(formatted, "; ")
+}
+
+// splitGroupedPath removes /dgate from a path. If the path is that of a resource kind or a /raftadmin command, it also
+// splits off the last segment, as in "/api/v1/" and "route". Otherwise name is "".
+func splitGroupedPath(path string) (parent, name string) {
+	relative := strings.TrimPrefix(path, "/dgate")
+	for _, group := range []string{"/api/v1/", "/raftadmin/"} {
+		rest, ok := strings.CutPrefix(relative, group)
+		isDirectChild := ok && !strings.Contains(rest, "/")
+		if isDirectChild && (group != "/api/v1/" || kindOfPath(path) != "") {
+			return group, rest
+		}
+	}
+	return relative, ""
 }
 
 // kindOfPath returns the API path of the resource kind that path belongs to, or "" if there is none.

@@ -137,13 +137,9 @@ func (t *tunnel) copyToClient() error {
 
 // endDirection half-closes one side after the other has finished sending. After an error, or if the side has no
 // CloseWrite, it closes both.
-func (t *tunnel) endDirection(side any, err error) {
-	if half, ok := side.(interface{ CloseWrite() error }); ok && err == nil {
-		err = half.CloseWrite()
-	} else {
-		err = errTunnel
-	}
-	if err != nil {
+func (t *tunnel) endDirection(side any, copyErr error) {
+	half, canHalfClose := side.(interface{ CloseWrite() error })
+	if copyErr != nil || !canHalfClose || half.CloseWrite() != nil {
 		t.close()
 	}
 }
