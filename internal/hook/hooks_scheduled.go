@@ -27,7 +27,7 @@ func RunScheduled(
 		return nil, err
 	}
 
-	info.MayUseWaitUntil = true // the script may use ctx.waitUntil
+	info.MayUseWaitUntil = true
 	s := NewScope(httpwriter.Discard{}, r, info)
 	f := s.frameOn(vm)
 	f.hook = Scheduled
@@ -37,6 +37,7 @@ func RunScheduled(
 		_ = event.Set("scheduledTime", due.UnixMilli())
 		return []goja.Value{event, f.cache.environment(), f.ctxObject()}
 	}
+	// The context of a detachable hook can outlive the request.
 	run := vm.StartWith(f.beginHook(true /* detachable */), Scheduled, f, args)
 
 	// If the module exports strictSchedule = true, work that is canceled when the job ends becomes this error.

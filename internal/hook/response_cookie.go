@@ -144,7 +144,7 @@ func (f *frame) applyCookieOptions(cookie *http.Cookie, options *goja.Object) {
 			cookie.SameSite = http.SameSiteStrictMode
 		case "none":
 			cookie.SameSite = http.SameSiteNoneMode
-		case "", "default", "false":
+		case "", "default", "false": // no attribute
 		default:
 			f.vm.ThrowType(`response.cookie: sameSite is %q, expected "lax", "strict" or "none"`, v.String())
 		}

@@ -42,8 +42,8 @@ func (p *pool) addressDirectory() *directory {
 	return p.cachedDirectory.Load()
 }
 
-// urlForScripts returns the service's URL, with the host and port of an instance or a discovered address in place of
-// its own.
+// urlForScripts returns the URL under which scripts know the target: the service's URL, with the host and port of an
+// instance or a discovered address in place of its own.
 func (t *Target) urlForScripts() string {
 	if t.Dial == t.origin || t.Transport.Socket != "" {
 		return t.url

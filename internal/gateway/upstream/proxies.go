@@ -30,7 +30,7 @@ type Proxied struct {
 	Service *resource.Service
 	// Targets are its upstreams, in the order of its URLs. Discovery changes them, but not Key.
 	Targets []*Target
-	// Canary reports that the service belongs to a candidate.
+	// Canary reports that the service belongs to a candidate: a change under test in a rehearsal or canary.
 	Canary bool
 }
 
@@ -41,8 +41,8 @@ func newProxied(s *Service) (*Proxied, error) {
 	}
 
 	// The key leaves out the fields that the proxy does not use, so that editing them keeps the proxy and the results
-	// of its health checks. But with stream_close_delay, every edit must close open streams such as WebSockets, which
-	// takes a new proxy, so those fields count too.
+	// of its health checks. But with stream_close_delay, every edit must close open streams such as WebSockets. That
+	// requires a new proxy, so then those fields count too.
 	keyed := *s.Resource
 	keyed.Project = ""
 	if !bytes.Contains(keyed.Proxy, []byte(`"stream_close_delay"`)) {

@@ -52,8 +52,8 @@ func (f tunnelForwarder) Forward(w http.ResponseWriter, r *http.Request) error {
 	return err
 }
 
-// onOwnStack runs f on another goroutine and waits for it, so that the caller's stack does not grow with it. A panic of
-// f is passed on.
+// runOnOtherStack runs f on another goroutine and waits for it, so that the caller's stack, which lives as long as the
+// tunnel, does not grow with it. A panic of f is passed on.
 func onOwnStack(f func() error) (err error) {
 	var panicked any
 	done := make(chan struct{})
@@ -135,8 +135,8 @@ func (t *tunnel) copyToClient() error {
 	return copyUntilEOF(t.client, conn)
 }
 
-// endDirection half-closes one side after the other has finished sending. After an error, or if the side has no
-// CloseWrite, it closes both.
+// endDirection half-closes one side after the other has finished sending. It closes both sides if copying has failed
+// with copyErr, or if the side cannot be half-closed.
 func (t *tunnel) endDirection(side any, copyErr error) {
 	half, canHalfClose := side.(interface{ CloseWrite() error })
 	if copyErr != nil || !canHalfClose || half.CloseWrite() != nil {
