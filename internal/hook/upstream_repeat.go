@@ -26,8 +26,8 @@ func NewRepeater(r *http.Request, next func(http.ResponseWriter, *http.Request) 
 
 // isRange reports whether a response has only a range of the body. Some servers send one with status 200.
 func (rp *Repeater) isRange(status int, h http.Header) bool {
-	labeled := status == http.StatusPartialContent || (status == http.StatusOK && h["Content-Range"] != nil)
-	return labeled && rp.request.Header["Range"] != nil
+	labeledAsRange := status == http.StatusPartialContent || (status == http.StatusOK && h["Content-Range"] != nil)
+	return labeledAsRange && rp.request.Header["Range"] != nil
 }
 
 // HeadersIncomplete reports whether the headers of a response fail to describe the whole body: they lack its type, or
@@ -97,10 +97,10 @@ func (rp *Repeater) send(vm *js.VM, method string, limit int64) (_ *repeatedResp
 // response.
 func (rp *Repeater) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	defer func() {
-		if x := recover(); x == http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
+		if panicValue := recover(); panicValue == http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
 			err = errors.New("the response broke off")
-		} else if x != nil {
-			panic(x)
+		} else if panicValue != nil {
+			panic(panicValue)
 		}
 	}()
 	return rp.next(w, r)
