@@ -32,17 +32,18 @@ func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 		if err := f.respondIfResponse(result); err != nil {
 			return err
 		}
-		if responded := s.headerWritten || s.status != 0 || f.streaming != nil; responded || native.IsNullish(result) {
+		responded := s.headerWritten || s.status != 0 || f.streaming != nil
+		if responded || native.IsNullish(result) {
 			return nil
 		}
 
 		if list, ok := result.(*goja.Object); ok && jsjson.ClassName(list) == "Array" {
 			target.Preferred, err = f.preferredAddresses(list)
-		} else {
-			target.Service = fetch.ServiceName(result)
-			if target.Service == "" {
-				target.URL, err = targetURL(result)
-			}
+			return err
+		}
+		target.Service = fetch.ServiceName(result)
+		if target.Service == "" {
+			target.URL, err = targetURL(result)
 		}
 		return err
 	})

@@ -23,11 +23,12 @@ var (
 // AddPasswordHashes collects the hashes that an earlier import has put into the options of a step, or into a file.
 func (o *Options) AddPasswordHashes(text []byte) {
 	for _, m := range storedUser.FindAllStringSubmatch(strings.ReplaceAll(string(text), `\n`, "\n"), -1) {
+		user, hash := m[1], m[2]
 		if o.earlierHashesByUser == nil {
 			o.earlierHashesByUser = map[string][]string{}
 		}
-		if !slices.Contains(o.earlierHashesByUser[m[1]], m[2]) { // m[1] is the user, m[2] the hash
-			o.earlierHashesByUser[m[1]] = append(o.earlierHashesByUser[m[1]], m[2])
+		if !slices.Contains(o.earlierHashesByUser[user], hash) {
+			o.earlierHashesByUser[user] = append(o.earlierHashesByUser[user], hash)
 		}
 	}
 }
@@ -70,7 +71,7 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (method authMeth
 	}
 
 	if logins == nil {
-		return method
+		return authMethod{}
 	}
 	method.verifySteps = []step{caddyStep(append(lines, "}")...)}
 	method.identifySteps = []step{identifyBy(userPlaceholder, logins)}
@@ -120,13 +121,14 @@ func (c *converter) passwordHash(cons *consumer, cred *object) string {
 	}
 
 	// Reuse the hash of an earlier import if it matches, because a new one would have another salt.
-	i := slices.IndexFunc(c.earlierHashesByUser[name], func(hash string) bool {
+	earlierHashes := c.earlierHashesByUser[name]
+	i := slices.IndexFunc(earlierHashes, func(hash string) bool {
 		cost, _ := bcrypt.Cost([]byte(hash))
 		return cost == bcrypt.DefaultCost && bcrypt.CompareHashAndPassword([]byte(hash), []byte(password)) == nil
 	})
 	if i >= 0 {
-		c.hashesByLogin[key] = c.earlierHashesByUser[name][i]
-		return c.earlierHashesByUser[name][i]
+		c.hashesByLogin[key] = earlierHashes[i]
+		return earlierHashes[i]
 	}
 
 	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
