@@ -122,7 +122,7 @@ func (bg *backgroundWork) continueInBackground(r *js.Run, err error) bool {
 	}
 
 	switch js.KindOf(err) {
-	case 0, js.Throw, js.Reject: // 0 means no error
+	case 0, js.Throw, js.Reject: // 0: no error, or none of a script
 		bg.f.Peer() // records who sent the request, while that is still accessible
 		bg.run = r
 		bg.f.scope.background = bg

@@ -113,7 +113,7 @@ func (v *responseView) Keys() []string {
 	return responseKeys
 }
 
-// statusArg validates a status code from a script.
+// statusArg validates a status code from a script. what names the method or property, for the error.
 func (f *frame) statusArg(what string, v goja.Value) int {
 	n := v.ToNumber().ToFloat()
 	if n != float64(int(n)) || n < 200 || n > 599 {

@@ -11,7 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
-// Repeater sends a request again without its range and conditions, for a hook that needs more than the response has.
+// Repeater sends a request again without its range and conditions, for a hook that needs more of the body or headers
+// than the response has.
 type Repeater struct {
 	request *http.Request
 	next    func(http.ResponseWriter, *http.Request) error
@@ -57,7 +58,8 @@ type repeatedResponse struct {
 	body   limitedBuffer
 }
 
-// send repeats the request with a method, while the hook waits. It keeps up to limit bytes of the body.
+// send repeats the request with the given method, while the hook waits. It keeps up to limit bytes of the body. A
+// longer body is not an error, but sets body.exceeded in the result.
 func (rp *Repeater) send(vm *js.VM, method string, limit int64) (_ *repeatedResponse, err error) {
 	if !rp.canRepeat() {
 		return nil, errors.New("only GET and HEAD without a body can be repeated")

@@ -20,7 +20,7 @@ var (
 	kongHash   = regexp.MustCompile(`^[0-9a-f]{40}$`)
 )
 
-// AddPasswordHashes collects the hashes that an earlier import has put into the options of a step, or into a file.
+// AddPasswordHashes collects the hashes that an earlier import has written. text is a step's options or a file.
 func (o *Options) AddPasswordHashes(text []byte) {
 	for _, m := range storedUser.FindAllStringSubmatch(strings.ReplaceAll(string(text), `\n`, "\n"), -1) {
 		user, hash := m[1], m[2]
@@ -81,8 +81,8 @@ func convertBasicAuth(p *plugin, result *conversion, rules acl) (method authMeth
 	return method
 }
 
-// passwordHash returns the bcrypt hash of a credential's password. If that cannot be converted, it reports why and
-// returns "".
+// passwordHash returns the bcrypt hash of a credential's password. If the credential cannot be converted, it reports
+// why and returns "".
 func (c *converter) passwordHash(cons *consumer, cred *object) string {
 	name := cred.text("username")
 	password := cred.text("password")

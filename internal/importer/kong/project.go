@@ -10,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// consumerName names a consumer. In a project, the name depends on no other consumer, so that an edit of the file
-// cannot pass the keys from key create, or the usage, to someone else.
+// consumerName names a consumer. In a project (resource files that own their resources), the name depends on no other
+// consumer. So an edit of the file cannot pass a consumer's usage, or its keys from "key create", to someone else.
 func (c *converter) consumerName(o *object, wanted string) string {
 	hasValidName := o.text("username") == validName("consumer", wanted)
 	if !c.ForProject || hasValidName {
@@ -27,8 +27,9 @@ func (c *converter) consumerName(o *object, wanted string) string {
 	return name
 }
 
-// keyName names a key. In a project, it is not numbered, because a number may be the name of a key from key create,
-// which the project would replace. The name of a key from a variable reveals nothing about its value.
+// keyName names a key. In a project, the name gets a digest instead of a number, because a numbered name may belong to
+// a key from "key create", which the project would replace. The name of a key from a variable reveals nothing about its
+// value.
 func (c *converter) keyName(cons *consumer, key expanded, hash string) string {
 	if c.ForProject {
 		return c.uniqueName("key", withDigest(cons.name, cmp.Or(key.variable, hash)))
