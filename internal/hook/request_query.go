@@ -39,7 +39,7 @@ func (f *frame) query() *goja.Object {
 
 // newQueryObject returns a JavaScript query object that reads and modifies p.
 func (f *frame) newQueryObject(p *queryParams) *goja.Object {
-	obj := f.newViewObject(&queryView{f, p})
+	obj := f.newViewObject(&queryView{f: f, params: p})
 	f.vm.Must(obj.SetPrototype(f.cache.queryPrototype()))
 	return obj
 }

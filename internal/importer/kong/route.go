@@ -44,10 +44,31 @@ func (c *converter) convertRoutes() {
 
 	clearIdentityOnOpenRoutes(chains)
 	c.prioritize(matches)
+	outputs := c.addRoutesFor(matches)
 
-	// A match is one path of a Kong route with its other criteria. Each becomes a DGate route, but matches of one Kong
-	// route that differ only in their paths are merged into one.
-	var outputs []*pendingRoute
+	// A variant is a DGate service. A Kong service needs several if its routes need different paths or hosts upstream.
+	// One without routes gets a single variant.
+	for _, s := range c.services {
+		if s.variants == nil && s.enabled && s.scheme != "" && len(s.addresses()) > 0 {
+			const preserveHost = false
+			s.ensureVariant(s.path, preserveHost)
+		}
+		for _, variant := range s.variants {
+			variant.hoistSteps()
+		}
+	}
+
+	for _, out := range outputs {
+		if len(out.steps) > 0 {
+			out.Use = toJSON(out.steps)
+		}
+	}
+}
+
+// addRoutesFor adds the DGate routes for matches to the result, and returns them. A match is one path of a Kong route
+// with its other criteria. Each becomes a DGate route, but matches of one Kong route that differ only in their paths
+// are merged into one.
+func (c *converter) addRoutesFor(matches []*match) (outputs []*pendingRoute) {
 	outputByContent := map[string]*pendingRoute{}
 	isNameTaken := map[*route]bool{}
 	for _, m := range matches {
@@ -80,24 +101,7 @@ func (c *converter) convertRoutes() {
 		}
 		c.addResource(m.route.startLine, out.Route)
 	}
-
-	// A variant is a DGate service. A Kong service needs several if its routes need different paths or hosts upstream.
-	// One without routes gets a single variant.
-	for _, s := range c.services {
-		if s.variants == nil && s.enabled && s.scheme != "" && len(s.addresses()) > 0 {
-			const preserveHost = false
-			s.ensureVariant(s.path, preserveHost)
-		}
-		for _, variant := range s.variants {
-			variant.hoistSteps()
-		}
-	}
-
-	for _, out := range outputs {
-		if len(out.steps) > 0 {
-			out.Use = toJSON(out.steps)
-		}
-	}
+	return outputs
 }
 
 // convertMatch returns a route without name and paths, and the DGate service that it uses, or nil. blockers are the
@@ -230,10 +234,12 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 
 	// If nothing remains of the request's path, Kong keeps the request's trailing slash, but DGate keeps that of the
 	// service's URL. So give the URL a trailing slash exactly if the stripped prefix has one.
+	prefixEndsWithSlash := strings.HasSuffix(strings.TrimSuffix(rule.pattern, "*"), "/") &&
+		!rule.needsCondition && !rule.regexpMatchesWholePath
 	switch trimmed := strings.TrimSuffix(basePath, "/"); {
 	case basePath == "" || m.concatenatesPaths:
 		return basePath, nil
-	case strings.HasSuffix(strings.TrimSuffix(rule.pattern, "*"), "/") && !rule.needsCondition && !rule.regexpMatchesWholePath:
+	case prefixEndsWithSlash:
 		return trimmed + "/", nil
 	default:
 		return trimmed, nil
@@ -251,17 +257,18 @@ func (out *pendingRoute) replacePath(rule pathRule, suffix, replacement string) 
 		return false
 	}
 
-	find, ok := caddyfileToken(rule.regexp + suffix)
+	find, findOK := caddyfileToken(rule.regexp + suffix)
 	replace, replaceOK := caddyfileToken(replacement)
-	if ok && replaceOK {
-		reject := caddyStep(
-			`error "ambiguous percent-encoding in the path" 400`,
-		).onlyIf(and("{uri}.contains('%')", rule.condition, not(encoded)))
-		s := caddyStep("uri path_regexp "+find+" "+replace, dropParents)
-		s.staysOnRoute = true
-		out.steps = slices.Concat([]step{reject}, out.steps, []step{s})
+	if !findOK || !replaceOK {
+		return false
 	}
-	return ok && replaceOK
+
+	matchesOnlyDecoded := and("{uri}.contains('%')", rule.condition, not(encoded))
+	rejectStep := caddyStep(`error "ambiguous percent-encoding in the path" 400`).onlyIf(matchesOnlyDecoded)
+	replaceStep := caddyStep("uri path_regexp "+find+" "+replace, dropParents)
+	replaceStep.staysOnRoute = true
+	out.steps = slices.Concat([]step{rejectStep}, out.steps, []step{replaceStep})
+	return true
 }
 
 var uriCapture = regexp.MustCompile(`\$\(\s*uri_captures(?:\.(\w+)|\[\s*["']?(\w+)["']?\s*\])\s*\)`)
