@@ -78,8 +78,8 @@ func (f *frame) preferredAddresses(list *goja.Object) ([]string, error) {
 	return addresses, nil
 }
 
-// CheckPreferredAddresses returns an error for the first address in [Target.Preferred] that the service does not have.
-// The error does not quote it, because a URL may hold a password.
+// CheckPreferredAddresses returns an error for the first of addresses, which are a [Target.Preferred], that the service
+// does not have. The error does not quote the address, because a URL may hold a password.
 func (s *Scope) CheckPreferredAddresses(addresses []string) error {
 	service := s.info.service().Name
 	if s.info.Services == nil || sameSlice(addresses, s.info.Services.Targets(s.r.Context(), service)) {

@@ -27,7 +27,7 @@ type State struct {
 	// upstream may then know more about the client than Identity says, so a cache stores only public responses.
 	ClientExamined bool
 
-	// Admission decides whether the request may be served.
+	// Admission tracks whether the guards have accepted the request, so that it may be served.
 	Admission admission.State
 
 	hostWasRead   bool         // a script of the request may have read its host
@@ -101,8 +101,8 @@ func (s *State) RunFinalCheck(r *http.Request) error {
 
 func (s *State) hostSet() bool { return s.extras != nil && s.extras.hostSet }
 
-// BackgroundWaiter returns a function that waits for the ctx.waitUntil work of all hooks, or nil if there is none. The
-// function may be called after the request has ended.
+// BackgroundWaiter returns a function that waits for the ctx.waitUntil work of all hooks, until one of them has failed.
+// It returns nil if there is no such work. The function may be called after the request has ended.
 func (s *State) BackgroundWaiter() (wait func() (failed bool)) {
 	if s.extras == nil {
 		return nil

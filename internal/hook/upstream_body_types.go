@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// BodyTypes says which response bodies a module reads. Its zero value allows all, but expects none.
+// BodyTypes says which response bodies a module reads. Its zero value lets the module read any body, but does not
+// expect it to.
 type BodyTypes struct {
 	// DeclaredPatterns holds the patterns of the module's export `bodies`. It is nil without that export.
 	DeclaredPatterns []string

@@ -128,7 +128,7 @@ func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceV
 		out.Service = variant.Name
 		if m.preserveHost {
 			out.PreserveHost = resource.ToggleOn
-		} else if c.PreserveHost {
+		} else if c.PreserveHost { // the namespace may preserve the host, so the route must override that
 			out.PreserveHost = resource.ToggleOff
 		}
 	case !m.alwaysResponds:
@@ -158,8 +158,8 @@ func (c *converter) convertMatch(m *match) (out *pendingRoute, variant *serviceV
 	return out, variant, blockers
 }
 
-// blockingStep returns the first step of a route that must not serve requests. If the user removes it, the rest of the
-// route is converted and works.
+// blockingStep returns the first step of a route that must not serve requests. It responds with 501, and names up to 10
+// lines of the Kong file that have caused this. If the user removes it, the rest of the route is converted and works.
 func (c *converter) blockingStep(blockers []*Finding) step {
 	var lines []int
 	file := c.position(blockers[0].Line).File
@@ -246,11 +246,13 @@ func (out *pendingRoute) convertPath(m *match) (servicePath string, problem *Fin
 	}
 }
 
-// dropParents keeps a capture that begins within a segment, as in /files../x, below the path of the replacement.
+// dropParents is a directive that removes ".." segments. It keeps a capture that begins within a segment, as in
+// /files../x, below the path of the replacement.
 const dropParents = `uri path_regexp (?i)(/([.]|%2e)([.]|%2e))+(/|$) /`
 
-// replacePath adds a last step that replaces what the rule's regular expression and a suffix match. The route matches
-// the decoded path and that step the encoded one, so a first step rejects the paths that would pass unchanged.
+// replacePath adds a last step that replaces what the rule's regular expression and a suffix match, and reports whether
+// that was possible. The route matches the decoded path and that step the encoded one, so a first step rejects the
+// paths that would pass unchanged.
 func (out *pendingRoute) replacePath(rule pathRule, suffix, replacement string) bool {
 	encoded, ok := rule.encodedCondition()
 	if !ok {
