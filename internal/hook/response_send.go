@@ -109,9 +109,10 @@ func (b *sizedBody) Write(p []byte) (int, error) {
 // writeEmpty sends a response without a body. If the request body is still arriving, it sets Content-Length: 0, so that
 // the client knows that the response is complete even though the handler keeps reading.
 func (s *Scope) writeEmpty(status int) {
+	const unknownLength = -1
 	if s.upload.isPending() && s.r.Method != http.MethodHead {
 		s.writeHeaderWithLength(status, 0)
 	} else {
-		s.writeHeaderWithLength(status, -1)
+		s.writeHeaderWithLength(status, unknownLength)
 	}
 }

@@ -244,8 +244,31 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 	admitsGuests := rules.admits(anonymous) &&
 		!slices.ContainsFunc(ch.consumerPlugins["request-termination"], terminatesAnonymous)
 
-	// bearer combines the plugins key-auth and jwt, which can be alternatives within one step.
-	var bearer, basic authMethod
+	bearer, basic := ch.convertAlternatives(plugins, rules, admitsGuests)
+	ch.addAlternativeSteps(bearer, basic, admitsGuests)
+
+	if !admitsGuests {
+		// Without credentials of its own, no admitted request can have the anonymous consumer.
+		if anonymous.credentials[keyList] == nil && anonymous.credentials[jwtList] == nil &&
+			anonymous.credentials[basicList] == nil {
+			ch.identity.rejectedAnonymous = anonymous
+		}
+		return
+	}
+
+	// A request that no plugin has identified gets the anonymous consumer.
+	guest := caddyStep("request_header "+identityHeader+" "+anonymous.name, "request_header X-Anonymous-Consumer true")
+	ch.steps = append(ch.steps, guest.onlyIf(identityHeaderPlaceholder+" == ''"))
+	ch.route.converter.report(
+		Omitted, plugins[0].config.line("anonymous"),
+		"%s: only requests without credentials are anonymous; invalid ones get 401", plugins[0].label,
+	)
+}
+
+// convertAlternatives converts authentication plugins of which any one may accept a request. bearer combines key-auth
+// and jwt, which can be alternatives within one step, and basic is basic-auth. admitsGuests says whether requests
+// without credentials pass.
+func (ch *chain) convertAlternatives(plugins []*plugin, rules acl, admitsGuests bool) (bearer, basic authMethod) {
 	for _, p := range plugins {
 		const sole = false
 		m := ch.convertAuthPlugin(p, rules, sole)
@@ -272,14 +295,18 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 			}
 		}
 	}
+	return bearer, basic
+}
 
-	// basic_auth cannot be an alternative within one step, so a condition on the Authorization header chooses between
-	// it and the other methods.
-	// The last of these steps remove the credentials.
+// addAlternativeSteps adds the steps of the methods from [chain.convertAlternatives]. basic_auth cannot be an
+// alternative within one step, so a condition on the Authorization header chooses between it and the other methods.
+func (ch *chain) addAlternativeSteps(bearer, basic authMethod, admitsGuests bool) {
+	// The order differs, so that in each list the steps that remove the credentials come last.
 	basicSteps := slices.Concat(basic.verifySteps, basic.identifySteps, basic.afterSteps)
 	bearerSteps := slices.Concat(
 		[]step{anyOf(bearer.verifySteps, admitsGuests)}, bearer.afterSteps, bearer.identifySteps,
 	)
+
 	const always, staysOnRoute = "", false
 	switch {
 	case bearer.verifySteps == nil && basic.verifySteps != nil && !admitsGuests:
@@ -292,23 +319,6 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 		ch.addSteps(bearerSteps, not(basicCredentials), staysOnRoute)
 		ch.addSteps(basicSteps, basicCredentials, staysOnRoute)
 	}
-
-	if !admitsGuests {
-		// Without credentials of its own, no admitted request can have the anonymous consumer.
-		if anonymous.credentials[keyList] == nil && anonymous.credentials[jwtList] == nil &&
-			anonymous.credentials[basicList] == nil {
-			ch.identity.rejectedAnonymous = anonymous
-		}
-		return
-	}
-
-	// A request that no plugin has identified gets the anonymous consumer.
-	guest := caddyStep("request_header "+identityHeader+" "+anonymous.name, "request_header X-Anonymous-Consumer true")
-	ch.steps = append(ch.steps, guest.onlyIf(identityHeaderPlaceholder+" == ''"))
-	ch.route.converter.report(
-		Omitted, plugins[0].config.line("anonymous"),
-		"%s: only requests without credentials are anonymous; invalid ones get 401", plugins[0].label,
-	)
 }
 
 // convertKeyAuth converts the plugin key-auth, for the consumers that rules admit.
