@@ -11,7 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/weburl"
 )
 
-// SetOwnHostTransport makes service the destination of a Worker's requests to its own host.
+// SetOwnHostTransport makes service the destination of the requests that a Worker (a module in the style of Cloudflare
+// Workers) sends to its own host.
 func (s *Scope) SetOwnHostTransport(service http.RoundTripper) { s.ownHostTransport = service }
 
 // markHostAsRead is called when a script may see the client's Host, which fetch must distrust from then on. A host that
@@ -76,8 +77,8 @@ func passThroughOnException(c *vmCache, _ goja.FunctionCall) goja.Value {
 }
 
 // PreparePassThrough reports whether the request goes to the service after its Worker has failed with err, as asked by
-// ctx.passThroughOnException, and prepares it for that. It cannot if the response has begun or a part of the body is
-// gone.
+// ctx.passThroughOnException, and prepares it for that. The request cannot pass through if the response has begun, or
+// if reading its body has started.
 func (s *Scope) PreparePassThrough(err error) bool {
 	if !s.passThrough || s.headerWritten {
 		return false

@@ -18,7 +18,8 @@ func (s *Scope) SendPendingResponse() error {
 	err := s.truncatedBy
 	s.pendingResponse = nil
 
-	// If no one has replaced the wrapper that KeepBodyCopy put around the request body, remove it again.
+	// upload is the wrapper that KeepBodyCopy has put around the request body. If no one has replaced it, remove it
+	// again.
 	if upload != nil && s.r.Body == io.ReadCloser(upload) {
 		s.r.Body = upload.ReadCloser
 		upload = nil

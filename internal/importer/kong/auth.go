@@ -11,7 +11,7 @@ const identityHeader = "X-Consumer-Username"
 const (
 	userPlaceholder           = "{http.auth.user.id}"
 	identityHeaderPlaceholder = "{header." + identityHeader + "}"
-	basicCredentials          = "{header.Authorization}.matches('(?i)^basic ')"
+	basicCredentials          = "{header.Authorization}.matches('(?i)^basic ')" // a condition
 )
 
 // identity says how the steps after authentication can find out who the consumer is.
@@ -49,7 +49,8 @@ func (a acl) admits(cons *consumer) bool {
 	return !isInAny(a.deny) && (a.allow == nil || isInAny(a.allow))
 }
 
-// readACL returns the configuration of the route's acl plugin, or the zero value if it has none.
+// readACL returns the configuration of the route's acl plugin, or the zero value if it has none. It adds the plugin's
+// problems that close the route, so that it rejects all requests, to ch.blockers.
 func (ch *chain) readACL() (a acl) {
 	p := ch.pluginsForAllConsumers["acl"]
 	if p == nil {
@@ -77,13 +78,13 @@ func (ch *chain) readACL() (a acl) {
 type authMethod struct {
 	verifySteps         []step // alternatives; without any, it admits nobody
 	afterSteps          []step // run after a successful verification
-	identifySteps       []step // like after; they set identityHeader
+	identifySteps       []step // also run after a successful verification; they set identityHeader
 	lacksIdentityHeader bool   // whether identityHeader stays unset
 }
 
 // convertAuthentication converts the authentication plugins together with acl. Kong requires every plugin that lacks
-// the option anonymous, and takes the consumer from the last. If all have the option, the first that accepts the
-// request counts.
+// the option anonymous to accept a request, and takes the consumer from the last. If all have the option, the first
+// that accepts the request counts.
 func (ch *chain) convertAuthentication() {
 	var required, optional []*plugin
 	var anonymous *consumer
@@ -92,7 +93,7 @@ func (ch *chain) convertAuthentication() {
 		p := ch.pluginsForAllConsumers[name]
 		hasRoutePlugin = hasRoutePlugin || (p != nil && p.route != nil)
 		switch {
-		case p == nil || name == "acl":
+		case p == nil || name == "acl": // acl counts only for hasRoutePlugin
 		case p.config.text("anonymous") == "":
 			required = append(required, p)
 		default:
@@ -107,6 +108,7 @@ func (ch *chain) convertAuthentication() {
 	firstAuthStep := len(ch.steps)
 	switch {
 	case required != nil:
+		// The optional plugins get no steps, but their problems still close the route.
 		for _, p := range optional {
 			ch.blockers = append(ch.blockers, p.blockingFindings...)
 		}
@@ -168,7 +170,8 @@ func clearIdentityOnOpenRoutes(chains []*chain) {
 	}
 }
 
-// convertAuthPlugin converts one authentication plugin. sole says that no other plugin can accept the request instead.
+// convertAuthPlugin converts one authentication plugin, and adds its problems that close the route to ch.blockers. sole
+// says that no other plugin can accept the request instead.
 func (ch *chain) convertAuthPlugin(p *plugin, rules acl, sole bool) (m authMethod) {
 	result := p.runConverter(func(p *plugin, v *conversion) {
 		switch p.name {
@@ -240,7 +243,8 @@ func (ch *chain) convertWithAnonymous(plugins []*plugin, rules acl, anonymous *c
 		// 503 is Kong's default.
 		return p.consumer == anonymous && !p.config.has("trigger") && p.config.integer("status_code", 503) >= 400
 	}
-	// Guests are in effect rejected if acl excludes the anonymous consumer, or request-termination ends its requests.
+	// Guests, the requests without credentials, are in effect rejected if acl excludes the anonymous consumer, or if
+	// request-termination ends that consumer's requests.
 	admitsGuests := rules.admits(anonymous) &&
 		!slices.ContainsFunc(ch.consumerPlugins["request-termination"], terminatesAnonymous)
 

@@ -142,7 +142,8 @@ func (s *service) readSettings() {
 	}
 
 	s.settings.TLSSkipVerify = !s.boolean("tls_verify", true) && s.scheme == "https"
-	// If the host names an upstream entity of Kong, whatever closes that entity's routes closes the service's too.
+	// If the host names an upstream entity of Kong, the problems for which that entity's routes reject all requests
+	// apply to the service's routes too.
 	if u := s.converter.upstreams[s.host]; u != nil {
 		s.blockingFindings = append(s.blockingFindings, u.blockingFindings...)
 	}

@@ -67,7 +67,7 @@ func (s step) MarshalJSON() ([]byte, error) {
 		MarshalJSON()
 }
 
-// caddyStep returns a caddy step.
+// caddyStep returns a step of the policy caddy, which runs the given lines of Caddyfile directives.
 func caddyStep(lines ...string) step {
 	text := strings.Join(lines, "\n")
 	if strings.Contains(text, "\n") {
@@ -76,7 +76,7 @@ func caddyStep(lines ...string) step {
 	return step{policy: "caddy", options: text}
 }
 
-// guardStep returns a caddy step that is a guard.
+// guardStep is like [caddyStep] for a step that admits only some clients.
 func guardStep(lines ...string) step {
 	s := caddyStep(lines...)
 	s.guard = true
@@ -132,7 +132,7 @@ var braceEscaper = strings.NewReplacer(`\\`, `\\`, `\{`, `\x7b`, `\}`, `\x7d`)
 func literalRegexp(text string) string { return braceEscaper.Replace(regexp.QuoteMeta(text)) }
 
 // withoutRegexpBraces rewrites a regular expression without the braces that conditions and directives cannot have. It
-// fails for syntax that only PCRE has.
+// fails for syntax that only PCRE has, if braces remain, or if the result would fill half of a condition.
 func withoutRegexpBraces(expr string) (string, bool) {
 	re, err := syntax.Parse(expr, syntax.Perl)
 	if err != nil {
@@ -166,7 +166,7 @@ func withAnchors(operator, expr string) string {
 	return expr
 }
 
-// and joins the conditions that are not empty. An alternative among them must be in parentheses, as or returns it.
+// and joins the conditions that are not empty. A condition with || must be in parentheses, as [or] returns it.
 func and(conditions ...string) string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(conditions), func(c string) bool { return c == "" }), " && ")
 }
