@@ -39,13 +39,13 @@ func OnlyEditsHeaders(src Source) (requestHeaders []string, ok bool) {
 		return nil, false
 	}
 
-	c := headerCheck{types: map[unistring.String]string{"console": "console", "crypto": "crypto", "Date": "Date"}}
-	ok = c.acceptStatements(program.Body)
+	check := headerCheck{types: map[unistring.String]string{"console": "console", "crypto": "crypto", "Date": "Date"}}
+	ok = check.acceptStatements(program.Body)
 	isHost := func(name string) bool { return strings.EqualFold(name, "Host") }
-	if src.StandardObjects && slices.ContainsFunc(c.edited, isHost) { // editing that header sets request.host
+	if src.StandardObjects && slices.ContainsFunc(check.edited, isHost) { // editing that header sets request.host
 		return nil, false
 	}
-	return c.edited, ok
+	return check.edited, ok
 }
 
 // harmlessMembers maps the members that may be used, as "type.name", to the type of their result. The type "value" is a
