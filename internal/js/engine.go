@@ -158,36 +158,10 @@ func NewEngine(options Options) *Engine {
 	}
 
 	for _, name := range options.Hooks {
-		h := hookName{
-			name:                name,
-			defaultExportMethod: options.DefaultExportMethods[name],
-			lenient:             slices.Contains(options.LenientHooks, name),
-		}
-		if alias, ok := options.Aliases[name]; ok {
-			h.aliases = []string{alias}
-		}
-		h.explicit = slices.Contains(options.ExplicitHooks, name)
-		e.hooks = append(e.hooks, h)
-
-		if h.explicit {
-			// The compiler only has to keep the export, as it does for data.
-			e.compilerOptions.DataExports = append(slices.Clip(e.compilerOptions.DataExports), name)
-			continue
-		}
-		e.compilerOptions.Hooks = append(e.compilerOptions.Hooks, name)
-		e.compilerOptions.Hooks = append(e.compilerOptions.Hooks, h.aliases...)
+		e.addHook(name, &options)
 	}
-
-	for i, m := range options.Modules {
-		host := compiler.HostModule{UnavailableReason: m.UnavailableReason}
-		for _, export := range m.Exports {
-			host.Exports = append(host.Exports, export.Name)
-		}
-		e.modules[m.Name] = &options.Modules[i]
-		e.compilerOptions.HostModules[m.Name] = host
-		if m.HasSecret != nil {
-			e.hasSecret = m.HasSecret
-		}
+	for i := range options.Modules {
+		e.addModule(&options.Modules[i])
 	}
 
 	for i := range builtinGlobals {
@@ -199,4 +173,39 @@ func NewEngine(options Options) *Engine {
 
 	e.watchdog = newWatchdog()
 	return e
+}
+
+// addHook makes the named hook of options known to the engine and its compiler.
+func (e *Engine) addHook(name string, options *Options) {
+	h := hookName{
+		name:                name,
+		defaultExportMethod: options.DefaultExportMethods[name],
+		lenient:             slices.Contains(options.LenientHooks, name),
+		explicit:            slices.Contains(options.ExplicitHooks, name),
+	}
+	if alias, ok := options.Aliases[name]; ok {
+		h.aliases = []string{alias}
+	}
+	e.hooks = append(e.hooks, h)
+
+	if h.explicit {
+		// The compiler only has to keep the export, as it does for data.
+		e.compilerOptions.DataExports = append(slices.Clip(e.compilerOptions.DataExports), name)
+		return
+	}
+	e.compilerOptions.Hooks = append(e.compilerOptions.Hooks, name)
+	e.compilerOptions.Hooks = append(e.compilerOptions.Hooks, h.aliases...)
+}
+
+// addModule makes a host module known to the engine and its compiler.
+func (e *Engine) addModule(m *Module) {
+	host := compiler.HostModule{UnavailableReason: m.UnavailableReason}
+	for _, export := range m.Exports {
+		host.Exports = append(host.Exports, export.Name)
+	}
+	e.modules[m.Name] = m
+	e.compilerOptions.HostModules[m.Name] = host
+	if m.HasSecret != nil {
+		e.hasSecret = m.HasSecret
+	}
 }

@@ -59,12 +59,7 @@ func Cancelable[T any](
 			// script's call.
 			var out goja.Value
 			if ex := vm.rt.Try(func() { out = convert(vm, v) }); ex != nil {
-				if obj, ok := ex.Value().(*goja.Object); ok {
-					if vm.goCauseOf(obj) == nil {
-						vm.rememberCause(obj, nil) // no Go error, but a record to hold the call site
-					}
-					vm.recordCallSite(obj, caller)
-				}
+				vm.attachCallSite(ex.Value(), caller)
 				reject(ex.Value())
 				return
 			}
@@ -77,6 +72,18 @@ func Cancelable[T any](
 			reject(reason)
 		}
 	}
+}
+
+// attachCallSite records caller as the call site of a thrown value, if that is an object.
+func (vm *VM) attachCallSite(thrown goja.Value, caller []goja.StackFrame) {
+	obj, ok := thrown.(*goja.Object)
+	if !ok {
+		return
+	}
+	if vm.goCauseOf(obj) == nil {
+		vm.rememberCause(obj, nil) // no Go error, but a record to hold the call site
+	}
+	vm.recordCallSite(obj, caller)
 }
 
 // runWorkRecovering calls work and converts a panic to an error. It logs the stack, because the script gets only the

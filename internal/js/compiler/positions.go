@@ -39,8 +39,8 @@ func FindName(src Source, name string) (line, column int) {
 			}
 			context = mentioned
 		case s.tok == tokKeyword: // a keyword such as "default", "async" or "as"
-		// As in "exports.name" or "function* name".
 		case s.tok == tokOperator && (s.prevFirstByte == '.' || s.prevFirstByte == '*'):
+			// This is the operator in "exports.name" or "function* name".
 		case s.tok == tokOpen && s.prevFirstByte == '{':
 			openBraces++
 		case context == exported && openBraces == 1 && (s.tok == tokOperand || s.tok == tokComma):
