@@ -105,7 +105,7 @@ func (vm *VM) replaceToLocaleString(class string) error {
 	)
 }
 
-// wrapLocaleCompare wraps String.prototype.wrapLocaleCompare to limit the length of its receiver, and to use Intl when
+// wrapLocaleCompare wraps String.prototype.localeCompare to limit the length of its receiver, and to use Intl when
 // given locales or options.
 func (vm *VM) wrapLocaleCompare(proto *goja.Object, name string) error {
 	plain := jsval.NativeFunc(proto.Get(name))

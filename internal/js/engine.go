@@ -95,7 +95,7 @@ type Engine struct {
 	scripts  *weakCache[compiler.Script]
 
 	liveVMs atomic.Int64 // number of live VMs
-	maxVMs  atomic.Int64 // limit on vms: four times the largest Limits.VMs of any pool
+	maxVMs  atomic.Int64 // limit on liveVMs: four times the largest Limits.VMs of any pool
 	lentVMs atomic.Int64 // sum of routeLoans.lent over all pools: VMs that callers hold or are about to get
 
 	budgets     sync.Map            // maps a capacity and a body limit to their *budget

@@ -100,8 +100,8 @@ func runWorkRecovering[T any](
 	return work(ctx)
 }
 
-// NewPromise returns a promise and its resolve and reject functions. These functions must be called on the event loop
-// with a non-nil value. Unlike goja's versions, they return no error. If the script is interrupted in a promise
+// NewPromise returns a promise and its resolve and reject functions. These functions must be called on the event loop,
+// and treat nil as undefined. Unlike goja's versions, they return no error. If the script is interrupted in a promise
 // callback, the running call fails instead.
 func (vm *VM) NewPromise() (promise goja.Value, resolve, reject func(goja.Value)) {
 	p, res, rej := vm.rt.NewPromise()

@@ -22,8 +22,8 @@ var exportList = regexp.MustCompile(`\nexport \{[^}]*\};\n$`)
 // OnlyEditsHeaders reports whether all functions of a module, called as hooks, do nothing but edit headers and log.
 // Such a module cannot reject a request. It also returns the names of the request headers that are edited.
 //
-// Guards depend on the result, so only a small subset of the language is accepted: no imports, branches, or calls
-// other than those in harmlessMembers.
+// The checks that keep requests from avoiding an access guard depend on the result, so only a small subset of the
+// language is accepted: no imports, branches, or calls other than those in harmlessMembers.
 func OnlyEditsHeaders(src Source) (requestHeaders []string, ok bool) {
 	if len(src.Code) > maxHeaderOnly || CheckSizeAndNesting(src) != nil {
 		return nil, false

@@ -25,7 +25,8 @@ func FindName(src Source, name string) (line, column int) {
 
 	s := scanner{src: string(src.Code)}
 	for s.next() != tokEOF {
-		// The cases without a body are tokens that keep the current context.
+		// The cases without statements are tokens that keep the current context. s.prevFirstByte is the first byte of
+		// the token that s.next has just read.
 		switch {
 		case s.text == "export", s.text == "exports":
 			context = exported
