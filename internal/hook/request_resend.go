@@ -17,7 +17,7 @@ type Resend struct {
 // AsRouted takes the request's escaped path, and returns the path under which a service gets the request, and a
 // transport that adds the route's host and prefix. As on the route, stripPath and rewrite apply unless a step has
 // changed the path.
-func (f *frame) AsRouted(path string, to http.RoundTripper) (string, http.RoundTripper) {
+func (f *frame) AsRouted(path string, transport http.RoundTripper) (string, http.RoundTripper) {
 	info := &f.scope.info
 	resend := Resend{Host: f.scope.r.Host, OwnHost: info.State.hostSet()}
 	if path == info.Path {
@@ -31,7 +31,7 @@ func (f *frame) AsRouted(path string, to http.RoundTripper) (string, http.RoundT
 	}
 
 	if info.Services != nil {
-		to = info.Services.AsRoute(to, info.Route, resend)
+		transport = info.Services.AsRoute(transport, info.Route, resend)
 	}
-	return path, to
+	return path, transport
 }

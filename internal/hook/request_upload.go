@@ -183,9 +183,9 @@ func (f *frame) bufferUploadForBackground(failed bool) {
 		return
 	}
 
-	small := s.r.ContentLength >= 0 && s.r.ContentLength <= maxCopiedBody && s.r.Header["Expect"] == nil
+	isCheapToBuffer := s.r.ContentLength >= 0 && s.r.ContentLength <= maxCopiedBody && s.r.Header["Expect"] == nil
 	rejected := failed || s.status >= http.StatusBadRequest
-	if !rejected || small || u.readStarted.Load() {
+	if !rejected || isCheapToBuffer || u.readStarted.Load() {
 		u.startBuffering(f.vm.Context(), f.vm.Bodies(), f.vm.Limits().Body)
 	}
 }
