@@ -118,26 +118,8 @@ func (r *ResponseModifierRun) Abandon() {
 func (r *ResponseModifierRun) Finish() error {
 	f := r.frame
 	returned, err := r.run.Wait()
-	// The hook may return a Response to replace the upstream's.
-	if _, isObject := returned.(*goja.Object); err == nil && isObject {
-		err = r.upstreamRes.replaceWith(f, r.run, returned)
-	}
-
-	// If a step has refused the request, the hook must not turn that into a success.
-	if err == nil && !f.scope.headerWritten {
-		err = f.refusal.checkStatus(r.upstreamRes.resp.StatusCode)
-	}
 	if err == nil {
-		r.upstreamRes.warnOfMistakes(f, returned)
-	}
-
-	if err == nil && f.hasUnsavedCustomProps() {
-		err = r.run.Do(func() error { f.saveCustomProps(); return nil })
-	}
-	// If the client asked for only a part of the response, the hook may have seen the whole one. Decide which of the
-	// two the client gets.
-	if err == nil && r.upstreamRes.partialResponse != nil && !f.scope.headerWritten {
-		err = r.run.Do(func() error { f.vm.Must(r.upstreamRes.partialResponse.chooseWholeOrFirst()); return nil })
+		err = r.applyResult(returned)
 	}
 
 	r.upstreamRes.partialResponse.hookEnded()
@@ -148,13 +130,48 @@ func (r *ResponseModifierRun) Finish() error {
 		r.FailBodyReads(errors.New("it was sent to the client when the hook ended: await it in the hook"))
 	}
 
-	if err == nil {
-		r.upstreamRes.prepareForSending()
-		up := r.upstreamRes
-		bodyUntouched := up.originalBody == nil && !r.delivered && !up.bodyReplaced
-		if bodyUntouched && up.resp.Body != http.NoBody {
-			up.resp.Body = nil
+	if err != nil {
+		return err
+	}
+
+	up := r.upstreamRes
+	up.prepareForSending()
+	bodyUntouched := up.originalBody == nil && !r.delivered && !up.bodyReplaced
+	if bodyUntouched && up.resp.Body != http.NoBody {
+		up.resp.Body = nil
+	}
+	return nil
+}
+
+// applyResult applies the value that a successful hook has returned, and the hook's other changes.
+func (r *ResponseModifierRun) applyResult(returned goja.Value) error {
+	f := r.frame
+	// The hook may return a Response to replace the upstream's.
+	if _, isObject := returned.(*goja.Object); isObject {
+		if err := r.upstreamRes.replaceWith(f, r.run, returned); err != nil {
+			return err
 		}
 	}
-	return err
+
+	// If a step has refused the request, the hook must not turn that into a success.
+	if !f.scope.headerWritten {
+		if err := f.refusal.checkStatus(r.upstreamRes.resp.StatusCode); err != nil {
+			return err
+		}
+	}
+	r.upstreamRes.warnOfMistakes(f, returned)
+
+	// Save the properties that the hook has added to objects such as ctx.
+	if f.hasUnsavedCustomProps() {
+		if err := r.run.Do(func() error { f.saveCustomProps(); return nil }); err != nil {
+			return err
+		}
+	}
+
+	// If the client asked for only a part of the response, the hook may have seen the whole one. Decide which of the
+	// two the client gets.
+	if r.upstreamRes.partialResponse == nil || f.scope.headerWritten {
+		return nil
+	}
+	return r.run.Do(func() error { f.vm.Must(r.upstreamRes.partialResponse.chooseWholeOrFirst()); return nil })
 }

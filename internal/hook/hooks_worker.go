@@ -119,7 +119,6 @@ func (c *vmCache) hookTakesEnv() bool {
 	if !ok || f.Namespace() == "" {
 		return false
 	}
-	isWorkersFetch := f.hook == RequestHandler &&
-		c.vm.IsMemberHook(RequestHandler) // IsMemberHook: a method of the default export
+	isWorkersFetch := f.hook == RequestHandler && c.vm.IsMemberHook(RequestHandler) // a method of the default export
 	return f.hook == Scheduled || isWorkersFetch
 }

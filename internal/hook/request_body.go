@@ -93,7 +93,8 @@ func (b *requestBody) load(f *frame) {
 	r := f.scope.r
 	upload := f.scope.upload
 	limit := f.scope.info.MaxBody
-	// The body can be read directly if nothing else has read it, or is buffering it for background work (workDone).
+	// The body can be read directly if nothing else has read it, or is buffering it for background work (workDone). In
+	// a requestHandler, upload belongs to the Request object, which needs the special case below.
 	if upload == nil || (f.hook != RequestHandler && !upload.readStarted.Load() && upload.workDone == nil) {
 		b.readFromClient(f)
 		return

@@ -165,7 +165,8 @@ func Detect(text []byte) bool {
 	}
 
 	c := newConverter(Options{Getenv: func(string) string { return "" }})
-	root, _, err := c.parse(text, 0)
+	const lineOffset = 0
+	root, _, err := c.parse(text, lineOffset)
 	if err != nil {
 		return versionKey.Match(text)
 	}
@@ -289,17 +290,19 @@ func validName(kind, wanted string) string {
 func (c *converter) uniqueName(kind, wanted string) string {
 	key := resource.Key{Kind: kind, Name: validName(kind, wanted)}
 	c.nameRequests[key]++
-	if n := c.nameRequests[key]; n > 1 {
-		for {
-			numbered := resource.Key{Kind: kind, Name: key.Name + "-" + strconv.Itoa(c.nameRequests[key])}
-			if c.nameRequests[numbered] == 0 {
-				c.nameRequests[numbered]++
-				return numbered.Name
-			}
-			c.nameRequests[key]++
-		}
+	if c.nameRequests[key] == 1 {
+		return key.Name
 	}
-	return key.Name
+
+	// Append the number of requests for this name, and count on until the result is unused.
+	for {
+		numbered := resource.Key{Kind: kind, Name: key.Name + "-" + strconv.Itoa(c.nameRequests[key])}
+		if c.nameRequests[numbered] == 0 {
+			c.nameRequests[numbered]++
+			return numbered.Name
+		}
+		c.nameRequests[key]++
+	}
 }
 
 // uniqueNameReported is like uniqueName for a name that the file has, and adds a finding if the name changes.
