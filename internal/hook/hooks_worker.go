@@ -74,6 +74,7 @@ func (f *frame) handleWorkerResult(v goja.Value) error {
 	if err := f.respondIfResponse(v); err != nil {
 		return err
 	}
+	// v was not a Response if it has neither sent a header nor begun a stream.
 	if f.scope.headerWritten == hadResponded && f.streaming == nil {
 		return &js.TypeError{Message: "fetch returned " + native.TypeName(v) + ", expected a Response"}
 	}

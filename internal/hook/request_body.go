@@ -161,7 +161,7 @@ func (b *requestBody) readFromClient(f *frame) {
 		}
 	})
 
-	// In these hooks, a body that is cut short or closed has been consumed by the upstream.
+	// In responseModifier and errorHandler, a body that is cut short or closed has been consumed by the upstream.
 	truncated := (b.err == nil && int64(len(b.data)) < size) || errors.Is(b.err, http.ErrBodyReadAfterClose)
 	if truncated && (f.hook == ResponseModifier || f.hook == ErrorHandler) {
 		b.err = errBodySent
@@ -183,7 +183,7 @@ func (b *requestBody) readFromClient(f *frame) {
 	}
 }
 
-// decompress removes the content coding from the buffered body.
+// decompress removes the content coding from b.data, and then marks the body as loaded or sets b.err.
 func (b *requestBody) decompress(f *frame, h http.Header, limit int64) {
 	var err error
 	b.data, err = f.decompress(b.data, h["Content-Encoding"], limit)

@@ -6,8 +6,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 )
 
-// Peer tells fetch who sent the request. The first call must precede background work, and a script's changes to the
-// X-Forwarded-* headers. Most requests need no call.
+// Peer tells fetch who sent the request. It records that at its first call, which must therefore come before any
+// background work, and before a script changes the X-Forwarded-* headers. Most requests need no call.
 func (f *frame) Peer() *fetch.Peer {
 	if f.peer == nil {
 		route := f.scope.info.Route
@@ -52,7 +52,8 @@ func (f *frame) NoteForwarded(header string) {
 // NoteForwarded records the read for the running hook.
 func (s sharedScope) NoteForwarded(header string) { s.f.NoteForwarded(header) }
 
-// MayHaveCopied reports whether the script can know the client's value of an X-Forwarded-* header.
+// MayHaveCopied reports whether the script can know the client's value of an X-Forwarded-* header. That is always
+// assumed for a header that [forwardedSet] does not track.
 func (f *frame) MayHaveCopied(header string) bool {
 	set := forwardedSetOf(header)
 	return set == 0 || f.forwardedHeadersRead&set != 0

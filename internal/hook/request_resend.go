@@ -4,19 +4,20 @@ import "net/http"
 
 // Resend describes the request of a route that a hook sends with service(name).fetch(ctx.request()).
 type Resend struct {
-	// Host is the request's host. OwnHost is true if a hook has set it.
+	// Host is the request's host. HostSetByHook is true if a hook has set it.
 	Host    string
 	OwnHost bool
-	// Stripped is as in [Info], or "" if a step has changed the path.
+	// StrippedPrefix is as in [Info], or "" if a step has changed the path.
 	Stripped string
-	// Preferred is the list that fetchUpstream has returned, or nil. Service names the service with those addresses.
+	// PreferredAddresses is the list that fetchUpstream has returned, or nil. Service names the service with those
+	// addresses.
 	Preferred []string
 	Service   string
 }
 
-// AsRouted takes the request's escaped path, and returns the path under which a service gets the request, and a
-// transport that adds the route's host and prefix. As on the route, stripPath and rewrite apply unless a step has
-// changed the path.
+// AsRouted prepares a fetch that sends the request to a service as its route would. It takes the request's escaped path
+// and the service's transport. It returns the path under which the service gets the request, and a transport that adds
+// the route's host and prefix. The route's stripPath and rewrite apply unless a step has changed the path.
 func (f *frame) AsRouted(path string, transport http.RoundTripper) (string, http.RoundTripper) {
 	info := &f.scope.info
 	resend := Resend{Host: f.scope.r.Host, OwnHost: info.State.hostSet()}

@@ -32,7 +32,7 @@ type upload struct {
 	allArrived  atomic.Bool // nothing more will come from the client
 
 	mu        sync.Mutex
-	changed   sync.Cond
+	changed   sync.Cond    // signaled when reading, readAhead or err changes
 	reading   bool         // a read from the client is in progress
 	readAhead bytes.Buffer // bytes received from the client, but not yet returned by Read
 	err       error        // returned by Read once the buffer is drained
@@ -85,12 +85,14 @@ func (u *upload) readFromClient(p []byte) int {
 	}
 
 	u.err = err
-	// Recording up to one byte too many lets [upload.recordedBytes] see that a body of unknown size is too large.
+	// Record the bytes unless the body is known to be too large. Going beyond maxCopiedBody once lets
+	// [upload.recordedBytes] see that a body of unknown size is too large.
 	if max(u.size, int64(len(u.recorded))) <= maxCopiedBody {
 		u.recorded = append(u.recorded, p[:min(n, maxCopiedBody+1)]...)
 	}
 
 	u.allArrived.Store(err != nil)
+	// Tell awaitBuffered about the progress, without blocking. The channel is nil unless startBuffering was called.
 	select {
 	case u.progress <- struct{}{}:
 	default:
@@ -174,8 +176,8 @@ func (u *upload) stopReading() {
 }
 
 // bufferUploadForBackground starts buffering the request body for the ctx.waitUntil work of a requestHandler. If the
-// hook rejected the request without reading the body, the body is buffered only if it is known to be small and the
-// client is not waiting for 100 Continue.
+// hook failed or rejected the request without reading the body, the body is buffered only if it is known to be small
+// and the client is not waiting for 100 Continue.
 func (f *frame) bufferUploadForBackground(failed bool) {
 	s := f.scope
 	u := s.upload

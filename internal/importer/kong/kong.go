@@ -37,7 +37,8 @@ type Options struct {
 	Getenv func(name string) string
 	// MaxPasswords limits the basic-auth passwords, because hashing each is slow by design. Default: no limit.
 	MaxPasswords int
-	// DenyByDefault marks the routes without a guard as public, and the caddy steps that are guards.
+	// DenyByDefault converts for a namespace with that setting: routes without a guard are marked as public, and caddy
+	// steps that are guards are marked as such.
 	DenyByDefault bool
 	// PreserveHost says that the namespace may have that setting, which routes without preserve_host must override.
 	PreserveHost bool
@@ -280,7 +281,8 @@ func (c *converter) addResource(line int, obj resource.Object) {
 
 var invalidNameChars = regexp.MustCompile(`[^A-Za-z0-9._-]+`)
 
-// validName returns a valid name that leaves room for a number.
+// validName turns wanted into a valid name that leaves room for a numeric suffix. If nothing of it is left, the name is
+// kind.
 func validName(kind, wanted string) string {
 	name := cmp.Or(strings.TrimLeft(invalidNameChars.ReplaceAllString(wanted, "-"), "._-"), kind)
 	return name[:min(len(name), resource.MaxNameLength-16)]
@@ -314,7 +316,8 @@ func (c *converter) uniqueNameReported(kind, wanted string, line int) string {
 	return name
 }
 
-// ensureSecret stores a value once, and returns the name of its secret.
+// ensureSecret returns the name of the secret that has a value, and adds that secret if it is new. name is the wanted
+// name, and variable the environment variable that holds the value, or "".
 func (c *converter) ensureSecret(line int, name, value, variable string) string {
 	if c.secrets[value] == "" {
 		s := &resource.Secret{Name: c.uniqueName("secret", name), Namespace: c.Namespace, Data: value}
