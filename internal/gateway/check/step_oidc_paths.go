@@ -136,8 +136,8 @@ func (l loginRouting) misroutedTo(route *router.Route, want loginPath) *router.R
 }
 
 // serves reports whether a request for a login path can reach the right step of a route.
-func (l loginRouting) serves(p *router.Route, want loginPath) bool {
-	for _, step := range p.Steps {
+func (l loginRouting) serves(route *router.Route, want loginPath) bool {
+	for _, step := range route.Steps {
 		paths := l.pathsOf(step).served
 		if slices.Contains(paths, want) {
 			return true

@@ -17,11 +17,11 @@ func documentKey(k hoststate.Key) resource.Key {
 
 // Document implements the host module's store.
 func (d *Data) Document(
-	ctx context.Context, caller string, key hoststate.Key,
+	ctx context.Context, callerNamespace string, key hoststate.Key,
 ) (doc *resource.Document, ok bool, err error) {
 	var rec state.Record
 	err = d.readState(ctx, func(r reader) (err error) {
-		if _, err := d.readAllowedCollection(r, caller, collectionKey(key.Namespace, key.Collection)); err != nil {
+		if _, err := d.readAllowedCollection(r, callerNamespace, collectionKey(key.Namespace, key.Collection)); err != nil {
 			return err
 		}
 		rec, ok, err = r.get(documentKey(key))

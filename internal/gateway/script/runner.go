@@ -75,11 +75,11 @@ func (b *Bundle) newRunner(
 }
 
 // runHook runs a hook on the VM of the request.
-func (rn *Runner) runHook(hook int, call func(*js.VM) error) error {
+func (rn *Runner) runHook(hookIndex int, call func(*js.VM) error) error {
 	if err := rn.borrowVM(); err != nil {
 		return err
 	}
-	rn.beginHook(hook)
+	rn.beginHook(hookIndex)
 	return rn.handleHookResult(call(rn.vm))
 }
 

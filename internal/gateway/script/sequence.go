@@ -110,11 +110,11 @@ func (rn *Runner) runRequestHandler() error {
 }
 
 // recordDecisions records for the proxy what the hooks have changed. host is the request's host before they ran.
-func (rn *Runner) recordDecisions(host string) {
+func (rn *Runner) recordDecisions(hostBeforeHooks string) {
 	if rn.scope.HostChanged() && !rn.state.Decisions().HostSetByHook {
 		d := rn.state.EditDecisions()
 		d.HostSetByHook = true
-		d.ClientHost = host
+		d.ClientHost = hostBeforeHooks
 	}
 	// After a step, the gateway compares the path with the client's.
 	if rn.destination != nil && rn.scope.PathChanged() {
