@@ -43,28 +43,32 @@ func (c *checker) loginPathWarnings() {
 		}
 
 		routing := loginRouting{namespaceDraft: d, steps: map[string]loginStep{}, routers: map[string]*router.Router{}}
-		// One finding for each path is enough, however many routes have the step.
-		routeToReport := map[loginPath]*router.Route{}
-		receivers := map[loginPath]*router.Route{} // the route that gets the path instead
-		for route := range d.eachRoute {
-			for _, step := range route.Steps {
-				for _, path := range routing.pathsOf(step).needed {
-					receiver := routing.misroutedTo(route, path)
-					if receiver != nil && d.preferredRouteForWarning(routeToReport[path], route) == route {
-						routeToReport[path] = route
-						receivers[path] = receiver
-					}
+		c.warn(routing.findMisrouted()...)
+	}
+}
+
+// findMisrouted returns a finding for each login path that goes to a route which does not serve it, sorted by message.
+func (l loginRouting) findMisrouted() (found lint.Findings) {
+	// One finding for each path is enough, however many routes have the step.
+	routeToReport := map[loginPath]*router.Route{}
+	receivers := map[loginPath]*router.Route{} // the route that gets the path instead
+	for route := range l.eachRoute {
+		for _, step := range route.Steps {
+			for _, path := range l.pathsOf(step).needed {
+				receiver := l.misroutedTo(route, path)
+				if receiver != nil && l.preferredRouteForWarning(routeToReport[path], route) == route {
+					routeToReport[path] = route
+					receivers[path] = receiver
 				}
 			}
 		}
-
-		var found lint.Findings
-		for path, route := range routeToReport {
-			found = append(found, misroutedLogin(route, receivers[path], path))
-		}
-		slices.SortFunc(found, func(a, b lint.Finding) int { return strings.Compare(a.Message, b.Message) })
-		c.warn(found...)
 	}
+
+	for path, route := range routeToReport {
+		found = append(found, misroutedLogin(route, receivers[path], path))
+	}
+	slices.SortFunc(found, func(a, b lint.Finding) int { return strings.Compare(a.Message, b.Message) })
+	return found
 }
 
 func hasOIDC(p *router.Route) bool {

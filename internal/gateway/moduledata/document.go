@@ -39,16 +39,15 @@ func (d *Data) Document(
 func (d *Data) Documents(
 	ctx context.Context, callerNamespace string, page hoststate.Page,
 ) ([]*resource.Document, error) {
+	collection := collectionKey(page.Namespace, page.Collection)
 	var recs []state.Record
 	err := d.readState(ctx, func(r reader) error {
-		if _, err := d.readAllowedCollection(
-			r, callerNamespace, collectionKey(page.Namespace, page.Collection),
-		); err != nil {
+		if _, err := d.readAllowedCollection(r, callerNamespace, collection); err != nil {
 			return err
 		}
 
 		var size int64
-		for rec, err := range r.page(ctx, collectionKey(page.Namespace, page.Collection), page.Offset) {
+		for rec, err := range r.page(ctx, collection, page.Offset) {
 			if err != nil {
 				return err
 			}

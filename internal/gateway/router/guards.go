@@ -90,12 +90,7 @@ func (route *Route) classifyGuards(owners []resource.Key) {
 		}
 	}
 
-	isPrefixPattern := func(path string) bool { return path != "/*" && strings.HasSuffix(path, "*") }
-	if route.Resource.StripPath && slices.ContainsFunc(route.Resource.Paths, isPrefixPattern) {
-		route.RewriteKey += "stripPath"
-	}
-	route.RewriteKey += route.Resource.Rewrite
-
+	route.extendRewriteKey()
 	if last := route.Resource.FinalModuleStep(); last.Module != "" && !last.NeverGuards {
 		guards = append(guards, Guard{Module: last.Module, Options: string(last.Options)})
 	}
@@ -109,6 +104,15 @@ func (route *Route) classifyGuards(owners []resource.Key) {
 	route.accessChecks = route.guardsToCheck[:len(route.guardsToCheck)-len(otherChecks)]
 	route.Protections = slices.Clip(route.guardsToCheck[:len(guards)+len(headerGuards)])
 	route.Guards = slices.Clip(route.guardsToCheck[:len(guards)])
+}
+
+// extendRewriteKey adds the route's own fields stripPath and rewrite to RewriteKey, after the rewrites of its steps.
+func (route *Route) extendRewriteKey() {
+	isPrefixPattern := func(path string) bool { return path != "/*" && strings.HasSuffix(path, "*") }
+	if route.Resource.StripPath && slices.ContainsFunc(route.Resource.Paths, isPrefixPattern) {
+		route.RewriteKey += "stripPath"
+	}
+	route.RewriteKey += route.Resource.Rewrite
 }
 
 // CoversAllRequests reports whether every request has met a guard once it is past the i-th step, which must be a guard.
