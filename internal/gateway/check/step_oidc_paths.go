@@ -21,7 +21,8 @@ type loginStep struct {
 	needed []loginPath // omits the logout path unless the options mention logging out
 }
 
-// loginRouting finds out where the login paths of a draft lead. Many routes inherit one step, so it caches its results.
+// loginRouting finds out where the login paths lead in a draft, which is a namespace as a change would leave it. Many
+// routes inherit one step, so it caches its results.
 type loginRouting struct {
 	*namespaceDraft
 	steps   map[string]loginStep      // by options

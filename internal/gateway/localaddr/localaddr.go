@@ -8,7 +8,7 @@ import (
 )
 
 // proxyProtocolConn is a connection of github.com/pires/go-proxyproto, which Caddy's listener for the PROXY protocol
-// returns. This module does not import that one, so the compiler cannot check it. Other connections are not unwrapped.
+// returns. This Go module does not import that package, so the compiler cannot check that the method matches.
 type proxyProtocolConn interface {
 	Raw() net.Conn
 }

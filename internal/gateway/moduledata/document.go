@@ -35,7 +35,7 @@ func (d *Data) Document(
 	return doc, err == nil, err
 }
 
-// Documents implements the host module's store. It returns one page of a collection that the namespace caller may read.
+// Documents implements the host module's store. It returns one page of a collection, if callerNamespace may read it.
 func (d *Data) Documents(
 	ctx context.Context, callerNamespace string, page hoststate.Page,
 ) ([]*resource.Document, error) {
@@ -98,8 +98,8 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 		}
 		seen[key] = true
 
-		// If a candidate is being tested, record that the request depends on the document and its collection. Otherwise
-		// view is nil, and this does nothing.
+		// If a rehearsal or canary is running, record that the request depends on the document and its collection.
+		// Otherwise view is nil, and this does nothing.
 		view.RecordUse(key, collectionKey(c.Namespace, c.Collection))
 		storeChanges[i] = change.Change{Key: key, Increment: c.Increment, If: storeCondition(c.If)}
 		if !c.Delete {

@@ -18,9 +18,10 @@ func (route *Route) SetLiteralPaths() {
 	route.keepsDotSegments = !slices.ContainsFunc(route.Steps, needsResolvedDots)
 }
 
-// resolveDots resolves the dot segments of m.Path and of the request, unless the upstream is to get them as sent. It
-// must follow the lookup that has found entry for sent, the normal form of the unresolved path. It returns the normal
-// form of the resulting path, or a 400 error if the resolved path belongs to another entry.
+// resolveDots resolves the dot segments ("." and "..") of m.Path and of the request, unless the upstream is to get them
+// as sent. sent is the normal form of the unresolved path, and the last lookup must have found entry for it.
+// resolveDots returns the normal form of the resulting path, or a 400 error if the resolved path belongs to another
+// entry.
 func (s *search) resolveDots(m *Match, entry *Entry, method, sent string) (path string, _ error) {
 	resolved := urlpath.Clean(m.Path)
 	path = urlpath.Normalize(resolved)

@@ -45,7 +45,7 @@ func (g Guard) Header() string { return g.header }
 //   - Protections adds the identity headers. Optional authentication rejects no guest, but a path around it would let a
 //     client forge these headers.
 //   - accessChecks adds the 403 of denyByDefault.
-//   - The full list adds the other steps that can reject a request, such as rate limits.
+//   - guardsToCheck adds the other steps that can reject a request, such as rate limits.
 func (route *Route) classifyGuards(owners []resource.Key) {
 	var guards, headerGuards, defaultDeny, otherChecks []Guard
 	hasParams := slices.ContainsFunc(route.Resource.Paths, func(path string) bool {
@@ -91,6 +91,7 @@ func (route *Route) classifyGuards(owners []resource.Key) {
 	}
 
 	route.extendRewriteKey()
+	// The route's final module is not among its steps, but may reject requests too.
 	if last := route.Resource.FinalModuleStep(); last.Module != "" && !last.NeverGuards {
 		guards = append(guards, Guard{Module: last.Module, Options: string(last.Options)})
 	}

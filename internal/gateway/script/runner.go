@@ -97,7 +97,7 @@ func (rn *Runner) beginHook(index int) {
 func (rn *Runner) endHook(err error) {
 	stats := &rn.stats.hooks[rn.currentHook]
 	stats.CallDurations.Observe(time.Since(rn.began))
-	rn.state.Step(rn.began, rn.names.Module, hook.Hooks[rn.currentHook].Name)
+	rn.state.Step(rn.began, rn.names.Module, hook.Hooks[rn.currentHook].Name) // for clients that watch requests live
 	if err != nil && rn.req.Context().Err() == nil {
 		stats.Failures.Add(1)
 	}

@@ -33,7 +33,7 @@ func (b *Bundle) RunScheduled(
 		return fmt.Errorf("compile: %w", err)
 	}
 
-	pool := compiled.pools.poolFor(nil) // nil selects the pool for live traffic, not a candidate's
+	pool := compiled.pools.poolFor(nil) // nil selects the pool for live traffic, not that of a canary or rehearsal
 	vm, err := pool.Get(ctx)
 	if err != nil {
 		return err

@@ -54,7 +54,7 @@ func (rn *Runner) serve(next Next) error {
 }
 
 // usesRequestHandler reports whether requestHandler responds to the request. In a route's last module it yields to the
-// route's service, unless it is a Worker that runs in front of that service.
+// route's service, unless the module is written like a Cloudflare Worker, and runs in front of that service.
 func (rn *Runner) usesRequestHandler() bool {
 	yields := rn.destination != nil && rn.hasService && !CanRunBeforeService(rn.prog)
 	return rn.prog.HasHook(hook.RequestHandler) && !yields
@@ -71,7 +71,8 @@ var errNoURL = errors.New(
 // chooses an upstream. Modules there rely on that failure to keep out unknown tenants. A chosen target is also recorded
 // in the request's decisions, for the proxy.
 func (rn *Runner) fetchUpstream() (target hook.Target, err error) {
-	// The last module of a route is in that field, or in a step with origin: true, which cannot have this hook.
+	// The last module of a route is listed in its field modules, or in a step with origin: true, which cannot have this
+	// hook.
 	inModules := rn.destination != nil
 	applies := rn.hasService || (!inModules && !rn.usesRequestHandler())
 	if applies && rn.prog.HasHook(hook.FetchUpstream) {
@@ -109,14 +110,15 @@ func (rn *Runner) runRequestHandler() error {
 	return rn.runHook(hook.RequestHandler, rn.scope.RequestHandler)
 }
 
-// recordDecisions records for the proxy what the hooks have changed. host is the request's host before they ran.
+// recordDecisions records for the proxy what the hooks have changed.
 func (rn *Runner) recordDecisions(hostBeforeHooks string) {
 	if rn.scope.HostChanged() && !rn.state.Decisions().HostSetByHook {
 		d := rn.state.EditDecisions()
 		d.HostSetByHook = true
 		d.ClientHost = hostBeforeHooks
 	}
-	// After a step, the gateway compares the path with the client's.
+	// Only the last module needs to record a changed path. After a step, the gateway itself compares the path with the
+	// client's.
 	if rn.destination != nil && rn.scope.PathChanged() {
 		rn.state.EditDecisions().OwnPath = true
 	}
@@ -157,7 +159,7 @@ func (rn *Runner) callNext(next Next) error {
 	switch {
 	case err == nil || w.hasBegun():
 		return err
-	case w.state == untouched:
+	case w.state == untouched: // next has written nothing
 		rn.earlierHeaders = saveHeader(rn.w.Header()) // the client gets the headers that have been set before the error
 	}
 	return rn.handleError(err)
