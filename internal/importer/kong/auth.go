@@ -305,7 +305,7 @@ func (ch *chain) convertAlternatives(plugins []*plugin, rules acl, admitsGuests 
 // addAlternativeSteps adds the steps of the methods from [chain.convertAlternatives]. basic_auth cannot be an
 // alternative within one step, so a condition on the Authorization header chooses between it and the other methods.
 func (ch *chain) addAlternativeSteps(bearer, basic authMethod, admitsGuests bool) {
-	// The order differs, so that in each list the steps that remove the credentials come last.
+	// The condition of each step may read the Authorization header, so basic.afterSteps, which remove it, come last.
 	basicSteps := slices.Concat(basic.verifySteps, basic.identifySteps, basic.afterSteps)
 	bearerSteps := slices.Concat(
 		[]step{anyOf(bearer.verifySteps, admitsGuests)}, bearer.afterSteps, bearer.identifySteps,
