@@ -214,26 +214,15 @@ func (p predicate) toCondition(lower bool) string {
 	header, isHeader := strings.CutPrefix(p.field, "http.headers.")
 	comparison := comparisons[p.operator]
 	placeholder := placeholders[p.field]
-	pattern := withAnchors(comparison, literalRegexp(p.value))
-	if p.operator == "~" {
-		pattern = p.value
-		if p.field == "http.path" {
-			// The pattern cannot be converted if it matches some delimiters only in percent-encoded form, because
-			// conditions see the decoded path. %2F is the exception: the gateway itself checks a path both with and
-			// without it.
-			if rule, _ := regexpRule(pattern); strings.Trim(rule.encodedOnlyChars, "/") != "" {
-				return ""
-			}
-			pattern = widenClassesForDelimiters(pattern)
-		}
-	}
-
 	ignoreCase := lower || p.field == "http.host"
+	pattern, isConvertible := p.valueRegexp(comparison)
+	if !isConvertible {
+		return ""
+	}
 	if ignoreCase {
 		pattern = "(?i)" + pattern
 	}
 	pattern, isValidPattern := withoutRegexpBraces(pattern)
-
 	ordinaryHeader := isHeader && headerName.MatchString(header) && !sensitiveName.MatchString(header)
 	var condition string
 	switch {
@@ -256,6 +245,24 @@ func (p predicate) toCondition(lower bool) string {
 		return not(condition)
 	}
 	return condition
+}
+
+// valueRegexp returns a regular expression for the values that satisfy the predicate, without its negation. comparison
+// is the predicate's entry in comparisons. ok is false if no condition can express the predicate.
+func (p predicate) valueRegexp(comparison string) (pattern string, ok bool) {
+	if p.operator != "~" {
+		return withAnchors(comparison, literalRegexp(p.value)), true
+	}
+	if p.field != "http.path" {
+		return p.value, true
+	}
+
+	// The pattern cannot be converted if it matches some delimiters only in percent-encoded form, because conditions
+	// see the decoded path. %2F is the exception: the gateway itself checks a path both with and without it.
+	if rule, _ := regexpRule(p.value); strings.Trim(rule.encodedOnlyChars, "/") != "" {
+		return "", false
+	}
+	return widenClassesForDelimiters(p.value), true
 }
 
 // validRange reports whether text is an IP address or a CIDR range.

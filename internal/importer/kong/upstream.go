@@ -133,9 +133,8 @@ func (u *upstream) selectionPolicy() options {
 func (u *upstream) weightedPolicy() options {
 	// Caddy sends as many consecutive requests to an upstream as its weight, so small weights spread them better.
 	divisor := 0
-	// Euclid's algorithm.
 	for _, w := range u.weights {
-		for w != 0 {
+		for w != 0 { // Euclid's algorithm
 			divisor, w = w, divisor%w
 		}
 	}
@@ -175,11 +174,7 @@ func (u *upstream) activeChecks(scheme string) options {
 
 	// Kong has separate values for unhealthy targets and for each kind of failure. Report those that differ from the
 	// ones used here.
-	for _, name := range []string{"interval", "tcp_failures", "timeouts"} {
-		used := float64(fails)
-		if name == "interval" {
-			used = interval
-		}
+	reportUnlessUsed := func(name string, used float64) {
 		if n := unhealthy.number(name, 0); n != 0 && n != used {
 			u.converter.report(
 				Omitted, unhealthy.line(name),
@@ -188,7 +183,9 @@ func (u *upstream) activeChecks(scheme string) options {
 			)
 		}
 	}
-
+	reportUnlessUsed("interval", interval)
+	reportUnlessUsed("tcp_failures", float64(fails))
+	reportUnlessUsed("timeouts", float64(fails))
 	u.converter.report(Differs, active.startLine, "%s: a check fails unless http_path responds with 2xx", active.label)
 	return options{
 		{"uri", cmp.Or(active.text("http_path"), "/")},

@@ -46,14 +46,7 @@ func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 
 	root := document.Content[0]
 	layout := &layout{seen: map[string]*yaml.Node{}, anchors: map[string]int{}}
-	blockReasons := map[string][]string{} // why a route responds 501, by its name
-	for _, f := range r.Findings {
-		for _, name := range f.Routes {
-			blockReasons[name] = append(
-				blockReasons[name], "Line "+strconv.Itoa(f.Line)+": "+strings.Join(strings.Fields(f.Problem), " ")+".",
-			)
-		}
-	}
+	blockReasons := r.blockReasonsByRoute()
 
 	// The root maps each kind's plural to its resources, which are in the same order as in r.Objects. The content of a
 	// YAML mapping alternates between keys and values.
@@ -79,6 +72,19 @@ func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 	root.HeadComment = ""
 	text, err := manifest.EncodeYAML(root)
 	return append(files, File{Name: ResourceFile, Content: text}), err
+}
+
+// blockReasonsByRoute returns why routes respond with 501, as lines for a comment, by the name of the route.
+func (r *Result) blockReasonsByRoute() map[string][]string {
+	reasons := map[string][]string{}
+	for _, f := range r.Findings {
+		for _, name := range f.Routes {
+			reasons[name] = append(
+				reasons[name], "Line "+strconv.Itoa(f.Line)+": "+strings.Join(strings.Fields(f.Problem), " ")+".",
+			)
+		}
+	}
+	return reasons
 }
 
 // referToValue replaces the value of a secret or API key in item, the YAML of obj, with a reference: to its environment

@@ -137,12 +137,10 @@ func (f *Result) updateGuards(place string, route *resource.Route, imported []st
 	descriptionChanged := recorded != digestOf(imported)
 	routeUnedited := recorded == digestOf(guardsOf(route.Use))
 
-	// Guards go after any leading cors and ip steps.
-	position := 0
-	for position < len(steps) && (steps[position]["cors"] != nil || steps[position]["ip"] != nil) {
-		position++
+	afterCORSAndIP := 0 // where new guards go
+	for afterCORSAndIP < len(steps) && (steps[afterCORSAndIP]["cors"] != nil || steps[afterCORSAndIP]["ip"] != nil) {
+		afterCORSAndIP++
 	}
-
 	guarded := slices.ContainsFunc(steps, isImportedGuardKind)
 	// A caddy step in imported responds with 501. The user may have replaced it with a caddy or module step.
 	if imported != nil && imported[0]["caddy"] != nil {
@@ -160,12 +158,12 @@ func (f *Result) updateGuards(place string, route *resource.Route, imported []st
 			})
 			return
 		}
-		position = slices.IndexFunc(steps, isImportedGuardKind)
-		steps = slices.Insert(slices.DeleteFunc(steps, isImportedGuardKind), position, imported...)
+		firstGuard := slices.IndexFunc(steps, isImportedGuardKind)
+		steps = slices.Insert(slices.DeleteFunc(steps, isImportedGuardKind), firstGuard, imported...)
 	case imported == nil:
 		return
 	case !guarded:
-		steps = slices.Insert(steps, position, imported...)
+		steps = slices.Insert(steps, afterCORSAndIP, imported...)
 	case descriptionChanged && slices.ContainsFunc(imported, isDirective(closedByKongDirective)) &&
 		!slices.ContainsFunc(steps, isDirective(closedByKongDirective)):
 		// The description has gained a Kong guard that cannot be converted, so make the route respond with 501.
