@@ -84,7 +84,7 @@ func (c *converter) expressionMatches(ch *chain) (all []*match) {
 }
 
 // addPredicate adds a predicate to the match, as a field of the route if possible, and otherwise as a condition. It
-// returns false if the match is then not exact.
+// returns false if the match then differs from Kong's.
 func (m *match) addPredicate(p predicate) (ok bool) {
 	firstPath := p.field == "http.path" && m.path.condition == "" // the match has no rule for the path yet
 	setsMethod := p.field == "http.method" && p.operator == "==" && m.methods == nil

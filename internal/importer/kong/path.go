@@ -79,7 +79,8 @@ func (p pathRule) isPlainWildcard() bool {
 	return p.pattern == patternEscaper.Replace(p.literalPrefix)+"*"
 }
 
-// leadingLiteral matches the part of any regular expression that needs no parser.
+// leadingLiteral matches the literal path segments at the start of a regular expression, such as /api/v1/. It also
+// works for an expression that cannot be parsed.
 var leadingLiteral = regexp.MustCompile(`^(?:/[\w-]+)*/`)
 
 // regexpRule converts a regular expression, which Kong anchors at the start of the path. If that fails, ok is false,
@@ -95,6 +96,7 @@ func regexpRule(expr string) (rule pathRule, ok bool) {
 	}
 	anchoredExpr = widenClassesForDelimiters(anchoredExpr)
 
+	// Braces would be taken for placeholders in a condition.
 	braceFreeExpr, ok := withoutRegexpBraces(anchoredExpr)
 	if !ok || percentEscape.MatchString(expr) { // a condition sees the decoded path
 		prefix := leadingLiteral.FindString(expr)

@@ -35,7 +35,8 @@ func (c *converter) loadUpstream(o *object) {
 	}
 }
 
-// addTarget adds a target, unless it is omitted, has no weight, or is listed already. The default port is Kong's.
+// addTarget adds a target, unless it has a field that is not converted, has no weight, or is listed already. The
+// default port is Kong's.
 func (u *upstream) addTarget(o *object) {
 	o.applyDefaults(u.converter.defaults.node("target"))
 	address := o.text("target")
@@ -88,7 +89,8 @@ func (u *upstream) proxyField(scheme string, preserveHost bool) json.RawMessage 
 	return toJSON(proxy)
 }
 
-// selectionPolicy returns Caddy's selection policy for the upstream's algorithm, or nil for round robin.
+// selectionPolicy returns Caddy's selection policy for the upstream's algorithm, or nil for round robin. An algorithm
+// with only an approximate equivalent is reported as Omitted.
 func (u *upstream) selectionPolicy() options {
 	algorithm := u.choice(
 		"algorithm", "round-robin", "consistent-hashing", "least-connections", "latency", "sticky-sessions",
@@ -200,7 +202,7 @@ func formatSeconds(n float64) string {
 	text := time.Duration(min(n, math.MaxInt32) * float64(time.Second)).String()
 	for _, zero := range []string{"m0s", "h0m"} {
 		if strings.HasSuffix(text, zero) {
-			text = text[:len(text)-2]
+			text = text[:len(text)-2] // drops "0s" or "0m"
 		}
 	}
 	return text

@@ -27,7 +27,8 @@ type File struct {
 }
 
 // Files returns the result as a resource file, which comes last, and the files that it refers to. API keys are written
-// as hashes and secrets as separate files, unless their value came from an environment variable: then they refer to it.
+// as hashes, and secrets as separate files. If a value came from an environment variable, a reference to that variable
+// is written instead.
 func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 	// Write plain YAML first, and then edit its syntax tree.
 	var plain bytes.Buffer

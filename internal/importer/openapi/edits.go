@@ -13,8 +13,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// digestTag is the prefix of a tag that holds the hash of what an import has written: the guards of a route, or the
-// URLs of a service. It lets a later import tell the user's edits from changes in the OpenAPI description.
+// digestTag is the prefix of a tag that holds the hash of what an import has written: the guards of a route (its steps
+// that admit only some clients), or the URLs of a service. It lets a later import tell the user's edits from changes in
+// the OpenAPI description.
 const digestTag = "import-digest:"
 
 // digestOf returns the digest tag for what an import writes, or "" if that is nothing.
@@ -22,6 +23,7 @@ func digestOf[T any](written []T) string {
 	if len(written) == 0 {
 		return ""
 	}
+	// Decoding and encoding again gives equal values the same JSON.
 	canonical, _ := decode(encode(written))
 	return fmt.Sprintf("%s%.6x", digestTag, sha256.Sum256(encode(canonical)))
 }
@@ -120,7 +122,7 @@ func isImportedGuardKind(s step) bool {
 // guardsOf returns the steps of the kinds that an import writes for access.
 func guardsOf(use json.RawMessage) (guards []step) {
 	for _, s := range stepsOf(use) {
-		delete(s, "guard")
+		delete(s, "guard") // ignore whether the step is declared as a guard
 		if isImportedGuardKind(s) {
 			guards = append(guards, s)
 		}
@@ -187,7 +189,7 @@ func (f *Result) updateGuards(place string, route *resource.Route, imported []st
 	}
 }
 
-// stepIncludes reports whether a step always runs, and has at least the options of another.
+// stepIncludes reports whether the step have always runs, and has at least the options of the step want.
 func stepIncludes(have, want step) bool {
 	for policy, options := range want {
 		for name, data := range optionsOf(options) {
