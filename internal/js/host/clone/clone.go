@@ -52,6 +52,7 @@ func kindOf(v goja.Value) string {
 	if _, ok := goja.AssertFunction(obj); ok {
 		return ""
 	}
+	// The result of JSON.parse may be a lazy object, which decodes its members on first use.
 	if jsjson.IsLazy(obj) {
 		return jsjson.ClassName(obj)
 	}

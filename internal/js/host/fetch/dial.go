@@ -64,7 +64,7 @@ type currentTransport struct{ c *Client }
 
 // RoundTrip implements [http.RoundTripper].
 func (t currentTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if t.c.OverrideTransport != nil { // as during a rehearsal
+	if t.c.OverrideTransport != nil { // as during a rehearsal, which replays requests
 		return t.c.OverrideTransport.RoundTrip(r)
 	}
 	if s, ok := r.Context().Value(serviceKey{}).(*service); ok && s.contains(r.URL) { // service(name).fetch
@@ -92,7 +92,7 @@ func (c *Client) dialer() *net.Dialer {
 	}
 }
 
-// errOff is the error for every request under the policy Off.
+// errConnectionsDisabled is the error for every request under the policy Off.
 var errOff = refused("fetch: connections are disabled on this server")
 
 // refused returns the error for a connection that the policy forbids.

@@ -66,7 +66,7 @@ func isIncomingRequest(vm *js.VM, v goja.Value) bool {
 // peer to forward.
 type PeerScope interface {
 	Peer() *Peer
-	MayHaveCopied(header string) bool
+	MayHaveCopied(header string) bool // reports whether a script may have read the incoming header
 }
 
 // setForwarded prepares the X-Forwarded-* headers of a request to a service, which trusts them. A value that was copied
@@ -96,7 +96,8 @@ func (c *Client) setForwarded(vm *js.VM, r *Request) {
 	address, _, _ := net.SplitHostPort(peer.remoteAddr) // a Unix socket has none
 	address, _, _ = strings.Cut(address, "%")           // drop the IPv6 zone
 
-	// actual is what the gateway itself has seen, and claimed is what the outgoing request says now.
+	// For each of names, actual is what the gateway itself has seen, and claimed is what the outgoing request says now.
+	// The gateway has no value of its own for X-Forwarded-Prefix.
 	for i, actual := range [len(names)]string{address, peer.scheme, peer.host, ""} {
 		name := names[i]
 		mayBeFromPeer := passesOnIncoming || scope.MayHaveCopied(name)

@@ -95,7 +95,7 @@ func (u *Unit) Remove() {
 // RemoveAndKeepContent removes the tags of an element.
 func (u *Unit) RemoveAndKeepContent() { u.Removed = true }
 
-// Text returns the content of a text or comment unit, as written.
+// Text returns the content of a text or comment unit, as written. For a comment, that excludes its delimiters.
 func (u *Unit) Text() string {
 	s := string(u.raw)
 	if u.Kind != Comment {
