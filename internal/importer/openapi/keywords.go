@@ -16,14 +16,12 @@ var (
 	// checkedFormats are those that validate asserts.
 	checkedFormats = []string{
 		"date", "date-time", "time", "duration", "email", "hostname", "ipv4", "ipv6", "uri", "uri-reference",
-		"uri-template",
-		"iri", "iri-reference", "uuid", "json-pointer", "relative-json-pointer", "semver",
+		"uri-template", "iri", "iri-reference", "uuid", "json-pointer", "relative-json-pointer", "semver",
 	}
 	// annotatingFormats only say how programs store or show a value.
 	annotatingFormats = []string{
 		"", "int8", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "float", "double", "decimal",
-		"byte", "password",
-		"string", "text", "integer", "boolean",
+		"byte", "password", "string", "text", "integer", "boolean",
 	}
 )
 
@@ -52,9 +50,7 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 		}
 		listed, ok := distinctStrings(value)
 		isUnknown := func(typ any) bool {
-			return !slices.Contains(
-				schemaTypes, typ.(string),
-			) //nolint:forcetypeassert // distinctStrings returns strings
+			return !slices.Contains(schemaTypes, typ.(string)) //nolint:forcetypeassert // see distinctStrings
 		}
 		isValid := ok && len(listed) > 0 && !slices.ContainsFunc(listed, isUnknown)
 		problem = problemUnless(isValid, "it is not a type of JSON Schema")

@@ -76,22 +76,7 @@ func (r *reader) validateOptions(
 // parameter's location, such as "headers". The schema true accepts every value.
 func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parameter) {
 	paramSource, _ := r.sourceOf(p.Extensions)
-	schema := r.convertSchema(paramSource.schema, nil) // nil: it is not a named definition
-	var style object
-	// The parameter has media types instead of a style. Only the first in alphabetical order counts.
-	if len(p.Content) > 0 {
-		media := slices.Min(slices.Collect(maps.Keys(p.Content)))
-		contentSource, _ := r.sourceOf(p.Content[media].Schema.Value.Extensions)
-		schema = r.convertSchema(contentSource.schema, nil)
-		if isJSON(mediaType(media)) {
-			style = object{"style": "json"}
-		} else if !allowsType(schema, "string") {
-			r.warn(lint.OpenAPIUnchecked, paramSource.place, "is not checked: its media type is not JSON")
-			schema = true
-		}
-	} else {
-		schema, style = r.schemaAndStyleOf(paramSource, option, p.Style, p.Explode, schema)
-	}
+	schema, style := r.parameterSchemaAndStyle(p, paramSource, option)
 
 	if option == "path" && style == nil && acceptsAnyString(schema) {
 		return // there is nothing to check
@@ -132,10 +117,31 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 	}
 }
 
-// mergeInto copies the members of a into b, and returns b. a may be nil.
-func mergeInto(a, b object) object {
-	maps.Copy(b, a)
-	return b
+// parameterSchemaAndStyle is like schemaAndStyleOf for a parameter, which may have media types instead of a style.
+func (r *reader) parameterSchemaAndStyle(p *openapi3.Parameter, s source, option string) (schema any, style object) {
+	schema = r.convertSchema(s.schema, nil) // nil: it is not a named definition
+	if len(p.Content) == 0 {
+		return r.schemaAndStyleOf(s, option, p.Style, p.Explode, schema)
+	}
+
+	// Only the first media type in alphabetical order counts.
+	media := slices.Min(slices.Collect(maps.Keys(p.Content)))
+	contentSource, _ := r.sourceOf(p.Content[media].Schema.Value.Extensions)
+	schema = r.convertSchema(contentSource.schema, nil)
+	switch {
+	case isJSON(mediaType(media)):
+		return schema, object{"style": "json"}
+	case !allowsType(schema, "string"):
+		r.warn(lint.OpenAPIUnchecked, s.place, "is not checked: its media type is not JSON")
+		return true, nil
+	}
+	return schema, nil
+}
+
+// mergeInto copies the members of src into dst, and returns dst. src may be nil.
+func mergeInto(src, dst object) object {
+	maps.Copy(dst, src)
+	return dst
 }
 
 // schemaAndStyleOf returns the schema to check a field with, and the field's entry in the option styles, or nil if it
@@ -198,20 +204,8 @@ func (r *reader) assemble(place string, c *checks, needsDialect bool) json.RawMe
 	}
 
 	if options == nil {
-		// Find the greatest depth that fits.
-		depth := 0
-		for ; ; depth++ {
-			attempt = &assembly{maxDepth: depth, loose: true}
-			next := c.encode(attempt)
-			if next == nil {
-				break
-			}
-			options = next
-			if !attempt.truncated { // no level was left out, so a greater depth adds nothing
-				break
-			}
-		}
-		if options == nil {
+		var depth int
+		if options, depth = c.encodeDeepestFitting(); options == nil {
 			r.warn(lint.OpenAPIUnchecked, place, "has schemas that are too large, so requests are not checked")
 			return nil
 		}
@@ -235,6 +229,22 @@ func (r *reader) assemble(place string, c *checks, needsDialect bool) json.RawMe
 		options.all["openapi"] = true
 	}
 	return encode(options.all)
+}
+
+// encodeDeepestFitting encodes the options with ever more levels of their schemas. It returns the last result that was
+// not too large, or nil, and the depth at which it stopped.
+func (c *checks) encodeDeepestFitting() (options *encodedOptions, depth int) {
+	for ; ; depth++ {
+		attempt := &assembly{maxDepth: depth, loose: true}
+		next := c.encode(attempt)
+		if next == nil {
+			return options, depth
+		}
+		options = next
+		if !attempt.truncated { // no level was left out, so a greater depth adds nothing
+			return options, depth
+		}
+	}
 }
 
 // dialectKeywords need the option openapi. Alternatives need it because a subtype may include the schema that lists it,
