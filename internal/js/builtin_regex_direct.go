@@ -249,7 +249,7 @@ func (vm *VM) writeReplacement(b *goja.StringBuilder, template, s goja.String, m
 		}
 		vm.stopIfInterrupted()
 
-		// The reference template[i:end] stands for the range part of the string source.
+		// The reference template[i:end] stands for the text of source in the range part.
 		source := s
 		part := match[0]
 		end := i + 2
@@ -281,7 +281,8 @@ func (vm *VM) writeReplacement(b *goja.StringBuilder, template, s goja.String, m
 	b.WriteSubstring(template, copied, n)
 }
 
-// groupNumber reads up to two digits at start, as long as their value stays below limit.
+// groupNumber reads up to two digits at start, as long as their value stays below limit. It returns that value, or 0,
+// and the offset after the digits.
 func groupNumber(template goja.String, start, limit int) (group, end int) {
 	for end = start; end < min(start+2, template.Length()); end++ {
 		digit := int(template.CharAt(end)) - '0'

@@ -10,7 +10,7 @@ const (
 	noEffect
 	// omitted fields are not converted.
 	omitted
-	// blocking is like omitted, for a field that concerns access or privacy. Its routes respond 501.
+	// blocking is like omitted, for a field that concerns access or privacy. The affected routes respond with 501.
 	blocking
 )
 
@@ -206,8 +206,8 @@ const (
 	serverCertificates = "Caddy obtains certificates for a site or domain, or a domain takes cert and key"
 )
 
-// topLevelFields lists the fields of a file. Those after plugins have no effect, because only settings that are
-// reported refer to them.
+// topLevelFields lists the fields of a file. Those after plugins have no effect of their own: only settings that the
+// import reports refer to them.
 const topLevelFields = "_format_version _transform _info _plugin_configs services routes upstreams targets certificates snis consumers " +
 	"consumer_groups filter_chains acls keyauth_credentials jwt_secrets basicauth_credentials plugins " +
 	"_comment _ignore _workspace _konnect vaults parameters licenses workspaces ca_certificates rbac_roles keys key_sets partials " +

@@ -25,15 +25,15 @@ var (
 	}
 )
 
-// timeOfDay stands for the format time before version 3.1, which does not define it. Generators mean a time that needs
-// no zone.
+// timeOfDay is the pattern that replaces the format "time" before OpenAPI 3.1, which does not define that format.
+// Generators mean a time that needs no zone.
 const timeOfDay = `^([01]\d|2[0-3]):[0-5]\d(:([0-5]\d|60)(\.\d+)?)?([Zz]|[+-]([01]\d|2[0-3]):[0-5]\d)?$`
 
 // convertAssertion copies a keyword that has no subschemas from one schema to another. If the keyword cannot be
 // checked, it returns the reason.
 //
 // A case that returns early leaves the keyword out without losing a check. A case that sets problem instead also marks
-// the converted schema with lossyKeyword.
+// the converted schema with lossyKeyword, which says that it accepts more than the description does.
 func (r *reader) convertAssertion(keyword string, from, to object) (problem string) {
 	value := from[keyword]
 	text, isText := value.(string)
@@ -146,7 +146,6 @@ func (r *reader) convertAssertion(keyword string, from, to object) (problem stri
 		problem = "the content of files is not read"
 	}
 
-	// Instead of the keyword, store the mark that the converted schema accepts more than the description does.
 	if problem != "" {
 		keyword = lossyKeyword
 		value = true

@@ -73,7 +73,7 @@ func (r *reader) validateOptions(
 }
 
 // addParameter adds the schema and the style of a parameter to the checks. option is the option of validate for the
-// parameter's location, such as "headers". The schema true accepts every value.
+// parameter's location, such as "headers". The schema true, which it may assign, accepts every value.
 func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parameter) {
 	paramSource, _ := r.sourceOf(p.Extensions)
 	schema, style := r.parameterSchemaAndStyle(p, paramSource, option)
@@ -247,8 +247,8 @@ func (c *checks) encodeDeepestFitting() (options *encodedOptions, depth int) {
 	}
 }
 
-// dialectKeywords need the option openapi. Alternatives need it because a subtype may include the schema that lists it,
-// and URIs because older servers check them more strictly with it.
+// dialectKeywords are the keywords that need the option openapi of validate. Alternatives need it because a subtype may
+// include the schema that lists the subtype, and URIs because older servers check them more strictly with the option.
 var dialectKeywords = []string{
 	`"nullable":`, `"readOnly":`, `"discriminator":`, `"pattern`, `"oneOf":`, `"anyOf":`, `"allOf":`, `"format":"uri`,
 	`"format":"iri`,
