@@ -152,15 +152,16 @@ func (up *upstreamResponse) readAsync(f *frame, convert func([]byte) (goja.Value
 
 	complete := func() {
 		data, err := up.content(f)
-		if err == nil {
-			var v goja.Value
-			v, err = convert(data)
-			if err == nil {
-				resolve(v)
-				return
-			}
+		if err != nil {
+			reject(f.vm.Error(err))
+			return
 		}
-		reject(f.vm.Error(err))
+		v, err := convert(data)
+		if err != nil {
+			reject(f.vm.Error(err))
+			return
+		}
+		resolve(v)
 	}
 
 	if up.loadIfArrived() {
@@ -235,8 +236,7 @@ func (up *upstreamResponse) content(f *frame) ([]byte, error) {
 	switch {
 	case up.bodyReplaced:
 		return up.replacementBody, nil
-	// In particular, the upgraded connection of a 101 is never read.
-	case !bodyAllowed(up.originalStatus) && up.load == nil:
+	case !bodyAllowed(up.originalStatus) && up.load == nil: // also a 101, whose upgraded connection is never read
 		return nil, nil
 	case errors.Is(up.load.err, errBodyLimit):
 		return nil, bodyTooLargeError("upstream", up.limit)
@@ -310,18 +310,7 @@ func (up *upstreamResponse) prepareForSending() {
 	}
 
 	if up.bodyReplaced {
-		if isHead && up.load != nil && up.partialResponse == nil {
-			// The script read the empty body of a HEAD response, so its replacement may differ in length from the one
-			// that it would produce for a GET. Omit Content-Length rather than send a wrong value.
-			resp.ContentLength = -1
-		}
-
-		up.originalHeaders.dropStale(resp.Header)
-		setLength(resp.Header, resp.ContentLength)
-		stillPartial := up.originalStatus == http.StatusPartialContent && resp.StatusCode == http.StatusPartialContent
-		if stillPartial && resp.Header["Content-Range"] == nil {
-			up.setStatus(http.StatusOK) // the script's body is complete, so 206 no longer applies
-		}
+		up.describeReplacement(isHead)
 	} else {
 		up.originalHeaders.restoreLength(resp.Header)
 	}
@@ -340,22 +329,44 @@ func (up *upstreamResponse) prepareForSending() {
 		resp.Header.Del("Content-Length")
 	case up.bodyReplaced:
 		up.closeOriginal()
-		switch {
-		case up.replacementStream != nil && (bodyless || isHead):
-			_ = up.replacementStream.Close() // the body is discarded
-			resp.Body = http.NoBody
-		case up.replacementStream != nil:
-			resp.Body = up.replacementStream
-		case bodyless || isHead || len(up.replacementBody) == 0:
-			resp.Body = http.NoBody
-		default:
-			resp.Body = io.NopCloser(bytes.NewReader(up.replacementBody))
-		}
+		resp.Body = up.takeReplacement(bodyless || isHead)
 	case up.load != nil && up.originalBody != nil: // the script has read the body, or is still reading it
 		resp.Body = &loadedBody{load: up.load, src: up.originalBody}
 	case up.load != nil: // the body came through ResponseModifierRun.DeliverBody
 		resp.Body = io.NopCloser(bytes.NewReader(up.load.raw))
 	}
+}
+
+// describeReplacement makes the headers and the status of the response fit the script's replacement body.
+func (up *upstreamResponse) describeReplacement(isHead bool) {
+	resp := up.resp
+	if isHead && up.load != nil && up.partialResponse == nil {
+		// The script read the empty body of a HEAD response, so its replacement may differ in length from the one
+		// that it would produce for a GET. Omit Content-Length rather than send a wrong value.
+		resp.ContentLength = -1
+	}
+
+	up.originalHeaders.dropStale(resp.Header)
+	setLength(resp.Header, resp.ContentLength)
+	stillPartial := up.originalStatus == http.StatusPartialContent && resp.StatusCode == http.StatusPartialContent
+	if stillPartial && resp.Header["Content-Range"] == nil {
+		up.setStatus(http.StatusOK) // the script's body is complete, so 206 no longer applies
+	}
+}
+
+// takeReplacement returns the script's replacement body as a reader. If discard is true, it closes any stream and
+// returns an empty body.
+func (up *upstreamResponse) takeReplacement(discard bool) io.ReadCloser {
+	switch {
+	case up.replacementStream != nil && discard:
+		_ = up.replacementStream.Close() // nothing reads it
+		return http.NoBody
+	case up.replacementStream != nil:
+		return up.replacementStream
+	case discard || len(up.replacementBody) == 0:
+		return http.NoBody
+	}
+	return io.NopCloser(bytes.NewReader(up.replacementBody))
 }
 
 // closeOriginal closes the original body.

@@ -18,42 +18,11 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 	config := p.config
 	c := p.converter
 	keyClaim := cmp.Or(config.text("key_claim_name"), "iss")
-	const kidNotCompared = "%s: kid is not compared; a token is accepted if the key of any permitted consumer has signed it"
-	if keyClaim == "kid" && len(rules.allow)+len(rules.deny) > 0 { // consumers may share a key
-		result.blockers = append(
-			result.blockers, c.report(Blocked, config.line("key_claim_name"), kidNotCompared, p.label),
-		)
-	} else if keyClaim == "kid" {
-		c.report(Omitted, config.line("key_claim_name"), kidNotCompared, p.label)
+	if keyClaim == "kid" {
+		reportUncomparedKid(p, result, rules)
 	}
-
-	leeway := "5s" // Kong has none, but it does not check iat either
-	if !slices.Contains(config.texts("claims_to_verify"), "exp") {
-		leeway = ""
-		c.report(
-			Differs,
-			p.startLine,
-			"%s: a token needs an exp claim that has not passed, which Kong did not check",
-			p.label,
-		)
-	}
-
-	if config.node("header_names") != nil && !config.has("header_names") { // present, but empty
-		c.report(
-			Omitted, config.line("header_names"),
-			"%s: header_names is empty, but tokens are also read from Authorization", p.label,
-		)
-	}
-
-	cookieNames := config.texts("cookie_names")
-	firstCookie := ""
-	if len(cookieNames) > 0 {
-		firstCookie = cookieNames[0]
-	}
-	if len(cookieNames) > 1 {
-		c.report(Omitted, config.line("cookie_names"), "%s: only the first of cookie_names is read", p.label)
-	}
-
+	leeway := convertJWTLeeway(p)
+	cookie := convertJWTLocations(p)
 	secretIsBase64 := config.boolean("secret_is_base64", false)
 	var logins []login
 	var unusable []*Finding
@@ -75,30 +44,18 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 				continue
 			}
 
-			var claimOptions options
-			switch keyClaim {
-			case "iss":
-				claimOptions = options{{"issuer", claimValue}}
-			case "kid": // it is not compared
-			default:
-				claimOptions = options{{"claims", options{{keyClaim, claimValue}}}}
-			}
-
-			method.verifySteps = append(method.verifySteps, step{
-				policy: "jwt",
-				options: append(
-					claimOptions, keyOption(),
-				).withUnlessEmpty("cookie", firstCookie).
-					withUnlessEmpty("leeway", leeway),
-			})
+			jwtOptions := append(keyClaimOptions(keyClaim, claimValue), keyOption())
+			jwtOptions = jwtOptions.withUnlessEmpty("cookie", cookie).withUnlessEmpty("leeway", leeway)
+			method.verifySteps = append(method.verifySteps, step{policy: "jwt", options: jwtOptions})
 			logins = append(logins, login{claimValue, owner})
 		}
 	}
 
 	// Add the step that names the consumer in identityHeader, if the consumer can be determined.
+	hasSeveralConsumers := slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer })
 	switch {
-	// No credential is usable and there is no other way in, so the route is closed.
 	case method.verifySteps == nil && unusable != nil && soleMethod:
+		// No credential is usable and there is no other way in, so the route is closed.
 		for _, f := range unusable {
 			f.Severity = Blocked
 		}
@@ -112,9 +69,8 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 		method.verifySteps = method.verifySteps[:1] // the route is closed anyway
 	case keyClaim == "iss" && !soleMethod: // another method may have accepted the request, and set no issuer
 		method.identifySteps = []step{identifyBy("{http.auth.user.iss}", logins).onlyIf("{http.auth.user.iss} != ''")}
+	case keyClaim == "iss" || (soleMethod && !hasSeveralConsumers):
 		// The issuer identifies the consumer, or there is only one consumer.
-	case keyClaim == "iss" ||
-		(soleMethod && !slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer })):
 		method.identifySteps = []step{identifyBy("{http.auth.user.iss}", logins)}
 	default:
 		method.lacksIdentityHeader = true
@@ -124,6 +80,62 @@ func convertJWT(p *plugin, result *conversion, rules acl, soleMethod bool) (meth
 		)
 	}
 	return method
+}
+
+// reportUncomparedKid reports that a jwt plugin selects credentials by the header kid, which a jwt step cannot check.
+// That closes the route if rules admit only some consumers, because consumers may share a key.
+func reportUncomparedKid(p *plugin, result *conversion, rules acl) {
+	const kidNotCompared = "%s: kid is not compared; a token is accepted if the key of any permitted consumer has signed it"
+	line := p.config.line("key_claim_name")
+	if len(rules.allow)+len(rules.deny) > 0 {
+		result.blockers = append(result.blockers, p.converter.report(Blocked, line, kidNotCompared, p.label))
+	} else {
+		p.converter.report(Omitted, line, kidNotCompared, p.label)
+	}
+}
+
+// convertJWTLeeway returns the option leeway for a jwt plugin. If the plugin does not verify the claim exp, it reports
+// that a jwt step does, and returns "" for the default.
+func convertJWTLeeway(p *plugin) string {
+	if slices.Contains(p.config.texts("claims_to_verify"), "exp") {
+		return "5s" // Kong has none, but it does not check iat either
+	}
+	p.converter.report(
+		Differs, p.startLine, "%s: a token needs an exp claim that has not passed, which Kong did not check", p.label,
+	)
+	return ""
+}
+
+// convertJWTLocations returns the cookie from which a jwt plugin reads tokens, or "". It reports the plugin's settings
+// for headers and cookies that a jwt step cannot follow.
+func convertJWTLocations(p *plugin) (cookie string) {
+	config := p.config
+	if config.node("header_names") != nil && !config.has("header_names") { // present, but empty
+		p.converter.report(
+			Omitted, config.line("header_names"),
+			"%s: header_names is empty, but tokens are also read from Authorization", p.label,
+		)
+	}
+
+	cookieNames := config.texts("cookie_names")
+	if len(cookieNames) == 0 {
+		return ""
+	}
+	if len(cookieNames) > 1 {
+		p.converter.report(Omitted, config.line("cookie_names"), "%s: only the first of cookie_names is read", p.label)
+	}
+	return cookieNames[0]
+}
+
+// keyClaimOptions returns the options of a jwt step that require the claim keyClaim to have a value.
+func keyClaimOptions(keyClaim, value string) options {
+	switch keyClaim {
+	case "iss":
+		return options{{"issuer", value}}
+	case "kid": // it is not compared
+		return nil
+	}
+	return options{{"claims", options{{keyClaim, value}}}}
 }
 
 // jwtKey checks the key of a JWT credential, or returns why it is unusable. The function that it returns stores the

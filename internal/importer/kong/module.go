@@ -40,63 +40,14 @@ func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []
 		owner = p.consumer.name
 	}
 
-	var values, statements []string // the code that computes each distinct value, and that of each edit
-	for _, e := range edits {
-		target := "headers"
-		name := string(toJSON(e.name))
-		if e.target == "querystring" {
-			target = "query"
-		}
-
-		// This is the new name for a rename. For actions that write a value, it becomes the variable that holds the
-		// value.
-		value := string(toJSON(e.value.text))
-		if e.action != "remove" && e.action != "rename" {
-			code, ok := c.compileTemplate(owner, e)
-			if !ok {
-				result.blockers = append(result.blockers, c.report(
-					Blocked, e.value.line, "%s: the Lua template for %.64s is too complex; rewrite it as a module",
-					p.label, e.name,
-				))
-				continue
-			}
-			if !slices.Contains(values, code) {
-				values = append(values, code)
-			}
-			value = "value" + strconv.Itoa(slices.Index(values, code)+1)
-		}
-
-		// The arguments of the format are the object to edit, the name, and the value or the new name.
-		statements = append(statements, fmt.Sprintf(map[string]string{
-			"remove":  "%[1]s.del(%[2]s);",
-			"rename":  "if (%[1]s.has(%[2]s)) { const all = %[1]s.values(%[2]s); %[1]s.del(%[2]s); %[1]s.del(%[3]s); for (const v of all) %[1]s.add(%[3]s, v); }",
-			"replace": "if (%[1]s.has(%[2]s)) %[1]s.set(%[2]s, %[3]s);",
-			"add":     "if (!%[1]s.has(%[2]s)) %[1]s.set(%[2]s, %[3]s);",
-			"append":  "%[1]s.add(%[2]s, %[3]s);",
-		}[e.action], target, name, value))
-	}
+	statements := c.compileEdits(p, result, owner, edits)
 	if statements == nil {
 		return
 	}
-
-	// Compute all values before the first edit, so that the templates see the request as it arrived.
-	for i, code := range values {
-		values[i] = fmt.Sprintf("const value%d = %s;", i+1, code)
-	}
-	body := strings.Join(slices.Concat(values, statements), "\n  ")
 	if slices.ContainsFunc(edits, func(e edit) bool { return e.target == "querystring" }) {
-		body = repairQuery + "\n  " + body
+		statements = slices.Insert(statements, 0, repairQuery)
 	}
-
-	source := "// Converted from Kong's request-transformer.\n"
-	if strings.Contains(body, "secret(") {
-		source += helperSource
-	}
-	usedParts := slices.DeleteFunc([]string{"headers", "query"}, func(part string) bool {
-		return !strings.Contains(body, part+".")
-	})
-	source += "\nexport const requestModifier: DGate.RequestModifier = (ctx) => {\n  const { " +
-		strings.Join(usedParts, ", ") + " } = ctx.request();\n  " + body + "\n};\n"
+	source := transformerSource(statements)
 
 	if c.moduleNamesBySource[source] == "" {
 		m := &resource.Module{
@@ -111,6 +62,70 @@ func (c *converter) addTransformerModule(p *plugin, result *conversion, edits []
 	result.steps = append(
 		result.steps, step{policy: "module", options: c.moduleNamesBySource[source], staysOnRoute: true},
 	)
+}
+
+// editFormats has the TypeScript statement for each action of an edit. The arguments of a format are the object to
+// edit, the name, and the value or the new name.
+var editFormats = map[string]string{
+	"remove":  "%[1]s.del(%[2]s);",
+	"rename":  "if (%[1]s.has(%[2]s)) { const all = %[1]s.values(%[2]s); %[1]s.del(%[2]s); %[1]s.del(%[3]s); for (const v of all) %[1]s.add(%[3]s, v); }",
+	"replace": "if (%[1]s.has(%[2]s)) %[1]s.set(%[2]s, %[3]s);",
+	"add":     "if (!%[1]s.has(%[2]s)) %[1]s.set(%[2]s, %[3]s);",
+	"append":  "%[1]s.add(%[2]s, %[3]s);",
+}
+
+// compileEdits returns the TypeScript statements that apply edits, or nil if there are none. An edit whose template is
+// not supported is left out, and added to result.blockers. The names of any secrets begin with owner.
+func (c *converter) compileEdits(p *plugin, result *conversion, owner string, edits []edit) []string {
+	var valueExprs, editStatements []string
+	for _, e := range edits {
+		target := "headers"
+		if e.target == "querystring" {
+			target = "query"
+		}
+		name := string(toJSON(e.name))
+
+		// For a rename, the operand is the new name. For actions that write a value, it is the variable that holds the
+		// value. Equal values share a variable.
+		operand := string(toJSON(e.value.text))
+		if e.action != "remove" && e.action != "rename" {
+			code, ok := c.compileTemplate(owner, e)
+			if !ok {
+				result.blockers = append(result.blockers, c.report(
+					Blocked, e.value.line, "%s: the Lua template for %.64s is too complex; rewrite it as a module",
+					p.label, e.name,
+				))
+				continue
+			}
+			if !slices.Contains(valueExprs, code) {
+				valueExprs = append(valueExprs, code)
+			}
+			operand = "value" + strconv.Itoa(slices.Index(valueExprs, code)+1)
+		}
+		editStatements = append(editStatements, fmt.Sprintf(editFormats[e.action], target, name, operand))
+	}
+
+	// Compute all values before the first edit, so that the templates see the request as it arrived.
+	var declarations []string
+	for i, code := range valueExprs {
+		declarations = append(declarations, fmt.Sprintf("const value%d = %s;", i+1, code))
+	}
+	return append(declarations, editStatements...)
+}
+
+// transformerSource returns the source of a module whose requestModifier consists of the statements.
+func transformerSource(statements []string) string {
+	body := strings.Join(statements, "\n  ")
+	source := "// Converted from Kong's request-transformer.\n"
+	if strings.Contains(body, "secret(") {
+		source += helperSource
+	}
+
+	usedParts := slices.DeleteFunc([]string{"headers", "query"}, func(part string) bool {
+		return !strings.Contains(body, part+".")
+	})
+	return source + "\nexport const requestModifier: DGate.RequestModifier = (ctx) => {\n  const { " +
+		strings.Join(usedParts, ", ") + " } = ctx.request();\n  " + body + "\n};\n"
 }
 
 var (
