@@ -34,7 +34,8 @@ func (s *Scope) Authenticate(vm *js.VM) (AuthResult, error) {
 			return err
 		}
 		result, err = authResultOf(vm, v)
-		// A hook that names a user is a guard, so it must have awaited its work. See guardAcceptsTooEarly.
+		// A hook that names a user is a guard (it decides who may use the route), so it must have awaited its work. See
+		// guardAcceptsTooEarly.
 		s.info.IsGuard = result.Claims != nil
 		return err
 	})

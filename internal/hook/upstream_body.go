@@ -20,12 +20,12 @@ type upstreamResponse struct {
 	resp *http.Response
 	// originalBody is nil if the body will be passed to [ResponseModifierRun.DeliverBody] instead.
 	originalBody io.ReadCloser
-	// originalStatus and encoding hold the values from the upstream's original response.
+	// originalStatus, contentEncoding and originalHeaders hold the values from the upstream's original response.
 	originalStatus  int
-	contentEncoding []string // Content-Encoding
+	contentEncoding []string
 	originalHeaders bodyHeaders
 	restoreHeader   func(http.Header) // see ResponseModifierRun.RestoreHeadersWith; may be nil
-	limit           int64
+	limit           int64             // on the size of a buffered body, in bytes
 
 	types           BodyTypes
 	contentType     string           // the type of the whole body, or "" if it is unknown

@@ -14,7 +14,7 @@ request_header X-Forwarded-Path [?].* ""
 // trustedProxy is the condition that the peer is one of trusted_proxies, which correspond to Kong's trusted_ips.
 const trustedProxy = "{vars.trusted_proxy} == true"
 
-// forwardedHeaderSteps returns the steps that set forwardedHeadersDirectives, and X-Forwarded-Port unless a trusted
+// forwardedHeaderSteps returns the steps that run forwardedHeadersDirectives, and set X-Forwarded-Port unless a trusted
 // proxy has sent it.
 func forwardedHeaderSteps() []step {
 	port := caddyStep("request_header X-Forwarded-Port {http.request.local.port}")

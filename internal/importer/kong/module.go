@@ -179,7 +179,7 @@ func (l *luaCompiler) template(text string) (code string, ok bool) {
 
 		l.rest = luaToken.FindAllString(rest, -1)
 		positions := luaToken.FindAllStringIndex(rest, -1)
-		expr := l.binary(0)
+		expr := l.binary(0) // 0 is the lowest level of precedence
 		l.expect(")")
 		if l.failed || len(parts) > maxNesting {
 			return "", false
