@@ -86,9 +86,9 @@ func (c *converter) readFiles(files []File) (*object, error) {
 
 // applyDefaults fills in the fields that an object lacks, also within its records.
 func (o *object) applyDefaults(defaults *yaml.Node) {
-	isRecord := func(n *yaml.Node) bool { return n != nil && n.Kind == yaml.MappingNode }
+	isMapping := func(n *yaml.Node) bool { return n != nil && n.Kind == yaml.MappingNode }
 	for name, value := range o.converter.newObject(o.label+": its defaults", defaults).values {
-		if own := o.values[name]; isRecord(own) && isRecord(value) {
+		if own := o.values[name]; isMapping(own) && isMapping(value) {
 			o.values[name] = o.converter.mergeDefaults(own, value)
 		}
 	}
