@@ -56,32 +56,38 @@ func (c *converter) readFiles(files []File) (*object, error) {
 		}
 		offset += lines
 
-		file := c.newObject("the file", root)
-		for _, key := range file.keys {
-			name := key.Value
-			// A field that several files have is joined if it is a list, merged if it is a mapping other than _konnect,
-			// and must otherwise be equal. Of several comments, the last is kept.
-			switch earlier, value := all.values[name], file.values[name]; {
-			case isEmpty(value):
-			case !slices.Contains(known, name):
-				c.addError(key.Line, "the file: unknown field %.64q%s", name, didYouMean(name, known))
-			case isEmpty(earlier) || name == "_comment":
-				all.values[name] = new(*value) // a copy, because later files may append to it
-				all.lines[name] = key.Line
-			case earlier.Kind == yaml.SequenceNode:
-				earlier.Content = append(slices.Clip(earlier.Content), file.items(name)...)
-			case earlier.Kind == yaml.MappingNode && name != "_konnect":
-				all.values[name] = c.mergeDefaults(earlier, value)
-			case c.canonicalValue(earlier) != c.canonicalValue(value):
-				advice := "; make them equal, or import the files separately"
-				if name == "_workspace" {
-					advice = "; import each workspace into its own namespace"
-				}
-				file.reportInvalid(name, "differs from that at "+c.formatLine(all.line(name))+advice)
-			}
-		}
+		c.mergeFile(all, c.newObject("the file", root), known)
 	}
 	return all, nil
+}
+
+// mergeFile adds the top-level fields of file to all, which has those of the earlier files. known lists the valid
+// fields.
+//
+// A field that several files have is joined if it is a list, merged if it is a mapping other than _konnect, and must
+// otherwise be equal. Of several comments, the last is kept.
+func (c *converter) mergeFile(all, file *object, known []string) {
+	for _, key := range file.keys {
+		name := key.Value
+		switch earlier, value := all.values[name], file.values[name]; {
+		case isEmpty(value):
+		case !slices.Contains(known, name):
+			c.addError(key.Line, "the file: unknown field %.64q%s", name, didYouMean(name, known))
+		case isEmpty(earlier) || name == "_comment":
+			all.values[name] = new(*value) // a copy, because later files may append to it
+			all.lines[name] = key.Line
+		case earlier.Kind == yaml.SequenceNode:
+			earlier.Content = append(slices.Clip(earlier.Content), file.items(name)...)
+		case earlier.Kind == yaml.MappingNode && name != "_konnect":
+			all.values[name] = c.mergeDefaults(earlier, value)
+		case c.canonicalValue(earlier) != c.canonicalValue(value):
+			advice := "; make them equal, or import the files separately"
+			if name == "_workspace" {
+				advice = "; import each workspace into its own namespace"
+			}
+			file.reportInvalid(name, "differs from that at "+c.formatLine(all.line(name))+advice)
+		}
+	}
 }
 
 // applyDefaults fills in the fields that an object lacks, also within its records.

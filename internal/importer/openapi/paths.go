@@ -66,7 +66,7 @@ func (r *reader) routePatterns(
 	needsSecondPattern := false
 	pathParams = map[string]bool{}
 	var pattern strings.Builder
-	end := 0
+	end := 0 // how much of template has been converted
 	for _, span := range templateParameter.FindAllStringIndex(template, -1) {
 		before := template[end:span[0]]
 		if strings.Count(before, "{") > strings.Count(before, "}") { // a repeat count in {id:[0-9]{4}}

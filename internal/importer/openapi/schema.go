@@ -79,10 +79,8 @@ func (r *reader) indexSchemas(root node) {
 	for _, name := range slices.Sorted(maps.Keys(definitions.object())) {
 		for _, part := range definitions.member(name).member("allOf").items() {
 			const mainFile = ""
-			if _, parent, err := r.resolveRef(
-				mainFile, part.member("$ref").text(),
-			); err == nil &&
-				parent != (target{}) {
+			_, parent, err := r.resolveRef(mainFile, part.member("$ref").text())
+			if err == nil && parent != (target{}) {
 				r.schemas.subtypes[parent] = append(r.schemas.subtypes[parent], name)
 			}
 		}
@@ -183,11 +181,11 @@ func (r *reader) convertSchema(n node, definedAt *target) any {
 
 	for _, keyword := range slices.Sorted(maps.Keys(source)) {
 		value := n.member(keyword)
+		isHandledAbove := (keyword == "$ref" && value.text() != "") || keyword == "nullable" || keyword == "readOnly"
+		rejectsNothing := strings.HasPrefix(keyword, "x-") || slices.Contains(annotations, keyword) ||
+			(value.value == nil && keyword != "const")
 		switch {
-		// These are handled above, or reject nothing.
-		case keyword == "$ref" && value.text() != "", keyword == "nullable", keyword == "readOnly",
-			strings.HasPrefix(keyword, "x-"),
-			slices.Contains(annotations, keyword), value.value == nil && keyword != "const":
+		case isHandledAbove, rejectsNothing:
 		case slices.Contains(schemaKeywords, keyword):
 			converted[keyword] = r.convertSchema(value, nil)
 		case slices.Contains(schemaListKeywords, keyword) && len(value.items()) > 0:
