@@ -13,7 +13,7 @@ var (
 	anySubdomain = regexp.MustCompile(`://\(?\.[*+]\)?\\?\.`)
 )
 
-// convertCORS converts the plugin cors.
+// convertCORS converts Kong's cors plugin to a step with the cors policy.
 func convertCORS(p *plugin, result *conversion) {
 	config := p.config
 	configured := config.texts("origins")
@@ -57,7 +57,7 @@ func convertCORS(p *plugin, result *conversion) {
 }
 
 // convertOrigin converts one of Kong's origins, which may be a regular expression, to the equivalent origins of the
-// policy cors. It returns nil if there are none.
+// cors policy. It returns nil if there are none.
 func convertOrigin(origin string) []string {
 	if !plainOrigin.MatchString(origin) {
 		origin = strings.TrimSuffix(strings.TrimPrefix(origin, "^"), "$")

@@ -18,7 +18,7 @@ type Position struct {
 }
 
 // position returns the file and line for a line number. During a conversion, lines are numbered consecutively through
-// all files.
+// all files, and c.fileOffsets has the number of lines before each file.
 func (c *converter) position(line int) Position {
 	i, _ := slices.BinarySearchFunc(c.fileOffsets, line, func(p Position, line int) int { return p.Line - line })
 	file := c.fileOffsets[max(i-1, 0)]
@@ -90,7 +90,7 @@ func (c *converter) mergeFile(all, file *object, known []string) {
 	}
 }
 
-// applyDefaults fills in the fields that an object lacks, also within its records.
+// applyDefaults fills in the fields that an object lacks, also within its nested mappings.
 func (o *object) applyDefaults(defaults *yaml.Node) {
 	isMapping := func(n *yaml.Node) bool { return n != nil && n.Kind == yaml.MappingNode }
 	for name, value := range o.converter.newObject(o.label+": its defaults", defaults).values {

@@ -12,7 +12,8 @@ import (
 // workspace. Here it is valid in its namespace, so two workspaces must not share one.
 const workspaceTag = "kong-workspace:"
 
-// convertWorkspace records the workspace in the converted resources, and compares it with their namespace.
+// convertWorkspace tags the converted routes and keys with their Kong workspace, and reports a workspace whose name
+// differs from that of their namespace.
 func (c *converter) convertWorkspace(file *object) {
 	c.Workspace = tagOf(file.text("_workspace"))
 	if c.Workspace == "" {

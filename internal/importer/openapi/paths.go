@@ -22,7 +22,7 @@ var (
 	wildcards = strings.NewReplacer("[^/]+", "*", ".+", "**", ".*", "**")
 )
 
-// resourceNameOr makes a resource name of a text.
+// resourceNameOr turns text into a valid resource name. It returns fallback if nothing of text is left.
 func resourceNameOr(text, fallback string) string {
 	name := strings.Trim(nonNameCharacters.ReplaceAllString(text, "-"), "-_")
 	return cmp.Or(name[:min(len(name), resource.MaxNameLength-4)], fallback) // leaves room for a number
@@ -51,10 +51,12 @@ func withoutQuery(template string) string {
 	return template // the question mark is part of a regular expression
 }
 
-// routePatterns returns the route patterns for a path template, and the parameters that are left for validate to check.
+// routePatterns returns the route patterns for a path template, and the path parameters that the validate policy is to
+// check.
 //
-// A parameter such as {name=shelves/*} spans several segments, which the pattern then spells out. If only its schema
-// says so, generated clients encode the slashes, and the template is a second pattern.
+// A parameter such as {name=shelves/*} spans several segments, which the pattern then spells out. If only the
+// parameter's schema says so, generated clients encode the slashes in its value, so the template itself becomes a
+// second pattern.
 func (r *reader) routePatterns(
 	template string,
 	op *openapi3.Operation,
@@ -95,8 +97,8 @@ func (r *reader) routePatterns(
 			fromSchemaPattern = true
 		}
 
-		// A route's pattern can have a wildcard for several segments only at its end. Such a parameter, and any
-		// ordinary one, stands for a single segment.
+		// A route's pattern can have a wildcard for several segments only at its end. Elsewhere, such a parameter
+		// stands for a single segment, as an ordinary one does.
 		innerWildcard := strings.HasSuffix(segments, "**") && end < len(template)
 		if segments == "*" || !multiSegmentValue.MatchString(segments) || innerWildcard {
 			pathParams[name] = true
@@ -104,6 +106,7 @@ func (r *reader) routePatterns(
 			continue
 		}
 
+		// Spell out the segments: shelves/*/books/** becomes shelves/{name-part}/books/*.
 		needsSecondPattern = needsSecondPattern || fromSchemaPattern
 		parts := strings.Split(segments, "/")
 		for i, part := range parts {

@@ -57,7 +57,7 @@ type schemas struct {
 	nameCounts map[string]int      // how many definitions have a name
 	prefix     string              // of references to the named schemas of the main file
 	subtypes   map[target][]string // the named schemas that include a schema with allOf
-	patterns   map[string]error
+	patterns   map[string]error    // the result of compiling each regular expression
 }
 
 // indexSchemas initializes r.schemas, and records which named schemas include which others with allOf.
@@ -99,7 +99,7 @@ const (
 )
 
 // ensureDefinition returns the definition for the schema that ref points to, and converts that schema on first use.
-// from is the node that has the reference. If the reference is broken, define warns and returns nil.
+// from is the node that has the reference. If the reference is broken, it warns and returns nil.
 //
 // inherits is true if the reference is that of a subtype to its parent. The parent's discriminator is then left out,
 // because it would bring all other subtypes along.
@@ -145,7 +145,7 @@ func (r *reader) ensureDefinition(from node, ref string, inherits bool) *definit
 	return d
 }
 
-// convertSchema converts an OpenAPI schema to the dialect of the policy validate. definedAt is the location of the
+// convertSchema converts an OpenAPI schema to the dialect of the validate policy. definedAt is the location of the
 // schema if it is a definition, and nil if it is inline. What cannot be checked is left out, with a warning.
 func (r *reader) convertSchema(n node, definedAt *target) any {
 	source := n.object()
@@ -211,6 +211,7 @@ func (r *reader) convertSchema(n node, definedAt *target) any {
 		}
 	}
 
+	// A oneOf without a discriminator of its own may get one from its alternatives.
 	if converted["oneOf"] != nil && converted["anyOf"] == nil && source["discriminator"] == nil {
 		r.inheritDiscriminator(n, converted)
 	}
@@ -238,6 +239,8 @@ func (r *reader) convertReference(n node, inherits bool) any {
 	return r.convertSchema(n, nil)
 }
 
+// convertMap converts the value of a keyword such as properties, which maps names to schemas. It leaves out an
+// unsupported pattern of patternProperties, and then marks parent, the converted schema, as lossy.
 func (r *reader) convertMap(n node, keyword string, parent object) object {
 	members := object{}
 	for _, name := range slices.Sorted(maps.Keys(n.object())) {

@@ -12,11 +12,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// closedMessage is in the first step of a leftover route that an import would have weakened.
+// closedMessage is in the first step of a closed route: a leftover route that an import would have weakened. A leftover
+// route is from an earlier import, but no longer in the files.
 const closedMessage = "left over from an import"
 
-// countClaimsOn counts how many of a route's claims on one path the imported routes have, and how many there are. A
-// claim stands for the requests that a route matches with one pattern.
+// countClaimsOn returns how many claims a route has on one path (total), and how many of them the imported routes also
+// have (taken). A claim stands for the requests that a route matches with one pattern.
 func (p *planner) countClaimsOn(route resource.Route, path string) (taken, total int) {
 	route.Paths = []string{path}
 	for _, claim := range route.Claims() {
@@ -53,10 +54,9 @@ func (p *planner) recordVacatedPaths(route *resource.Route, paths []string) {
 func literalPrefix(pattern string) string { return pattern[:strings.IndexAny(pattern+"*", "*{%")] }
 
 // weakeningReason says why obj may admit more requests after this import than before, or returns "" if it does not. obj
-// is a leftover route, which is from an earlier import but no longer in the files, or a resource that such a route
-// uses.
+// is a leftover route, or a resource that such a route uses.
 func (p *planner) weakeningReason(obj resource.Object) string {
-	changed := p.ChangedSecrets[obj.Key()]
+	changed := p.ChangedSecrets[obj.Key()] // the switch decides this for services and modules
 	switch old := obj.(type) {
 	case *resource.Route:
 		if p.admitsRevokedLogin(old) {
@@ -133,7 +133,8 @@ func loginsOf(obj resource.Object) (logins []login) {
 	return logins
 }
 
-// recordRevokedLogins notes the logins that only an earlier import of Kong files has. Unlike keys, they cannot expire.
+// recordRevokedLogins notes the logins that an earlier import of Kong files has stored, and that this import lacks.
+// Unlike keys, they cannot expire.
 func (p *planner) recordRevokedLogins(imported []resource.Object) {
 	p.revokedLogins = map[login]bool{}
 	for _, obj := range p.stored {
@@ -155,7 +156,7 @@ func (p *planner) admitsRevokedLogin(route *resource.Route) bool {
 	}
 
 	logins := loginsOf(cmp.Or(p.imported[serviceOf(route)], p.storedByKey[serviceOf(route)]))
-	if logins == nil { // otherwise the service's own steps have the last word
+	if logins == nil { // if the service has logins, only those count
 		logins = loginsOf(route)
 	}
 	return slices.ContainsFunc(logins, func(l login) bool { return p.revokedLogins[l] })
@@ -176,8 +177,8 @@ var modernizeIdentityDirective = strings.NewReplacer(
 )
 
 // keepServiceSteps appends to a route the steps that its stored service loses through this import, and reports whether
-// there were any. The steps before a lost one are appended too, because it may depend on them. If this import has not
-// made the route, new settings of limits and CORS, and new passwords, do not count as a loss.
+// there were any. The steps before a lost one are appended too, because it may depend on them. For a route that no
+// import owns, new settings of limits and CORS, and new passwords, do not count as a loss.
 func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 	key := serviceOf(route)
 	old, stored := p.storedByKey[key].(*resource.Service)
@@ -227,6 +228,7 @@ func withoutCredentialRemoval(steps []json.RawMessage, service *resource.Service
 		})
 	}
 	return slices.DeleteFunc(steps, func(step json.RawMessage) bool {
+		// A caddy step without directives has become empty.
 		return bytes.Contains(step, []byte(`"caddy":""`))
 	})
 }
