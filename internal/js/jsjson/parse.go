@@ -167,8 +167,8 @@ func (p *parser) ordinaryValue() goja.Value {
 		return p.number()
 	}
 
-	if c := p.literal(); c != 'n' {
-		return p.codec.rt.ToValue(c == 't')
+	if firstLetter := p.literal(); firstLetter != 'n' {
+		return p.codec.rt.ToValue(firstLetter == 't')
 	}
 	return goja.Null()
 }
