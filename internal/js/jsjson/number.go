@@ -13,8 +13,8 @@ const exactDigits = 15
 
 func isDigit(c byte) bool { return c-'0' <= 9 }
 
-// number parses a JSON number into a JavaScript value. If p.keepDigits is set, it remembers the text of a number that
-// JavaScript would format differently, so that it can be written back unchanged.
+// number parses a JSON number into a JavaScript value. If p.keepsNumberText is set, it remembers the text of a number
+// that JavaScript would format differently, so that it can be written back unchanged.
 func (p *parser) number() goja.Value {
 	literal, isPlain := p.numberLiteral()
 	if isPlain {
@@ -25,6 +25,7 @@ func (p *parser) number() goja.Value {
 	}
 
 	codec := p.codec
+	// The codec caches the values of recent literals. cached points to the slot for this one, which may hold another.
 	cached := codec.literalCacheSlot(literal)
 	if cached.literal == literal {
 		return cached.value

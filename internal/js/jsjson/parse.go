@@ -31,7 +31,7 @@ func (c *Codec) Parse(data []byte, borrowed bool) (v goja.Value, err error) {
 	// Avoid copying the whole input. Parsed strings and lazy values make their own copies where necessary.
 	p.text = unsafe.String(unsafe.SliceData(data), len(data))
 	p.borrowed = borrowed
-	p.exemptFromCPULimit = c.host.MayExempt(len(data)) // whether parsing is exempt from the CPU limit
+	p.exemptFromCPULimit = c.host.MayExempt(len(data))
 
 	c.runExemptIf(p.exemptFromCPULimit, func() {
 		defer catchSyntax(&err)
@@ -132,7 +132,8 @@ func (p *parser) value() goja.Value {
 	}
 
 	if c := p.peek(); c == '{' || c == '[' {
-		// The scanner has noted a span for each large array and object. An eager one must be parsed now all the same.
+		// The scanner has noted a span for each large array and object. It becomes a lazy value, unless it is marked to
+		// be parsed now.
 		if span := p.spanAt(p.pos); span != nil && !span.mustParseEagerly {
 			start := p.pos
 			p.pos += span.size

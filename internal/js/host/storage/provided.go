@@ -7,8 +7,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// A value is provided if a request stores it without having looked it up, as with a ban, and does not state the option
-// shared. A miss would not bring it back, so a canary's getCache reads it from the live generation.
+// A value is "provided" if a request stores it without having looked it up, as with a ban, and does not state the
+// option shared. Unlike a cached result, such a value is not recomputed after a miss. So getCache in a canary (a change
+// that serves a share of the requests) reads it from the values of the live configuration.
 
 // LookupScope is the scope of a script that remembers which ids its request has looked up. Package hook implements it.
 // In other scopes, lookups are not recorded.

@@ -83,7 +83,7 @@ func deriveKey(vm *js.VM, args []goja.Value) job {
 	return deriveJob
 }
 
-// derivation returns a job that derives size bytes from k.
+// derivation returns a job that derives size bytes from k. A job is the part of an operation that needs no VM.
 func derivation(p params, k *key, size int) job {
 	if k.scheme.name == "ECDH" {
 		return ecdhAgreement(p, k, size)

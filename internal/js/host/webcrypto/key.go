@@ -42,7 +42,8 @@ func (k *key) kind() string {
 	return "secret"
 }
 
-// checkUsages returns an error unless k.usages is valid for k's algorithm and type (public, private or secret).
+// checkUsages returns an error unless k.usages is valid for k's algorithm and type (public, private or secret). what
+// names the operation, for the error.
 func (k *key) checkUsages(what string) error {
 	allowed := k.scheme.usagesByKeyType[k.kind()]
 	for _, u := range k.usages {
@@ -70,7 +71,7 @@ func orNothing(list []string) string {
 }
 
 // usableKeyArg returns v as a CryptoKey. It throws unless the key is for the algorithm p and its usages include the
-// operation p.what.
+// operation p.method.
 func usableKeyArg(p params, v goja.Value) *key {
 	k := keyArg(p.vm, p.method, v)
 	if s := p.lookUpScheme(); s != k.scheme {
