@@ -47,7 +47,7 @@ var (
 // replaced by their values, because decK does that before it parses the YAML.
 func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, err error) {
 	var rendered, withMarkers []byte // with and without the values of decK's templates
-	origins := []int{0}              // by line of rendered, its original line; lines count from 1
+	originalLines := []int{0}        // by line of rendered, its original line; lines count from 1
 	for line := range bytes.Lines(text) {
 		lines++
 		markedLine := variableReference.ReplaceAllFunc(line, c.markVariable)
@@ -60,13 +60,13 @@ func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, 
 		rendered = append(rendered, renderedLine...)
 		withMarkers = append(withMarkers, markedLine...)
 		for range bytes.Lines(renderedLine) { // a value may have several lines
-			origins = append(origins, lines)
+			originalLines = append(originalLines, lines)
 		}
 	}
 
-	origin := func(line int) int { return origins[min(line, len(origins)-1)] }
+	originalLine := func(line int) int { return originalLines[min(line, len(originalLines)-1)] }
 	if root, err = parseYAML(rendered); err == nil {
-		renumber(root, func(line int) int { return offset + origin(line) })
+		renumber(root, func(line int) int { return offset + originalLine(line) })
 		return root, lines, nil
 	}
 
@@ -79,7 +79,7 @@ func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, 
 		Err: errors.New("the value of a variable makes the YAML invalid; check its quotes and indentation"),
 	}
 	if located, ok := errors.AsType[*manifest.Error](err); ok {
-		hidden.Line = origin(located.Line)
+		hidden.Line = originalLine(located.Line)
 	}
 	return nil, 0, hidden
 }
@@ -97,9 +97,9 @@ func (c *converter) markVariable(found []byte) []byte {
 	if bytes.HasPrefix(found, []byte("$$")) {
 		return found[1:]
 	}
-	m := variableReference.FindStringSubmatch(string(found))
+	groups := variableReference.FindStringSubmatch(string(found))
 	// The groups are the name in ${NAME}, an operator such as :-, its argument, and the name in $NAME.
-	v := variable{name: cmp.Or(m[1], m[4]), fallback: m[3], hasDefault: strings.HasSuffix(m[2], "-")}
+	v := variable{name: cmp.Or(groups[1], groups[4]), fallback: groups[3], hasDefault: strings.HasSuffix(groups[2], "-")}
 	if deck := deckEnv.FindStringSubmatch(string(found)); deck != nil {
 		v.name = deck[1]
 		v.pipeline = strings.Split(deck[2], "|")
@@ -112,11 +112,11 @@ func (c *converter) markVariable(found []byte) []byte {
 // renderDeckTemplate returns the value for the marker found, if it belongs to a decK template whose variable is set,
 // and otherwise the marker itself. As in decK, the value becomes part of the YAML. The value and its line are recorded,
 // so that the value can later be traced to its variable.
-func (c *converter) renderDeckTemplate(found []byte, line int) []byte {
-	i, err := strconv.Atoi(strings.Trim(string(found), markerStart+markerEnd))
+func (c *converter) renderDeckTemplate(marker []byte, line int) []byte {
+	i, err := strconv.Atoi(strings.Trim(string(marker), markerStart+markerEnd))
 	isTemplate := err == nil && i < len(c.variables) && c.variables[i].pipeline != nil
 	if !isTemplate || c.Getenv(c.variables[i].name) == "" {
-		return found
+		return marker
 	}
 
 	v := c.variables[i]
@@ -145,12 +145,12 @@ func (c *converter) expandListItem(list, item *yaml.Node) []*yaml.Node {
 		return []*yaml.Node{item}
 	}
 
-	e := c.expand(item)
-	if !e.fromEnvironment || e.unsetVariable != "" || !strings.ContainsAny(e.text, `,"'`) {
+	value := c.expand(item)
+	if !value.fromEnvironment || value.unsetVariable != "" || !strings.ContainsAny(value.text, `,"'`) {
 		return []*yaml.Node{item}
 	}
 
-	parsed, err := parseYAML([]byte("[" + e.text + "]"))
+	parsed, err := parseYAML([]byte("[" + value.text + "]"))
 	if err != nil {
 		c.addError(
 			item.Line,

@@ -140,7 +140,7 @@ func isBinary(schema any) bool {
 }
 
 // addEncoding adds the styles of the fields of a form, which say how their arrays and objects are serialized.
-func (r *reader) addEncoding(c *checks, s source, media string, schema any, encodings openapi3.Encodings) {
+func (r *reader) addEncoding(c *checks, src source, media string, schema any, encodings openapi3.Encodings) {
 	for _, keywords := range applicableSchemas(schema) {
 		properties, _ := keywords["properties"].(object)
 		for _, name := range slices.Sorted(maps.Keys(properties)) {
@@ -158,7 +158,7 @@ func (r *reader) addEncoding(c *checks, s source, media string, schema any, enco
 				}
 			case media == urlEncoded || encoding.Style != "" || encoding.Explode != nil:
 				_, style = r.schemaAndStyleOf(
-					source{place: s.place + ".encoding." + name}, "body", encoding.Style, encoding.Explode, property,
+					source{place: src.place + ".encoding." + name}, "body", encoding.Style, encoding.Explode, property,
 				)
 			}
 
@@ -177,9 +177,9 @@ func (r *reader) addEncoding(c *checks, s source, media string, schema any, enco
 func (r *reader) addSwaggerForm(c *checks, content openapi3.Content, form *openapi3.Schema) (required bool) {
 	properties := object{}
 	for _, name := range slices.Sorted(maps.Keys(form.Properties)) {
-		s, _ := r.sourceOf(form.Properties[name].Value.Extensions)
+		src, _ := r.sourceOf(form.Properties[name].Value.Extensions)
 		// Swagger has neither style nor explode. Its collectionFormat, which s has, decides instead.
-		schema, style := r.schemaAndStyleOf(s, "body", "", nil, r.convertSchema(s.schema, nil))
+		schema, style := r.schemaAndStyleOf(src, "body", "", nil, r.convertSchema(src.schema, nil))
 		if isBinary(schema) {
 			style = nil
 		}
