@@ -204,7 +204,16 @@ func (vm *VM) maxReplacedLength(name string, replace goja.Callable, s goja.Strin
 		return 0 // matches do not overlap, so each reference to a group adds the text at most once
 	}
 
-	// The estimates are too coarse, so measure the matches in a dry run.
+	return vm.measureReplacedLength(replace, s, pattern, perMatch, groupRefs)
+}
+
+// measureReplacedLength is for [VM.maxReplacedLength] when its estimates are too coarse. It finds the matches of
+// pattern in a dry run of replace, and returns the length of s plus the most that each replacement can add: perMatch,
+// and the longest group for each of the groupRefs references to a group.
+func (vm *VM) measureReplacedLength(
+	replace goja.Callable, s goja.String, pattern *goja.Object, perMatch, groupRefs float64,
+) float64 {
+	bound := float64(s.Length())
 	lastIndex := pattern.Get("lastIndex")
 	jsval.Must(replace(s, pattern, vm.rt.ToValue(func(match goja.FunctionCall) goja.Value {
 		longest := 0 // a group in a lookahead can be longer than the match
@@ -215,13 +224,13 @@ func (vm *VM) maxReplacedLength(name string, replace goja.Callable, s goja.Strin
 				break
 			}
 		}
-		length += perMatch + groupRefs*float64(longest)
+		bound += perMatch + groupRefs*float64(longest)
 		return vm.rt.ToValue("")
 	})))
 	if lastIndex != nil {
 		vm.Must(pattern.Set("lastIndex", lastIndex)) // undo the change that matching makes to a sticky pattern
 	}
-	return length
+	return bound
 }
 
 // coerceThis converts the receiver of a string method to a string in place and returns it. It returns nil for null and
@@ -256,21 +265,24 @@ func (vm *VM) checkSearch(name string, call *goja.FunctionCall) {
 	}
 
 	vm.checkLength(name, vm.coerceThis(call), maxArrayLength) // there may be a match for every character
-	if pattern := call.Argument(0); !goja.IsUndefined(pattern) && !jsval.IsObject(pattern) {
-		vm.throwIfPatternTooComplex(pattern)
-		// A pattern that goja cannot run as written must go through this VM's RegExp constructor, which translates it.
-		if regex.NeedsTranslation(regex.OriginalPattern{Source: vm.patternText(pattern)}) {
-			flags := ""
-			if name == "matchAll" {
-				flags = "g"
-			}
+	pattern := call.Argument(0)
+	if goja.IsUndefined(pattern) || jsval.IsObject(pattern) {
+		return
+	}
 
-			re, err := vm.rt.New(vm.regexpConstructor, pattern, vm.rt.ToValue(flags))
-			if err != nil {
-				panic(err)
-			}
-			call.Arguments = []goja.Value{re}
+	vm.throwIfPatternTooComplex(pattern)
+	// A pattern that goja cannot run as written must go through this VM's RegExp constructor, which translates it.
+	if regex.NeedsTranslation(regex.OriginalPattern{Source: vm.patternText(pattern)}) {
+		flags := ""
+		if name == "matchAll" {
+			flags = "g"
 		}
+
+		re, err := vm.rt.New(vm.regexpConstructor, pattern, vm.rt.ToValue(flags))
+		if err != nil {
+			panic(err)
+		}
+		call.Arguments = []goja.Value{re}
 	}
 }
 

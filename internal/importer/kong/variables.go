@@ -233,7 +233,12 @@ func (c *converter) expand(node *yaml.Node) (e expanded) {
 		c.addError(node.Line, "only the vault env can be read; replace the reference with a variable such as ${NAME}")
 	}
 
-	// Any other variables are markers by now, each with its index in c.variables.
+	return c.expandMarkers(node)
+}
+
+// expandMarkers returns the value of a scalar with each marker replaced by the value of its variable. A marker holds
+// the variable's index in c.variables.
+func (c *converter) expandMarkers(node *yaml.Node) (e expanded) {
 	e.text = markerPattern.ReplaceAllStringFunc(node.Value, func(found string) string {
 		i, err := strconv.Atoi(strings.Trim(found, markerStart+markerEnd))
 		if err != nil || i >= len(c.variables) {
