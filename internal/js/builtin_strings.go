@@ -244,7 +244,7 @@ func (vm *VM) coerceThis(call *goja.FunctionCall) goja.String {
 	return s
 }
 
-// checkLength throws if s is longer than limit.
+// checkLength throws if s, which may be nil, is longer than limit. It also stops a script that has been interrupted.
 func (vm *VM) checkLength(name string, s goja.String, limit int) {
 	vm.stopIfInterrupted()
 	if s != nil && s.Length() > limit {
@@ -252,7 +252,7 @@ func (vm *VM) checkLength(name string, s goja.String, limit int) {
 	}
 }
 
-// checkNormalized throws if the receiver of a string method is too long for Unicode normalization.
+// checkNormalizable throws if the receiver of a string method is too long for Unicode normalization.
 func (vm *VM) checkNormalized(name string, call *goja.FunctionCall) {
 	vm.checkLength(name, vm.coerceThis(call), maxNormalizedLength)
 }

@@ -19,7 +19,7 @@ type variable struct {
 	name       string // empty for a template that is not supported
 	fallback   string
 	hasDefault bool
-	pipeline   []string // the commands of a decK template, of which the first stands for env
+	pipeline   []string // a decK template split at "|"; the first element is empty, and stands for env
 }
 
 // Apart from decK's templates, variables are replaced by markers before parsing, and by their values when a scalar is
@@ -42,12 +42,13 @@ var (
 
 // parse replaces the variables in a text. It returns the root of its only YAML document, and the number of lines in the
 // text. Nodes have the line numbers of the text before substitution, plus offset.
-//
-// All variables first become markers. Those of decK's templates, ${{ env "NAME" }}, are then rendered, that is,
+// All variables first become markers. Those of the templates of decK, Kong's configuration tool, which have the form
+// ${{ env "NAME" }}, are then rendered, that is, replaced by their values, because decK does that before it parses the
+// YAML.
 // replaced by their values, because decK does that before it parses the YAML.
 func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, err error) {
 	var rendered, withMarkers []byte // with and without the values of decK's templates
-	originalLines := []int{0}        // by line of rendered, its original line; lines count from 1
+	originalLines := []int{0}        // by line of rendered; lines count from 1
 	for line := range bytes.Lines(text) {
 		lines++
 		markedLine := variableReference.ReplaceAllFunc(line, c.markVariable)
@@ -109,8 +110,8 @@ func (c *converter) markVariable(found []byte) []byte {
 	return []byte(markerStart + strconv.Itoa(len(c.variables)-1) + markerEnd)
 }
 
-// renderDeckTemplate returns the value for the marker found, if it belongs to a decK template whose variable is set,
-// and otherwise the marker itself. As in decK, the value becomes part of the YAML. The value and its line are recorded,
+// renderDeckTemplate returns the value for a marker, if it belongs to a decK template whose variable is set, and
+// otherwise the marker itself. As in decK, the value becomes part of the YAML. The value and its line are recorded,
 // so that the value can later be traced to its variable.
 func (c *converter) renderDeckTemplate(marker []byte, line int) []byte {
 	i, err := strconv.Atoi(strings.Trim(string(marker), markerStart+markerEnd))
@@ -124,6 +125,7 @@ func (c *converter) renderDeckTemplate(marker []byte, line int) []byte {
 	c.variableByRenderedValue[value] = v.name
 	c.linesWithRenderedValues[line] = true
 
+	// The commands toInt and toFloat leave the text as it is.
 	for _, command := range v.pipeline[1:] {
 		switch words := strings.Fields(command); words[0] {
 		case "toBool":

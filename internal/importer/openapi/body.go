@@ -72,7 +72,8 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 			schema = true
 		}
 
-		// Two entries have the same media type if they differ only in their parameters.
+		// Two entries have the same media type if they differ only in their parameters. The body may then match either
+		// schema.
 		if other, ok := c.content[media]; ok && string(encode(other)) != string(encode(schema)) {
 			schema = object{"anyOf": []any{other, schema}}
 			if !isJSON(media) && !isForm(media) {
@@ -178,7 +179,7 @@ func (r *reader) addSwaggerForm(c *checks, content openapi3.Content, form *opena
 	properties := object{}
 	for _, name := range slices.Sorted(maps.Keys(form.Properties)) {
 		src, _ := r.sourceOf(form.Properties[name].Value.Extensions)
-		// Swagger has neither style nor explode. Its collectionFormat, which s has, decides instead.
+		// Swagger has neither style nor explode. Its collectionFormat, which src has, decides instead.
 		schema, style := r.schemaAndStyleOf(src, "body", "", nil, r.convertSchema(src.schema, nil))
 		if isBinary(schema) {
 			style = nil
@@ -202,7 +203,7 @@ func (r *reader) addSwaggerForm(c *checks, content openapi3.Content, form *opena
 			c.content[media] = schema
 		}
 	}
-	if len(c.content) == 0 { // consumes is often set only for the JSON of other operations
+	if len(c.content) == 0 { // Swagger's field "consumes" often lists only the JSON of other operations
 		c.content[urlEncoded] = schema
 		c.content[multipartForm] = schema
 	}

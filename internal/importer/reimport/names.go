@@ -10,8 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// checkNames returns an error if an imported resource would take over a name that others depend on: that of a project's
-// resource, of a different resource from another import, or of a consumer whose keys were created elsewhere.
+// checkNames returns an error if an imported resource would take over a name that others depend on: in an import from
+// Kong, that of a project's resource or of a different resource from another import, and in any import, that of a
+// consumer whose keys were created elsewhere.
 func (p *planner) checkNames(imported []resource.Object) error {
 	for _, obj := range imported {
 		if old := p.storedByKey[obj.Key()]; p.format == Kong && old != nil && old.Metadata().Project != "" {
@@ -48,6 +49,7 @@ func (p *planner) checkNames(imported []resource.Object) error {
 func (p *planner) conflictsWithStored(obj resource.Object) bool {
 	switch old := p.storedByKey[obj.Key()].(type) {
 	case *resource.Route:
+		// A claim is a set of requests that a route matches. No imported route would serve this one.
 		return slices.ContainsFunc(old.Claims(), func(c resource.Claim) bool { return p.routesByClaim[c.Token] == nil })
 	case *resource.Service:
 		next, ok := obj.(*resource.Service)
