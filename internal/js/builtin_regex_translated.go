@@ -68,11 +68,11 @@ func (vm *VM) translatePattern(call *goja.ConstructorCall) {
 
 // warnAboutPattern logs the warning, if any, for a pattern that was built at run time. It logs at most once per
 // program. The pattern may contain a secret, so the log shows its position instead of its text.
-func (vm *VM) warnAboutPattern(w regex.OriginalPattern) {
+func (vm *VM) warnAboutPattern(pattern regex.OriginalPattern) {
 	if vm.prog.regexes.warned.Load() || vm.prog.inTrialRun {
 		return
 	}
-	if warning := regex.Warning(w); warning != "" && !vm.prog.regexes.warned.Swap(true) {
+	if warning := regex.Warning(pattern); warning != "" && !vm.prog.regexes.warned.Swap(true) {
 		located := &Error{Message: warning}
 		vm.setErrorPosition(located, vm.rt.CaptureCallStack(maxFrames, nil))
 		vm.log.Warn(located.Error())
@@ -103,7 +103,7 @@ func isRegExp(obj *goja.Object) bool {
 }
 
 // originalPattern returns the original form of a regular expression, and the source that goja compiled.
-func (vm *VM) originalPattern(obj *goja.Object) (w regex.OriginalPattern, source string) {
+func (vm *VM) originalPattern(obj *goja.Object) (original regex.OriginalPattern, source string) {
 	if vm.translation != nil {
 		source = vm.translation.source(goja.FunctionCall{This: obj}).String()
 		if w, ok := regex.RecoverOriginal(source); ok {
@@ -201,14 +201,14 @@ func (vm *VM) addIndicesAndGroupNames(m *regexMatcher, text, found goja.Value) {
 
 // newRegexMatcher returns the regexMatcher for source, or nil if [regex.Translate] has not rewritten source.
 func newRegexMatcher(source string) *regexMatcher {
-	w, ok := regex.RecoverOriginal(source)
+	original, ok := regex.RecoverOriginal(source)
 	if !ok {
 		return nil
 	}
 
-	m := &regexMatcher{unicode: w.HasFlag('u') || w.HasFlag('v'), linear: regex.CompileLinear(w)}
-	if w.HasFlag('d') {
-		_, flags, _ := regex.Translate(w)
+	m := &regexMatcher{unicode: original.HasFlag('u') || original.HasFlag('v'), linear: regex.CompileLinear(original)}
+	if original.HasFlag('d') {
+		_, flags, _ := regex.Translate(original)
 		m.Matcher, _ = regex.NewMatcher(source, flags) // goja has already compiled this pattern, so it is valid
 	}
 	return m
