@@ -148,6 +148,7 @@ func (vm *VM) plural(call goja.FunctionCall) goja.Value {
 		rules = plural.Ordinal
 	}
 
+	locale := language.Make(call.Argument(0).String())
 	whole := call.Argument(2).String()
 	fraction := call.Argument(3).String()
 	lastDigits := func(s string) int {
@@ -158,9 +159,7 @@ func (vm *VM) plural(call goja.FunctionCall) goja.Value {
 	significantFraction := strings.TrimRight(fraction, "0")
 	// MatchPlural takes the operands that CLDR calls i, v, w, f and t.
 	form := rules.MatchPlural(
-		language.Make(
-			call.Argument(0).String(),
-		),
+		locale,
 		lastDigits(whole),
 		len(fraction),
 		len(significantFraction),

@@ -114,8 +114,8 @@ func (l *loop) nextTimers() *timerQueue {
 	if len(t.ofEarlierCalls) == 0 || l.hasUnfinishedWork() {
 		return &t.ofCurrentCall
 	}
-	if earlierCallIsFirst := len(t.ofCurrentCall) == 0 ||
-		!t.ofEarlierCalls[0].due.After(t.ofCurrentCall[0].due); earlierCallIsFirst {
+	earlierCallIsFirst := len(t.ofCurrentCall) == 0 || !t.ofEarlierCalls[0].due.After(t.ofCurrentCall[0].due)
+	if earlierCallIsFirst {
 		return &t.ofEarlierCalls
 	}
 	return &t.ofCurrentCall
