@@ -97,7 +97,8 @@ var localZone = sync.OnceValue(func() string {
 	return name
 })
 
-// timeFields returns the calendar and clock fields of a time value (argument 0) in a named time zone (argument 1).
+// timeFields returns the calendar and clock fields of a time value (argument 0) in a named time zone (argument 1). They
+// end with the zone's offset in minutes and its abbreviation.
 func (vm *VM) timeFields(call goja.FunctionCall) goja.Value {
 	name := call.Argument(1).String()
 	zone, err := loadZone(name)
@@ -116,7 +117,7 @@ var zones sync.Map //nolint:gochecknoglobals // a cache
 
 // loadZone returns the time zone for an IANA name or a fixed offset such as +01:00.
 func loadZone(name string) (*time.Location, error) {
-	// The file system accepts many spellings of a name, such as Europe//Berlin. Only the latest one is cached.
+	// The file system accepts many spellings of a name, such as Europe//Berlin. Only the latest spelling is cached.
 	key := strings.ToLower(path.Clean(name))
 	if zone, ok := zones.Load(key); ok && zone.(*time.Location).String() == name {
 		return zone.(*time.Location), nil

@@ -92,8 +92,7 @@ var builtinLimits = map[string][]builtinLimit{
 			}
 		}, "every", "filter", "find", "findIndex", "findLast", "findLastIndex", "flatMap", "forEach", "reduce",
 			"reduceRight", "some"),
-		// These work directly on the elements of a lazily parsed JSON array. With true, they first parse all
-		// elements.
+		// These work directly on the elements of a lazily parsed JSON array. With true, they first parse all elements.
 		unproxied(true, "copyWithin", "reverse", "shift", "splice", "unshift"),
 		unproxied(false, "includes", "indexOf", "lastIndexOf", "slice"),
 	),
@@ -130,9 +129,9 @@ var builtinLimits = map[string][]builtinLimit{
 	"String": withCheck((*VM).checkRaw, "raw"),
 }
 
-// installBuiltinLimits sets up builtinLimits when the VM is created. It cannot wait until a script looks up a global
-// such as Array, because a script can reach the same objects without that lookup, for example as [].constructor or
-// through a caught error. Most limits are only prepared here, and installed when their method is first accessed.
+// installBuiltinLimits sets up builtinLimits when the VM is created. This cannot be put off until a script looks up a
+// global such as Array, because a script can reach the same objects without that lookup, for example as [].constructor
+// or through a caught error. Most limits are only prepared here, and installed when their method is first accessed.
 func (vm *VM) installBuiltinLimits() error {
 	stringProto := vm.rt.ToValue("").ToObject(vm.rt).Prototype()
 	arrayProto := vm.rt.NewArray().Prototype()

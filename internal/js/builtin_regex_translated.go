@@ -30,12 +30,13 @@ type regexMatcher struct {
 // maxMatchers bounds a VM's cache of matchers.
 const maxMatchers = 100
 
-// translatePattern rewrites the arguments of the RegExp constructor if they use syntax that goja lacks.
+// translatePattern rewrites the arguments of the RegExp constructor if they use syntax that goja lacks. It throws a
+// SyntaxError for an invalid pattern.
 func (vm *VM) translatePattern(call *goja.ConstructorCall) {
 	pattern := call.Argument(0)
 	flags := call.Argument(1)
-	var written regex.OriginalPattern
-	source := "" // the pattern that goja would compile without translation
+	var written regex.OriginalPattern // the pattern and flags as the script has written them
+	source := ""                      // the pattern that goja would compile without translation
 	if obj, ok := pattern.(*goja.Object); ok {
 		if !isRegExp(obj) || goja.IsUndefined(flags) {
 			return
@@ -228,7 +229,7 @@ func (vm *VM) matchIndices(m *regexMatcher, text goja.String, matchStart int) go
 	// The matcher counts characters, but JavaScript counts code units.
 	var characters []rune
 	var offsets []int // code unit offset of each character
-	start := 0
+	start := 0        // matchStart, as an index into characters
 	for i := 0; i < text.Length(); i++ {
 		if i == matchStart {
 			start = len(characters)

@@ -102,7 +102,7 @@ func (vm *VM) addAbandonableOperation() (settle func(fn func()), abandon func() 
 	}
 }
 
-// hasUnfinishedWork reports whether an asynchronous operation is pending, other than canceled ones and those from
+// hasUnfinishedWork reports whether an asynchronous operation is pending, other than abandoned ones, such as those from
 // [Subscribe].
 func (l *loop) hasUnfinishedWork() bool { return l.pending > l.abandoned }
 
@@ -210,8 +210,8 @@ func (l *loop) reset() {
 	l.usedPending = false
 }
 
-// WaitUntil is like [Run.Wait], but can stop early. It calls the given function each time it is about to block, and
-// stops if the function returns true. It reports whether the run has settled.
+// WaitUntil is like [Run.Wait], but can stop early. It calls shouldStop each time it is about to block, and stops if
+// that returns true. It reports whether the run has settled.
 func (r *Run) WaitUntil(shouldStop func() bool) bool {
 	for !r.Resume() {
 		if shouldStop() {
