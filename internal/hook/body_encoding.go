@@ -41,14 +41,14 @@ func (f *frame) decompress(raw []byte, encodings []string, limit int64) ([]byte,
 	return f.runDecoder(func(bodies *js.Bodies) ([]byte, error) { return decompress(raw, encodings, limit, bodies) })
 }
 
-// decompressResponse is decompress for an upstream's body. It also knows Brotli, so that the Accept-Encoding of
-// browsers can be forwarded as it is.
+// decompressResponse is like [frame.decompress], for an upstream's body. It also knows Brotli, so that the
+// Accept-Encoding of browsers can be forwarded as it is.
 func (f *frame) decompressResponse(raw []byte, encodings []string, limit int64) ([]byte, error) {
 	if len(raw) == 0 || len(encodings) != 1 || !strings.EqualFold(encodings[0], "br") {
 		return f.decompress(raw, encodings, limit)
 	}
 	return f.runDecoder(func(bodies *js.Bodies) ([]byte, error) {
-		return readAll(bodies.Reader(brotli.NewReader(bytes.NewReader(raw))), -1, limit)
+		return readAll(bodies.Reader(brotli.NewReader(bytes.NewReader(raw))), -1, limit) // -1: the length is unknown
 	})
 }
 

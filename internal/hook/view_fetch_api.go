@@ -76,7 +76,8 @@ func (up *upstreamResponse) warnOfMistakes(f *frame, v goja.Value) {
 		up.statusReads.warn()
 	}
 
-	// An arrow function also returns the value of an assignment, of a chained call, or of a condition.
+	// An arrow function also returns the value of an assignment, of a chained call, or of a condition. So only another
+	// object than upstream, a nonempty string, or a nonzero number without a change of the status counts as a mistake.
 	obj, _ := v.(*goja.Object)
 	meantAsBody := (obj != nil && obj != f.upstreamObj) || (goja.IsString(v) && v.ToBoolean())
 	meantAsStatus := goja.IsNumber(v) && v.ToBoolean() && !up.wasSetByScript(up.resp.StatusCode)

@@ -12,7 +12,7 @@ import (
 const (
 	// listSize is the number of counters that a route has for its consumers in one minute.
 	listSize = 32
-	// maxLists bounds the lists that a node keeps, to about 12 MiB if all are full.
+	// maxLists limits the lists that a node keeps. If all are full, they take about 12 MiB.
 	maxLists = 8192
 )
 

@@ -10,7 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/event"
 )
 
-// The budgets for frames that are handed over. They leave half of a 4 MiB message for names, failures and keys.
+// The budgets, in bytes, for the frames (the counts of one period) that are handed over. They leave half of a 4 MiB
+// message for names, failures and keys.
 const (
 	handoverTotalsBudget  = 1 << 19
 	handoverDetailsBudget = 3 << 19
@@ -70,7 +71,7 @@ func (r *Recorder) TakeOver(message []byte) error {
 	defer r.mu.Unlock()
 	r.namespaceHistory.absorb(handed.namespaceHistory)
 	r.detailHistory.absorb(handed.detailHistory)
-	r.version++
+	r.version++ // the histories have changed
 	return nil
 }
 
@@ -79,6 +80,7 @@ func (h *history) absorb(other *history) {
 	for _, f := range other.frames {
 		records := map[uint32]*Counts{}
 		for r := (recordReader{rest: f.Data}); r.next(); {
+			// Several of the other history's series may get the same ID, so their counts are added up.
 			id := h.ensureSeries(other.series[r.id].Key, f.end()-1)
 			records[id] = cmp.Or(records[id], new(Counts))
 			r.addTo(records[id])

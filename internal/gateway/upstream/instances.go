@@ -39,8 +39,8 @@ func (ps *Pools) ApplyStagedInstances() {
 		return
 	}
 
-	// The trackers of these services move to oldHealth. bindService takes back those that stay, and the rest are
-	// retired.
+	// A tracker holds the health of one address. Those of the affected services move to oldHealth. bindService takes
+	// back those that stay, and the rest are retired.
 	var affected []*Service
 	oldHealth := map[trackerKey]*tracker{}
 	for _, s := range ps.services {
@@ -71,8 +71,9 @@ func (s *Service) instanceListKey() [2]string {
 	return [2]string{s.Resource.Namespace, s.Resource.Instances}
 }
 
-// instancesOf returns the addresses of the service's list of instances, or nil if it has none. A gateway without
-// Discover is offline and can reach only the address of the service's URL, so it gets that. The caller holds mu.
+// instancesOf returns the addresses of the service's list of instances, or nil if it has none. Without
+// options.Discover, the gateway is offline and can reach only the address of the service's URL, so that address is
+// returned. The caller holds ps.mu.
 func (ps *Pools) instancesOf(s *Service, options *Options) []string {
 	switch {
 	case s.Resource.Instances == "":

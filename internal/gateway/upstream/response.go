@@ -24,7 +24,8 @@ func (x *Exchange) prepareForClient(res *http.Response) error {
 		if x.tracker != nil && result.healthEvidence == healthy {
 			x.tracker.recordResponseHeader(x.began)
 		}
-		// A healthy-looking response may still break off, so its result waits for the body. A 101 has no body.
+		// A response that looks healthy may still break off, so its result waits for the body, unless its status or
+		// latency has already marked the upstream as unhealthy. A 101 has no body.
 		isDecided := result.healthEvidence != healthy || result.markedUnhealthy
 		if isDecided || res.StatusCode == http.StatusSwitchingProtocols {
 			x.recordResult(result)

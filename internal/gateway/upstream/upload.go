@@ -24,7 +24,7 @@ type upload struct {
 	remaining int64 // in bytes, or negative if the length is unknown
 
 	mu         sync.Mutex
-	stallLimit time.Duration // for one read; 0 if there is none, or no longer
+	stallLimit time.Duration // for one read; 0 if there is no limit, or it has been removed
 	timer      *time.Timer
 	reading    bool
 	hasPaused  bool      // a read has taken at least longWait
@@ -150,6 +150,7 @@ type uploadProgress struct {
 	err                error // a *StatusError, or nil
 }
 
+// progress returns the current state of the upload. u may be nil.
 func (u *upload) progress() uploadProgress {
 	if u == nil {
 		return uploadProgress{}
