@@ -52,7 +52,7 @@ func (f *Result) Merge(existing []*resource.Route, followsDescription func(resou
 			// The user has added hosts or a condition since the import. A second route would lack those and its guards.
 			old = sameName
 		}
-		follows := old != nil && followsDescription(old.Key())
+		oldFollowsDescription := old != nil && followsDescription(old.Key())
 
 		// A variant is an operation that differs from another only by its query string, and so has a condition. A new
 		// variant must not bypass the steps of the route that now gets its requests, so it starts as a copy of that
@@ -61,7 +61,7 @@ func (f *Result) Merge(existing []*resource.Route, followsDescription func(resou
 			plain := resource.Route{Paths: route.Paths, Methods: route.Methods}
 			if base := cmp.Or(byClaim[plain.Claims()[0].Token], byPath[route.Methods[0]+route.Paths[0]]); base != nil {
 				old = new(*base)
-				follows = followsDescription(base.Key())
+				oldFollowsDescription = followsDescription(base.Key())
 				old.Name = route.Name
 				old.When = route.When
 				if nameInUse[route.Name] {
@@ -104,11 +104,11 @@ func (f *Result) Merge(existing []*resource.Route, followsDescription func(resou
 			f.UnchangedRoutes = append(f.UnchangedRoutes, old.Key())
 		default:
 			merged := *old
-			if follows &&
+			if oldFollowsDescription &&
 				followsDescription(resource.Key{Kind: "service", Namespace: old.Namespace, Name: old.Service}) {
 				merged.Service = route.Service
 			}
-			f.Routes[i] = f.updatedRoute(place, merged, route, follows)
+			f.Routes[i] = f.updatedRoute(place, merged, route, oldFollowsDescription)
 			anyExists = true
 		}
 	}
