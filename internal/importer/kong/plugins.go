@@ -40,12 +40,12 @@ func convertCorrelationID(p *plugin, result *conversion) {
 // convertIPRestriction converts the plugin ip-restriction. Only an allow list makes it a guard.
 func convertIPRestriction(p *plugin, result *conversion) {
 	var o options
-	for _, names := range [][2]string{{"allow", "whitelist"}, {"deny", "blacklist"}} {
-		ranges := slices.Concat(p.config.texts(names[0]), p.config.texts(names[1]))
+	for _, list := range []struct{ name, oldName string }{{"allow", "whitelist"}, {"deny", "blacklist"}} {
+		ranges := slices.Concat(p.config.texts(list.name), p.config.texts(list.oldName))
 		if slices.ContainsFunc(ranges, func(r string) bool { return !validRange(r) }) {
-			p.config.reportInvalid(names[0], "must list IP addresses or CIDR ranges")
+			p.config.reportInvalid(list.name, "must list IP addresses or CIDR ranges")
 		}
-		o.set(names[0], ranges)
+		o.set(list.name, ranges)
 	}
 
 	if o == nil {
@@ -125,11 +125,8 @@ func (ch *chain) convertRateLimit(p *plugin, result *conversion) {
 		if limit < 1 {
 			config.reportInvalid(period.field, "must be at least 1")
 		}
-		o := options{
-			{"limit", limit},
-			{"window", period.window},
-		}.withUnlessEmpty("by", by).
-			withUnlessEmpty("name", name)
+		o := options{{"limit", limit}, {"window", period.window}}
+		o = o.withUnlessEmpty("by", by).withUnlessEmpty("name", name)
 		result.steps = append(result.steps, step{policy: "rate-limit", options: o})
 	}
 

@@ -31,37 +31,43 @@ func readEdits(p *plugin, result *conversion, targets ...string) (edits []edit) 
 	for _, action := range actions {
 		section := p.config.child(action)
 		for _, target := range targets {
-			for _, node := range section.scalars(target) {
-				e := edit{action: action, target: target, value: template{p.converter.expandRequired(node), node.Line}}
-				e.value.fromEnvironment = e.value.fromEnvironment || p.converter.mayContainRenderedVariable(node)
-				// An entry is "name:value". For rename, the value is the new name.
-				name, value, _ := strings.Cut(e.value.text, ":")
-				e.name = strings.TrimSpace(name)
-				e.value.text = strings.TrimLeft(value, ":")
-				if target == "headers" || action == "rename" {
-					e.value.text = strings.TrimSpace(e.value.text)
-				}
-
-				validNames := headerName.MatchString(e.name) &&
-					(action != "rename" || headerName.MatchString(e.value.text))
-				switch {
-				case target == "headers" && !validNames:
-					result.blockers = append(result.blockers, p.converter.report(
-						Blocked, node.Line, "%s: a header name has unsupported characters", section.label,
-					))
-				case action == "remove" || e.value.text != "":
-					edits = append(edits, e)
-				case (action != "add" && action != "append") || target != "headers":
-					// The entry has no value. That is harmless only for a header to add or append, which Kong skips.
-					result.blockers = append(
-						result.blockers,
-						p.converter.report(Blocked, node.Line, "%s: an entry has no value", section.label),
-					)
-				}
-			}
+			edits = append(edits, readEditList(p, result, section, action, target)...)
 		}
 		if action == "replace" && slices.Contains(targets, "querystring") {
 			readURI(p, result, section)
+		}
+	}
+	return edits
+}
+
+// readEditList reads the entries of one action for one target, such as add.headers. section is the action's part of the
+// configuration. An entry that cannot be converted is added to result.blockers, which closes the route.
+func readEditList(p *plugin, result *conversion, section *object, action, target string) (edits []edit) {
+	for _, node := range section.scalars(target) {
+		e := edit{action: action, target: target, value: template{p.converter.expandRequired(node), node.Line}}
+		e.value.fromEnvironment = e.value.fromEnvironment || p.converter.mayContainRenderedVariable(node)
+		// An entry is "name:value". For rename, the value is the new name.
+		name, value, _ := strings.Cut(e.value.text, ":")
+		e.name = strings.TrimSpace(name)
+		e.value.text = strings.TrimLeft(value, ":")
+		if target == "headers" || action == "rename" {
+			e.value.text = strings.TrimSpace(e.value.text)
+		}
+
+		validNames := headerName.MatchString(e.name) && (action != "rename" || headerName.MatchString(e.value.text))
+		switch {
+		case target == "headers" && !validNames:
+			result.blockers = append(result.blockers, p.converter.report(
+				Blocked, node.Line, "%s: a header name has unsupported characters", section.label,
+			))
+		case action == "remove" || e.value.text != "":
+			edits = append(edits, e)
+		case target == "headers" && (action == "add" || action == "append"):
+			// Kong skips such an entry if it has no value.
+		default:
+			result.blockers = append(result.blockers, p.converter.report(
+				Blocked, node.Line, "%s: an entry has no value", section.label,
+			))
 		}
 	}
 	return edits
@@ -95,28 +101,21 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 		result.steps = append(result.steps, caddyStep("method "+method))
 	}
 
-	// Edits of Host are converted here, and removed from the list.
-	edits := slices.DeleteFunc(readEdits(p, result, "headers", "querystring"), func(e edit) bool {
-		result.changesIdentity = result.changesIdentity || strings.EqualFold(e.name, identityHeader) ||
-			strings.EqualFold(e.value.text, identityHeader)
+	var edits []edit // without those of Host
+	for _, e := range readEdits(p, result, "headers", "querystring") {
+		if strings.EqualFold(e.name, identityHeader) || strings.EqualFold(e.value.text, identityHeader) {
+			result.changesIdentity = true
+		}
 		if e.target == "headers" && (e.action == "rename" || e.action == "replace") {
 			p.config.reportHeadersDroppedByCaddy(e.action, e.name)
 		}
 
-		if e.target != "headers" || !strings.EqualFold(e.name, "Host") {
-			return false
+		if e.target == "headers" && strings.EqualFold(e.name, "Host") {
+			convertHostEdit(p, result, e)
+		} else {
+			edits = append(edits, e)
 		}
-		// "$(" begins one of Kong's templates.
-		if host, ok := caddyfileToken(e.value.text); e.action == "replace" && ok && !strings.Contains(host, "$(") {
-			result.steps = append(result.steps, caddyStep("request_header Host "+host))
-			result.preserveHost = true
-		} else if e.action == "replace" || e.action == "append" {
-			result.blockers = append(result.blockers, p.converter.report(
-				Blocked, e.value.line, "%s: Host can only be replaced by a fixed value", p.label,
-			))
-		}
-		return true
-	})
+	}
 
 	needsModule := func(e edit) bool {
 		_, ok := caddyfileToken(e.value.text)
@@ -128,7 +127,27 @@ func convertRequestTransformer(p *plugin, result *conversion) {
 		p.converter.addTransformerModule(p, result, edits)
 		return
 	}
+	addRequestHeaderSteps(result, edits)
+}
 
+// convertHostEdit converts an edit of the Host header, which can only be replaced by a fixed value. Any other replace,
+// and an append, close the route. The remaining actions are ignored.
+func convertHostEdit(p *plugin, result *conversion, e edit) {
+	host, ok := caddyfileToken(e.value.text)
+	isFixed := ok && !strings.Contains(host, "$(") // "$(" begins one of Kong's templates
+	switch {
+	case e.action == "replace" && isFixed:
+		result.steps = append(result.steps, caddyStep("request_header Host "+host))
+		result.preserveHost = true
+	case e.action == "replace" || e.action == "append":
+		result.blockers = append(result.blockers, p.converter.report(
+			Blocked, e.value.line, "%s: Host can only be replaced by a fixed value", p.label,
+		))
+	}
+}
+
+// addRequestHeaderSteps converts edits of request headers with fixed values to request_header directives.
+func addRequestHeaderSteps(result *conversion, edits []edit) {
 	// Unconditional directives are collected into one step. A conditional one needs its own.
 	var lines []string
 	flush := func() {

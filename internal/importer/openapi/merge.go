@@ -60,16 +60,10 @@ func (f *Result) Merge(existing []*resource.Route, followsDescription func(resou
 		if old == nil && route.When != "" {
 			plain := resource.Route{Paths: route.Paths, Methods: route.Methods}
 			if base := cmp.Or(byClaim[plain.Claims()[0].Token], byPath[route.Methods[0]+route.Paths[0]]); base != nil {
-				old = new(*base)
+				old = copyForVariant(base, route)
 				oldFollowsDescription = followsDescription(base.Key())
-				old.Name = route.Name
-				old.When = route.When
 				if nameInUse[route.Name] {
 					old.Name = takenNames.reserveUnique(route.Name)
-				}
-				// A condition that the user has written is kept.
-				if base.When != "" && !variantCondition.MatchString(base.When) {
-					old.When += " && (" + base.When + ")"
 				}
 			}
 		}
@@ -104,8 +98,8 @@ func (f *Result) Merge(existing []*resource.Route, followsDescription func(resou
 			f.UnchangedRoutes = append(f.UnchangedRoutes, old.Key())
 		default:
 			merged := *old
-			if oldFollowsDescription &&
-				followsDescription(resource.Key{Kind: "service", Namespace: old.Namespace, Name: old.Service}) {
+			oldService := resource.Key{Kind: "service", Namespace: old.Namespace, Name: old.Service}
+			if oldFollowsDescription && followsDescription(oldService) {
 				merged.Service = route.Service
 			}
 			f.Routes[i] = f.updatedRoute(place, merged, route, oldFollowsDescription)
@@ -115,6 +109,18 @@ func (f *Result) Merge(existing []*resource.Route, followsDescription func(resou
 
 	f.Routes = slices.DeleteFunc(f.Routes, func(r *resource.Route) bool { return r == nil })
 	return anyExists
+}
+
+// copyForVariant returns a copy of the existing route base, with the name and the condition of an imported variant. A
+// condition that the user has written for base is kept.
+func copyForVariant(base, variant *resource.Route) *resource.Route {
+	route := new(*base)
+	route.Name = variant.Name
+	route.When = variant.When
+	if base.When != "" && !variantCondition.MatchString(base.When) {
+		route.When += " && (" + base.When + ")"
+	}
+	return route
 }
 
 // SkipForeignOperations leaves out the operations whose requests another import sends to another service. Merge would
