@@ -39,7 +39,7 @@ type timers struct {
 // maxTimers is how many timers a call may have at a time.
 const maxTimers = 10000
 
-// add sets a timer for the running script, and returns its ID.
+// add sets a timer for the running script, and returns its ID. Outside a call, it does nothing and returns 0.
 func (t *timers) add(vm *VM, entry timer) int64 {
 	if !vm.inCall {
 		return 0
@@ -51,6 +51,7 @@ func (t *timers) add(vm *VM, entry timer) int64 {
 	t.lastID++
 	entry.id = t.lastID
 	entry.context = vm.AsyncContext()
+	// A timer that is set by work left from an earlier call belongs to that call too.
 	entry.fromEarlierCall = vm.inEarlierCall && t.earlierCallTimerHasRun
 	t.ofCurrentCall.insert(entry)
 	return entry.id

@@ -257,8 +257,8 @@ func convertFunction(p *plugin, result *conversion) {
 				)
 			case phase.Value == "log",
 				phase.Value == "header_filter" && !mayReject.MatchString(code) && !markerPattern.MatchString(code):
-				// This code cannot reject a request. In header_filter, that is known only if it has no variable
-				// (marker) either.
+				// This code cannot reject a request. In header_filter, that is known only if the code has no variable
+				// of the Kong file either, which markerPattern finds.
 				p.converter.report(
 					Omitted, node.Line, "%s: Lua in the phase %s; rewrite it as a module", p.label, phase.Value,
 				)

@@ -79,7 +79,7 @@ func readURI(p *plugin, result *conversion, section *object) {
 	if node == nil {
 		return
 	}
-	// A variable in lower case is a common misspelling of a capture.
+	// An unset variable whose name is not in upper case, such as ${id}, is a common misspelling of a capture.
 	if unset := p.converter.expand(node).unsetVariable; unset != strings.ToUpper(unset) {
 		result.blockers = append(result.blockers, p.converter.report(
 			Blocked, node.Line, "%s: uri has ${%s}, which Kong does not replace; write $(uri_captures.%[2]s)",
@@ -216,7 +216,7 @@ func convertResponseTransformer(p *plugin, result *conversion) {
 			lines = append(lines, "header {\n  >"+e.name+" "+value+"\n  match {\n    header "+e.name+" *\n  }\n}")
 		case e.action == "add":
 			lines = append(lines, "header ?"+e.name+" "+value)
-		default:
+		default: // append
 			lines = append(lines, "header {\n  +"+e.name+" "+value+"\n  defer\n}")
 		}
 	}

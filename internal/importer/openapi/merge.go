@@ -19,12 +19,12 @@ type step = map[string]json.RawMessage
 // authentication unless the user has edited it. The resources for which followsDescription is true can also lose their
 // authentication, or get another service. Merge reports whether any route exists already.
 func (f *Result) Merge(existing []*resource.Route, followsDescription func(resource.Key) bool) (anyExists bool) {
-	// A claim stands for the requests that one pattern of a route matches. Routes for the same requests have equal
-	// tokens.
+	// A claim stands for the requests that one pattern of a route matches. Routes for the same requests have claims
+	// with equal tokens.
 	byClaim := map[string]*resource.Route{}
 	takenNames := nameSet{}
 	byName := map[string]*resource.Route{}
-	byPath := map[string]*resource.Route{}
+	byPath := map[string]*resource.Route{} // by the first method and the first path
 	for _, route := range existing {
 		takenNames[route.Name] = 1 // 1: taken, without a number appended so far
 		byName[route.Name] = route

@@ -22,7 +22,8 @@ const maxVariants = 64
 
 var queryWord = regexp.MustCompile(`^[\w$.:,/@\[\] -]+$`)
 
-// conditions returns a condition for each parameter in the query of a path template, or nil.
+// conditions returns a condition for each parameter in the query of a path template. It returns nil if there is no
+// query, or if a parameter cannot be written as a condition.
 func (c routeDraft) conditions() (conditions []string) {
 	values, err := url.ParseQuery(c.query)
 	for name, list := range values {
@@ -68,8 +69,8 @@ func (r *reader) separateQueryVariants() {
 	}
 }
 
-// implies reports whether a request that meets some conditions also meets others. A condition for any value of a
-// parameter, which ends in *, is met by every condition on that parameter.
+// implies reports whether a request that meets all of conditions also meets all of others. A condition for any value of
+// a parameter, which ends in *, is met by every condition on that parameter.
 func implies(conditions, others []string) bool {
 	return !slices.ContainsFunc(others, func(other string) bool {
 		return !slices.ContainsFunc(conditions, func(condition string) bool {
