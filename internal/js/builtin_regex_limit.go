@@ -73,9 +73,12 @@ func tryMatch(exec func(goja.FunctionCall) goja.Value, call goja.FunctionCall) (
 		if recovered == nil {
 			return
 		}
+		// goja's own values are exceptions, although some of them are strings too.
 		if _, thrown := recovered.(goja.Value); !thrown && reflect.TypeOf(recovered).Kind() == reflect.String {
-			for _, err = range [...]error{regexp2.ErrMatchTimeout, regexp2.ErrBacktrackingStackLimit} {
-				if strings.HasPrefix(reflect.ValueOf(recovered).String(), err.Error()) {
+			message := reflect.ValueOf(recovered).String()
+			for _, limitErr := range [...]error{regexp2.ErrMatchTimeout, regexp2.ErrBacktrackingStackLimit} {
+				if strings.HasPrefix(message, limitErr.Error()) {
+					err = limitErr
 					return
 				}
 			}

@@ -94,33 +94,39 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 		}
 	}
 
-	// Decide about each stored resource that is not imported. In the order of Kinds, a resource comes before those
-	// that it uses, so they are marked as used in time.
+	// In the order of Kinds, a resource comes before those that it uses, so they are marked as used in time.
 	for _, obj := range p.stored {
-		switch key := obj.Key(); {
-		case p.imported[key] != nil:
-		case !p.owned[key]:
-			if route, ok := obj.(*resource.Route); ok && p.usesImportedService(route) {
-				p.protectForeignRoute(route)
-			}
-			p.markUsed(obj)
-			if p.doubtful[key] && (key.Kind == "route" || key.Kind == "key") {
-				p.plan.OfUncertainOrigin = append(p.plan.OfUncertainOrigin, key.String())
-			}
-		case p.used[key]:
-			p.markUsed(obj)
-			p.warn(
-				lint.ImportLeftover,
-				key,
-				"is left over from an earlier import, and stays because another resource uses it",
-			)
-		case p.Prune:
-			p.plan.Delete = append(p.plan.Delete, key)
-		default:
-			p.keepLeftover(obj)
+		if p.imported[obj.Key()] == nil {
+			p.decideUnimported(obj)
 		}
 	}
 	return &p.plan, nil
+}
+
+// decideUnimported decides what happens to a stored resource that the import does not have. It is a leftover if an
+// earlier import of the same name has made it, which p.owned tells. p.doubtful has those for which that is uncertain.
+func (p *planner) decideUnimported(obj resource.Object) {
+	switch key := obj.Key(); {
+	case !p.owned[key]:
+		if route, ok := obj.(*resource.Route); ok && p.usesImportedService(route) {
+			p.protectForeignRoute(route)
+		}
+		p.markUsed(obj)
+		if p.doubtful[key] && (key.Kind == "route" || key.Kind == "key") {
+			p.plan.OfUncertainOrigin = append(p.plan.OfUncertainOrigin, key.String())
+		}
+	case p.used[key]:
+		p.markUsed(obj)
+		p.warn(
+			lint.ImportLeftover,
+			key,
+			"is left over from an earlier import, and stays because another resource uses it",
+		)
+	case p.Prune:
+		p.plan.Delete = append(p.plan.Delete, key)
+	default:
+		p.keepLeftover(obj)
+	}
 }
 
 // warn adds a warning whose message begins with the resource.
