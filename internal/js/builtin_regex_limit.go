@@ -88,8 +88,8 @@ func tryMatch(exec func(goja.FunctionCall) goja.Value, call goja.FunctionCall) (
 	return exec(call), nil
 }
 
-// isRuledOutInLinearTime reports whether re is certain not to match text. It uses Go's linear-time regexp engine; see
-// [regex.CompileLinear].
+// isRuledOutInLinearTime reports whether re is certain not to match text. It uses m.linear, a version of re for Go's
+// linear-time regexp engine; see [regex.CompileLinear].
 func (vm *VM) isRuledOutInLinearTime(m *regexMatcher, re *goja.Object, text goja.Value) bool {
 	s, ok := text.(goja.String)
 	// Skip the check if lastIndex is not zero. Otherwise, each step of a global search would rescan the whole string.

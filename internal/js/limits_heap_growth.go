@@ -16,7 +16,8 @@ func newGrowth(base uint64) heapGrowth { return heapGrowth{base: base, peak: bas
 // observe updates the estimate with a new heap reading. Any growth since the last reading is divided by suspects, the
 // number of goroutines that may have caused it. Pass 0 if the call cannot have caused the growth.
 func (g *heapGrowth) observe(heap heapSize, suspects int) {
-	// A lower baseline means that memory was freed, so measure further growth from there.
+	// heap.objects is the present size of the heap. A lower heap.baseline means that memory was freed, so measure
+	// further growth from there.
 	g.base = min(g.base, heap.baseline)
 	g.peak = min(g.peak, heap.baseline)
 

@@ -16,9 +16,9 @@ import (
 type Options struct {
 	// Namespace is the stored or new namespace.
 	Namespace *resource.Namespace
-	// Prune deletes the leftovers.
+	// Prune deletes the leftovers: the resources of an earlier import that the files no longer have.
 	Prune bool
-	// ChangedSecrets are the stored secrets that get another value.
+	// ChangedSecrets are the stored secrets to which the import gives another value.
 	ChangedSecrets map[resource.Key]bool
 	// Usernames has the username in the files of each imported consumer, by its name.
 	Usernames map[string]string
@@ -43,7 +43,7 @@ type planner struct {
 
 	imported        map[resource.Key]resource.Object
 	routesByClaim   map[string]*resource.Route // the imported routes, by each set of requests that they match
-	used            map[resource.Key]bool      // by the resources that are not leftovers
+	used            map[resource.Key]bool      // what the resources that stay depend on
 	vacatedPrefixes []string                   // beginnings of the paths that a stored route gives up
 	admitsNewKeys   bool                       // whether a key is new, or has other groups
 	revokedLogins   map[login]bool
@@ -134,7 +134,8 @@ func (p *planner) warn(rule lint.Rule, key resource.Key, format string, args ...
 	p.plan.Warnings = append(p.plan.Warnings, rule.At(key, "", "%s %s", key, fmt.Sprintf(format, args...)))
 }
 
-// nameKeys gives each key the name of the stored one with its hash, or else an unused name.
+// nameKeys gives each imported API key the name of the stored one with the same hash. If there is none and its name is
+// taken, it gets a numbered one, such as alice-2.
 func (p *planner) nameKeys(imported []resource.Object) {
 	byHash := map[string]string{}
 	taken := map[string]bool{}
@@ -166,7 +167,7 @@ const staysExpiredMessage = "stays expired; remove it from the file, or clear it
 // copyStoredSettings gives imported keys and consumers the fields of the stored ones that no file can set. A consumer
 // whose name now stands for someone else does not inherit the plan and data.
 func (p *planner) copyStoredSettings(imported []resource.Object) {
-	reassigned := map[string]bool{} // a numbered name can pass to another username
+	reassigned := map[string]bool{} // consumers whose name, such as alice-2, has passed to another user
 	for _, k := range OfType[*resource.APIKey](imported) {
 		if old, ok := p.storedByKey[k.Key()].(*resource.APIKey); ok && old.ExpiresAt.Unix() != importRevocationTime {
 			reassigned[k.Consumer] = reassigned[k.Consumer] || old.Consumer != k.Consumer
@@ -255,7 +256,7 @@ func (p *planner) protectForeignRoute(route *resource.Route) {
 // keepLeftover warns about a leftover that stays, and changes it so that it admits no more than before.
 func (p *planner) keepLeftover(obj resource.Object) {
 	stateNote := ""
-	changed := importNameOf(obj) != p.name
+	changed := importNameOf(obj) != p.name // MarkOwned will change its tags
 	switch obj := obj.(type) {
 	case *resource.APIKey: // it would be valid for every new route
 		stateNote = ", and is revoked"
@@ -294,6 +295,7 @@ func (p *planner) markUsed(obj resource.Object) {
 	}
 }
 
+// secretCall matches a call such as getSecret("name") in the source of a module.
 var secretCall = regexp.MustCompile(`[sS]ecret\(["']([\w.-]+)["']\)`)
 
 // dependenciesOf returns the resources that one uses directly.
