@@ -22,9 +22,9 @@ import (
 // both. Other fields are visible to anyone who may read resources, so they accept only the variables that the operator
 // has listed. ok is false if it has recorded an error.
 func (l *loader) expandPlaceholders(kind *resource.Kind, node *yaml.Node, fields []member) (_ []member, ok bool) {
-	literal := false
+	isLiteral := false
 	if m := memberOf(fields, literalKey); m != nil {
-		if json.Unmarshal(m.value, &literal) != nil {
+		if json.Unmarshal(m.value, &isLiteral) != nil {
 			l.recordErrorAt(lineOfKey(node, literalKey), "%s: %s must be true or false", kind.Name, literalKey)
 			return nil, false
 		}
@@ -34,18 +34,18 @@ func (l *loader) expandPlaceholders(kind *resource.Kind, node *yaml.Node, fields
 	if l.reader.LookupEnv == nil { // placeholders are not to be expanded
 		return fields, true
 	}
-	if kind.IsCredential && !literal {
+	if kind.IsCredential && !isLiteral {
 		l.notePlainCredentials(kind, node, fields)
 	}
 
 	ok = true
-	var withoutValue []*resource.Field
+	var fieldsWithoutValue []*resource.Field
 	for i := range fields {
 		f, known := kind.FieldByName(fields[i].name)
 		if !known || !takesPlaceholders(f) {
 			continue
 		}
-		if literal && !acceptsSecretPlaceholders(f) {
+		if isLiteral && !acceptsSecretPlaceholders(f) {
 			continue
 		}
 
@@ -56,13 +56,13 @@ func (l *loader) expandPlaceholders(kind *resource.Kind, node *yaml.Node, fields
 			ok = false
 		}
 		if len(l.placeholdersWithoutValue) > missingBefore {
-			withoutValue = append(withoutValue, f)
+			fieldsWithoutValue = append(fieldsWithoutValue, f)
 		}
 
 		l.recordUnexpandedValue(f, fields[i].value, value)
 		fields[i].value = value
 	}
-	return replaceMissingValues(kind, fields, withoutValue), ok
+	return replaceMissingValues(kind, fields, fieldsWithoutValue), ok
 }
 
 // literalKey is the key of a resource that turns off placeholders, except in secrets, keys and certificates.
@@ -76,12 +76,12 @@ func acceptsSecretPlaceholders(f *resource.Field) bool { return f.Quiet && f.Typ
 
 // replaceMissingValues makes a resource valid although some of its fields have placeholders without a value. It redacts
 // such a secret, and drops such a certificate together with its key.
-func replaceMissingValues(kind *resource.Kind, fields []member, withoutValue []*resource.Field) []member {
+func replaceMissingValues(kind *resource.Kind, fields []member, fieldsWithoutValue []*resource.Field) []member {
 	if _, hashed := kind.FieldByName("hash"); hashed {
 		return fields // a stand-in is a valid key or token
 	}
 
-	for _, f := range withoutValue {
+	for _, f := range fieldsWithoutValue {
 		switch {
 		case f.Secret && memberOf(fields, f.Name) != nil:
 			fields = withMember(fields, member{name: f.Name, value: mustMarshalJSON(resource.Redacted)})

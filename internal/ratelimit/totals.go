@@ -229,14 +229,14 @@ func monthExpired(date int64, now time.Time) bool {
 
 // isPastNextPeriod reports whether the period after that of the total has ended in every time zone.
 func (k *totalKey) isPastNextPeriod(now time.Time) bool {
-	next := 24 * time.Hour
+	nextPeriod := 24 * time.Hour
 	switch k.Window {
 	case "week":
-		next *= 7
+		nextPeriod *= 7
 	case "month":
-		next = MaxWindow
+		nextPeriod = MaxWindow
 	}
-	return now.Sub(time.Unix(k.date, 0)) >= next+lastZoneDelay
+	return now.Sub(time.Unix(k.date, 0)) >= nextPeriod+lastZoneDelay
 }
 
 func (t *totals) shard(a Account) *totalShard {

@@ -73,12 +73,12 @@ func recordInputs(f *File, checker *inputChecker) *inputs {
 		Modules: map[string]bool{},
 		checker: checker,
 	}
-	module := f.IsDGateModule
+	isModule := f.IsDGateModule
 	f.inputs = in
 	f.IsDGateModule = func(path string) bool {
 		in.mu.Lock()
 		defer in.mu.Unlock()
-		in.Modules[path] = module(path)
+		in.Modules[path] = isModule(path)
 		return in.Modules[path]
 	}
 
