@@ -189,7 +189,6 @@ func standInValue(missing error) string {
 // resolvePlaceholder returns the value of {source.name} in the field f. It fails if the variable or file is missing or
 // empty. The error has only the name, never the value.
 func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (string, error) {
-	var value string
 	// In free text, a variable that the operator has not allowed stays as it is written, instead of being an error. An
 	// upload is a file that was sent to the admin API, and can read no variables or files.
 	isData := f.Type == "json" && f.Name != useField
@@ -203,35 +202,41 @@ func (l *loader) resolvePlaceholder(f *resource.Field, source, name string) (str
 	case l.reader.isUpload:
 		return "", fmt.Errorf("{%s.%s}: %w", source, name, errUploaded)
 	case source == "file":
-		subject := "the file " + name
-		if !filepath.IsAbs(name) {
-			name = filepath.Join(l.dir, name)
-		}
-		if l.reader.OnDependency != nil {
-			l.reader.OnDependency(name)
-		}
-
-		data, err := readText(name, resource.MaxSecretSize+2) // leaves room for a final \r\n
-		if err != nil {
-			return "", err
-		}
-		value = strings.TrimSuffix(strings.TrimSuffix(string(data), "\n"), "\r")
-		if value == "" {
-			return "", fmt.Errorf("%s %w", subject, errEmpty)
-		}
-	case !f.Quiet && !l.allowsVariable(name):
+		return l.readPlaceholderFile(name)
+	case !f.Quiet && !l.allowsVariable(name): // only a field whose value is never shown may use any variable
 		return "", errNotAllowed(bareName)
 	case isList:
 		return "", fmt.Errorf("{env.%s} is a list, but a single value is needed here; write {env.%s}", name, bareName)
-	default:
-		var set bool
-		value, set = l.reader.LookupEnv(name)
-		if !set {
-			return "", &VariableError{Name: name, Err: errUnset}
-		}
-		if value == "" {
-			return "", &VariableError{Name: name, Err: errEmpty}
-		}
+	}
+
+	value, set := l.reader.LookupEnv(name)
+	if !set {
+		return "", &VariableError{Name: name, Err: errUnset}
+	}
+	if value == "" {
+		return "", &VariableError{Name: name, Err: errEmpty}
+	}
+	return value, nil
+}
+
+// readPlaceholderFile returns the value of {file.name}: the file's text without a final line break. A relative name is
+// resolved against l.dir.
+func (l *loader) readPlaceholderFile(name string) (string, error) {
+	subject := "the file " + name
+	if !filepath.IsAbs(name) {
+		name = filepath.Join(l.dir, name)
+	}
+	if l.reader.OnDependency != nil {
+		l.reader.OnDependency(name)
+	}
+
+	data, err := readText(name, resource.MaxSecretSize+2) // leaves room for a final \r\n
+	if err != nil {
+		return "", err
+	}
+	value := strings.TrimSuffix(strings.TrimSuffix(string(data), "\n"), "\r")
+	if value == "" {
+		return "", fmt.Errorf("%s %w", subject, errEmpty)
 	}
 	return value, nil
 }

@@ -325,10 +325,8 @@ func (l *Limiter) AddTotal(e Entry, more Amounts) {
 
 	t := &l.totals
 	now := clock.Now()
-	key := totalKey{
-		// The date identifies the period.
-		namespace: e.Namespace, Account: e.Account, Item: e.Item, date: e.Calendar.periodAt(now.Unix()).date,
-	}
+	date := e.Calendar.periodAt(now.Unix()).date // identifies the period
+	key := totalKey{namespace: e.Namespace, Account: e.Account, Item: e.Item, date: date}
 	s := t.shard(e.Account)
 	t.lockAndDropExpired(s, now)
 
