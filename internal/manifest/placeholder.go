@@ -20,7 +20,7 @@ import (
 // expandPlaceholders replaces the placeholders in a resource's fields: {env.NAME} with the value of a variable, and
 // {file.PATH} with the text of a file. Secrets, keys and certificates, whose values never appear in errors, accept
 // both. Other fields are visible to anyone who may read resources, so they accept only the variables that the operator
-// has listed. ok is false if it has recorded an error.
+// has listed. ok is false if expandPlaceholders has recorded an error.
 func (l *loader) expandPlaceholders(kind *resource.Kind, node *yaml.Node, fields []member) (_ []member, ok bool) {
 	isLiteral := false
 	if m := memberOf(fields, literalKey); m != nil {
@@ -124,9 +124,9 @@ var envPlaceholderStart = regexp.MustCompile(`\{"?env\.`)
 // foreignPlaceholder matches the placeholders of other programs: the shell and Docker, a Caddyfile, Caddy, and Helm.
 var foreignPlaceholder = regexp.MustCompile(`\$\{\w+\}|\{\$\w+(:[^{}]*)?\}|^\{[a-z_]+\.[^{}\s]+\}$|^\{\{.*\}\}$`)
 
-// expandString replaces the placeholders in one string of the field f. It returns the first error. With
-// [Reader.AllowMissingSecrets], a secret's placeholder without a value gets a made-up one, and is noted in
-// l.placeholdersWithoutValue.
+// expandString replaces the placeholders in one string of the field f. It returns the first error. A large or secret
+// field, whose value is never shown, accepts files as well as variables. With [Reader.AllowMissingSecrets], a
+// placeholder without a value in such a field gets a made-up one, and is noted in l.placeholdersWithoutValue.
 func (l *loader) expandString(f *resource.Field, text string) (string, error) {
 	pattern := variablePattern
 	if f.Quiet {

@@ -143,9 +143,10 @@ type allowance struct {
 
 // totalPart is what one start of a node has counted under one plan.
 //
-// Its ID is that of the node, XORed with the [planMask]. Release 0.5.0 therefore takes each plan for another node, and
-// stores, relays and adds up the parts correctly. It replaces their terms with the latest of the total, which the ID
-// reveals. Its own parts have no mask, and count for the last plan that it knew.
+// Its ID is that of the node, XORed with the [planMask]. Release 0.5.0 knows no such mask. It takes each plan for
+// another node, and so stores, relays and adds up the parts correctly. But it replaces their terms with the latest of
+// the total, after which the plan no longer fits the ID; see [totalPart.hasOwnPlan]. The parts that it counts itself
+// have no mask, and count for the last plan that it knew.
 type totalPart struct {
 	id uint64
 	terms
@@ -243,7 +244,7 @@ func (t *totals) shard(a Account) *totalShard {
 	return &t.shards[maphash.String(t.seed, cmp.Or(a.Consumer, a.User))%totalShards]
 }
 
-// lockAndDropExpired locks a shard, and drops its expired totals at most once an hour.
+// lockAndDropExpired locks a shard, and drops its expired totals at most once an hour. The caller must unlock s.mu.
 func (t *totals) lockAndDropExpired(s *totalShard, now time.Time) {
 	s.mu.Lock()
 	if now.Sub(s.swept) < time.Hour {

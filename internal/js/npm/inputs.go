@@ -159,6 +159,7 @@ func (in *inputs) addBase(dir, base string) (found bool) {
 	}
 	for dir := range ancestors(dir) {
 		in.addFile(filepath.Join(dir, packagesDir, packageName(base), "package.json"))
+		// Once the base is found, add is not called for the remaining directories.
 		found = found || add(filepath.Join(dir, packagesDir, base))
 	}
 	return found

@@ -43,6 +43,7 @@ func (t *translator) tagFor(class string) string {
 
 // rewriteSurrogateClass rewrites a character class that may contain surrogates, so that regexp2 matches it correctly.
 func (t *translator) rewriteSurrogateClass(class string) string {
+	// t.surrogateTags is nil if the pattern needs no workaround.
 	if t.surrogateTags == nil || !surrogate.MatchString(class) {
 		return class
 	}
