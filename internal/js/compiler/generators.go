@@ -89,7 +89,7 @@ func correctGeneratorBodies(program *ast.Program, awaitHelpers map[unistring.Str
 		return openFunctions[len(openFunctions)-1]
 	}
 
-	var withSuper []*ast.Expression // the generator bodies of methods that use super
+	var bodiesWithSuper []*ast.Expression // the generator bodies of methods that use super
 	walk(program, func(node any) {
 		switch n := node.(type) {
 		case *ast.MethodDefinition:
@@ -110,7 +110,7 @@ func correctGeneratorBodies(program *ast.Program, awaitHelpers map[unistring.Str
 				if body, ok := n.ArgumentList[2].(*ast.FunctionLiteral); ok && body.Generator {
 					awaitHelperByBody[body] = awaitHelpers[id.Name]
 					if isMethod[enclosing(n)] && strings.Contains(body.Source, "super") {
-						withSuper = append(withSuper, &n.ArgumentList[2])
+						bodiesWithSuper = append(bodiesWithSuper, &n.ArgumentList[2])
 					}
 				}
 			}
@@ -125,7 +125,7 @@ func correctGeneratorBodies(program *ast.Program, awaitHelpers map[unistring.Str
 		}
 	})
 
-	for _, body := range withSuper {
+	for _, body := range bodiesWithSuper {
 		*body = asMethod(*body)
 	}
 }

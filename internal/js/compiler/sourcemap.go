@@ -37,12 +37,12 @@ func dropRepeats(mappings string) string {
 	for i, line := range lines {
 		for {
 			// A repeat is one number, the column, followed by "AAA": three zero deltas for the source, line and column.
-			at := strings.LastIndexByte(line, ',')
-			column, same := strings.CutSuffix(line[at+1:], "AAA")
-			if at < 0 || !same || len(strings.TrimLeft(column, sourcemap.ContinuationDigits)) != 1 {
+			lastComma := strings.LastIndexByte(line, ',')
+			column, hasZeroDeltas := strings.CutSuffix(line[lastComma+1:], "AAA")
+			if lastComma < 0 || !hasZeroDeltas || len(strings.TrimLeft(column, sourcemap.ContinuationDigits)) != 1 {
 				break
 			}
-			line = line[:at]
+			line = line[:lastComma]
 		}
 		lines[i] = line
 	}

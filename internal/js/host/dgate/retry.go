@@ -76,7 +76,7 @@ func (r *retrier) try(i int) goja.Value {
 
 // continueAsync continues the retries after an attempt has returned a promise, which is passed as first. It returns a
 // promise of the final result.
-func (r *retrier) continueAsync(first goja.Value) goja.Value {
+func (r *retrier) continueAsync(firstPromise goja.Value) goja.Value {
 	promise, resolve, reject := r.vm.NewPromise()
 	var onFulfilled, onRejected *goja.Object
 
@@ -109,6 +109,6 @@ func (r *retrier) continueAsync(first goja.Value) goja.Value {
 		return goja.Undefined()
 	})
 
-	handleResult(first)
+	handleResult(firstPromise)
 	return promise
 }

@@ -142,14 +142,14 @@ func (s *source) Buffer(limit int64, deadline time.Time) (int64, error) {
 }
 
 // readAll reads the source to its end and closes it. It fails if the body is larger than limit bytes.
-func (s *source) readAll(limit int64, bodies *js.Bodies) ([]byte, error) {
+func (s *source) readAll(limit int64, budget *js.Bodies) ([]byte, error) {
 	defer s.Close()
 	if s.size > limit {
 		return nil, s.tooLarge(limit)
 	}
 
 	// Read one byte too many, to detect a larger body. max prevents an overflow.
-	data, err := native.ReadAll(io.LimitReader(bodies.Reader(s), max(limit, limit+1)), s.size)
+	data, err := native.ReadAll(io.LimitReader(budget.Reader(s), max(limit, limit+1)), s.size)
 	if err == nil && int64(len(data)) > limit {
 		err = s.tooLarge(limit)
 	}

@@ -140,8 +140,8 @@ func (v *View) add(name, value string) {
 
 	v.noteChange(name)
 	v.header[name] = append(v.header[name], value)
-	if owner, ok := v.checker.(AppendWatcher); ok {
-		owner.NoteAdded(v, name, value)
+	if watcher, ok := v.checker.(AppendWatcher); ok {
+		watcher.NoteAdded(v, name, value)
 	}
 }
 
