@@ -106,13 +106,18 @@ func correctGeneratorBodies(program *ast.Program, awaitHelpers map[unistring.Str
 			}
 		case *ast.CallExpression:
 			// Match __asyncGenerator(this, arguments, function* () {…}).
-			if id, ok := n.Callee.(*ast.Identifier); ok && awaitHelpers[id.Name] != "" && len(n.ArgumentList) == 3 {
-				if body, ok := n.ArgumentList[2].(*ast.FunctionLiteral); ok && body.Generator {
-					awaitHelperByBody[body] = awaitHelpers[id.Name]
-					if isMethod[enclosing(n)] && strings.Contains(body.Source, "super") {
-						bodiesWithSuper = append(bodiesWithSuper, &n.ArgumentList[2])
-					}
-				}
+			id, ok := n.Callee.(*ast.Identifier)
+			if !ok || awaitHelpers[id.Name] == "" || len(n.ArgumentList) != 3 {
+				return
+			}
+			body, ok := n.ArgumentList[2].(*ast.FunctionLiteral)
+			if !ok || !body.Generator {
+				return
+			}
+
+			awaitHelperByBody[body] = awaitHelpers[id.Name]
+			if isMethod[enclosing(n)] && strings.Contains(body.Source, "super") {
+				bodiesWithSuper = append(bodiesWithSuper, &n.ArgumentList[2])
 			}
 		case *ast.ReturnStatement:
 			// Turn "return x" into "return yield new __await(x)", which is how esbuild writes an await.
