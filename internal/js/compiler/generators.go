@@ -75,7 +75,8 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 }
 
 // correctGeneratorBodies corrects the functions that esbuild passes to __asyncGenerator. A return statement must await
-// its value before catch and finally blocks run, and the body of a method must be able to use super.
+// its value before catch and finally blocks run, and the body of a method must be able to use super. awaitHelpers has
+// the name of __await for each copy of __asyncGenerator.
 func correctGeneratorBodies(program *ast.Program, awaitHelpers map[unistring.String]unistring.String) {
 	isMethod := map[ast.Node]bool{}
 	awaitHelperByBody := map[ast.Node]unistring.String{}

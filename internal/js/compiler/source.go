@@ -36,7 +36,8 @@ type Source struct {
 	Lang Lang
 	// Code is the UTF-8 source code, at most MaxSource bytes.
 	Code []byte
-	// StandardObjects gives hooks the objects of edition 2027. The entry module decides for its whole bundle.
+	// StandardObjects gives hooks the standard web objects, such as Headers, as edition 2027 of the defaults does. The
+	// entry module decides for its whole bundle.
 	StandardObjects bool
 }
 

@@ -36,7 +36,8 @@ func dropRepeats(mappings string) string {
 	lines := strings.Split(mappings, ";")
 	for i, line := range lines {
 		for {
-			// A repeat is one number, the column, followed by "AAA": three zero deltas for the source, line and column.
+			// A repeat is one number, the generated column, followed by "AAA": three zero deltas for the source, line
+			// and column.
 			lastComma := strings.LastIndexByte(line, ',')
 			column, hasZeroDeltas := strings.CutSuffix(line[lastComma+1:], "AAA")
 			if lastComma < 0 || !hasZeroDeltas || len(strings.TrimLeft(column, sourcemap.ContinuationDigits)) != 1 {

@@ -33,7 +33,7 @@ func retry(vm *js.VM, call goja.FunctionCall) goja.Value {
 	r := &retrier{vm: vm, attempts: int(n), callback: native.RequireFunction(vm, "retry", call.Argument(1))}
 	v := r.run()
 	switch {
-	case v == nil:
+	case v == nil: // the last attempt has thrown
 		panic(r.lastException)
 	case native.IsPromise(v):
 		return r.continueAsync(v)
@@ -74,8 +74,8 @@ func (r *retrier) try(i int) goja.Value {
 	return nil
 }
 
-// continueAsync continues the retries after an attempt has returned a promise, which is passed as first. It returns a
-// promise of the final result.
+// continueAsync continues the retries after an attempt has returned the promise first. It returns a promise of the
+// final result.
 func (r *retrier) continueAsync(firstPromise goja.Value) goja.Value {
 	promise, resolve, reject := r.vm.NewPromise()
 	var onFulfilled, onRejected *goja.Object

@@ -141,7 +141,8 @@ func (s *source) Buffer(limit int64, deadline time.Time) (int64, error) {
 	return int64(len(data)), err
 }
 
-// readAll reads the source to its end and closes it. It fails if the body is larger than limit bytes.
+// readAll reads the source to its end and closes it. It fails if the body is larger than limit bytes. The memory is
+// reserved in budget, unless that is nil.
 func (s *source) readAll(limit int64, budget *js.Bodies) ([]byte, error) {
 	defer s.Close()
 	if s.size > limit {

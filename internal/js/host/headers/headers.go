@@ -1,6 +1,7 @@
 // Package headers exposes an http.Header to scripts in two ways: as the standard Headers class, and as the objects that
-// hooks get before edition 2027, which return "" instead of null for a missing header. Both are live views; nothing is
-// copied. The package does not decide which headers may be changed or sent.
+// hooks get before edition 2027 (a set of defaults that resource files select), which return "" instead of null for a
+// missing header. Both are live views; nothing is copied. The package does not decide which headers may be changed or
+// sent.
 //
 // headers.go has the [View] behind both, class.go the methods of Headers, and methods.go those of the older objects.
 // host.go makes a request's Host look like a header. cache.go validates and converts names and values.
