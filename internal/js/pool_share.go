@@ -11,38 +11,38 @@ type routeLoans struct {
 
 // loansOf returns the share of a route. p.mu must be held.
 func (p *Pool) loansOf(route string) *routeLoans {
-	s := p.loansByRoute[route]
-	if s == nil {
+	loans := p.loansByRoute[route]
+	if loans == nil {
 		if p.loansByRoute == nil {
 			p.loansByRoute = map[string]*routeLoans{}
 		}
-		s = new(routeLoans)
-		p.loansByRoute[route] = s
+		loans = new(routeLoans)
+		p.loansByRoute[route] = loans
 	}
-	return s
+	return loans
 }
 
 // tryAddLoan reserves a VM for a route, and reports whether the limits allowed it. A route always gets its first VM.
 // After that, its VM count must be below both Limits.VMs and the engine's remaining capacity. The second condition
 // keeps some VMs available even when several routes are overloaded. p.mu must be held.
-func (p *Pool) tryAddLoan(s *routeLoans) bool {
+func (p *Pool) tryAddLoan(loans *routeLoans) bool {
 	remaining := p.engine.maxVMs.Load() - p.engine.lentVMs.Load()
-	if s.lent > 0 && (s.lent >= p.limits.VMs || int64(s.lent) >= remaining) {
+	if loans.lent > 0 && (loans.lent >= p.limits.VMs || int64(loans.lent) >= remaining) {
 		return false
 	}
 
-	s.lent++
+	loans.lent++
 	p.engine.lentVMs.Add(1)
 	return true
 }
 
 // endLoan undoes one call of tryAddLoan for the route s, and wakes as many of its waiting callers as the limits now
 // allow. p.mu must be held.
-func (p *Pool) endLoan(s *routeLoans) {
-	s.lent--
+func (p *Pool) endLoan(loans *routeLoans) {
+	loans.lent--
 	p.engine.lentVMs.Add(-1)
-	for len(s.waiting) > 0 && p.tryAddLoan(s) {
-		s.waiting.handToOldest(nil)
+	for len(loans.waiting) > 0 && p.tryAddLoan(loans) {
+		loans.waiting.handToOldest(nil)
 	}
 }
 

@@ -216,8 +216,8 @@ func (b *tokenization) openBracket(prev previousToken) {
 
 	isGrouping := bracket == '(' && !prev.endedOperand // and not a call
 	isIndex := bracket == '[' && prev.endedOperand     // and not an array literal
-	sequence := bracket == '{' || isGrouping || isIndex
-	b.frames = append(b.frames, frame{commaIsOperator: sequence})
+	commaIsOperator := bracket == '{' || isGrouping || isIndex
+	b.frames = append(b.frames, frame{commaIsOperator: commaIsOperator})
 }
 
 // closeBracket pops the innermost frame and adds its cost to the totals. An unmatched bracket is ignored.
