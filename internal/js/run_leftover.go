@@ -180,12 +180,17 @@ func (r *Run) handleUnfinishedWork() {
 	if len(timers.ofCurrentCall) == 0 {
 		return
 	}
-	if _, mayKeepTimers := vm.scope.(SharedScope); !mayKeepTimers || vm.mustNotReuse {
-		return
+	if _, mayKeepTimers := vm.scope.(SharedScope); mayKeepTimers && !vm.mustNotReuse {
+		vm.keepTimers()
 	}
+}
 
-	// Keep the call's timers for later calls. Their callbacks may hold the call's bodies in memory. Those bytes are
-	// counted once, for the first timer that is kept.
+// keepTimers keeps the timers of the ending call for later calls. If that exceeds the limits for kept timers, it marks
+// the VM to be discarded.
+func (vm *VM) keepTimers() {
+	timers := &vm.loop.timers
+	// The callbacks may hold the call's bodies in memory. Those bytes are counted once, for the first timer that is
+	// kept. counted once, for the first timer that is kept.
 	var bodyBytes int64
 	if vm.bodies != nil {
 		bodyBytes = vm.bodies.size.Load()
