@@ -75,6 +75,7 @@ func (vm *VM) convertError(err error, kind Kind) *Error {
 		vm.watchdogSlot.enterScript()
 		return vm.interruptError(interruptKind, interrupted.Stack())
 	case errors.As(err, &builtinInterrupted):
+		// As above, but the interrupt has stopped a built-in function.
 		interruptKind := vm.watchdogSlot.leaveScript()
 		vm.watchdogSlot.enterScript()
 		return vm.interruptError(interruptKind, builtinInterrupted.stack)
@@ -150,7 +151,8 @@ func contextKind(ctx context.Context) Kind {
 	return Cancelled
 }
 
-// contextError is like the function of that name, but mentions Limits.Timeout if that is what has expired.
+// contextError is like the package-level function contextError, but mentions Limits.Timeout if that is what has
+// expired.
 func (vm *VM) contextError(ctx context.Context) *Error {
 	e := contextError(ctx)
 	if e.Kind == Timeout && ctx == vm.callCtx && vm.ctx.Err() == nil { // the caller's own deadline has not passed

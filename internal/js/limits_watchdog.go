@@ -93,6 +93,7 @@ func (w *watchdog) tick() {
 
 	if w.inspectScripts(w.readClocks(), w.readHeap()) {
 		w.idle = 0
+		// Start to time a scheduler round, unless one is in progress.
 		if !w.inRound.Swap(true) {
 			go w.timeSchedulerRound()
 		}

@@ -9,7 +9,7 @@ type routeLoans struct {
 	waiting waitQueue
 }
 
-// loansOf returns the share of a route. p.mu must be held.
+// loansOf returns the loans of a route, and creates the entry on first use. p.mu must be held.
 func (p *Pool) loansOf(route string) *routeLoans {
 	loans := p.loansByRoute[route]
 	if loans == nil {
@@ -36,13 +36,13 @@ func (p *Pool) tryAddLoan(loans *routeLoans) bool {
 	return true
 }
 
-// endLoan undoes one call of tryAddLoan for the route s, and wakes as many of its waiting callers as the limits now
-// allow. p.mu must be held.
+// endLoan undoes one call of tryAddLoan for a route, and wakes as many of its waiting callers as the limits now allow.
+// p.mu must be held.
 func (p *Pool) endLoan(loans *routeLoans) {
 	loans.lent--
 	p.engine.lentVMs.Add(-1)
 	for len(loans.waiting) > 0 && p.tryAddLoan(loans) {
-		loans.waiting.handToOldest(nil)
+		loans.waiting.handToOldest(nil) // nil: the caller may now borrow a VM
 	}
 }
 

@@ -105,8 +105,9 @@ func (vm *VM) bufferUnread() {
 }
 
 // recoverFromOldTimer clears the run's error if a timer of an earlier call, or a promise callback that the timer
-// started, has exceeded the CPU, stack or heap limit. The current call can continue, because goja has unwound only the
-// timer's code. The VM is discarded after the call, because that code may have left module variables inconsistent.
+// started, has exceeded the CPU, stack or heap limit, or was stopped under memory pressure. The current call can
+// continue, because goja has unwound only the timer's code. The VM is discarded after the call, because that code may
+// have left module variables inconsistent.
 func (r *Run) recoverFromOldTimer() {
 	vm := r.vm
 	timers := &vm.loop.timers
@@ -190,7 +191,7 @@ func (r *Run) handleUnfinishedWork() {
 func (vm *VM) keepTimers() {
 	timers := &vm.loop.timers
 	// The callbacks may hold the call's bodies in memory. Those bytes are counted once, for the first timer that is
-	// kept. counted once, for the first timer that is kept.
+	// kept.
 	var bodyBytes int64
 	if vm.bodies != nil {
 		bodyBytes = vm.bodies.size.Load()

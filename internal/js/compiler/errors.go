@@ -51,7 +51,7 @@ func (b *bundler) displayName(source string) string {
 	return source
 }
 
-// convertErrors converts the first of esbuild's messages to [*Error] values, and joins them.
+// convertErrors converts the first maxErrors of esbuild's messages to [*Error] values, and joins them.
 func (b *bundler) convertErrors(msgs []api.Message) error {
 	const maxErrors = 20
 	var errs []error

@@ -14,7 +14,7 @@ const (
 	maxDepth   = 20000     // operators, arrows and else branches, summed over all open brackets
 	maxSquares = 100000000 // sum of length² over all operator chains; at the limit, parsing takes about a second
 	maxCubes   = 500000000 // sum of length³ over all arrow chains; at the limit, parsing takes about a second
-	// alternative tokenizations, caused by slashes that may be a division or a regular expression
+	// maxForks limits the alternative tokenizations, caused by slashes that may be a division or a regular expression.
 	maxForks  = 16
 	maxGroups = 200 // nested groups in a regular expression
 )
@@ -54,8 +54,8 @@ type frame struct {
 	ops             int  // operators in the current expression
 	arrows          int  // arrows, and "extends" clauses, in the current expression
 	elses           int  // else branches in the current statement
-	commas          int
-	cases           int // case clauses of a switch
+	commas          int  // comma operators in the current statement
+	cases           int  // case clauses of a switch
 }
 
 // tokenization is one possible tokenization of a source. There are several if a slash could be either a division or a
@@ -208,6 +208,7 @@ func (b *tokenization) countToken(prev previousToken) {
 // is a single token, so in that case it first pops the frame of the previous substitution.
 func (b *tokenization) openBracket(prev previousToken) {
 	bracket := b.src[b.pos-1]
+	// The scanner has already finished the current token, so prevFirstByte is that token's first byte.
 	if b.prevFirstByte == '}' {
 		b.closeBracket()
 	} else if prev.endedOperand && (bracket != '{' || b.prevFirstByte == '`') {
