@@ -68,10 +68,10 @@ func (a *assembly) enqueue(d *definition, level int) {
 // copySchema copies a converted schema that applies at some level of nesting. Below a.maxDepth, or once the size is
 // exceeded, it returns a schema that accepts everything.
 func (a *assembly) copySchema(schema any, level int) any {
-	original, ok := schema.(object)
+	original, isObject := schema.(object)
 	a.size += 2 // the braces
 	// A schema that is not an object is true or false, and stays so. An object beyond the size becomes true.
-	if !ok || a.size > maxOptions {
+	if !isObject || a.size > maxOptions {
 		return schema != false
 	}
 
