@@ -22,13 +22,13 @@ func newBuffer(name string) func(*VM) goja.Value {
 
 // limitedBufferConstructor returns the named buffer constructor, wrapped so that it refuses excessive sizes.
 func (vm *VM) limitedBufferConstructor(name string) goja.Value {
-	elementSize := 1.0
 	vm.limitArrayBufferTransfer()
 	if strings.HasPrefix(name, "Big") {
 		vm.rt.Get("BigInt") // initializes the lazy global, whose methods the elements can reach
 	}
 
-	// Typed arrays have this property, and ArrayBuffer does not.
+	// Typed arrays have the property BYTES_PER_ELEMENT, and ArrayBuffer does not.
+	elementSize := 1.0
 	if bytesPerElement := vm.builtin(name).Get("BYTES_PER_ELEMENT"); bytesPerElement != nil {
 		elementSize = bytesPerElement.ToFloat()
 		vm.limitTypedArrayMethods(vm.builtin(name))
@@ -114,21 +114,9 @@ func (vm *VM) checkedConstructor(name string, check func(*goja.ConstructorCall))
 
 	// wrapper and the prototype are ordinary objects, so the calls below cannot fail.
 	_ = wrapper.SetPrototype(original.Prototype()) // inheriting from original would expose it to scripts
-	const enumerable = goja.FLAG_FALSE
-	for _, static := range original.GetOwnPropertyNames() {
-		writable := goja.FLAG_TRUE
-		configurable := goja.FLAG_TRUE
-		switch static {
-		case "prototype", "BYTES_PER_ELEMENT":
-			writable = goja.FLAG_FALSE
-			configurable = goja.FLAG_FALSE
-		case "name", "length":
-			writable = goja.FLAG_FALSE
-		}
-		_ = wrapper.DefineDataProperty(static, original.Get(static), writable, configurable, enumerable)
-	}
+	copyStaticProperties(wrapper, original)
 
-	const writable, configurable = goja.FLAG_TRUE, goja.FLAG_TRUE
+	const writable, configurable, enumerable = goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE
 	if wrapper.GetSymbol(goja.SymSpecies) == nil { // typed arrays inherit Symbol.species
 		getter := vm.NewFunction(
 			"get [Symbol.species]",
@@ -141,6 +129,24 @@ func (vm *VM) checkedConstructor(name string, check func(*goja.ConstructorCall))
 	proto := original.Get("prototype").(*goja.Object)
 	_ = proto.DefineDataProperty("constructor", wrapper, writable, configurable, enumerable)
 	return wrapper
+}
+
+// copyStaticProperties defines the own properties of a built-in constructor on its wrapper, with their standard
+// attributes.
+func copyStaticProperties(wrapper, original *goja.Object) {
+	const enumerable = goja.FLAG_FALSE
+	for _, name := range original.GetOwnPropertyNames() {
+		writable := goja.FLAG_TRUE
+		configurable := goja.FLAG_TRUE
+		switch name {
+		case "prototype", "BYTES_PER_ELEMENT":
+			writable = goja.FLAG_FALSE
+			configurable = goja.FLAG_FALSE
+		case "name", "length":
+			writable = goja.FLAG_FALSE
+		}
+		_ = wrapper.DefineDataProperty(name, original.Get(name), writable, configurable, enumerable) // it cannot fail
+	}
 }
 
 // requestedElements returns the number of elements that a buffer constructor's argument specifies. An ArrayBuffer

@@ -103,22 +103,27 @@ func findRivals(ordered []*match) [][]int {
 	}
 
 	// Each match looks up all prefixes of its literal, so a pair is found by the one with the longer literal.
-	rivals := make([][]int, len(ordered))
-	for i, m := range ordered {
+	lookUp := func(m *match) (found []int) {
 		buckets := []string{anyHost, someHost}
 		if hasOnlyExactHosts(m) {
 			buckets = append([]string{anyHost}, m.hosts...)
 		}
 		for end := range len(m.path.literalPrefix) {
 			for _, host := range buckets {
-				for _, j := range index[bucketKey{host: host, literalPrefix: m.path.literalPrefix[:end+1]}] {
-					other := ordered[j]
-					earlierTwin := j < i && other.rank == m.rank && samePattern(other, m)
-					// Matches of equal rank compete only if they have the same pattern and conditions.
-					if other.rank != m.rank || (earlierTwin && slices.Equal(other.conditions, m.conditions)) {
-						rivals[max(i, j)] = append(rivals[max(i, j)], min(i, j))
-					}
-				}
+				found = append(found, index[bucketKey{host: host, literalPrefix: m.path.literalPrefix[:end+1]}]...)
+			}
+		}
+		return found
+	}
+
+	rivals := make([][]int, len(ordered))
+	for i, m := range ordered {
+		for _, j := range lookUp(m) {
+			other := ordered[j]
+			earlierTwin := j < i && other.rank == m.rank && samePattern(other, m)
+			// Matches of equal rank compete only if they have the same pattern and conditions.
+			if other.rank != m.rank || (earlierTwin && slices.Equal(other.conditions, m.conditions)) {
+				rivals[max(i, j)] = append(rivals[max(i, j)], min(i, j))
 			}
 		}
 	}
@@ -221,10 +226,9 @@ func isTriedFirst(a, b *match) bool {
 	return sameHostClass(a, b) && (longerPrefix || narrowerRest)
 }
 
-// yieldTo changes m so that it leaves to the winner all requests that both match: it drops m altogether (shadowed),
-// removes methods, or adds an exclusion. It reports the cases that a user may not expect.
-func (c *converter) yieldTo(m, winner *match) {
-	var required []string // what the winner requires beyond m
+// extraConditions returns the conditions on the path, the host and the rest of a request that winner requires and m
+// does not. Methods are not included.
+func extraConditions(winner, m *match) (required []string) {
 	impliesPath := winner.path.isPrefix() && strings.HasPrefix(m.path.literalPrefix, winner.path.literalPrefix)
 	if !impliesPath && winner.path.condition != m.path.condition {
 		required = append(required, winner.path.condition)
@@ -240,9 +244,16 @@ func (c *converter) yieldTo(m, winner *match) {
 			required = append(required, condition)
 		}
 	}
+	return required
+}
 
+// yieldTo changes m so that it leaves to the winner all requests that both match: it drops m altogether (shadowed),
+// removes methods, or adds an exclusion. It reports the cases that a user may not expect.
+func (c *converter) yieldTo(m, winner *match) {
+	required := extraConditions(winner, m)
 	switch {
-	case winner.whyInexact != nil && required == nil && winner.methods == nil: // in Kong it may take fewer requests
+	case winner.whyInexact != nil && required == nil && winner.methods == nil:
+		// The winner could not be converted exactly, so in Kong it may take fewer requests.
 		m.isShadowed = true
 		c.report(
 			Omitted, m.route.startLine, "%s is left out for %s, because route %s may take its requests", m.route.label,
@@ -262,7 +273,11 @@ func (c *converter) yieldTo(m, winner *match) {
 		}
 		m.exclude(and(required...))
 	}
+	c.reportYield(m, winner)
+}
 
+// reportYield tells the user if m is left out in favor of winner, or loses requests to a winner without a guard.
+func (c *converter) reportYield(m, winner *match) {
 	switch {
 	case m.chain == winner.chain: // both run the same steps, so there is nothing to report
 	case m.isShadowed && m.rank.expression == demotedRank:

@@ -70,9 +70,11 @@ func (a *assembly) enqueue(d *definition, level int) {
 func (a *assembly) copySchema(schema any, level int) any {
 	original, isObject := schema.(object)
 	a.size += 2 // the braces
-	// A schema that is not an object is true or false, and stays so. An object beyond the size becomes true.
-	if !isObject || a.size > maxOptions {
-		return schema != false
+	if !isObject {
+		return schema != false // the schemas true and false stay as they are
+	}
+	if a.size > maxOptions {
+		return true
 	}
 
 	if level > a.maxDepth {
@@ -98,9 +100,8 @@ func (a *assembly) copySchema(schema any, level int) any {
 		needsExactSubschemas := slices.Contains(
 			[]string{"not", "if", "then", "else", "maxContains", "unevaluatedItems", "unevaluatedProperties"}, keyword,
 		)
-		// lossyKeyword is the converter's own mark on a schema that accepts more than the description does.
 		switch {
-		case keyword == lossyKeyword:
+		case keyword == lossyKeyword: // the converter adds it to a schema that accepts more than the description does
 			a.acceptsTooMuch = true
 		case a.loose && needsExactSubschemas: // left out
 		case keyword == "discriminator" && level == a.maxDepth: // left out: it may depend on its property's schema

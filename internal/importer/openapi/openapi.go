@@ -126,17 +126,8 @@ func Read(data json.RawMessage, options Options) (*Result, error) {
 		routeNames: nameSet{}, routesByClaim: map[string]*resource.Route{}, reported: map[Warning]bool{},
 	}
 
-	switch version := fmt.Sprint(root.member("openapi").value); {
-	case strings.HasPrefix(version, "3."):
-		r.isVersion31 = !strings.HasPrefix(version, "3.0")
-	case slices.Contains([]string{"2.0", "2"}, fmt.Sprint(root.member("swagger").value)):
-		r.isSwagger = true
-		r.defaultMediaTypes = stringsIn(root.member("consumes"))
-		if r.defaultMediaTypes == nil {
-			r.defaultMediaTypes = []string{"application/json"}
-		}
-	default:
-		return nil, errors.New(`not an OpenAPI document: it needs openapi: 3.0.x or 3.1.x, or swagger: "2.0"`)
+	if err := r.readVersion(root); err != nil {
+		return nil, err
 	}
 
 	var err error
@@ -147,6 +138,33 @@ func Read(data json.RawMessage, options Options) (*Result, error) {
 	r.indexSchemas(root)
 	r.addMainService(root)
 
+	r.readPaths(root)
+	r.separateQueryVariants()
+	for _, draft := range r.drafts {
+		r.addOrMergeRoute(draft.place, draft.Route)
+	}
+	return r.result, errors.Join(r.errs...)
+}
+
+// readVersion notes which version of OpenAPI or Swagger a description has. It fails if that is not supported.
+func (r *reader) readVersion(root node) error {
+	switch version := fmt.Sprint(root.member("openapi").value); {
+	case strings.HasPrefix(version, "3."):
+		r.isVersion31 = !strings.HasPrefix(version, "3.0")
+	case slices.Contains([]string{"2.0", "2"}, fmt.Sprint(root.member("swagger").value)):
+		r.isSwagger = true
+		r.defaultMediaTypes = stringsIn(root.member("consumes"))
+		if r.defaultMediaTypes == nil {
+			r.defaultMediaTypes = []string{"application/json"}
+		}
+	default:
+		return errors.New(`not an OpenAPI document: it needs openapi: 3.0.x or 3.1.x, or swagger: "2.0"`)
+	}
+	return nil
+}
+
+// readPaths adds a route to r.drafts for each operation of a description.
+func (r *reader) readPaths(root node) {
 	paths := root.member("paths")
 	if paths.member("$ref").value != nil {
 		paths = r.followReferences(paths, remoteIsError)
@@ -166,12 +184,6 @@ func Read(data json.RawMessage, options Options) (*Result, error) {
 			r.addError("paths."+path, "must begin with /")
 		}
 	}
-
-	r.separateQueryVariants()
-	for _, draft := range r.drafts {
-		r.addOrMergeRoute(draft.place, draft.Route)
-	}
-	return r.result, errors.Join(r.errs...)
 }
 
 // addError records an error that prevents the import, because routes would be missing or unguarded.

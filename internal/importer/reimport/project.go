@@ -17,9 +17,15 @@ var derivedKeyName = regexp.MustCompile(`-[0-9a-f]{8}(-\d+)?$`)
 // of a key, and the plan, data and suspension of a consumer. It warns about keys that therefore stay expired. An import
 // for a project needs nothing else from the stored resources, because the server knows the project's members.
 // usernames maps the name of each imported consumer to its username in Kong.
-func CopyStoredSettings(stored, imported []resource.Object, usernames map[string]string) (warnings lint.Findings) {
+func CopyStoredSettings(stored, imported []resource.Object, usernames map[string]string) lint.Findings {
+	warnings := copyKeySettings(stored, imported)
+	copyConsumerSettings(stored, imported, usernames)
+	return warnings
+}
+
+// copyKeySettings is the part of [CopyStoredSettings] for API keys, which it matches by their hashes.
+func copyKeySettings(stored, imported []resource.Object) (warnings lint.Findings) {
 	keysByHash := map[string]*resource.APIKey{}
-	consumersByUsername := map[string]*resource.Consumer{}
 	for _, old := range OfType[*resource.APIKey](stored) {
 		keysByHash[old.Hash] = old
 	}
@@ -42,12 +48,19 @@ func CopyStoredSettings(stored, imported []resource.Object, usernames map[string
 			)
 		}
 	}
+	return warnings
+}
 
+// copyConsumerSettings is the part of [CopyStoredSettings] for consumers. It matches them by name, or else by their
+// username in Kong, because an earlier import may have named them differently.
+func copyConsumerSettings(stored, imported []resource.Object, usernames map[string]string) {
+	consumersByUsername := map[string]*resource.Consumer{}
 	for _, old := range OfType[*resource.Consumer](stored) {
 		if username := usernameOf(old); username != "" {
-			consumersByUsername[username] = old // an earlier import may have named it differently
+			consumersByUsername[username] = old
 		}
 	}
+
 	byKey := indexByKey(stored)
 	for _, c := range OfType[*resource.Consumer](imported) {
 		sameName, _ := byKey[c.Key()].(*resource.Consumer)
@@ -57,7 +70,6 @@ func CopyStoredSettings(stored, imported []resource.Object, usernames map[string
 			c.Suspended = old.Suspended
 		}
 	}
-	return warnings
 }
 
 // dataWithoutImportMark returns the data of a consumer without what an import has recorded there.
