@@ -77,7 +77,8 @@ func (vm *VM) limitArrayBufferTransfer() {
 const maxElements = 32 << 20
 
 // limitTypedArrayMethods adds limits to the methods that all typed arrays inherit from %TypedArray%. That class has no
-// global name, so it is reached through the argument, which may be any typed array constructor.
+// global name, so it is reached through constructor, which may be that of any typed array. Only the first call on a VM
+// changes anything.
 func (vm *VM) limitTypedArrayMethods(constructor *goja.Object) {
 	sharedProto := constructor.Get("prototype").(*goja.Object).Prototype()
 	if vm.typedArraysLimited {
@@ -85,6 +86,7 @@ func (vm *VM) limitTypedArrayMethods(constructor *goja.Object) {
 	}
 	vm.typedArraysLimited = true
 
+	// Get the built-in getter of length, which an own property of an array cannot override.
 	getDescriptor := jsval.NativeFunc(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
 	descriptor := getDescriptor(goja.FunctionCall{Arguments: []goja.Value{sharedProto, vm.rt.ToValue("length")}})
 	getLength := jsval.NativeFunc(descriptor.(*goja.Object).Get("get"))

@@ -14,7 +14,7 @@ const freeBodies = 8
 type jsonHost struct {
 	*VM
 
-	resetAt int64 // watchSlot.stretchNumber when granted was last reset; it changes whenever the script waits
+	resetAt int64 // the watchdog's stretchNumber when granted was last reset; it changes whenever the script waits
 	granted int64 // bytes of JSON that MayExempt has counted since that reset
 }
 

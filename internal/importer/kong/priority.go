@@ -13,7 +13,7 @@ import (
 // Kong prefers the route with the most criteria, then regular expressions, then the longest prefix; that order is a
 // match's rank. The gateway prefers the most specific host, then the most specific pattern. Where the two can disagree,
 // the route that loses in Kong gets a condition that excludes the requests of the winner. A match is shadowed if other
-// matches take all of its requests.
+// matches take all of its requests, and guarded if a step admits only some of its clients.
 
 // demotedRank is the rank of a match that responds 501 only to requests that no other route takes.
 const demotedRank = -1
@@ -157,7 +157,8 @@ func mayOverlap(a, b *match) bool {
 		slices.ContainsFunc(b.hosts, func(host string) bool { return coversHost(a.hosts, host) })
 }
 
-// patternsOverlap reports whether a path may match the patterns of both.
+// patternsOverlap reports whether a path may match the patterns of both a and b. It also returns true if the search
+// takes too long.
 func patternsOverlap(a, b *match) bool {
 	budget := overlap.Budget(100_000)
 	sets := [2]*overlap.Set{

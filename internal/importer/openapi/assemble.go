@@ -29,7 +29,7 @@ type assembly struct {
 	// loose leaves out the keywords that would reject valid values if a subschema accepts too much.
 	loose bool
 
-	acceptsTooMuch bool            // a schema accepts too much
+	acceptsTooMuch bool            // a copied schema accepts more than the description does
 	truncated      bool            // maxDepth has left something out
 	size           int             // a lower bound, in bytes; copying stops once it exceeds maxOptions
 	pending        [][]*definition // by level, the definitions that the copied schemas refer to
@@ -41,7 +41,8 @@ func (a *assembly) standalone(schema any) any {
 	root := a.copySchema(schema, 0)
 	defs := object{}
 
-	// By level, so that each definition is copied where it is nearest to the root.
+	// The definitions are copied level by level, so that each is copied where it is nearest to the root. Copying may
+	// add to a.pending.
 	for level := 0; level < len(a.pending); level++ {
 		for i := 0; i < len(a.pending[level]); i++ {
 			if d := a.pending[level][i]; defs[d.name] == nil {

@@ -94,8 +94,8 @@ type reader struct {
 	sources           []source
 	schemas           schemas
 
-	origin, base         string            // of the description's own server
-	serviceNamesByOrigin map[string]string // names by origin
+	origin, base         string // of the description's own server
+	serviceNamesByOrigin map[string]string
 	serviceNames         nameSet
 
 	result        *Result
@@ -311,8 +311,9 @@ func (r *reader) warnNotImported(place, problem string) {
 	r.result.IsIncomplete = true
 }
 
-// mergeCollidingRoutes handles two operations that match the same requests, such as /a/{id} and /a/{name}. Only the
-// first route remains. Unless the steps of both are equal, it gets the guards of both, and no validate step.
+// mergeCollidingRoutes handles two operations that match the same requests, such as /a/{id} and /a/{name}. Unless they
+// collide only through a fallback pattern, only the first route remains. If the steps of the two differ, that route
+// gets the guards (the authentication steps) of both, and no validate step.
 func (r *reader) mergeCollidingRoutes(place string, first, second *resource.Route) {
 	// The two collide only through the fallback pattern of the first, so each keeps just its own pattern.
 	if len(first.Paths) > 1 &&
