@@ -53,8 +53,8 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 
 		names := cluster.Others()
 		l.hasPeers.Store(len(names) > 0)
-		for name, added := range l.syncPeers(names) {
-			s := sender{peer: added, limiter: l, cluster: cluster, name: name}
+		for name, newPeer2 := range l.syncPeers(names) {
+			s := sender{peer: newPeer2, limiter: l, cluster: cluster, name: name}
 			sending.Go(s.sendUpdates)
 			sending.Go(s.sendSnapshots)
 		}
@@ -89,9 +89,9 @@ func (l *Limiter) syncPeers(names []string) map[string]*peer {
 	added := map[string]*peer{}
 	for _, name := range names {
 		if l.peers[name] == nil {
-			o := newPeer()
-			l.peers[name] = o
-			added[name] = o
+			p := newPeer()
+			l.peers[name] = p
+			added[name] = p
 		}
 	}
 	return added
@@ -114,8 +114,8 @@ func (l *Limiter) queueUpdates() {
 func (l *Limiter) broadcast(messages ...[]byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, o := range l.peers {
-		enqueue(o, o.updates, messages)
+	for _, p := range l.peers {
+		enqueue(p, p.updates, messages)
 	}
 }
 
@@ -128,9 +128,9 @@ func (l *Limiter) relayCountsOf(gone *peer) {
 	if id == 0 && !l.Mixed() {
 		return
 	}
-	for _, o := range l.peers {
-		if o != gone {
-			enqueue(o, o.relays, id)
+	for _, p := range l.peers {
+		if p != gone {
+			enqueue(p, p.relays, id)
 		}
 	}
 }
