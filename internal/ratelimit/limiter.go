@@ -53,14 +53,13 @@ var Process = New() //nolint:gochecknoglobals // see above
 // New makes a limiter that has counted nothing.
 func New() *Limiter {
 	now := time.Now()
+	randomID := rand.Uint64N(1 << randomIDBits) //nolint:gosec // it only has to be new
 	return &Limiter{
-		processID: keepsTotalsMark<<randomIDBits | rand.Uint64N(
-			1<<randomIDBits,
-		), //nolint:gosec // it only has to be new
-		totals:  totals{seed: maphash.MakeSeed()},
-		epoch:   now.Add(-time.Duration(now.UnixNano()) - 3*MaxWindow),
-		saveNow: make(chan struct{}, 1),
-		peers:   map[string]*peer{},
+		processID: keepsTotalsMark<<randomIDBits | randomID,
+		totals:    totals{seed: maphash.MakeSeed()},
+		epoch:     now.Add(-time.Duration(now.UnixNano()) - 3*MaxWindow),
+		saveNow:   make(chan struct{}, 1),
+		peers:     map[string]*peer{},
 	}
 }
 
