@@ -19,7 +19,8 @@ const (
 	sendTimeout         = 2 * time.Second
 	bytesPerSendTimeout = 256 << 10
 
-	// maxWaiting is how many updates or relays wait for a slow node. Then it is sent everything instead.
+	// maxWaiting is how many updates or relays may wait for a slow node. Beyond that, it is sent a full snapshot
+	// instead.
 	maxWaiting = 32
 )
 
@@ -123,8 +124,8 @@ func (l *Limiter) broadcast(messages ...[]byte) {
 // have reached only some nodes. l.mu is held.
 func (l *Limiter) relayCountsOf(gone *peer) {
 	id := gone.processID.Load()
-	// Without an ID, the process has sent no update. That is not certain while there are older nodes, whose updates do
-	// not identify their sender.
+	// Without an ID, the process has sent no update. That is not certain while the cluster is mixed, that is, has nodes
+	// of older releases, whose updates do not identify their sender.
 	if id == 0 && !l.Mixed() {
 		return
 	}

@@ -104,7 +104,7 @@ type backtrackingRegexp struct {
 func (b *backtrackingRegexp) String() string { return b.re.String() }
 
 // MatchString implements [jsonschema.Regexp]. A match that exceeds a limit uses up the budget, which ends the check.
-// Reporting a mismatch instead would admit the value below "not".
+// Reporting a mismatch instead would admit the value if the pattern is under the keyword "not".
 func (b *backtrackingRegexp) MatchString(text string) bool {
 	b.re.MatchTimeout = time.Duration(b.budget.left) * time.Microsecond
 	start := time.Now()
