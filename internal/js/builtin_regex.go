@@ -187,6 +187,6 @@ func (vm *VM) capturesWithinMatch(re *goja.Object) bool {
 	if !vm.isPlainRegExp(re) {
 		return false
 	}
-	w, _ := vm.originalPattern(re)
-	return !strings.Contains(w.Source, "(?=") && !strings.Contains(w.Source, "(?<=")
+	pattern, _ := vm.originalPattern(re)
+	return !strings.Contains(pattern.Source, "(?=") && !strings.Contains(pattern.Source, "(?<=")
 }
