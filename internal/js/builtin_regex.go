@@ -15,13 +15,13 @@ import (
 // modified. builtin_regex_direct.go has interruptible substitutes for two of them.
 
 // installMatching wraps RegExp.prototype.exec to enforce the limits in builtin_regex_limit.go, and gives split and
-// replace shortcuts that avoid calling it. It also removes the legacy method compile.
+// replace shortcuts that avoid calling exec. It also removes the legacy method compile.
 func (vm *VM) installMatching() error {
 	proto := vm.regexPrototype()
 	limitedExec := vm.limitMatch(jsval.NativeFunc(proto.Get("exec")))
 	exec := func(call goja.FunctionCall) goja.Value {
 		m := vm.translatedMatcherOf(call.This)
-		if m == nil { // the pattern was not translated for goja
+		if m == nil { // goja runs this pattern as it was written
 			return limitedExec(call)
 		}
 
@@ -77,7 +77,8 @@ func (vm *VM) splitWithExec(
 	exec func(goja.FunctionCall) goja.Value, re *goja.Object, call goja.FunctionCall,
 ) goja.Value {
 	s := vm.toString(call.Argument(0))
-	// Search with a global (g), non-sticky (y) copy of re, so that each exec finds the next separator.
+	// Search with a global (g), non-sticky (y) copy of re, so that each exec finds the next separator. It needs no
+	// indices (d), and has the flag u in place of v.
 	flags := strings.NewReplacer("y", "", "g", "", "d", "", "v", "u").Replace(re.Get("flags").String()) + "g"
 	splitter, err := vm.rt.New(vm.builtin("RegExp"), re, vm.rt.ToValue(flags))
 	if err != nil {
@@ -127,7 +128,7 @@ func (vm *VM) splitWithExec(
 	return vm.rt.NewArray(parts[:min(len(parts), int(limit))]...)
 }
 
-// nextIndex returns the index of the character after the one at i.
+// nextIndex returns the index of the character after the one at i. With unicode, a surrogate pair is one character.
 func nextIndex(s goja.String, i int, unicode bool) int {
 	isHighSurrogate := func(c uint16) bool { return c&0xfc00 == 0xd800 }
 	isLowSurrogate := func(c uint16) bool { return c&0xfc00 == 0xdc00 }

@@ -51,7 +51,7 @@ type Pool struct {
 func (e *Engine) NewPool(p *Program, lim Limits, log *zap.Logger) *Pool {
 	lim = lim.withDefaults()
 
-	// Raise the engine's limit to four times that of the pool, unless it is already as high.
+	// Raise the engine's limit on VMs to four times that of the pool, unless it is already as high.
 	for limit := int64(lim.VMs) * 4; ; {
 		old := e.maxVMs.Load()
 		if limit <= old || e.maxVMs.CompareAndSwap(old, limit) {
@@ -78,6 +78,7 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	// First wait until the route may borrow another VM. A loan is one VM that a route has borrowed.
 	loans := p.loansOf(route)
 	if len(loans.waiting) > 0 || !p.tryAddLoan(loans) {
+		// If the wait succeeds, endLoan has added a loan for this caller.
 		if _, err := p.await(ctx, &loans.waiting, poolWait); err != nil {
 			if err.Kind == Busy {
 				err.Message = fmt.Sprintf("all %d VMs of the route were busy for %s (limit vms)", loans.lent, poolWait)
@@ -241,7 +242,7 @@ func (p *Pool) Put(vm *VM) {
 		p.count--
 		p.engine.liveVMs.Add(-1)
 	case p.waiting.handToOldest(vm): // a waiting caller has taken the VM
-	case p.closed:
+	case p.closed: // discard it at once
 		p.idle = append(p.idle, vm)
 		p.discardOldestIdle(1)
 	default:

@@ -82,7 +82,7 @@ type VM struct {
 
 	watchdogSlot      watchSlot
 	loop              loop
-	run               Run
+	run               Run    // the current call
 	defaultExportMask uint32 // bit i is set if hook i was found under a name from Options.DefaultExportMethods
 
 	ctx           context.Context // the context passed to Start
@@ -142,7 +142,7 @@ type scriptMemory struct {
 	rejected          []*goja.Promise   // promises of this call that were rejected without a handler
 	asyncContext      *asyncContext     // nil until SetAsyncContext sets a value
 	recorder          *unsetRecorder    // nil unless the top level is running and has used process
-	args              [4]goja.Value
+	args              [4]goja.Value     // avoids an allocation for the arguments of a hook
 }
 
 // Runtime returns the goja runtime. While a script is running, its RunString and RunScript panic as eval does, because
@@ -259,7 +259,6 @@ func (vm *VM) RestartTimeLimits(yielded bool) {
 	}
 }
 
-// canceledContext is a canceled context.
 var canceledContext = func() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -281,9 +280,11 @@ func (vm *VM) CachedValue(key any, create func(*VM) any) any {
 	return v
 }
 
-// NewFunction returns a native function. Each costs 0.75 KiB, so create it on demand and once per VM; see Value.
+// NewFunction returns a native function. Each costs 0.75 KiB, so create it on demand and once per VM; see
+// [VM.CachedValue].
 func (vm *VM) NewFunction(name string, arity int, fn func(goja.FunctionCall) goja.Value) *goja.Object {
 	f := vm.rt.ToValue(fn).(*goja.Object)
+	// As for built-ins, name and length are configurable, but neither writable nor enumerable.
 	_ = f.DefineDataProperty("name", vm.rt.ToValue(name), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 	if arity > 0 {
 		_ = f.DefineDataProperty("length", vm.rt.ToValue(arity), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE)
