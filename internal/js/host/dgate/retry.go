@@ -74,8 +74,8 @@ func (r *retrier) try(i int) goja.Value {
 	return nil
 }
 
-// continueAsync continues the retries after an attempt has returned the promise first. It returns a promise of the
-// final result.
+// continueAsync continues the retries after an attempt has returned firstPromise. It returns a promise of the final
+// result.
 func (r *retrier) continueAsync(firstPromise goja.Value) goja.Value {
 	promise, resolve, reject := r.vm.NewPromise()
 	var onFulfilled, onRejected *goja.Object
