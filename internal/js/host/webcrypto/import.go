@@ -146,11 +146,11 @@ func (k *key) checkECDSA(pub *ecdsa.PublicKey) error {
 	return nil
 }
 
-func (k *key) checkSecret(n int) error {
+func (k *key) checkSecret(length int) error {
 	switch {
-	case k.scheme.isAES() && !isAESKeySize(n):
-		return dataError("%s keys have 16, 24 or 32 bytes, not %d", k.scheme.name, n)
-	case n == 0 && k.scheme.name == "HMAC":
+	case k.scheme.isAES() && !isAESKeySize(length):
+		return dataError("%s keys have 16, 24 or 32 bytes, not %d", k.scheme.name, length)
+	case length == 0 && k.scheme.name == "HMAC":
 		return dataError("the key is empty")
 	case k.extractable && !k.scheme.hasLength: // PBKDF2 or HKDF
 		return domexception.Errorf("SyntaxError", "importKey: %s keys must not be extractable", k.scheme.name)

@@ -221,25 +221,25 @@ func verificationResult(err error) (bool, error) {
 // curve's order.
 func signECDSA(s signing, data []byte) ([]byte, error) {
 	k := s.key.material.(*ecdsa.PrivateKey)
-	a, b, err := ecdsa.Sign(rand.Reader, k, s.sum(data))
+	r, b, err := ecdsa.Sign(rand.Reader, k, s.sum(data))
 	if err != nil {
 		return nil, err
 	}
 
-	n := (k.Params().BitSize + 7) / 8
-	signature := make([]byte, 2*n)
-	a.FillBytes(signature[:n])
-	b.FillBytes(signature[n:])
+	intSize := (k.Params().BitSize + 7) / 8
+	signature := make([]byte, 2*intSize)
+	r.FillBytes(signature[:intSize])
+	b.FillBytes(signature[intSize:])
 	return signature, nil
 }
 
 func verifyECDSA(s signing, signature, data []byte) (bool, error) {
 	k := s.key.material.(*ecdsa.PublicKey)
-	n := (k.Params().BitSize + 7) / 8
-	if len(signature) != 2*n {
+	intSize := (k.Params().BitSize + 7) / 8
+	if len(signature) != 2*intSize {
 		return false, nil
 	}
-	return ecdsa.Verify(k, s.sum(data), new(big.Int).SetBytes(signature[:n]), new(big.Int).SetBytes(signature[n:])), nil
+	return ecdsa.Verify(k, s.sum(data), new(big.Int).SetBytes(signature[:intSize]), new(big.Int).SetBytes(signature[intSize:])), nil
 }
 
 func signEd25519(s signing, data []byte) ([]byte, error) {
