@@ -42,8 +42,7 @@ func Modules(dgateCrypto []js.Export, webCrypto js.Global) []js.Module {
 		{name: "events", exports: []string{"EventEmitter", "once"}},
 		{name: "assert", needs: nodeutil.AssertDependencies(), exports: []string{
 			"AssertionError", "deepEqual", "deepStrictEqual", "doesNotThrow", "equal", "fail", "match",
-			"notDeepStrictEqual", "notEqual",
-			"notStrictEqual", "ok", "rejects", "strict", "strictEqual", "throws",
+			"notDeepStrictEqual", "notEqual", "notStrictEqual", "ok", "rejects", "strict", "strictEqual", "throws",
 		}},
 		{name: "querystring", exports: []string{"decode", "encode", "escape", "parse", "stringify", "unescape"}},
 		{name: "string_decoder", exports: []string{"StringDecoder"}},
