@@ -16,7 +16,7 @@ const getOrSet = "getOrSetCache"
 //go:embed compute.js
 var computeSource string
 
-// getOrSetCache returns the export of that name.
+// getOrSetCache returns the function that scripts import as getOrSetCache.
 func (c *Cache) getOrSetCache() js.Export {
 	needs := native.PassAsObject(native.Function("join", 3, c.join), domexception.Global())
 	return native.NewScript("dgate/storage", computeSource, needs).Exports(getOrSet)[0]
@@ -38,7 +38,7 @@ func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	native.RequireFunction(vm, getOrSet, call.Argument(1)) // throws unless the argument is a function
 
 	if _, isFunc := goja.AssertFunction(ttl); !isFunc {
-		parseTTL(vm, getOrSet, ttl) // an invalid option also fails when the value is cached
+		parseTTL(vm, getOrSet, ttl) // so that an invalid option fails even if the value is already cached
 	}
 
 	store := access.storeFor(vm, key)
@@ -86,7 +86,8 @@ type leader struct {
 	ttl     goja.Value
 }
 
-// finish implements finish(value). It returns a copy, so that the leader gets the same as every other caller.
+// finish implements finish(value). It returns a copy of the value, so that the leader gets the same as every other
+// caller.
 func (l *leader) finish(call goja.FunctionCall) goja.Value {
 	vm := l.vm
 	ttl := l.ttl
@@ -114,7 +115,8 @@ func (l *leader) fail(call goja.FunctionCall) goja.Value {
 	return goja.Undefined()
 }
 
-// end ends the flight with o, or abandons it if the leader's call has been canceled.
+// end ends the flight with o, or abandons it if the leader's call has been canceled. save stores the value, and may be
+// nil.
 func (l *leader) end(o outcome, save func()) {
 	l.unwatch()
 	l.caller.reportSharedUse(l.flight.key.namespace)

@@ -29,7 +29,7 @@ type Rewriter struct {
 	rules           []Rule
 	decode          func(string) string
 	needsTypeCounts bool     // whether a selector counts siblings of the same type
-	noSteps         *big.Int // shared by all elements that match no step; never modified
+	noSteps         *big.Int // the empty set of selector steps, which elements share; never modified
 	subject         subject  // reused for each element that is tested
 
 	in             scanner
@@ -234,8 +234,8 @@ func (r *Rewriter) handleStartTag(t token) (*Unit, error) {
 	return u, nil
 }
 
-// handleEndTag closes the innermost element. If the tag belongs to an outer element, it is left for the next call of
-// nextUnit. An end tag without an open element is copied to the output.
+// handleEndTag closes the innermost element. If the tag belongs to an outer element, the tag is also left for the next
+// call of nextUnit. An end tag without an open element is copied to the output.
 func (r *Rewriter) handleEndTag(t token) *Unit {
 	switch name := lowerASCII(atom.String(tagName(t.raw))); {
 	case r.openByName[name] == 0:
