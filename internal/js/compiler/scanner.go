@@ -121,10 +121,10 @@ const (
 
 // setToken records the current token, and the state needed to interpret the next token: whether this one ends an
 // operand, and whether that is uncertain.
-func (s *scanner) setToken(tok token, operand, ambiguous bool) {
+func (s *scanner) setToken(tok token, endsOperand, isUncertain bool) {
 	s.tok = tok
-	s.afterOperand = operand
-	s.afterOperandIsUncertain = ambiguous
+	s.afterOperand = endsOperand
+	s.afterOperandIsUncertain = isUncertain
 	s.prevFirstByte = s.src[s.start]
 	s.afterDot = false
 	s.lastWord = ""

@@ -112,13 +112,13 @@ type LoopScope interface {
 
 // addLoopHopOrThrow sets r's CDN-Loop header to the incoming request's value plus one hop. It throws if there are
 // already maxLoops hops. A loop can occur because a service may point back to the calling route.
-func (r *Request) addLoopHopOrThrow(vm *js.VM, what string) {
+func (r *Request) addLoopHopOrThrow(vm *js.VM, funcName string) {
 	var hops []string
 	if scope, ok := vm.Scope().(LoopScope); ok {
 		hops = scope.Loops()
 	}
 	if !addLoopHop(r.header, hops) {
-		vm.ThrowType("%s: request loop detected after %d hops", what, maxLoops)
+		vm.ThrowType("%s: request loop detected after %d hops", funcName, maxLoops)
 	}
 }
 
