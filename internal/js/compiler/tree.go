@@ -72,31 +72,37 @@ type section struct {
 var sectionComment = regexp.MustCompile(`^// \S+\.[cm]?[jt]sx?\n`)
 
 // originalFilesOf describes the input files of the entry module, from its source map or else from esbuild's comments.
-func originalFilesOf(entry *loadedSource) (files originalFiles) {
-	files.hasSourceMap = entry.inlineSourceMap != nil
-	// With a source map, the original code is known only if the map embeds it.
-	if files.hasSourceMap {
-		if text, ok := entry.inlineSourceMap.OnlyEmbeddedSource(); ok {
-			for i, content := range entry.inlineSourceMap.SourcesContent {
-				if content != nil && i < len(entry.inlineSourceMap.Sources) { // the one embedded source
-					files.file = entry.inlineSourceMap.Sources[i]
-					files.unexported = unexportedHooks(entry.inlineSourceMap.Sources[i], text)
-				}
-			}
-		}
-		return files
+func originalFilesOf(entry *loadedSource) originalFiles {
+	sourceMap := entry.inlineSourceMap
+	if sourceMap == nil {
+		return originalFiles{sections: sectionsOf(entry.codeWithoutMap)}
 	}
 
-	lineNumber := 0
-	for line := range bytes.Lines(entry.codeWithoutMap) {
-		lineNumber++
-		if sectionComment.Match(line) {
-			files.sections = append(
-				files.sections, section{line: lineNumber, inPackage: bytes.Contains(line, []byte(packagesDir))},
-			)
+	// With a source map, the original code is known only if the map embeds it.
+	files := originalFiles{hasSourceMap: true}
+	text, ok := sourceMap.OnlyEmbeddedSource()
+	if !ok {
+		return files
+	}
+	for i, content := range sourceMap.SourcesContent {
+		if content != nil && i < len(sourceMap.Sources) { // the one embedded source
+			files.file = sourceMap.Sources[i]
+			files.unexported = unexportedHooks(sourceMap.Sources[i], text)
 		}
 	}
 	return files
+}
+
+// sectionsOf finds where the input files of a bundle begin, by esbuild's comments.
+func sectionsOf(code []byte) (sections []section) {
+	lineNumber := 0
+	for line := range bytes.Lines(code) {
+		lineNumber++
+		if sectionComment.Match(line) {
+			sections = append(sections, section{line: lineNumber, inPackage: bytes.Contains(line, []byte(packagesDir))})
+		}
+	}
+	return sections
 }
 
 // inPackage reports whether a line of a bundle without a source map comes from a third-party package.

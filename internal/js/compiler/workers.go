@@ -98,39 +98,54 @@ func (w workerChecker) differenceWarning(node any) string {
 		return ""
 	}
 
-	// counter is the target of ++ or +=, if node is one of those.
-	var counter ast.Expression
 	switch n := node.(type) {
 	case *ast.NewExpression:
-		if isIdentifierNamed(n.Callee, "CompressionStream") && strings.Contains(w.textOf(n), `"gzip"`) &&
-			w.setsGzipHeader {
-			return "Workers compresses gzip data again if a response has Content-Encoding: gzip, but DGate does not; set encodeBody: \"manual\" for the same result in both"
-		}
-		if isIdentifierNamed(n.Callee, "ReadableStream") && failsBeforeFirstChunk(w.textOf(n)) {
-			return "if a response stream fails before its first chunk, the client gets 500, where Workers aborts a 200; enqueue a chunk first"
-		}
+		return w.constructorWarning(n)
 	case *ast.CallExpression:
-		if hasNamePrefix(n.Callee, "waitUntil") && lateRead.MatchString(w.textOf(n)) {
-			return "reading the request in waitUntil delays the response until the upload ends, where Workers rejects the read; await the body first"
-		}
-		if isIdentifierNamed(n.Callee, "fetch") && len(n.ArgumentList) == 2 {
-			options := objectMembers(n.ArgumentList[1])
-			body := options["body"]
-			// The body is that of a request if it is written like request.body.
-			if options["redirect"] == nil && hasNamePrefix(body, "body") && strings.Contains(w.textOf(body), "req") {
-				return "with a streamed body, fetch returns a 307 or 308 response, where Workers rejects; set the option redirect to \"manual\" or \"error\""
-			}
-		}
+		return w.callWarning(n)
 	case *ast.UnaryExpression:
 		if n.Operator == jstoken.INCREMENT {
-			counter = n.Operand
+			return w.counterWarning(n.Operand)
 		}
 	case *ast.AssignExpression:
-		if n.Operator == jstoken.PLUS {
-			counter = n.Left
+		if n.Operator == jstoken.PLUS { // the operator +=
+			return w.counterWarning(n.Left)
 		}
 	}
+	return ""
+}
 
+// constructorWarning is differenceWarning for the creation of a stream.
+func (w workerChecker) constructorWarning(n *ast.NewExpression) string {
+	if isIdentifierNamed(n.Callee, "CompressionStream") && strings.Contains(w.textOf(n), `"gzip"`) &&
+		w.setsGzipHeader {
+		return "Workers compresses gzip data again if a response has Content-Encoding: gzip, but DGate does not; set encodeBody: \"manual\" for the same result in both"
+	}
+	if isIdentifierNamed(n.Callee, "ReadableStream") && failsBeforeFirstChunk(w.textOf(n)) {
+		return "if a response stream fails before its first chunk, the client gets 500, where Workers aborts a 200; enqueue a chunk first"
+	}
+	return ""
+}
+
+// callWarning is differenceWarning for a call of waitUntil or fetch.
+func (w workerChecker) callWarning(n *ast.CallExpression) string {
+	if hasNamePrefix(n.Callee, "waitUntil") && lateRead.MatchString(w.textOf(n)) {
+		return "reading the request in waitUntil delays the response until the upload ends, where Workers rejects the read; await the body first"
+	}
+	if isIdentifierNamed(n.Callee, "fetch") && len(n.ArgumentList) == 2 {
+		options := objectMembers(n.ArgumentList[1])
+		body := options["body"]
+		// The body is that of a request if it is written like request.body.
+		if options["redirect"] == nil && hasNamePrefix(body, "body") && strings.Contains(w.textOf(body), "req") {
+			return "with a streamed body, fetch returns a 307 or 308 response, where Workers rejects; set the option redirect to \"manual\" or \"error\""
+		}
+	}
+	return ""
+}
+
+// counterWarning is differenceWarning for counter, the target of ++ or +=. It warns if the Worker's object increments a
+// module-level variable.
+func (w workerChecker) counterWarning(counter ast.Expression) string {
 	if id, ok := counter.(*ast.Identifier); ok && w.variables[id.Name] && w.fetchObject.contains(id.Idx) {
 		return "this module variable counts per VM, and concurrent requests use different VMs; to count all requests, use dgate/limit or a document"
 	}
