@@ -37,7 +37,7 @@ var keywords = func() map[string]bool {
 	) {
 		m[w] = false
 	}
-	m["await"] = false
+	m["await"] = false // it is an identifier outside modules and async functions
 	return m
 }()
 
@@ -45,8 +45,8 @@ var keywords = func() map[string]bool {
 // left for the parser to report.
 //
 // Exact tokenization would require parsing, because a slash may be a division or the start of a regular expression. The
-// previous token usually decides. If it does not and the choice matters, the scanner sets its fork field, and Precheck
-// follows both interpretations.
+// previous token usually decides. If it does not and the choice matters, the scanner sets its field alternative, and
+// [CheckSizeAndNesting] follows both interpretations.
 type scanner struct {
 	src string
 	pos int
@@ -57,11 +57,11 @@ type scanner struct {
 	followsNewline bool   // a line ended before the token
 	isRegex        bool   // the operand is a regular expression
 
-	afterOperand            bool // the previous token ended an operand
-	afterOperandIsUncertain bool // it is unknown whether the previous token ended an operand
-	afterDot                bool // the previous token is . or ?.
-	prevFirstByte           byte // first byte of the previous token
-	lastWord                string
+	afterOperand            bool   // the previous token ended an operand
+	afterOperandIsUncertain bool   // it is unknown whether the previous token ended an operand
+	afterDot                bool   // the previous token is . or ?.
+	prevFirstByte           byte   // first byte of the previous token
+	lastWord                string // the previous token, if it is a word
 	bracketIsControl        []bool // for each open bracket, whether it is the ( of if, while, for or with
 	templateOpens           []bool // for each open bracket, whether it is the ${ of a template
 
@@ -243,7 +243,7 @@ func (s *scanner) skipAlnum() {
 		c := s.src[s.pos]
 		startsExponent := !hex && s.pos > s.start && s.src[s.pos-1]|0x20 == 'e'
 		switch {
-		case startsExponent && (c == '+' || c == '-'):
+		case startsExponent && (c == '+' || c == '-'): // the sign of an exponent
 		case isDigit(c), c == '_', 'a' <= c|0x20 && c|0x20 <= 'z':
 		default:
 			return

@@ -39,7 +39,8 @@ func ineffectiveFeatureWarning(node any) string {
 	return ""
 }
 
-// workerChecker finds code in a Cloudflare Worker that is valid in DGate but behaves differently than on Cloudflare.
+// workerChecker finds code in a Cloudflare Worker (a module that exports an object with a fetch method) that is valid
+// in DGate but behaves differently than on Cloudflare.
 type workerChecker struct {
 	*tree
 	variables      map[unistring.String]bool // the module-level variables; nil if the module is not a Worker
@@ -78,7 +79,8 @@ func newWorkerChecker(t *tree) workerChecker {
 	return w
 }
 
-// These patterns are matched against esbuild's output, so they can rely on its formatting.
+// These patterns are matched against esbuild's output, so they can rely on its formatting. lateRead finds a call that
+// reads the request's body, such as request.text().
 var (
 	lateRead   = regexp.MustCompile(`(\(|=> )req\w*(\.clone\(\))?\.(text|json|arrayBuffer|bytes|blob|formData)\(`)
 	gzipHeader = regexp.MustCompile(`(?i)"content-encoding"[:,] "gzip"`)

@@ -93,7 +93,7 @@ func (c *Client) readServiceRequest(vm *js.VM, name string, call goja.FunctionCa
 	req.origin = nil
 	req.trace = nil
 
-	c.setForwarded(vm, req)
+	c.setForwarded(vm, req) // the X-Forwarded-* headers
 	req.addLoopHopOrThrow(vm, funcName)
 	return req, &service{base: base, transport: transport}
 }
