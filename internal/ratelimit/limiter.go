@@ -38,10 +38,10 @@ type Limiter struct {
 	unbilled  unbilled
 
 	reservations reservations
-	formerNames  atomic.Pointer[func() bool]
-	skipOwners   atomic.Pointer[func() bool]
-	fileError    atomic.Pointer[error] // see [Limiter.FileError]
-	totalsUnread atomic.Bool           // the file of the totals exists, but cannot be read
+	formerNames  atomic.Pointer[func() bool] // see [Limiter.UseFormerNamesWhile]
+	skipOwners   atomic.Pointer[func() bool] // see [Limiter.SkipOwnersWhile]
+	fileError    atomic.Pointer[error]       // see [Limiter.FileError]
+	totalsUnread atomic.Bool                 // the file of the totals exists, but cannot be read
 
 	mu    sync.Mutex
 	peers map[string]*peer // by name

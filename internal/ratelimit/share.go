@@ -54,8 +54,8 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 
 		names := cluster.Others()
 		l.hasPeers.Store(len(names) > 0)
-		for name, newPeer2 := range l.syncPeers(names) {
-			s := sender{peer: newPeer2, limiter: l, cluster: cluster, name: name}
+		for name, added := range l.syncPeers(names) {
+			s := sender{peer: added, limiter: l, cluster: cluster, name: name}
 			sending.Go(s.sendUpdates)
 			sending.Go(s.sendSnapshots)
 		}
