@@ -21,7 +21,7 @@ type vmCache struct {
 	ctx, request, response, upstream, query, record members
 
 	leftovers          int  // the value of js.CallsWithLeftoverWork when this cache was created
-	frames             int  // how many frames (calls of hooks) have used this cache
+	frames             int  // how many frames (one for each request on the VM) have used this cache
 	warnedUnusedResult bool // checkNonResponseResult has logged its warning
 
 	empty           goja.Value
