@@ -97,16 +97,19 @@ func (c *converter) newChain(r *route) *chain {
 	ch.requireTLS(protocols)
 	ch.selectPlugins()
 
-	// Plugins that have no converter are reported at the end. Those in pluginsBeforeIdentity are handled elsewhere.
-	lacksConverter := map[string]bool{}
+	// unconverted has the names of the plugins that have no converter, which are reported at the end. Those in
+	// pluginsBeforeIdentity are handled elsewhere.
+	unconverted := map[string]bool{}
 	generalNames := slices.Collect(maps.Keys(ch.pluginsForAllConsumers))
 	consumerNames := slices.Collect(maps.Keys(ch.consumerPlugins))
 	for _, name := range slices.Concat(generalNames, consumerNames) {
-		lacksConverter[name] = !slices.Contains(pluginsBeforeIdentity, name)
+		if !slices.Contains(pluginsBeforeIdentity, name) {
+			unconverted[name] = true
+		}
 	}
 
 	for _, entry := range converters {
-		delete(lacksConverter, entry.name)
+		delete(unconverted, entry.name)
 		if entry.name == "" { // the place of authentication and acl in the order
 			ch.convertAuthentication()
 			continue
@@ -126,10 +129,8 @@ func (c *converter) newChain(r *route) *chain {
 		})
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(lacksConverter)) {
-		if lacksConverter[name] {
-			ch.addPlugins(name, reportUnconverted)
-		}
+	for _, name := range slices.Sorted(maps.Keys(unconverted)) {
+		ch.addPlugins(name, reportUnconverted)
 	}
 
 	ch.guarded = ch.blockers != nil ||
@@ -190,11 +191,11 @@ func (ch *chain) selectPlugins() {
 	}
 }
 
-// addPlugins adds the steps of the plugins with a name: first those for single consumers, each under a condition, and
-// then the general one for all other requests. Consumers whose steps are equal share them.
-func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
-	// The plugins for single consumers are grouped by their steps, with the JSON of the steps as the key. keys is in
-	// the order of first occurrence.
+// addConsumerPlugins adds the steps of the plugins with a name that are for single consumers, each under a condition.
+// Consumers whose steps are equal share them. It returns the consumers that these conditions select.
+func (ch *chain) addConsumerPlugins(name string, convert func(*plugin) *conversion) []*consumer {
+	// The plugins are grouped by their steps, with the JSON of the steps as the key. keys is in the order of first
+	// occurrence.
 	var consumersWithOverride []*consumer
 	var keys []string
 	consumersByKey := map[string][]*consumer{}
@@ -236,14 +237,20 @@ func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
 
 	// Without a placeholder for the consumer's name, no step can be limited to some consumers.
 	if ch.identity.consumerNamePlaceholder == "" {
-		consumersWithOverride = nil
-		keys = nil
+		return nil
 	}
+
 	for _, key := range keys {
 		anyIsForRoute := slices.ContainsFunc(ch.consumerPlugins[name], func(p *plugin) bool { return p.route != nil })
 		ch.addSteps(stepsByKey[key], ch.identity.isOneOf(consumersByKey[key]), anyIsForRoute)
 	}
+	return consumersWithOverride
+}
 
+// addPlugins adds the steps of the plugins with a name: first those for single consumers, and then the general one for
+// all other requests.
+func (ch *chain) addPlugins(name string, convert func(*plugin) *conversion) {
+	consumersWithOverride := ch.addConsumerPlugins(name, convert)
 	general := ch.pluginsForAllConsumers[name]
 	if general == nil {
 		return

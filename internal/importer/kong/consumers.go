@@ -112,8 +112,13 @@ func (c *converter) convertConsumers() {
 		}
 	}
 
-	// A key of the form "Bearer TOKEN" also needs an API key for TOKEN alone. Add that, unless it exists; if it belongs
-	// to another consumer, report the clash.
+	c.addBearerTokens(keyLines)
+}
+
+// addBearerTokens adds an API key for TOKEN alone for each key of the form "Bearer TOKEN", if keys are read from the
+// header Authorization. If that key exists and belongs to another consumer, it reports the clash. keyLines is as in
+// [converter.convertKey].
+func (c *converter) addBearerTokens(keyLines map[string]int) {
 	for _, cons := range c.consumersByList[keyList] {
 		for _, o := range cons.credentials[keyList] {
 			// Kong compares all of Authorization with a key, and key-auth only the token.
