@@ -68,7 +68,7 @@ var Hooks = [...]Hook{
 	},
 }
 
-// Names returns the names of the hooks in the order of [Hooks], without the explicit ones.
+// Names returns the names of the hooks in the order of [Hooks], without those that run only by a policy.
 func Names() (names []string) {
 	for _, h := range Hooks {
 		if !h.RunsOnlyByPolicy {

@@ -17,7 +17,7 @@ func (s *Scope) RequestModifier(vm *js.VM) (responded bool, err error) {
 	if err := s.runHook(vm, RequestModifier, (*frame).respondIfResponse); err != nil {
 		return s.headerWritten, err
 	}
-	return s.sendPendingStatus(0), nil
+	return s.sendPendingStatus(0), nil // 0: no fallback status
 }
 
 // RequestHandler runs the requestHandler hook. If the hook writes nothing, the response has the status that it set,
@@ -47,7 +47,7 @@ func (s *Scope) ErrorHandler(vm *js.VM, cause error) (responded bool, err error)
 	); err != nil {
 		return s.headerWritten, err
 	}
-	return s.sendPendingStatus(0), nil
+	return s.sendPendingStatus(0), nil // 0: no fallback status
 }
 
 // sendPendingStatus sends an empty response if the script has not responded. It uses the status that the script set, or
@@ -97,6 +97,8 @@ func (f *frame) finishHook(r *js.Run, onResult func(*frame, goja.Value) error) e
 		err = f.awaitStream(r)
 	}
 
+	// A module that is a guard must not admit a request before its own check has finished. The error is thrown inside
+	// the VM, so that it names the hook and module.
 	if err == nil && f.guardAcceptsTooEarly() {
 		err = r.Do(func() error {
 			f.vm.Must(errors.New(

@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// cacheRuleHeader is the response header that tells the policy cache what to store, in place of Cache-Control.
+// cacheRuleHeader is the response header that tells the "cache" policy what to store, in place of Cache-Control.
 const cacheRuleHeader = "CDN-Cache-Control"
 
 var mediaRange = regexp.MustCompile(`^(?:(?:\*|[\w.+-]+)/\*|[\w.+-]+/[\w.+-]+(?: ?; ?[\w-]+=[\w.-]+)*)$`)
 
-// convertCache converts the plugin proxy-cache to the policy cache, followed by header directives that mark the
+// convertCache converts the plugin proxy-cache to the "cache" policy, followed by header directives that mark the
 // responses which it may store. The result stores no response that Kong would not store, and none for longer.
 func convertCache(p *plugin, result *conversion) {
 	config := p.config
@@ -35,7 +35,7 @@ func convertCache(p *plugin, result *conversion) {
 			)
 			return
 		case strings.HasSuffix(media, "*"):
-			wildcardTypes = append(wildcardTypes, strings.TrimPrefix(media, "*/"))
+			wildcardTypes = append(wildcardTypes, strings.TrimPrefix(media, "*/")) // */* becomes *, and text/* stays
 		default:
 			exactTypes = append(exactTypes, media)
 		}
@@ -76,6 +76,7 @@ func convertCache(p *plugin, result *conversion) {
 		"%s: requests with Authorization or a cookie and private responses are not cached, and %s is removed", p.label,
 		cacheRuleHeader,
 	)
+	// The first step removes cacheRuleHeader from the response, after the cache has read it.
 	result.steps = []step{
 		caddyStep("header -" + cacheRuleHeader),
 		{policy: "cache", options: options{}, when: "{header.Authorization} == '' && {header.Cookie} == ''"},

@@ -43,7 +43,7 @@ type chain struct {
 var pluginsBeforeIdentity = []string{"correlation-id", "cors", "jwt", "key-auth", "basic-auth", "acl"}
 
 // converters has the plugins that become steps, in the order in which Kong runs them. The entry without a name stands
-// for authentication and acl.
+// for authentication and acl. [converter.newChain] supplies the conversions that are nil here.
 var converters = []struct {
 	name    string
 	convert func(*plugin, *conversion)
@@ -138,7 +138,7 @@ func (c *converter) newChain(r *route) *chain {
 	return ch
 }
 
-// requireTLS adds the response of a route that does not list a plaintext protocol.
+// requireTLS adds a step that rejects or redirects plaintext requests, if the route lists only protocols with TLS.
 func (ch *chain) requireTLS(protocols []string) {
 	status := ch.route.integer("https_redirect_status_code", 426)
 	isPlaintext := func(p string) bool { return p == "http" || p == "grpc" || p == "ws" }
@@ -285,7 +285,7 @@ func (ch *chain) addSteps(steps []step, condition string, staysOnRoute bool) {
 	}
 }
 
-// closeRoute reports a problem for which the route must be closed.
+// closeRoute reports a problem for which the route must be closed, so that it rejects all requests.
 func (ch *chain) closeRoute(line int, format string, args ...any) {
 	ch.blockers = append(ch.blockers, ch.route.converter.report(Blocked, line, format, args...))
 }

@@ -89,8 +89,8 @@ func (cons *consumer) checkCredentialFields() {
 	}
 }
 
-// convertConsumers converts consumers with their groups and API keys. Kong's own tags are left out, because a tag
-// grants access here.
+// convertConsumers converts consumers with their API keys, and their groups to tags. Kong's own tags are left out,
+// because in DGate a tag grants access.
 func (c *converter) convertConsumers() {
 	keyLines := map[string]int{} // the line of each key that has been added, by its value
 	for _, cons := range c.consumers {
