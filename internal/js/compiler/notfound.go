@@ -67,11 +67,11 @@ func (b *bundler) notFoundMessage(spec, importer string) string {
 		msg += "; modules: " + strings.Join(names, ", ")
 	}
 
-	host := slices.DeleteFunc(slices.Sorted(maps.Keys(b.HostModules)), func(name string) bool {
+	builtIn := slices.DeleteFunc(slices.Sorted(maps.Keys(b.HostModules)), func(name string) bool {
 		return b.HostModules[name].UnavailableReason != ""
 	})
-	if len(host) > 0 {
-		msg += "; built in: " + strings.Join(host, ", ")
+	if len(builtIn) > 0 {
+		msg += "; built in: " + strings.Join(builtIn, ", ")
 	}
 
 	if !isReserved(spec) {

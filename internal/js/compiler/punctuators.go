@@ -8,7 +8,7 @@ import (
 // scanSlash reads a token that starts with "/": a division operator or a regular expression. If it could be either and
 // the choice affects later tokens, it sets s.alternative to a scanner that made the other choice.
 func (s *scanner) scanSlash() {
-	regexLen, risky := regexEnd(s.src[s.pos:])
+	regexLen, choiceMatters := regexEnd(s.src[s.pos:])
 	isDivision := s.afterOperand
 	mayStartStatement := s.afterOperand && s.followsNewline
 	// The previous token may have ended an operand without looking like one, as in f<T> or i++.
@@ -16,7 +16,7 @@ func (s *scanner) scanSlash() {
 		s.tok == tokPostfix
 	couldBeEither := s.afterOperandIsUncertain || mayStartStatement || mayFollowOperand
 
-	if regexLen > 0 && risky && couldBeEither {
+	if regexLen > 0 && choiceMatters && couldBeEither {
 		other := s.clone()
 		if isDivision {
 			other.takeRegex(regexLen)
@@ -42,8 +42,8 @@ func (s *scanner) takeDivision() {
 }
 
 // takeRegex consumes a regular expression literal of length end, and its flags.
-func (s *scanner) takeRegex(end int) {
-	s.pos += end
+func (s *scanner) takeRegex(length int) {
+	s.pos += length
 	for s.pos < len(s.src) && isWordByte(s.src[s.pos]) && s.src[s.pos] < utf8.RuneSelf {
 		s.pos++
 	}
@@ -54,7 +54,7 @@ func (s *scanner) takeRegex(end int) {
 
 // regexEnd returns the length of the regular expression literal at the start of s, or 0 if there is none. risky reports
 // whether treating the slash as a division would change how the rest of the source is tokenized.
-func regexEnd(s string) (end int, risky bool) {
+func regexEnd(s string) (end int, choiceMatters bool) {
 	inClass := false
 	for i := 1; i < len(s); i++ {
 		switch c := s[i]; c {
@@ -62,26 +62,26 @@ func regexEnd(s string) (end int, risky bool) {
 			return 0, false
 		case '\\':
 			i++
-			risky = true
+			choiceMatters = true
 			if i < len(s) && (s[i] == '\n' || s[i] == '\r') {
 				return 0, false
 			}
 		case '[':
 			inClass = true
-			risky = true
+			choiceMatters = true
 		case ']':
 			inClass = false
-			risky = true
+			choiceMatters = true
 		case '(', ')', '{', '}', '"', '\'', '`', ';', ',':
-			risky = true
+			choiceMatters = true
 		case '*':
-			risky = risky || s[i-1] == '/' // as a division, "/*" would open a comment
+			choiceMatters = choiceMatters || s[i-1] == '/' // as a division, "/*" would open a comment
 		case '/':
 			if !inClass {
 				opensComment := i+1 < len(s) && (s[i+1] == '/' || s[i+1] == '*')
-				return i + 1, risky || opensComment
+				return i + 1, choiceMatters || opensComment
 			}
-			risky = true
+			choiceMatters = true
 		}
 	}
 	return 0, false

@@ -105,12 +105,12 @@ func (c *class) write(call goja.FunctionCall) goja.Value {
 	b = b[clampedIndexOr(offset, 0, len(b)):]      // by default from the start
 	b = b[:clampedIndexOr(length, len(b), len(b))] // by default to the end
 
-	e := c.encodingOf(encodingName)
-	data := e.toBytes(text)
+	enc := c.encodingOf(encodingName)
+	data := enc.toBytes(text)
 	if len(data) > len(b) {
 		data = data[:len(b)]
-		if e.charSize > 0 { // all characters have this size
-			data = data[:len(data)/e.charSize*e.charSize]
+		if enc.charSize > 0 { // all characters have this size
+			data = data[:len(data)/enc.charSize*enc.charSize]
 		} else {
 			data = data[:len(strings.ToValidUTF8(string(data), ""))] // drop the last character if it was cut in half
 		}

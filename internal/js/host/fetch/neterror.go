@@ -50,24 +50,24 @@ func errorCode(err error) string {
 
 	// Services are dialed by Caddy, whose DialError has no Unwrap method and keeps only the text of its cause.
 	endsWith := func(text string) bool { return strings.HasSuffix(err.Error(), ": "+text) }
-	is := func(cause error) bool { return errors.Is(err, cause) || endsWith(cause.Error()) }
+	isDialCause := func(cause error) bool { return errors.Is(err, cause) || endsWith(cause.Error()) }
 
 	switch {
 	case errors.As(err, &dnsErr) && dnsErr.IsNotFound, endsWith("no such host"):
 		return "ENOTFOUND"
 	case dnsErr != nil:
 		return "EAI_AGAIN"
-	case is(syscall.ECONNREFUSED):
+	case isDialCause(syscall.ECONNREFUSED):
 		return "ECONNREFUSED"
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return "ECONNRESET"
 	case errors.Is(err, syscall.EPIPE):
 		return "EPIPE"
-	case is(syscall.EHOSTUNREACH):
+	case isDialCause(syscall.EHOSTUNREACH):
 		return "EHOSTUNREACH"
-	case is(syscall.ENETUNREACH):
+	case isDialCause(syscall.ENETUNREACH):
 		return "ENETUNREACH"
-	case is(context.DeadlineExceeded), is(os.ErrDeadlineExceeded), errors.As(err, &netErr) && netErr.Timeout():
+	case isDialCause(context.DeadlineExceeded), isDialCause(os.ErrDeadlineExceeded), errors.As(err, &netErr) && netErr.Timeout():
 		return "ETIMEDOUT"
 	case errors.As(err, &authorityErr):
 		return "UNABLE_TO_VERIFY_LEAF_SIGNATURE"
