@@ -22,10 +22,10 @@ var methods = func() map[string]native.Method[*class] {
 		"copy":           {Arity: 4, Call: (*class).copy},
 		"fill":           {Arity: 4, Call: (*class).fill},
 		"slice":          {Arity: 2, Call: (*class).slice},
-		"indexOf":        {Arity: 3, Call: indexMethod(false)},
-		"lastIndexOf":    {Arity: 3, Call: indexMethod(true)},
+		"indexOf":        {Arity: 3, Call: indexMethod(searchForward)},
+		"lastIndexOf":    {Arity: 3, Call: indexMethod(searchBackward)},
 		"includes": {Arity: 3, Call: func(c *class, call goja.FunctionCall) goja.Value {
-			return c.vm.Runtime().ToValue(indexMethod(false)(c, call).ToInteger() >= 0)
+			return c.vm.Runtime().ToValue(indexMethod(searchForward)(c, call).ToInteger() >= 0)
 		}},
 		"swap16": {Call: swapMethod(2)},
 		"swap32": {Call: swapMethod(4)},
@@ -176,6 +176,12 @@ func (c *class) slice(call goja.FunctionCall) goja.Value {
 	this := call.This.(*goja.Object)
 	return native.Invoke(native.RequireFunction(c.vm, "subarray", this.Get("subarray")), this, call.Arguments...)
 }
+
+// Values of the parameter fromEnd of [indexMethod].
+const (
+	searchForward  = false
+	searchBackward = true
+)
 
 // indexMethod returns the implementation of indexOf(value, from, encoding), or of lastIndexOf if fromEnd is true.
 func indexMethod(fromEnd bool) func(*class, goja.FunctionCall) goja.Value {

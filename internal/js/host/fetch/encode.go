@@ -12,7 +12,6 @@ import (
 
 // Magic numbers of compression formats. A script that sets Content-Encoding may have compressed the body itself, or may
 // expect the runtime to compress it, as Cloudflare Workers does. The first bytes of the body distinguish the two cases.
-
 const (
 	gzipMagic     = "\x1f\x8b"
 	zstdMagic     = "\x28\xb5\x2f\xfd"
