@@ -28,7 +28,7 @@ func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 	isURL := strings.Contains(strings.TrimPrefix(args.Path, "node:"), ":") || strings.HasPrefix(args.Path, "//")
 	safeForResolver := !isURL && args.ResolveDir == ""
 
-	// The path of an absent module carries the error code that loadAbsent gives it.
+	// In the second build, the path starts with the error code that loadAbsent makes the module throw.
 	switch {
 	case !isCall || !safeForResolver || isReserved(args.Path):
 		return api.OnResolveResult{Errors: []api.Message{{Text: message}}}

@@ -41,7 +41,7 @@ func (s *scanner) takeDivision() {
 	s.setToken(tokOperator, endsNoOperand, unambiguous)
 }
 
-// takeRegex consumes a regular expression literal of length end, and its flags.
+// takeRegex consumes a regular expression literal of the given length, and its flags.
 func (s *scanner) takeRegex(length int) {
 	s.pos += length
 	for s.pos < len(s.src) && isWordByte(s.src[s.pos]) && s.src[s.pos] < utf8.RuneSelf {
@@ -52,8 +52,8 @@ func (s *scanner) takeRegex(length int) {
 	s.text = s.src[s.start:s.pos]
 }
 
-// regexEnd returns the length of the regular expression literal at the start of s, or 0 if there is none. risky reports
-// whether treating the slash as a division would change how the rest of the source is tokenized.
+// regexEnd returns the length of the regular expression literal at the start of s, or 0 if there is none. choiceMatters
+// reports whether treating the slash as a division would change how the rest of the source is tokenized.
 func regexEnd(s string) (end int, choiceMatters bool) {
 	inClass := false
 	for i := 1; i < len(s); i++ {

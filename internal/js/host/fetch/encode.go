@@ -105,8 +105,8 @@ func isText(head []byte) bool {
 	return true
 }
 
-// declaresContentEncoding reports whether the Content-Encoding in h names a known content coding. It returns false for
-// status 206, whose body is only a fragment of the encoded data.
+// declaresContentEncoding reports whether the Content-Encoding in h names a known content coding, even an unsupported
+// one, for which parsing fails. It returns false for status 206, whose body is only a fragment of the encoded data.
 func declaresContentEncoding(status int, h http.Header) bool {
 	list, err := ParseContentCodings(h["Content-Encoding"])
 	return status != http.StatusPartialContent && (err != nil || len(list) > 0)

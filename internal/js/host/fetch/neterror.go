@@ -48,7 +48,8 @@ func errorCode(err error) string {
 		invalidErr   x509.CertificateInvalidError
 	)
 
-	// Services are dialed by Caddy, whose DialError has no Unwrap method and keeps only the text of its cause.
+	// Services are dialed by Caddy, whose DialError has no Unwrap method and keeps only the text of its cause. So the
+	// errors that dialing can cause are also recognized by their text.
 	endsWith := func(text string) bool { return strings.HasSuffix(err.Error(), ": "+text) }
 	isDialCause := func(cause error) bool { return errors.Is(err, cause) || endsWith(cause.Error()) }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
-// maxNames bounds the VM's cache of canonical header names.
+// maxNames bounds each of the VM's caches of header names.
 const maxNames = 512
 
 // cache holds the state that all header objects ([View]) of one VM share.
@@ -46,8 +46,9 @@ func cacheOf(vm *js.VM) *cache {
 // an idle VM does not keep the last request in memory.
 func ForgetLastView(vm *js.VM) { cacheOf(vm).lastUsedView = nil }
 
-// prototype returns the prototype for [View.Open]. Before edition 2027, a program has no standard objects, such as
-// Headers. The prototype then only provides Symbol.iterator, because goja's dynamic objects cannot have symbol keys.
+// prototype returns the prototype for [View.Open]. A program whose edition (its set of defaults) is before 2027 has no
+// standard objects, such as Headers. The prototype then only provides Symbol.iterator, because goja's dynamic objects
+// cannot have symbol keys.
 func (c *cache) prototype() *goja.Object {
 	switch {
 	case c.proto != nil:
@@ -155,7 +156,8 @@ func From(vm *js.VM, what string, v goja.Value) http.Header {
 	c := cacheOf(vm)
 	if view, ok := native.GoData[*View](v); ok {
 		view.checkAccess()
-		// Count every header as read, because the copy may lose the mark that says that these are the client's headers.
+		// Count every header as read. Reads of the client's X-Forwarded-* headers are tracked, but a copy may no longer
+		// be known to come from the client.
 		for name := range view.header {
 			view.noteRead(name)
 		}
