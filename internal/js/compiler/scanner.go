@@ -121,9 +121,9 @@ const (
 
 // setToken records the current token, and the state needed to interpret the next token: whether this one ends an
 // operand, and whether that is uncertain.
-func (s *scanner) setToken(tok token, endsOperand, isUncertain bool) {
+func (s *scanner) setToken(tok token, isOperandEnd, isUncertain bool) {
 	s.tok = tok
-	s.afterOperand = endsOperand
+	s.afterOperand = isOperandEnd
 	s.afterOperandIsUncertain = isUncertain
 	s.prevFirstByte = s.src[s.start]
 	s.afterDot = false
