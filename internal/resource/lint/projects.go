@@ -46,20 +46,20 @@ const maxPerRule = 20
 
 // LimitPerRule keeps the first findings of each rule and counts the others, for rules that can be about thousands of
 // resources.
-func (fs Findings) LimitPerRule() (few Findings) {
+func (fs Findings) LimitPerRule() (kept Findings) {
 	counts := map[Rule]int{}
 	for _, f := range fs {
 		counts[f.Rule]++
 		if counts[f.Rule] <= maxPerRule {
-			few = append(few, f)
+			kept = append(kept, f)
 		}
 	}
 
-	for _, f := range few {
+	for _, f := range kept {
 		if more := counts[f.Rule] - maxPerRule; more > 0 {
-			few = append(few, f.Rule.New("the same holds for %d more resources", more))
+			kept = append(kept, f.Rule.New("the same holds for %d more resources", more))
 			delete(counts, f.Rule)
 		}
 	}
-	return few
+	return kept
 }
