@@ -186,9 +186,9 @@ type Field struct {
 
 	// IsToggle marks a bool for which false differs from no value.
 	IsToggle bool
-	// Quiet fields are never repeated in an error, because they are large or secret.
+	// IsLargeOrSecret marks a field whose value is never repeated in an error. Its struct tag is "quiet".
 	Quiet bool
-	// Secret fields are quiet, encrypted at rest, and shown as [Redacted] in responses.
+	// Secret fields are encrypted at rest, and shown as [Redacted] in responses. They also have IsLargeOrSecret set.
 	Secret bool
 	// Level is the feature level that introduced the field, or 0 if it is as old as its kind.
 	Level int

@@ -89,7 +89,7 @@ func skipsBudget(steps []resource.Step) bool {
 		}
 	}
 
-	// Without any step that counts, the route is invalid.
+	// A route without any step that counts tokens is rejected as invalid, so it needs no warning.
 	isUncounted := func(condition string) bool { return !slices.Contains(counterConditions, condition) }
 	return counterConditions != nil && slices.ContainsFunc(budgetConditions, isUncounted)
 }

@@ -55,10 +55,11 @@ func (fs Findings) LimitPerRule() (kept Findings) {
 		}
 	}
 
+	// The loop does not visit the summaries that it appends.
 	for _, f := range kept {
 		if more := counts[f.Rule] - maxPerRule; more > 0 {
 			kept = append(kept, f.Rule.New("the same holds for %d more resources", more))
-			delete(counts, f.Rule)
+			delete(counts, f.Rule) // one summary for each rule
 		}
 	}
 	return kept
