@@ -221,14 +221,14 @@ func verificationResult(err error) (bool, error) {
 // curve's order.
 func signECDSA(s signing, data []byte) ([]byte, error) {
 	k := s.key.material.(*ecdsa.PrivateKey)
-	r, b, err := ecdsa.Sign(rand.Reader, k, s.sum(data))
+	a, b, err := ecdsa.Sign(rand.Reader, k, s.sum(data))
 	if err != nil {
 		return nil, err
 	}
 
 	intSize := (k.Params().BitSize + 7) / 8
 	signature := make([]byte, 2*intSize)
-	r.FillBytes(signature[:intSize])
+	a.FillBytes(signature[:intSize])
 	b.FillBytes(signature[intSize:])
 	return signature, nil
 }
