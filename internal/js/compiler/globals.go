@@ -172,18 +172,18 @@ func (g *globals) unguardedUses(limit int) (found []Reference) {
 	slices.Sort(testPositions)
 	guardedUntil := g.guardedExtents(testPositions)
 
-	for _, m := range g.uses {
-		r, ok := g.locateIfUndefined(m)
-		if !ok || testedInFile[Reference{Name: r.Name, File: r.File}] {
+	for _, use := range g.uses {
+		ref, ok := g.locateIfUndefined(use)
+		if !ok || testedInFile[Reference{Name: ref.Name, File: ref.File}] {
 			continue
 		}
 		// Skip a use inside a branch that one of the earlier tests guards.
-		earlierTests, _ := slices.BinarySearch(testPositions, m.at)
-		if earlierTests > 0 && m.at < guardedUntil[earlierTests-1] {
+		earlierTests, _ := slices.BinarySearch(testPositions, use.at)
+		if earlierTests > 0 && use.at < guardedUntil[earlierTests-1] {
 			continue
 		}
-		g.defined[m.name] = true // skip later uses, so that each global is reported once
-		found = append(found, r)
+		g.defined[use.name] = true // skip later uses, so that each global is reported once
+		found = append(found, ref)
 		if len(found) == limit {
 			break
 		}
