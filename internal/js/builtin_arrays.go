@@ -80,7 +80,7 @@ func (vm *VM) keepSortStable(_ string, call *goja.FunctionCall) {
 	}
 	if compare, ok := call.Argument(0).Export().(func(goja.FunctionCall) goja.Value); ok {
 		call.Arguments = []goja.Value{vm.rt.ToValue(func(pair goja.FunctionCall) goja.Value {
-			if order := compare(pair).ToNumber(); order.ToBoolean() {
+			if order := compare(pair).ToNumber(); order.ToBoolean() { // false for 0, -0 and NaN
 				return order
 			}
 			return vm.rt.ToValue(0)

@@ -99,9 +99,8 @@ func (vm *VM) rejectProxyPrototypeCycles() error {
 		return err
 	}
 
-	return proto.DefineAccessorProperty(
-		"__proto__", accessor.Get("get"), accessor.Get("set"), goja.FLAG_TRUE, goja.FLAG_FALSE,
-	)
+	const configurable, enumerable = goja.FLAG_TRUE, goja.FLAG_FALSE
+	return proto.DefineAccessorProperty("__proto__", accessor.Get("get"), accessor.Get("set"), configurable, enumerable)
 }
 
 // checkPrototype throws if making proto the prototype of v would create a cycle through the target or handler of a

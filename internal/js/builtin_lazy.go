@@ -13,9 +13,10 @@ import (
 // object and held here until a script first accesses them. A lazyBuiltins is inserted as the object's prototype, but is
 // hidden from reflection; see [VM.defineLazyProperties].
 type lazyBuiltins struct {
-	vm          *VM
-	owner, self *goja.Object
-	hidden      []hiddenMethod
+	vm     *VM
+	owner  *goja.Object // the object whose methods are held
+	self   *goja.Object // the JavaScript object that stands for this lazyBuiltins
+	hidden []hiddenMethod
 }
 
 // hiddenMethod is a built-in that has been removed from its object until its first use.

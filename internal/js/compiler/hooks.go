@@ -106,21 +106,34 @@ func (f *hookFinder) describeUnexported(name string) (result Unexported, ok bool
 	}
 
 	result.Position = f.editablePosition(definitions[definitionIndex].from)
-	// The variable is used if it is exported under another name, or read outside of its own definition.
-	for other, e := range f.exported {
-		result.UsedByOtherCode = result.UsedByOtherCode || (other != name && isIdentifierNamed(e, id.Name))
-	}
+	result.UsedByOtherCode = f.isExportedUnderOtherName(id, name) || f.isReadElsewhere(id, result.ExportedByBundler)
+	return result, true
+}
 
-	for _, at := range f.uses[string(id.Name)] {
-		// A use inside the variable's own definition does not count. Examples are recursion and hook = wrap(hook).
+// isExportedUnderOtherName reports whether the bundle exports a variable under a name other than hookName.
+func (f *hookFinder) isExportedUnderOtherName(variable *ast.Identifier, hookName string) bool {
+	for name, value := range f.exported {
+		if name != hookName && isIdentifierNamed(value, variable.Name) {
+			return true
+		}
+	}
+	return false
+}
+
+// isReadElsewhere reports whether a variable is read outside of its own definitions, which excludes recursion and hook
+// = wrap(hook). Only reads in the entry file count, unless inAnyFile is true.
+func (f *hookFinder) isReadElsewhere(variable *ast.Identifier, inAnyFile bool) bool {
+	definitions := f.definitions[string(variable.Name)]
+	for _, at := range f.uses[string(variable.Name)] {
 		next, _ := slices.BinarySearchFunc(definitions, at, func(s span, at file.Idx) int {
 			return int(s.from - at - 1) // finds the first definition that begins after the use
 		})
-		inside := next > 0 && definitions[next-1].contains(at)
-		result.UsedByOtherCode = result.UsedByOtherCode ||
-			(!inside && (result.ExportedByBundler || f.isInEntryFile(at)))
+		inDefinition := next > 0 && definitions[next-1].contains(at)
+		if !inDefinition && (inAnyFile || f.isInEntryFile(at)) {
+			return true
+		}
 	}
-	return result, true
+	return false
 }
 
 // isInEntryFile reports whether a position is in the entry module's source file, as opposed to a file that it imports.
@@ -148,8 +161,7 @@ func (f *hookFinder) describeHelper(name string) (h Helper, ok bool) {
 			h.Position = cmp.Or(f.editablePosition(owner.from), h.Position)
 		case f.isObjectLiteral[owner]:
 			h.AlsoInOtherLiteral = true
-		// defined in the author's code, not in a third-party package
-		case f.moduleByFile[f.position(owner.from).Filename] != "":
+		case f.moduleByFile[f.position(owner.from).Filename] != "": // the author's code, not a third-party package
 			return h, false
 		}
 	}

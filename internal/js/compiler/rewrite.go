@@ -58,41 +58,6 @@ func errorAt(program *ast.Program, at file.Idx, message string) error {
 // guardBigInts adds size checks to shifts and exponentiation, which can produce a huge BigInt in one step. It routes
 // them through functions of the runtime, and records in s which of these the script needs.
 func (s *Script) guardBigInts(program *ast.Program) {
-	runtimeFunc := func(name string) ast.Expression {
-		return &ast.DotExpression{
-			Left: &ast.Identifier{Name: runtimeParam}, Identifier: ast.Identifier{Name: unistring.String(name)},
-		}
-	}
-
-	// checkedCount returns the right operand of a shift, wrapped in a size check unless none is needed.
-	checkedCount := func(left, right ast.Expression) ast.Expression {
-		// If either operand is a Number, the result cannot be a BigInt, because mixing the two types throws.
-		if isNumber(left) || isNumber(right) {
-			return right
-		}
-
-		s.NeedsShiftCheck = true
-		at := right.Idx0()
-		call := &ast.CallExpression{
-			Callee: runtimeFunc("shift"), LeftParenthesis: at, ArgumentList: []ast.Expression{right},
-			RightParenthesis: at,
-		}
-
-		id, ok := right.(*ast.Identifier)
-		if !ok {
-			return call
-		}
-		// The shift count is a variable, so generate: typeof x === "number" ? x : shift(x). This avoids the cost of the
-		// size check for ordinary numbers, which matters in code such as hash functions.
-		kind := &ast.UnaryExpression{Operator: jstoken.TYPEOF, Idx: at, Operand: id}
-		test := &ast.BinaryExpression{
-			Operator:   jstoken.STRICT_EQUAL,
-			Left:       kind,
-			Right:      &ast.StringLiteral{Idx: at, Value: "number"},
-			Comparison: true,
-		}
-		return &ast.ConditionalExpression{Test: test, Consequent: id, Alternate: call}
-	}
 
 	walk(program, func(node any) {
 		switch node := node.(type) {
@@ -100,21 +65,60 @@ func (s *Script) guardBigInts(program *ast.Program) {
 			s.UsesBigInt = s.UsesBigInt || isBigInt(node)
 		case *ast.BinaryExpression:
 			if node.Operator == jstoken.SHIFT_LEFT || node.Operator == jstoken.SHIFT_RIGHT {
-				node.Right = checkedCount(node.Left, node.Right)
+				node.Right = s.checkedShiftCount(node.Left, node.Right)
 			}
 		case *ast.AssignExpression:
 			if node.Operator == jstoken.SHIFT_LEFT || node.Operator == jstoken.SHIFT_RIGHT {
-				node.Right = checkedCount(nil, node.Right) // nil: the type of the left operand is unknown
+				node.Right = s.checkedShiftCount(nil, node.Right) // nil: the type of the left operand is unknown
 			}
 		case *ast.Binding:
 			// esbuild has rewritten exponentiation to calls of "var __pow = Math.pow". Replace that definition.
 			id, ok := node.Target.(*ast.Identifier)
 			if ok && strings.HasPrefix(id.Name.String(), "__pow") && isMathPow(node.Initializer) {
-				node.Initializer = runtimeFunc("pow")
+				node.Initializer = runtimeMember("pow")
 				s.NeedsPowCheck = true
 			}
 		}
 	})
+}
+
+// runtimeMember returns an expression for the named function of the runtime.
+func runtimeMember(name string) ast.Expression {
+	return &ast.DotExpression{
+		Left: &ast.Identifier{Name: runtimeParam}, Identifier: ast.Identifier{Name: unistring.String(name)},
+	}
+}
+
+// checkedShiftCount returns the right operand of a shift, wrapped in a size check unless none is needed. It sets
+// s.NeedsShiftCheck if it adds a check.
+func (s *Script) checkedShiftCount(left, right ast.Expression) ast.Expression {
+	// If either operand is a Number, the result cannot be a BigInt, because mixing the two types throws.
+	if isNumber(left) || isNumber(right) {
+		return right
+	}
+
+	s.NeedsShiftCheck = true
+	at := right.Idx0()
+	call := &ast.CallExpression{
+		Callee: runtimeMember("shift"), LeftParenthesis: at, ArgumentList: []ast.Expression{right},
+		RightParenthesis: at,
+	}
+
+	id, ok := right.(*ast.Identifier)
+	if !ok {
+		return call
+	}
+
+	// The shift count is a variable, so generate: typeof x === "number" ? x : shift(x). This avoids the cost of the
+	// size check for ordinary numbers, which matters in code such as hash functions.
+	typeOfCount := &ast.UnaryExpression{Operator: jstoken.TYPEOF, Idx: at, Operand: id}
+	test := &ast.BinaryExpression{
+		Operator:   jstoken.STRICT_EQUAL,
+		Left:       typeOfCount,
+		Right:      &ast.StringLiteral{Idx: at, Value: "number"},
+		Comparison: true,
+	}
+	return &ast.ConditionalExpression{Test: test, Consequent: id, Alternate: call}
 }
 
 // isNumber reports whether the value of e is known to be a Number rather than a BigInt.
