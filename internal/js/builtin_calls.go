@@ -33,7 +33,8 @@ func (vm *VM) checkApply(name string, call *goja.FunctionCall) {
 	vm.checkArguments(call.Argument(1))
 }
 
-// newReflect creates Reflect, with the same checks as its counterparts on Function.prototype and Object.
+// newReflect creates Reflect, with the same checks as its counterparts on Function.prototype and Object. Reflect is an
+// ordinary built-in object, so adding them cannot fail.
 func newReflect(vm *VM) goja.Value {
 	obj := vm.builtin("Reflect")
 	_ = vm.limitRecursion(obj, "apply", func(_ string, call *goja.FunctionCall) {

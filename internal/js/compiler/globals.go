@@ -153,7 +153,7 @@ func (g *globals) locateIfUndefined(m mention) (Reference, bool) {
 
 	p := g.position(m.at)
 	ref := Reference{Name: strings.Clone(m.name), File: p.Filename, Line: p.Line, Column: p.Column}
-	return ref, g.moduleByFile[p.Filename] != ""
+	return ref, g.moduleByFile[p.Filename] != "" // the file belongs to no module if it is from a package
 }
 
 // unguardedUses returns the first use of each undefined global, up to limit, skipping uses that a feature test guards.

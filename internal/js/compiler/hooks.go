@@ -53,6 +53,7 @@ func (s *Script) findHooks(t *tree, hooks []string) {
 	}
 
 	walk(t.Program, f.visit)
+	// If the entry module is CommonJS, the bundle's default export is a member of its wrapper, such as x.default.
 	_, wrapsCommonJS := f.exported["default"].(*ast.DotExpression)
 	s.ESModule = !wrapsCommonJS
 
@@ -150,9 +151,9 @@ func (f *hookFinder) isInEntryFile(at file.Idx) bool {
 		(f.originalFiles.file == "" || path.Base(name) == path.Base(f.originalFiles.file))
 }
 
-// describeHelper reports whether the method with the given hook name looks like an internal helper, because its own
-// class or object calls it. ok is false if the author's code has another definition that may be the real hook: a class
-// method or assigned member of the same name that its owner does not call.
+// describeHelper describes the method with the given hook name. ok is true if that looks like an internal helper,
+// because its own class or object calls it. ok is false if the author's code has another definition that may be the
+// real hook: a class method or assigned member of the same name that its owner does not call.
 func (f *hookFinder) describeHelper(name string) (h Helper, ok bool) {
 	reads := slices.Sorted(slices.Values(f.selfReads[name]))
 	for _, owner := range f.ownersByMember[name] {
