@@ -245,7 +245,8 @@ func (s *scanner) scanKey(i int, object *jsonSpan) (key string, end int) {
 
 // scanRestOfString validates a string from offset i, and returns the offset after its closing quote.
 func (s *scanner) scanRestOfString(i int) int {
-	for s.pos = i; ; {
+	s.pos = i
+	for {
 		s.pos = plainEnd(s.text, s.pos)
 		switch c := s.peek(); {
 		case c == '"':

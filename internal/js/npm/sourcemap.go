@@ -58,11 +58,9 @@ func (f File) embedSourceIn(bundle []byte) []byte {
 	}
 
 	m.Embed(filepath.Base(f.Path), string(f.Code))
-	if embedded := slices.Concat(
-		script, []byte(m.Comment()),
-	); f.MaxBundleSize == 0 ||
-		len(embedded) <= f.MaxBundleSize {
-		return embedded
+	embedded := slices.Concat(script, []byte(m.Comment()))
+	if f.MaxBundleSize != 0 && len(embedded) > f.MaxBundleSize {
+		return bundle
 	}
-	return bundle
+	return embedded
 }

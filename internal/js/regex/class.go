@@ -40,7 +40,7 @@ func (s *charSet) String() string {
 	if members != "" {
 		alternatives = append(alternatives, "["+members+"]")
 	}
-	if i := slices.Index(alternatives, ""); i >= 0 { // the empty string must be tried last
+	if slices.Contains(alternatives, "") { // the empty string must be tried last
 		alternatives = append(slices.DeleteFunc(alternatives, func(w string) bool { return w == "" }), "")
 	}
 
@@ -211,7 +211,8 @@ func (t *translator) parseOperand() (*charSet, error) {
 	if err != nil {
 		return &charSet{members: []string{first}}, err
 	}
-	if startsRange := t.lookingAt("-") && !t.lookingAt("--") && !isClassEscape(first); !startsRange {
+	startsRange := t.lookingAt("-") && !t.lookingAt("--") && !isClassEscape(first)
+	if !startsRange {
 		return &charSet{members: []string{first}}, nil
 	}
 

@@ -114,12 +114,10 @@ func (c *classes) paramsFrom(v goja.Value) []param {
 	}
 
 	var list []param
-	if it := obj.GetSymbol(goja.SymIterator); native.IsNullish(it) {
-		native.ForEachEntry(
-			c.vm,
-			obj,
-			func(name, v goja.Value) { list = append(list, param{name.String(), v.String()}) },
-		)
+	if native.IsNullish(obj.GetSymbol(goja.SymIterator)) { // a record
+		native.ForEachEntry(c.vm, obj, func(name, value goja.Value) {
+			list = append(list, param{name.String(), value.String()})
+		})
 		return list
 	}
 
