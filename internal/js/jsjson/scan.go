@@ -229,7 +229,7 @@ func (s *scanner) scanObject(span *jsonSpan) int {
 	return i + 1
 }
 
-// scanKey parses a key that is not plain ASCII.
+// scanKey parses the key at offset i, which is not plain ASCII. It returns the key and the offset after it.
 func (s *scanner) scanKey(i int, object *jsonSpan) (key string, end int) {
 	s.pos = i
 	s.expectKey()

@@ -12,8 +12,8 @@ import (
 )
 
 // Write serializes v like JSON.stringify(v), but returns an exception as an error, and nil for undefined. If
-// keepNumberText is true, every number from [Codec.Parse] is written as it was read; otherwise, only if formatting it
-// as a float64 would change its value. A Promise, Map or Set causes a warning.
+// keepNumberText is true, every number from [Codec.Parse] is written as it was read. Otherwise a number keeps its
+// digits only if formatting it as a float64 would change its value. A Promise, Map or Set causes a warning.
 func (c *Codec) Write(v goja.Value, keepNumberText bool) (data []byte, err error) {
 	w := writer{codec: c, keepNumberText: keepNumberText, warn: true}
 	if ex := c.rt.Try(func() { data = w.marshal(v) }); ex != nil {
@@ -104,7 +104,7 @@ func (w *writer) checkpoint(size int) {
 // callScript calls a toJSON method or the replacer function. The time spent in this script code is always charged to
 // the CPU limit.
 func (w *writer) callScript(fn goja.Callable, this goja.Value, args ...goja.Value) goja.Value {
-	defer w.codec.host.SetExempt(w.codec.host.SetExempt(false))
+	defer w.codec.host.SetExempt(w.codec.host.SetExempt(false)) // restores the previous exemption
 	return jsval.Must(fn(this, args...))
 }
 
@@ -186,7 +186,7 @@ func (w *writer) writePrimitive(v goja.Value) bool {
 	return true
 }
 
-// writeNumber writes a number, using its original text where it was parsed and that matters.
+// writeNumber writes a number. If the codec has kept the text from which it was parsed, it uses those digits.
 func (w *writer) writeNumber(v goja.Value) {
 	literal := w.codec.digits.originalText(v)
 	switch {
@@ -285,7 +285,7 @@ func (w *writer) enterObject(obj *goja.Object) {
 	}
 }
 
-// leave undoes [writer.enterObject].
+// leaveObject undoes [writer.enterObject].
 func (w *writer) leave(obj *goja.Object) {
 	if len(w.deep) > 0 {
 		delete(w.deep, obj)

@@ -22,7 +22,7 @@ func reduceSourceMap(data []byte) (*sourcemap.Map, error) {
 		return nil, err
 	}
 
-	// Shorten the paths of the sources. That of a package's file begins at its last node_modules.
+	// Shorten the paths of the sources. The path of a package's file is cut to begin at its last node_modules.
 	isPackage := make([]bool, len(m.Sources))
 	for i, source := range m.Sources {
 		m.Sources[i] = path.Clean("/" + source)[1:] // without any leading "../"
