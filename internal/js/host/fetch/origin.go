@@ -144,8 +144,8 @@ const originAdvice = "to reach the route's service, a Worker needs origin: true 
 
 // warnIfLoopsToGateway warns if a Worker in front of a service sends a changed URL of its request to the gateway again.
 func (out outgoing) warnIfLoopsToGateway(vm *js.VM, u *url.URL) {
-	missed := out.Origin != nil && out.Service != nil && !out.toService
-	if missed && out.fromRequestURL && sameOrigin(u, out.URL) {
+	missesService := out.Origin != nil && out.Service != nil && !out.toService
+	if missesService && out.fromRequestURL && sameOrigin(u, out.URL) {
 		js.WarnOnce(vm, "the Worker has changed the URL of its request, which goes to the gateway again "+
 			"instead of the route's service: list the host in the route's hosts")
 	}
