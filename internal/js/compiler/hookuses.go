@@ -227,9 +227,9 @@ func (f *hookFinder) visitCall(n *ast.CallExpression) {
 		f.ignoreAsUse(n.ArgumentList[0])
 	case id != nil && strings.HasPrefix(string(id.Name), "__export"): // esbuild's list of a module's exports
 		f.generatedSpan = spanOf(n)
+	case isGlobalObject(n.ArgumentList[0]):
 		// The call defines globals, as in Object.defineProperty(globalThis, "name", …) or Object.assign(globalThis,
 		// {…}).
-	case isGlobalObject(n.ArgumentList[0]):
 		f.recordSpan(f.definitions, keyName(n.ArgumentList[1]), n)
 		for name, value := range objectMembers(n.ArgumentList[1]) {
 			f.setGlobal(unistring.String(name), value, value)

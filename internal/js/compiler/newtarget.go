@@ -32,20 +32,23 @@ func correctNewTarget(program *ast.Program, code string) {
 			}
 
 			seen[target] = true
-			at := target.Meta.Idx // goja does not set target.Idx
-			// Find the innermost function around it.
-			for _, f := range slices.Backward(functions) {
-				if at < f.Idx0() || at >= f.Idx1() {
-					continue
-				}
-				// Skip class constructors. They are always called with "new", and "this" may not be initialized yet.
-				if !isConstructor[f] {
-					*node = guardedNewTarget(target)
-				}
-				return
+			// Class constructors are skipped. They are always called with "new", and "this" may not be initialized yet.
+			if f := innermostFunctionAt(functions, target); f != nil && !isConstructor[f] {
+				*node = guardedNewTarget(target)
 			}
 		}
 	})
+}
+
+// innermostFunctionAt returns the innermost function around target, or nil. functions has enclosing functions first.
+func innermostFunctionAt(functions []*ast.FunctionLiteral, target *ast.MetaProperty) *ast.FunctionLiteral {
+	at := target.Meta.Idx // goja does not set target.Idx
+	for _, f := range slices.Backward(functions) {
+		if f.Idx0() <= at && at < f.Idx1() {
+			return f
+		}
+	}
+	return nil
 }
 
 // guardedNewTarget returns the expression "new.target && this instanceof new.target ? new.target : undefined".

@@ -64,11 +64,11 @@ func numberMethods() map[string]native.Method[*class] {
 		format := &numberFormats[i]
 		for _, endianness := range []string{"LE", "BE"} {
 			bigEndian := endianness == "BE"
-			name := format.name + endianness
-			if format.size == 1 {
-				name = format.name
+			baseName := format.name + endianness
+			if format.size == 1 { // a single byte has no endianness
+				baseName = format.name
 			}
-			for _, name := range []string{name, strings.Replace(name, "UInt", "Uint", 1)} {
+			for _, name := range []string{baseName, strings.Replace(baseName, "UInt", "Uint", 1)} {
 				methods["read"+name] = native.Method[*class]{Arity: 1, Call: readMethod("read"+name, format, bigEndian)}
 				methods["write"+name] = native.Method[*class]{
 					Arity: 2,
