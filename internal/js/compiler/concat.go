@@ -30,7 +30,8 @@ const templateParam = runtimeParam + "template"
 const shortLiteral = 64
 
 // guardConcatenation wraps + and += expressions in a call of the length check named by concatParam, and replaces
-// untagged template literals with calls of templateParam. It reports whether it changed any expression.
+// untagged template literals with calls of templateParam. It reports whether it changed any expression. If so, it adds
+// those two parameters to outer, the bundle's outermost function.
 func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guarded bool) {
 	needsNoCheck := map[ast.Expression]bool{}
 	// exemptSums is for operands whose sum is not stored, or is checked as part of a larger sum. The walk visits a
@@ -83,7 +84,7 @@ func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guard
 func templateCall(t *ast.TemplateLiteral) ast.Expression {
 	var parts []ast.Expression
 	last := len(t.Expressions) - 1
-	for i, element := range t.Elements {
+	for i, element := range t.Elements { // there is one more element than there are expressions
 		if element.Parsed != "" {
 			parts = append(parts, &ast.StringLiteral{Idx: element.Idx, Value: element.Parsed})
 		}

@@ -7,9 +7,9 @@ import (
 	"github.com/dop251/goja/ast"
 )
 
-// hookServingContent returns the name of the hook that node defines, if that hook can run before a guard and returns a
-// successful response with a body. It does not follow variables or calls, because a false positive would stop a
-// deployment.
+// hookServingContent reports whether node defines a hook that can run before a guard (a step that admits only some
+// clients), and that returns a successful response with a body. If so, it returns the hook's name. It does not follow
+// variables or calls, because a false positive would stop a deployment.
 func hookServingContent(node any) (hook string, found bool) {
 	name, definition := definitionOf(node)
 	if name != "authenticate" && name != "requestModifier" {

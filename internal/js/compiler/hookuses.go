@@ -34,7 +34,7 @@ type hookFinder struct {
 
 	classes         []span                    // the classes that enclose the current node
 	ownersByMember  map[string][]span         // maps a member name to the classes and objects that define the member
-	isObjectLiteral map[span]bool             // which spans in owners are object literals
+	isObjectLiteral map[span]bool             // which spans in ownersByMember are object literals
 	selfReads       map[string][]file.Idx     // positions of this.name expressions, by name
 	lastAssignments map[unistring.String]span // maps a member name to the last assignment to that member so far
 	objectLiteralOf map[unistring.String]span // the object literal that a variable holds
@@ -52,8 +52,8 @@ func (f *hookFinder) recordSpan(byName map[string][]span, name unistring.String,
 	}
 }
 
-// recordUse adds the position of id to byName, if it may name a hook, unless the expression e is no use or is
-// generated.
+// recordUse adds the position of id to byName if id may name a hook. It skips generated code, and an expression e that
+// ignoreAsUse has marked. e is id itself, or the member access that contains it.
 func (f *hookFinder) recordUse(byName map[string][]file.Idx, id *ast.Identifier, e ast.Expression) {
 	if f.isHookName(id.Name) && !f.ignoredRefs[e] && !f.generatedSpan.contains(id.Idx) {
 		byName[string(id.Name)] = append(byName[string(id.Name)], id.Idx)
@@ -73,7 +73,7 @@ func (f *hookFinder) ignoreAsUse(operands ...ast.Expression) {
 	}
 }
 
-// define records the definition of each variable that a declaration or assignment sets.
+// define records the definition of each variable in target. whole is the declaration or assignment that sets them.
 func (f *hookFinder) define(target, whole ast.Node) {
 	eachBoundIdentifier(target, func(id *ast.Identifier) {
 		if assignment, ok := whole.(*ast.AssignExpression); ok {
@@ -157,8 +157,8 @@ func (f *hookFinder) visitMemberAccess(n *ast.DotExpression) {
 	case !isSelf:
 		f.recordUse(f.commonJSImportUses, &n.Identifier, n)
 	case !f.lastAssignments[name].contains(n.Identifier.Idx):
-		// The object reads its own member. A read that only serves to reassign the member, as in this.hook =
-		// this.hook.bind(this), does not get here.
+		// The object reads its own member. The condition excludes a read that only serves to reassign the member, as in
+		// this.hook = this.hook.bind(this).
 		f.recordUse(f.selfReads, &n.Identifier, n)
 	}
 }

@@ -17,7 +17,7 @@ func correctNewTarget(program *ast.Program, code string) {
 
 	var functions []*ast.FunctionLiteral // in pre-order: enclosing functions first
 	isConstructor := map[*ast.FunctionLiteral]bool{}
-	seen := map[*ast.MetaProperty]bool{} // the walk meets a target again within its replacement
+	seen := map[*ast.MetaProperty]bool{} // the walk meets new.target again within its replacement
 
 	walk(program, func(node any) {
 		switch node := node.(type) {

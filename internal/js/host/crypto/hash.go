@@ -17,7 +17,7 @@ import (
 )
 
 // algorithm describes a hash function. getHashes() lists it as name, such as "sha512-256". The module exports it under
-// the JavaScript identifier in export, such as sha512_256.
+// the JavaScript identifier exportName, such as sha512_256.
 type algorithm struct {
 	name, exportName string
 	newHash          func() hash.Hash

@@ -96,7 +96,7 @@ func (m *message) commonProperty(key string) goja.Value {
 }
 
 // rejectAssignment handles an assignment to the property key of a Request or Response. If builtin is true, key is one
-// of the class's read-only properties, and set throws. Otherwise set stores nothing and returns false.
+// of the class's read-only properties, and it throws. Otherwise it stores nothing and returns false.
 func (m *message) rejectAssignment(className string, builtin bool, key string) bool {
 	if builtin {
 		m.classes.vm.ThrowType("%s of a %s cannot be set", key, className)

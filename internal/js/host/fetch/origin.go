@@ -15,7 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Origin decides about a script's requests for the host of the incoming request, which the client has chosen.
+// Origin decides where a script's requests go if they name the host of the incoming request, which the client has
+// chosen.
 //
 // A URL does not show whether the script took its host from the client or has it as a constant. So the destination
 // never depends on the client's Host: only the incoming Request itself and the route's declared hosts lead to Service.
@@ -68,8 +69,9 @@ func OriginOf(vm *js.VM) *Origin {
 	return nil
 }
 
-// routeRequest describes a request for u. If the request is a copy of an incoming Request, from is the origin of that
-// Request, and otherwise nil. trace is the trace that contains u. Both trace and o may be nil.
+// routeRequest decides whether a request for u goes to the route's service. If the request is a copy of an incoming
+// Request, from is the origin of that Request, and otherwise nil. trace is the trace that contains u. Both trace and o
+// may be nil.
 func (o *Origin) routeRequest(ctx context.Context, u *url.URL, from *Origin, trace *weburl.Trace) outgoing {
 	out := outgoing{Origin: o, fromRequestURL: trace != nil && trace == o.Trace()}
 	switch {
