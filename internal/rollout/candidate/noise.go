@@ -13,7 +13,7 @@ const (
 
 // evidenceTest reports whether a rate above its limit matters. p has the samples of the baseline and the canary, for
 // one route or, if total is set, for all routes together.
-type evidenceTest func(p samplePair, total bool, l limits) bool
+type evidenceTest func(p samplePair, isTotal bool, l limits) bool
 
 // isSuspicious is the evidenceTest for extending the last step. Waiting is cheap, and more requests separate noise from
 // harm.
@@ -64,27 +64,27 @@ func (j *Judge) unfilteredSamples(r *judgedRoute, signal int) samplePair {
 		return s.plus(sample{requests: 1, failed: rate}.scaledBy(max(0, EnoughRequests-s.requests)))
 	}
 	if isLatency(signal) {
-		usual := sampleOf(r.Live.Slow[signal])
+		baselineSample := sampleOf(r.Live.Slow[signal])
 		// Only the total is padded, because a single route without a baseline may always have been slow.
 		if r == j.routes[0] {
-			usual = fillToEnough(usual, usual.rate())
+			baselineSample = fillToEnough(baselineSample, baselineSample.rate())
 		}
-		return samplePair{usual, sampleOf(r.Canary.Slow[signal])}
+		return samplePair{baselineSample, sampleOf(r.Canary.Slow[signal])}
 	}
 
 	// The requests from before the canary count as baseline, unless their rate is clearly different.
-	usual := r.Live.sample(signal)
+	baselineSample := r.Live.sample(signal)
 	earlier := r.bySignal[signal].beforeCanary
-	isClearlyDifferent := max(excessZScore(usual, earlier, 0), excessZScore(earlier, usual, 0)) > 2
+	isClearlyDifferent := max(excessZScore(baselineSample, earlier, 0), excessZScore(earlier, baselineSample, 0)) > 2
 	if !isClearlyDifferent {
-		usual = usual.plus(earlier)
+		baselineSample = baselineSample.plus(earlier)
 	}
 
-	rate := usual.rate()
+	rate := baselineSample.rate()
 	if signal != sigRedirects { // the redirects of one route say nothing about another
 		rate = max(rate, j.limits[signal].usualRate)
 	}
-	return samplePair{fillToEnough(usual, rate), r.Canary.sample(signal)}
+	return samplePair{fillToEnough(baselineSample, rate), r.Canary.sample(signal)}
 }
 
 // neverSucceeds reports whether all requests of the canary have gone wrong, where most usually succeed. One failure is
