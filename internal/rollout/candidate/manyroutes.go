@@ -39,7 +39,7 @@ func (j *Judge) mayBeChance(r *judgedRoute, signal int) bool {
 }
 
 func (j *Judge) countRoutes(wanted func(*judgedRoute) bool) (n float64) {
-	for _, r := range j.routes[1:] {
+	for _, r := range j.routes[1:] { // without the total
 		if wanted(r) {
 			n++
 		}
@@ -59,7 +59,8 @@ func (j *Judge) chanceOf(r *judgedRoute, signal int) float64 {
 	return binomialTail(samples[canary], rate)
 }
 
-// binomialTail returns the probability of at least s.failed failures in s.n requests, if each fails at a rate.
+// binomialTail returns the probability of at least s.failed failures in s.requests requests, if each fails with the
+// probability rate.
 func binomialTail(s sample, rate float64) float64 {
 	switch {
 	case s.rate() <= rate:

@@ -3,16 +3,16 @@ package candidate
 import "math"
 
 const (
-	// alphaNoise is the probability that noise on some route aborts an unattended canary. It is divided among the
-	// routes.
+	// alphaNoise is the probability that noise on some route aborts an unattended canary, which is one that the command
+	// deploy runs. It is divided among the routes.
 	alphaNoise = 0.02
 	// surplusRequests is how many bad requests the canary must have beyond those that the baseline's rate predicts,
 	// after rounding, before it is aborted for doubt.
 	surplusRequests = 3
 )
 
-// evidenceTest reports whether a rate above its limit matters. p has the samples of the baseline and the canary, for
-// one route or, if total is set, for all routes together.
+// evidenceTest reports whether a rate above its limit matters. p has the samples of the baseline (the requests that are
+// served without the changes) and of the canary, for one route or, if isTotal is set, for all routes together.
 type evidenceTest func(p samplePair, isTotal bool, l limits) bool
 
 // isSuspicious is the evidenceTest for extending the last step. Waiting is cheap, and more requests separate noise from
@@ -29,9 +29,9 @@ func isBeyondChance(p samplePair, isTotal bool, l limits) bool {
 	return (isTotal && p.excessZScore(0) > 2) || p.showsCanaryWorseOnce(alphaNoise/l.numTests)
 }
 
-// describeUnexplained is [Judge.describeDoubt] for an unattended canary, which the command deploy runs. It describes
-// the first route and signal (such as failures or latency) for which the canary exceeds its limit, or returns "". On a
-// quiet route, a single failure is above any limit, so the excess also needs some evidence.
+// describeUnexplained is [Judge.describeDoubt] for an unattended canary. It describes the first route and signal (such
+// as failures or latency) for which the canary exceeds its limit, or returns "". On a quiet route, a single failure is
+// above any limit, so the excess also needs some evidence.
 func (j *Judge) describeUnexplained(isEvidence evidenceTest) string {
 	for r, signal := range j.comparisons {
 		limit := j.limits[signal]

@@ -196,7 +196,7 @@ func (r *Report) inconclusiveReasons(rec *Record, untestedReason string) (all []
 	case Aborted, Broken:
 		all = append(all, "the rehearsal is out of date or was ended early")
 	}
-	affected := r.Touched
+	affected := r.Touched // the requests that the changes may affect
 	if float64(undecided) > rec.MaxUndecided*float64(affected) {
 		all = append(all, fmt.Sprintf("%d of %d affected requests were not decided", undecided, affected))
 	}

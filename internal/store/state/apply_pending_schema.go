@@ -31,8 +31,8 @@ type Pending struct {
 }
 
 // dropObsoletePendingSchemas deletes the pending schemas that the command completes, supersedes or violates. That is
-// the case if it stores a document that violates one, or if it creates or deletes the collection, or changes its
-// schema.
+// the case if the command stores a document that violates one, or if it creates or deletes the collection, or changes
+// the collection's schema. An effect is what the command does to one resource.
 func (p *plan) dropObsoletePendingSchemas() error {
 	for _, e := range p.effects {
 		collection, storesDocument := collectionOf(e)

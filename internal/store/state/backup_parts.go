@@ -37,7 +37,7 @@ func (r *Restore) PutPart(number int, data []byte) Op {
 	return Op{Key: resource.Key{Kind: Part, Namespace: r.ID, Name: fmt.Sprintf("%08d", number)}, Data: data}
 }
 
-// changes returns the wire form of the restore.
+// changes returns the wire form of the restore. It fails if r is invalid, or if its command c does anything else.
 func (r *Restore) changes(c *Command) ([]change, error) {
 	if len(c.Ops) > 0 || c.ClusterID != "" {
 		return nil, resource.Errorf(resource.BadRequest, "a backup must be restored by a command of its own")
