@@ -147,14 +147,14 @@ func (c *classes) responseFromOptions(apiName string, options goja.Value) *Respo
 }
 
 // statusArg validates a response status.
-func (c *classes) statusArg(what string, v goja.Value) int {
+func (c *classes) statusArg(apiName string, v goja.Value) int {
 	if _, isFunc := goja.AssertFunction(v); isFunc { // as in new Response(body, upstream)
-		c.throwRange(what + ": status is a function: in responseModifier, pass { status: upstream.statusCode }")
+		c.throwRange(apiName + ": status is a function: in responseModifier, pass { status: upstream.statusCode }")
 	}
 
 	n := v.ToFloat()
 	if n != float64(int(n)) || n < 200 || n > 599 {
-		c.throwRange(what + ": " + v.ToNumber().String() + " is not a status: expected an integer from 200 to 599")
+		c.throwRange(apiName + ": " + v.ToNumber().String() + " is not a status: expected an integer from 200 to 599")
 	}
 	return int(n)
 }
@@ -169,14 +169,14 @@ var nullBodyStatuses = []int{
 }
 
 // setContent sets r's body to v. It throws if v is not empty and r.status allows no body.
-func (r *Response) setContent(what string, v goja.Value) {
+func (r *Response) setContent(apiName string, v goja.Value) {
 	if native.IsNullish(v) {
 		return
 	}
-	r.setBody(what, v)
+	r.setBody(apiName, v)
 	if slices.Contains(nullBodyStatuses, r.status) {
 		if r.body.size() != 0 {
-			r.classes.vm.ThrowType("%s: a response with status %d cannot have a body", what, r.status)
+			r.classes.vm.ThrowType("%s: a response with status %d cannot have a body", apiName, r.status)
 		}
 		r.body = nil
 	}
@@ -229,7 +229,7 @@ func responseRedirect(c *classes, call goja.FunctionCall) goja.Value {
 	}
 
 	location := target.String()
-	if strings.ContainsFunc(location, func(c rune) bool { return c > unicode.MaxASCII }) {
+	if strings.ContainsFunc(location, func(char rune) bool { return char > unicode.MaxASCII }) {
 		if u, err := parseURL(location); err == nil { // parsing converts a non-ASCII host to Punycode
 			location = u.String()
 		}

@@ -68,10 +68,10 @@ func Function(name string, arity int, fn func(*js.VM, goja.FunctionCall) goja.Va
 }
 
 // RequireFunction returns v as a function, or throws a TypeError.
-func RequireFunction(vm *js.VM, what string, v goja.Value) goja.Callable {
+func RequireFunction(vm *js.VM, funcName string, v goja.Value) goja.Callable {
 	fn, ok := goja.AssertFunction(v)
 	if !ok {
-		vm.ThrowType("%s: expected a function, got %s", what, TypeName(v))
+		vm.ThrowType("%s: expected a function, got %s", funcName, TypeName(v))
 	}
 	return fn
 }
@@ -197,9 +197,9 @@ func Catch(vm *js.VM, promise goja.Value, fn func(reason goja.Value)) {
 
 // WarnOfUnknownOptions logs a warning if options has a property other than the given ones. The message omits that
 // property, because [js.WarnOnce] keeps every distinct message in memory.
-func WarnOfUnknownOptions(vm *js.VM, what string, options *goja.Object, names ...string) {
+func WarnOfUnknownOptions(vm *js.VM, funcName string, options *goja.Object, names ...string) {
 	if slices.ContainsFunc(options.Keys(), func(key string) bool { return !slices.Contains(names, key) }) {
-		js.WarnOnce(vm, what+": an unknown option is ignored: expected only "+strings.Join(names, ", "))
+		js.WarnOnce(vm, funcName+": an unknown option is ignored: expected only "+strings.Join(names, ", "))
 	}
 }
 
@@ -249,11 +249,11 @@ type NamespacedScope interface {
 
 // RequireNamespace returns the namespace of the running script. It throws outside a hook, where there is no namespace.
 // The parameter "what" names the calling function in the error message.
-func RequireNamespace(vm *js.VM, what string) string {
+func RequireNamespace(vm *js.VM, funcName string) string {
 	scope := vm.Scope()
 	switch {
 	case scope == nil && vm.CallNumber() != 0: // a call without a scope is the top-level code
-		vm.ThrowType("%s is not available while a module is being loaded: call it in a hook", what)
+		vm.ThrowType("%s is not available while a module is being loaded: call it in a hook", funcName)
 	case scope == nil:
 		vm.ThrowType("request is finished")
 	}
@@ -261,29 +261,29 @@ func RequireNamespace(vm *js.VM, what string) string {
 	if namespaced, ok := scope.(NamespacedScope); ok && namespaced.Namespace() != "" {
 		return namespaced.Namespace()
 	}
-	vm.ThrowType("%s is not available: this script belongs to no namespace", what)
+	vm.ThrowType("%s is not available: this script belongs to no namespace", funcName)
 	return ""
 }
 
 // DurationArg parses a number of seconds or a duration string.
-func DurationArg(vm *js.VM, what string, v goja.Value) time.Duration {
+func DurationArg(vm *js.VM, funcName string, v goja.Value) time.Duration {
 	switch {
 	case goja.IsNumber(v):
 		seconds := v.ToFloat()
 		if math.IsNaN(seconds) {
-			vm.ThrowType("%s() requires a number of seconds or a duration like \"200ms\", got NaN", what)
+			vm.ThrowType("%s() requires a number of seconds or a duration like \"200ms\", got NaN", funcName)
 		}
 		return time.Duration(min(max(seconds, 0), math.MaxInt32) * float64(time.Second))
 	case goja.IsString(v):
 		d, err := duration.Parse(v.String())
 		if err != nil {
 			vm.ThrowType(
-				"%s(): %q is not a duration, expected one like \"200ms\" or a number of seconds", what, v.String(),
+				"%s(): %q is not a duration, expected one like \"200ms\" or a number of seconds", funcName, v.String(),
 			)
 		}
 		return d
 	}
-	vm.ThrowType("%s() requires a number or string as a first argument, got %s", what, TypeName(v))
+	vm.ThrowType("%s() requires a number or string as a first argument, got %s", funcName, TypeName(v))
 	return 0
 }
 

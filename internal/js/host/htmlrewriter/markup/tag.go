@@ -52,14 +52,14 @@ func splitAttributes(s string) (list []Attribute, tail string) {
 	}
 
 	for {
-		body := strings.TrimLeft(s, space+"/")
-		if body == "" || body[0] == '>' {
+		fromName := strings.TrimLeft(s, space+"/")
+		if fromName == "" || fromName[0] == '>' {
 			return list, s
 		}
 
-		nameLen := 1 + indexOrEnd(body[1:], space+"/>=") // even "=" can be the first character of a name
-		a := Attribute{separator: s[:len(s)-len(body)], writtenName: body[:nameLen]}
-		s = body[len(a.writtenName):]
+		nameLen := 1 + indexOrEnd(fromName[1:], space+"/>=") // even "=" can be the first character of a name
+		a := Attribute{separator: s[:len(s)-len(fromName)], writtenName: fromName[:nameLen]}
+		s = fromName[len(a.writtenName):]
 		if rest, ok := strings.CutPrefix(strings.TrimLeft(s, space), "="); ok {
 			rest = strings.TrimLeft(rest, space)
 			if rest != "" && (rest[0] == '"' || rest[0] == '\'') {
