@@ -16,7 +16,7 @@ import (
 
 // body is the content of a Request or a Response: bytes, a Go reader or a ReadableStream. A nil *body means no body.
 type body struct {
-	data     []byte       // the content, if src and stream are both nil
+	data     []byte       // the content, if goReader and stream are both nil
 	shared   bool         // data is shared with a clone
 	goReader *source      // reads the content, if stream is nil
 	stream   *goja.Object // the ReadableStream exposed to the script, or nil
@@ -65,7 +65,7 @@ func (c *classes) bodyOf(caller string, v goja.Value) (b *body, contentType stri
 		if goja.IsString(v) {
 			return &body{data: data}, "text/plain;charset=UTF-8"
 		}
-		return &body{data: slices.Clone(data)}, ""
+		return &body{data: slices.Clone(data)}, "" // the script may change its buffer later
 	}
 	if data, contentType, ok := blob.EncodeAsBody(c.vm, v); ok {
 		return &body{data: data}, contentType

@@ -146,7 +146,7 @@ func (c *classes) responseFromOptions(apiName string, options goja.Value) *Respo
 	return r
 }
 
-// statusArg validates a response status.
+// statusArg returns v as a response status, or throws a RangeError whose message begins with apiName.
 func (c *classes) statusArg(apiName string, v goja.Value) int {
 	if _, isFunc := goja.AssertFunction(v); isFunc { // as in new Response(body, upstream)
 		c.throwRange(apiName + ": status is a function: in responseModifier, pass { status: upstream.statusCode }")

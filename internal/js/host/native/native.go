@@ -106,8 +106,8 @@ func ParseJSON(vm *js.VM, data []byte) goja.Value {
 	return v
 }
 
-// ResultAsPromise calls fn and returns a promise of its result or exception. If fn returns a promise, Promise returns
-// it unchanged.
+// ResultAsPromise calls fn and returns a promise of its result or exception. If fn returns a promise, that promise is
+// returned unchanged.
 func ResultAsPromise(vm *js.VM, fn func() goja.Value) goja.Value {
 	var v goja.Value
 	thrown := vm.Runtime().Try(func() { v = fn() })
@@ -248,7 +248,7 @@ type NamespacedScope interface {
 }
 
 // RequireNamespace returns the namespace of the running script. It throws outside a hook, where there is no namespace.
-// The parameter "what" names the calling function in the error message.
+// funcName names the calling function in the error message.
 func RequireNamespace(vm *js.VM, funcName string) string {
 	scope := vm.Scope()
 	switch {
@@ -265,7 +265,8 @@ func RequireNamespace(vm *js.VM, funcName string) string {
 	return ""
 }
 
-// DurationArg parses a number of seconds or a duration string.
+// DurationArg parses a number of seconds or a duration string, and throws for anything else. A negative number counts
+// as 0.
 func DurationArg(vm *js.VM, funcName string, v goja.Value) time.Duration {
 	switch {
 	case goja.IsNumber(v):

@@ -15,7 +15,7 @@ type Attribute struct {
 	Name, Value string
 	// These three make up the attribute's source text. assignment is the "=value" part, or empty.
 	separator, writtenName, assignment string
-	changed                            bool
+	changed                            bool // it has been set, or has a new predecessor
 }
 
 // lowerASCII converts the ASCII letters in s to lower case. Unlike strings.ToLower, it preserves all other bytes,
@@ -79,7 +79,7 @@ func splitAttributes(s string) (list []Attribute, tail string) {
 
 // Attributes returns the attributes of an element. The caller must not change them.
 func (u *Unit) Attributes() []Attribute {
-	if u.textAfterAttributes == "" {
+	if u.textAfterAttributes == "" { // not parsed yet, since the text has at least the final ">"
 		u.attributes, u.textAfterAttributes = splitAttributes(string(u.raw[1+len(tagName(u.raw)):]))
 	}
 	return u.attributes
