@@ -89,11 +89,11 @@ func (c *Cache) invalidateCopies(k key) (existed bool) {
 	}
 
 	c.mu.Lock()
-	running := cmp.Or(c.canaries[k.namespace], c.canaries[""])
+	runningCanary := cmp.Or(c.canaries[k.namespace], c.canaries[""])
 	c.mu.Unlock()
 
 	// "" stands for the live generation.
-	for _, canary := range [...]string{"", running} {
+	for _, canary := range [...]string{"", runningCanary} {
 		if other := k.inGeneration(generation{canary: canary}); other != k {
 			c.computing.forget(other)
 			existed = c.remove(other) || existed
