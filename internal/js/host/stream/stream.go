@@ -189,7 +189,8 @@ func TakeReader(vm *js.VM, stream *goja.Object) (io.ReadCloser, bool) {
 // Tee locks stream and returns two new streams that each yield all of its content. Their chunks share no memory.
 func Tee(vm *js.VM, stream *goja.Object) (a, b *goja.Object) {
 	rt := vm.Runtime()
-	pair := readable.Call(vm, "tee", stream, rt.ToValue(true)).ToObject(rt)
+	const copyChunks = true
+	pair := readable.Call(vm, "tee", stream, rt.ToValue(copyChunks)).ToObject(rt)
 	return pair.Get("0").ToObject(rt), pair.Get("1").ToObject(rt)
 }
 
