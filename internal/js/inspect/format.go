@@ -10,9 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
-// Format formats values as console.log does. If the first is a string, its %s, %d, %i, %f, %j, %o and %O specifiers
-// consume the following values. The rest are appended: strings verbatim, other values as by [Value]. The result is
-// truncated to limit bytes.
+// Format formats values as console.log does. If the first of several is a string, its %s, %d, %i, %f, %j, %o, %O and %c
+// specifiers consume the following values. The rest are appended: strings verbatim, other values as by [Value]. The
+// result is truncated to limit bytes.
 func Format(vm VM, args []goja.Value, limit int) string {
 	var b strings.Builder
 	if len(args) > 0 {

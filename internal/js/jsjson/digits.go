@@ -21,7 +21,7 @@ import (
 type digitTable struct {
 	byBox    map[uintptr]digitEntry
 	peakSize int                // the largest size of byBox since it was built
-	cycle    weak.Pointer[*int] // becomes nil at the next garbage collection, which tells sweep to run
+	cycle    weak.Pointer[*int] // becomes nil at the next garbage collection, which tells removeCollected to run
 }
 
 // digitEntry is the original text of one parsed number.
@@ -82,7 +82,7 @@ func (t *digitTable) removeCollected() {
 	t.cycle = weak.Make(new(*int))
 }
 
-// HasDigits reports whether v is a number from Parse that JavaScript would format differently from its original
+// HasOriginalDigits reports whether v is a number from Parse that JavaScript would format differently from its original
 // literal.
 func (c *Codec) HasDigits(v goja.Value) bool {
 	return goja.IsNumber(v) && c.digits.originalText(v) != ""

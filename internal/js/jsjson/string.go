@@ -25,8 +25,9 @@ func plainASCIIEnd(text string, i int) int {
 		b := text[i : i+8]
 		low := uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24
 		w := low | uint64(b[4])<<32 | uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56
-		// Each subtraction sets the high bit of any byte that underflows. The borrow can corrupt only later bytes, so
-		// the first flagged byte is correct.
+		// The four terms flag a byte that is not ASCII, a control character, a quote and a backslash. Each subtraction
+		// sets the high bit of any byte that underflows. The borrow can corrupt only later bytes, so the first flagged
+		// byte is correct.
 		special := (w | (w - ones*' ') | ((w ^ ones*'"') - ones) | ((w ^ ones*'\\') - ones)) & highs
 		if special != 0 {
 			return i + bits.TrailingZeros64(special)/8
@@ -49,7 +50,7 @@ func plainEnd(text string, i int) int {
 		}
 		for byteAt(text, i) >= utf8.RuneSelf {
 			_, size := utf8.DecodeRuneInString(text[i:])
-			if size == 1 {
+			if size == 1 { // invalid UTF-8
 				return i
 			}
 			i += size

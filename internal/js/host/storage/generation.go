@@ -10,11 +10,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// generation holds the values, and the running computations, of a version of a module that is not the live one. The
-// zero value is the live generation. Nothing reads any other once its last request has ended, so its values are
-// evicted in time.
+// generation identifies a separate set of values and running computations, for a version of a module that is not the
+// live one. That version is either in a canary, which serves a share of the requests, or has been undone by a revert or
+// rollback. The zero value is the live generation. Nothing reads any other once its last request has ended, so its
+// values are evicted in time.
 type generation struct {
-	undoneTable uint64 // the table of a request that still runs an undone version, or 0
+	undoneTable uint64 // the index of the routing table of a request that still runs an undone version, or 0
 	canary      string // the ID of the canary, or ""
 }
 
@@ -31,13 +32,14 @@ func moduleKey(namespace, name string) resource.Key {
 	return resource.Key{Kind: "module", Namespace: namespace, Name: name}
 }
 
-// maxSecrets bounds the number of missing secrets that are recorded for a module, which may take names from requests.
+// maxMissingSecrets bounds the number of missing secrets that are recorded for a module, which may take names from
+// requests.
 const maxSecrets = 256
 
 // NoteSecretRead records that the running module has read a secret. Later versions of the module inherit that record,
 // as they inherit its cached values. c may be nil.
 func (c *Cache) NoteSecretRead(vm *js.VM, namespace, name string, exists bool) {
-	if c == nil || c.replayOf != nil {
+	if c == nil || c.replayOf != nil { // the replay of a request has no effect
 		return
 	}
 
@@ -75,8 +77,8 @@ func (c *Cache) affectsModule(changes Change, namespace string, m module) bool {
 	return changes(moduleKey(namespace, m.name))
 }
 
-// isOwnedByChange reports whether a change owns a value: the value is not shared, and the change affects all modules
-// that wrote it. c.mu must be held.
+// isOwnedByChange reports whether a change owns a value: the value was not written with the option shared, and the
+// change affects all modules that wrote it. c.mu must be held.
 func (c *Cache) isOwnedByChange(changes Change, k key, e entry) bool {
 	isUnaffected := func(m module) bool { return !c.affectsModule(changes, k.namespace, m) }
 	return !e.shared && !slices.ContainsFunc(e.writers, isUnaffected)
@@ -155,8 +157,8 @@ func (c *Cache) SetCanaries(running map[string]string) {
 	c.canaries = running
 }
 
-// Promote gives the values of a canary to all requests. They replace only values that its change owns. Others stay, as
-// after an ordinary deployment.
+// Promote gives the values of a canary, whose change covers the resources in changed, to all requests. An existing live
+// value is replaced only if the change owns it. Others stay, as after an ordinary deployment.
 func (c *Cache) Promote(canary string, changed map[resource.Key]bool) {
 	changes := func(key resource.Key) bool { return changed[key] }
 	c.mu.Lock()
