@@ -50,21 +50,21 @@ func (s *store) checkCaughtUp() error {
 // trackCommitIndex asks the leader for its commit index whenever this node finds a leader, until ctx is done.
 func (s *store) trackCommitIndex(ctx context.Context) {
 	for ctx.Err() == nil {
-		l, changed := s.leadership.get()
-		if l.known() && !l.isSelf {
+		leader, leaderChanged := s.leadership.get()
+		if leader.known() && !leader.isSelf {
 			var response commitResponse
 			callCtx, cancel := context.WithTimeout(ctx, s.cfg.timing.proposeTimeout)
 			err := s.callLeader(callCtx, "barrier", nil, &response)
 			cancel()
 			if err != nil {
-				s.leadership.waitForChange(ctx, l, s.cfg.timing.members.minJoinBackoff)
+				s.leadership.waitForChange(ctx, leader, s.cfg.timing.members.minJoinBackoff)
 				continue
 			}
-			s.leadership.raiseCatchUpTarget(changed, response.Index)
+			s.leadership.raiseCatchUpTarget(leaderChanged, response.Index)
 		}
 
 		select {
-		case <-changed:
+		case <-leaderChanged:
 		case <-ctx.Done():
 		}
 	}

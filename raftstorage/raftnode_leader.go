@@ -120,7 +120,7 @@ func (rn *raftNode) findSuccessor(ctx context.Context) (successor raft.Server, f
 	ctx, cancel := context.WithTimeout(ctx, successorWait)
 	defer cancel()
 
-	ms := rn.store.membership
+	members := rn.store.membership
 	voters := votersOf(rn.servers())
 	committed := rn.raft.CommitIndex()
 
@@ -131,7 +131,7 @@ func (rn *raftNode) findSuccessor(ctx context.Context) (successor raft.Server, f
 			continue
 		}
 		wg.Go(func() {
-			info, err := ms.queryServer(ctx, ms.lastKnownAddress(voter))
+			info, err := members.queryServer(ctx, members.lastKnownAddress(voter))
 			followsThisNode := err == nil && info.ID == string(voter.ID) && info.Leader == string(rn.store.id())
 			canLead := followsThisNode && info.canStoreEntries() && !info.Edge
 			if canLead && info.Last >= committed { // Last is the last index of its log

@@ -30,10 +30,10 @@ const wakeEvery = 1024
 func (d *data) onLogAppend(entries, bytes int) {
 	stats := &d.snapshotStats
 	stats.bytes.Add(int64(bytes))
-	since := stats.bytesSince.Add(int64(bytes))
-	after := stats.entries.Add(int64(entries))
-	before := after - int64(entries)
-	if since >= d.cfg.SnapshotBytes || before/wakeEvery != after/wakeEvery {
+	sinceSnapshot := stats.bytesSince.Add(int64(bytes))
+	entriesAfter := stats.entries.Add(int64(entries))
+	entriesBefore := entriesAfter - int64(entries)
+	if sinceSnapshot >= d.cfg.SnapshotBytes || entriesBefore/wakeEvery != entriesAfter/wakeEvery {
 		wake(stats.wake)
 	}
 }
