@@ -9,7 +9,7 @@ import (
 // catchUpTarget is how much of the current leader's log a follower must have applied to count as current.
 type catchUpTarget struct {
 	known    bool   // the leader has reported its commit index
-	index    uint64 // the commit index, or an earlier value of reported if that is higher
+	index    uint64 // the commit index, or an earlier value of lastReported if that is higher
 	reported uint64 // the leader's applied index at the last pulse (periodic status report)
 }
 
@@ -70,8 +70,8 @@ func (s *store) trackCommitIndex(ctx context.Context) {
 	}
 }
 
-// raiseCatchUpTarget raises the catch-up target to index, unless the leader has changed since
-// [leadership.get] returned the channel.
+// raiseCatchUpTarget raises the catch-up target to index, unless the leader has changed since [leadership.get] returned
+// the channel changed.
 func (l *leadership) raiseCatchUpTarget(changed <-chan struct{}, index uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -56,7 +56,7 @@ func (rn *raftNode) awaitEarlierTermsApplied(ctx context.Context) error {
 	}
 
 	if rn.raft.CurrentTerm() == term {
-		rn.settledTerm.Store(term)
+		rn.settledTerm.Store(term) // all entries before this term are applied
 		rn.readyOnce.Do(func() { close(rn.readyAsLeader) })
 	}
 	return nil

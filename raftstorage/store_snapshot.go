@@ -17,7 +17,7 @@ import (
 type snapshotStats struct {
 	entries       atomic.Int64 // entries appended since the node was opened
 	bytes         atomic.Int64
-	bytesSince    atomic.Int64 // bytes appended since the last snapshot
+	bytesSince    atomic.Int64
 	snapshotTime  atomic.Int64 // unix time of the last snapshot, nanoseconds
 	snapshotIndex atomic.Uint64
 	wake          chan struct{}
@@ -55,7 +55,7 @@ func (st *snapshotStats) recordTaken(index uint64) {
 	st.snapshotIndex.Store(index)
 }
 
-// trailingLogs returns how many log entries to keep after a snapshot, so that they total about 64 MiB.
+// trailingLogs returns how many log entries to keep after a snapshot, so that they total about trailingBytes.
 func (st *snapshotStats) trailingLogs() uint64 {
 	entries := st.entries.Load()
 	bytes := st.bytes.Load()

@@ -10,8 +10,8 @@ import (
 )
 
 // canSendItself reports whether this transport sends a request itself, instead of passing it to net/http. That requires
-// a common method, a plain header, a body of known length or none, and no forward proxy. Invalid requests are passed on
-// too, so that the caller gets the usual errors of net/http.
+// a common method, a plain header, a body of known length or none, no transparent gzip, and no forward proxy. Invalid
+// requests are passed on too, so that the caller gets the usual errors of net/http.
 func (t *Transport) canSendItself(req *http.Request) bool {
 	switch req.Method {
 	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete,

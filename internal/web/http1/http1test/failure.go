@@ -92,7 +92,7 @@ type Result struct {
 
 // Run starts an upstream and passes its address to connect. It first calls warm concurrently, once for each idle
 // connection that the proxy should have; warm must send a GET. Then it calls send, and makes the upstream fail that
-// request.
+// request. send returns a description of the client's response.
 func (f Failure) Run(connect func(addr string), warm func() error, send func() string) (Result, error) {
 	// If its goroutines are starved, net/http closes connections instead of keeping them. The case is then set up
 	// again.
