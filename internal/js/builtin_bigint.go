@@ -40,6 +40,7 @@ func (vm *VM) toPrimitive(v goja.Value) goja.Value {
 	if fn, ok := goja.AssertFunction(jsval.OrUndefined(obj.GetSymbol(goja.SymToPrimitive))); ok {
 		v = jsval.Must(fn(obj, vm.rt.ToValue("number")))
 	} else {
+		// Call each method in turn, as long as there is no primitive yet.
 		for _, name := range [...]string{"valueOf", "toString"} {
 			if fn, ok := goja.AssertFunction(jsval.OrUndefined(obj.Get(name))); ok && jsval.IsObject(v) {
 				v = jsval.Must(fn(obj))
@@ -125,7 +126,7 @@ func newBigInt(vm *VM) goja.Value {
 		return convert(goja.FunctionCall{Arguments: []goja.Value{v}})
 	})
 
-	// The flags are writable, configurable and enumerable.
+	// The three flags say whether a property is writable, configurable and enumerable.
 	proto := original.Get("prototype").(*goja.Object)
 	_ = fn.DefineDataProperty("prototype", proto, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
 	_ = proto.DefineDataProperty("constructor", fn, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)

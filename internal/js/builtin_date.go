@@ -21,7 +21,7 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 		original := vm.builtin("Date")
 		proto := original.Get("prototype").(*goja.Object)
 
-		convert := func(fn func(float64, *time.Location) float64) func(goja.FunctionCall) goja.Value {
+		bindZone := func(fn func(float64, *time.Location) float64) func(goja.FunctionCall) goja.Value {
 			return func(call goja.FunctionCall) goja.Value {
 				return vm.rt.ToValue(fn(call.Argument(0).ToFloat(), zone))
 			}
@@ -36,13 +36,13 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 		host := vm.rt.NewObject()
 		_ = host.Set("Original", original)
 		_ = host.Set("parse", parse)
-		_ = host.Set("instant", convert(toUTC))
-		_ = host.Set("wall", convert(toLocalTime))
+		_ = host.Set("instant", bindZone(toUTC))
+		_ = host.Set("wall", bindZone(toLocalTime))
 
 		exports := vm.runPolyfill("date.js", host).(*goja.Object)
 		class := exports.Get("Date").(*goja.Object)
 
-		// The flags are writable, configurable and enumerable.
+		// The three flags say whether a property is writable, configurable and enumerable.
 		_ = class.DefineDataProperty("length", original.Get("length"), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 		_ = class.DefineDataProperty("prototype", proto, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
 		_ = class.DefineDataProperty("parse", parse, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
@@ -60,6 +60,7 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 			return class // Date's built-in setHours etc. are correct if the zone's UTC offset never changes
 		}
 
+		// Replace the setters with those of date.js, and keep their original lengths.
 		for _, part := range [...]string{"FullYear", "Month", "Date", "Hours", "Minutes", "Seconds", "Milliseconds"} {
 			newSetter := jsval.NativeFunc(exports.Get("setter"))
 			setter := newSetter(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})

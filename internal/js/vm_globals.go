@@ -88,7 +88,8 @@ func (g *lazyGlobals) Get(key string) goja.Value {
 	return v
 }
 
-// Set is called when a script assigns to a global that has not been created yet.
+// Set is called when a script assigns to a global that has not been created yet. Like any assigned global, it becomes
+// writable, configurable and enumerable.
 func (g *lazyGlobals) Set(key string, v goja.Value) bool {
 	return g.vm.rt.GlobalObject().DefineDataProperty(key, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_TRUE) == nil
 }
@@ -113,8 +114,9 @@ func (g *lazyGlobals) Keys() []string     { return nil }
 func (vm *VM) installGlobals() error {
 	original := vm.rt.GlobalObject()
 	vm.originalGlobals = original
-	names := vm.rt.NewDynamicObject(&lazyGlobals{vm: vm, original: original})
-	global := vm.rt.CreateObject(names)
+	lazy := vm.rt.NewDynamicObject(&lazyGlobals{vm: vm, original: original})
+	global := vm.rt.CreateObject(lazy)
+	// These are neither writable, configurable nor enumerable.
 	for _, name := range [...]string{"undefined", "NaN", "Infinity"} {
 		_ = global.DefineDataProperty(name, original.Get(name), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
 	}
@@ -188,6 +190,7 @@ func newQueueMicrotask(vm *VM) goja.Value {
 			vm.ThrowType("queueMicrotask: the callback must be a function")
 		}
 
+		// The reaction to a resolved promise runs as a microtask.
 		p, resolve, _ := vm.NewPromise()
 		then, _ := goja.AssertFunction(p.(*goja.Object).Get("then"))
 		jsval.Must(then(p, vm.rt.ToValue(func(goja.FunctionCall) goja.Value {

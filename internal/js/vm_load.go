@@ -67,21 +67,22 @@ func (vm *VM) load(ctx context.Context) error {
 	if r.err == nil && vm.prog.inTrialRun {
 		vm.data = map[string][]byte{}
 		for _, name := range vm.engine.dataExportNames {
-			if r.err == nil {
+			if r.err == nil { // serializeData may fail r
 				vm.data[name] = bundle.serializeData(r, name)
 			}
 		}
 	}
 
-	if r.err == nil {
-		vm.leftWorkPending = vm.loop.hasAnythingToWaitFor()
-		if vm.leftWorkPending {
-			vm.log.Warn(warnAbandonedWork, zap.String("module", vm.prog.entry))
-		}
-		return nil
+	if r.err != nil {
+		r.err.causedByStubImport = bundle.usedStub()
+		return r.err
 	}
-	r.err.causedByStubImport = bundle.usedStub()
-	return r.err
+
+	vm.leftWorkPending = vm.loop.hasAnythingToWaitFor()
+	if vm.leftWorkPending {
+		vm.log.Warn(warnAbandonedWork, zap.String("module", vm.prog.entry))
+	}
+	return nil
 }
 
 // prepare sets up the runtime before any script runs.

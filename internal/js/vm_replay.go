@@ -10,9 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
-// replay returns the rehearsal run that the current call belongs to, or nil. It returns nil for the top-level code of a
-// module. That code runs only when a replay needs a new VM, so letting it consume the run's random numbers would make
-// replays of the same request differ.
+// replay returns the rehearsal run that the current call belongs to, or nil. A rehearsal replays live requests against
+// a change. The result is nil for the top-level code of a module. That code runs only when a replay needs a new VM, so
+// letting it consume the run's random numbers would make replays of the same request differ.
 func (vm *VM) replay() *rehearsal.Run {
 	if !vm.engine.replays || !vm.inCall || vm.scope == nil {
 		return nil
