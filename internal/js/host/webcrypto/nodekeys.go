@@ -128,8 +128,11 @@ func readPEM(data []byte) (any, error) {
 func readDER(data []byte, encoding string) (material any, err error) {
 	err = fmt.Errorf("the type is %s, expected spki, pkcs8, pkcs1 or sec1", encoding)
 	for _, e := range keyEncodings {
-		if e.name == encoding && err != nil { // pkcs1 names two structures
-			material, err = e.parse(data)
+		if e.name != encoding {
+			continue
+		}
+		if material, err = e.parse(data); err == nil { // otherwise go on, because pkcs1 names two structures
+			break
 		}
 	}
 	return material, err

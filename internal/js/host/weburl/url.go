@@ -53,23 +53,15 @@ func (c *classes) newClass(
 	c.vm.Must(proto.SetSymbol(goja.SymToStringTag, name))
 
 	for methodName, method := range methods {
-		native.DefineMember(
-			c.vm,
-			proto,
-			methodName,
-			c.vm.NewFunction(methodName, method.Arity, func(call goja.FunctionCall) goja.Value {
-				if len(call.Arguments) < method.Arity {
-					c.vm.ThrowType(
-						"%s.%s: not enough arguments, expected %d, got %d",
-						name,
-						methodName,
-						method.Arity,
-						len(call.Arguments),
-					)
-				}
-				return method.Call(c, call)
-			}),
-		)
+		fn := c.vm.NewFunction(methodName, method.Arity, func(call goja.FunctionCall) goja.Value {
+			if len(call.Arguments) < method.Arity {
+				c.vm.ThrowType(
+					"%s.%s: not enough arguments, expected %d, got %d", name, methodName, method.Arity, len(call.Arguments),
+				)
+			}
+			return method.Call(c, call)
+		})
+		native.DefineMember(c.vm, proto, methodName, fn)
 	}
 	return class, proto
 }
@@ -90,15 +82,11 @@ func (c *classes) urlClass() *goja.Object {
 		"toString": {Call: hrefOf}, "toJSON": {Call: hrefOf},
 	})
 
-	native.DefineMember(
-		c.vm,
-		c.url,
-		"canParse",
-		c.vm.NewFunction("canParse", 1, func(call goja.FunctionCall) goja.Value {
-			_, err := c.parse("URL.canParse", call.Arguments)
-			return c.vm.Runtime().ToValue(err == nil)
-		}),
-	)
+	canParse := c.vm.NewFunction("canParse", 1, func(call goja.FunctionCall) goja.Value {
+		_, err := c.parse("URL.canParse", call.Arguments)
+		return c.vm.Runtime().ToValue(err == nil)
+	})
+	native.DefineMember(c.vm, c.url, "canParse", canParse)
 	native.DefineMember(c.vm, c.url, "parse", c.vm.NewFunction("parse", 1, func(call goja.FunctionCall) goja.Value {
 		u, err := c.parse("URL.parse", call.Arguments)
 		if err != nil {
@@ -184,7 +172,8 @@ func (w *webURL) Get(key string) goja.Value {
 
 	switch key {
 	case "href":
-		return rt.ToValue(w.trace.Track(w.url.Href(false))) // false: with the fragment
+		const excludeFragment = false
+		return rt.ToValue(w.trace.Track(w.url.Href(excludeFragment))) // Track adds the text to the trace
 	case "origin":
 		return rt.ToValue(origin(w.url))
 	case "searchParams":
@@ -209,9 +198,9 @@ func (w *webURL) Set(key string, v goja.Value) bool {
 		return false
 	}
 
+	text := v.String()
 	// The trace records URLs that were made from the request's own. A URL whose origin the script has changed is no
 	// longer one.
-	text := v.String()
 	switch key {
 	case "href", "protocol", "host", "hostname", "port":
 		w.trace = nil
