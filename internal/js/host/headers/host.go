@@ -4,8 +4,8 @@ import "net/http"
 
 const hostHeader = "Host"
 
-// HostOwner is the [Watcher] of a request's headers. net/http keeps Host apart from the others, but a standard Headers
-// object has it. Deleting it has no effect, because every request needs one.
+// HostOwner is the [Watcher] of a request's headers. net/http keeps Host apart from the other headers, but a standard
+// Headers object includes it. Deleting it has no effect, because every request needs one.
 type HostOwner interface {
 	Host() string
 	// SetHost throws if the host is invalid.

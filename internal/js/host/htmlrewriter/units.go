@@ -114,7 +114,7 @@ var methods = map[string]func(*view, goja.FunctionCall) goja.Value{
 		return nil
 	},
 	"onEndTag": func(v *view, call goja.FunctionCall) goja.Value {
-		if v.Void {
+		if v.Void { // a void element, such as <br>, has neither content nor an end tag
 			v.session.vm.ThrowType("HTMLRewriter: onEndTag: <%s> has no end tag: check canHaveContent first", v.Name)
 		}
 		list, _ := v.OnEndTag.([]goja.Callable)
@@ -147,7 +147,8 @@ func insertMethod(insert func(*markup.Unit, *markup.Content)) func(*view, goja.F
 		}
 
 		if obj, ok := call.Argument(0).(*goja.Object); ok {
-			// A stream or a Response fills the content later, and the session waits for that before it advances.
+			// readInsertedContent passes the object's text to fillFunc. For a stream or a Response, it does so later
+			// and returns a promise, for which the session waits before it advances.
 			fillFunc := s.vm.NewFunction("fill", 1, func(call goja.FunctionCall) goja.Value {
 				fill(call.Argument(0))
 				return goja.Undefined()
@@ -186,6 +187,7 @@ func (v *view) must(what string, err error) {
 	}
 }
 
+// encode converts a JavaScript value to text in the document's charset.
 func (v *view) encode(text goja.Value) string { return v.session.charset.encode(text.String()) }
 
 // decodedString decodes text from the document's charset, and returns it as a JavaScript string.

@@ -31,7 +31,7 @@ func WellFormed(v goja.Value) bool {
 		if !utf16.IsSurrogate(unit) {
 			continue
 		}
-		i++
+		i++ // a surrogate must be the first of a pair
 		if i == s.Length() || utf16.DecodeRune(unit, rune(s.CharAt(i))) == utf8.RuneError {
 			return false
 		}

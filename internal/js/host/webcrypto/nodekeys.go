@@ -146,8 +146,8 @@ func publicPart(material any) any {
 	return material
 }
 
-// newAsymmetricKey checks asymmetric key material, and returns a key of the signature scheme that is the default for
-// it.
+// newAsymmetricKey checks asymmetric key material, and returns it as a key with the default signature scheme for its
+// type.
 func newAsymmetricKey(material any) (*key, error) {
 	k := &key{material: material}
 	switch public := publicPart(material).(type) {
@@ -209,6 +209,7 @@ func (k *key) encode(encoding string) (label string, der []byte, err error) {
 		return "EC PRIVATE KEY", der, err
 	}
 
+	// Any key can be encoded in a generic structure, which is spki for a public key and pkcs8 for a private one.
 	label = "PUBLIC KEY"
 	genericEncoding := "spki"
 	if k.kind() == "private" {

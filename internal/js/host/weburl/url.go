@@ -66,6 +66,7 @@ func (c *classes) newClass(
 	return class, proto
 }
 
+// urlClass returns the URL constructor, and creates it on first use.
 func (c *classes) urlClass() *goja.Object {
 	if c.url != nil {
 		return c.url
@@ -133,7 +134,7 @@ type webURL struct {
 	url          *url.Url
 	params       *params
 	paramsObject *goja.Object // the URLSearchParams object backed by params; nil until first used
-	trace        *Trace       // where the origin comes from, or nil
+	trace        *Trace       // set if the URL was made from that of the incoming request
 }
 
 var _ goja.DynamicObject = (*webURL)(nil)
@@ -244,7 +245,7 @@ func origin(u *url.Url) string {
 	case "http", "https", "ws", "wss", "ftp":
 		return u.Protocol() + "//" + u.Host()
 	case "blob":
-		inner, err := parseURL(u.Pathname(), "", false)
+		inner, err := parseURL(u.Pathname(), "", false) // without a base
 		if err == nil && (inner.Scheme() == "http" || inner.Scheme() == "https") {
 			return origin(inner)
 		}
