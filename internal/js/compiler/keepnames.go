@@ -151,7 +151,7 @@ func (helpers nameHelpers) dropNameBlock(class *ast.ClassLiteral, name unistring
 	}
 
 	f, givenName, ok := helpers.parseCall(s.Expression)
-	if _, this := f.(*ast.ThisExpression); ok && this && givenName == name {
+	if _, isThis := f.(*ast.ThisExpression); ok && isThis && givenName == name {
 		class.Body = class.Body[1:]
 	}
 }

@@ -104,8 +104,9 @@ func (a *Answer) setContent(ctx context.Context, vm *js.VM, b *body) {
 
 	fetched := b.goReader != nil && b.goReader.exchange != nil
 	a.Size = b.size()
+	isStillUploading := fetched && b.goReader.exchange.sendingRequestStream
 	switch {
-	case b.stream != nil, b.goReader != nil && needsEncoding, fetched && b.goReader.exchange.sendingRequestStream:
+	case b.stream != nil, b.goReader != nil && needsEncoding, isStillUploading:
 		a.stream = b.readableStream(vm)
 		return
 	case fetched:
@@ -168,10 +169,12 @@ func (a *Answer) Pump(vm *js.VM, write func([]byte) error) goja.Value {
 	}
 
 	return stream.ForEachChunk(vm, a.stream, func(data []byte) goja.Value {
-		vm.Must(send(data, false))
+		const isEnd = false
+		vm.Must(send(data, isEnd))
 		return goja.Undefined()
 	}, func() goja.Value {
-		vm.Must(send(nil, true))
+		const isEnd = true
+		vm.Must(send(nil, isEnd))
 		return goja.Undefined()
 	})
 }
