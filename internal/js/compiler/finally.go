@@ -72,8 +72,8 @@ func correctFinally(program *ast.Program, code string) {
 		}
 	})
 
-	// Wrap the statement in "try { let v; … } finally {}", which declares the variable without changing the parent
-	// node.
+	// Wrap the statement in "try { let v; … } finally {}", which declares the variable. The wrapper is a try statement
+	// too, so it can replace the original in place, without a change to the parent node.
 	for try, v := range resultVars {
 		inner := *try
 		let := &ast.LexicalDeclaration{Idx: try.Try, Token: jstoken.LET, List: []*ast.Binding{{Target: v}}}
@@ -90,7 +90,8 @@ type tryBlock struct {
 // eachReturn calls f with every return statement and the blocks that enclose it in its function, outermost first.
 func eachReturn(program *ast.Program, f func(*ast.ReturnStatement, []tryBlock)) {
 	tryOfBlock := map[ast.Node]*ast.TryStatement{} // nil for the body of a function
-	// walk has no callback for leaving a node, so enclosing pops the blocks that do not contain n.
+	// open is the stack of blocks around the current node. walk has no callback for leaving a node, so enclosing pops
+	// the blocks that do not contain n, and returns the rest.
 	var open []tryBlock
 	enclosing := func(n ast.Node) []tryBlock {
 		for len(open) > 0 && !spanOf(open[len(open)-1].block).contains(n.Idx0()) {

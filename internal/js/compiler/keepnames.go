@@ -64,7 +64,7 @@ func dropRedundantNameCalls(program *ast.Program, code string) {
 			if f, name, ok := helpers.parseCall(node.Expression); ok && isIdentifierNamed(f, name) {
 				node.Expression = &ast.NullLiteral{Idx: f.Idx0()}
 			}
-		case *ast.Expression:
+		case *ast.Expression: // walk also passes a pointer to each expression, so that it can be replaced
 			*node = helpers.inline(*node)
 		case *ast.CallExpression: // a call that has survived the cases above
 			if _, _, ok := helpers.parseCall(node); ok {

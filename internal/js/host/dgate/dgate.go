@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// Module returns the module "dgate". It re-exports those of modules whose names start with "dgate/": for example,
-// "dgate/http" becomes the export http. extra lists additional exports.
+// Module returns the module "dgate". It re-exports each of the given modules whose name starts with "dgate/": for
+// example, "dgate/http" becomes the export http. extra lists additional exports.
 func Module(modules []js.Module, extra ...js.Export) js.Module {
 	exports := append(slices.Clip(extra),
 		native.Function("fail", 1, fail),
