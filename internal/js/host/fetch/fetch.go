@@ -215,8 +215,8 @@ func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.V
 	awaitPermission := PermitOf(vm)
 
 	// The first function runs on its own goroutine. The second converts its result on the VM's event loop.
-	var response goja.Value
-	response, x.rejectFetch = js.Cancelable(vm,
+	var promise goja.Value
+	promise, x.rejectFetch = js.Cancelable(vm,
 		func(context.Context) (*exchange, error) {
 			if awaitPermission != nil {
 				if err := awaitPermission(x.ctx); err != nil {
@@ -233,7 +233,7 @@ func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.V
 			}
 			return vmClasses.newResponse(x)
 		})
-	return response
+	return promise
 }
 
 // clientFor returns the client for a redirect mode.
@@ -282,8 +282,8 @@ func typeError(text string) error { return &js.TypeError{Message: text} }
 // Upgrade sends the opening handshake of a WebSocket under the same rules as fetch. It follows no redirect. The body
 // of a 101 response is the connection, which the caller must close. origin is the result of [OriginOf].
 func (c *Client) Upgrade(r *http.Request, origin *Origin) (*http.Response, error) {
-	out := origin.routeRequest(r.Context(), r.URL, nil, nil) // not made from the incoming request
-	if !out.toService && c.rules.Load().Policy == Off {
+	routing := origin.routeRequest(r.Context(), r.URL, nil, nil) // not made from the incoming request
+	if !routing.toService && c.rules.Load().Policy == Off {
 		return nil, errOff // fail early to avoid a DNS lookup
 	}
 
@@ -291,5 +291,5 @@ func (c *Client) Upgrade(r *http.Request, origin *Origin) (*http.Response, error
 		r = r.Clone(r.Context())
 		r.Header.Set("User-Agent", userAgent)
 	}
-	return currentTransport{c}.RoundTrip(out.attachTo(r))
+	return currentTransport{c}.RoundTrip(routing.attachTo(r))
 }
