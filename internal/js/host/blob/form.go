@@ -62,31 +62,39 @@ func Form(vm *js.VM, data []byte, contentType string) goja.Value {
 	form := native.Rethrow(vm.Runtime().New(blobScript.Object(vm).Get("FormData")))
 	appendMethod := native.RequireFunction(vm, "append", form.Get("append"))
 	toValue := vm.Runtime().ToValue
+	appendEntry := func(name string, value goja.Value) { native.Invoke(appendMethod, form, toValue(name), value) }
 
 	media, params, err := mime.ParseMediaType(bareBoundary.ReplaceAllString(contentType, `$1"$2"`))
 	switch {
 	case media == "application/x-www-form-urlencoded":
 		for pair := range strings.SplitSeq(string(data), "&") {
 			if name, value, _ := strings.Cut(pair, "="); pair != "" {
-				native.Invoke(appendMethod, form, toValue(native.FormDecode(name)), toValue(native.FormDecode(value)))
+				appendEntry(native.FormDecode(name), toValue(native.FormDecode(value)))
 			}
 		}
-		return form
 	case err != nil || media != "multipart/form-data" || params["boundary"] == "":
 		vm.ThrowType(
 			"formData: the body must be multipart/form-data or application/x-www-form-urlencoded, but its Content-Type is %q",
 			contentType,
 		)
+	default:
+		readMultipart(vm, data, params["boundary"], appendEntry)
 	}
+	return form
+}
 
-	reader := multipart.NewReader(bytes.NewReader(data), params["boundary"])
+// readMultipart calls appendEntry for each part of a multipart body, with a string or a File as the value. It throws a
+// TypeError if the body is malformed.
+func readMultipart(vm *js.VM, data []byte, boundary string, appendEntry func(name string, value goja.Value)) {
+	toValue := vm.Runtime().ToValue
+	reader := multipart.NewReader(bytes.NewReader(data), boundary)
 	for {
 		part, err := reader.NextRawPart()
 		if errors.Is(err, io.EOF) { // also the error for some incomplete bodies
-			if !bytes.Contains(data, []byte("--"+params["boundary"]+"--")) {
+			if !bytes.Contains(data, []byte("--"+boundary+"--")) {
 				vm.ThrowType("formData: the body is incomplete, or does not use the boundary in its Content-Type")
 			}
-			return form
+			return
 		}
 
 		var content []byte
@@ -110,6 +118,6 @@ func Form(vm *js.VM, data []byte, contentType string) goja.Value {
 				toValue(part.Header.Get("Content-Type")),
 			)
 		}
-		native.Invoke(appendMethod, form, toValue(unescape.Replace(name)), value)
+		appendEntry(unescape.Replace(name), value)
 	}
 }

@@ -191,7 +191,9 @@ func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.V
 		}
 	}
 
-	content, err := req.body.takeContent(vm) // this marks the body as used
+	// takeContent marks the body as used. Its error is reported below, after any warning about the URL.
+	content, err := req.body.takeContent(vm)
+
 	// A request that the script has made from the incoming one may go to the service of the hook's route.
 	routing := OriginOf(vm).routeRequest(vm.Context(), req.url, req.origin, req.trace)
 	toService := destination != nil || routing.toService

@@ -90,11 +90,13 @@ func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 	// Look up the handler for each kind of unit. The kinds are bit flags from Element to DocumentEnd.
 	for kind := markup.Element; kind <= markup.DocumentEnd; kind <<= 1 {
-		if name := handlerNames[kind]; name != "" {
-			if v := obj.Get(name); !native.IsNullish(v) {
-				r.handlers[kind] = native.RequireFunction(vm, apiName+": "+name, v)
-				r.Kinds |= kind
-			}
+		name := handlerNames[kind]
+		if name == "" { // this method has no handler for the kind
+			continue
+		}
+		if v := obj.Get(name); !native.IsNullish(v) {
+			r.handlers[kind] = native.RequireFunction(vm, apiName+": "+name, v)
+			r.Kinds |= kind
 		}
 	}
 	return vm.Runtime().NewDynamicObject(r)
