@@ -105,7 +105,8 @@ func randomInt(vm *js.VM, call goja.FunctionCall) goja.Value {
 		)
 	}
 
-	// The label keeps the numbers repeatable when a rehearsal replays the request.
+	// The label "integers" selects a stream of random numbers, which is repeatable when a request is replayed to test a
+	// change.
 	n, err := rand.Int(vm.RandomReader("integers"), big.NewInt(int64(high)-int64(low)))
 	vm.Must(err)
 	return vm.Runtime().ToValue(int64(low) + n.Int64())

@@ -217,6 +217,7 @@ func (c *Client) send(vm *js.VM, readRequest func() (*Request, *service)) goja.V
 	awaitPermission := PermitOf(vm)
 
 	// The first function runs on its own goroutine. The second converts its result on the VM's event loop.
+	// x.rejectFetch lets an abort reject the promise early.
 	var promise goja.Value
 	promise, x.rejectFetch = js.Cancelable(vm,
 		func(context.Context) (*exchange, error) {
@@ -262,8 +263,7 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 		return err
 	}
 
-	// Restore the Location that locationEscaper has escaped for net/http. It has saved the original under a private
-	// key.
+	// Restore the original Location, which locationEscaper has replaced with an escaped one for net/http.
 	if sent, ok := resp.Header[originalLocationKey]; ok {
 		resp.Header["Location"] = sent
 		delete(resp.Header, originalLocationKey)

@@ -34,9 +34,9 @@ type RestrictedScope interface {
 	Permit() func(context.Context) error
 }
 
-// PermitOf returns nil unless the running hook is restricted in its outgoing calls. Otherwise, before such a call
-// is made, the returned function must be called, on any goroutine. It may block, and if it returns an error, the call
-// must fail with that error.
+// PermitOf returns nil unless the running hook is restricted in its outgoing calls. Otherwise it returns a function
+// that must be called, on any goroutine, before each outgoing call. That function may block, and if it returns an
+// error, the outgoing call must fail with that error.
 func PermitOf(vm *js.VM) func(context.Context) error {
 	if hook, ok := vm.Scope().(RestrictedScope); ok {
 		return hook.Permit()

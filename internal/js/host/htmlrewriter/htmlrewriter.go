@@ -88,7 +88,7 @@ func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 		)
 	}
 
-	// Look up the handler for each kind of unit. The kinds are bit flags from Element to DocumentEnd.
+	// Look up the handler for each kind of document part. The kinds are bit flags from Element to DocumentEnd.
 	for kind := markup.Element; kind <= markup.DocumentEnd; kind <<= 1 {
 		name := handlerNames[kind]
 		if name == "" { // this method has no handler for the kind

@@ -231,7 +231,7 @@ func tokenLength(text string) int {
 		}
 		return len(text)
 	case '[':
-		return min(len(text), 2+indexTopLevel(text[1:], "]"))
+		return min(len(text), 2+indexTopLevel(text[1:], "]")) // 2 for the brackets
 	case '(':
 		return min(len(text), 2+indexTopLevel(text[1:], ")"))
 	}
