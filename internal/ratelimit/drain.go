@@ -8,10 +8,10 @@ func (l *Limiter) SaveOften(done <-chan struct{}) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 
-	var saved uint64
+	var savedVersion uint64
 	for {
-		if countsVersion := l.changeVersion(); countsVersion != saved {
-			saved = countsVersion
+		if countsVersion := l.changeVersion(); countsVersion != savedVersion {
+			savedVersion = countsVersion
 			l.saveSoon()
 		}
 		select {
