@@ -39,7 +39,8 @@ func errorAtNode(node *yaml.Node, format string, args ...any) error {
 
 // mappingEntries returns the entries of a mapping. Those that it merges with << follow its own, which take precedence.
 func (c *converter) mappingEntries(node *yaml.Node) ([]entry, error) {
-	defer c.descendInto(&node)()
+	leave := c.descendInto(&node)
+	defer leave()
 	if c.depth > maxDepth {
 		return nil, errorAtNode(node, "this is nested deeper than %d", maxDepth)
 	}

@@ -59,7 +59,8 @@ func ToJSON(text []byte) (json.RawMessage, error) {
 func parseJSON(text []byte) ([]*yaml.Node, error) {
 	var trees []*yaml.Node
 	lines := &lineCounter{text: text, line: 1}
-	for dec := json.NewDecoder(bytes.NewReader(text)); ; {
+	dec := json.NewDecoder(bytes.NewReader(text))
+	for {
 		var value json.RawMessage
 		err := dec.Decode(&value) // this also rejects nesting that is too deep
 		if errors.Is(err, io.EOF) {

@@ -136,10 +136,8 @@ func (p *parser) readValue(name, value, line, place string) string {
 	hashInQuotes := quoted && !closedOnLine      // as in KEY="a # b"
 	hashInWord := !quoted && value == beforeHash // as in KEY=a#b
 	if hasComment && (hashInQuotes || hashInWord) {
-		warn(
-			"the value of " + name +
-				" is cut off at #, which starts a comment even in quotes; set it in the environment instead",
-		)
+		warn("the value of " + name +
+			" is cut off at #, which starts a comment even in quotes; set it in the environment instead")
 	}
 	if !quoted {
 		return value
@@ -149,10 +147,8 @@ func (p *parser) readValue(name, value, line, place string) string {
 	value, ended := p.readQuotedValue(value, line)
 	switch {
 	case closedOnLine && (p.lineNumber > firstLine || !ended):
-		warn(
-			"a comment after the closing quote makes the value of " + name +
-				" continue on the next lines; move the comment to its own line",
-		)
+		warn("a comment after the closing quote makes the value of " + name +
+			" continue on the next lines; move the comment to its own line")
 	case !ended:
 		warn("the quote in the value of " + name + " is not closed, so the value runs to the end of the file")
 	}
