@@ -26,7 +26,7 @@ func (e *Error) Unwrap() error { return e.Err }
 // listIndex matches the index that distinguishes otherwise equal errors in the same list.
 var listIndex = regexp.MustCompile(`\[[0-9]+\]`)
 
-// maxOtherLines is how many further lines an error names that have the same problem.
+// maxOtherLines is how many other lines with the same problem an error names.
 const maxOtherLines = 5
 
 // groupErrors merges the errors of a file that have the same problem into the first of them, which then names the lines

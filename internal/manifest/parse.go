@@ -83,7 +83,7 @@ func parseJSON(text []byte) ([]*yaml.Node, error) {
 	}
 }
 
-// These are about things in a JSON file that the YAML parser would silently accept as strings.
+// These explain common mistakes in a JSON file. The YAML parser would silently accept the first two as strings.
 var (
 	errNoNumber = errors.New("NaN and Infinity are not valid JSON numbers; write null or a quoted string")
 	errComment  = errors.New("JSON has no comments; YAML comments begin with #")

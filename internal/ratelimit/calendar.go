@@ -56,7 +56,7 @@ func LoadCalendar(unit, zone string) (*Calendar, error) {
 	return c.(*Calendar), nil
 }
 
-// Rule lets limit requests pass in each period.
+// Rule returns the rule that lets limit requests pass in each period.
 func (c *Calendar) Rule(limit int) Rule {
 	r := NewRule(limit, 0, MaxWindow)
 	r.calendar = c
@@ -104,7 +104,7 @@ func (c *Calendar) dateAfter(now int64) int64 {
 }
 
 // currentKey returns the key of the counter in which a claim counts now. For a calendar period it also returns the time
-// left, and when the period will have ended in every zone.
+// left, and the time, on the clock of now, at which the period will have ended in every zone.
 func (r *Rule) currentKey(key Key, now int64) (_ Key, left time.Duration, expires int64) {
 	if r.calendar == nil {
 		return key, 0, 0

@@ -17,14 +17,14 @@ import (
 
 // totalsSuffix names the file of the usage totals, which an older release leaves alone after a rollback.
 //
-// It is like that of the counters, but wrapped in gzip for the checksum. A damaged count would spread to all nodes, and
-// nothing could lower it again.
+// The file has the format of the counters' file, but is wrapped in gzip for the checksum. A damaged count would spread
+// to all nodes, and nothing could lower it again.
 const totalsSuffix = ".totals"
 
 func (l *Limiter) saveTotals(path string) error {
 	return atomicfile.Stream(path, atomicfile.Options{}, func(f *os.File) error {
 		w, _ := gzip.NewWriterLevel(f, gzip.NoCompression) // the level is valid, and Close returns the first error
-		_, _ = w.Write(make([]byte, 8))                    // totals do not depend on when they were saved
+		_, _ = w.Write(make([]byte, 8))                    // in place of the time of the save, which totals do not need
 		_ = l.totals.encode(func(message []byte) error {
 			_, _ = w.Write(binary.AppendUvarint(nil, uint64(len(message))))
 			_, err := w.Write(message)

@@ -16,7 +16,7 @@ const (
 	maxSleep = time.Minute
 )
 
-// Job is what runs at the times of a schedule. Jobs with the same fields are one.
+// Job is what runs at the times of a schedule. Two Jobs with equal fields are the same job.
 type Job struct {
 	// Name distinguishes it from other jobs in the cluster.
 	Name string
@@ -135,7 +135,7 @@ func (k *Keeper) runOnSchedule(ctx, whileScheduled context.Context, job Job) {
 }
 
 // runIfUnclaimed runs a job unless another node has claimed the run, or the job is busy. It claims the run only while
-// it holds the lock, so a node that dies while it waits takes no run with it.
+// it holds the lock, so that no run is lost if a node dies while it waits for the lock.
 func (k *Keeper) runIfUnclaimed(ctx context.Context, job Job, due time.Time) (busy bool, err error) {
 	if k.IsSlotClaimed(job.Name, Slot(due)) {
 		return false, nil

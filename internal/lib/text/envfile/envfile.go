@@ -69,7 +69,7 @@ func readFile(file string) (string, error) {
 		return "", fmt.Errorf("%s is larger than %d bytes", file, maxSize)
 	}
 
-	if decoded, err := text.DecodeToUTF8(data); err == nil { // Caddy passes other encodings through
+	if decoded, err := text.DecodeToUTF8(data); err == nil { // if that fails, the bytes stay, as in Caddy
 		data = decoded
 	}
 	return string(data), nil
