@@ -237,14 +237,14 @@ func ClassName(obj *goja.Object) string {
 // BackingArray returns the ordinary array behind a lazy one, on which array methods run without the cost of traps. If
 // fill is true, it first parses all elements. It returns nil if obj is not a lazy array, or has unparsed elements. The
 // result must not reach a script.
-func (c *Codec) BackingArray(obj *goja.Object, fill bool) *goja.Object {
+func (c *Codec) BackingArray(obj *goja.Object, parseAllElements bool) *goja.Object {
 	lv := c.lazyOf(obj)
 	if lv == nil || !lv.isArray {
 		return nil
 	}
 
 	if !lv.materialized {
-		if !fill {
+		if !parseAllElements {
 			return nil
 		}
 		lv.materialize()
