@@ -140,9 +140,11 @@ func exec(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 	rt := vm.Runtime()
 	result := rt.NewObject()
-	for i, componentMatch := range [...]spec.URLPatternComponentResult{
-		matched.Protocol, matched.Username, matched.Password, matched.Hostname, matched.Port, matched.Pathname, matched.Search, matched.Hash,
-	} {
+	componentMatches := [...]spec.URLPatternComponentResult{ // in the order of components
+		matched.Protocol, matched.Username, matched.Password, matched.Hostname,
+		matched.Port, matched.Pathname, matched.Search, matched.Hash,
+	}
+	for i, componentMatch := range componentMatches {
 		component := rt.NewObject()
 		groups := rt.NewObject()
 		for _, g := range p.groups[i] {
