@@ -9,8 +9,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
-// setTraps installs the proxy traps that forward operations on string keys to lv. Operations on symbol keys and on the
-// prototype go directly to the proxy's target.
+// setTraps installs the proxy traps that forward operations on string keys to lv, an array or object whose entries are
+// parsed on demand. Operations on symbol keys and on the prototype go directly to the proxy's target. Some traps first
+// materialize lv: they parse all its entries into that target.
 func (lv *lazyValue) setTraps() {
 	lv.traps = goja.ProxyTrapConfig{
 		Get:                      lv.get,
@@ -73,8 +74,8 @@ func (lv *lazyValue) set(target *goja.Object, key string, v, receiver goja.Value
 	return lv.codec.reflector().set.Call(target, lv.codec.rt.ToValue(key), v, receiver).ToBoolean()
 }
 
-// tryAssign tries to set a property without parsing the other entries, and reports whether it succeeded. The length of
-// an array can only be reduced that way.
+// tryAssign tries to set a property without parsing the other entries, and reports whether it succeeded. It can reduce
+// the length of an array, but not increase it.
 func (lv *lazyValue) tryAssign(key string, v goja.Value) bool {
 	if lv.isLength(key) {
 		if !goja.IsNumber(v) {
@@ -93,8 +94,8 @@ func (lv *lazyValue) tryAssign(key string, v goja.Value) bool {
 		return true
 	}
 
-	// The property is new. lazyValue.set falls back to Reflect.set for any key of an array but the index just past its
-	// end, and for an inherited key, which may have a setter.
+	// The property is new. Two cases are left to Reflect.set: in an array, any key but the index just past its end, and
+	// an inherited key, which may have a setter.
 	if (lv.isArray && arrayIndex(key) != int64(lv.length())) || lv.codec.inherits(lv.target, key) {
 		return false
 	}
@@ -234,9 +235,9 @@ func ClassName(obj *goja.Object) string {
 	return obj.ClassName()
 }
 
-// BackingArray returns the ordinary array behind a lazy one, on which array methods run without the cost of traps. If
-// fill is true, it first parses all elements. It returns nil if obj is not a lazy array, or has unparsed elements. The
-// result must not reach a script.
+// BackingArray returns the ordinary array behind a lazy one, on which array methods run without the cost of traps. It
+// returns nil if obj is not a lazy array, or if it has unparsed elements and parseAllElements is false. The result must
+// not reach a script.
 func (c *Codec) BackingArray(obj *goja.Object, parseAllElements bool) *goja.Object {
 	lv := c.lazyOf(obj)
 	if lv == nil || !lv.isArray {

@@ -47,9 +47,10 @@ func (c Caller) reportSharedUse(namespace string) {
 
 // access is the [store] for one call by a live request or job.
 //
-// The cache keeps values in generations: the live one, one per canary, and one for requests that began before an undo
-// of their module. An access chooses the generation again when it reads or writes, because an undo or the reading of a
-// secret can come between the start of a computation and its result.
+// The cache keeps values in generations: the live one, one per canary (a change that is served to a share of the
+// clients), and one for requests that began before their module was reverted, which is called an undo. An access
+// chooses the generation again when it reads or writes, because an undo or the reading of a secret can come between the
+// start of a computation and its result.
 type access struct {
 	*Cache
 	scope  any // the scope of the running script
@@ -124,7 +125,7 @@ func (a *access) invalidatesCanaryCopy(k key) bool {
 }
 
 // get returns the value of k in the caller's generation, or nil. A caller outside the live generation falls back to the
-// live value, unless that was written only by modules that its change affects.
+// live value, unless that was written only by modules that the canary or undo affects.
 func (a *access) get(k key) []byte {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -96,7 +96,7 @@ func readScrypt(vm *js.VM, call goja.FunctionCall) scryptParams {
 		vm.ThrowType("scrypt: expected an options object, got %s", native.TypeName(call.Argument(3)))
 	}
 
-	// option returns an integer option that has one or more alternative names.
+	// option returns an integer option, from 0 to limit, that has one or more alternative names.
 	option := func(defaultValue, limit int64, names ...string) int64 {
 		n := int64(0)
 		seen := false

@@ -65,8 +65,8 @@ func connect(vm *js.VM, client *fetch.Client, call goja.FunctionCall) goja.Value
 	c := newConn(vm, client)
 	handle := rt.NewObject()
 	// If a dial or receive is still pending when the hook call ends, the VM is discarded. To keep the VM reusable, the
-	// latest of these operations is marked as canceled once the script closes the socket. With nil, markCanceled does
-	// not reject the operation's promise.
+	// latest of these operations is marked as canceled once the script closes the socket. markCanceled always belongs
+	// to that latest operation. Its argument nil leaves the operation's promise pending, instead of rejecting it.
 	closed := false
 	opened, markCanceled := js.Cancelable(vm,
 		func(context.Context) (string, error) { return c.dial(target, options) },
