@@ -103,16 +103,16 @@ func (r *reader) inheritDiscriminator(schema node, converted object) {
 			return
 		}
 
-		d := r.ensureDefinition(alternative, ref, wholeSchema)
+		definition := r.ensureDefinition(alternative, ref, wholeSchema)
 		property = discriminatorProperty(parent)
-		subtypeName := d.name[strings.LastIndexByte(d.name, '/')+1:]
+		subtypeName := definition.name[strings.LastIndexByte(definition.name, '/')+1:]
 		if value := discriminatorValue(subtype, subtypeName); mapping[value] == nil {
-			mapping[value] = d
+			mapping[value] = definition
 		}
 		// The parent's mapping may select this subtype by other values too.
 		for _, entry := range r.mappingOf(parent) {
 			if _, entryTarget, _ := r.resolveRef(entry.node.file, entry.ref); entryTarget == subtypeTarget {
-				mapping[entry.value] = d
+				mapping[entry.value] = definition
 			}
 		}
 	}
