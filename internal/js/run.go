@@ -224,9 +224,8 @@ func (r *Run) Resume() bool {
 		return r.done
 	}
 
-	// Only a real wait resets the script's CPU time.
 	vm.watchdogSlot.ctx = vm.callCtx //nolint:fatcontext // it replaces the context, and derives none
-	if r.waited {
+	if r.waited {                    // only a real wait resets the script's CPU time
 		vm.watchdogSlot.enterScript()
 	} else {
 		vm.watchdogSlot.resumeScript()
@@ -294,7 +293,15 @@ func (r *Run) End() {
 		vm.bodies.release()
 	}
 
-	// Clear the per-call state for the next call.
+	vm.clearCallState()
+	r.value = nil
+	r.promise = nil
+	r.done = true
+	vm.endedCalls++
+}
+
+// clearCallState forgets the call that has ended, so that the next one starts afresh.
+func (vm *VM) clearCallState() {
 	vm.callCtx = nil
 	vm.cancel = nil
 	vm.deadline = nil
@@ -315,9 +322,4 @@ func (r *Run) End() {
 		clear(vm.goCauses)
 		vm.goCauses = vm.goCauses[:0]
 	}
-
-	r.value = nil
-	r.promise = nil
-	r.done = true
-	vm.endedCalls++
 }

@@ -49,25 +49,9 @@ type Import struct {
 // mostly repeat that import. An equal source is not enough, because one path can hold the files of several teams in
 // turn.
 func New(format, source string, stored, imported []resource.Object) *Import {
-	// The import's name is "<format>:<label>:<hash of identity>". A path identifies an import by itself. For a channel
-	// such as stdin, the identity also needs the content.
-	label := source
-	identity := []byte(source)
-	if filepath.IsAbs(source) {
-		label = notInNames.ReplaceAllString(filepath.Base(filepath.Dir(source))+"/"+filepath.Base(source), "-")
-	} else {
-		for _, obj := range imported {
-			identity = fmt.Appendln(identity, obj.Key())
-		}
-		for _, route := range OfType[*resource.Route](imported) {
-			identity = fmt.Appendln(identity, route.Hosts, route.Paths)
-		}
-	}
-
-	const maxLabelLength = 90
-	label = format + ":" + label[max(len(label)-maxLabelLength, 0):] + ":"
+	namePrefix, sourceName := nameAfterSource(format, source, imported)
 	im := &Import{
-		format: format, name: fmt.Sprintf("%s%.4x", label, sha256.Sum256(identity)), stored: stored,
+		format: format, name: sourceName, stored: stored,
 		storedByKey: indexByKey(stored),
 		owned:       map[resource.Key]bool{}, doubtful: map[resource.Key]bool{},
 	}
@@ -76,9 +60,9 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	// Members of a project belong to no import, although one that was exported may still have an import's mark.
 	stored = slices.DeleteFunc(slices.Clone(stored), func(o resource.Object) bool { return o.Metadata().Project != "" })
 	byImportName := groupBy(stored, importNameOf)
+
 	// Give this import a name that no earlier one has. It keeps that name unless it turns out to repeat an earlier
 	// import.
-	sourceName := im.name
 	for n := 2; byImportName[im.name] != nil; n++ {
 		im.name = fmt.Sprintf("%s-%d", sourceName, n)
 	}
@@ -87,7 +71,7 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	for earlierName, objects := range byImportName {
 		shared, total := im.countShared(objects)
 		// The same directory and file name may be another checkout of the same files, or the files of another team.
-		sameLabel := filepath.IsAbs(source) && strings.HasPrefix(earlierName, label)
+		sameLabel := filepath.IsAbs(source) && strings.HasPrefix(earlierName, namePrefix)
 		halfShared := shared > 0 && 2*shared >= min(total, len(imported))
 		isRepeated := 2*shared > total || (sameLabel && halfShared)
 		isEdited := strings.HasPrefix(earlierName, sourceName) && keepsMostOf(objects, imported)
@@ -116,6 +100,28 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 		}
 	}
 	return im
+}
+
+// nameAfterSource returns the name that an import gets from its source, in the form "<format>:<label>:<hash>". prefix
+// is that name without the hash. A path identifies an import by itself. For a channel such as stdin, the hash also
+// covers the content.
+func nameAfterSource(format, source string, imported []resource.Object) (prefix, name string) {
+	label := source
+	identity := []byte(source)
+	if filepath.IsAbs(source) {
+		label = notInNames.ReplaceAllString(filepath.Base(filepath.Dir(source))+"/"+filepath.Base(source), "-")
+	} else {
+		for _, obj := range imported {
+			identity = fmt.Appendln(identity, obj.Key())
+		}
+		for _, route := range OfType[*resource.Route](imported) {
+			identity = fmt.Appendln(identity, route.Hosts, route.Paths)
+		}
+	}
+
+	const maxLabelLength = 90
+	prefix = format + ":" + label[max(len(label)-maxLabelLength, 0):] + ":"
+	return prefix, fmt.Sprintf("%s%.4x", prefix, sha256.Sum256(identity))
 }
 
 // keepsMostOf reports whether the files still have most services or most routes of an earlier import. Consumers count
