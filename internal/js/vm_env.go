@@ -50,7 +50,8 @@ func (vm *VM) recordUnsetEnvReads(env *goja.Object) {
 	_ = env.SetPrototype(r.self) // cannot fail on a new object
 }
 
-// stopRecordingEnvReads makes process.env a plain object again, and keeps the result of a program's first run.
+// stopRecordingEnvReads makes process.env a plain object again. In a program's trial run, it also saves the recorded
+// names in the program.
 func (vm *VM) stopRecordingEnvReads() {
 	if r := vm.recorder; r != nil && r.env.Prototype() == r.self {
 		_ = r.env.SetPrototype(r.self.Prototype()) // if the script has frozen it, the recorder stays and does nothing

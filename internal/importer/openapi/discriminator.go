@@ -28,8 +28,7 @@ func (r *reader) convertDiscriminator(schema node, definedAt *target, converted 
 		mapping[entry.value] = def
 	}
 
-	// If the schema lists no alternatives, they are its subtypes, and their subtypes in turn. The file "" is the main
-	// one.
+	// If the schema lists no alternatives, its subtypes, and their subtypes in turn, are the alternatives.
 	if definedAt != nil && schema.member("oneOf").value == nil && schema.member("anyOf").value == nil {
 		seen := map[string]bool{}
 		for queue := slices.Clone(r.schemas.subtypes[*definedAt]); len(queue) > 0; queue = queue[1:] {
@@ -38,7 +37,7 @@ func (r *reader) convertDiscriminator(schema node, definedAt *target, converted 
 				continue
 			}
 			seen[name] = true
-			subtype, subtypeTarget, _ := r.resolveRef("", r.refToNamed(name))
+			subtype, subtypeTarget, _ := r.resolveRef("", r.refToNamed(name)) // "": the main file
 			queue = append(queue, r.schemas.subtypes[subtypeTarget]...)
 			if value := discriminatorValue(subtype, name); mapping[value] == nil {
 				mapping[value] = r.ensureDefinition(subtype, r.refToNamed(name), wholeSchema)
@@ -79,6 +78,7 @@ func (r *reader) mappingOf(schema node) (entries []mappingEntry) {
 	for _, value := range slices.Sorted(maps.Keys(mapping.object())) {
 		entry := mapping.member(value)
 		ref := entry.text()
+		// It is a name if a schema of the main file ("") has that name, or if it does not look like a reference.
 		if _, _, err := r.resolveRef("", r.refToNamed(ref)); err == nil || !strings.ContainsAny(ref, "#/.") {
 			ref = r.refToNamed(ref)
 			entry.file = ""
@@ -117,6 +117,7 @@ func (r *reader) inheritDiscriminator(schema node, converted object) {
 		}
 	}
 
+	// oneOf becomes anyOf, so that an object may match several alternatives, and the discriminator selects one.
 	allOf, _ := converted["allOf"].([]any)
 	converted["allOf"] = append(allOf, object{"anyOf": converted["oneOf"]})
 	converted["discriminator"] = object{"propertyName": property, "mapping": mapping}

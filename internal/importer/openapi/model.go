@@ -18,9 +18,9 @@ import (
 )
 
 // This file turns a description of any version into kin-openapi's model of version 3. The library gets only an outline
-// of what describes requests, one operation at a time, because it would reject a whole description for an error in a
-// response or an example. Schemas bypass it, because it rounds their numbers to float64. In the model, the extension
-// sourceKey stands for them.
+// (a reduced copy) of the parts that describe requests, one operation at a time, because it would reject a whole
+// description for an error in a response or an example. Schemas bypass it, because it rounds their numbers to float64.
+// In the model, the extension sourceKey stands for them.
 
 const sourceKey = "x-source"
 
@@ -60,8 +60,8 @@ var (
 	}
 )
 
-// pickFields copies the fields of an object that are named in fields. It warns about, and leaves out, one whose type
-// differs from that of the sample value there.
+// pickFields returns the fields of the object from that are named in fields. It warns about, and leaves out, a field
+// whose type differs from that of its sample value in fields.
 func (r *reader) pickFields(from node, fields object) object {
 	to := object{}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
@@ -92,7 +92,7 @@ func (r *reader) addSource(s source) object {
 	return object{sourceKey: len(r.sources) - 1}
 }
 
-// sourceOf returns the source that [reader.addSource] has put into some extensions of the model.
+// sourceOf returns the source that an extension from [reader.addSource] stands for. ok is false if extensions has none.
 func (r *reader) sourceOf(extensions map[string]any) (s source, ok bool) {
 	index, ok := extensions[sourceKey].(float64)
 	if ok {

@@ -1,10 +1,10 @@
 // Package reimport records which import made a resource, and decides what becomes of leftovers: the resources of an
 // import that its files no longer have.
 //
-// owner.go marks resources, and recognizes those of an earlier import of the same files. plan.go decides what to store,
-// keep, revoke or delete (--prune), and names.go refuses to take names from other imports. project.go has what an
-// import with --project needs instead. routes.go keeps leftover routes from admitting more than before,
-// and shares.go does so for the entries of a split.
+// owner.go marks resources with the name of their import, usually in a tag, and recognizes those of an earlier import
+// of the same files. plan.go decides what to store, keep, revoke or delete (--prune), and names.go refuses to take
+// names from other imports. project.go has what an import with --project needs instead. routes.go keeps leftover routes
+// from admitting more than before, and shares.go does so for the entries of a split.
 package reimport
 
 import (
@@ -178,8 +178,9 @@ func (im *Import) findShared(imported []resource.Object) {
 	}
 }
 
-// countShared counts the resources of an earlier import that the files also have, and all of its resources. If that
-// import has routes, shared is 0 unless the files have one of its routes or services.
+// countShared counts the resources of an earlier import that the files also have, and all of its resources except
+// unshared routes for preflights. If that import has routes, shared is 0 unless the files have one of its routes or
+// services.
 func (im *Import) countShared(previous []resource.Object) (shared, total int) {
 	isRelated := OfType[*resource.Route](previous) == nil
 	for _, obj := range previous {
@@ -308,7 +309,8 @@ func OfType[T resource.Object](objs []resource.Object) (all []T) {
 	return all
 }
 
-// indexByClaim indexes routes by the tokens of their claims, which are equal for patterns that match the same requests.
+// indexByClaim indexes routes by the tokens of their claims. A claim stands for a method and path of a route, and
+// tokens are equal for patterns that match the same requests.
 func indexByClaim(objs []resource.Object) map[string]*resource.Route {
 	claimed := map[string]*resource.Route{}
 	for _, route := range OfType[*resource.Route](objs) {
