@@ -93,7 +93,8 @@ func (c *CommitIndex) Advance(index uint64) error {
 // write durably stores data. It overwrites a valid file in place, and otherwise replaces the file.
 func (c *CommitIndex) write(data []byte) (err error) {
 	if !c.valid {
-		return atomicfile.Write(c.path, data, true)
+		const syncToDisk = true
+		return atomicfile.Write(c.path, data, syncToDisk)
 	}
 
 	if c.file == nil {

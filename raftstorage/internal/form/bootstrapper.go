@@ -61,10 +61,11 @@ const (
 func (b *Bootstrapper) RunRound(ctx context.Context, survey Survey) (string, error) {
 	promised := b.pledge.Promises().Promised // the proposal that this server has promised to join, or nil
 	self, _ := b.host.Self()
+	isOwnProposal := promised != nil && promised.Proposer == self.ID
 	switch {
 	case promised == nil && survey.ExistingCluster != "":
 		return "", nil // the caller joins that cluster
-	case promised != nil && promised.Proposer == self.ID && survey.ExistingCluster != "" && survey.ExistingCluster != promised.Cluster:
+	case isOwnProposal && survey.ExistingCluster != "" && survey.ExistingCluster != promised.Cluster:
 		// This server's proposal is too late, because another cluster exists.
 		why := fmt.Sprintf("cluster %s already exists; not bootstrapping another", survey.ExistingCluster)
 		return why, b.withdraw(ctx, *promised)
@@ -80,7 +81,7 @@ func (b *Bootstrapper) RunRound(ctx context.Context, survey Survey) (string, err
 		}
 		b.failedRounds = 0
 		return b.collectPromises(ctx, proposal)
-	case promised.Proposer == self.ID: // this server's proposal is pending
+	case isOwnProposal: // this server's proposal is pending
 		return b.collectPromises(ctx, *promised)
 	}
 	return b.pollProposer(ctx, *promised, survey.WaitingServers) // another server's proposal is pending
