@@ -29,7 +29,7 @@ type leadership struct {
 	target  catchUpTarget
 }
 
-// wakeWaitersForShutdown wakes all waiters on shutdown.
+// wakeWaitersForShutdown records that the node is closing, and wakes all waiters.
 func (l *leadership) wakeWaitersForShutdown() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -30,7 +30,7 @@ type Bootstrapper struct {
 	failedRounds int // number of rounds in which not all servers accepted our proposal
 }
 
-// New returns a Bootstrapper for host, whose promises are kept in pledge.
+// New returns a Bootstrapper for host. pledge keeps the promises that host has made to join a proposed cluster.
 func New(host Host, pledge *Pledge) *Bootstrapper { return &Bootstrapper{host: host, pledge: pledge} }
 
 // Survey is what this server learned by querying the servers in its join list.
@@ -227,7 +227,7 @@ func (b *Bootstrapper) acceptProposal(proposal Proposal) error {
 	self, expect := b.host.Self()
 	listedSelf, isListed := proposal.findServer(self.ID)
 	clusterID, isMember := b.host.Cluster()
-	committedCluster := b.pledge.BoundClusterID(clusterID)
+	committedCluster := b.pledge.BoundClusterID(clusterID) // the one that it is in, or has promised to join
 
 	switch {
 	case isMember && committedCluster == proposal.Cluster:

@@ -7,8 +7,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// detachIfIdle reports whether s has been unused for Timing.Idle and has no locks left to release. If so, it detaches s
-// from the Manager, and the next Acquire opens a new session.
+// detachIfIdle reports whether s has been unused for Timing.Idle and has no locks left to release (s.unsettled). If so,
+// it detaches s from the Manager, and the next Acquire opens a new session.
 func (m *Manager) detachIfIdle(s *session) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -73,6 +73,7 @@ func (m *Manager) ReleaseAll(ctx context.Context) {
 // Abandon is like Close, but writes nothing, so it needs no leader. This node's locks stay in the store until a leader
 // expires its session.
 func (m *Manager) Abandon() {
+	// Canceling m.ctx first keeps Close from writing to the store.
 	m.cancel(m.errClosed)
 	m.Close()
 }
