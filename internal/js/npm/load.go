@@ -85,9 +85,9 @@ func (b *bundler) applyTSConfig(path, code string, loader api.Loader) (result ap
 		return api.OnLoadResult{Errors: errs}, false
 	}
 
-	plain, _ := b.transform(path, result, "") // a failure yields nil, which counts as different output
+	compiledPlain, _ := b.transform(path, result, "") // a failure yields nil, which counts as different output
 	withConfig, sourceMap := sourcemap.SplitInline(compiled)
-	withoutConfig, _ := sourcemap.SplitInline(plain)
+	withoutConfig, _ := sourcemap.SplitInline(compiledPlain)
 	if strings.TrimPrefix(string(withConfig), useStrict) == strings.TrimPrefix(string(withoutConfig), useStrict) {
 		return result, false
 	}

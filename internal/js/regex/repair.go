@@ -24,8 +24,8 @@ var (
 
 // Warning returns a warning if a pattern is not valid JavaScript or had a different meaning in earlier releases.
 // Otherwise it returns "".
-func Warning(w OriginalPattern) string {
-	if _, problem := repairLegacySyntax(w); problem != "" {
+func Warning(pattern OriginalPattern) string {
+	if _, problem := repairLegacySyntax(pattern); problem != "" {
 		return "regular expression: " + problem
 	}
 	return ""
@@ -34,12 +34,12 @@ func Warning(w OriginalPattern) string {
 // repairLegacySyntax rewrites invalid syntax so that the pattern keeps the meaning that it had in earlier releases.
 // problem describes the first construct that is invalid in JavaScript or has changed its meaning, or is "" if there is
 // none.
-func repairLegacySyntax(w OriginalPattern) (source, problem string) {
-	source, problem = rewriteInvalid(w, false /* posix */)
+func repairLegacySyntax(pattern OriginalPattern) (source, problem string) {
+	source, problem = rewriteInvalid(pattern, false /* posix */)
 
 	if problem != "" && strings.Contains(source, ":]") && len(source) <= maxTestedLen {
 		if _, err := NewMatcher(source, ""); err != nil {
-			return rewriteInvalid(w, true /* posix */)
+			return rewriteInvalid(pattern, true /* posix */)
 		}
 	}
 	return source, problem
@@ -65,8 +65,8 @@ const hyphens = `\x2d\xad\u058a\u1806\u2010\u2011\u2e17\u30fb\ufe63\uff0d\uff65`
 
 // rewriteInvalid makes one pass of [repairLegacySyntax], and has the same results. If posix is true, it reads text such
 // as [:digit:] as a POSIX class.
-func rewriteInvalid(w OriginalPattern, posix bool) (source, problem string) {
-	t := translator{src: w.Source, unicodeMode: w.HasFlag('u') || w.HasFlag('v')}
+func rewriteInvalid(pattern OriginalPattern, posix bool) (source, problem string) {
+	t := translator{src: pattern.Source, unicodeMode: pattern.HasFlag('u') || pattern.HasFlag('v')}
 	groupCount := t.countGroups()
 
 	pieces := make([]string, 0, len(t.src)) // the output: one character or escape each, or its replacement
@@ -87,7 +87,7 @@ func rewriteInvalid(w OriginalPattern, posix bool) (source, problem string) {
 
 		piece := t.consumeRawCharacter()
 		switch {
-		case piece == "[" && (classDepth == 0 || w.HasFlag('v')):
+		case piece == "[" && (classDepth == 0 || pattern.HasFlag('v')):
 			classDepth++
 		case piece == "[" && posix && posixClass.MatchString(rest):
 			class := posixClass.FindString(rest)
@@ -147,7 +147,7 @@ func rewriteInvalid(w OriginalPattern, posix bool) (source, problem string) {
 	}
 
 	if problem == "" {
-		return w.Source, ""
+		return pattern.Source, ""
 	}
 	return strings.Join(pieces, ""), problem
 }
