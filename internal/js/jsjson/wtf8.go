@@ -174,16 +174,22 @@ func (c *Codec) deleteWTF8(o *goja.Object, key string) {
 // keysWTF8 returns Object.keys(o) as WTF-8.
 func (c *Codec) keysWTF8(o *goja.Object) []string {
 	keys := o.Keys()
+	// U+FFFD may stand for a lone surrogate. If a key has one, read all keys again through JavaScript.
+	mayHaveSurrogate := false
 	for _, key := range keys {
-		// U+FFFD may stand for a lone surrogate, so read all keys again through JavaScript.
 		if strings.ContainsRune(key, utf8.RuneError) {
-			list := jsval.Must(c.properties().keys(goja.Undefined(), o)).(*goja.Object)
-			keys = keys[:0]
-			for i := range list.Get("length").ToInteger() {
-				keys = append(keys, toWTF8(jsval.Text(c.rt, list.Get(c.rt.ToValue(i).String()))))
-			}
-			return keys
+			mayHaveSurrogate = true
+			break
 		}
+	}
+	if !mayHaveSurrogate {
+		return keys
+	}
+
+	list := jsval.Must(c.properties().keys(goja.Undefined(), o)).(*goja.Object)
+	keys = keys[:0]
+	for i := range list.Get("length").ToInteger() {
+		keys = append(keys, toWTF8(jsval.Text(c.rt, list.Get(c.rt.ToValue(i).String()))))
 	}
 	return keys
 }

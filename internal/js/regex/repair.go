@@ -114,7 +114,9 @@ func rewriteInvalid(pattern OriginalPattern, posix bool) (source, problem string
 		case classDepth == 0 && (piece == "^" || piece == "$" || piece == `\b` || piece == `\B`):
 			assertionStart = len(pieces)
 		case t.unicodeMode && len(piece) == 2 && piece[0] == '\\':
-			if meant, n := invalidEscape(rest, classDepth > 0, groupCount, len(t.groupCountByName) > 0); n > 0 {
+			inClass := classDepth > 0
+			hasNamedGroups := len(t.groupCountByName) > 0
+			if meant, n := invalidEscape(rest, inClass, groupCount, hasNamedGroups); n > 0 {
 				problem = cmp.Or(
 					problem, rest[:n]+" is not valid JavaScript with the flag u, and is read as "+meant+"; write that",
 				)
