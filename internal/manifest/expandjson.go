@@ -17,8 +17,8 @@ const useField = "use"
 // which YAML reads as a mapping; a string; or a bracket.
 var stepToken = regexp.MustCompile(`\{"env\.([^"\\{}]*)":null\}|"(?:[^"\\]|\\.)*"|[\[\]{}]`)
 
-// expandJSON expands the allowed variables, such as {env.NAME}, in value. That is the compact JSON of the field f,
-// which holds steps, data or a list. Everything else keeps its order and spelling.
+// expandJSON expands the allowed variables, such as {env.NAME}, in value, which is the compact JSON of the field f.
+// That field holds steps, data or a list. Everything else keeps its order and spelling.
 func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
 	var out []byte
 	var brackets []byte // the opening brackets around the current token
@@ -32,7 +32,7 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 		name, isList := strings.CutSuffix(variableName(token), listSuffix)
 		isKey := bytes.HasPrefix(value[consumed:], []byte(":"))
 		// The JSON is compact, so the text before a token shows its key, and the open brackets show its place. "[{"
-		// means inside an item of a list: an entry of the field split, or a step of the field use.
+		// means inside an item of a list: an entry of the "split" field, or a step of the "use" field.
 		isWeight := f.Name == "split" && string(brackets) == "[{" && bytes.HasSuffix(out, []byte(`"weight":`))
 
 		var err error
@@ -56,7 +56,7 @@ func (l *loader) expandJSON(f *resource.Field, value json.RawMessage) (json.RawM
 				consumed++ // drops the comma after an empty list
 			}
 		default:
-			// A step of split is inside the list use of an entry, hence the two levels.
+			// In "split", a step is inside the "use" list of an entry, hence the two levels.
 			inStep := (f.Name == useField && string(brackets) == "[{") ||
 				(f.Name == "split" && string(brackets) == "[{[{")
 			isCondition := inStep && bytes.HasSuffix(out, []byte(`"when":`))
@@ -80,12 +80,12 @@ func (l *loader) expandToken(f *resource.Field, token json.RawMessage, isConditi
 	if isUnquoted || (name != "" && f.Type == "ints") {
 		text, err := l.resolvePlaceholder(f, "env", name)
 		switch {
-		case isCondition:
+		case isCondition: // the value is the condition's code
 			return mustMarshalJSON(text), err
 		case f.Name == useField, f.Name == "split":
 			// In a step, a value that is a JSON object or array stays a string, which a module may parse.
 			return typedScalar(text), err
-		case !l.allowsVariable(name):
+		case !l.allowsVariable(name): // left as it is written
 			return token, err
 		case json.Valid([]byte(text)):
 			return mustMarshalJSON(json.RawMessage(text)), err

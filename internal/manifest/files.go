@@ -108,7 +108,7 @@ func hasOnlyForeignKeys(trees []*yaml.Node) bool {
 			hasContent = hasContent || !isNull(tree)
 			continue
 		}
-		if hasOnlyDeclarations(tree) { // only project and edition
+		if hasOnlyDeclarations(tree) { // it only declares a project or an edition (a set of defaults)
 			return false
 		}
 

@@ -16,7 +16,7 @@ const (
 // assigned.
 type shape struct {
 	keys       []string
-	slots      []int          // for each key, its index in the text, or the complement of its index in assigned
+	slots      []int          // for each key, its index in the text, or ^i for the record's i-th assigned value
 	indexByKey map[string]int // index of each key plus one; nil for few keys
 	unchanged  bool           // whether the keys and values are exactly those of the text
 }
@@ -61,7 +61,7 @@ const (
 	deleteKey
 )
 
-// newShape returns a shape, and makes room for it in the cache.
+// newShape returns a shape, and makes room for it in the cache: a full cache is emptied.
 func (c *shapeCache) newShape(keys []string, slots []int) *shape {
 	if c.parsed == nil || c.size+len(keys) >= maxShapeKeys {
 		*c = shapeCache{parsed: map[string]*shape{}, derived: map[shapeChange]*shape{}}
@@ -78,8 +78,8 @@ func (c *shapeCache) newShape(keys []string, slots []int) *shape {
 	return s
 }
 
-// forSignature returns the shape for a signature, which is the keys of an object with a quote before each. It returns
-// nil if a record cannot have these keys, for example because one occurs twice.
+// forSignature returns the shape for a signature, which is the keys of an object with a quote before each, as in
+// "id"name. It returns nil if a record cannot have these keys, for example because one occurs twice.
 func (c *shapeCache) forSignature(signature []byte) *shape {
 	if s, ok := c.parsed[string(signature)]; ok {
 		return s

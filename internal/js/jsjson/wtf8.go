@@ -110,6 +110,7 @@ func Input(s goja.String) string {
 	var b strings.Builder
 	escaped := false // whether the previous character was a backslash that starts an escape
 	eachCharacter(s, func(c rune, surrogate bool) {
+		// A surrogate after a backslash is not escaped, so that the text stays invalid.
 		if surrogate && !escaped {
 			b.Write([]byte{'\\', 'u', hex[c>>12], hex[c>>8&15], hex[c>>4&15], hex[c&15]})
 		} else {

@@ -58,7 +58,8 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	if hasJSX(args.Path) {
 		code += jsx.RuntimePragma(code)
 	}
-	// If a directory above the file has a tsconfig.json, esbuild applies that itself. Otherwise the module's applies.
+	// If a directory above the file has a tsconfig.json, esbuild applies that itself. Otherwise the module's
+	// tsconfig.json applies.
 	if configurableFile.MatchString(args.Path) && findUpwards(filepath.Dir(args.Path), "tsconfig.json") == "" {
 		if result, changed := b.applyTSConfig(args.Path, code, loaderFor(args.Path)); changed {
 			return result, nil

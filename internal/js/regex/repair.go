@@ -65,6 +65,9 @@ const hyphens = `\x2d\xad\u058a\u1806\u2010\u2011\u2e17\u30fb\ufe63\uff0d\uff65`
 
 // rewriteInvalid makes one pass of [repairLegacySyntax], and has the same results. If posix is true, it reads text such
 // as [:digit:] as a POSIX class.
+//
+// It copies the pattern piece by piece. Each case of its switch either tracks classes and groups, or reports a legacy
+// construct and, unless that is valid JavaScript with another meaning, replaces it. Only the first problem is kept.
 func rewriteInvalid(pattern OriginalPattern, posix bool) (source, problem string) {
 	t := translator{src: pattern.Source, unicodeMode: pattern.HasFlag('u') || pattern.HasFlag('v')}
 	groupCount := t.countGroups()
@@ -164,7 +167,7 @@ func (t *translator) atNonstandardGroup() bool {
 }
 
 // invalidEscape checks whether the escape at the start of s is invalid with the u flag. If so, it returns the escape's
-// meaning without that flag, and its length. Otherwise n is 0.
+// meaning without that flag, and its length. Otherwise n is 0. groups is the number of capture groups in the pattern.
 func invalidEscape(s string, inClass bool, groups int, hasNamedGroups bool) (meant string, n int) {
 	digits := s[1 : len(s)-len(strings.TrimLeft(s[1:], "0123456789"))]
 	number, _ := strconv.Atoi(digits) // on overflow, number is larger than any group number

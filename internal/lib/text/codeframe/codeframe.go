@@ -11,13 +11,13 @@ import (
 
 // Style is how a frame looks.
 type Style struct {
-	// Color is whether the output shows colours.
+	// Color is whether the output shows colors.
 	Color bool
 	// Width is how many columns the output has; 0 means any number.
 	Width int
 }
 
-// Colours of a terminal.
+// The colors of a terminal.
 const (
 	Red    = "31"
 	Green  = "32"
@@ -25,7 +25,7 @@ const (
 	Gray   = "90"
 )
 
-// Paint colours a text.
+// Paint colors a text.
 func (s Style) Paint(color, text string) string {
 	if !s.Color {
 		return text
@@ -49,7 +49,7 @@ func (s Style) WriteExcerpt(w io.Writer, text []byte, line, column int) {
 	beforeColumn := markedLine[:min(max(column-1, 0), len(markedLine))]
 	caretColumn, _ := printableLine(beforeColumn)
 	lastShownLine := min(line+contextLines, len(lines))
-	// The text ends with a line break.
+	// If the text ends with a line break, do not show the empty line after it.
 	if lastShownLine > line && lastShownLine == len(lines) && lines[lastShownLine-1] == "" {
 		lastShownLine--
 	}
@@ -86,7 +86,7 @@ func (s Style) clip(line string, start, width int) string {
 	return string(runes)
 }
 
-// printableLine returns a line without tabs and control characters, and its width in columns.
+// printableLine returns the width of a line in columns, and the line without tabs and control characters.
 func printableLine(line string) (columns int, printable string) {
 	printable = text.PrintableLine(strings.ReplaceAll(strings.TrimSuffix(line, "\r"), "\t", "  "))
 	return len([]rune(printable)), printable
