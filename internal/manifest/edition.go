@@ -114,8 +114,8 @@ func (l *loader) warnOfMixedEditions() {
 
 	warned := map[string]bool{}
 	for _, r := range l.resources {
-		other, found := firstWithEdition[r.Metadata().Project]
-		if !found || r.edition.name == other.edition.name {
+		withEdition, found := firstWithEdition[r.Metadata().Project]
+		if !found || r.edition.name == withEdition.edition.name {
 			continue
 		}
 
@@ -126,7 +126,7 @@ func (l *loader) warnOfMixedEditions() {
 			warned[file] = true
 			l.warnings = append(l.warnings, lint.MixedEditions.At(
 				r.Key(), "", `this file has the older defaults, because "edition: %s" at %s holds only for that file`,
-				other.edition.name, other.editionPlace(),
+				withEdition.edition.name, withEdition.editionPlace(),
 			))
 		}
 	}

@@ -28,7 +28,7 @@ func UnreadFileWarnings(patterns []string) (warnings lint.Findings) {
 		}
 	}
 
-	limit := len(seen) + maxVisited
+	maxSeen := len(seen) + maxVisited
 	rootDirs := slices.DeleteFunc(directoriesOf(patterns), func(dir string) bool { return !seen.addIfNew(dir) })
 
 	// The search is breadth-first, so that a large tree of sources does not hide its siblings.
@@ -47,7 +47,7 @@ func UnreadFileWarnings(patterns []string) (warnings lint.Findings) {
 
 			name := filepath.Join(dirs[i], e.Name())
 			switch info, err := os.Stat(name); { // follows links, of which a ConfigMap consists
-			case len(seen) > limit:
+			case len(seen) > maxSeen:
 				return warnings.LimitPerRule()
 			case err != nil || !seen.addIfNew(name): // it is unreadable, or was seen before
 			case info.IsDir():

@@ -62,50 +62,50 @@ const (
 )
 
 // Translate returns the source and flags to pass to goja. A pattern that goja supports is returned unchanged.
-func Translate(w OriginalPattern) (source, flags string, err error) {
-	if w.HasFlag('u') && w.HasFlag('v') {
-		return "", "", fmt.Errorf("invalid flags %q: u and v are mutually exclusive", w.Flags)
+func Translate(original OriginalPattern) (source, flags string, err error) {
+	if original.HasFlag('u') && original.HasFlag('v') {
+		return "", "", fmt.Errorf("invalid flags %q: u and v are mutually exclusive", original.Flags)
 	}
-	if strings.Count(w.Flags, "d") > 1 {
-		return "", "", fmt.Errorf("invalid flags %q", w.Flags)
+	if strings.Count(original.Flags, "d") > 1 {
+		return "", "", fmt.Errorf("invalid flags %q", original.Flags)
 	}
 
-	repaired, _ := repairLegacySyntax(w)
-	t := translator{src: repaired, unicodeMode: w.HasFlag('u') || w.HasFlag('v'), unicodeSets: w.HasFlag('v')}
-	if !t.unicodeMode && tellsSurrogatesApart(w.Source) {
+	repaired, _ := repairLegacySyntax(original)
+	t := translator{src: repaired, unicodeMode: original.HasFlag('u') || original.HasFlag('v'), unicodeSets: original.HasFlag('v')}
+	if !t.unicodeMode && tellsSurrogatesApart(original.Source) {
 		t.surrogateTags = map[string]int{} // turns on the rewriting of surrogates
 	}
 	if err := t.translatePattern(); err != nil {
 		return "", "", err
 	}
 
-	flags = strings.ReplaceAll(strings.ReplaceAll(w.Flags, "d", ""), "v", "u")
+	flags = strings.ReplaceAll(strings.ReplaceAll(original.Flags, "d", ""), "v", "u")
 	// If the pattern has an equivalent that runs in linear time, it needs the marker even if it is unchanged.
-	if t.out.String() == w.Source && flags == w.Flags && linearSource(w) == "" {
-		return w.Source, w.Flags, nil
+	if t.out.String() == original.Source && flags == original.Flags && linearSource(original) == "" {
+		return original.Source, original.Flags, nil
 	}
-	return t.out.String() + markerBegin + hex.EncodeToString([]byte(w.Flags+"/"+w.Source)) + markerEnd, flags, nil
+	return t.out.String() + markerBegin + hex.EncodeToString([]byte(original.Flags+"/"+original.Source)) + markerEnd, flags, nil
 }
 
 // RecoverOriginal recovers the input of Translate from its output. ok is false if source was not translated.
-func RecoverOriginal(source string) (w OriginalPattern, ok bool) {
+func RecoverOriginal(source string) (original OriginalPattern, ok bool) {
 	at := strings.LastIndex(source, markerBegin)
 	if at < 0 {
-		return w, false
+		return original, false
 	}
 
 	text, err := hex.DecodeString(strings.TrimSuffix(source[at+len(markerBegin):], markerEnd))
 	if err != nil {
-		return w, false
+		return original, false
 	}
-	w.Flags, w.Source, ok = strings.Cut(string(text), "/")
-	return w, ok
+	original.Flags, original.Source, ok = strings.Cut(string(text), "/")
+	return original, ok
 }
 
 // NeedsTranslation reports whether Translate changes or rejects an expression.
-func NeedsTranslation(w OriginalPattern) bool {
-	source, _, err := Translate(w)
-	return err != nil || source != w.Source
+func NeedsTranslation(original OriginalPattern) bool {
+	source, _, err := Translate(original)
+	return err != nil || source != original.Source
 }
 
 // duplicateSeparator separates a duplicate group name from the number that makes it unique.
