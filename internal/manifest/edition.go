@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// editionKey is the top-level key that selects the defaults of its own file.
+// editionKey is the top-level key that selects the edition of its own file. An edition is a set of defaults.
 const editionKey = "edition"
 
 // editions has the defaults of each edition, by kind. A released edition never changes.
@@ -145,7 +145,8 @@ func (rs Resources) indexOf(key resource.Key) int {
 // projectNamespace is a project's use of a namespace.
 type projectNamespace struct{ project, namespace string }
 
-// markRequirements marks the resources that have an edition, and whose project does not list their namespace.
+// markRequirements sets requiresNamespace on the resources that have an edition, and whose project does not list their
+// namespace.
 func (l *loader) markRequirements() {
 	listed := map[projectNamespace]bool{}
 	for _, r := range l.resources {
@@ -162,7 +163,7 @@ func (l *loader) markRequirements() {
 }
 
 // RequiredNamespaces returns the namespaces that a project uses in a file with an edition, but does not list. Whoever
-// stores the resources has to meet these requirements.
+// stores the resources has to give them the safe defaults.
 func (rs Resources) RequiredNamespaces() (all required.Namespaces) {
 	indexByName := map[string]int{}
 	for _, r := range rs {

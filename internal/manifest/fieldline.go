@@ -60,7 +60,8 @@ func readResourceNodes(file string) (items []*yaml.Node) {
 
 // fieldNamedIn returns the path of the field that a message about a resource names, or "".
 func fieldNamedIn(r Resource, problem string) string {
-	// The message may have prefixes, such as the status of a server, so try again after each colon.
+	// The message may have prefixes, such as the status of a server, so try again after each colon. It names a field
+	// either by beginning with its path, or by reporting a missing resource to which the field refers.
 	for more := true; more; _, problem, more = strings.Cut(problem, ": ") {
 		if missingKind, missingName, ok := resource.ParseMissing(problem); ok {
 			for _, ref := range r.References() {

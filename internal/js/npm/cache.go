@@ -26,12 +26,12 @@ import (
 type Cache struct {
 	// Dir is the directory in which [Cache.Save] stores bundles for later processes. It may be empty.
 	Dir string
-	// Digests makes [File.Bundle] return the digest of the code instead of the code, which avoids reading cached code
-	// from disk. Do not call Save if Digests is set.
+	// OnlyDigests makes [File.Bundle] return the digest of the code instead of the code, which avoids reading cached
+	// code from disk. Do not call Save if it is set.
 	Digests bool
 
-	// earlier has the bundles inherited through NextGeneration, and used those used since. Their keys are file names in
-	// Dir.
+	// earlier has the bundles inherited through NextGeneration, and used has those that this Cache has returned. Their
+	// keys are file names in Dir.
 	earlier, used map[string]*cached
 	checker       inputChecker
 }
@@ -39,11 +39,11 @@ type Cache struct {
 // cached is a cache entry: a bundle and its inputs. On disk, it is stored as one line of JSON followed by the code.
 type cached struct {
 	Inputs   *inputs `json:"inputs"`
-	Digest   []byte  `json:"digest"` // SHA-256 of code; empty if there was nothing to bundle
-	Checksum uint32  `json:"checksum"`
+	Digest   []byte  `json:"digest"`   // SHA-256 of code; empty if there was nothing to bundle
+	Checksum uint32  `json:"checksum"` // CRC-32 of code, to detect a damaged file
 
 	code  []byte // empty if there was nothing to bundle
-	saved bool
+	saved bool   // whether it is in Cache.Dir
 }
 
 // NextGeneration returns a cache for loading the files again. The new cache starts with the bundles that c has used.
@@ -63,8 +63,8 @@ var executableID = sync.OnceValue(func() string {
 })
 
 // bundle implements [File.Bundle] for a file with an absolute path. It reuses a cached bundle whose inputs are
-// unchanged, and otherwise builds and caches one. It returns the code, or its digest if c.Digests is set, and whether
-// there was anything to bundle.
+// unchanged, and otherwise builds and caches one. It returns the code, or its digest if c.OnlyDigests is set, and
+// whether there was anything to bundle.
 func (c *Cache) bundle(f File) ([]byte, bool, error) {
 	dir, _ := filepath.EvalSymlinks(filepath.Dir(f.Path)) // if this fails, resolving imports fails too
 	key := fmt.Appendf(nil, "%s %q %q %d %s", executableID(), f.Path, dir, f.MaxBundleSize, f.Code)
@@ -131,7 +131,8 @@ func (c *Cache) find(name string) *cached {
 	return entry
 }
 
-// Save writes the bundles that c has used to Dir, and removes all other files from Dir.
+// Save writes the bundles that c has used to Dir, and removes all other files from Dir. It returns the first error,
+// after which it writes nothing more.
 func (c *Cache) Save() error {
 	c.earlier = nil
 	if c.Dir == "" {

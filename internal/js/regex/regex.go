@@ -124,7 +124,7 @@ type translator struct {
 	out           strings.Builder
 	unicodeMode   bool // flag u or v
 	unicodeSets   bool // flag v
-	sawLookaround bool // or a backreference; see atNonstandardGroup
+	sawLookaround bool // whether the pattern has had a lookaround or a backreference; see atNonstandardGroup
 
 	groupCountByName  map[string]int // number of groups with each name
 	hasDuplicateNames bool
@@ -151,7 +151,7 @@ func (t *translator) translatePattern() error {
 		case t.atNonstandardGroup(): // a comment, an atomic group or a conditional
 			t.copyBytes(len("(?"))
 		case t.tryTranslateSurrogates(): // nothing more to do
-		case t.lookingAt(`\k<`) && t.hasDuplicateNames:
+		case t.lookingAt(`\k<`) && t.hasDuplicateNames: // a named backreference
 			t.translateNamedReference()
 		case t.lookingAt(`\`):
 			if err := t.translateEscape(); err != nil {

@@ -1,7 +1,8 @@
-// Package required decides what becomes of a namespace that files with an edition use, but do not list.
+// Package required decides what becomes of a namespace that resource files with an edition (a line that selects newer
+// defaults) use, but do not list.
 //
-// Such a namespace must have the safe defaults. It is not a member of the files' project, because several projects may
-// share it, and because pruning a member would turn the settings off.
+// Such a namespace must have the safe defaults; see [WithSafeDefaults]. It is not a member of the files' project,
+// because several projects may share it, and because pruning a member would turn the settings off.
 package required
 
 import (
@@ -70,7 +71,7 @@ func WithSafeDefaults(n resource.Namespace) (_ *resource.Namespace, missing []st
 type RouteOwnersFunc func() (map[string]string, error)
 
 // UpdateToMeet returns the namespace to store so that the requirement is met, or nil if the stored one already meets
-// it. The result must be stored with exactly its project. stored is nil if there is none. UpdateToMeet fails if the
+// it. The caller must not change the project of the result. stored is nil if there is none. UpdateToMeet fails if the
 // missing settings would change the routes of another owner.
 func (n Namespace) UpdateToMeet(stored *resource.Namespace, routeOwners RouteOwnersFunc) (*resource.Namespace, error) {
 	if stored == nil {
@@ -139,7 +140,7 @@ var (
 	)
 )
 
-// Warnings reports the steps that stay although the project has removed the entry that listed them.
+// Warnings reports that a stored namespace keeps its steps, although the project that owns it no longer lists it.
 func (n Namespace) Warnings(stored *resource.Namespace) lint.Findings {
 	if stored == nil || !n.RequiredBy(stored.Project) || len(stored.Steps()) == 0 {
 		return nil
