@@ -53,19 +53,19 @@ func nodeVerify(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 // readNodeSigning reads the algorithm, the key and the options of signData or verifyData. what names the function in
 // errors. The options may select another scheme than the key's default: DER-encoded ECDSA signatures, or RSA-PSS.
-func readNodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
-	signingKey, err := newAsymmetricKey(keyArg(vm, what, call.Argument(2)).material)
+func readNodeSigning(vm *js.VM, method string, call goja.FunctionCall) signing {
+	signingKey, err := newAsymmetricKey(keyArg(vm, method, call.Argument(2)).material)
 	vm.Must(err)
 
 	algorithm := call.Argument(0)
-	options := params{vm: vm, method: what, obj: call.Argument(3).ToObject(vm.Runtime())}
+	options := params{vm: vm, method: method, obj: call.Argument(3).ToObject(vm.Runtime())}
 	s := signing{key: signingKey, hash: nodeHash(options, algorithm)}
 
 	// signingKey is a new copy, so changing its scheme below affects s, but not the script's key.
 	switch signingKey.scheme.jwkType {
 	case "OKP": // Ed25519
 		if !native.IsNullish(algorithm) {
-			vm.ThrowType("%s: an Ed25519 key takes no hash: call crypto.%[1]s with the algorithm null", what)
+			vm.ThrowType("%s: an Ed25519 key takes no hash: call crypto.%[1]s with the algorithm null", method)
 		}
 	case "EC":
 		if encoding := options.get("dsaEncoding"); native.IsNullish(encoding) || encoding.String() == "der" {
