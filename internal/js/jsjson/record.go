@@ -18,8 +18,8 @@ const (
 )
 
 // record is an item of a lazy JSON array, or a copy of one. Instead of a property map, it has the item's text and a
-// shape, which is a list of keys that similar records share. Values are parsed when the script reads them, and the
-// others are copied to the output.
+// shape, which is a list of keys that similar records share. A value is parsed only when the script reads it. When the
+// record is serialized, the text of the other values is copied to the output.
 //
 // It implements goja.DynamicObject. Scripts see it through a proxy; see recordproxy.go.
 type record struct {
@@ -87,7 +87,7 @@ func (p *parser) tryRecord() goja.Value {
 		}
 
 		signature = append(signature, text[i:keyEnd]...)
-		valueStart := skipSpace(skipSpace(keyEnd+1) + len(":"))
+		valueStart := skipSpace(skipSpace(keyEnd+1) + len(":")) // after the key's closing quote and the colon
 		valueEnd := p.valueEnd(valueStart)
 		offsets = binary.LittleEndian.AppendUint32(offsets, uint32(valueStart-start)|uint32(valueEnd-start)<<16)
 
@@ -172,7 +172,7 @@ func (r *record) Get(key string) goja.Value {
 func (r *record) Has(key string) bool { return r.shape.find(key) >= 0 }
 func (r *record) Keys() []string      { return r.shape.keys }
 
-// Set reports false if a record cannot hold the property.
+// Set implements goja.DynamicObject. It reports false if a record cannot hold the property.
 func (r *record) Set(key string, v goja.Value) bool {
 	if i := r.shape.find(key); i >= 0 && r.shape.slots[i] < 0 {
 		r.assigned[^r.shape.slots[i]] = v

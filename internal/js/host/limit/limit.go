@@ -94,7 +94,7 @@ func readOptions(vm *js.VM, v goja.Value, limit int) options {
 		switch value := object.Get(name); {
 		case name != "burst" && name != "cost" && name != "timezone":
 			vm.ThrowType("take: unknown option %.100q; there are burst, cost and timezone", name)
-		case native.IsNullish(value):
+		case native.IsNullish(value): // the option keeps its default
 		case name == "burst":
 			o.burst = integerArg(vm, name, value, 1, limit)
 		case name == "cost":

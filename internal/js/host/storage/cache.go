@@ -31,7 +31,7 @@ type Cache struct {
 	secrets map[resource.Key]map[string]bool // by module, the names of the secrets that it has read
 
 	undoIndexes   map[resource.Key]uint64 // by module or secret, the index of the first table after its latest undo
-	lastUndoIndex uint64                  // the highest index in undone
+	lastUndoIndex uint64                  // the highest index in undoIndexes
 	canaries      map[string]string       // the IDs of the running canaries, by namespace or "" for all
 
 	computing flights
@@ -39,7 +39,7 @@ type Cache struct {
 
 func (c *Cache) flights() *flights { return &c.computing }
 
-// key identifies a cached value.
+// key identifies a cached value. Its generation is zero for live values; see [generation].
 type key struct {
 	namespace, id string
 	generation

@@ -51,7 +51,7 @@ func nodeVerify(vm *js.VM, call goja.FunctionCall) goja.Value {
 	return vm.Runtime().ToValue(valid)
 }
 
-// readNodeSigning reads the algorithm, the key and the options of signData or verifyData. what names the function in
+// readNodeSigning reads the algorithm, the key and the options of signData or verifyData. method names the function in
 // errors. The options may select another scheme than the key's default: DER-encoded ECDSA signatures, or RSA-PSS.
 func readNodeSigning(vm *js.VM, method string, call goja.FunctionCall) signing {
 	signingKey, err := newAsymmetricKey(keyArg(vm, method, call.Argument(2)).material)

@@ -40,12 +40,12 @@ func (r *Rewriter) matchRules(u *Unit, parent *matches) matches {
 	r.loadAttributes(u)
 
 	m := matches{
-		ownSteps:           r.noSteps,
+		ownSteps:           r.noSteps, // a shared empty set, which is replaced before a bit is set
 		stepsWithAncestors: parent.stepsWithAncestors,
 		textRules:          parent.textRules,
 		commentRules:       parent.commentRules,
 	}
-	stepBit := -1
+	stepBit := -1 // the number of the current step
 	for i, rule := range r.rules {
 		if rule.Selector == nil {
 			continue
@@ -94,7 +94,7 @@ func (r *Rewriter) loadAttributes(u *Unit) {
 	const maxLinearSearch = 16
 	node := &r.subject.node
 	attributes := u.Attributes()
-	var seen map[string]bool
+	var seen map[string]bool // nil for few attributes, which are searched instead
 	if len(attributes) > maxLinearSearch {
 		seen = make(map[string]bool, len(attributes))
 	}
