@@ -27,7 +27,8 @@ func (r *record) newProxy() goja.Value {
 			makeOrdinary(target)
 			return target.SetPrototype(prototype) == nil
 		},
-		Apply: func(*goja.Object, goja.Value, []goja.Value) goja.Value { return nil }, // see lazyTraps
+		// The Apply trap only marks the proxy as a lazy JSON value; see lazyTraps.
+		Apply: func(*goja.Object, goja.Value, []goja.Value) goja.Value { return nil },
 	}
 	rt := r.codec.rt
 	return rt.ToValue(rt.NewProxy(rt.NewDynamicObject(r), &r.traps))

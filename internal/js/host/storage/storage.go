@@ -149,7 +149,8 @@ func describe(v goja.Value) string {
 
 // getCache implements getCache(id), which returns a copy of the value or null.
 func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
-	a := c.accessOf(vm, false) // getCache has no option shared
+	const shared = false // getCache has no such option
+	a := c.accessOf(vm, shared)
 	k := a.keyOf(vm, "getCache", call.Argument(0))
 	a.usesProvidedValue = true // a canary may read live values that it could not recompute
 	reportLookupToScope(vm, k)
@@ -162,7 +163,8 @@ func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 // deleteCache implements deleteCache(id), which reports whether the entry existed.
 func (c *Cache) deleteCache(vm *js.VM, call goja.FunctionCall) goja.Value {
-	a := c.accessOf(vm, false) // deleteCache has no option shared
+	const shared = false // deleteCache has no such option
+	a := c.accessOf(vm, shared)
 	k := a.keyOf(vm, "deleteCache", call.Argument(0))
 	s := a.storeFor(vm, k)
 	s.flights().forget(k)

@@ -60,12 +60,7 @@ func groupsOf(pattern string, isPath bool) []group {
 		// The group is in braces, as in "{-:id.txt}?". Skip to their end, where its modifier is.
 		if inBraces {
 			hasAffix = pattern[start-1] != '{' || !strings.HasPrefix(pattern[i:], "}")
-			for ; i < len(pattern) && pattern[i] != '}'; i++ {
-				if pattern[i] == '\\' {
-					i++
-				}
-			}
-			i++
+			i = skipToClosingBrace(pattern, i) + 1
 			inBraces = false
 		}
 
@@ -76,6 +71,17 @@ func groupsOf(pattern string, isPath bool) []group {
 		groups = append(groups, group{name: name, optional: optional, source: source})
 	}
 	return groups
+}
+
+// skipToClosingBrace returns the index of the first unescaped } at or after pattern[i]. Without one, the result is at
+// least len(pattern).
+func skipToClosingBrace(pattern string, i int) int {
+	for ; i < len(pattern) && pattern[i] != '}'; i++ {
+		if pattern[i] == '\\' {
+			i++
+		}
+	}
+	return i
 }
 
 // isNameRune reports whether go-urlpattern accepts r in a group name.
