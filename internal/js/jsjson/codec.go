@@ -31,8 +31,8 @@ type Host interface {
 
 // Codec parses and writes the JSON of one runtime. Like the runtime, it is not safe for concurrent use.
 type Codec struct {
-	// MinLazySize is the size in bytes from which an array or object is parsed on demand, and MinRecordSize the size
-	// from which an item becomes a record. A smaller item takes less memory as an ordinary object.
+	// MinLazySize is the size in bytes from which an array or object is parsed on demand. MinRecordSize is the size
+	// from which an item of such an array becomes a [record]. A smaller item takes less memory as an ordinary object.
 	MinLazySize, MinRecordSize int
 
 	rt              *goja.Runtime

@@ -10,9 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
-// Scripts see a record as a proxy whose target is a dynamic object. Reading, deleting and listing need no trap. A
-// dynamic object cannot be frozen or have accessors or symbols, so the traps for such operations first turn the target
-// into an ordinary object.
+// A record is an object of parsed JSON whose values are parsed only when a script reads them. Scripts see a record as a
+// proxy whose target is a dynamic object. Reading, deleting and listing need no trap. A dynamic object cannot be frozen
+// or have accessors or symbols, so the traps for such operations first turn the target into an ordinary object.
 
 func (r *record) newProxy() goja.Value {
 	r.traps = goja.ProxyTrapConfig{
@@ -62,7 +62,7 @@ func makeOrdinary(target *goja.Object) *Codec {
 
 	_ = obj.SetPrototype(c.objectPrototype)
 	*target = *obj
-	*r = record{traps: goja.ProxyTrapConfig{Apply: r.traps.Apply}}
+	*r = record{traps: goja.ProxyTrapConfig{Apply: r.traps.Apply}} // the proxy points to r.traps, so this removes them
 	return c
 }
 

@@ -70,6 +70,7 @@ type properties struct {
 // too, so that a script can write back what it has read.
 func (p properties) warnOfUnknownProperties(names ...string) properties {
 	for _, key := range p.obj.Keys() {
+		// The names count as metadata only on an object that looks like a stored one.
 		isMetadata := (key == "createdAt" || key == "updatedAt" || key == "version") &&
 			(p.get("createdAt") != nil || p.get("id") != nil)
 		if !isMetadata && !slices.Contains(names, key) {

@@ -6,7 +6,8 @@
 //
 //   - storage.go has getCache, setCache and deleteCache; cache.go has the size limits and eviction.
 //   - compute.go and flights.go have getOrSetCache, which computes a value once for concurrent requests.
-//   - access.go and provided.go keep a canary's values apart from the live ones.
+//   - access.go and provided.go keep the values of a canary (a change that only a share of the traffic gets) apart
+//     from the live ones. Each such set of values is a generation.
 //   - generation.go drops values after an undo, and promotes those of a canary.
 //   - rehearsal.go keeps replayed requests from changing the cache.
 package storage
@@ -34,7 +35,8 @@ func (c *Cache) Module() js.Module {
 	}}
 }
 
-// keyOf validates an id argument and returns its cache key.
+// keyOf validates an id argument and returns its cache key, in the generation that the caller uses. It also reports
+// that the script may be sharing a value with other requests.
 func (a *access) keyOf(vm *js.VM, what string, id goja.Value) key {
 	if !goja.IsString(id) {
 		vm.ThrowType("%s: expected the id of the cached value, a string, got %s", what, native.TypeName(id))
@@ -60,6 +62,7 @@ func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	ttl, shared := readOptions(vm, "setCache", call.Argument(2))
 	a := c.accessOf(vm, shared)
 	k := a.keyOf(vm, "setCache", call.Argument(0))
+	// A value is "provided" if the script stores it without having looked it up, such as a ban.
 	a.usesProvidedValue = isProvided(vm, k, call.Argument(2))
 	duration := parseTTL(vm, "setCache", ttl)
 	data := encodeValue(vm, "setCache", call.Argument(1))

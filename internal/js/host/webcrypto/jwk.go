@@ -90,9 +90,9 @@ func algOf(k *key) string {
 		return "RS1"
 	case k.scheme.name == "RSA-OAEP" && k.hash == "SHA-1":
 		return "RSA-OAEP"
-	case k.scheme.algPrefix != "":
+	case k.scheme.algPrefix != "": // such as "HS", which gives "HS256" for SHA-256
 		return k.scheme.algPrefix + k.hash[len("SHA-"):]
-	case k.scheme.isAES():
+	case k.scheme.isAES(): // such as "A256GCM"
 		if m, ok := k.material.([]byte); ok {
 			return "A" + big.NewInt(int64(8*len(m))).String() + strings.TrimPrefix(k.scheme.name, "AES-")
 		}

@@ -47,7 +47,7 @@ type conn struct {
 	closeSocket context.CancelFunc
 
 	ws             *websocket.Conn // set by dial
-	largestMessage int             // its size so far; this many bytes are charged to the memory budget
+	largestMessage int             // the size of the largest message so far, which is charged to the memory budget
 
 	unsentBytes atomic.Int64  // bytes in the queue or being written
 	wake        chan struct{} // tells the writer that c.queue or c.closeFrame has changed
