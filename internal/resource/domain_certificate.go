@@ -46,15 +46,8 @@ func (d *Domain) checkCertificate(patterns []HostPattern) []error {
 	}
 
 	if d.PrivateKey != Redacted {
-		if keyErr := d.normalizeKey(); keyErr != nil {
+		if keyErr := d.normalizeAndMatchKey(leaf); keyErr != nil {
 			errs = append(errs, keyErr)
-		} else if leaf != nil {
-			if _, err := tls.X509KeyPair([]byte(d.Cert), []byte(d.PrivateKey)); err != nil {
-				errs = append(errs, Invalid(
-					"key", "", "cannot be used with the certificate in cert: %s",
-					strings.TrimPrefix(err.Error(), "tls: "),
-				))
-			}
 		}
 	}
 	if leaf == nil {
@@ -77,6 +70,20 @@ func (d *Domain) checkCertificate(patterns []HostPattern) []error {
 		))
 	}
 	return errs
+}
+
+// normalizeAndMatchKey normalizes d.PrivateKey, and checks that it belongs to the certificate in d.Cert. If leaf is
+// nil, because that certificate is invalid, it checks only the key.
+func (d *Domain) normalizeAndMatchKey(leaf *x509.Certificate) error {
+	if err := d.normalizeKey(); err != nil || leaf == nil {
+		return err
+	}
+	if _, err := tls.X509KeyPair([]byte(d.Cert), []byte(d.PrivateKey)); err != nil {
+		return Invalid(
+			"key", "", "cannot be used with the certificate in cert: %s", strings.TrimPrefix(err.Error(), "tls: "),
+		)
+	}
+	return nil
 }
 
 // normalizeCert validates the chain in d.Cert, rewrites it as canonical PEM, and returns its leaf.
@@ -109,24 +116,29 @@ func (d *Domain) normalizeCert() (*x509.Certificate, error) {
 	if problem := leafProblem(chain[0]); problem != "" {
 		return nil, Invalid("cert", "", "%s", problem)
 	}
+	if err := checkIssuers(chain); err != nil {
+		return nil, err
+	}
 
-	// Each certificate must have issued the one before it.
+	d.Cert = canonical.String()
+	return chain[0], nil
+}
+
+// checkIssuers returns an error unless each certificate of a chain has issued the one before it.
+func checkIssuers(chain []*x509.Certificate) error {
 	for i, issuer := range chain[1:] {
 		issued := chain[i]
 		issuedNumber, issuerNumber := i+1, i+2 // the messages count from 1
 		if !bytes.Equal(issued.RawIssuer, issuer.RawSubject) {
-			return nil, Invalid(
-				"cert",
-				"",
+			return Invalid(
+				"cert", "",
 				"must start with the leaf certificate, followed by its issuers in order: number %d is %s, but number %d was signed by %s",
-				issuerNumber,
-				truncateMessage(issuer.Subject.String()),
-				issuedNumber,
-				truncateMessage(issued.Issuer.String()),
+				issuerNumber, truncateMessage(issuer.Subject.String()),
+				issuedNumber, truncateMessage(issued.Issuer.String()),
 			)
 		}
 		if err := issued.CheckSignatureFrom(issuer); err != nil && !isObsoleteAlgorithm(err) {
-			return nil, Invalid(
+			return Invalid(
 				"cert", "",
 				"must have each certificate signed by the next one: number %d, of %s, has not signed number %d: %s",
 				issuerNumber, truncateMessage(issuer.Subject.String()), issuedNumber,
@@ -134,9 +146,7 @@ func (d *Domain) normalizeCert() (*x509.Certificate, error) {
 			)
 		}
 	}
-
-	d.Cert = canonical.String()
-	return chain[0], nil
+	return nil
 }
 
 // blockTypeProblem returns advice for a PEM block that is not a certificate, or "" for a certificate.
