@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Plans end up in CI logs and pull requests, which more people read than may read the resources. So this file hides
-// values that have the name or the form of a credential.
+// Plans of changes end up in CI logs and pull requests, where people see them who may not read the resources. So this
+// file hides values that have the name or the form of a credential.
 
 var (
 	credentialWord = regexp.MustCompile(
@@ -41,8 +41,8 @@ var (
 	onlyPlaceholders = regexp.MustCompile(`^(?:[\s"]|Bearer|\{[\w.-]+\})*[{*]?\s*$`)
 )
 
-// freeFormMembers are the members that contain names which users choose. Elsewhere, names such as key-auth and secret
-// are DGate's own, and their values are not credentials.
+// freeFormMembers are the JSON members within which users choose the names. Elsewhere, names such as key-auth and
+// secret are DGate's own, and their values are not credentials.
 var freeFormMembers = []string{"options", "data", "proxy", "headers", "params", "caddy"}
 
 func isCredentialName(name string) bool {

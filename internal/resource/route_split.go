@@ -67,7 +67,7 @@ func (r *Route) Shares() (shares []*Share) {
 // HasUpstream reports whether the route has a service, or a split among services.
 func (r *Route) HasUpstream() bool { return r.Service != "" || r.Split != nil }
 
-// HasService reports whether the route's service, or one in its split, has a name that is selected.
+// HasService reports whether selected returns true for the name of the route's service, or of one in its split.
 func (r *Route) HasService(selected func(name string) bool) bool {
 	if r.Service != "" {
 		return selected(r.Service)
@@ -141,7 +141,7 @@ func (r *Route) normalizeSplit() []error {
 	return errs
 }
 
-// check validates the steps and the service of the entry at a path.
+// check validates the steps and the service of the entry. at is the entry's path, such as "split[0]".
 func (e splitEntry) check(at string) (errs []error) {
 	var steps []Step
 	if e.Use != nil {

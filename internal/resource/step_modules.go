@@ -41,7 +41,8 @@ func (s Step) Modules() (modules []StepModule) {
 	return modules
 }
 
-// authenticateModule returns the module of an authenticate step, if it names one. The policy reports invalid options.
+// authenticateModule returns the module of an authenticate step, if it names one. path leads to the step. Invalid
+// options are ignored here, because the policy reports them.
 func (s Step) authenticateModule(path string) []StepModule {
 	var given struct{ Module, Options json.RawMessage }
 	_ = json.Unmarshal(s.Options, &given)
@@ -110,7 +111,7 @@ func (r *Route) FinalModuleStep() Step {
 	return Step{}
 }
 
-// checkOrigin checks the steps with origin: true in a list use. Such a step runs a Worker, a module in the style of
+// checkOrigin checks the steps with origin: true in a "use" list. Such a step runs a Worker, a module in the style of
 // Cloudflare Workers, whose origin is the route's service. route is nil for the list of a service or a namespace.
 func checkOrigin(use json.RawMessage, route *Route) (errs []error) {
 	if !bytes.Contains(use, []byte(`"origin"`)) {
@@ -174,8 +175,8 @@ func (r *Route) EntryModules() (names []string) {
 	return names
 }
 
-// ModulesWithImports returns the named modules, followed by those that they list in imports, directly or indirectly.
-// find returns nil for a module that does not exist. Then missing is its name.
+// ModulesWithImports returns the named modules, followed by those that they list in imports, directly or indirectly. If
+// find returns nil for a name, because there is no such module, the only result is that name, in missing.
 func ModulesWithImports(names []string, find func(name string) *Module) (modules []*Module, missing string) {
 	names = slices.Clone(names)
 	seen := map[string]bool{}
