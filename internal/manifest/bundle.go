@@ -42,14 +42,14 @@ func (l *loader) bundleModules() {
 		}
 
 		// If nothing in these files uses the module, its routes are elsewhere, and "./name" may be any stored module.
-		if lists, used := importable[m.Key()]; used || m.Imports != nil {
+		if routeModuleLists, used := importable[m.Key()]; used || m.Imports != nil {
 			// Module tells the bundler which imports name stored modules, and so are not files to bundle.
 			file.IsDGateModule = func(path string) bool {
 				name, isSibling := strings.CutPrefix(trimScriptExtension(path), "./")
 				isOtherModule := func(listed string) bool {
 					return listed != m.Name && trimScriptExtension(listed) == name
 				}
-				candidates := slices.Concat(slices.Concat(lists...), m.Imports)
+				candidates := slices.Concat(slices.Concat(routeModuleLists...), m.Imports)
 				return isSibling && slices.ContainsFunc(candidates, isOtherModule)
 			}
 		}

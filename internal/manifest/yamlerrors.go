@@ -91,9 +91,9 @@ func describeYAMLError(loadErr *yaml.LoadError, failure, start textPosition) (de
 	mentions := func(part string) bool { return strings.Contains(message, part) }
 	before, _ := failure.splitLine()
 	// An indicator may be at the failure, or at the start of the construct.
-	firstChar := failure.char() // rune 0 at the end of a line
-	if !strings.ContainsRune(indicators, firstChar) {
-		firstChar = start.char()
+	indicator := failure.char() // rune 0 at the end of a line
+	if !strings.ContainsRune(indicators, indicator) {
+		indicator = start.char()
 	}
 
 	switch {
@@ -131,8 +131,8 @@ func describeYAMLError(loadErr *yaml.LoadError, failure, start textPosition) (de
 		return fmt.Sprintf("%c is not expected here; a string that begins with it needs quotes", failure.char()), false
 	case mentions("'-' indicator"):
 		return `list items begin with "- "; this line is indented like one, but has no dash`, false
-	case firstChar != 0 && strings.ContainsRune(indicators, firstChar):
-		return fmt.Sprintf("a string that begins with %c needs quotes", firstChar), false
+	case indicator != 0 && strings.ContainsRune(indicators, indicator):
+		return fmt.Sprintf("a string that begins with %c needs quotes", indicator), false
 	case mentions("expected key") && strings.ContainsAny(lastChar(before), `'"`):
 		return "unexpected text after the closing quote; quote the whole value, and double any ' inside '…'", false
 	case mentions("expected key"), mentions("document start"):

@@ -24,8 +24,8 @@ const (
 // Only a pattern that risks exponential backtracking is translated: it must repeat a group that contains a quantifier
 // or an alternation. CompileLinear returns nil for other patterns, and for syntax that Go lacks or interprets
 // differently.
-func CompileLinear(w OriginalPattern) *regexp.Regexp {
-	source := linearSource(w)
+func CompileLinear(pattern OriginalPattern) *regexp.Regexp {
+	source := linearSource(pattern)
 	if source == "" {
 		return nil
 	}
@@ -34,15 +34,15 @@ func CompileLinear(w OriginalPattern) *regexp.Regexp {
 }
 
 // linearSource translates w to Go's syntax for [CompileLinear]. It returns "" if w is not eligible.
-func linearSource(w OriginalPattern) string {
-	repeatsGroup := strings.Contains(w.Source, ")*") || strings.Contains(w.Source, ")+") ||
-		strings.Contains(w.Source, "){")
-	if w.HasFlag('v') || !repeatsGroup {
+func linearSource(pattern OriginalPattern) string {
+	repeatsGroup := strings.Contains(pattern.Source, ")*") || strings.Contains(pattern.Source, ")+") ||
+		strings.Contains(pattern.Source, "){")
+	if pattern.HasFlag('v') || !repeatsGroup {
 		return ""
 	}
 
 	var out strings.Builder
-	if w.HasFlag('i') {
+	if pattern.HasFlag('i') {
 		out.WriteString("(?i)")
 	}
 
@@ -50,13 +50,13 @@ func linearSource(w OriginalPattern) string {
 	mayBacktrackExponentially := false // a repeated group has a quantifier or alternatives
 	inClass := false
 
-	for rest := w.Source; rest != ""; {
+	for rest := pattern.Source; rest != ""; {
 		c := rest[0]
 		consumed := 1
 		piece := rest[:1] // the translation of the consumed bytes
 		switch {
 		case c == '\\' || c >= utf8.RuneSelf:
-			piece, consumed = linearCharacter(rest, inClass, w.HasFlag('i'))
+			piece, consumed = linearCharacter(rest, inClass, pattern.HasFlag('i'))
 			if consumed == 0 {
 				return ""
 			}
@@ -88,11 +88,11 @@ func linearSource(w OriginalPattern) string {
 			hasChoice[len(hasChoice)-1] = hasChoice[len(hasChoice)-1] || groupHasChoice
 			isRepeated := len(rest) > 1 && strings.IndexByte("*+{", rest[1]) >= 0
 			mayBacktrackExponentially = mayBacktrackExponentially || (groupHasChoice && isRepeated)
-		case c == '.' && w.HasFlag('s'):
+		case c == '.' && pattern.HasFlag('s'):
 			piece = "(?s:.)"
 		case c == '.':
 			piece = `[^\n\r\x{2028}\x{2029}]`
-		case (c == '^' || c == '$') && w.HasFlag('m'):
+		case (c == '^' || c == '$') && pattern.HasFlag('m'):
 			return "" // Go has other line terminators
 		case c == '{' && leadingZero.MatchString(rest):
 			return "" // Go would take the count for a literal
