@@ -45,27 +45,7 @@ func (b *nodeBuilder) nextNode() (*yaml.Node, error) {
 	line := b.lines.advanceTo(int(b.dec.InputOffset()))
 	switch v := token.(type) {
 	case json.Delim:
-		node := &yaml.Node{Kind: yaml.SequenceNode, Tag: "!!seq", Line: line}
-		if v == '{' {
-			node.Kind = yaml.MappingNode
-			node.Tag = "!!map"
-		}
-		for b.dec.More() { // in an object, names and values alternate
-			child, err := b.nextNode()
-			if err != nil {
-				return nil, err
-			}
-			node.Content = append(node.Content, child)
-		}
-		if len(node.Content) == 0 {
-			node.Style = yaml.FlowStyle
-		}
-
-		_, err := b.dec.Token() // the closing bracket
-		if errors.Is(err, io.EOF) {
-			err = io.ErrUnexpectedEOF
-		}
-		return node, err
+		return b.containerNode(v, line)
 	case json.Number:
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!float", Value: v.String(), Line: line}, nil
 	case bool:
@@ -89,6 +69,31 @@ func (b *nodeBuilder) nextNode() (*yaml.Node, error) {
 		}, nil
 	}
 	return stringNode(text, line), nil
+}
+
+// containerNode converts the rest of an array or object, whose opening bracket has been read on the given line.
+func (b *nodeBuilder) containerNode(opening json.Delim, line int) (*yaml.Node, error) {
+	node := &yaml.Node{Kind: yaml.SequenceNode, Tag: "!!seq", Line: line}
+	if opening == '{' {
+		node.Kind = yaml.MappingNode
+		node.Tag = "!!map"
+	}
+	for b.dec.More() { // in an object, names and values alternate
+		child, err := b.nextNode()
+		if err != nil {
+			return nil, err
+		}
+		node.Content = append(node.Content, child)
+	}
+	if len(node.Content) == 0 {
+		node.Style = yaml.FlowStyle
+	}
+
+	_, err := b.dec.Token() // the closing bracket
+	if errors.Is(err, io.EOF) {
+		err = io.ErrUnexpectedEOF
+	}
+	return node, err
 }
 
 // stringNode returns a node whose style makes sure that it is read back as that string, also by readers of YAML 1.1.
