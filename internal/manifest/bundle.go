@@ -43,7 +43,7 @@ func (l *loader) bundleModules() {
 
 		// If nothing in these files uses the module, its routes are elsewhere, and "./name" may be any stored module.
 		if routeModuleLists, used := importable[m.Key()]; used || m.Imports != nil {
-			// Module tells the bundler which imports name stored modules, and so are not files to bundle.
+			// An import that names one of the modules which m can import is not a file to bundle.
 			file.IsDGateModule = func(path string) bool {
 				name, isSibling := strings.CutPrefix(trimScriptExtension(path), "./")
 				isOtherModule := func(listed string) bool {
@@ -67,7 +67,7 @@ func (l *loader) bundleModules() {
 }
 
 // importableModules returns, for each module that the resources use or import, the lists of modules that it can import
-// there besides its own imports.
+// besides its own imports. Each list is the field modules of a route that uses it, or nil for any other use.
 func (rs Resources) importableModules() map[resource.Key][][]string {
 	lists := map[resource.Key][][]string{}
 	for _, r := range rs {

@@ -90,7 +90,7 @@ func describeYAMLError(loadErr *yaml.LoadError, failure, start textPosition) (de
 	message := loadErr.Message
 	mentions := func(part string) bool { return strings.Contains(message, part) }
 	before, _ := failure.splitLine()
-	// An indicator may be at the failure, or at the start of the construct.
+	// The character that needs quotes, if there is one, is at the failure or at the start of the construct.
 	indicator := failure.char() // rune 0 at the end of a line
 	if !strings.ContainsRune(indicators, indicator) {
 		indicator = start.char()

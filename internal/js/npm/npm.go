@@ -91,8 +91,8 @@ func (f File) bundle() (code []byte, ok bool, err error) {
 		if out, err = b.build("\nexport { " + strings.Join(hooks, ", ") + " };"); err != nil {
 			return nil, false, err
 		}
-		// This File has no MaxBundleSize, so the source is always embedded. The compiler needs it to find the
-		// unexported hooks.
+		// The compiler needs the original source to find the unexported hooks, so it is embedded whatever the size:
+		// this File has no MaxBundleSize.
 		out.code = File{Path: f.Path, Code: f.Code}.embedSourceIn(out.code)
 	}
 
@@ -131,6 +131,7 @@ func (f File) mayNeedBundling() bool {
 // importsAny reports whether the file appears to import a path for which match returns true.
 func (f File) importsAny(match func(path string) bool) bool {
 	for _, re := range importPatterns {
+		// m has the offsets of the whole match (0 and 1) and of the path (2 and 3).
 		for _, m := range re.FindAllSubmatchIndex(f.Code, -1) {
 			insideWord := wordEnd.Match(f.Code[max(m[0]-1, 0):m[0]]) // as in "reimport"
 			if !insideWord && match(string(f.Code[m[2]:m[3]])) {
@@ -251,7 +252,7 @@ var hookDeclaration = regexp.MustCompile(
 	`(?m)^(?:async\s+function|function|const|let|var)\s+(fetchUpstream|fetchUpstreamUrl|requestModifier|responseModifier|errorHandler|requestHandler|scheduled)\b`,
 )
 
-// largestPackages names the largest packages in the output.
+// largestPackages names the three largest packages in the output, with their sizes.
 func (out *output) largestPackages() string {
 	sizes := map[string]int{}
 	for name, n := range out.meta.inputs() {

@@ -11,13 +11,14 @@ import (
 // goja matches by backtracking, which takes exponential time to reject an input for a pattern such as ^(\w+\s?)*$. Go's
 // regexp package rejects such input in linear time, so it is tried first.
 
+// The characters of JavaScript's \s and \S, as the contents of a character class in Go's syntax.
 const (
 	spaces    = `\t-\r \xa0\x{1680}\x{2000}-\x{200a}\x{2028}\x{2029}\x{202f}\x{205f}\x{3000}\x{feff}`
 	notSpaces = `\x00-\x08\x0e-\x1f!-\x9f\xa1-\x{167f}\x{1681}-\x{1fff}\x{200b}-\x{2027}\x{202a}-\x{202e}\x{2030}-\x{205e}` +
 		`\x{2060}-\x{2fff}\x{3001}-\x{fefe}\x{ff00}-\x{10ffff}`
 )
 
-// CompileLinear returns a Go regexp that matches the same inputs as w in a search from index 0. There are two
+// CompileLinear returns a Go regexp that matches the same inputs as pattern in a search from index 0. There are two
 // exceptions. The y flag is ignored, so the result may match more inputs. With the i flag, the results may differ for
 // inputs that contain U+017F or U+212A.
 //
@@ -33,7 +34,7 @@ func CompileLinear(pattern OriginalPattern) *regexp.Regexp {
 	return re
 }
 
-// linearSource translates w to Go's syntax for [CompileLinear]. It returns "" if w is not eligible.
+// linearSource translates pattern to Go's syntax for [CompileLinear]. It returns "" if pattern is not eligible.
 func linearSource(pattern OriginalPattern) string {
 	repeatsGroup := strings.Contains(pattern.Source, ")*") || strings.Contains(pattern.Source, ")+") ||
 		strings.Contains(pattern.Source, "){")
