@@ -49,9 +49,9 @@ func parseDate(s string, zone *time.Location) float64 {
 		ok = d.readLegacy(s)
 	}
 
-	midnight := d.hour == 24 && d.minute+d.second+d.milli == 0
+	isEndOfDay := d.hour == 24 && d.minute+d.second+d.milli == 0
 	validDay := 1 <= d.month && d.month <= 12 && 1 <= d.day && d.day <= 31
-	validHour := d.hour <= 23 || midnight
+	validHour := d.hour <= 23 || isEndOfDay
 	validTime := validHour && d.minute <= 59 && d.second <= 59
 	if !ok || !validDay || !validTime {
 		return math.NaN()

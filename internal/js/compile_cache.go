@@ -41,10 +41,10 @@ func (c *weakCache[T]) put(key [32]byte, v *T) {
 	runtime.AddCleanup(v, func(index *sync.Map) { index.CompareAndDelete(key, w) }, c.index)
 
 	// Drop the strong reference after keepUnused, unless a newer value has taken its slot.
-	owner := weak.Make(c)
+	weakSelf := weak.Make(c)
 	time.AfterFunc(keepUnused, func() {
-		if r := owner.Value(); r != nil {
-			r.ring[slot].CompareAndSwap(w.Value(), nil)
+		if cache := weakSelf.Value(); cache != nil {
+			cache.ring[slot].CompareAndSwap(w.Value(), nil)
 		}
 	})
 }

@@ -18,11 +18,11 @@ import (
 func (b *bundleObject) extractHooks() ([]goja.Callable, *Error) {
 	vm := b.vm
 	hooks := make([]goja.Callable, len(vm.engine.hooks))
-	var failed *Error
+	var hookErr *Error
 	ex := vm.rt.Try(func() {
 		for i, h := range vm.engine.hooks {
-			hooks[i], failed = b.findHook(i, h)
-			if failed != nil {
+			hooks[i], hookErr = b.findHook(i, h)
+			if hookErr != nil {
 				return
 			}
 		}
@@ -30,7 +30,7 @@ func (b *bundleObject) extractHooks() ([]goja.Callable, *Error) {
 	if ex != nil {
 		return nil, vm.convertError(ex, Throw)
 	}
-	return hooks, failed
+	return hooks, hookErr
 }
 
 // findHook returns the function for the hook h at index i of Options.Hooks, or nil if the module does not define it. It

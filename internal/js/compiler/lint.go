@@ -108,11 +108,11 @@ func constantPattern(node any) (regex.OriginalPattern, bool) {
 	if !isIdentifierNamed(callee, "RegExp") || len(args) == 0 {
 		return regex.OriginalPattern{}, false
 	}
-	w := regex.OriginalPattern{Source: keyName(args[0]).String()}
+	pattern := regex.OriginalPattern{Source: keyName(args[0]).String()}
 	if len(args) > 1 {
-		w.Flags = keyName(args[1]).String()
+		pattern.Flags = keyName(args[1]).String()
 	}
-	return w, true
+	return pattern, true
 }
 
 // exportsOf returns the names that code exports. For a declaration of several variables, it returns only the first
