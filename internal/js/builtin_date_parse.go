@@ -102,19 +102,23 @@ func (d *dateFields) readOffset(s string) int {
 // readISO fills d from the submatches of isoDate: year, month, day, four parts of the time, and the UTC offset. It
 // reports whether the year and the offset are valid.
 func (d *dateFields) readISO(m []string) bool {
-	d.year = dateNumber(m[1])
+	year, month, day, timeParts, offset := m[1], m[2], m[3], m[4:8], m[8]
+	d.year = dateNumber(year)
 	d.month = 1
 	d.day = 1
-	if m[2] != "" {
-		d.month = dateNumber(m[2])
+	if month != "" {
+		d.month = dateNumber(month)
 	}
-	if m[3] != "" {
-		d.day = dateNumber(m[3])
+	if day != "" {
+		d.day = dateNumber(day)
 	}
 
-	d.setTime(m[4:8])
-	d.hasZone = m[4] == "" || m[8] == "z" // a date without a time is in UTC
-	return m[1] != "-000000" && (len(m[8]) < 2 || d.readOffset(m[8]) > 0)
+	d.setTime(timeParts)
+	d.hasZone = timeParts[0] == "" || offset == "z" // a date without a time is in UTC
+	if year == "-000000" {                          // ECMA-262 forbids the year minus zero
+		return false
+	}
+	return offset == "" || offset == "z" || d.readOffset(offset) > 0
 }
 
 // readLegacy fills d from a date that is not in ISO format, and reports whether it is well-formed. Words before the

@@ -91,11 +91,9 @@ func (b *bundleObject) toHookFunction(name string, v goja.Value, this *goja.Obje
 // findExport returns the exported value with the given name, or nil. The value may be a named export, a member of the
 // default export, or a default-exported function of that name. For a member, the second result is the default export.
 func (b *bundleObject) findExport(name string) (v goja.Value, this *goja.Object) {
-	if v := presentProperty(
-		objectAt(b.obj, "exported"), name,
-	); v != nil &&
-		!b.vm.prog.Unexported[name].ExportedByBundler {
-		return v, nil
+	named := presentProperty(objectAt(b.obj, "exported"), name)
+	if named != nil && !b.vm.prog.Unexported[name].ExportedByBundler {
+		return named, nil
 	}
 	if def := b.defaultExport(); def != nil {
 		if v := presentProperty(def, name); v != nil && !b.warnIfWorkerHelper(name) {
