@@ -93,7 +93,7 @@ func (d *dateFields) readOffset(s string) int {
 		return 0
 	}
 
-	sign := dateNumber(m[1] + "1")
+	sign := dateNumber(m[1] + "1") // "+1" or "-1"
 	d.hasZone = true
 	d.offset = sign * (dateNumber(m[2])*60 + dateNumber(m[3]))
 	return len(m[0])

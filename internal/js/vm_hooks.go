@@ -12,7 +12,7 @@ import (
 
 // extractHooks returns the module's hook functions. It looks for each hook first among the exports, then among the
 // unexported declarations, and finally under the method name in Options.DefaultExportMethods. A null value counts as
-// missing. Any other value that is not a function is an error.
+// missing. Any other value that is not a function is an error, except for the hooks in Options.LenientHooks.
 //
 // A method of the default export is bound to that export. For other hooks, "this" is undefined.
 func (b *bundleObject) extractHooks() ([]goja.Callable, *Error) {
@@ -36,7 +36,8 @@ func (b *bundleObject) extractHooks() ([]goja.Callable, *Error) {
 // findHook returns the function for the hook h at index i of Options.Hooks, or nil if the module does not define it. It
 // returns an error if the module defines the hook as something other than a function.
 func (b *bundleObject) findHook(i int, h hookName) (goja.Callable, *Error) {
-	// The bundle stores its exports under "exported", and its other top-level names under "declared".
+	// An explicit hook must be a named export. The bundle stores its exports under "exported", and its other top-level
+	// names under "declared".
 	if h.explicit {
 		fn, _ := goja.AssertFunction(presentProperty(objectAt(b.obj, "exported"), h.name))
 		return fn, nil
@@ -69,7 +70,7 @@ func (b *bundleObject) findHook(i int, h hookName) (goja.Callable, *Error) {
 	}
 
 	if v := b.workerMethod(h); v != nil {
-		b.vm.defaultExportMask |= 1 << i
+		b.vm.defaultExportMask |= 1 << i // record that the hook is a method of the default export
 		return b.toHookFunction(h.defaultExportMethod, v, b.defaultExport())
 	}
 	return nil, nil
@@ -103,6 +104,7 @@ func (b *bundleObject) findExport(name string) (v goja.Value, this *goja.Object)
 			return def, nil
 		}
 	}
+	// A script may also assign the hook to a top-level variable named exports.
 	return presentProperty(objectAt(objectAt(b.obj, "declared"), "exports"), name), nil
 }
 

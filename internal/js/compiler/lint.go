@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// MaxFindings limits the length of each list in [Findings].
+// MaxFindings limits the lengths of Globals and Patterns in [Findings].
 const MaxFindings = 10
 
 // Findings are probable bugs in code that compiles. Third-party packages are not checked.
