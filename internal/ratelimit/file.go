@@ -216,16 +216,16 @@ var errDamagedFile = errors.New("it is damaged")
 // when the file was saved, so that a restart does not make a request count for longer. If the clock has been set back
 // since, the file is treated as if it was saved just now.
 func (l *Limiter) mergeFile(saved []byte) error {
-	m := reader{rest: saved}
-	head := m.bytes(8)
-	if m.failed {
+	r := reader{rest: saved}
+	head := r.bytes(8)
+	if r.failed {
 		return errDamagedFile
 	}
 
 	savedAt := max(int64(binary.LittleEndian.Uint64(head)), 0) //nolint:gosec // any time will do
-	for len(m.rest) > 0 {
-		message := m.bytes(int(m.numberAtMost(1 << 30))) //nolint:gosec // bounded
-		if m.failed {
+	for len(r.rest) > 0 {
+		message := r.bytes(int(r.numberAtMost(1 << 30))) //nolint:gosec // bounded
+		if r.failed {
 			return errDamagedFile
 		}
 

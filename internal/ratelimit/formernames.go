@@ -5,17 +5,17 @@ package ratelimit
 
 // UseFormerNamesWhile makes [Limiter.UsesFormerNames] true until the first time that older returns false. older reports
 // whether the cluster has nodes of those releases.
-func (l *Limiter) UseFormerNamesWhile(older func() bool) { l.formerNames.Store(&older) }
+func (l *Limiter) UseFormerNamesWhile(hasOlderNodes func() bool) { l.formerNames.Store(&hasOlderNodes) }
 
 // UsesFormerNames reports whether users must be counted and recorded under the names that 0.5.0 has for them.
 func (l *Limiter) UsesFormerNames() bool {
-	older := l.formerNames.Load()
-	if older == nil {
+	hasOlderNodes := l.formerNames.Load()
+	if hasOlderNodes == nil {
 		return false
 	}
-	if (*older)() {
+	if (*hasOlderNodes)() {
 		return true
 	}
-	l.formerNames.CompareAndSwap(older, nil)
+	l.formerNames.CompareAndSwap(hasOlderNodes, nil)
 	return false
 }
