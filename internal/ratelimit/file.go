@@ -154,8 +154,6 @@ func (l *Limiter) saveSoon() {
 	}
 }
 
-// A file begins with the time when it was saved (see [Limiter.now]). Messages follow, each preceded by its length.
-
 // changeVersion returns a number that changes whenever there is something new to save.
 func (l *Limiter) changeVersion() (sum uint64) {
 	for i := range l.shards {

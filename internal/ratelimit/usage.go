@@ -107,7 +107,8 @@ func (l *Limiter) UsageIn(month Period, namespace, consumer string, models []str
 
 // Usage lists a consumer's tokens by model in this month. With reset, it clears them first.
 func (l *Limiter) Usage(namespace, consumer string, reset bool) []ModelUsage {
-	all := l.UsageIn(Months().Period(clock.Now(), false), namespace, consumer, l.Models(namespace))
+	const previous = false
+	all := l.UsageIn(Months().Period(clock.Now(), previous), namespace, consumer, l.Models(namespace))
 	if !reset {
 		return all
 	}
