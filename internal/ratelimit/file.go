@@ -19,8 +19,8 @@ import (
 // saveInterval is the time between two saves of the counts.
 const saveInterval = time.Minute
 
-// extraSuffix names a second file. While the cluster is mixed, which means that it has older nodes that use format 2,
-// this file has what they cannot read, so that a node can be rolled back.
+// extraSuffix names a second file. While the cluster is mixed, which means that it has older nodes that use format 2 of
+// the messages, this file has what they cannot read, so that a node can be rolled back.
 const extraSuffix = ".extra"
 
 // Keep loads the counts of long windows and the usage totals from the files at a path, if there are any. The function
@@ -172,8 +172,8 @@ func (l *Limiter) saveAll(path string) (err error) {
 	return errors.Join(err, l.saveCounters(path))
 }
 
-// saveCounters writes the durable counters. While the cluster is mixed, those that format 2 cannot read go to a second
-// file.
+// saveCounters writes the durable counters, which are those of long windows. While the cluster is mixed, those that
+// format 2 cannot read go to a second file.
 func (l *Limiter) saveCounters(path string) error {
 	if l.Mixed() {
 		return errors.Join(
@@ -189,7 +189,8 @@ func (l *Limiter) saveCounters(path string) error {
 	return atomicfile.Remove(path + extraSuffix)
 }
 
-// writeFile atomically replaces a file with the selected counters, as messages of kind k.
+// writeFile atomically replaces a file with the selected counters, as messages of kind k. The file begins with the time
+// when it was saved (see [Limiter.now]). The messages follow, each preceded by its length.
 func (l *Limiter) writeFile(path string, k kind, selected func(*counter) bool) error {
 	return atomicfile.Stream(path, atomicfile.Options{}, func(f *os.File) error {
 		w := bufio.NewWriter(f)         // Flush returns the first error

@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
-// The tokens of a consumer are counted by model, in counters for the calendar month. Keys are hashes, so the nodes also
-// share the names of each namespace's models.
+// The LLM tokens of a consumer are counted by model, in counters for the calendar month. The keys of counters are
+// hashes, so the nodes also share the names of each namespace's models.
 
 // ModelUsage is a consumer's tokens for one model, in a month in UTC.
 type ModelUsage struct {
@@ -25,8 +25,8 @@ const (
 	// OtherModels stands for the models of a namespace beyond maxModels.
 	OtherModels = "(other)"
 	maxModels   = 200
-	// A name expires after nameLife, and is renewed when less than a month and a margin is left. Like its counters, it
-	// is then kept for another month.
+	// A model's name expires after nameLife, and is renewed by a use when at most nameRenewal (a month and a margin) is
+	// left. Like its counters, an expired name is kept for another month.
 	nameLife, nameRenewal = 40 * 24 * time.Hour, 33 * 24 * time.Hour
 )
 
@@ -46,7 +46,7 @@ func usageKey(namespace, consumer, model, kind string) Key {
 	return NewKey("usage", namespace, consumer, model, kind)
 }
 
-// chargeClaims returns the charges for the counts of u that are not zero.
+// chargeClaims returns the requests to the limiter that add the counts of u, except for those that are zero.
 func (u ModelUsage) chargeClaims(namespace, consumer string) (all []Claim) {
 	counts := [...]int64{u.Input, u.Cached, u.Output}
 	for i, kind := range [...]string{"input", "cached", "output"} {
@@ -105,7 +105,7 @@ func (l *Limiter) UsageIn(month Period, namespace, consumer string, models []str
 	return all
 }
 
-// Usage lists a consumer's tokens by model in this month. With reset, it clears them first.
+// Usage lists a consumer's tokens by model in this month. With reset, it clears them instead, and returns nil.
 func (l *Limiter) Usage(namespace, consumer string, reset bool) []ModelUsage {
 	const previous = false
 	all := l.UsageIn(Months().Period(clock.Now(), previous), namespace, consumer, l.Models(namespace))
@@ -152,7 +152,8 @@ func (l *Limiter) registerModel(namespace Key, name string) string {
 	return name
 }
 
-// addModel stores a name, which messages encode like a position.
+// addModel stores a model's name, or extends its expiry. The name is in p.step, because messages encode names in the
+// same way as positions.
 func (l *Limiter) addModel(namespace Key, p position) {
 	m := &l.models
 	m.mu.Lock()

@@ -63,7 +63,8 @@ func ParsePattern(pattern string) Pattern {
 		return Pattern{Text: pattern, shape: patternShape(pattern)}
 	}
 
-	// Normalize the literal text between the variables, and copy the variables as they are.
+	// Normalize the literal text between the variables (parameters and the wildcard), and copy the variables as they
+	// are.
 	var b strings.Builder
 	for rest := pattern; rest != ""; {
 		end := strings.IndexAny(rest, "{*")

@@ -39,12 +39,15 @@ type Step struct {
 	NeverGuards bool
 	// Public declares that the step may serve clients whom the later guards have not accepted.
 	Public bool
-	// Origin makes the route's service the origin of a Worker. See [Route.FinalModuleStep].
+	// Origin makes the route's service the origin of a Worker, a module in the style of Cloudflare Workers. See
+	// [Route.FinalModuleStep].
 	Origin bool
-	// ServesRefused lets the hooks of a module send requests, and respond with any status, after a refusal.
+	// ServesRefused lets the hooks of a module send requests, and respond with any status, after a guard has refused
+	// the request.
 	ServesRefused bool
 
-	// These record that a member is present, even as false, which an older release cannot read either.
+	// These record that a member is present in the JSON, even as false, because an older release cannot read it then
+	// either.
 	hasServesRefusedField bool
 	hasOriginField        bool
 	hasPublicField        bool
