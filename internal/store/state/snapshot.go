@@ -238,9 +238,10 @@ func (w *recordWriter) write(b []byte) error {
 }
 
 func (w *recordWriter) writeRecord(s section, key, value []byte) error {
-	msg := appendVarint(w.buf[:0], 1, uint64(s))
-	msg = appendString(msg, 2, key)
-	msg = appendString(msg, 3, value)
+	const sectionField, keyField, valueField = 1, 2, 3
+	msg := appendVarint(w.buf[:0], sectionField, uint64(s))
+	msg = appendString(msg, keyField, key)
+	msg = appendString(msg, valueField, value)
 	w.buf = msg
 	w.count++
 	if err := w.write(binary.AppendUvarint(nil, uint64(len(msg)))); err != nil {
