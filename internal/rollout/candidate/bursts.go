@@ -53,8 +53,8 @@ type burstFilter struct {
 	likeliest  hypothesis // the most likely hypothesis
 }
 
-// add updates the hypotheses with the requests of one second, and selects the most likely one. requestsByGroup has the
-// requests and failures of the baseline and of the canary. second is the number of that second.
+// add updates the hypotheses with the requests of one second, and selects the most likely hypothesis. requestsByGroup
+// has the requests and failures of the baseline and of the canary. second is the number of that second.
 func (f *burstFilter) add(requestsByGroup samplePair, second int) {
 	both := requestsByGroup.sum()
 	if both.requests == 0 {

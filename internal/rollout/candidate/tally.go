@@ -24,7 +24,8 @@ func (s *Served) add(o Served) {
 	s.Failures += o.Failures
 }
 
-// Counts is what was seen of a candidate, by one node or by all.
+// Counts is what was seen of a candidate, by one node or by all. A candidate is a change under test, either in a
+// rehearsal, which replays live requests against it, or in a canary, which serves it to a share of them.
 type Counts struct {
 	// Requests counts all requests.
 	Requests uint64 `json:"requests"`
@@ -34,12 +35,13 @@ type Counts struct {
 	Decided uint64 `json:"decided"`
 	// Changed are those that would be handled differently.
 	Changed uint64 `json:"changed"`
-	// ChangedUpstream are those of them with [ImpactUpstream]. Unverified are those of these whose response is unknown.
+	// ChangedUpstream are the changed requests with [ImpactUpstream]. Unverified is the part of ChangedUpstream whose
+	// response is unknown.
 	ChangedUpstream uint64 `json:"changedUpstream,omitempty"`
 	Unverified      uint64 `json:"unverified,omitempty"`
 	// Skipped are those that were not replayed because there were too many.
 	Skipped uint64 `json:"skipped"`
-	// Undecided are those that cannot be decided without an effect, by the reason.
+	// Undecided counts, by reason, the requests whose outcome a replay cannot tell without a side effect.
 	Undecided map[string]uint64 `json:"undecided"`
 	// Findings are what would change, the most frequent first.
 	Findings []Finding `json:"findings"`
@@ -49,7 +51,7 @@ type Counts struct {
 	Canary Served `json:"canary"`
 	// Rejected are the responses of both groups with a status of 4xx. They do not count as failures.
 	Rejected ByGroup `json:"rejected,omitzero"`
-	// Unanswered are the requests of both that are waiting for their response.
+	// Unanswered are the requests of both groups that are waiting for their response.
 	Unanswered ByGroup `json:"unanswered,omitzero"`
 	// Latency is that of the requests in Live and Canary, without cache hits.
 	Latency Latencies `json:"latency,omitzero"`
@@ -87,7 +89,7 @@ type Tally struct {
 	Judge Judge
 
 	requests, untouched, touched, skipped atomic.Uint64
-	pending                               atomic.Int64 // between Close and End
+	pending                               atomic.Int64 // between UnregisterRequest and DoneCounting
 	routes                                routeTallies
 	stopped                               atomic.Pointer[string]
 	restarted                             atomic.Bool
@@ -175,7 +177,7 @@ func (t *Tally) CountSame() {
 	t.decided++
 }
 
-// CountUndecided counts a request that cannot be decided without an effect.
+// CountUndecided counts a request whose outcome a replay cannot tell without a side effect.
 func (t *Tally) CountUndecided(why string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

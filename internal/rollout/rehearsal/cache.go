@@ -5,8 +5,8 @@ import "slices"
 // maxHits bounds [Run.CacheHits], because each costs a pair of replays.
 const maxHits = 4
 
-// RecordStorageValue records a value of dgate/storage, or nil, before the live request reads or changes it. The first
-// one for a key counts.
+// RecordStorageValue records a value of dgate/storage, or nil, before the live request reads or changes it. Only the
+// first value for a key counts.
 func (s *Start) RecordStorageValue(key any, value []byte) { s.values.LoadOrStore(key, value) }
 
 // SawCached reports whether [Start.RecordStorageValue] has recorded a value other than nil.

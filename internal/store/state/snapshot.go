@@ -39,7 +39,7 @@ const (
 type section uint64
 
 const (
-	sectionResource  section = 1 // key: kind 0 namespace 0 name
+	sectionResource  section = 1 // key: kind, namespace and name, separated by zero bytes
 	sectionCommandID section = 2
 	sectionChunk     section = 3
 	sectionHistory   section = 4 // since feature level 7
