@@ -11,8 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// assignNamespace puts a resource without a namespace into [Reader.Namespace]. A namespace without a name gets that
-// name.
+// assignNamespace puts a resource without a namespace into [Reader.Namespace], and records in l.moved what kind of
+// resource that was. A namespace without a name gets that name.
 func (l *loader) assignNamespace(kind *resource.Kind, obj resource.Object, fields []member) {
 	key := obj.Key()
 	selected := cmp.Or(l.reader.Namespace, resource.DefaultNamespace)
@@ -53,9 +53,9 @@ func (l *loader) warnOfSettingsLeftBehind() (writtenFor *Resource) {
 
 	for _, r := range namespaces {
 		name := r.Key().Name
-		// The routes were meant for default, where they would be without -n. They were also meant for the only
-		// namespace that the files list, if the files put nothing in it: then they were written for another value of
-		// -n.
+		// The routes were meant for the namespace "default", where they would be without -n. They were also meant for
+		// the only namespace that the files list, if the files put nothing in it: then they were written for another
+		// value of -n.
 		meantForRoutes := name == resource.DefaultNamespace || (len(namespaces) == 1 && !inUse[name])
 		if undescribedRoutes && meantForRoutes {
 			writtenFor = &r
@@ -71,8 +71,9 @@ func (l *loader) warnOfSettingsLeftBehind() (writtenFor *Resource) {
 	return writtenFor
 }
 
-// CheckNoGuardsLost fails if [Reader.Namespace] moves routes out of a namespace whose guards their destination lacks.
-// destination returns the namespace that they move to, and is called only if the files do not list it.
+// CheckNoGuardsLost fails if [Reader.Namespace] moves routes out of a namespace whose guards (the steps that admit only
+// some clients) their destination lacks. destination returns the namespace that they move to, and is called only if the
+// files do not list it.
 func (f Files) CheckNoGuardsLost(destination func() (*resource.Namespace, error)) error {
 	if f.routesWrittenFor == nil {
 		return nil
@@ -96,8 +97,9 @@ func (f Files) CheckNoGuardsLost(destination func() (*resource.Namespace, error)
 	if err != nil {
 		return err
 	}
+	// Files can require a namespace to have the safe defaults, such as denyByDefault. Storing them then adds those.
 	if f.Resources.RequiredNamespaces().Has(to.Key()) {
-		to, _ = required.WithSafeDefaults(*to) // storing the files adds the safe defaults
+		to, _ = required.WithSafeDefaults(*to)
 	}
 
 	// Remove what the destination has too. A guard without a condition also replaces one with a condition.
@@ -130,7 +132,7 @@ const conditionSuffix = " with a condition"
 var neverGuards = []string{"cache", "concurrency", "cors", "headers", "llm", "mirror", "rate-limit", "validate"}
 
 // restrictsAccess reports whether obj is a route that is not public, or has a guard among its steps. A public route can
-// have one too, as for some of its paths.
+// have a guard too, for example on some of its paths.
 func restrictsAccess(obj resource.Object) bool {
 	if route, ok := obj.(*resource.Route); ok && !route.Public {
 		return true

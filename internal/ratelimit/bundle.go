@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// bundler packs several messages for another node into one, a bundle, if all nodes can read those. Without bundles,
-// each process that has ever counted would cost a round trip.
+// bundler packs several messages for another node into one, a bundle, if all nodes can read bundles. Without them, each
+// process that has ever counted would cost a round trip.
 type bundler struct {
 	level      int    // the cluster's feature level: what all its nodes support
 	targetSize int    // the size at which a bundle is sent
@@ -40,8 +40,8 @@ func (b *bundler) add(message []byte) error {
 	return b.flushUnlessFailed(nil)
 }
 
-// flushUnlessFailed sends the pending bundle, unless adding to it has failed with err. The bundler can then be used
-// again.
+// flushUnlessFailed sends the pending bundle if it has any messages. err is the result of the caller's last add: if it
+// is not nil, it is returned and nothing is sent. After a flush, the bundler can be used again.
 func (b *bundler) flushUnlessFailed(err error) error {
 	if err != nil || len(b.pending) == headerSize {
 		return err
@@ -54,7 +54,7 @@ func (b *bundler) flushUnlessFailed(err error) error {
 // unbundle calls handle with each message of a bundle.
 func unbundle(data []byte, handle func(message []byte) error) error {
 	for m := (reader{rest: data[headerSize:]}); len(m.rest) > 0; {
-		message := m.bytes(int(m.numberAtMost(uint64(len(data)))))
+		message := m.bytes(int(m.numberAtMost(uint64(len(data))))) // each message is preceded by its length
 		if len(message) < headerSize || kind(message[0]) == kindBundle {
 			return errMessage
 		}

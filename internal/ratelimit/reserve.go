@@ -17,17 +17,17 @@ type reservation struct {
 
 // Refusal is why [Limiter.Reserve] has reserved nothing.
 type Refusal struct {
-	// Claim is the index of the claim.
+	// Claim is the index of the refused claim.
 	Claim int
-	// Decision is that of the claim. It passes if only other reservations are in the way.
+	// Decision is the decision about that claim. It passes if only other reservations are in the way.
 	Decision
 	// Released is closed when one of those reservations ends.
 	Released <-chan struct{}
 }
 
 // Reserve sets the Cost of each claim aside in its counter, if the count and the reservations of each are below its
-// limit. The claims have the mode [ModePeekBelow]. The caller charges the actual cost, and then calls release once. If
-// any claim is refused, nothing is reserved.
+// limit. A claim asks for an amount from one counter; here, all must have the mode [ModePeekBelow]. The caller charges
+// the actual cost, and then calls release once. If any claim is refused, nothing is reserved.
 func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
 	rs := &l.reservations
 	rs.mu.Lock()

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// Format 2, that of release 0.2.0, derives the keys of a limit from its position in a list of steps. Keys are
-// hashes, so its counters cannot be renamed. Instead, the limiter remembers the positions that each limit had, and
-// claims add the counters of those positions to their own. While the cluster has nodes of format 2, all nodes count by
-// position.
+// Format 2, that of release 0.2.0, derives the keys of a limit from its position in a list of steps. Keys are hashes,
+// so its counters cannot be renamed. Instead, the limiter remembers the positions that each limit had, and claims add
+// the counters of those positions to their own. While the cluster has nodes of format 2, it is "mixed", and all nodes
+// count by position.
 
 // upgrade is the state of the transition from format 2.
 type upgrade struct {
@@ -25,7 +25,7 @@ type upgrade struct {
 // position is a step under whose ID a limit may have counts.
 type position struct {
 	step            string
-	window, expires int64
+	window, expires int64 // in nanoseconds, and in Unix nanoseconds
 }
 
 // Mixed reports whether the cluster may have nodes of format 2.

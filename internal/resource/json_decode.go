@@ -26,9 +26,9 @@ const (
 	StrictInFile
 )
 
-// Decode reads a resource of a kind from JSON. It reports every field that has the wrong type and, in Strict mode,
-// every unknown one, together with any other validation errors. A result without an error has not been validated yet. A
-// missing namespace stays empty, and the caller decides what that means.
+// Decode reads a resource of a kind from JSON. It reports every field that has the wrong type and, unless mode is
+// Lenient, every unknown one, together with any other validation errors. A result without an error has not been
+// validated yet. A missing namespace stays empty, and the caller decides what that means.
 func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 	members, err := splitObject(data)
 	if err != nil {

@@ -91,8 +91,8 @@ func (r *Route) toStored() any {
 		}
 	}
 
-	// Only an explicit preserveHost: false needs the marker, to differ from no value. So a route with true keeps the
-	// bytes that earlier releases stored.
+	// Only an explicit preserveHost: false needs a marker (the member [PreserveHostMarker]), to differ from no value.
+	// So a route with true keeps the bytes that earlier releases stored.
 	marked := markedRoute{Route: r, Set: r.PreserveHost == ToggleOff}
 	if len(usualMethods) == len(r.Methods) {
 		return marked

@@ -58,8 +58,8 @@ func pointerTokens(url string) []string {
 	return parts
 }
 
-// toFieldErrors converts a validation error into field errors, sorted and without duplicates. root is the path of doc,
-// and the locations in the error are relative to the tokens in base.
+// toFieldErrors converts a validation error into field errors, sorted and without duplicates. root is the name with
+// which their paths begin, such as "data". The locations in the error are relative to the JSON pointer tokens in base.
 func toFieldErrors(doc any, root string, base []string, validationErr *jsonschema.ValidationError) error {
 	formatter := errorFormatter{doc: doc, root: root, base: base}
 	fieldErrs := formatter.format(validationErr)
