@@ -42,17 +42,17 @@ func (l *loader) declareProject(line int, value *yaml.Node) {
 		return
 	}
 
-	for _, d := range l.project.declared {
-		mayDiffer := l.reader.AllowSeveralProjects && d.file != l.file
-		if d.id == id || mayDiffer {
+	for _, earlier := range l.project.declared {
+		mayDiffer := l.reader.AllowSeveralProjects && earlier.file != l.file
+		if earlier.id == id || mayDiffer {
 			continue
 		}
 
 		advice := "apply the files of each project separately"
-		if d.file == l.file {
+		if earlier.file == l.file {
 			advice = "give each project its own file"
 		}
-		l.recordErrorAt(line, "project %s differs from project %s at %s:%d; %s", id, d.id, d.file, d.line, advice)
+		l.recordErrorAt(line, "project %s differs from project %s at %s:%d; %s", id, earlier.id, earlier.file, earlier.line, advice)
 		return
 	}
 
