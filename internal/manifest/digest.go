@@ -37,45 +37,56 @@ func Digest(patterns []string, bundles *npm.Cache) string {
 	for _, project := range slices.Sorted(maps.Keys(files.Projects)) {
 		h.Write([]byte(project + " "))
 	}
+	// These are the namespaces that a project uses without listing them, and that must get the safe defaults.
 	for _, namespace := range resources.RequiredNamespaces() {
 		h.Write([]byte(namespace.Key().String() + " "))
 	}
 
-	for _, obj := range resources {
-		file, _ := splitPlace(obj.Place)
-		// Replace the literal parts of secrets with the modification time.
-		for _, f := range resource.SecretFields(obj.Object) {
-			if hasLiteralText := placeholderPattern.ReplaceAllString(*f.Value, "") != ""; hasLiteralText {
-				*f.Value = strings.Join(placeholderPattern.FindAllString(*f.Value, -1), "") + modTime(file)
-			}
-		}
-
-		if m, ok := obj.Object.(*resource.Module); ok { // hashing the code is faster than encoding it
-			sum := sha256.Sum256(m.Payload)
-			m.Payload = sum[:]
-		}
-
-		data, err := resource.Encode(obj.Object)
+	for _, r := range resources {
+		input, err := digestInputOf(r)
 		if err != nil {
 			return ""
 		}
-		item, _ := json.Marshal([]string{obj.Key().Kind, string(data)}) // strings always encode
-		h.Write(item)
-		h.Write(obj.undecodedFields) // fields with variables, which could not be decoded
-
-		// Add the modification time of each file that a placeholder {file.PATH} names.
-		for _, match := range placeholderPattern.FindAllStringSubmatch(string(data), -1) {
-			source, name := match[1], match[2]
-			if source == "file" {
-				_ = json.Unmarshal([]byte(`"`+name+`"`), &name) // undoes the escapes of JSON
-				if !filepath.IsAbs(name) {
-					name = filepath.Join(filepath.Dir(file), name)
-				}
-				h.Write([]byte(modTime(name)))
-			}
-		}
+		h.Write(input)
 	}
 	return hex.EncodeToString(h.Sum(nil)[:8])
+}
+
+// digestInputOf returns the bytes that stand for a resource in [Digest]. It overwrites the resource's secrets and code.
+func digestInputOf(r Resource) ([]byte, error) {
+	file, _ := splitPlace(r.Place)
+	// Replace the literal parts of secrets with the modification time.
+	for _, f := range resource.SecretFields(r.Object) {
+		if hasLiteralText := placeholderPattern.ReplaceAllString(*f.Value, "") != ""; hasLiteralText {
+			*f.Value = strings.Join(placeholderPattern.FindAllString(*f.Value, -1), "") + modTime(file)
+		}
+	}
+
+	if m, ok := r.Object.(*resource.Module); ok { // hashing the code is faster than encoding it
+		sum := sha256.Sum256(m.Payload)
+		m.Payload = sum[:]
+	}
+
+	data, err := resource.Encode(r.Object)
+	if err != nil {
+		return nil, err
+	}
+	input, _ := json.Marshal([]string{r.Key().Kind, string(data)}) // strings always encode
+	input = append(input, r.undecodedFields...)                    // fields with variables, which could not be decoded
+
+	// Add the modification time of each file that a placeholder {file.PATH} names.
+	for _, match := range placeholderPattern.FindAllStringSubmatch(string(data), -1) {
+		source, name := match[1], match[2]
+		if source != "file" {
+			continue
+		}
+		_ = json.Unmarshal([]byte(`"`+name+`"`), &name) // undoes the escapes of JSON
+		if !filepath.IsAbs(name) {
+			name = filepath.Join(filepath.Dir(file), name)
+		}
+		input = append(input, modTime(name)...)
+	}
+	return input, nil
 }
 
 // modTime returns the modification time of a file, or "" if it is not accessible.

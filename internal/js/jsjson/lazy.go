@@ -67,19 +67,19 @@ func (lv *lazyValue) locateEntries() {
 	lv.codec.runExemptIf(lv.src.exemptFromCPULimit, func() {
 		p := lv.parserAt(lv.start())
 		const spare = 4 // extra capacity, so that adding an entry does not copy a huge slice
-		if lv.span.elementOffsets != nil {
-			// The scanner has already noted where the elements are.
+		switch {
+		case lv.span.elementOffsets != nil: // the scanner has already noted where the elements are
 			lv.elements = make([]uint32, lv.span.count)
 			for i, at := range lv.span.elementOffsets {
 				lv.elements[i] = at - uint32(lv.src.offsetInOriginal)
 			}
-		} else if lv.isArray {
+		case lv.isArray:
 			lv.elements = make([]uint32, 0, lv.span.count)
 			for more := p.enterContainer(']'); more; more = p.nextEntry(']') {
 				lv.elements = append(lv.elements, uint32(p.pos))
 				p.pos = p.valueEnd(p.pos)
 			}
-		} else {
+		default:
 			lv.members = p.members(make([]member, 0, lv.span.count+spare))
 			// If keys may be repeated or be integers, bring the members into the order that JavaScript gives
 			// properties.
@@ -253,17 +253,9 @@ func (lv *lazyValue) materialize() {
 		prototype := lv.target.Prototype()
 		_ = lv.target.SetPrototype(nil)
 		if lv.isArray {
-			for i, v := range lv.values {
-				lv.codec.host.StopIfInterrupted()
-				if v != absent {
-					lv.codec.putWithoutPrototype(lv.target, strconv.Itoa(i), lv.value(i))
-				}
-			}
-			_ = lv.target.Set("length", len(lv.values))
+			lv.putElementsInTarget()
 		} else {
-			for _, i := range lv.propertyOrder() {
-				lv.codec.putWithoutPrototype(lv.target, lv.codec.intern(lv.members[i].key), lv.value(int(i)))
-			}
+			lv.putMembersInTarget()
 		}
 		_ = lv.target.SetPrototype(prototype)
 	})
@@ -275,5 +267,21 @@ func (lv *lazyValue) materialize() {
 		target:       lv.target,
 		materialized: true,
 		traps:        goja.ProxyTrapConfig{Apply: lv.traps.Apply},
+	}
+}
+
+func (lv *lazyValue) putElementsInTarget() {
+	for i, v := range lv.values {
+		lv.codec.host.StopIfInterrupted()
+		if v != absent {
+			lv.codec.putWithoutPrototype(lv.target, strconv.Itoa(i), lv.value(i))
+		}
+	}
+	_ = lv.target.Set("length", len(lv.values))
+}
+
+func (lv *lazyValue) putMembersInTarget() {
+	for _, i := range lv.propertyOrder() {
+		lv.codec.putWithoutPrototype(lv.target, lv.codec.intern(lv.members[i].key), lv.value(int(i)))
 	}
 }
