@@ -12,7 +12,7 @@ import (
 )
 
 // projectKey is the top-level key that declares the project of a file, and of the files that are read with it and
-// declare none.
+// declare none. A project is a set of resource files that are deployed together, and own their resources.
 const projectKey = "project"
 
 // declaration is one use of [projectKey].
@@ -194,8 +194,8 @@ func (l *loader) recordErrorFor(r Resource, format string, args ...any) {
 	l.errs = append(l.errs, &Error{File: file, Line: line, Err: fmt.Errorf(format, args...)})
 }
 
-// hasOnlyDeclarations reports whether a mapping has a project, an edition or both, and nothing else. Next to unknown
-// keys, those two keys belong to another program.
+// hasOnlyDeclarations reports whether a mapping has a project, an edition (a year that selects defaults) or both, and
+// nothing else. Next to unknown keys, those two keys belong to another program.
 func hasOnlyDeclarations(tree *yaml.Node) bool {
 	for pair := range slices.Chunk(tree.Content, 2) {
 		key := pair[0].Value

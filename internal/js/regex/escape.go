@@ -81,7 +81,7 @@ func (t *translator) readCharacter(inClass bool) (string, error) {
 		return strictEscape(c, inClass), nil
 	}
 
-	switch name := strings.TrimSuffix(c[3:], "}"); {
+	switch name := strings.TrimSuffix(c[3:], "}"); { // c is \p{name} or \P{name}
 	case unicode.Scripts[name] != nil:
 		return "", fmt.Errorf(`\p{%s} is not supported; write \p{Script=%[1]s}`, name)
 	case strings.HasPrefix(name, "RGI_"), name == "Basic_Emoji", name == "Emoji_Keycap_Sequence":
