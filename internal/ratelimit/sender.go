@@ -43,14 +43,14 @@ func (p *peer) requestSnapshot() {
 }
 
 // enqueue adds to one of a node's queues without blocking. If the queue is full, the node gets a full snapshot instead.
-func enqueue[T any](o *peer, queue chan<- T, item T) {
-	if o.down.Load() { // it gets everything when it is back
+func enqueue[T any](p *peer, queue chan<- T, item T) {
+	if p.down.Load() { // it gets everything when it is back
 		return
 	}
 	select {
 	case queue <- item:
 	default:
-		o.requestSnapshot()
+		p.requestSnapshot()
 	}
 }
 

@@ -34,12 +34,12 @@ func (c *counter) isSettled(now int64) bool {
 // source is the ID of that process, or [allProcesses]. It also drops idle counters. Unless k is kindLegacy, it first
 // emits the positions of limits (see upgrade.go) and the names of models.
 func (l *Limiter) encodeSnapshot(
-	k kind,
+	messageKind kind,
 	source uint64,
 	selected func(*counter) bool,
 	emit func(message []byte) error,
 ) error {
-	if k != kindLegacy {
+	if messageKind != kindLegacy {
 		for _, message := range append(l.positionMessages(), l.modelMessages()...) {
 			if err := emit(message); err != nil {
 				return err
@@ -51,7 +51,7 @@ func (l *Limiter) encodeSnapshot(
 	messages := map[uint64][]byte{} // by the process that has counted
 	add := func(node uint64, c *counter, t tally) {
 		if messages[node] == nil {
-			messages[node] = newMessage(k, node)
+			messages[node] = newMessage(messageKind, node)
 		}
 		messages[node] = c.appendTally(messages[node], &t)
 	}
