@@ -19,8 +19,9 @@ func (l *Limiter) encodeCountersOf(node uint64, emit func(message []byte) error)
 		return l.encodeSnapshot(kindLegacy, node, (*counter).fitsLegacy, emit)
 	}
 	now := l.now()
-	upgraded := l.totals.maySeal.Load()
-	return l.encodeSnapshot(kindSnapshot, node, func(c *counter) bool { return !upgraded || !c.isSettled(now) }, emit)
+	allNodesReadTotals := l.totals.maySeal.Load()
+	isNeeded := func(c *counter) bool { return !allNodesReadTotals || !c.isSettled(now) }
+	return l.encodeSnapshot(kindSnapshot, node, isNeeded, emit)
 }
 
 // isSettled reports whether the counter's period has ended, and the totals have all its counts. Only releases without
@@ -74,18 +75,28 @@ func (l *Limiter) encodeSnapshot(
 			}
 		})
 
-		// After each shard, emit the messages that are large enough. Emit all if too much is buffered, and at the end.
-		buffered := 0
-		for _, message := range messages {
-			buffered += len(message)
+		isLastShard := i == shardCount-1
+		if err := emitDueMessages(messages, isLastShard, emit); err != nil {
+			return err
 		}
-		for node, message := range messages {
-			if len(message) >= snapshotMessageSize || buffered >= maxBuffered || i == shardCount-1 {
-				if err := emit(message); err != nil {
-					return err
-				}
-				delete(messages, node)
+	}
+	return nil
+}
+
+// emitDueMessages emits the messages that are large enough, and deletes them from the map. It emits all if flushAll is
+// set, or if too much is buffered.
+func emitDueMessages(messages map[uint64][]byte, flushAll bool, emit func(message []byte) error) error {
+	buffered := 0
+	for _, message := range messages {
+		buffered += len(message)
+	}
+
+	for node, message := range messages {
+		if len(message) >= snapshotMessageSize || buffered >= maxBuffered || flushAll {
+			if err := emit(message); err != nil {
+				return err
 			}
+			delete(messages, node)
 		}
 	}
 	return nil

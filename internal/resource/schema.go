@@ -47,15 +47,13 @@ func (c *Collection) Fingerprint() string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%s\n", c.Type)
 
+	canonical := []byte(c.Schema) // a schema that cannot be made canonical counts as it is
 	if doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(c.Schema)); err == nil {
-		canonical, err := MarshalUnescaped(doc)
-		if err != nil {
-			canonical = c.Schema
+		if encoded, err := MarshalUnescaped(doc); err == nil {
+			canonical = encoded
 		}
-		h.Write(canonical)
-	} else {
-		h.Write(c.Schema)
 	}
+	h.Write(canonical)
 
 	return hex.EncodeToString(h.Sum(nil)[:16])
 }
