@@ -42,7 +42,7 @@ func (p *peer) requestSnapshot() {
 	}
 }
 
-// enqueue adds to one of a node's queues without blocking. If the queue is full, the node gets a full snapshot instead.
+// enqueue adds an item to one of p's queues without blocking. If the queue is full, p gets a full snapshot instead.
 func enqueue[T any](p *peer, queue chan<- T, item T) {
 	if p.down.Load() { // it gets everything when it is back
 		return
@@ -105,8 +105,8 @@ func (s sender) sendUpdates() {
 			waiting = coalesce(waiting, <-s.updates)
 		}
 
-		// The bundler packs messages into bundles. Older releases need several, which are sent concurrently to save
-		// round trips.
+		// The bundler packs messages into bundles, so that one request carries them all. Older releases need several
+		// requests, which are sent concurrently to save round trips.
 		var sends errgroup.Group
 		bundler := s.limiter.newBundler(s.cluster, func(message []byte) error {
 			sends.Go(func() error { return s.send(message) })

@@ -5,7 +5,8 @@ import "slices"
 // allProcesses selects the counts of every process, in place of the ID of one.
 const allProcesses = 0
 
-// encodeCountsOf encodes the counters and totals of a process, as far as the other nodes can read them.
+// encodeCountsOf encodes the counters and usage totals of a process, as far as the other nodes can read them. A cluster
+// that is mixed, because it has nodes of older releases, gets no totals.
 func (l *Limiter) encodeCountsOf(node uint64, emit func(message []byte) error) error {
 	if err := l.encodeCountersOf(node, emit); err != nil || l.Mixed() {
 		return err
@@ -31,9 +32,9 @@ func (c *counter) isSettled(now int64) bool {
 	return ended && !slices.ContainsFunc(c.others, func(o otherTally) bool { return !keepsTotals(o.node) })
 }
 
-// encodeSnapshot passes to emit messages of the kind k with the counts that one process has in the selected counters.
-// source is the ID of that process, or [allProcesses]. It also drops idle counters. Unless k is kindLegacy, it first
-// emits the positions of limits (see upgrade.go) and the names of models.
+// encodeSnapshot passes to emit messages of messageKind with the counts that one process has in the selected counters.
+// source is the ID of that process, or [allProcesses]. It also drops idle counters. Unless messageKind is kindLegacy,
+// it first emits the positions of limits (see upgrade.go) and the names of models.
 func (l *Limiter) encodeSnapshot(
 	messageKind kind,
 	source uint64,

@@ -45,8 +45,8 @@ func HashValue(text string) (hash string, err error) {
 	return hex.EncodeToString(sum[:]), err
 }
 
-// hashValueAndCheck validates the fields hash and value of a key or token, whose kind is named for the messages. If
-// there is a value, it replaces that with its hash.
+// hashValueAndCheck validates the fields hash and value of a key or token. kind is "key" or "token", for the messages.
+// If there is a plaintext value, it sets hash from it, and clears value.
 func hashValueAndCheck(kind string, hash, value *string) (errs []error) {
 	*hash = strings.ToLower(*hash)
 	if *value != "" {

@@ -31,7 +31,8 @@ const (
 	JavaScript = "javascript"
 )
 
-// The editions of modules. A module that states none behaves as one of Edition2026.
+// The editions of modules. An edition selects a set of defaults. A module that states none behaves as one of
+// Edition2026.
 const (
 	Edition2026 = 2026
 	Edition2027 = 2027
