@@ -134,14 +134,14 @@ func (b *batch) putChunk(index uint64, data []byte) error {
 	header := chunkHeader{index: index}
 
 	if old := chunks.Get(sum[:]); old != nil {
-		h, _, err := cutChunkHeader(old)
+		oldHeader, _, err := cutChunkHeader(old)
 		if err != nil {
 			return err
 		}
-		if err := order.Delete(indexKey(h.index)); err != nil {
+		if err := order.Delete(indexKey(oldHeader.index)); err != nil {
 			return err
 		}
-		header.refCount = h.refCount
+		header.refCount = oldHeader.refCount
 	} else {
 		b.meta.chunkBytes += uint64(len(data))
 	}

@@ -165,8 +165,8 @@ func (db *DB) VersionOfEntry(entry uint64) uint64 { return entry + db.currentMet
 // EntryOfVersion returns the index of the log entry that assigned version, or 0 if version predates the last
 // [Command.Anew].
 func (db *DB) EntryOfVersion(version uint64) uint64 {
-	ahead := db.currentMeta().versionOffset
-	return max(version, ahead) - ahead
+	offset := db.currentMeta().versionOffset
+	return max(version, offset) - offset
 }
 
 func readMeta(tx *bolt.Tx) (meta, error) {

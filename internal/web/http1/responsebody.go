@@ -83,8 +83,8 @@ func (b *responseBody) finish(err error) error {
 	b.err = err
 
 	c := b.conn
-	notCanceled := b.stopCloseOnCancel()
-	complete := err == io.EOF && notCanceled //nolint:errorlint // readers return it unwrapped
+	stoppedBeforeCancel := b.stopCloseOnCancel()
+	complete := err == io.EOF && stoppedBeforeCancel //nolint:errorlint // readers return it unwrapped
 	if !complete || !b.leavesReusable(c) {
 		c.close()
 		// A failed read may only be the result of the cancellation, whose cause is then the better error.
