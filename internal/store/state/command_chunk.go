@@ -200,9 +200,8 @@ func (b *batch) assembleChunks(large *largeCommand) (command []byte, rejection, 
 	chunks := b.tx.Bucket(bucketChunks)
 	const slack = 1024 // Encode checks the size before it appends the checksum
 	if large.size > MaxCommandSize+slack {
-		return nil, resource.Errorf(
-			resource.TooLarge, "a command must not be larger than %d bytes", MaxCommandSize,
-		), nil
+		rejection = resource.Errorf(resource.TooLarge, "a command must not be larger than %d bytes", MaxCommandSize)
+		return nil, rejection, nil
 	}
 
 	command = make([]byte, 0, large.size)
