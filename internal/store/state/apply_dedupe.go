@@ -35,8 +35,9 @@ func (m *meta) checkNotForgotten(cmd *Command) error {
 	}
 }
 
-// Flags of an operation's result. For deduplication, each command ID is stored with its log index and with the flags
-// and version of each operation. Failed commands are not stored: they changed nothing, so a retry can run normally.
+// These are the flags of an operation's result. For deduplication, each command ID is stored with its log index and
+// with the flags and version of each operation. Failed commands are not stored: they changed nothing, so a retry can
+// run normally.
 const (
 	flagCreated = 1
 	flagChanged = 2

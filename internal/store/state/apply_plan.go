@@ -21,7 +21,7 @@ type plan struct {
 	version     uint64 // the version that changed resources get
 	now         time.Time
 	effectByKey map[resource.Key]*effect
-	effects     []*effect // the values of touched, in insertion order
+	effects     []*effect // the values of effectByKey, in insertion order
 	results     []OpResult
 	failures    []failure
 	clusterID   string
@@ -49,8 +49,8 @@ type failure struct {
 
 func (e *effect) changed() bool { return !equalStored(e.old, e.new) }
 
-// newPlan computes the effects of changes, the command at the given log index, without writing them. It returns only
-// database errors. Rejected operations are recorded in the plan's failures field.
+// newPlan computes the effects of changes, which make up the command at the given log index, without writing them. It
+// returns only database errors. Rejected operations are recorded in the plan's failures field.
 func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time) (*plan, error) {
 	p := &plan{tx: tx, version: m.version(index), now: now, effectByKey: map[resource.Key]*effect{}}
 

@@ -36,7 +36,7 @@ type upload struct {
 	timer     *time.Timer // for ResponseHeaderTimeout, which starts when the request is sent
 }
 
-// startUpload starts to send req, which has a simple header.
+// startUpload starts to send req, whose header must be simple enough for appendHeader.
 func (c *conn) startUpload(req *http.Request) *upload {
 	u := &upload{conn: c, done: make(chan struct{})}
 	buf := uploadBuffers.Get().(*[uploadBufferSize]byte)
