@@ -122,11 +122,11 @@ func (s Schedule) isRepeated(t time.Time) bool {
 	}
 
 	t = t.In(s.zone)
-	change, _ := t.ZoneBounds()
-	if change.IsZero() {
+	transition, _ := t.ZoneBounds()
+	if transition.IsZero() {
 		return false
 	}
-	_, before := change.Add(-time.Second).Zone()
-	_, after := t.Zone()
-	return t.Sub(change) < time.Duration(before-after)*time.Second
+	_, offsetBefore := transition.Add(-time.Second).Zone()
+	_, offsetAfter := t.Zone()
+	return t.Sub(transition) < time.Duration(offsetBefore-offsetAfter)*time.Second
 }

@@ -73,10 +73,10 @@ func endsInComment(before string) bool {
 const encryptedHeader = "Proc-Type"
 
 // decode decodes the content of a block. It ignores all headers but that of an encrypted key, whose data it leaves out.
-func decode(kind, content string) (*pem.Block, error) {
+func decode(blockType, content string) (*pem.Block, error) {
 	content = escapePattern.ReplaceAllString(content, "\n")
 	if strings.Contains(content, encryptedHeader+":") {
-		return &pem.Block{Type: kind, Headers: map[string]string{encryptedHeader: "4,ENCRYPTED"}}, nil
+		return &pem.Block{Type: blockType, Headers: map[string]string{encryptedHeader: "4,ENCRYPTED"}}, nil
 	}
 
 	var digits strings.Builder
@@ -97,7 +97,7 @@ func decode(kind, content string) (*pem.Block, error) {
 	case len(data) == 0:
 		return nil, errors.New("is empty")
 	}
-	return &pem.Block{Type: kind, Bytes: data}, nil
+	return &pem.Block{Type: blockType, Bytes: data}, nil
 }
 
 // dropNonDigitFiller is a mapping for [strings.Map] that removes what may stand between the digits of base64: white
