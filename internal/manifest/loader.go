@@ -252,7 +252,8 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 	})
 
 	l.warnings = append(l.warnings, l.unexpanded.Unique().AttributedTo(obj.Key())...)
-	if payload.module, ok = obj.(*resource.Module); ok && payload.path != "" {
+	if m, ok := obj.(*resource.Module); ok && payload.path != "" {
+		payload.module = m
 		l.payloadFiles = append(l.payloadFiles, payload)
 	}
 }

@@ -46,12 +46,14 @@ func (l *Limiter) carry(e Entry, p Period, key Key, amounts func(count int64) Am
 		return
 	}
 
-	dst := totalKey{e.Namespace, e.Account, e.Item, p.endDate}
-	partTerms := terms{0, &allowance{e.Plan, e.Limit, e.Calendar}} // the plan and limit, without a time
+	dst := totalKey{namespace: e.Namespace, Account: e.Account, Item: e.Item, date: p.endDate}
+	// Without setAt, any other terms of the part take precedence over these.
+	partTerms := terms{allowance: &allowance{plan: e.Plan, limit: e.Limit, calendar: e.Calendar}}
 	for _, other := range c.others {
 		if !keepsTotals(other.node) && other.sum > 0 {
 			// After a reset, the node counts from zero again, so it needs another part.
-			l.totals.merge(dst, totalPart{other.node ^ uint64(c.resetAt), partTerms, amounts(int64(other.sum))})
+			partID := other.node ^ uint64(c.resetAt)
+			l.totals.merge(dst, totalPart{id: partID, terms: partTerms, Amounts: amounts(int64(other.sum))})
 		}
 	}
 }
