@@ -27,12 +27,12 @@ type loader struct {
 	file      string // its name in errors
 	dir       string // the directory that its payload files are relative to
 	converter *converter
-	edition   edition
-	itemCount int // how many resources it has listed so far
+	edition   edition // the set of defaults that the file selects
+	itemCount int     // how many resources it has listed so far
 
 	// These describe the resource that is being read.
-	unexpanded lint.Findings // warnings about variables that stay as text
-	templates  []resource.Template
+	unexpanded lint.Findings       // warnings about variables that stay as text
+	templates  []resource.Template // its fields before their variables were expanded
 
 	// These collect the results of all files.
 	resources                Resources
@@ -41,7 +41,7 @@ type loader struct {
 	payloadFiles             []payloadFile           // the modules among resources that have a payloadFile
 	skipped                  []string                // see [Files.SkippedFiles]
 	nonResourceFiles         map[string]bool         // the files of other programs
-	placeholdersWithoutValue []string                // placeholders without a value
+	placeholdersWithoutValue []string
 	project                  declarations
 	errs                     []*Error
 	warnings                 lint.Findings
@@ -258,8 +258,9 @@ func (l *loader) loadResource(kind *resource.Kind, node *yaml.Node) {
 	}
 }
 
-// readPayloadFile reads the file that a key such as payloadFile names, relative to the resource file, and replaces that
-// key with the field itself. ok is false if it has recorded an error.
+// readPayloadFile reads the file that a key such as payloadFile names, relative to the resource file. It returns fields
+// with that key replaced by the field itself, and the file as src, which is zero if there is no such key. ok is false
+// if it has recorded an error.
 func (l *loader) readPayloadFile(
 	kind *resource.Kind, node *yaml.Node, fields []member,
 ) (_ []member, src payloadFile, ok bool) {

@@ -115,7 +115,7 @@ func (e *Encoder) Encode(obj resource.Object) (err error) {
 	return err
 }
 
-// withProject adds the declaration of the project to the beginning of a file.
+// withProject adds the declaration of the project, if there is one, to the beginning of a file.
 func (e *Encoder) withProject(beginning []byte) ([]byte, error) {
 	switch {
 	case e.writer.Project == "":

@@ -2,7 +2,8 @@ package ratelimit
 
 import "encoding/binary"
 
-// Backup encodes the totals and the counters that survive a restart. Each record is like a file with one message.
+// Backup passes the totals and the counters that survive a restart to add, as records. Each record has the format of a
+// saved file with one message: the time, the message's length, and the message.
 func (l *Limiter) Backup(add func(record []byte) error) error {
 	addMessage := func(message []byte) error {
 		record := binary.LittleEndian.AppendUint64(nil, uint64(l.now()))

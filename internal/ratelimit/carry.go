@@ -1,7 +1,8 @@
 package ratelimit
 
-// Releases up to 0.4.0 keep no totals, so their counts are copied from the counters of limits. Those have a part for
-// each start of a node, like totals. Any node can therefore copy the parts of older nodes, as often as it likes.
+// A total is what a consumer has used in a period, for usage reports. Releases up to 0.4.0 keep no totals, so their
+// counts are copied ("carried") from the counters of limits. Like totals, those counters have a separate part for each
+// start of a node. Any node can therefore copy the parts of older nodes, as often as it likes.
 
 // The ID of a node that keeps totals begins with keepsTotalsMark. Older nodes relay and save counts under the IDs of
 // the nodes that counted them, so the mark reaches wherever the counts do.

@@ -17,7 +17,7 @@ func RuntimePragma(code string) string {
 	switch m := pragma.FindStringSubmatch(code); {
 	case m == nil:
 		return ""
-	case m[1] == "":
+	case m[1] == "": // "@jsx h", without ImportSource
 		return "\n/** @jsxRuntime classic */"
 	}
 	return "\n/** @jsxRuntime automatic */"

@@ -14,8 +14,8 @@ import (
 	cron "github.com/netresearch/go-cron"
 )
 
-// syntax has five fields, as crontab(5): if both the day of the month and that of the week are
-// restricted, either is enough. Intervals are multiples since 1970, so that all nodes agree on them.
+// syntax has five fields, as in crontab(5): if both the day of the month and that of the week are restricted, either is
+// enough. An interval such as @every 10m runs at its multiples since 1970, so that all nodes agree on the times.
 const syntax = cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow |
 	cron.Descriptor | cron.DowOrDom | cron.StepWildcard | cron.StrictDays | cron.AlignEvery
 

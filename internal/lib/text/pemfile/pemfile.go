@@ -24,8 +24,8 @@ var (
 // Has reports whether text has a line that begins or ends a block.
 func Has(text string) bool { return boundaryPattern.MatchString(text) }
 
-// Decode reads all blocks. The error completes a sentence that begins with what the text is, and
-// says which block is damaged. It does not repeat the text.
+// Decode reads all blocks. An error says which block is damaged, without repeating the text. It reads like "is
+// damaged: …", so the caller puts the name of the text in front.
 func Decode(text string) ([]*pem.Block, error) {
 	var blocks []*pem.Block
 	contentStart := -1 // where the content of the open block begins, or -1 outside a block
@@ -72,7 +72,8 @@ func endsInComment(before string) bool {
 // encryptedHeader is the header of a key that a passphrase protects.
 const encryptedHeader = "Proc-Type"
 
-// decode decodes the content of a block. It ignores all headers but that of an encrypted key, whose data it leaves out.
+// decode decodes the content of a block, and ignores its headers. For an encrypted key, it returns a block that has
+// only the header which says so, and no data.
 func decode(blockType, content string) (*pem.Block, error) {
 	content = escapePattern.ReplaceAllString(content, "\n")
 	if strings.Contains(content, encryptedHeader+":") {
@@ -109,8 +110,8 @@ func dropNonDigitFiller(r rune) rune {
 	return r
 }
 
-// PrivateKey finds the private key among blocks. The error completes the same sentence as that of
-// [Decode].
+// PrivateKey finds the private key among blocks. As with [Decode], the caller puts the name of the text in front of an
+// error.
 func PrivateKey(blocks []*pem.Block) (*pem.Block, error) {
 	for _, b := range blocks {
 		switch {
