@@ -235,16 +235,7 @@ func NormalizeHostHeader(header string) (normal string, ok bool) {
 		canonical = "[" + string(shortestForm) + "]"
 	} else {
 		canonical = strings.ToLower(strings.TrimSuffix(host, "."))
-		previous := byte('.') // so that a leading dot is an empty label
-		for _, c := range []byte(canonical) {
-			emptyLabel := c == '.' && previous == '.'
-			allowed := (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '.' || c == '-' || c == '_'
-			if emptyLabel || !allowed {
-				return "", false
-			}
-			previous = c
-		}
-		if previous == '.' && header != "" { // the last label is empty
+		if header != "" && !hasValidLabels(canonical) {
 			return "", false
 		}
 	}
@@ -253,6 +244,21 @@ func NormalizeHostHeader(header string) (normal string, ok bool) {
 		return header, true
 	}
 	return canonical + port, true
+}
+
+// hasValidLabels reports whether host is one or more non-empty labels of lower-case letters, digits, hyphens and
+// underscores, separated by dots.
+func hasValidLabels(host string) bool {
+	previous := byte('.') // so that a leading dot is an empty label
+	for _, c := range []byte(host) {
+		emptyLabel := c == '.' && previous == '.'
+		allowed := (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '.' || c == '-' || c == '_'
+		if emptyLabel || !allowed {
+			return false
+		}
+		previous = c
+	}
+	return previous != '.' // otherwise the last label is empty
 }
 
 // canonicalHostWithoutPort is [CanonicalHost] for a host without a port.

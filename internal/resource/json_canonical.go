@@ -203,8 +203,11 @@ const maxLinearSearch = 16
 // returns true.
 func (ms *memberSet) addOrReplace(text []byte, m memberSpan) (replaced bool) {
 	name := text[m.from:m.nameEnd]
-	i, found := ms.indexByName[string(name)]
-	if ms.indexByName == nil {
+	var i int
+	var found bool
+	if ms.indexByName != nil {
+		i, found = ms.indexByName[string(name)]
+	} else {
 		i = slices.IndexFunc(ms.list, func(other memberSpan) bool {
 			return bytes.Equal(text[other.from:other.nameEnd], name)
 		})

@@ -55,8 +55,8 @@ func DomainFindings(d *resource.Domain, takenBy func(host string) string) Findin
 				otherNamespace)
 		case isExact && d.TLS != resource.TLSOff && strings.Contains(pattern.Text, "_"):
 			findings.Add(NoCertificate, field, "no certificate is obtained for %s, because of the underscore", text)
-			// With tls: each, a certificate is obtained for each matching host, but only if a dot follows the star.
 		case pattern.Form == resource.HostSuffix && d.TLS == resource.TLSEach && pattern.Text[0] != '.':
+			// With tls: each, a certificate is obtained for each matching host, but only if a dot follows the star.
 			findings.Add(NoCertificate, field,
 				"no certificates are obtained under %s, which also matches unrelated hosts; did you mean *.%s?",
 				text, pattern.Text)

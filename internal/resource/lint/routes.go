@@ -126,22 +126,7 @@ var (
 // pathProblem says why a path pattern does not match what it appears to, in words that follow the pattern in a
 // sentence. It returns "" if the pattern is fine.
 func pathProblem(pattern string) string {
-	// Replace each parameter with {}, so that its regular expression is not mistaken for a foreign syntax.
-	var b strings.Builder
-	for rest := pattern; rest != ""; {
-		end := strings.IndexByte(rest, '{')
-		if end < 0 {
-			end = len(rest)
-		}
-		b.WriteString(rest[:end])
-		rest = rest[end:]
-		if rest != "" {
-			b.WriteString("{}")
-			rest = rest[resource.LeadingParamLen(rest):]
-		}
-	}
-	withoutParams := b.String()
-
+	withoutParams := blankParams(pattern) // so that their regular expressions are not mistaken for a foreign syntax
 	switch {
 	case strings.ContainsAny(withoutParams, "?#"):
 		return "matches no URL with that query or fragment, because only the path is compared"
@@ -168,4 +153,22 @@ func pathProblem(pattern string) string {
 		}
 	}
 	return ""
+}
+
+// blankParams replaces each parameter of a path pattern with {}.
+func blankParams(pattern string) string {
+	var b strings.Builder
+	for rest := pattern; rest != ""; {
+		end := strings.IndexByte(rest, '{')
+		if end < 0 {
+			end = len(rest)
+		}
+		b.WriteString(rest[:end])
+		rest = rest[end:]
+		if rest != "" {
+			b.WriteString("{}")
+			rest = rest[resource.LeadingParamLen(rest):]
+		}
+	}
+	return b.String()
 }
