@@ -154,6 +154,7 @@ func (c *canonicalizer) copyString() {
 }
 
 // copyUnicodeEscape copies an escape whose \u has been consumed. It writes the character itself where JSON allows that.
+// An unpaired surrogate stays an escape.
 func (c *canonicalizer) copyUnicodeEscape() {
 	digits := c.in[:4]
 	c.in = c.in[4:]
@@ -168,7 +169,6 @@ func (c *canonicalizer) copyUnicodeEscape() {
 				return
 			}
 		}
-		// An unpaired surrogate stays an escape.
 		c.out = append(append(c.out, `\u`...), bytes.ToLower(digits)...)
 		return
 	}

@@ -51,7 +51,8 @@ func (p IP) Findings() (f Findings) {
 	return f
 }
 
-// CacheFindings returns the warnings about the policy cache. entrySize is how much of size the smallest response uses.
+// CacheFindings returns the warnings about the policy cache, given its options purge and size. entrySize is how many
+// bytes of size the smallest response uses.
 func CacheFindings(purge []string, size, entrySize int64) (f Findings) {
 	f.checkRanges("purge", purge)
 	f.addIf(size > 0 && size <= 8*entrySize, OptionUnit, "size",
@@ -71,7 +72,8 @@ var redirToStatus = regexp.MustCompile(
 	`(?m)^\s*redir\s+"?(/\S*?)"?[ \t]+(\d{3}|permanent|temporary|html)[ \t]*(#.*)?$`,
 )
 
-// DirectiveFindings returns the warnings about the policy caddy. unset is like [Condition.Unset].
+// DirectiveFindings returns the warnings about the policy caddy, whose Caddyfile directives are in text. unset names
+// the placeholders in text that no request has, and onRoute says whether the step belongs to a route.
 func DirectiveFindings(text string, unset []string, onRoute bool) (f Findings) {
 	for _, match := range redirToStatus.FindAllStringSubmatch(text, -1) {
 		f.Add(redirectMatcher, "",
