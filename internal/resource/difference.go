@@ -132,15 +132,15 @@ func eachChangedItem(before, after []json.RawMessage, visit func(i int, a, b jso
 	}
 
 	for i := firstChanged; i < max(len(before), len(after)); i++ {
-		a := json.RawMessage("{}")
-		b := json.RawMessage("{}")
+		oldItem := json.RawMessage("{}")
+		newItem := json.RawMessage("{}")
 		if i < len(before) {
-			a = before[i]
+			oldItem = before[i]
 		}
 		if i < len(after) {
-			b = after[i]
+			newItem = after[i]
 		}
-		visit(i, a, b)
+		visit(i, oldItem, newItem)
 	}
 }
 

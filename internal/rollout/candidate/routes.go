@@ -196,12 +196,12 @@ func (t *Tally) CountResponse(request *OpenRequest, status int, failed bool) {
 	// Only successes count for latency: errors are often quick, so a change that repairs them would look like a
 	// slowdown.
 	if succeeded && !request.CacheHit {
-		usual := &cmp.Or(route, &tallies.total).baselineLatency
-		outcomes[sigAboveMedian] = tallies.latencySample(request, usual, sigAboveMedian)
-		outcomes[sigAboveP95] = tallies.latencySample(request, usual, sigAboveP95)
+		baselineLatency := &cmp.Or(route, &tallies.total).baselineLatency
+		outcomes[sigAboveMedian] = tallies.latencySample(request, baselineLatency, sigAboveMedian)
+		outcomes[sigAboveP95] = tallies.latencySample(request, baselineLatency, sigAboveP95)
 		tallies.countSlow(request, took, route)
 		if group == baseline {
-			usual.observe(took)
+			baselineLatency.observe(took)
 		}
 	}
 
@@ -227,7 +227,7 @@ func oneRequest(failed bool) Served {
 // latencySample returns what a request adds to a signal of latency: one request, which counts as a failure if it was
 // slow. usual has the latencies of the baseline. It adds nothing if the canary has no limit on latency, or no baseline
 // to compare with.
-func (rt *routeTallies) latencySample(request *OpenRequest, usual *histogram, signal int) Served {
+func (rt *routeTallies) latencySample(request *OpenRequest, baselineLatency *histogram, signal int) Served {
 	if request.maxLatency == 0 {
 		return Served{}
 	}
@@ -238,7 +238,7 @@ func (rt *routeTallies) latencySample(request *OpenRequest, usual *histogram, si
 		earlier = EarlierTraffic{}
 	}
 
-	limit := usual.slowThreshold(signal, earlier)
+	limit := baselineLatency.slowThreshold(signal, earlier)
 	if limit == 0 {
 		return Served{}
 	}
@@ -255,11 +255,11 @@ func (rt *routeTallies) countSlow(request *OpenRequest, took time.Duration, rout
 	}
 
 	tally := cmp.Or(route, &rt.total)
-	usual := &tally.baselineLatency
+	baselineLatency := &tally.baselineLatency
 	uncached := &tally.latencyAsMisses
 	for signal := sigAboveMedian; signal <= sigAboveP95; signal++ {
-		limit := usual.percentileLowerBound(signal, rt.earlier[request.Route.withoutIndirect()])
-		if p := percentiles[signal]; usual.n < p.minRequests { // a warm cache may leave the baseline without any miss
+		limit := baselineLatency.percentileLowerBound(signal, rt.earlier[request.Route.withoutIndirect()])
+		if p := percentiles[signal]; baselineLatency.n < p.minRequests { // a warm cache may leave the baseline without any miss
 			limit = max(limit, uncached.nthFastest(uncached.n*(1-p.fractionAbove)))
 		}
 		outcome := oneRequest(took > limit+request.maxLatency)
@@ -317,7 +317,7 @@ func (r *routeTally) ignoresClient(recentFailures *[clientBuckets]uint8, clientB
 		return false
 	}
 
-	var worstClients, onRoute, inTotal uint64
+	var worstClients, requestsOnRoute, requestsInTotal uint64
 	for i, n := range recentFailures {
 		if n < recentFailures[clientBucket] {
 			continue
@@ -326,12 +326,12 @@ func (r *routeTally) ignoresClient(recentFailures *[clientBuckets]uint8, clientB
 		if worstClients > 2 {
 			return false
 		}
-		onRoute += r.requests[i]
-		inTotal += total.requests[i]
+		requestsOnRoute += r.requests[i]
+		requestsInTotal += total.requests[i]
 	}
 
 	// The worst clients must send less than a third of all requests, and less than 90% of the route's.
-	return 3*inTotal < total.Live.Requests+total.Canary.Requests && 10*onRoute < 9*(r.Live.Requests+r.Canary.Requests)
+	return 3*requestsInTotal < total.Live.Requests+total.Canary.Requests && 10*requestsOnRoute < 9*(r.Live.Requests+r.Canary.Requests)
 }
 
 func (rt *routeTallies) latencies() (l Latencies) {
