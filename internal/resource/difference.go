@@ -119,14 +119,14 @@ func stepDifferences(before, after json.RawMessage) []Difference {
 
 // eachChangedItem calls visit for each pair of items with the same index in two lists of objects. It skips the equal
 // items at both ends, which may have moved. A missing item is passed as an empty object.
-func eachChangedItem(before, after []json.RawMessage, visit func(i int, a, b json.RawMessage)) {
+func eachChangedItem(before, after []json.RawMessage, visit func(i int, oldItem, newItem json.RawMessage)) {
 	// Skip the equal items at the start, and then those at the end.
 	firstChanged := 0
-	for len(before) > firstChanged && len(after) > firstChanged && bytes.Equal(before[firstChanged], after[firstChanged]) {
+	bothHaveMore := func() bool { return len(before) > firstChanged && len(after) > firstChanged }
+	for bothHaveMore() && bytes.Equal(before[firstChanged], after[firstChanged]) {
 		firstChanged++
 	}
-
-	for len(before) > firstChanged && len(after) > firstChanged && bytes.Equal(before[len(before)-1], after[len(after)-1]) {
+	for bothHaveMore() && bytes.Equal(before[len(before)-1], after[len(after)-1]) {
 		before = before[:len(before)-1]
 		after = after[:len(after)-1]
 	}
@@ -165,9 +165,8 @@ func memberDifferences(path string, before, after json.RawMessage, depth int) (d
 		memberPath := path + memberSelector(name)
 		// The policy "headers" can set a credential, so its options are compared in a way that masks credentials.
 		if name == "headers" && depth == stepDepth {
-			diffs = append(
-				diffs,
-				maskedValueDifferences(memberPath, []string{name}, oldMembers[name], newMembers[name])...)
+			masked := maskedValueDifferences(memberPath, []string{name}, oldMembers[name], newMembers[name])
+			diffs = append(diffs, masked...)
 			continue
 		}
 		diffs = append(diffs, memberDifferences(memberPath, oldMembers[name], newMembers[name], depth-1)...)

@@ -331,7 +331,8 @@ func (r *routeTally) ignoresClient(recentFailures *[clientBuckets]uint8, clientB
 	}
 
 	// The worst clients must send less than a third of all requests, and less than 90% of the route's.
-	return 3*requestsInTotal < total.Live.Requests+total.Canary.Requests && 10*requestsOnRoute < 9*(r.Live.Requests+r.Canary.Requests)
+	return 3*requestsInTotal < total.Live.Requests+total.Canary.Requests &&
+		10*requestsOnRoute < 9*(r.Live.Requests+r.Canary.Requests)
 }
 
 func (rt *routeTallies) latencies() (l Latencies) {
