@@ -20,7 +20,7 @@ type Difference struct {
 	// Old and New are the values as JSON. They are absent for fields that are large or secret.
 	Old json.RawMessage `json:"old,omitempty"`
 	New json.RawMessage `json:"new,omitempty"`
-	// Lines is a unified diff, for a field that holds a file. It is empty if either version of the file is.
+	// Lines is a unified diff, for a field that holds a file. It is empty if either version of the file is empty.
 	Lines string `json:"lines,omitempty"`
 }
 
@@ -39,7 +39,7 @@ func Differences(before, after Object) ([]Difference, error) {
 			continue
 		}
 
-		if f.Name == "use" {
+		if f.Name == "use" { // the steps are compared one by one
 			diffs = append(diffs, stepDifferences(oldJSON, newJSON)...)
 			continue
 		}
@@ -49,6 +49,7 @@ func Differences(before, after Object) ([]Difference, error) {
 			continue
 		}
 
+		// A quiet field is large or secret, so its values are left out.
 		d := Difference{Field: f.Name}
 		_, isModule := after.(*Module)
 		oldText, isFileContent := oldValue.([]byte)
@@ -104,6 +105,7 @@ func stepDifferences(before, after json.RawMessage) []Difference {
 		diffs = append(diffs, memberDifferences(indexPath("use", i), a, b, stepDepth)...)
 	})
 
+	// Hide the values that may contain passwords.
 	for i := range diffs {
 		if freeFormPath.MatchString(diffs[i].Field) {
 			diffs[i].Old = nil

@@ -16,7 +16,8 @@ const (
 	clientBuckets = 64
 )
 
-// The signals: the rates that a canary is judged by. Nodes exchange arrays in this order, so a new one must come last.
+// The signals: the rates that a canary is judged by. A canary serves a change to a share of the requests, and the other
+// requests are its baseline. Nodes exchange arrays in this order, so a new signal must come last.
 const (
 	sigFailures = iota
 	sigRejections
@@ -46,7 +47,8 @@ type Group struct {
 	Rejected uint64 `json:"rejected,omitempty"`
 	// Redirected are the redirects of upstreams. They are counted only with [Rules2].
 	Redirected uint64 `json:"redirected,omitempty"`
-	// Unanswered are waiting for their response, and Overdue have done so for [maxWait].
+	// Unanswered counts the requests that are waiting for their response, and Overdue those that have waited for
+	// [maxWait].
 	Unanswered uint64 `json:"unanswered,omitempty"`
 	Overdue    uint64 `json:"overdue,omitempty"`
 	// Judged has, for each signal, the requests without those of the worst clients. Only nodes exchange it.
@@ -82,7 +84,8 @@ func (g Group) sample(signal int) sample {
 	return sampleOf(g.Judged[signal])
 }
 
-// since returns the requests that have ended after an earlier count. It fails if a node has lost its counts meanwhile.
+// since returns the requests that have ended after an earlier count. ok is false if a count has decreased, because a
+// node has lost its counts meanwhile.
 func (g Group) since(earlier Group) (_ Group, ok bool) {
 	ok = g.Rejected >= earlier.Rejected && g.Redirected >= earlier.Redirected
 	minus := func(a, b Served) Served {
@@ -159,6 +162,7 @@ type routeTally struct {
 	recentFailures [2][numSignals][clientBuckets]uint8
 }
 
+// maxRecent is the number of one client's failures at which all recent failures are halved.
 const maxRecent = 8
 
 // CountResponse counts the response to an affected request of a canary or its baseline: its outcome for each signal,
@@ -217,6 +221,8 @@ func (t *Tally) CountResponse(request *OpenRequest, status int, failed bool) {
 	}
 }
 
+// oneRequest returns the counts of a single request. For a signal other than sigFailures, failed means that the request
+// shows that signal.
 func oneRequest(failed bool) Served {
 	if failed {
 		return Served{Requests: 1, Failures: 1}
@@ -225,8 +231,7 @@ func oneRequest(failed bool) Served {
 }
 
 // latencySample returns what a request adds to a signal of latency: one request, which counts as a failure if it was
-// slow. usual has the latencies of the baseline. It adds nothing if the canary has no limit on latency, or no baseline
-// to compare with.
+// slow. It adds nothing if the canary has no limit on latency, or no baseline to compare with.
 func (rt *routeTallies) latencySample(request *OpenRequest, baselineLatency *histogram, signal int) Served {
 	if request.maxLatency == 0 {
 		return Served{}
@@ -243,7 +248,7 @@ func (rt *routeTallies) latencySample(request *OpenRequest, baselineLatency *his
 		return Served{}
 	}
 	if request.InCanary {
-		limit += request.maxLatency
+		limit += request.maxLatency // the allowed increase
 	}
 	return oneRequest(time.Duration(request.latency.Load()) > limit)
 }
@@ -284,8 +289,8 @@ func (rt *routeTallies) findOrAddTally(route Route) *routeTally {
 	return r
 }
 
-// count adds the outcomes of one request, by signal, to a group. They count as judged unless the client is one of the
-// worst. total is the tally of all routes.
+// count adds the outcomes of one request, by signal, to a group. They count as judged unless ignoresClient finds the
+// client to be one of the worst. total is the tally of all routes.
 func (r *routeTally) count(group, clientBucket int, outcomes [numSignals]Served, total *routeTally) {
 	g := r.groupFor(group == canary)
 	g.Served.add(outcomes[sigFailures])
@@ -343,7 +348,8 @@ func (rt *routeTallies) latencies() (l Latencies) {
 	return l
 }
 
-// totalAndRouteCounts returns the total, followed by the routes. waiting has their requests in progress.
+// totalAndRouteCounts returns the total, followed by the routes. waiting has the requests in progress by route, which
+// are added to both.
 func (rt *routeTallies) totalAndRouteCounts(waiting map[Route]Groups) []RouteCounts {
 	rt.mu.Lock()
 	defer rt.mu.Unlock()

@@ -25,14 +25,14 @@ func (c Change) Is(name string) bool {
 	return name == c.Name() || name == c.path("collection", "name", "id")
 }
 
-// recordUntested lists in r.Untested the changes that no request has exercised. It returns why they make a rehearsal
-// inconclusive, or "". accepted names the changes that need not be tested.
+// recordUntested lists in r.Untested the changes that no request has exercised. It returns why they make a rehearsal (a
+// replay of live requests against the changes) inconclusive, or "". accepted names the changes that need not be tested.
 func (r *Report) recordUntested(accepted []string) string {
 	// Both sets hold indexes of r.Changes. inUse has the changes whose resources were in use before the rehearsal.
 	exercised := setOf(r.Exercised)
 	inUse := setOf(r.InUse)
 	var inUseButUntested []string
-	allAccepted := len(accepted) > 0
+	allAccepted := len(accepted) > 0 // whether the user has accepted every untested change
 
 	for i, c := range r.Changes {
 		if exercised[i] {
