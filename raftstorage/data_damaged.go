@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// damagedDir is the name prefix of the directories that damaged files are moved to.
+	// damagedDirPrefix begins the names of the directories that damaged files are moved to.
 	damagedDir = "damaged-"
 	// maxDamaged is how many directories of damaged files may exist before an operator must intervene.
 	maxDamaged = 3
@@ -42,7 +42,7 @@ func (d *data) openOrSetAsideDamaged(c *Cluster) error {
 	}
 
 	// A node without peers keeps its files. If openFiles has discarded the state in order to rebuild it, which sets
-	// rebuildReason, the node cannot tell whether it has peers, and assumes that it does.
+	// rebuildReason, the node cannot tell whether it has peers, and assumes that it has some.
 	if d.rebuildReason == "" && !hasOtherMembers(d.cfg) {
 		return err
 	}

@@ -31,14 +31,14 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 
 	began := time.Now()
-	defer func() { f.node.store.cfg.Applied(time.Since(began)) }() // Applied is a callback
+	defer func() { f.node.store.cfg.Applied(time.Since(began)) }() // reports the duration, for metrics
 	// The state halts, and stays read-only, at an entry that this version of the program does not understand.
 	haltedBefore := f.node.store.db.HaltErr() != nil
 
 	var outcomes []state.Outcome
 	f.node.retryingLog.RetryUntilSuccess("write state", func() error {
 		if f.node.ctx.Err() != nil {
-			return nil
+			return nil // shutdown has begun
 		}
 		if err := f.node.persistCommitIndex(entries[len(entries)-1].Index); err != nil {
 			return err

@@ -126,7 +126,8 @@ func (cs *contacts) recordPulse(info nodeInfo) {
 	})
 }
 
-// recordQuery records the result of this leader's query to a server.
+// recordQuery records the result of this leader's query to a server. A process that has been replaced under its server
+// ID counts as silent.
 func (cs *contacts) recordQuery(id string, info nodeInfo, err error) {
 	if err == nil && info.Replaced == "" {
 		cs.recordReport(info)

@@ -5,11 +5,12 @@ import (
 	"fmt"
 )
 
-// A running server keeps its ID. A second process, which was started from a copy of its data directory, is refused
-// until it is restarted. If it kept asking, it would take the original's place during the original's next restart.
+// A running server keeps its ID. A second process, which was started from a copy of the server's data directory, is
+// refused until it is restarted. If it kept asking, it would take the original's place during the original's next
+// restart.
 
 // duplicateIDReason says why the process that reported info must not use its server ID, or returns "". It looks for
-// another process with that ID at the address in the server's member record.
+// another process with that ID at the address in the server's member record. A Nonce identifies one process.
 func (ms *membership) duplicateIDReason(ctx context.Context, info nodeInfo, record memberRecord) string {
 	if record.Nonce == info.Nonce {
 		return "" // the record is of this very process

@@ -53,7 +53,7 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 			members[i].Problem = strings.TrimSuffix(skew+"; "+members[i].Problem, "; ")
 		}
 
-		// If only that member knows a working leader, say so.
+		// If neither this node nor any leader's report shows a leader, but this member follows a working one, say so.
 		localLeader, _ := s.leadership.get()
 		seesNoLeader := !localLeader.known() && leaderInfo.ID == ""
 		if seesNoLeader && errs[i] == nil && infos[i].hasLiveLeader() {

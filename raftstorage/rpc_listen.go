@@ -23,8 +23,8 @@ func (s *store) listen(c *Cluster) (*peer.Port, *peer.Credentials, error) {
 	return port, cred, nil
 }
 
-// applyCredentials updates cred from the configuration. Without a secret or files it uses a random secret, so no peer
-// can authenticate.
+// applyCredentials updates cred from the configuration. Without a secret or TLS files it uses a random secret, so no
+// peer can authenticate.
 func applyCredentials(cred *peer.Credentials, c *Cluster) error {
 	var err error
 	switch {
