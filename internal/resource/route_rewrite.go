@@ -29,24 +29,24 @@ func ParseRewrite(template string) (rw Rewrite, err error) {
 	}
 
 	// Each round reads a literal and, if a brace follows, the parameter after it.
-	for rest, hasMore := template, true; hasMore; {
-		var literal, name string
-		literal, rest, hasMore = strings.Cut(rest, "{")
+	rest := template
+	for {
+		literal, afterBrace, hasParam := strings.Cut(rest, "{")
 		if literal, err = escapeLiteral(literal); err != nil {
 			return rw, err
 		}
 		rw.Literals = append(rw.Literals, literal)
-		if !hasMore {
-			break
+		if !hasParam {
+			return rw, nil
 		}
 
-		name, rest, hasMore = strings.Cut(rest, "}")
-		if !hasMore || name == "" || strings.ContainsAny(name, "{:") {
+		name, afterParam, isClosed := strings.Cut(afterBrace, "}")
+		if !isClosed || name == "" || strings.ContainsAny(name, "{:") {
 			return rw, errors.New("must write a parameter as {name} and the wildcard as {*}")
 		}
 		rw.Params = append(rw.Params, name)
+		rest = afterParam
 	}
-	return rw, nil
 }
 
 // escapeLiteral percent-encodes what a path cannot contain, and keeps existing escapes.
