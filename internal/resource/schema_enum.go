@@ -62,7 +62,7 @@ func (e *enum) validate(c *jsonschema.ValidatorContext, v any, budget *costBudge
 	budget.spend(e.cost, "")
 	for _, other := range e.others {
 		if same, err := c.Equals(v, other); same || err != nil {
-			c.AddErr(err)
+			c.AddErr(err) // does nothing if err is nil
 			return
 		}
 	}

@@ -243,7 +243,7 @@ var proxyShape = objectShape(map[string]shape{
 // can have a fallback policy. The cookie policy has no option secret, because services are stored and returned
 // unencrypted.
 func selectionPolicyShape() shape {
-	// The shape is recursive, so that of the fallback is built only when it is checked.
+	// The shape is recursive, so the shape of the fallback is built only when a fallback is checked.
 	fallback := shape{
 		schema: jsonSchema{"type": "object", "additionalProperties": true},
 		check:  func(at string, v any) []error { return selectionPolicyShape().check(at, v) },

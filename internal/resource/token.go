@@ -29,7 +29,7 @@ var Roles = []string{RoleRead, RoleWrite, RoleAdmin}
 // RoleKeys manages consumers and their keys. It is not one of the ordered [Roles], because it can read nothing else.
 const RoleKeys = "keys"
 
-// levelKeysRole introduced [RoleKeys].
+// levelKeysRole is the feature level that introduced [RoleKeys].
 const levelKeysRole = 17
 
 // AllNamespaces stands for all namespaces.
@@ -46,7 +46,7 @@ type Token struct {
 	Tags       []string `json:"tags,omitempty" help:"Free-form labels."`
 	Meta       `json:"-"`
 
-	Guessable bool `json:"-"` // Validate has hashed an [IsUnexpandedReference] value
+	Guessable bool `json:"-"` // Validate has hashed a value such as $TOKEN; see [IsUnexpandedReference]
 }
 
 // Key implements [Object].
