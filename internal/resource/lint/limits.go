@@ -73,25 +73,10 @@ func (l RateLimit) Findings() (f Findings) {
 	}
 
 	keyInputs := policyinfo.ReadsOf(l.By)
-	const unsetMessage = "ignores %s in by, because no request sets it: check its spelling"
-	missingMessage := "ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes, " +
-		"with a name to share the counters"
-	if l.LacksNameOption {
-		missingMessage = "ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes"
-	}
-	for _, name := range keyInputs.Params {
-		// A site has no routes, and so no path parameters.
-		f.addIf(l.Place.Site, unknownPlaceholder, "by", unsetMessage, "{path."+name+"}")
-
-		// A step of a namespace or service may run on routes without the parameter. That of a route is checked in
-		// routes.go.
-		isInherited := !l.Place.Site && l.Place.HasRouteForPath == nil
-		f.addIf(isInherited, missingParameter, "by", missingMessage, name)
-	}
-
+	f = append(f, l.pathParamFindings(keyInputs.Params)...)
 	for _, name := range l.Unset {
 		isBuiltIn := strings.HasPrefix(name, "http.") // a site can define any other placeholder
-		f.addIf(isBuiltIn, unknownPlaceholder, "by", unsetMessage, policyinfo.FormatPlaceholder(name))
+		f.addIf(isBuiltIn, unknownPlaceholder, "by", unsetInByMessage, policyinfo.FormatPlaceholder(name))
 		f.addIf(name == "ip" || name == "user", unknownPlaceholder, "by",
 			"ignores {%s} in by unless the site defines it: write {client_ip} or {http.auth.user.id}", name)
 	}
@@ -115,6 +100,27 @@ func (l RateLimit) Findings() (f Findings) {
 	for _, plan := range l.Plans {
 		f.addIf(looksLikeList(plan), literalValue, "plans",
 			"compares plans with %q literally: list each plan; limit applies to all others", plan)
+	}
+	return f
+}
+
+const unsetInByMessage = "ignores %s in by, because no request sets it: check its spelling"
+
+// pathParamFindings reports the path parameters in the option "by" that some or all requests lack.
+func (l RateLimit) pathParamFindings(params []string) (f Findings) {
+	missingMessage := "ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes, " +
+		"with a name to share the counters"
+	if l.LacksNameOption {
+		missingMessage = "ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes"
+	}
+
+	// A step of a namespace or service may run on routes without the parameter. That of a route is checked in
+	// routes.go.
+	isInherited := !l.Place.Site && l.Place.HasRouteForPath == nil
+	for _, name := range params {
+		// A site has no routes, and so no path parameters.
+		f.addIf(l.Place.Site, unknownPlaceholder, "by", unsetInByMessage, "{path."+name+"}")
+		f.addIf(isInherited, missingParameter, "by", missingMessage, name)
 	}
 	return f
 }

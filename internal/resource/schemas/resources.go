@@ -235,34 +235,7 @@ func (s *Set) policySchema(p policyinfo.Policy) Schema {
 	properties := Schema{}
 	var required []string
 	for _, option := range p.Options {
-		schema := s.optionSchema(option.Type)
-		switch p.Name + "." + option.Name { // the registry does not describe nested options
-		case "llm.models":
-			priceSchema := s.orVariable(Schema{"type": "number"})
-			price := Schema{
-				"input":          priceSchema,
-				"output":         priceSchema,
-				"cached":         priceSchema,
-				"cache_write":    priceSchema,
-				"cache_write_1h": priceSchema,
-			}
-			price["tiers"] = Schema{"type": "object", "additionalProperties": priceSchema}
-
-			entry := Schema{
-				"service":        s.optionSchema("string"),
-				"model":          s.optionSchema("string"),
-				"stream_options": s.valueSchema("bool"),
-				"price":          Object(price, "input", "output"),
-			}
-			schema["additionalProperties"] = Array(Object(entry))
-		case "auth.any":
-			schema = Array(Object(Schema{
-				"jwt": s.ref("JwtPolicy"), "key-auth": s.ref("KeyAuthPolicy"),
-				"authenticate": s.ref("AuthenticatePolicy"),
-			}))
-		}
-
-		properties[option.Name] = withDescription(schema, option.Help, option.Default)
+		properties[option.Name] = withDescription(s.policyOptionSchema(p.Name, option), option.Help, option.Default)
 		if option.Required {
 			required = append(required, option.Name)
 		}
@@ -272,6 +245,38 @@ func (s *Set) policySchema(p policyinfo.Policy) Schema {
 		return nullable(Object(properties)) // as in "- key-auth:"
 	}
 	return Object(properties, required...)
+}
+
+// policyOptionSchema returns the schema of one option of a policy. The registry does not describe nested options, so
+// those are spelled out here.
+func (s *Set) policyOptionSchema(policy string, option policyinfo.Option) Schema {
+	schema := s.optionSchema(option.Type)
+	switch policy + "." + option.Name {
+	case "llm.models":
+		priceSchema := s.orVariable(Schema{"type": "number"})
+		price := Schema{
+			"input":          priceSchema,
+			"output":         priceSchema,
+			"cached":         priceSchema,
+			"cache_write":    priceSchema,
+			"cache_write_1h": priceSchema,
+		}
+		price["tiers"] = Schema{"type": "object", "additionalProperties": priceSchema}
+
+		entry := Schema{
+			"service":        s.optionSchema("string"),
+			"model":          s.optionSchema("string"),
+			"stream_options": s.valueSchema("bool"),
+			"price":          Object(price, "input", "output"),
+		}
+		schema["additionalProperties"] = Array(Object(entry))
+	case "auth.any":
+		schema = Array(Object(Schema{
+			"jwt": s.ref("JwtPolicy"), "key-auth": s.ref("KeyAuthPolicy"),
+			"authenticate": s.ref("AuthenticatePolicy"),
+		}))
+	}
+	return schema
 }
 
 // optionSchema returns the schema for the type of a [policyinfo.Option], which is written in words, such as "list of
