@@ -33,7 +33,7 @@ var (
 	}
 )
 
-// formats are those that are checked, and OpenAPI's, which only annotate.
+// formats lists the values of the keyword format that are checked, and those of OpenAPI, which only annotate.
 var formats = []string{
 	"date", "date-time", "time", "duration", "period", "email", "hostname", "ipv4",
 	"ipv6", "uri", "uri-reference", "uri-template", "iri", "iri-reference", "uuid", "json-pointer",

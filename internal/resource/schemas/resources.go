@@ -90,8 +90,8 @@ func (s *Set) InputResource(kind *resource.Kind) Schema {
 			names := s.addField(properties, kind, f)
 			mayBeInURL := !s.forFiles && slices.Contains(kind.KeyFields(), f.Name) // as a key field in a request
 			switch {
-			case !f.Required, mayBeInURL:
-			case kind.Name == "namespace": // without a name, it is the namespace of the files
+			case !f.Required, mayBeInURL: // not required
+			case kind.Name == "namespace": // the name may be omitted: it is then the namespace of the files
 			case len(names) == 1:
 				required = append(required, f.Name)
 			default:
@@ -132,7 +132,8 @@ func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field)
 		schema = s.withVariables(schema)
 	}
 
-	// An edition gives these two fields a default, which a file can decline only with null.
+	// The edition of a file, which selects a set of defaults, gives these two fields a default. A file can decline it
+	// only with null.
 	if s.forFiles && kind.Name == "namespace" && (f.Name == "errors" || f.Name == "preserveHost") {
 		schema = AnyOf(schema, Schema{"type": "null"})
 	}
@@ -330,8 +331,8 @@ func (s *Set) orVariable(schema Schema) Schema {
 		}
 	})
 
-	// if and else stand in for anyOf, with which an editor's errors would ask for a variable. Editors do not complete
-	// values from "else", so "examples" repeats them.
+	// The keywords "if" and "else" stand in for anyOf, with which an editor's errors would ask for a variable. Editors
+	// do not complete values from "else", so "examples" repeats them.
 	either := Schema{"if": variable, "else": schema}
 	if help, ok := schema["description"]; ok {
 		either["description"] = help
