@@ -163,19 +163,18 @@ func pruneUnusedExports(code string) string {
 	}
 
 	for _, at := range u.calls {
-		m := nameCall.FindStringSubmatch(lineAt(at))
-		if m == nil {
-			continue
-		}
-
-		function, givenName := m[1], m[2]
-		keepsName := function == givenName
-		isUnused := u.whole[function]+u.partial[function] == 2 // the declaration and this call are two uses
-		if keepsName || isUnused {
+		if m := nameCall.FindStringSubmatch(lineAt(at)); m != nil && !u.needsNameCall(m[1], m[2]) {
 			blankLineAt(at)
 		}
 	}
 	return string(out)
+}
+
+// needsNameCall reports whether the call __name(function, givenName), which sets the function's name property, has an
+// effect: it changes the name of a function that is used.
+func (u *usage) needsNameCall(function, givenName string) bool {
+	isUnused := u.whole[function]+u.partial[function] == 2 // the declaration and this call are two uses
+	return function != givenName && !isUnused
 }
 
 // unusedMembers finds the members of a namespace object that are never read. The member list starts at code[at]. The
