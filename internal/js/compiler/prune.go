@@ -53,7 +53,7 @@ func usageOf(code string) *usage {
 
 	var tracker functionTracker
 	for s := (scanner{src: code}); s.next() != tokEOF; {
-		if s.alternative != nil {
+		if s.alternative != nil { // a slash may be a division or a regular expression
 			return nil
 		}
 
@@ -77,6 +77,7 @@ func usageOf(code string) *usage {
 		}
 
 		u.whole[name]++
+		// bracketIsControl has an element for each open bracket.
 		startsTopLevelLine := len(s.bracketIsControl) == 0 && strings.HasSuffix(code[:s.start], "\n")
 		if startsTopLevelLine && (name == "__export" || name == "__name") {
 			u.calls = append(u.calls, s.start)
@@ -98,7 +99,7 @@ type functionTracker struct {
 // "this".
 func (t *functionTracker) follow(s *scanner, thisFree map[string]bool) {
 	text := s.src[s.start:s.pos]
-	depth := len(s.bracketIsControl)
+	depth := len(s.bracketIsControl) // the number of open brackets
 	switch {
 	case depth < t.nested: // the nested function has ended
 		t.nested = 0
@@ -200,7 +201,7 @@ func (u *usage) unusedMembers(object, code string, at int) map[int]string {
 	return unused
 }
 
-// isInspected reports whether the bundle uses an Object.prototype method on the object, such as hasOwnProperty. Such a
+// isInspected reports whether the bundle calls an Object.prototype method on the object, such as hasOwnProperty. Such a
 // method could detect that members were removed.
 func (u *usage) isInspected(object string) bool {
 	return slices.ContainsFunc([]string{

@@ -56,7 +56,7 @@ func classOf(vm *js.VM) *class {
 }
 
 // newClass creates the Buffer constructor and its prototype. Each inherits from an object that creates its methods on
-// first use, and that in turn from Uint8Array or its prototype.
+// first use, which in turn inherits from Uint8Array or its prototype.
 func newClass(vm *js.VM) *class {
 	rt := vm.Runtime()
 	c := &class{vm: vm}
@@ -73,7 +73,7 @@ func newClass(vm *js.VM) *class {
 	// The property is not writable, configurable or enumerable.
 	c.vm.Must(c.ctor.DefineDataProperty("prototype", proto, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE))
 
-	// This one is defined as a constructor, because packages such as cbor-x call it with "new".
+	// allocUnsafeSlow is defined as a constructor, because packages such as cbor-x call it with "new".
 	native.DefineMember(vm, c.ctor, "allocUnsafeSlow", rt.ToValue(func(call goja.ConstructorCall) *goja.Object {
 		return alloc("Buffer.allocUnsafeSlow")(c, goja.FunctionCall{Arguments: call.Arguments}).ToObject(rt)
 	}))
@@ -149,7 +149,7 @@ func clampedIndexOr(v goja.Value, fallback, limit int) int {
 		return fallback
 	}
 	f := v.ToFloat()
-	if !(f > 0) {
+	if !(f > 0) { // also true for NaN
 		return 0
 	}
 	return int(min(f, float64(limit)))

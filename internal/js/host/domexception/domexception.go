@@ -35,7 +35,7 @@ func Errorf(name, format string, args ...any) *Error {
 // Error returns the message.
 func (e *Error) Error() string { return e.cause.Error() }
 
-// Unwrap returns the message with its format.
+// Unwrap returns the cause, which holds the message and its format.
 func (e *Error) Unwrap() error { return e.cause }
 
 // Name returns the DOMException name, such as "OperationError".

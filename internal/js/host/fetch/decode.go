@@ -118,7 +118,7 @@ func decodedSource(x *exchange) *source {
 
 	if len(list) > 0 && hasWholeBody {
 		s.r = Decode(s.r, list...)
-		s.size = -1
+		s.size = -1 // unknown
 		delete(resp.Header, "Content-Encoding")
 		delete(resp.Header, "Content-Length")
 	}

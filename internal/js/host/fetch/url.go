@@ -35,7 +35,7 @@ func parseURL(raw string) (*url.URL, error) {
 		return nil, errScheme
 	}
 
-	u, err := url.Parse(escapeReference(parsed.Href(false)))
+	u, err := url.Parse(escapeReference(parsed.Href(false))) // false: keep the fragment
 	if err != nil {
 		return nil, errNotAbsolute
 	}

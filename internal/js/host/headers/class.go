@@ -48,7 +48,7 @@ func (c *cache) headersClass() *native.VMClass {
 }
 
 // webMethods holds the methods of the standard Headers class. The nonstandard methods add, clone, del and values(name)
-// exist for consistency with a hook's headers before edition 2027.
+// exist for consistency with the headers that hooks get in modules with an edition before 2027.
 var webMethods = map[string]native.Method[*cache]{
 	"get": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
 		name := c.nameArg("headers.get", call)

@@ -71,7 +71,7 @@ func (s *scanner) write(p []byte) {
 }
 
 // next returns the next token. It returns the zero token if more input is needed or the input has ended. allowCDATA
-// makes it read <![CDATA[…]]> as text, as is right within SVG and MathML.
+// makes it read <![CDATA[…]]> as text, which is correct within SVG and MathML.
 func (s *scanner) next(allowCDATA bool) (token, error) {
 	rest := s.buf[s.pos:]
 	// A new tokenizer would scan all of rest again. If that exceeds the budget, wait for more input.
