@@ -127,11 +127,11 @@ func (c *counter) takeFromBucket(n, windows, now int64) {
 
 // setRefillInterval changes how quickly the bucket is refilled: pace is the time for one token. A slower pace does not
 // delay the time at which it is full, because the requests that a higher limit has admitted are not a debt.
-func (c *counter) setRefillInterval(pace, now int64) {
-	if pace < c.refillInterval && c.fullAt > now {
-		c.fullAt = now + int64(float64(c.fullAt-now)/float64(c.refillInterval)*float64(pace))
+func (c *counter) setRefillInterval(interval, now int64) {
+	if interval < c.refillInterval && c.fullAt > now {
+		c.fullAt = now + int64(float64(c.fullAt-now)/float64(c.refillInterval)*float64(interval))
 	}
-	c.refillInterval = pace
+	c.refillInterval = interval
 }
 
 // isIdle reports whether the counter can be dropped without losing anything.
@@ -220,7 +220,7 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 }
 
 // charge counts a cost without a decision. A calendar period continues in its unused parts when one is full.
-func (c *counter) charge(cost uint64, pace int64) Decision {
+func (c *counter) charge(cost uint64, refillInterval int64) Decision {
 	part := c.currentPart
 	for c.expires != 0 && part > 0 && uint64(*c.ownTally.countOfPart(part))+cost > math.MaxUint32 {
 		part--
@@ -228,7 +228,7 @@ func (c *counter) charge(cost uint64, pace int64) Decision {
 
 	c.ownTally.total += cost
 	c.ownTally.add(part, cost)
-	c.refillInterval = pace
+	c.refillInterval = refillInterval
 	//nolint:gosec // at most MaxLimit
 	return Decision{Pass: true, Receipt: Receipt{key: c.key, part: part, resetAt: c.resetAt, cost: uint32(cost)}}
 }

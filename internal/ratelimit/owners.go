@@ -18,7 +18,7 @@ func ownerKeys(namespace, id, user string) (owned, byUser Key) {
 
 // SkipOwnersWhile makes [Limiter.AddOwner] do nothing as long as older reports that the cluster has nodes without a
 // pool for owners. Those would evict the counters of limits for them.
-func (l *Limiter) SkipOwnersWhile(older func() bool) { l.skipOwners.Store(&older) }
+func (l *Limiter) SkipOwnersWhile(hasOlderNodes func() bool) { l.skipOwners.Store(&hasOlderNodes) }
 
 // AddOwner records that some IDs belong to a user.
 func (l *Limiter) AddOwner(namespace, user string, ids []string) {
