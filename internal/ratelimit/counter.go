@@ -156,14 +156,7 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 	c.advanceWindowTo(now)
 
 	if claim.Mode == ModeCharge {
-		// The cost has been rounded up by Excess millionths, so deduct one whenever the rounding adds up to a whole
-		// unit.
-		c.roundingExcess += claim.Excess
-		if c.roundingExcess >= Million {
-			c.roundingExcess -= Million
-			cost--
-		}
-		return c.charge(cost, rule.refillInterval)
+		return c.charge(c.deductRoundingExcess(cost, claim.Excess), rule.refillInterval)
 	}
 
 	switch {
@@ -219,6 +212,17 @@ func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, no
 	return decision
 }
 
+// deductRoundingExcess returns the amount to charge for a cost that has been rounded up by excess millionths. That is
+// one less than cost whenever the rounding adds up to a whole unit.
+func (c *counter) deductRoundingExcess(cost uint64, excess uint32) uint64 {
+	c.roundingExcess += excess
+	if c.roundingExcess >= Million {
+		c.roundingExcess -= Million
+		return cost - 1
+	}
+	return cost
+}
+
 // charge counts a cost without a decision. A calendar period continues in its unused parts when one is full.
 func (c *counter) charge(cost uint64, refillInterval int64) Decision {
 	part := c.currentPart
@@ -265,18 +269,7 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, writtenAt, skew
 		return // the entry is from before the last reset
 	}
 
-	i := slices.IndexFunc(c.others, func(t otherTally) bool { return t.node == from.node })
-	if i < 0 {
-		// Drop the empty tallies first, which may be of nodes that are gone.
-		c.others = slices.DeleteFunc(c.others, func(t otherTally) bool { return t.sum == 0 })
-		i = len(c.others)
-		c.others = append(withRoomForOne(c.others), otherTally{node: from.node})
-		if c.expires == 0 {
-			c.others[i].inPart = new([keptParts]uint32)
-		}
-	}
-
-	remote := &c.others[i]
+	remote := c.findOrAddOtherTally(from.node)
 	if entry.total <= remote.total {
 		return // the message is late or repeated
 	}
@@ -316,6 +309,22 @@ func (c *counter) mergeRemote(from *header, entry *counterEntry, writtenAt, skew
 		// An earlier release sends only its total. The debt that its growth can cause is limited to one window.
 		c.takeFromBucket(int64(min(growth, remote.sum)), 1, now) //nolint:gosec // at most keptParts<<32
 	}
+}
+
+// findOrAddOtherTally returns the tally of another node, and adds an empty one if there is none.
+func (c *counter) findOrAddOtherTally(node uint64) *otherTally {
+	if i := slices.IndexFunc(c.others, func(t otherTally) bool { return t.node == node }); i >= 0 {
+		return &c.others[i]
+	}
+
+	// Drop the empty tallies first, which may be of nodes that are gone.
+	c.others = slices.DeleteFunc(c.others, func(t otherTally) bool { return t.sum == 0 })
+	c.others = append(withRoomForOne(c.others), otherTally{node: node})
+	added := &c.others[len(c.others)-1]
+	if c.expires == 0 {
+		added.inPart = new([keptParts]uint32)
+	}
+	return added
 }
 
 const (

@@ -28,8 +28,8 @@ func (l *Limiter) AddOwner(namespace, user string, ids []string) {
 	for _, id := range ids {
 		owned, byUser := ownerKeys(namespace, id, user)
 		for _, key := range []Key{byUser, owned} { // in this order, the user is never locked out in between
-			// The rule has no burst.
-			l.Decide(&Claim{Key: key, Rule: NewRule(MaxLimit, 0, ownerWindow), Mode: ModeCharge, Cost: 1})
+			const noBurstLimit = 0
+			l.Decide(&Claim{Key: key, Rule: NewRule(MaxLimit, noBurstLimit, ownerWindow), Mode: ModeCharge, Cost: 1})
 		}
 	}
 }
