@@ -23,7 +23,7 @@ type counter struct {
 
 	unsentCount      int64 // what this node has counted, less refunds, since its last update to the others
 	isQueued         bool  // whether it is in [shard.unsentKeys]
-	unsentInSnapshot bool  // whether a snapshot has included some of unsent
+	unsentInSnapshot bool  // whether a snapshot has included some of unsentCount
 	refunded         bool  // whether other nodes may know of a count that was refunded
 	pool             Pool
 	roundingExcess   uint32 // by how many millionths charges were rounded up; neither saved nor shared
@@ -125,8 +125,9 @@ func (c *counter) takeFromBucket(n, windows, now int64) {
 	c.fullAt = min(max(c.fullAt, now)+n*c.refillInterval, max(c.fullAt, now+maxDelay))
 }
 
-// setRefillInterval changes how quickly the bucket is refilled: pace is the time for one token. A slower pace does not
-// delay the time at which it is full, because the requests that a higher limit has admitted are not a debt.
+// setRefillInterval changes how quickly the bucket is refilled: interval is the time for one token. A longer interval
+// does not delay the time at which the bucket is full, because the requests that a higher limit has admitted are not a
+// debt.
 func (c *counter) setRefillInterval(interval, now int64) {
 	if interval < c.refillInterval && c.fullAt > now {
 		c.fullAt = now + int64(float64(c.fullAt-now)/float64(c.refillInterval)*float64(interval))
@@ -143,9 +144,9 @@ func (c *counter) isIdle(now int64) bool {
 	return c.used() == 0 && c.fullAt <= now && !c.isQueued && !c.remembersReset(now)
 }
 
-// decide admits or rejects a claim, and counts its cost if the claim's mode says so. A claim must fit both into the
-// limit of the window and into the token bucket, which limits bursts. also has the counts of the other keys in
-// [Claim.Also], and periodLeft is the time until a calendar period ends.
+// decide admits or rejects a claim (a request's demand on a limit), and counts its cost if the claim's mode says so. A
+// claim must fit both into the limit of the window and into the token bucket, which limits bursts. also has the counts
+// of the other keys in [Claim.Also], and periodLeft is the time until a calendar period ends.
 //
 //nolint:gosec // amounts are at most MaxLimit, and sums far below 1<<63
 func (c *counter) decide(claim *Claim, also *tally, periodLeft time.Duration, now int64) (decision Decision) {
@@ -223,7 +224,8 @@ func (c *counter) deductRoundingExcess(cost uint64, excess uint32) uint64 {
 	return cost
 }
 
-// charge counts a cost without a decision. A calendar period continues in its unused parts when one is full.
+// charge counts a cost without a decision. The count of a part has only 32 bits, so a calendar period continues in its
+// unused parts when one is full.
 func (c *counter) charge(cost uint64, refillInterval int64) Decision {
 	part := c.currentPart
 	for c.expires != 0 && part > 0 && uint64(*c.ownTally.countOfPart(part))+cost > math.MaxUint32 {
@@ -261,8 +263,9 @@ func (c *counter) refund(r Receipt, now int64) bool {
 	return true
 }
 
-// mergeRemote merges an entry of another node's message, which has the header from. That node's parts of the window may
-// begin up to skew parts before ours, so its counts are made that much younger, and none is forgotten too early.
+// mergeRemote merges an entry of another node's message. from is the header of that message, and writtenAt the time at
+// which it was written. The other node's parts of the window may begin up to skew parts before ours, so its counts are
+// made that much younger, and none is forgotten too early.
 func (c *counter) mergeRemote(from *header, entry *counterEntry, writtenAt, skew, now int64) {
 	c.advanceWindowTo(now)
 	if !c.mergeReset(entry.resetAt, now) {

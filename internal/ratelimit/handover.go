@@ -10,7 +10,7 @@ import (
 )
 
 // HandOver sends the last counts of this node to all other nodes when it stops. Call it after [Limiter.Share] has
-// returned. It waits for all of them, because the first to respond may be stopping too. It fails if none has received
+// returned. It waits for all nodes, because the first to respond may be stopping too. It fails if none has received
 // this node's totals, which are the usage that is billed.
 func (l *Limiter) HandOver(ctx context.Context, cluster Cluster) error {
 	names := cluster.Others()
@@ -22,8 +22,8 @@ func (l *Limiter) HandOver(ctx context.Context, cluster Cluster) error {
 			encodeErr := l.totals.encode(bundler.add, partsOfProcess(l.processID))
 			failures[i] = bundler.flushUnlessFailed(encodeErr)
 			if failures[i] == nil {
-				// The rest ends with a farewell message, without which the receiver's reports would list this node as
-				// missing.
+				// handOverRest ends with a farewell message, without which the receiver's reports would list this node
+				// as missing. Its failure is ignored, because the totals have arrived.
 				_ = l.handOverRest(bundler)
 			}
 		})

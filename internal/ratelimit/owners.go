@@ -5,8 +5,8 @@ import "time"
 // The owner of an ID is stored as two counters, which are shared and saved like any other: one says that the ID has an
 // owner, and the other has the owner in its key.
 
-// ownerWindow is how long an owner is kept. Its unusual length selects the pool, because messages have no number for
-// that.
+// ownerWindow is how long an owner is kept. Messages do not say which pool a counter belongs to, so this unusual length
+// identifies the pool for owners.
 const ownerWindow = 30*24*time.Hour + windowParts*time.Nanosecond
 
 func ownerKeys(namespace, id, user string) (owned, byUser Key) {
@@ -16,8 +16,8 @@ func ownerKeys(namespace, id, user string) (owned, byUser Key) {
 	return owned, byUser
 }
 
-// SkipOwnersWhile makes [Limiter.AddOwner] do nothing as long as older reports that the cluster has nodes without a
-// pool for owners. Those would evict the counters of limits for them.
+// SkipOwnersWhile makes [Limiter.AddOwner] do nothing as long as hasOlderNodes reports that the cluster has nodes
+// without a pool for owners. Those nodes would evict the counters of limits to make room for owners.
 func (l *Limiter) SkipOwnersWhile(hasOlderNodes func() bool) { l.skipOwners.Store(&hasOlderNodes) }
 
 // AddOwner records that some IDs belong to a user.

@@ -41,6 +41,7 @@ func (c *counter) remembersReset(now int64) bool {
 }
 
 // mergeReset applies the reset of a message if it is new, and reports whether the counts of that message are valid.
+// They are not if they date from before a reset that is still in force.
 func (c *counter) mergeReset(resetAt, now int64) bool {
 	if resetAt > c.resetAt && c.isResetInForce(resetAt, now) {
 		c.clear(resetAt)

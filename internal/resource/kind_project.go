@@ -35,7 +35,7 @@ func ProjectID(declared, namespace string) (string, error) {
 }
 
 // projectMemberPrefix begins the last JSON member of a stored resource that has a project. Because the project is part
-// of the stored data, backups, candidates and the history keep it without knowing about it.
+// of the stored data, backups, changes under test and the history keep it without knowing about it.
 const projectMemberPrefix = `,"project":"`
 
 // ProjectJSONSuffix returns the bytes with which [Encode] ends the JSON of each resource in a project.

@@ -6,7 +6,8 @@ import "reflect"
 // They cannot be the defaults of the fields, because that would change existing gateways. A test compares this
 // definition with the resource files of init, the examples, the packages and the chart.
 //
-// Scripts rely on exactly these five through the flag --safe-defaults, so a further setting needs another name.
+// Scripts rely on exactly these five settings through the flag --safe-defaults, so a further setting needs another
+// flag.
 func SafeNamespace(name string) *Namespace {
 	return &Namespace{
 		Name:          name,
