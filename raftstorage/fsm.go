@@ -31,7 +31,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 
 	began := time.Now()
-	defer func() { f.node.store.cfg.Applied(time.Since(began)) }() // reports the duration, for metrics
+	defer func() { f.node.store.cfg.Applied(time.Since(began)) }() // a callback that takes the duration
 	// The state halts, and stays read-only, at an entry that this version of the program does not understand.
 	haltedBefore := f.node.store.db.HaltErr() != nil
 

@@ -28,7 +28,7 @@ func (f *fsm) applySkippedCommands(nextIndex uint64) error {
 		switch err := f.node.logs.GetLog(i, &entry); {
 		case errors.Is(err, raft.ErrLogNotFound):
 			// Continue after the snapshot that has replaced the entry.
-			if i, err = f.skipSnapshotted(i); err != nil { // the loop then adds 1
+			if i, err = f.skipSnapshotted(i); err != nil {
 				return err
 			}
 			continue
