@@ -213,27 +213,27 @@ func (k *Keyring) currentDataKey(ctx context.Context, db *state.DB) (string, *da
 
 // checkUnused returns an error if any stored value is encrypted with one of the locked data keys. A node that cannot
 // read any data key may create its own only if none is.
-func checkUnused(db *state.DB, locked []string, unwrapErr error) error {
-	inUse, err := findKeyUsers(db)
+func checkUnused(db *state.DB, undecryptable []string, decryptErr error) error {
+	userByDataKey, err := findKeyUsers(db)
 	if err != nil {
 		return err
 	}
-	for _, name := range locked {
-		if user, ok := inUse[name]; ok {
-			return unreadableError(user, unwrapErr)
+	for _, name := range undecryptable {
+		if user, ok := userByDataKey[name]; ok {
+			return unreadableError(user, decryptErr)
 		}
 	}
 	return nil
 }
 
 // unreadableError returns the error for a resource whose data key cannot be decrypted, with the remedy.
-func unreadableError(user resource.Key, unwrapErr error) error {
+func unreadableError(user resource.Key, decryptErr error) error {
 	return &resource.Error{
-		Code: resource.Conflict, Err: unwrapErr,
+		Code: resource.Conflict, Err: decryptErr,
 		Message: fmt.Sprintf(
 			"%s cannot be read: %v; give this node the encryption_key that was used, or delete what cannot be read",
 			user,
-			unwrapErr,
+			decryptErr,
 		),
 	}
 }

@@ -216,11 +216,11 @@ func (l *bulkLoader) putResource(recordKey, value []byte) error {
 	return addToIndexes(l.tx, key, stored)
 }
 
-func (l *bulkLoader) putHistory(name []byte, s section, key, value []byte) error {
+func (l *bulkLoader) putHistory(bucketName []byte, s section, key, value []byte) error {
 	if err := checkHistoryRecord(s, key, value); err != nil {
 		return err
 	}
-	bucket, err := l.tx.CreateBucketIfNotExists(name)
+	bucket, err := l.tx.CreateBucketIfNotExists(bucketName)
 	if err != nil {
 		return err
 	}
