@@ -80,9 +80,10 @@ func (r *Run) decide(claim *ratelimit.Claim) ratelimit.Decision {
 		return shared.made[id][r.claimCounts[id]-1]
 	}
 
-	d, rejected := shared.rejected[claim.Key]
-	// If the live request was rejected, and its count exhausts the claim's limit too, that rejection stands.
-	if !rejected || d.Used < int64(claim.Rule.Limit()) {
+	// If the live request was rejected, and its count exhausts the claim's limit too, that rejection stands. Otherwise
+	// the replay's own limiter decides.
+	d, wasRejected := shared.rejected[claim.Key]
+	if !wasRejected || d.Used < int64(claim.Rule.Limit()) {
 		d = r.replayLimiter.Decide(claim)
 	}
 	shared.add(id, d)

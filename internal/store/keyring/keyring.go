@@ -246,7 +246,8 @@ func (k *Keyring) createDataKey(ctx context.Context, db *state.DB, name string) 
 	if err != nil {
 		return err
 	}
-	return k.storeDataKey(ctx, db, name, randomBytes(keySize), nil, keks[0], state.Condition{Mode: state.Absent})
+	var noStoredForm []byte
+	return k.storeDataKey(ctx, db, name, randomBytes(keySize), noStoredForm, keks[0], state.Condition{Mode: state.Absent})
 }
 
 // storeDataKey encrypts a data key with kek and stores it. before is its current stored form, or nil for a new key.

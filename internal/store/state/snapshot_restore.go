@@ -123,7 +123,8 @@ const loadBatchBytes = 4 << 20
 
 func (l *bulkLoader) ensureTx() (err error) {
 	if l.tx == nil {
-		l.tx, err = l.db.Begin(true)
+		const writable = true
+		l.tx, err = l.db.Begin(writable)
 	}
 	return err
 }

@@ -63,8 +63,10 @@ func (t *Transport) Send(req *http.Request, a *Attempt) (*http.Response, error) 
 	// The loop runs again only if a reused connection was lost before anything was written to it.
 	for reuse := !a.NeedsNewConn; ; reuse = false {
 		a.Stage = Connecting
-		c, err := t.getConn(req, nil, reuse) // without a trace
-		if err == errHTTP2 {                 //nolint:errorlint // it is not wrapped
+		var noTrace *httptrace.ClientTrace
+		c, err := t.getConn(req, noTrace, reuse)
+		if err == errHTTP2 { //nolint:errorlint // it is not wrapped
+			// The upstream has chosen HTTP/2, which only the fallback speaks.
 			t.http2Hosts.Store(req.URL.Host, true)
 			return t.sendFallback(req, a)
 		}
