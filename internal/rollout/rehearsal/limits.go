@@ -7,7 +7,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 
-// claimID has the fields by which two claims are considered the same.
+// claimID has the fields by which two claims are considered the same. A claim is a request's demand on one counter of a
+// rate limit.
 type claimID struct {
 	key  ratelimit.Key
 	rule ratelimit.Rule

@@ -39,7 +39,7 @@ type Keyring struct {
 
 	mu                sync.RWMutex
 	decryptedDataKeys map[string]*dataKey // by the stored, encrypted form
-	usersCache        usersAt
+	usersCache        usersAt             // which resources use each data key
 }
 
 // New makes a keyring. It does no I/O.
@@ -211,8 +211,8 @@ func (k *Keyring) currentDataKey(ctx context.Context, db *state.DB) (string, *da
 	}
 }
 
-// checkUnused returns an error if any stored value is encrypted with one of the locked data keys. A node that cannot
-// read any data key may create its own only if none is.
+// checkUnused returns an error if any stored value is encrypted with one of the undecryptable data keys. decryptErr is
+// why they cannot be decrypted.
 func checkUnused(db *state.DB, undecryptable []string, decryptErr error) error {
 	userByDataKey, err := findKeyUsers(db)
 	if err != nil {
@@ -334,8 +334,8 @@ func (k *Keyring) unlock(
 		return false, err
 	}
 
+	// The key file may have to be generated: after a change of the configuration, the data key may be in memory only.
 	k.keyFileMu.Lock()
-	// After a change of the configuration, the key may be in memory only.
 	keks, err := k.source.listKEKs(generateKeyFile)
 	k.keyFileMu.Unlock()
 	if err != nil {

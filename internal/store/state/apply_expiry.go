@@ -60,6 +60,7 @@ func listExpired(tx *bolt.Tx, now time.Time, limit int) (keys []resource.Key, er
 		return nil, nil
 	}
 
+	// Keys begin with the expiry time, so those of expired resources sort before end.
 	end := binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli())+1)
 	cursor := expiries.Cursor()
 	for k, _ := cursor.First(); k != nil && len(keys) < limit && bytes.Compare(k, end) < 0; k, _ = cursor.Next() {

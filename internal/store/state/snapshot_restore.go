@@ -28,7 +28,7 @@ func (db *DB) Restore(r io.Reader) error {
 	}
 
 	db.mu.Lock()
-	db.haltErr = nil
+	db.haltErr = nil // the new state can apply entries again
 	db.mu.Unlock()
 	db.swapDatabase(restored, metadata)
 	if err := atomicfile.SyncDir(db.dir); err != nil {
@@ -179,6 +179,7 @@ func (l *bulkLoader) put(s section, key, value []byte) error {
 	case sectionContent:
 		return l.putHistory(bucketContents, s, key, value)
 	default: // sectionChunk; readSnapshot rejects unknown sections
+		// A chunk is a piece of a large command, stored under the hash of its data.
 		header, data, err := cutChunkHeader(value)
 		if err != nil {
 			return err
@@ -193,7 +194,8 @@ func (l *bulkLoader) put(s section, key, value []byte) error {
 	}
 }
 
-// putResource stores a resource and indexes it. It fails if another resource holds one of its claims.
+// putResource stores a resource and indexes it. It fails if another resource holds one of its claims, which are values
+// that must be unique, such as the requests that a route matches.
 func (l *bulkLoader) putResource(recordKey, value []byte) error {
 	key, stored, err := decodeResource(recordKey, value)
 	if err != nil {

@@ -53,8 +53,8 @@ type Rewinder interface {
 }
 
 // Send is RoundTrip for a caller that decides on retries itself. It never repeats a request that an upstream may have
-// processed, and ignores the traces of the request's context. It reports in a how far the request has got. The caller
-// may modify the header once Send has returned.
+// processed, and ignores the traces of the request's context. It records how far the request has got in its argument a.
+// The caller may modify the header once Send has returned.
 func (t *Transport) Send(req *http.Request, a *Attempt) (*http.Response, error) {
 	if !t.sendsItself || !t.canSendItself(req) {
 		return t.sendFallback(req, a)
@@ -99,7 +99,7 @@ var (
 )
 
 // sendFallback is Send through the fallback RoundTripper, which is net/http's. It follows the request with trace
-// callbacks, to stop net/http from resending it and to fill in a.
+// callbacks, to stop net/http from resending it and to fill in the results of the attempt.
 func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response, error) {
 	if a.NeedsNewConn {
 		t.settings.CloseIdleConnections()
@@ -150,7 +150,7 @@ func (t *Transport) sendFallback(req *http.Request, a *Attempt) (*http.Response,
 		a.Stage = Connecting
 		a.StreamRefused = true
 		err = errRefused
-	case tracker.stopReason != nil:
+	case tracker.stopReason != nil: // errStale
 		a.ReusedConnLost = true
 		err = errStale
 	case tracker.stage == Connected && tracker.http2 && isInvalidRequest(err):
