@@ -356,22 +356,22 @@ func (r *judgedRoute) routeSuffix() string {
 // limit. awaiting names the changes that a request must still use successfully. It may restart j.heldSince.
 func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string {
 	hasFurtherStep := rec.hasWiderShare()
-	total := j.routes[0].Canary
+	canaryTotal := j.routes[0].Canary
 	held := now.Sub(j.heldSince)
 	// Requests that recordRoute has skipped are no evidence for a promotion.
-	total.Requests = min(total.Requests, j.judgedRequests)
+	canaryTotal.Requests = min(canaryTotal.Requests, j.judgedRequests)
 
 	if r := j.hangingRoute(rec, false /* overdue */); r != nil && held < maxWait {
 		return fmt.Sprintf("waiting for the responses to %d requests%s", r.Canary.Unanswered, r.routeSuffix())
 	}
 
 	// Only the last step waits for MinRequests. An earlier, smaller share may have no clients at all.
-	if !hasFurtherStep && j.hangingRoute(rec, true /* overdue */) == nil && total.Requests < rec.Schedule.MinRequests {
-		if total.Unanswered == 0 {
+	if !hasFurtherStep && j.hangingRoute(rec, true /* overdue */) == nil && canaryTotal.Requests < rec.Schedule.MinRequests {
+		if canaryTotal.Unanswered == 0 {
 			j.heldSince = now // the time limits for holding have not begun
 		}
 		return fmt.Sprintf(
-			"waiting for requests that exercise the changes: %d of %d so far", total.Requests, rec.Schedule.MinRequests,
+			"waiting for requests that exercise the changes: %d of %d so far", canaryTotal.Requests, rec.Schedule.MinRequests,
 		)
 	}
 
@@ -384,7 +384,7 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 
 	// Hold for a limited time while a rate looks elevated, and for longer while a burst of failures is in progress.
 	mayExtend := held < extraSteps*rec.Schedule.Step ||
-		(!hasFurtherStep && total.Requests+total.Overdue < EnoughRequests)
+		(!hasFurtherStep && canaryTotal.Requests+canaryTotal.Overdue < EnoughRequests)
 	mayAwaitRecovery := held < extraSteps*rec.Schedule.Step+maxWait
 	for r, signal := range j.comparisons {
 		c := &r.bySignal[signal]
