@@ -279,12 +279,11 @@ func (j *Judge) judgedRoutes() []*judgedRoute {
 // reject count, or a thousand healthy routes would make it harder to catch the one that fails.
 func (j *Judge) updateLimits() {
 	tests := 0.0
-	j.describeFirst(func(_ *judgedRoute, c *comparison, _ limits) bool {
-		if c.all[canary].failed >= minFinalTestFailures {
+	for r, signal := range j.comparisons {
+		if r.bySignal[signal].all[canary].failed >= minFinalTestFailures {
 			tests++
 		}
-		return false // visit all comparisons
-	})
+	}
 
 	for signal := range j.limits {
 		l := &j.limits[signal]
