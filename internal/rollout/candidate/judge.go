@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// extraSteps limits how long an elevated rate holds a step: one of 1 minute is extended by up to 4 minutes.
+	// extraSteps is for how many more step durations an elevated rate can hold a step.
 	extraSteps = 4
 	// maxWait is how long a step waits for responses, and for the end of a burst.
 	maxWait = 5 * time.Minute
@@ -28,8 +28,8 @@ type Decision struct {
 	Advance bool
 }
 
-// Judge decides whether a canary is aborted, continues, or advances to its next share. The zero value is ready, and
-// safe for concurrent use.
+// Judge decides whether a canary is aborted, continues, or advances to its next share of the traffic. The time spent
+// at one share is a step. The zero value is ready, and safe for concurrent use.
 //
 // Comparing two error rates once a second would abort most harmless changes sooner or later: by chance, for one broken
 // client, or for an outage that the change has not caused. So the judge asks for statistical evidence that the canary's
@@ -44,23 +44,18 @@ type Decision struct {
 //
 //  1. Abort on strong evidence, which as a rule takes at least 5 failures. The concurrent test compares the groups
 //     within each second, so an outage that hits both alike is no evidence. If the canary has had seconds without
-//
-// baseline requests, as at a share of 100%, and has served [EnoughRequests] requests, the totals are compared too.
-// These
-//
-//	   leave out a burst of failures, until it has lasted as long as the run before it (20 to 90 seconds).
-//	2. Continue if the step is not due yet. A canary without a [Schedule] never gets past this stage.
-//	3. Hold the step while there is doubt. Too many unanswered requests hold it for up to 5 minutes, a rate that looks
-//	   elevated for up to 4 more step durations, and a burst in progress for the sum of both. The last step also waits,
-//
-// without a time limit, for [Schedule.MinRequests], for [Record.Awaited], and for [EnoughRequests] requests if its rate
-//
-//	   is elevated. Earlier steps advance even without any request, because a small share may have no clients.
-//	4. Abort if too many requests are still unanswered, and one of them has waited for 5 minutes. After the last step,
-//	   also abort if a burst has not ended, or if a final test finds the canary worse. That test is made only once, so
-//	   it needs less evidence, and 3 failures can be enough. With [Record.Conclusive], doubt is enough, once it has
-//	   held the last step for 4 more step durations. With [Record.Unattended], that doubt must be more than noise.
-//	5. Advance. After the last step, that promotes the change.
+//     baseline requests, as at a share of 100%, and has served [EnoughRequests] requests, the totals are compared too.
+//     These leave out a burst of failures, until it has lasted as long as the run before it (20 to 90 seconds).
+//  2. Continue if the step is not due yet. A canary without a [Schedule] never gets past this stage.
+//  3. Hold the step while there is doubt. Too many unanswered requests hold it for up to 5 minutes, a rate that looks
+//     elevated for up to 4 more step durations, and a burst in progress for the sum of both. The last step also waits,
+//     without a time limit, for [Schedule.MinRequests], for [Record.Awaited], and for [EnoughRequests] requests if its
+//     rate is elevated. Earlier steps advance even without any request, because a small share may have no clients.
+//  4. Abort if too many requests are still unanswered, and one of them has waited for 5 minutes. After the last step,
+//     also abort if a burst has not ended, or if a final test finds the canary worse. That test is made only once, so
+//     it needs less evidence, and 3 failures can be enough. With [Record.Conclusive], doubt is enough, once it has
+//     held the last step for 4 more step durations. With [Record.Unattended], that doubt must be more than noise.
+//  5. Advance. After the last step, that promotes the change.
 //
 // For example, a route has 100 requests a second, and a canary takes 10% of them, by request, with a margin of 1%. Each
 // second, 3 of its 10 requests fail, and none of the other 90. After one second, 3 failures are too few. After two, all
@@ -74,11 +69,11 @@ type Judge struct {
 	routes         []*judgedRoute // the total first
 	nodes          int            // the number of nodes in the last observation
 	second         int            // counts the observations
-	judgedRequests uint64         // requests of the canary that record has not skipped
+	judgedRequests uint64         // requests of the canary that recordRoute has not skipped
 	limits         [numSignals]limits
 	timeline       Timeline
 
-	doubtNeedsEvidence bool // whether doubt needs evidence
+	doubtNeedsEvidence bool // whether doubt counts only with statistical evidence against the canary
 	weighsRoutes       bool // whether that evidence must be stronger if there are many routes
 	needsSuccess       bool // whether latency is limited, and the canary is not meant to reject every request
 
@@ -86,7 +81,7 @@ type Judge struct {
 	earlierRequests uint64    // the canary's requests in earlier steps
 	emptySteps      []float64 // the shares of the steps that have served no request
 
-	due       time.Time // identifies the step that heldSince and waiting belong to
+	due       time.Time // identifies the step that heldSince and holdingReason belong to
 	heldSince time.Time
 	waiting   string // why the step is held
 }
@@ -147,8 +142,8 @@ func (j *Judge) Observe(rec *Record, sum Counts, nodes int, now time.Time) Decis
 	return Decision{AbortReason: reason, Advance: reason == ""}
 }
 
-// setMargins copies the limits of a canary from its record. The margin of a signal is how far the canary's rate may
-// exceed the baseline's, so a margin of 1 turns the signal off.
+// setMargins copies the limits of a canary, and its options about doubt, from its record. The margin of a signal is how
+// far the canary's rate may exceed the baseline's, so a margin of 1 turns the signal off.
 func (j *Judge) setMargins(rec *Record) {
 	j.limits[sigFailures].margin = rec.MaxErrors
 	j.limits[sigRejections].margin = 1
@@ -276,7 +271,7 @@ func (j *Judge) judgedRoutes() []*judgedRoute {
 
 // updateLimits refreshes what the comparisons of each signal share. Every comparison is another chance of a false
 // alarm, so the allowed probability is divided among them (Bonferroni's correction). Only those with enough failures to
-// reject count, or a thousand healthy routes would make it harder to catch the one that fails.
+// abort the canary count, or a thousand healthy routes would make it harder to catch the one that fails.
 func (j *Judge) updateLimits() {
 	tests := 0.0
 	for r, signal := range j.comparisons {
@@ -352,7 +347,8 @@ func (r *judgedRoute) routeSuffix() string {
 }
 
 // holdReason returns why a step that is due must continue, or "". Only a lack of requests holds it without a time
-// limit. awaiting names the changes that a request must still use successfully. It may restart j.heldSince.
+// limit. awaiting names the changes that a request must still use successfully. While it waits for such requests, it
+// resets j.heldSince, from which the time limits count.
 func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string {
 	hasFurtherStep := rec.hasWiderShare()
 	canaryTotal := j.routes[0].Canary
@@ -394,6 +390,7 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 		}
 	}
 
+	// A canary that would be aborted in doubt first gets more time to dispel it.
 	if rec.abortsInDoubt() && !hasFurtherStep && held < extraSteps*rec.Schedule.Step {
 		if doubt := j.describeDoubt(isSuspicious); doubt != "" {
 			return "waiting for more requests, because " + doubt
@@ -403,7 +400,7 @@ func (j *Judge) holdReason(rec *Record, awaiting []string, now time.Time) string
 }
 
 // hangingRoute returns a route on which too many of the canary's requests have no response, or nil. With overdue, one
-// of them must have waited for [maxWait].
+// of them must have waited for [maxWait]. The total, which has no name, is tried last.
 func (j *Judge) hangingRoute(rec *Record, overdue bool) *judgedRoute {
 	unanswered := func(g Group) Served { return Served{Requests: g.Requests + g.Unanswered, Failures: g.Unanswered} }
 	for _, r := range slices.Backward(j.judgedRoutes()) {

@@ -167,6 +167,7 @@ func (r *Record) InheritUnsetLimits(running *Record) {
 	r.Ignore = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Ignore, running.Ignore))))
 }
 
+// abortsInDoubt reports whether the canary is aborted at its end unless it is known to keep its limits.
 func (r *Record) abortsInDoubt() bool { return r.Conclusive || r.Unattended }
 
 // hasWiderShare reports whether a wider share is scheduled.

@@ -29,7 +29,8 @@ type File struct {
 }
 
 // series is the backups of one node in one directory. It never touches other files. The node's ID is made with its
-// data directory, so a node that has lost its data cannot displace the backups of that data with empty ones.
+// data directory, so a node that has lost its data starts a new series, and its empty backups cannot cause those of the
+// lost data to be deleted.
 type series struct{ dir, node string }
 
 func (s series) prefix() string { return "dgate-" + s.node + "-" }

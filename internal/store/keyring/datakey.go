@@ -62,7 +62,8 @@ func newDataKey(key []byte, kek *KEK, cluster, name string) (*dataKey, error) {
 	return &dataKey{AEAD: aead, key: key, stored: stored}, nil
 }
 
-// encryptedBy reports whether kek or one of its variants decrypts the stored key, and returns the cipher that does.
+// encryptedBy reports whether kek or one of its spelling variants decrypts the stored key, and returns the cipher that
+// does.
 func (s wrapped) encryptedBy(kek *KEK) (*wrapper, bool) {
 	w, err := kek.wrapperFor(s.Salt)
 	if err == nil && w != nil && string(w.fingerprint[:]) == string(s.KEK) {
