@@ -151,11 +151,11 @@ func (s *Storage) Load(ctx context.Context, key string) ([]byte, error) {
 	}
 
 	name, _ := cleanKey(key) // Read has validated it
-	created, lockErr := s.lockMissingCA(ctx, name)
+	createdMeanwhile, lockErr := s.lockMissingCA(ctx, name)
 	if lockErr != nil {
 		return nil, lockErr
 	}
-	if created {
+	if createdMeanwhile {
 		return s.Read(ctx, name)
 	}
 	return nil, err

@@ -43,8 +43,8 @@ func (m *Manager) OnceUpTo(ctx context.Context, job, slot, latest string) (bool,
 		if err != nil {
 			return false, err
 		}
-		disregarded := latest != "" && last.Slot > latest
-		if last.Slot >= slot && !disregarded {
+		isAfterLatest := latest != "" && last.Slot > latest
+		if last.Slot >= slot && !isAfterLatest {
 			return last.Claim == claim.Claim, nil // true if an earlier round of this call has stored it after all
 		}
 
