@@ -75,8 +75,8 @@ func (t Token) String() string {
 	), ":")
 }
 
-// CheckName validates the name of a cluster. It becomes a part of certificates, so it has 1 to 63 letters, digits,
-// hyphens, underscores and dots, and begins and ends with a letter or digit.
+// CheckName validates the name of a cluster. The name becomes a part of certificates, so it has 1 to 63 letters,
+// digits, hyphens, underscores and dots, begins and ends with a letter or digit, and has no two dots in a row.
 func CheckName(cluster string) error {
 	const alphanumeric = decimals + lowers + uppers
 	validLength := cluster != "" && len(cluster) <= 63

@@ -14,13 +14,13 @@ import (
 type lastRun struct {
 	Slot   string `json:"slot"`
 	Server string `json:"server"`
-	// Claim is a random ID of the Once call that wrote the record. If the response to the write is lost, the caller
-	// compares this ID to learn whether it should run the job.
+	// Claim is a random ID of the call of OnceUpTo that wrote the record. If the response to the write is lost, the
+	// caller compares this ID to learn whether it should run the job.
 	Claim string `json:"claim"`
 }
 
 // Once claims a slot (one run, usually named by its scheduled time) of a job. It reports whether the caller should run
-// the job, which is so unless that slot or a later one has been claimed already. Slots are compared as strings.
+// the job: true unless that slot or a later one has been claimed already. Slots are compared as strings.
 func (m *Manager) Once(ctx context.Context, job, slot string) (bool, error) {
 	return m.OnceUpTo(ctx, job, slot, "")
 }
