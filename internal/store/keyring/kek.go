@@ -83,8 +83,8 @@ func ParseKEK(key string) (*KEK, error) {
 
 // fromPowerShell returns what `"key" > file` writes in Windows PowerShell for an ASCII key: a byte-order mark, and then
 // the key and a line ending in UTF-16LE.
-func fromPowerShell(word string) string {
-	return "\xff\xfe" + strings.ReplaceAll(word+"\r\n", "", "\x00")[1:]
+func fromPowerShell(key string) string {
+	return "\xff\xfe" + strings.ReplaceAll(key+"\r\n", "", "\x00")[1:]
 }
 
 // parseLiteralKEK is like [ParseKEK], but takes text literally and adds no variants.
@@ -111,8 +111,8 @@ func checkMistypedKey(text string) error {
 		return fmt.Errorf("looks like a key as hex, but must have 64 digits and no space between them; it has %d", n)
 	}
 
-	digits := strings.TrimRight(text, "=")
-	if n := len(digits); n >= 40 && n <= 48 && consistsOf(digits, letters+decimals+"+/-_") {
+	unpadded := strings.TrimRight(text, "=")
+	if n := len(unpadded); n >= 40 && n <= 48 && consistsOf(unpadded, letters+decimals+"+/-_") {
 		return fmt.Errorf(
 			"looks like a key as base64, but must encode 32 bytes (43 characters and an optional =); it has %d. If it is a passphrase, include spaces or change its length",
 			n,

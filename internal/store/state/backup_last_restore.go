@@ -56,12 +56,12 @@ func (r *replacement) recordRestore(tx *bolt.Tx, backup meta) error {
 		return &contentError{err} // only a timestamp can fail to encode, so every node rejects the backup alike
 	}
 
-	kind, err := tx.Bucket(bucketResources).CreateBucketIfNotExists([]byte(restoredKey().Kind))
+	settings, err := tx.Bucket(bucketResources).CreateBucketIfNotExists([]byte(restoredKey().Kind))
 	if err != nil {
 		return err
 	}
-	s := &storedValue{
+	stored := &storedValue{
 		created: at.UnixNano(), updated: at.UnixNano(), version: r.meta.version(r.entry.Index), data: data,
 	}
-	return kind.Put(itemKey(restoredKey()), s.encode())
+	return settings.Put(itemKey(restoredKey()), stored.encode())
 }
