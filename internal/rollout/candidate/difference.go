@@ -109,7 +109,8 @@ func (f *Finding) addExamples(examples ...Example) {
 	for _, e := range examples {
 		known := false
 		for _, existing := range f.Examples {
-			known = known || existing == Example{Method: e.Method, URL: e.URL, Detail: e.Detail, Body: existing.Body}
+			sameRequest := existing.Method == e.Method && existing.URL == e.URL && existing.Detail == e.Detail
+			known = known || sameRequest
 			if existing.Body != (BodyDiff{}) {
 				e.Body = BodyDiff{}
 			}

@@ -141,8 +141,8 @@ func (s *Subscription) take(wait bool) (changes []Change, resync bool, wake <-ch
 	switch {
 	case f.closed:
 		return nil, false, nil, ErrClosed
-	// The state was replaced, or unread changes were overwritten.
 	case s.resync || s.generation != f.generation || s.position+feedSize < f.next:
+		// The state was replaced, or unread changes were overwritten.
 		s.resync = false
 		s.generation = f.generation
 		s.position = f.next
