@@ -34,11 +34,12 @@ type Difference struct {
 	Error string `json:"error,omitempty"`
 	// Parts are what else differs, such as "request header X-User, response body".
 	Parts string `json:"parts,omitempty"`
-	// ClientParts are those of Parts that have [ImpactResponse]. Only an unattended rehearsal reports them.
+	// ClientParts are those of Parts that have [ImpactResponse]. Only an unattended rehearsal, which the command deploy
+	// starts, reports them.
 	ClientParts string `json:"clientParts,omitempty"`
 	// Cold is set if the difference shows only once values in dgate/storage have expired.
 	Cold bool `json:"cold,omitempty"`
-	// Impact is [ImpactResponse] or [ImpactUpstream]. [Sum] takes "" for the former.
+	// Impact is [ImpactResponse] or [ImpactUpstream]. [Sum] treats "" as ImpactResponse.
 	Impact string `json:"impact,omitempty"`
 	// Unknown says why the responses could not be compared, for [ImpactUpstream].
 	Unknown string `json:"unknown,omitempty"`

@@ -36,7 +36,7 @@ const perOctave = 8
 // histogram counts latencies in buckets of exponentially growing width.
 type histogram struct {
 	buckets []uint64
-	n       float64
+	n       float64 // the number of requests in all buckets
 }
 
 func (h *histogram) observe(took time.Duration) {
@@ -73,8 +73,9 @@ func (h *histogram) summary() Latency {
 	return Latency{P50: h.nthFastest(h.n / 2), P95: h.nthFastest(h.n * 0.95)}
 }
 
-// percentiles turn latencies into rates, which the tests for error rates can judge: the canary's median is too high
-// if more than half of its requests take longer than the baseline's median plus the limit.
+// percentiles describes each signal about latency. It turns latencies into rates, which the tests for error rates can
+// judge: the canary's median is too high if more than half of its requests take longer than the baseline's median plus
+// the limit. The baseline is the traffic that is served without the canary's changes.
 var percentiles = [...]struct {
 	name          string
 	fractionAbove float64 // the share of the requests that take longer
@@ -84,8 +85,9 @@ var percentiles = [...]struct {
 	sigAboveP95:    {"95th percentile", 0.05, 100},
 }
 
-// slowThreshold returns the latency above which a request of the baseline h counts for a signal, or 0 if that is not
-// known yet. It errs on the high side by three standard errors, because at a share of 100% no new request corrects it.
+// slowThreshold returns the latency above which a request of the baseline h counts for a signal, which is an index into
+// percentiles. It returns 0 if that is not known yet. It errs on the high side by three standard errors, because once
+// the canary serves all requests, the baseline gets no new ones to correct it.
 func (h *histogram) slowThreshold(signal int, earlier EarlierTraffic) time.Duration {
 	switch p := percentiles[signal]; {
 	case h.n >= p.minRequests:

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Cause tells programs what the reason of a canary tells people.
+// Cause is the machine-readable form of the reason for which a canary was aborted or is waiting.
 type Cause string
 
 // The causes in a [Report].

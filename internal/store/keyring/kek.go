@@ -84,6 +84,7 @@ func ParseKEK(key string) (*KEK, error) {
 // fromPowerShell returns what `"key" > file` writes in Windows PowerShell for an ASCII key: a byte-order mark, and then
 // the key and a line ending in UTF-16LE.
 func fromPowerShell(key string) string {
+	// Replacing "" puts a zero byte around each character. [1:] drops the first.
 	return "\xff\xfe" + strings.ReplaceAll(key+"\r\n", "", "\x00")[1:]
 }
 

@@ -39,8 +39,8 @@ var (
 	internalKinds = []string{
 		DataKey, Member, Session, Lock, Job, File, Setting, Candidate, Listed, Part, PendingSchema, Instances,
 	}
-	// clusterSpecificKinds are specific to one cluster. They are omitted from backups and survive a restore, except
-	// that a restore deletes all [Part] and [PendingSchema] resources.
+	// clusterSpecificKinds are omitted from backups and survive a restore, except that a restore deletes all [Part] and
+	// [PendingSchema] resources.
 	clusterSpecificKinds = []string{Member, Session, Lock, Setting, Candidate, Listed, Part, PendingSchema}
 )
 
