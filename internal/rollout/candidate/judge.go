@@ -142,8 +142,8 @@ func (j *Judge) Observe(rec *Record, sum Counts, nodes int, now time.Time) Decis
 	return Decision{AbortReason: reason, Advance: reason == ""}
 }
 
-// setMargins copies the limits of a canary, and its options about doubt, from its record. The margin of a signal is how
-// far the canary's rate may exceed the baseline's, so a margin of 1 turns the signal off.
+// applyRecord copies the limits of a canary, and its options about doubt, from its record. The margin of a signal is
+// how far the canary's rate may exceed the baseline's, so a margin of 1 turns the signal off.
 func (j *Judge) setMargins(rec *Record) {
 	j.limits[sigFailures].margin = rec.MaxErrors
 	j.limits[sigRejections].margin = 1
