@@ -79,8 +79,8 @@ func (p samplePair) showsCanaryWorse(margin, alpha float64) bool {
 		return false
 	}
 
-	n := 1 / (1/p[canary].requests + 1/p[baseline].requests)
-	return z*z*n/(n+priorRequests)-math.Log1p(n/priorRequests) > -2*math.Log(alpha)
+	effectiveRequests := 1 / (1/p[canary].requests + 1/p[baseline].requests)
+	return z*z*effectiveRequests/(effectiveRequests+priorRequests)-math.Log1p(effectiveRequests/priorRequests) > -2*math.Log(alpha)
 }
 
 // showsCanaryWorseOnce is the one-sided G-test, which may be evaluated only once.
@@ -110,11 +110,11 @@ func (t *concurrentTest) add(p samplePair, margin float64) {
 	t.intervals++
 	t.recent = samplePair{t.recent[0].scaledBy(decay), t.recent[1].scaledBy(decay)}.plus(p)
 	canaryFraction := p[canary].requests / (p[canary].requests + p[baseline].requests)
-	failed := p[canary].failed - margin*p[canary].requests
+	excessFailures := p[canary].failed - margin*p[canary].requests
 	prior := 1 / (t.intervals * (t.intervals + 1)) // these add up to 1
 
 	for i, risk := range riskRatios {
-		evidence := failed*math.Log(risk) - (failed+p[baseline].failed)*math.Log1p(canaryFraction*(risk-1))
+		evidence := excessFailures*math.Log(risk) - (excessFailures+p[baseline].failed)*math.Log1p(canaryFraction*(risk-1))
 		t.ratios[i] = math.Exp(min(maxLog, math.Log(t.ratios[i]+prior)+evidence))
 	}
 }
