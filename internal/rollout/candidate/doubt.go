@@ -19,7 +19,9 @@ func (j *Judge) describeDoubt(hasEvidence evidenceTest) string {
 	for route, signal := range j.comparisons {
 		limit := j.limits[signal]
 		if isLatency(signal) {
-			if route.Canary.Slow[signal].FailureRate() > limit.harmlessRate+limit.margin {
+			// A request that may be too slow counts as a failure here.
+			slowRate := route.Canary.Slow[signal].FailureRate()
+			if slowRate > limit.harmlessRate+limit.margin {
 				return route.describeSlow(signal)
 			}
 			continue
