@@ -2,7 +2,8 @@ package candidate
 
 import "math"
 
-// The probabilities of aborting a harmless canary that the three tests may spend. Each is divided among the routes.
+// The probabilities of aborting a harmless canary that the three tests may spend: [concurrentTest], the test of the
+// totals so far, and the final test. Each is divided among the routes.
 const (
 	alphaConcurrent = 0.002
 	alphaTotals     = 0.002
@@ -70,8 +71,8 @@ func (p samplePair) excessZScore(margin float64) float64 {
 }
 
 // showsCanaryWorse is the mixture sequential probability ratio test (mSPRT) with a normal prior. However often it is
-// evaluated on growing samples, the probability that it ever rejects a difference within the margin is about alpha at
-// most.
+// evaluated on growing samples, the probability that it ever reports a difference that is really within the margin is
+// about alpha at most.
 func (p samplePair) showsCanaryWorse(margin, alpha float64) bool {
 	const priorRequests = 10 // the precision of the prior
 	z := p.excessZScore(margin)
@@ -95,9 +96,9 @@ var riskRatios = [...]float64{1.5, 3, 20}
 // they fall to the groups in proportion to their requests, however the error rate varies over time. It mixes over
 // [riskRatios] and over the interval in which the harm begins, so a long healthy run does not hide it.
 type concurrentTest struct {
-	ratios    [len(riskRatios)]float64 // likelihood ratios
-	intervals float64
-	recent    samplePair // decays over about a minute
+	ratios    [len(riskRatios)]float64 // likelihood ratios, one for each of riskRatios
+	intervals float64                  // how many have been recorded
+	recent    samplePair               // decays over about a minute
 }
 
 // add records one interval. It is skipped unless both groups have had requests.
@@ -111,7 +112,7 @@ func (t *concurrentTest) add(p samplePair, margin float64) {
 	t.recent = samplePair{t.recent[0].scaledBy(decay), t.recent[1].scaledBy(decay)}.plus(p)
 	canaryFraction := p[canary].requests / (p[canary].requests + p[baseline].requests)
 	excessFailures := p[canary].failed - margin*p[canary].requests
-	prior := 1 / (t.intervals * (t.intervals + 1)) // these add up to 1
+	prior := 1 / (t.intervals * (t.intervals + 1)) // of the harm beginning now; these add up to 1
 
 	for i, risk := range riskRatios {
 		evidence := excessFailures*math.Log(risk) - (excessFailures+p[baseline].failed)*math.Log1p(canaryFraction*(risk-1))

@@ -34,12 +34,13 @@ type Run struct {
 	undecidedReason string // why the request cannot be decided, or ""
 }
 
-// NewRun makes a run that counts with limiter where the live request has no decision.
+// NewRun returns a run. It uses limiter for the rate limits for which the live request has recorded no decision.
 func NewRun(limiter *ratelimit.Limiter, start *Start) *Run {
 	return &Run{StartState: start, replayLimiter: limiter, claimCounts: map[claimID]int{}}
 }
 
-// runKey has the [Run] of a replay, or the [Start] of a live request, so that a rate limit needs one lookup.
+// runKey is the context key of the [Run] of a replay, and of the [Start] of a live request, so that a rate limit needs
+// only one lookup.
 type runKey struct{}
 
 // AttachTo returns a context that makes a request part of the run.
@@ -53,7 +54,7 @@ func RunOf(ctx context.Context) *Run {
 	return r
 }
 
-// MarkUndecided notes why the request cannot be decided. The first reason counts.
+// MarkUndecided notes why the replay cannot show whether a change affects the request. The first reason counts.
 func (r *Run) MarkUndecided(why string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
