@@ -236,9 +236,11 @@ func wrapAES(c cipher.Block, data []byte) ([]byte, error) {
 		return nil, errors.New("AES-KW wraps keys of 16, 24, 32 and so on bytes")
 	}
 
+	// out[:8] is the integrity check value, and the n parts of 8 bytes follow. Each part is encrypted six times.
 	out := append([]byte(wrapStart), data...)
 	block := make([]byte, aes.BlockSize)
-	for step, n := 0, len(data)/8; step < 6*n; step++ {
+	n := len(data) / 8
+	for step := range 6 * n {
 		part := out[8*(step%n+1):][:8]
 		copy(block, out[:8])
 		copy(block[8:], part)

@@ -65,6 +65,7 @@ func keepsOrigin(reference goja.Value) bool {
 	if !goja.IsString(reference) {
 		return false
 	}
-	u, err := parseURL(reference.String(), "ftp://base.invalid", true)
+	const hasBase = true
+	u, err := parseURL(reference.String(), "ftp://base.invalid", hasBase)
 	return err == nil && u.Host() == "base.invalid"
 }
