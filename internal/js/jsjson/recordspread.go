@@ -82,7 +82,7 @@ func (r *record) setAll(draft *goja.Object) bool {
 	return len(draft.Symbols()) == 0
 }
 
-// prependAll is like setAll, for a draft that precedes r.
+// prependAll is like setAll, but puts the properties of the draft before those of r.
 func (r *record) prependAll(draft *goja.Object) bool {
 	for _, key := range slices.Backward(draft.Keys()) {
 		if !r.tryPrepend(key, draft.Get(key)) {

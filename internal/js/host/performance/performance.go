@@ -16,7 +16,7 @@ func Global() js.Global {
 	return js.Global{Name: "performance", New: func(vm *js.VM) goja.Value {
 		return vm.NewLazyObject([]js.Export{
 			native.Function("now", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
-				if vm.Replaying() {
+				if vm.Replaying() { // a replayed request has a fixed clock
 					return vm.Runtime().ToValue(inMilliseconds(vm.Now().Sub(timeOrigin()).Abs()))
 				}
 				return vm.Runtime().ToValue(inMilliseconds(time.Since(timeOrigin())))

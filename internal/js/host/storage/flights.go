@@ -22,7 +22,7 @@ type flight struct {
 }
 
 // leaderChangedGeneration reports whether the leader, the caller that computes the value, now uses another generation
-// of the cache than when f began, as after an undo. The other callers then must not get its outcome.
+// of the cache than when f began, as happens when a change is undone. The other callers then must not get its outcome.
 func (f *flight) leaderChangedGeneration() bool { return f.leader.currentKey(f.key) != f.key }
 
 // outcome is how a flight has ended. It is zero if the flight was abandoned.
@@ -55,8 +55,8 @@ func (fs *flights) join(s store, k key) (value []byte, f *flight, isLeader bool)
 	return nil, f, true
 }
 
-// end passes o to the callers that wait for f. If f has a value and was not forgotten, end first calls save. Only the
-// first call for a flight has an effect.
+// end passes o to the callers that wait for f, unless the leader has changed its generation. If o has a value and f was
+// not forgotten, end first calls save. Only the first call for a flight has an effect.
 func (fs *flights) end(f *flight, o outcome, save func()) {
 	f.once.Do(func() {
 		fs.mu.Lock()

@@ -64,6 +64,7 @@ func newCodec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	r, w := io.Pipe()
 	// Unblock the pipe when the hook call ends.
 	context.AfterFunc(vm.Context(), func() { _ = r.CloseWithError(context.Canceled) })
+	// The script writes to in, and reads from out. The pipe between them always carries the compressed bytes.
 	var in io.WriteCloser = w
 	var out io.ReadCloser = r
 	if class == "CompressionStream" {

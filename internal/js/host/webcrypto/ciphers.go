@@ -251,7 +251,7 @@ func wrapAES(c cipher.Block, data []byte) ([]byte, error) {
 	return out, nil
 }
 
-// unwrapAES reverses wrapAES.
+// unwrapAES reverses the steps of wrapAES, from the last to the first.
 func unwrapAES(c cipher.Block, data []byte) ([]byte, error) {
 	if len(data) < 24 || len(data)%8 != 0 {
 		return nil, errors.New("no wrapped key")

@@ -49,7 +49,8 @@ type TracingScope interface {
 	URLTrace() *Trace
 }
 
-// newURL returns the instance for u, which was parsed from the arguments (url, base).
+// newURL returns the instance for u, which was parsed from the arguments (url, base). The instance is traced if url is,
+// or if base is and url keeps its origin.
 func (c *classes) newURL(u *url.Url, args []goja.Value) *webURL {
 	w := &webURL{classes: c, url: u}
 	if scope, ok := c.vm.Scope().(TracingScope); ok {
