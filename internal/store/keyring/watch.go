@@ -140,9 +140,9 @@ func (k *Keyring) LockedReason() string {
 		}
 
 		// A data key that cannot be decrypted matters only if some resource is encrypted with it.
-		userByDataKey, usersErr := k.cachedKeyUsers(db)
-		if user, ok := userByDataKey[rec.Key.Name]; ok {
-			problems = append(problems, unreadableError(user, err))
+		resourceByDataKey, usersErr := k.cachedKeyUsers(db)
+		if encrypted, ok := resourceByDataKey[rec.Key.Name]; ok {
+			problems = append(problems, unreadableError(encrypted, err))
 		} else if usersErr != nil {
 			problems = append(problems, usersErr)
 		}
@@ -188,7 +188,7 @@ func (k *Keyring) cachedKeyUsers(db *state.DB) (map[string]resource.Key, error) 
 // findKeyUsers maps the name of each data key that is in use to one resource, or one file of the certificate storage,
 // that it encrypts. It reads every record that can have an encrypted value.
 func findKeyUsers(db *state.DB) (map[string]resource.Key, error) {
-	userByDataKey := map[string]resource.Key{}
+	resourceByDataKey := map[string]resource.Key{}
 	var kinds []string
 	for _, kind := range resource.AllKinds {
 		if mayBeSealed(kind.Name) {
@@ -207,11 +207,11 @@ func findKeyUsers(db *state.DB) (map[string]resource.Key, error) {
 					return err
 				}
 				for _, name := range names {
-					userByDataKey[name] = rec.Key
+					resourceByDataKey[name] = rec.Key
 				}
 			}
 		}
 		return nil
 	})
-	return userByDataKey, err
+	return resourceByDataKey, err
 }
