@@ -15,8 +15,8 @@ const (
 // number of requests (n) and of their failures, and a pair has one for each group. excessZScore says by how many
 // standard errors a rate is above another plus a margin.
 type comparison struct {
-	concurrent         concurrentTest
-	filter             burstFilter
+	concurrent         concurrentTest // compares the groups within each second
+	filter             burstFilter    // separates bursts of failures from the usual rate
 	all                samplePair
 	seconds            [2]int // for each group, the number of seconds with requests
 	hasRunAlone        bool   // whether the canary has had requests in a second in which the baseline had none
@@ -170,12 +170,8 @@ func (c *comparison) isElevated(l limits) bool {
 	aboveLimit := zScore > 1 || (zScore > 0 && p[canary].requests >= busyRequests)
 
 	// A serious rise is ruled out if the canary is four standard errors below it.
-	seriouslyRisen := sample{
-		requests: 1,
-		failed:   min(1, p[baseline].rate()+l.margin+seriousRise),
-	}.scaledBy(
-		p[baseline].requests,
-	)
+	seriousRate := min(1, p[baseline].rate()+l.margin+seriousRise)
+	seriouslyRisen := sample{requests: 1, failed: seriousRate}.scaledBy(p[baseline].requests)
 	return aboveLimit && excessZScore(seriouslyRisen, p[canary], 0) < 4
 }
 
