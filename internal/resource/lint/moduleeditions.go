@@ -18,8 +18,8 @@ var (
 		"Review the imported code, and give both modules the same `edition`.")
 )
 
-// EditionChangeFindings reports a module whose new edition gives its hooks different objects than before. old may be
-// nil.
+// EditionChangeFindings reports a module whose new edition gives its hooks different objects than before. An edition is
+// a year that selects a set of defaults. old is the stored version of m, and may be nil.
 func EditionChangeFindings(old, m *resource.Module) Findings {
 	if old == nil || old.StandardObjects() == m.StandardObjects() {
 		return nil

@@ -68,8 +68,8 @@ func CheckIgnore(entry string) error {
 	return nil
 }
 
-// Accepts reports whether the user has accepted a finding. A resource without a namespace stands for those of that
-// name in all namespaces, because messages do not show the namespace.
+// Accepts reports whether the user has accepted a finding. An entry that names a resource without a namespace covers
+// the resources of that name in all namespaces, because messages do not show the namespace.
 func (o Options) Accepts(f Finding) bool {
 	return slices.ContainsFunc(o.Ignore, func(entry string) bool {
 		rule, target, hasTarget := strings.Cut(entry, ":")

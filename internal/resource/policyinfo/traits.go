@@ -52,8 +52,8 @@ type Traits struct {
 	// HasOwnCounters is true if equal steps of different resources count separately, so that one cannot replace the
 	// other.
 	HasOwnCounters bool
-	// NeedsAdmission is true if the step serves or copies admitted requests. Under denyByDefault, it is skipped before
-	// a guard.
+	// NeedsAdmission is true if the step serves or copies requests, and so is meant only for those that a guard has
+	// admitted. Under denyByDefault, it is skipped before a guard.
 	NeedsAdmission bool
 	// MayReachUpstream is true if the step may reach an upstream by itself. Under denyByDefault, it fails before a
 	// guard.
@@ -105,7 +105,7 @@ func (t Traits) WithDeclaredGuard(guard bool) Traits {
 }
 
 // TraitsOf returns the traits of a policy with the given options. It decodes the options, so callers should keep the
-// result. Modules and unregistered policies have the zero value, apart from Reads.
+// result. Modules and unregistered policies have the zero value, apart from PlaceholderReads.
 func TraitsOf(policy string, options json.RawMessage) Traits {
 	if traitsOf := registry[policy].Traits; traitsOf != nil {
 		return traitsOf(options)

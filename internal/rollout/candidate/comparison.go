@@ -11,9 +11,10 @@ const (
 	seriousRise = 0.1
 )
 
-// comparison compares one rate of the two groups, the baseline and the canary, on one route or in total. A sample is a
-// number of requests (n) and of their failures, and a pair has one for each group. excessZScore says by how many
-// standard errors a rate is above another plus a margin.
+// comparison compares one rate of failures between two groups of requests, on one route or in total. The canary is the
+// group that gets the change under test, and the baseline is the rest. A sample is a number of requests and of their
+// failures, and a pair has one for each group. excessZScore says by how many standard errors a rate is above another
+// plus a margin.
 type comparison struct {
 	concurrent         concurrentTest // compares the groups within each second
 	filter             burstFilter    // separates bursts of failures from the usual rate
@@ -44,7 +45,7 @@ type limits struct {
 	hasLittleHistory bool
 }
 
-// add records a second. During an outage of all routes, only the concurrent test learns from it.
+// add records the requests of one second. During an outage of all routes, the burst filter ignores them.
 func (c *comparison) add(p samplePair, second int, margin float64, outage bool) {
 	c.concurrent.add(p, margin)
 	c.all = c.all.plus(p)
@@ -185,7 +186,8 @@ func (c *comparison) mayBeInBurst(l limits) bool {
 // from which the canary has not recovered counts against it.
 func (c *comparison) showsCanaryWorseAtEnd(l limits) bool {
 	p := c.totals(l)
-	// Only the baseline has succeeded outside bursts.
+	// If the canary has had no success outside bursts, judge it by all of its requests. The baseline of the same
+	// seconds is then the fairer comparison, if that has failed more often than usual.
 	if p[canary].failed == p[canary].requests && c.all[canary].requests >= EnoughRequests {
 		p[canary] = c.all[canary]
 		if c.concurrentBaseline.failed >= enoughFailures && c.concurrentBaseline.rate() > p[baseline].rate() {

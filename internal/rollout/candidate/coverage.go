@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Coverage relates the changes of an unattended rehearsal, one that decides by itself, to the traffic. Its lists have
-// positions in [Record.Changes].
+// Coverage relates the changes of an unattended rehearsal to the traffic. A rehearsal replays live requests against the
+// changes, and an unattended one decides by itself whether they pass. The lists hold positions in [Record.Changes].
 type Coverage struct {
 	// Reached are the changes that a request has exercised, or may have if it could not be decided.
 	Reached []int `json:"reached,omitempty"`
