@@ -102,21 +102,21 @@ func readSnapshot(r io.Reader, magic string, add func(s section, key, value []by
 			break // the end marker
 		}
 		count++
-		s, key, value, err := decodeRecord(msg)
+		recordSection, key, value, err := decodeRecord(msg)
 		if err != nil {
 			return m, err
 		}
 
-		if s == sectionUsage && magic != backupMagic { // only backups have this section
+		if recordSection == sectionUsage && magic != backupMagic { // only backups have this section
 			return m, errMalformed
 		}
-		if s < lastSection || (s == lastSection && bytes.Compare(key, lastKey) <= 0) {
+		if recordSection < lastSection || (recordSection == lastSection && bytes.Compare(key, lastKey) <= 0) {
 			return m, errors.New("its records are out of order")
 		}
 
-		lastSection = s
+		lastSection = recordSection
 		lastKey = append(lastKey[:0], key...)
-		if err := add(s, key, value); err != nil {
+		if err := add(recordSection, key, value); err != nil {
 			return m, err
 		}
 	}
@@ -182,14 +182,14 @@ func decodeResource(recordKey, value []byte) (resource.Key, *storedValue, error)
 		return key, nil, errMalformed
 	}
 
-	s, err := decodeStored(value, withLinks)
+	stored, err := decodeStored(value, withLinks)
 	if err == nil {
-		err = change{typ: putResource, key: key, refs: s.refs, claims: s.claims}.check()
+		err = change{typ: putResource, key: key, refs: stored.refs, claims: stored.claims}.check()
 	}
 	if err != nil {
 		return key, nil, damagedError(key, err)
 	}
-	return key, s, nil
+	return key, stored, nil
 }
 
 // readMessage reads and hashes a length-prefixed message. It allocates as bytes arrive rather than trusting the length.
