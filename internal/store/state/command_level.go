@@ -115,19 +115,16 @@ const (
 // levelOfData returns the feature level that a resource needs, given its stored data. It is 1 for internal kinds that
 // every release understands.
 func levelOfData(key resource.Key, data []byte) int {
-	if key.Kind == Candidate && key.Namespace != "" { // older nodes do not support a candidate per namespace
+	switch {
+	case key.Kind == Candidate && key.Namespace != "": // older nodes do not support a candidate per namespace
 		return max(LevelRollouts, levelOfCandidate(data))
-	}
-	if key.Kind == Candidate {
+	case key.Kind == Candidate:
 		return levelOfCandidate(data)
-	}
-	if key.Kind == Listed {
+	case key.Kind == Listed:
 		return LevelRollouts
-	}
-	if key.Kind == Instances {
+	case key.Kind == Instances:
 		return LevelInstances
-	}
-	if key.Kind == PendingSchema {
+	case key.Kind == PendingSchema:
 		return LevelSchemas
 	}
 	if k, ok := resource.KindByName(key.Kind); ok {
