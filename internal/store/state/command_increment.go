@@ -17,8 +17,8 @@ func (c *Command) IncrementResults(o Outcome) (documents map[int][]byte) {
 }
 
 // WithIncrementResults returns a copy of c in which each increment is replaced by a put of the resulting document.
-// counted holds those documents, as the leader's [Command.IncrementResults] returned them. Given the copy, [DB.Outcome]
-// can report the result of an increment even if the document has changed again since.
+// The documents are those that the leader's [Command.IncrementResults] has returned. Given the copy, [DB.Outcome] can
+// report the result of an increment even if the document has changed again since.
 func (c *Command) WithIncrementResults(documents map[int][]byte) *Command {
 	after := *c
 	after.Ops = slices.Clone(c.Ops)

@@ -8,7 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// PutInstances returns the operation that replaces a list of [Instances]. An empty list is not stored.
+// PutInstances returns the operation that replaces a list of [Instances]. For an empty list, that deletes the record.
 func PutInstances(key resource.Key, addresses []string, cond Condition) (Op, error) {
 	if len(addresses) == 0 {
 		return Delete(key, cond), nil

@@ -127,6 +127,7 @@ func levelOfData(key resource.Key, data []byte) int {
 	case key.Kind == PendingSchema:
 		return LevelSchemas
 	}
+
 	if k, ok := resource.KindByName(key.Kind); ok {
 		return k.LevelOf(data)
 	}
@@ -211,6 +212,7 @@ func (c *Command) requiredFeatureLevel(changes []change) int {
 		return level
 	}
 
+	// Origins are recorded in the history, which came with LevelCandidates.
 	level = max(level, LevelCandidates)
 	if origin.Canary.ID != "" {
 		level = max(level, LevelRollouts)

@@ -67,9 +67,9 @@ func readHeader(r byteReader, sum hash.Hash) (m meta, magic string, err error) {
 	return m, magic, err
 }
 
-// readSnapshot reads a whole snapshot or backup, depending on magic, and calls add for each record. The checksum comes
-// last, so the caller must not trust the records until readSnapshot returns without an error. It allocates little more
-// than the largest record, whatever lengths the input declares.
+// readSnapshot reads a whole snapshot or backup, depending on magic, calls add for each record, and returns the
+// metadata of the header. The checksum comes last, so the caller must not trust the records until readSnapshot returns
+// without an error. It allocates little more than the largest record, whatever lengths the input declares.
 func readSnapshot(r io.Reader, magic string, add func(s section, key, value []byte) error) (meta, error) {
 	sum := sha256.New()
 	in := bufio.NewReaderSize(r, 64<<10)
@@ -130,7 +130,8 @@ func magicName(magic string) string {
 	return "snapshot"
 }
 
-// readTrailer checks the number of records and the checksum that end a snapshot, and that nothing follows them.
+// readTrailer checks the number of records (8 bytes) and the checksum that end a snapshot, and that nothing follows
+// them.
 func readTrailer(body io.Reader, sum hash.Hash, count uint64) error {
 	trailer := make([]byte, 8+sha256.Size)
 	if _, err := io.ReadFull(body, trailer); err != nil {

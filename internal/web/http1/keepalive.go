@@ -53,8 +53,9 @@ func (t *Transport) newLease(req *http.Request) *lease {
 	return &lease{all: &t.leases, wantsRecent: req.URL != nil && !hasBody(req) && needsRecentConn(req)}
 }
 
-// beginOrDecline records that the request has got an HTTP/1 connection, perhaps its second. It declines one by closing
-// it: net/http then cannot write a byte, and so moves on to another, whatever the method is.
+// beginOrDecline records that the request has got an HTTP/1 connection, perhaps its second. With l.wantsRecent, it
+// declines a connection that has been idle for too long, unless the upstream has announced an idle limit. It declines
+// by closing the connection: net/http then cannot write a byte, and so moves on to another, whatever the method is.
 func (l *lease) beginOrDecline(info httptrace.GotConnInfo) (declined bool) {
 	announced := l.takeOver(info.Conn)
 	if announced || !l.wantsRecent || info.IdleTime <= trustedIdleTime {

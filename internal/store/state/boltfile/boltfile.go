@@ -134,7 +134,7 @@ func (c *checker) readMeta() (root uint64, err error) {
 		txid := byteOrder.Uint64(meta[txIDAt:])
 		plausibleSize := pageSize >= 512 && pageSize <= 1<<20
 		wellPlaced := offset == 0 || offset == pageSize
-		losesToFirst := found && (pageSize != c.pageSize || txid < newestTxID)
+		losesToFirst := found && (pageSize != c.pageSize || txid < newestTxID) // a valid meta page was found before
 		if !plausibleSize || !wellPlaced || losesToFirst {
 			continue
 		}
@@ -273,7 +273,7 @@ func (c *checker) checkBranch(p *page, low, high []byte, depth int) error {
 	return nil
 }
 
-// checkLeaf verifies a leaf page and the buckets in it, like [checker.checkTree].
+// checkLeaf verifies a leaf page and the buckets in it, like [checker.checkTree]. id names the page in errors.
 func (c *checker) checkLeaf(p *page, id uint64, low, high []byte, depth int) error {
 	var previous []byte
 	for i := range p.count {
