@@ -55,13 +55,13 @@ type raftNode struct {
 // startRaftNode starts raft and its background loops on ep's port. If c is nil, the node is standalone and uses an
 // in-memory transport.
 func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) {
-	conf, err := s.configuration()
+	members, err := s.configuration()
 	if err == nil {
-		s.cancelInterruptedRecovery(conf.Servers)
+		s.cancelInterruptedRecovery(members.Servers)
 	}
 	// A new node forms a cluster of its own, unless it has a cluster to join, or has promised to join one.
-	if err == nil && len(conf.Servers) == 0 && c.bootstrapsAlone() && s.membership.boundClusterID() == "" {
-		conf, err = s.bootstrapAlone(cmp.Or(ep.address, string(standaloneAddress)))
+	if err == nil && len(members.Servers) == 0 && c.bootstrapsAlone() && s.membership.boundClusterID() == "" {
+		members, err = s.bootstrapAlone(cmp.Or(ep.address, string(standaloneAddress)))
 	}
 	if err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 
 	notify := make(chan bool, 16)
 	observations := make(chan raft.Observation, 16)
-	settings := rn.raftConfig(c, conf)
+	settings := rn.raftConfig(c, members)
 	settings.NotifyCh = notify
 	r, err := newRaft(settings, &fsm{rn}, rn.logs, rn.retryingLog, s.snaps, rn.transport)
 	if err != nil {
