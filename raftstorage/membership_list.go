@@ -69,7 +69,8 @@ func describeMember(server raft.Server, record memberRecord, info nodeInfo, err 
 		// Apart says why a member that is known to be running cannot be reached. It is empty if the member may be down.
 		// Without a source host and an address, unreachableReason recognizes only an authentication failure. That the
 		// member can dial out but cannot be dialed is known from the leader's report.
-		m.Apart = unreachableReason(err, "", "")
+		const noSourceHost, noAddress = "", ""
+		m.Apart = unreachableReason(err, noSourceHost, noAddress)
 		if m.Apart == "" && isDialOutOnlyProblem(m.Problem) {
 			m.Apart = m.Problem
 		}

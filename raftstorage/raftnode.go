@@ -75,8 +75,8 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 		hasClusterPort: c != nil,
 		readyAsLeader:  make(chan struct{}),
 		ended:          make(chan struct{}),
+		raftExited:     make(chan struct{}),
 	}
-	rn.raftExited = make(chan struct{})
 	rn.ctx, rn.cancel = context.WithCancel(context.Background())
 	rn.retryingLog = s.newRetryingStore(rn.ctx.Done())
 	rn.logs = disk.NewLogCache(rn.retryingLog)
@@ -87,20 +87,7 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 		_, inmem := raft.NewInmemTransport(standaloneAddress)
 		rn.transport = &loopback{InmemTransport: inmem, starting: rn.retryingLog.EnableRetries}
 	} else {
-		rn.transport = wire.New(wire.Options{
-			Port:           ep.port.Raft(),
-			Advertise:      rn.address,
-			Addresses:      &s.addresses,
-			Self:           s.id,
-			Cluster:        s.membership.boundClusterID,
-			OnForeignPeer:  s.logForeignPeer,
-			MayLead:        rn.mayLead,
-			OnRaftStarting: rn.retryingLog.EnableRetries,
-			CheckStalled:   rn.retryingLog.Stalled,
-			CheckLink:      s.cfg.checkLink,
-			Done:           rn.ctx.Done(),
-			Logger:         newLogger(s.cfg.Logger),
-		})
+		rn.transport = rn.newClusterTransport()
 	}
 
 	defer func() {
@@ -131,18 +118,43 @@ func (s *store) startRaftNode(c *Cluster, ep endpoint) (_ *raftNode, err error) 
 	s.raftNode.Store(rn)
 
 	rn.wg.Go(func() { rn.followLeadership(notify, observations) })
+	rn.startLoops()
+	return rn, nil
+}
+
+// newClusterTransport returns the transport through which raft reaches other nodes, on the node's cluster port.
+func (rn *raftNode) newClusterTransport() raft.Transport {
+	s := rn.store
+	return wire.New(wire.Options{
+		Port:           rn.port.Raft(),
+		Advertise:      rn.address,
+		Addresses:      &s.addresses,
+		Self:           s.id,
+		Cluster:        s.membership.boundClusterID,
+		OnForeignPeer:  s.logForeignPeer,
+		MayLead:        rn.mayLead,
+		OnRaftStarting: rn.retryingLog.EnableRetries,
+		CheckStalled:   rn.retryingLog.Stalled,
+		CheckLink:      s.cfg.checkLink,
+		Done:           rn.ctx.Done(),
+		Logger:         newLogger(s.cfg.Logger),
+	})
+}
+
+// startLoops starts the background loops that run whether or not this node leads.
+func (rn *raftNode) startLoops() {
 	rn.startLoop(rn.maintainLog)
-	if rn.hasClusterPort {
-		rn.startLoop(rn.logLeaderChanges)
-		rn.startLoop(rn.sendCommitNotices)
-		rn.startLoop(rn.forgetFormerMembers)
-	}
-	if rn.hasClusterPort && !s.cfg.noBackgroundTasks {
-		rn.startLoop(s.membership.maintainMembership)
-		rn.startLoop(s.trackCommitIndex)
+	if !rn.hasClusterPort {
+		return
 	}
 
-	return rn, nil
+	rn.startLoop(rn.logLeaderChanges)
+	rn.startLoop(rn.sendCommitNotices)
+	rn.startLoop(rn.forgetFormerMembers)
+	if !rn.store.cfg.noBackgroundTasks {
+		rn.startLoop(rn.store.membership.maintainMembership)
+		rn.startLoop(rn.store.trackCommitIndex)
+	}
 }
 
 // leaderTasks returns the leader's background loops. Their context is done when leadership is lost.
