@@ -17,7 +17,8 @@ import (
 // dropCluster deletes this server's state, log and snapshots, so that it can join another cluster. joining is that
 // cluster's ID. Raft must be stopped. If dropCluster is interrupted, the next start completes it.
 func (d *data) dropCluster(joining string) error {
-	// Record the intent first. The pledge is the file of this node's promises, which the next start reads.
+	// Record the intent first. clusterPledge is the file of this node's promises to clusters, which the next start
+	// reads.
 	err := d.clusterPledge.Change(func(v *form.Promises) error {
 		v.Dropping = true
 		v.Joining = joining
@@ -96,6 +97,7 @@ func (d *data) finishDrop() error {
 		}
 	}
 
+	// Reset raft's current term, and the term of its last vote.
 	for _, key := range [][]byte{currentTermKey, []byte("LastVoteTerm")} {
 		if err := d.stable.SetUint64(key, 0); err != nil {
 			return fmt.Errorf("empty the log: %w", err)

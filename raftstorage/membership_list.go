@@ -23,8 +23,9 @@ func roleIn(server raft.Server, record memberRecord) MemberRole {
 	return NonVoter
 }
 
-// queryMembers fetches the status of the servers concurrently. This server's own entry is filled in locally. It is an
-// error if another server responds at a member's address, or if the member is now in another cluster.
+// queryMembers fetches the status of the servers concurrently, and returns a status and an error for each. This
+// server's own entry is filled in locally. It is an error if another server responds at a member's address, or if the
+// member is now in another cluster.
 func (ms *membership) queryMembers(ctx context.Context, servers []raft.Server) ([]nodeInfo, []error) {
 	infos := make([]nodeInfo, len(servers))
 	errs := make([]error, len(servers))

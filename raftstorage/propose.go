@@ -162,10 +162,10 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 			return outcome, nil
 		case resource.CodeOf(err) == resource.Overloaded && uncertainErr == nil,
 			resource.CodeOf(err) == resource.IndexTimeout:
-			// Do not retry if the leader is overloaded and nothing was applied, or if the change is stored but not here
-			// yet.
+			// Do not retry if the leader is overloaded and nothing was applied, or if the change is committed but this
+			// node has not applied it yet.
 			return outcome, err
-		case ctx.Err() != nil:
+		case ctx.Err() != nil: // the attempt was cut off, so it may have been applied
 			uncertainErr = cmp.Or(s.storageFailure(), context.Cause(ctx))
 		case !neverApplied(err):
 			uncertainErr = err

@@ -54,7 +54,7 @@ func (c *inFlightCommands) release(size int) {
 	}
 }
 
-// drain rejects new commands and waits for those in flight.
+// drain rejects new commands and waits for those in flight, at most for timeout.
 func (c *inFlightCommands) drain(timeout time.Duration) {
 	c.mu.Lock()
 	c.drained = make(chan struct{})

@@ -28,7 +28,7 @@ type raftNode struct {
 	transport      raft.Transport
 	address        raft.ServerAddress // where others reach this node, or [standaloneAddress]
 	port           *peer.Port         // nil if standalone
-	hasClusterPort bool               // the node has a cluster port
+	hasClusterPort bool               // false if standalone
 
 	stopping atomic.Bool
 	submitMu sync.RWMutex    // read-locked during calls of runUnlessStopping, which drainProposals waits for
@@ -224,8 +224,8 @@ func newRaft(
 	return raft.NewRaft(conf, f, logs, stable, snaps, trans)
 }
 
-// knownLeader returns the known leader's address and ID, or empty values while this node is a candidate. Raft's own
-// value can be stale for a candidate. If a heartbeat arrives during a leadership transfer to this server, raft reports
+// knownLeader returns the known leader's address and ID, or empty values while this node is a candidate in an election.
+// Raft's own value can be stale then: if a heartbeat arrives during a leadership transfer to this server, raft reports
 // the previous leader until the election ends.
 func (rn *raftNode) knownLeader() (raft.ServerAddress, raft.ServerID) {
 	if rn.raft.State() == raft.Candidate {

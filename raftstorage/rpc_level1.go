@@ -48,7 +48,7 @@ type keepAliveRequest struct {
 	Session string `json:"session"`
 }
 
-// serveKeepAlive returns not_found if the session has ended.
+// serveKeepAlive handles a keepalive RPC. It returns not_found if the session has ended.
 func (s *store) serveKeepAlive(ctx context.Context, from peer.Identity, in keepAliveRequest) (any, error) {
 	if _, err := s.serveBarrier(ctx, from, nil); err != nil {
 		return nil, err

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// DropUnreadableEncodings removes the content codings that responseModifier cannot read from Accept-Encoding. Usually
+// DropUnreadableEncodings removes from Accept-Encoding the content codings that responseModifier cannot read. Usually
 // there are none, and the header, which may be signed, stays as it is.
 func DropUnreadableEncodings(h http.Header) {
 	kept := make([]string, 0, 8)
