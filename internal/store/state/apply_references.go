@@ -127,8 +127,8 @@ func (p *plan) checkClaims(e *effect) {
 	texts := map[conflict][]string{}
 	var conflicts []conflict
 	for _, c := range e.new.claims {
-		owner, ok := p.claimOwner(e, c.Token)
-		if !ok {
+		owner, isTaken := p.claimOwner(e, c.Token)
+		if !isTaken {
 			continue
 		}
 		key := conflict{field: c.Field, owner: owner}
