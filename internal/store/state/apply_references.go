@@ -18,7 +18,8 @@ var linkedKindOrder = []string{"route", "service", "module", "domain", "collecti
 
 // checkUnused records a failure if other resources still refer to the resource that e deletes.
 func (p *plan) checkUnused(e *effect) error {
-	kinds, err := p.remainingReferrerKinds(e, func(*effect) bool { return true })
+	allReferrers := func(*effect) bool { return true }
+	kinds, err := p.remainingReferrerKinds(e, allReferrers)
 	if err == nil && len(kinds) > 0 {
 		p.addFailure(e.opIndex, e.key, resource.StillLinked(e.key, plural(kindToReport(kinds))))
 	}

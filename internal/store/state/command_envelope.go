@@ -132,12 +132,11 @@ func Decode(entry []byte) (*Command, error) {
 		case setClusterID, replaceClusterID:
 			env.command.ClusterID = ch.clusterID
 			env.command.ReplaceID = ch.typ == replaceClusterID
-			continue
 		case restoreBackup:
 			env.command.Restore = ch.restore()
-			continue
+		default:
+			env.command.Ops = append(env.command.Ops, ch.op())
 		}
-		env.command.Ops = append(env.command.Ops, ch.op())
 	}
 	return &env.command, nil
 }
@@ -226,6 +225,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 			}
 			return err
 		case envChunk:
+			var err error
 			env.chunk, err = f.bytes()
 			return err
 		case envLarge:
