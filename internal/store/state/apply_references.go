@@ -45,7 +45,7 @@ func (p *plan) remainingReferrerKinds(e *effect, include func(*effect) bool) (ma
 		if err != nil {
 			return nil, err
 		}
-		if touched {
+		if touched { // the loop below handles the referrers that the command touches
 			k, _ = cursor.Next()
 			continue
 		}

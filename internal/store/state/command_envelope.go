@@ -73,7 +73,7 @@ const (
 )
 
 // envelope is a decoded log entry. It holds a whole command, one chunk of a command that [SplitIntoEntries] divided, or
-// (in large) the list of chunks that completes such a command.
+// (in chunkedCommand) the list of chunks that completes such a command.
 type envelope struct {
 	command        Command
 	chunk          []byte
@@ -103,6 +103,7 @@ func (c *Command) Encode() ([]byte, error) {
 		b = appendVarint(b, envKeepInstances, 1)
 	}
 	if c.Origin != nil {
+		// Unlike appendString, this writes the field even if the message is empty.
 		b = protowire.AppendBytes(protowire.AppendTag(b, envOrigin, protowire.BytesType), c.Origin.encode())
 	}
 

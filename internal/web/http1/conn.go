@@ -20,9 +20,9 @@ type conn struct {
 	transport *Transport
 	host      string // as in the URL
 	netConn   net.Conn
-	tls       *tls.Conn // the same as nc if that uses TLS, and otherwise nil
+	tls       *tls.Conn // the same as netConn if that uses TLS, and otherwise nil
 	state     *tls.ConnectionState
-	watch     watch
+	watch     watch     // checks whether the upstream has closed the idle connection
 	pool      *idlePool // holds the connection while it is idle
 
 	fields []field // of the last request, sorted, without values
@@ -31,7 +31,7 @@ type conn struct {
 	failed           bool  // a read has failed, so it cannot be reused
 	readLimit        int64 // how many more bytes the response header may have
 	idleSince        time.Time
-	idleLimit        time.Duration // announced by the last response, or 0
+	idleLimit        time.Duration // the Keep-Alive timeout that the last response has announced, or 0
 }
 
 func newConn(t *Transport, host string, nc net.Conn) *conn {
