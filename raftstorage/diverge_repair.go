@@ -51,7 +51,7 @@ func (s *store) resumeRepair() {
 
 // startRepair starts an attempt to rejoin the cluster in the background, unless one is running. from is a member's
 // status report, which names the leader.
-func (s *store) startRepair(why string, from nodeInfo) {
+func (s *store) startRepair(why string, report nodeInfo) {
 	if !s.repairs.running.CompareAndSwap(false, true) {
 		return
 	}
@@ -65,7 +65,7 @@ func (s *store) startRepair(why string, from nodeInfo) {
 	ctx := s.raftNode.Load().ctx
 	s.runInBackground(func() {
 		defer s.repairs.running.Store(false)
-		if err := s.rejoin(ctx, from); err != nil {
+		if err := s.rejoin(ctx, report); err != nil {
 			s.log().Error("failed to rejoin the cluster", zap.Error(err))
 			// The state can be large, so do not fetch it again with every pulse (periodic status report).
 			sleepUnlessDone(ctx, s.cfg.timing.members.maxJoinBackoff)
