@@ -102,40 +102,7 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 		if a.lastKnownAddress(other) != joiner.Address && string(other.Address) != joiner.Address {
 			continue
 		}
-		if other.ID == a.id() {
-			return resource.Errorf(
-				resource.Conflict, "server %s advertises the address %s of server %s: set advertise", joiner.ID,
-				joiner.Address, other.ID,
-			)
-		}
-
-		// A member is listed at the joiner's address, so find out who really listens there.
-		switch responder, err := a.queryServer(ctx, joiner.Address); {
-		case err != nil:
-			return resource.Errorf(
-				resource.Conflict,
-				"server %s advertises the address %s of server %s, which does not respond there: remove that "+
-					"one first if it is gone (dgate-cli cluster remove %s), or set advertise", joiner.ID,
-				joiner.Address,
-				other.ID, other.ID,
-			)
-		case responder.ID != joiner.ID:
-			return resource.Errorf(
-				resource.Conflict, "server %s advertises the address %s, where server %s responds: set advertise",
-				joiner.ID, joiner.Address, responder.ID,
-			)
-		case a.lastKnownAddress(other) != joiner.Address: // other has moved, but raft still lists its old address
-			if err := a.moveServer(string(other.ID), a.lastKnownAddress(other)); err != nil {
-				return err
-			}
-			continue
-		}
-
-		a.log().Warn(
-			"a server was replaced by another one at its address", zap.String("gone", string(other.ID)),
-			zap.String("new", joiner.ID), zap.String("address", joiner.Address),
-		)
-		if err := a.removeServer(ctx, string(other.ID)); err != nil {
+		if err := a.freeAddressFor(ctx, joiner, other); err != nil {
 			return err
 		}
 	}
@@ -159,13 +126,52 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 	return nil
 }
 
+// freeAddressFor resolves the conflict between a joining server and other, a member that is listed at its address. It
+// checks which server responds there. If the joiner does, the member has either moved, or lost its data and returned
+// with a new ID, in which case the old ID is removed. If there is no response, the join is rejected, because the member
+// may only be restarting. The caller holds a.changeMu.
+func (a *autopilot) freeAddressFor(ctx context.Context, joiner nodeInfo, other raft.Server) error {
+	if other.ID == a.id() {
+		return resource.Errorf(
+			resource.Conflict, "server %s advertises the address %s of server %s: set advertise", joiner.ID,
+			joiner.Address, other.ID,
+		)
+	}
+
+	switch responder, err := a.queryServer(ctx, joiner.Address); {
+	case err != nil:
+		return resource.Errorf(
+			resource.Conflict,
+			"server %s advertises the address %s of server %s, which does not respond there: remove that "+
+				"one first if it is gone (dgate-cli cluster remove %s), or set advertise", joiner.ID,
+			joiner.Address,
+			other.ID, other.ID,
+		)
+	case responder.ID != joiner.ID:
+		return resource.Errorf(
+			resource.Conflict, "server %s advertises the address %s, where server %s responds: set advertise",
+			joiner.ID, joiner.Address, responder.ID,
+		)
+	case a.lastKnownAddress(other) != joiner.Address: // other has moved, but raft still lists its old address
+		return a.moveServer(string(other.ID), a.lastKnownAddress(other))
+	}
+
+	a.log().Warn(
+		"a server was replaced by another one at its address", zap.String("gone", string(other.ID)),
+		zap.String("new", joiner.ID), zap.String("address", joiner.Address),
+	)
+	return a.removeServer(ctx, string(other.ID))
+}
+
 // removeServer removes a server from the configuration and deletes its record. The caller holds a.changeMu.
 func (a *autopilot) removeServer(ctx context.Context, id string) error {
 	rn := a.currentRaftNode()
 	if rn == nil {
 		return notLeader()
 	}
-	if err := rn.awaitFuture(rn.raft.RemoveServer(raft.ServerID(id), 0, a.timing.configChangeTimeout)); err != nil {
+	const anyPrevIndex = 0
+	removed := rn.raft.RemoveServer(raft.ServerID(id), anyPrevIndex, a.timing.configChangeTimeout)
+	if err := rn.awaitFuture(removed); err != nil {
 		return changeError("remove server "+id, err)
 	}
 	return a.deleteRecord(ctx, id)
