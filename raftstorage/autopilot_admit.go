@@ -83,11 +83,8 @@ func checkAdvertised(address string) error {
 	return nil
 }
 
-// admit adds a server to the raft configuration unless it is already there.
-//
-// If an existing member has the same address, admit checks which server responds there. If the new server responds, the
-// member has lost its data and returned with a new ID, so the old ID is removed. If there is no response, the join is
-// rejected, because the member may only be restarting.
+// admit adds a server to the raft configuration unless it is already there. A member that is listed at the same address
+// is first moved or removed: see [autopilot.freeAddressFor].
 func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 	a.changeMu.Lock()
 	defer a.changeMu.Unlock()

@@ -49,7 +49,7 @@ func (s *store) resumeRepair() {
 	}
 }
 
-// startRepair starts an attempt to rejoin the cluster in the background, unless one is running. from is a member's
+// startRepair starts an attempt to rejoin the cluster in the background, unless one is running. report is a member's
 // status report, which names the leader.
 func (s *store) startRepair(why string, report nodeInfo) {
 	if !s.repairs.running.CompareAndSwap(false, true) {

@@ -64,8 +64,9 @@ func (ms *membership) joinListIncludes(ctx context.Context, address string) bool
 	return slices.Contains(listed, address)
 }
 
-// moveEdgeToRecoveredCluster moves an edge to the cluster in info, which was recovered or restored from its own, unless
-// its own can still have a leader. Other servers wait for an operator, who may want to recover from their logs instead.
+// moveEdgeToRecoveredCluster moves this node, if it is an edge (a permanent non-voter), to the cluster in info, which
+// was recovered or restored from its own. It stays if its own cluster can still have a leader. Other servers wait for
+// an operator, who may want to recover from their logs instead.
 func (ms *membership) moveEdgeToRecoveredCluster(ctx context.Context, info nodeInfo) {
 	c := ms.clusterConfig()
 	servers := ms.servers()

@@ -41,7 +41,8 @@ func (s *store) recover(ctx context.Context, lastIndexSeen uint64) error {
 	switch lastIndex := r.LastIndex(); {
 	case len(servers) == 0:
 		return resource.Errorf(resource.Conflict, "this node has nothing to recover: it has not been in a cluster yet")
-	case !isMember && s.clusterPledge.Promises().Recovering == "": // unless an earlier recovery is unfinished
+		// s.clusterPledge has this node's durable promises. Recovering is the new cluster ID of an unfinished recovery.
+	case !isMember && s.clusterPledge.Promises().Recovering == "":
 		return resource.Errorf(resource.Conflict, "this node was removed from its cluster")
 	case s.membership.gaveUpServerID():
 		return resource.Errorf(resource.Conflict, "another process is server %s now", s.id())
