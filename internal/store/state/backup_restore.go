@@ -271,7 +271,7 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 
 // putResource writes a resource from the backup to l. The resource gets a new version unless the old database, tx,
 // holds an identical value.
-func (r *replacement) putResource(l *bulkLoader, tx *bolt.Tx, key resource.Key, value []byte) error {
+func (r *replacement) putResource(out *bulkLoader, tx *bolt.Tx, key resource.Key, value []byte) error {
 	var isUnchanged bool
 	if kind := tx.Bucket(bucketResources).Bucket([]byte(key.Kind)); kind != nil {
 		current := kind.Get(itemKey(key))
@@ -292,13 +292,13 @@ func (r *replacement) putResource(l *bulkLoader, tx *bolt.Tx, key resource.Key, 
 		r.changedCount++
 	}
 
-	return l.add(sectionResource, joinKey(key.Kind, key.Namespace, key.Name), value)
+	return out.add(sectionResource, joinKey(key.Kind, key.Namespace, key.Name), value)
 }
 
 // copySurviving copies the data that survives a restore from the old database, tx, to the new one. That data consists
 // of cluster-specific resources, the chunks of large commands not yet applied, and recent command IDs. Without the IDs,
 // a retried command could be applied twice.
-func (r *replacement) copySurviving(l *bulkLoader, tx *bolt.Tx) error {
+func (r *replacement) copySurviving(out *bulkLoader, tx *bolt.Tx) error {
 	resources := tx.Bucket(bucketResources)
 	kinds := clusterSpecificKinds
 	if r.cmd.KeepInstances {
@@ -317,18 +317,18 @@ func (r *replacement) copySurviving(l *bulkLoader, tx *bolt.Tx) error {
 			}
 			// A key is the kind, a zero byte, and the key within the kind.
 			key := bytes.Join([][]byte{[]byte(name), k}, []byte{0})
-			return l.add(sectionResource, key, v)
+			return out.add(sectionResource, key, v)
 		})
 		if err != nil {
 			return err
 		}
 	}
 
-	err := tx.Bucket(bucketIDs).ForEach(func(k, v []byte) error { return l.add(sectionCommandID, k, v) })
+	err := tx.Bucket(bucketIDs).ForEach(func(k, v []byte) error { return out.add(sectionCommandID, k, v) })
 	if err != nil {
 		return err
 	}
-	return tx.Bucket(bucketChunks).ForEach(func(k, v []byte) error { return l.add(sectionChunk, k, v) })
+	return tx.Bucket(bucketChunks).ForEach(func(k, v []byte) error { return out.add(sectionChunk, k, v) })
 }
 
 // updateMeta updates r.meta to reflect the restore: its rolling hash, its indexes, its change count, and the cluster ID
