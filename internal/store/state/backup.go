@@ -34,13 +34,13 @@ func (db *DB) BackupWith(
 	}
 	defer s.Release()
 
-	backupMeta := s.meta
-
 	// Clear what belongs to this cluster's log.
+	backupMeta := s.meta
 	backupMeta.commandIDCount = 0
 	backupMeta.lastEvicted = 0
 	backupMeta.chunkBytes = 0
 	backupMeta.versionOffset = 0
+
 	backupMeta.takenAt = takenAt.UnixNano()
 	backupMeta.writerFeatureLevel = FeatureLevel
 

@@ -49,13 +49,9 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 	var newerFormat *newerFormatError
 	switch {
 	case err == nil && next.outcome.Err == nil && !next.isDuplicate:
-		if err = next.newDB.Sync(); err == nil {
-			err = os.Rename(db.newPath(), db.path())
-		}
-		if err == nil {
-			db.swapDatabase(next.newDB, next.meta)
+		if err = db.installReplacement(next); err == nil {
 			*outcome = next.outcome
-			return nil // the rename need not be synced, because the entry can be replayed from the log
+			return nil
 		}
 	case errors.As(err, &newerFormat):
 		err = &HaltError{Index: e.Index, Reason: err.Error()}
@@ -73,11 +69,24 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 
 	// The command was rejected or is a duplicate. Only advance the applied index.
 	noOpOutcome := make([]Outcome, 1)
-	if panicked := db.applyBatch([]Entry{{Index: e.Index, Term: e.Term, NoOp: true}}, noOpOutcome); panicked != nil {
-		return &StorageError{panicked}
+	if batchErr := db.applyBatch([]Entry{{Index: e.Index, Term: e.Term, NoOp: true}}, noOpOutcome); batchErr != nil {
+		return &StorageError{batchErr}
 	}
 	*outcome = next.outcome
 	return noOpOutcome[0].Err
+}
+
+// installReplacement makes the finished database of next the file state.db, and starts to use it.
+func (db *DB) installReplacement(next *replacement) error {
+	if err := next.newDB.Sync(); err != nil {
+		return err
+	}
+	// The rename need not be synced, because the entry can be replayed from the log.
+	if err := os.Rename(db.newPath(), db.path()); err != nil {
+		return err
+	}
+	db.swapDatabase(next.newDB, next.meta)
+	return nil
 }
 
 // replacement builds the database that replaces state.db when a backup is restored. It combines the backup with the
@@ -244,9 +253,20 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 		return err
 	}
 
-	// Record the restore in the history, and remember its command ID, as for any other command.
+	if err := r.recordCommand(out.tx); err != nil {
+		return err
+	}
+	if err := r.meta.write(out.tx); err != nil {
+		return err
+	}
+	return out.commit()
+}
+
+// recordCommand adds the restore to the history of the new database, tx, and remembers its command ID, as for any other
+// command. It updates r.meta accordingly.
+func (r *replacement) recordCommand(tx *bolt.Tx) error {
 	b := &batch{
-		tx:            out.tx,
+		tx:            tx,
 		meta:          r.meta,
 		dedupeWindow:  r.dedupeWindow,
 		historyLimits: r.historyLimits,
@@ -263,10 +283,7 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	}
 
 	r.meta = b.meta
-	if err := r.meta.write(out.tx); err != nil {
-		return err
-	}
-	return out.commit()
+	return nil
 }
 
 // putResource writes a resource from the backup to l. The resource gets a new version unless the old database, tx,
