@@ -101,8 +101,8 @@ type replacement struct {
 	oldDB         *bolt.DB
 	newDB         *bolt.DB
 	outcome       Outcome
-	isDuplicate   bool // the restore command is a duplicate of one already applied
-	changedCount  uint64
+	isDuplicate   bool   // the restore command is a duplicate of one already applied
+	changedCount  uint64 // the number of resources that differ from those of the old database
 }
 
 // createEmpty creates an empty database.
@@ -175,8 +175,8 @@ func (e *contentError) Unwrap() error { return e.err }
 
 // verifyBackup reads the whole backup from the parts that were uploaded to the old database, tx, and returns its
 // metadata. If the command must be rejected, rejection gives the reason. err reports a database failure or a backup in
-// a newer format. On success, it also makes the versions in r.meta jump past those of the backup, if the command asks
-// for that.
+// a newer format. On success, if the command asks for that, it also raises the version offset in r.meta, so that new
+// versions exceed all those in the backup.
 func (r *replacement) verifyBackup(tx *bolt.Tx) (backup meta, rejection, err error) {
 	parts := newPartReader(tx, r.restore.ID)
 	var highestVersion uint64
@@ -286,7 +286,7 @@ func (r *replacement) recordCommand(tx *bolt.Tx) error {
 	return nil
 }
 
-// putResource writes a resource from the backup to l. The resource gets a new version unless the old database, tx,
+// putResource writes a resource from the backup to out. The resource gets a new version unless the old database, tx,
 // holds an identical value.
 func (r *replacement) putResource(out *bulkLoader, tx *bolt.Tx, key resource.Key, value []byte) error {
 	var isUnchanged bool

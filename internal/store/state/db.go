@@ -90,6 +90,7 @@ func Open(dir string, opts Options) (*DB, error) {
 		}
 	}
 
+	// On a full disk, the dirty file cannot be written, but the state is still opened for reading.
 	dirtyFileErr := db.markDirty()
 	if dirtyFileErr != nil && !IsDiskFull(dirtyFileErr) {
 		return nil, dirtyFileErr

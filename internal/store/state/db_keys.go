@@ -10,7 +10,7 @@ import (
 // The buckets of state.db, each shown as key -> value. A 0 stands for the zero byte that separates the parts of a key.
 //
 //	meta       "state" -> meta
-//	resources  one bucket per kind: namespace 0 name -> stored
+//	resources  one bucket per kind: namespace 0 name -> storedValue
 //	refs       target kind 0 namespace 0 name 0 source kind 0 namespace 0 name -> nothing
 //	claims     kind 0 namespace 0 token -> name of the owner
 //	ids        command id -> outcome           (the last dedupeWindow commands)

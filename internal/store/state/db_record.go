@@ -19,7 +19,7 @@ type Record struct {
 	// UpdatedAt is when the resource last changed, in UTC.
 	UpdatedAt time.Time
 	// Version grows with every change. It is the index of the log entry that last changed the resource, plus an offset
-	// after [Command.Anew].
+	// if a command has made the versions jump; see [Command.Anew].
 	Version uint64
 	// Fingerprint summarizes the part of the resource that other resources are validated against, such as a
 	// collection's schema. It is empty if there is no such part.
@@ -86,8 +86,9 @@ const (
 	withoutLinks = false
 )
 
-// decodeStored decodes a stored resource. Its links, which are its references and claims, are decoded only if
-// decodeLinks is true. The result's data field shares memory with value, whereas its strings are copies.
+// decodeStored decodes a stored resource. Its links are decoded only if decodeLinks is true: its references to other
+// resources, and its claims on things that only one resource may have. The result's data field shares memory with
+// value, whereas its strings are copies.
 func decodeStored(value []byte, decodeLinks bool) (*storedValue, error) {
 	body, err := cutChecksum(value)
 	if err != nil {

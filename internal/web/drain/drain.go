@@ -11,9 +11,10 @@ import (
 // graceAfterCancel is how long a handler may still read and write after its request was canceled.
 const graceAfterCancel = time.Second
 
-// CancelOnShutdown returns a copy of r that is canceled when the server shuts down. closing is done when the shutdown
-// begins. From then on it calls shouldCancel every interval, and cancels the request when that returns true. After
-// graceAfterCancel, blocked reads and writes fail too. The handler must call release before it returns.
+// CancelOnShutdown returns a copy of r that is canceled when the server shuts down. The context closing is done when
+// the shutdown begins. From then on, shouldCancel is called every interval, and the request is canceled when that
+// returns true. After graceAfterCancel, blocked reads and writes fail too. The handler must call release before it
+// returns.
 func CancelOnShutdown(
 	closing context.Context, w http.ResponseWriter, r *http.Request, interval time.Duration, shouldCancel func() bool,
 ) (cancelable *http.Request, release func()) {
