@@ -38,11 +38,11 @@ func (a appliedByProcess) withProcess(nonce string, applied uint64) appliedByPro
 // highestOfOtherProcesses returns the highest applied index reported by the server's other processes. The process
 // identified by nonce is excluded because the caller compares the result with the last log index in one of that
 // process's reports. A newer report could have a higher applied index, which would make the process look stale.
-func (a appliedByProcess) highestOfOtherProcesses(nonce string) (last uint64) {
+func (a appliedByProcess) highestOfOtherProcesses(nonce string) (highest uint64) {
 	for other, index := range a {
 		if other != nonce {
-			last = max(last, index)
+			highest = max(highest, index)
 		}
 	}
-	return last
+	return highest
 }
