@@ -31,12 +31,15 @@ func (ms *membership) joinNowThrough(ctx context.Context, entries []string) erro
 			continue
 		case info.Cluster == ownCluster && !ms.isRemoved():
 			return resource.Errorf(resource.Conflict, "this node is in cluster %s already", ownCluster)
-		case info.Cluster != ownCluster && ownCluster != "": // dropOwnCluster refuses if this node has data or peers
+		}
+
+		// The server is a member of a cluster that this node can ask to join. A cluster of this node's own must be
+		// dropped first, which fails if this node has data or peers.
+		if info.Cluster != ownCluster && ownCluster != "" {
 			if err := ms.dropOwnCluster(info); err != nil {
 				return err
 			}
 		}
-
 		if err := ms.requestJoin(ctx, info); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", addresses[i], err))
 			continue

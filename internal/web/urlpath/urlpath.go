@@ -87,7 +87,7 @@ func unhex(c byte) byte {
 	if c <= '9' {
 		return c - '0'
 	}
-	return c | 0x20 - 'a' + 10
+	return (c | 0x20) - 'a' + 10 // 0x20 makes a letter lower case
 }
 
 // SetEscaped sets the path of a URL from its escaped form. Each character is sent as it is written there, if that is
