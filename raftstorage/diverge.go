@@ -81,8 +81,8 @@ func (rn *raftNode) findConflict(member nodeInfo, term uint64) string {
 		return fmt.Sprintf("its entry %d is from another leader of term %d", last.Index, last.Term)
 	}
 
-	// A conflict can also lie between the applied entry and the last. TermStarts has the first entry of each term
-	// there.
+	// A conflict can also lie between the member's applied entry and its last one. TermStarts has the first entry of
+	// each term in that range.
 	for _, start := range member.TermStarts {
 		if rn.logView().hasTermFromOtherLeader(start) {
 			return fmt.Sprintf("its entry %d is from another leader of term %d", start.Index, start.Term)

@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// joinNowThrough implements [Node.Join]. It resolves the join entries, asks the first cluster that it finds there to
-// admit this node, and waits until the node is a member. If no cluster admits it, the attempts continue in the
+// joinNowThrough implements [Node.Join]. It resolves the join entries, asks the clusters that it finds there to admit
+// this node until one does, and waits until the node is a member. If no cluster admits it, the attempts continue in the
 // background.
 func (ms *membership) joinNowThrough(ctx context.Context, entries []string) error {
 	addresses, resolveErr := resolveJoin(ctx, ms.resolver, entries)
@@ -57,7 +57,8 @@ func (ms *membership) joinNowThrough(ctx context.Context, entries []string) erro
 	}
 }
 
-// waitUntilMember waits until the leader has made this server part of its cluster.
+// waitUntilMember waits up to 10 s until the leader has made this server part of its cluster. It then clears
+// ms.removed.
 func (ms *membership) waitUntilMember(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(
 		ctx, 10*time.Second, errors.New("the cluster admitted this node, but has not sent any data yet"),

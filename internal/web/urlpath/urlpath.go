@@ -3,7 +3,7 @@
 //
 // A path has three forms: escaped as it is sent (/a%20b%2Fc), normal for comparing (/a b%2Fc), and fully decoded
 // (/a b/c). [Readings] lists the other paths that a server may take it for. Package router explains how those keep a
-// request from avoiding a guard.
+// request from avoiding a guard, such as a login.
 package urlpath
 
 import (
