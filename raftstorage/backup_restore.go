@@ -341,8 +341,8 @@ func (r *restorer) deleteFailedRestoreParts(id string) {
 
 // deleteParts commits the delete operations in batches.
 func (r *restorer) deleteParts(ctx context.Context, ops []state.Op) error {
-	for chunk := range slices.Chunk(ops, partsPerDelete) {
-		if _, err := r.propose(ctx, state.Command{Ops: chunk}); err != nil {
+	for batch := range slices.Chunk(ops, partsPerDelete) {
+		if _, err := r.propose(ctx, state.Command{Ops: batch}); err != nil {
 			return err
 		}
 	}

@@ -189,12 +189,12 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res pulseResponse
 // applyMembershipDecision acts on what a pulse response, received at now, says about this server: whether it is still a
 // member, and whether this process may go on using its server ID.
 func (ms *membership) applyMembershipDecision(res pulseResponse, now time.Time) {
-	c := ms.clusterConfig()
+	config := ms.clusterConfig()
 	ms.mu.Lock()
 	// An edge that was cut off for long may have been removed as dead, so its membership counts as unconfirmed, and it
 	// rejoins as after a restart. Round(0) selects the wall clock, which also counts the time that a machine was
 	// suspended.
-	if c != nil && c.Edge && !ms.removed && now.Round(0).Sub(ms.decidedAt) > ms.timing.removeEphemeralAfter/2 {
+	if config != nil && config.Edge && !ms.removed && now.Round(0).Sub(ms.decidedAt) > ms.timing.removeEphemeralAfter/2 {
 		ms.confirmed = false
 	}
 
@@ -203,12 +203,12 @@ func (ms *membership) applyMembershipDecision(res pulseResponse, now time.Time) 
 	wasMember := ms.confirmed
 	ms.removed = res.Gone
 	ms.confirmed = ms.confirmed || !res.Gone
-	firstReplacedBy := res.ReplacedBy != "" && !ms.sawReplacedBy
+	isFirstReplacedBy := res.ReplacedBy != "" && !ms.sawReplacedBy
 	ms.sawReplacedBy = res.ReplacedBy != ""
 	ms.mu.Unlock()
 
 	switch {
-	case res.Gone && !wasMember && c != nil && c.LeaveOnExit:
+	case res.Gone && !wasMember && config != nil && config.LeaveOnExit:
 		// No leader has confirmed this process yet, so the server left at its last shutdown, or was removed as dead.
 		ms.rejoinAfterLeave(res.nodeInfo)
 	case res.Gone && !wasRemoved:
@@ -216,7 +216,7 @@ func (ms *membership) applyMembershipDecision(res pulseResponse, now time.Time) 
 			"this server was removed from its cluster; serving its last known state",
 			zap.String("cluster", res.Cluster),
 		)
-	case firstReplacedBy:
+	case isFirstReplacedBy:
 		// This is the first response to say that this process must give up its server ID. Ask again before stopping
 		// raft, because a leader that runs DGate 0.1.0 sometimes sets ReplacedBy wrongly.
 		wake(ms.wakeMaintenance)
