@@ -304,31 +304,38 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		return res, nil
 	}
 
+	return ms.decideAsLeader(ctx, res, caller, records[caller.ID]), nil
+}
+
+// decideAsLeader completes res, the response to the pulse of caller, with the leader's decision: whether the caller is
+// still a member, may use its server ID, and has the right data. record is the caller's member record, which it updates
+// if necessary. If that fails, res stays undecided.
+func (ms *membership) decideAsLeader(ctx context.Context, res pulseResponse, caller nodeInfo, record memberRecord) pulseResponse {
 	res.JobTime = ms.jobTime()
 	if _, member := findServer(ms.servers(), caller.ID); !member {
 		res.Decided = true
 		res.Gone = true
-		return res, nil
+		return res
 	}
 
 	// Look for another process with this ID before the checks that order a repair, because repairing a copy would
 	// remove the original from the cluster.
-	if why := ms.duplicateIDReason(ctx, caller, records[caller.ID]); why != "" {
+	if why := ms.duplicateIDReason(ctx, caller, record); why != "" {
 		res.Decided = true
 		res.ReplacedBy = why
-		return res, nil
+		return res
 	}
 
 	if why := ms.currentRaftNode().confirmConflict(ctx, caller); why != "" {
 		res.Decided = true
 		res.Diverged = why
-		return res, nil
+		return res
 	}
 
 	stopReason, err := ms.autopilot.upsertMember(ctx, caller)
 	if err != nil {
 		ms.log().Warn("failed to record a member", zap.String("member", caller.ID), zap.Error(err))
-		return res, nil
+		return res
 	}
 
 	res.Decided = true
@@ -339,5 +346,5 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	case stopReason != copiedDirMessage(caller.ID): // upsertMember's only other reason to stop
 		res.Diverged = "its data directory is older than what this server has acknowledged"
 	}
-	return res, nil
+	return res
 }

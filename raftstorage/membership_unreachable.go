@@ -57,18 +57,19 @@ func (ms *membership) withSourceRecorded(run method) method {
 // report went to the leader, and otherwise 0.
 func (ms *membership) recordPulseResult(address string, term uint64, err error) {
 	for _, server := range ms.servers() {
-		if ms.lastKnownAddress(server) == address {
-			ms.contacts.edit(string(server.ID), func(c *contact) {
-				c.authFailure = peer.Refusal(err)
-				if err == nil {
-					c.respondedAt = time.Now()
-					c.pulseFailure = ""
-				} else if time.Since(c.respondedAt) > missedPulses*ms.timing.pulseInterval {
-					c.pulseFailure = fmt.Sprintf("at %s (%v)", address, withoutAddress(err))
-					c.failedTerm = term
-				}
-			})
+		if ms.lastKnownAddress(server) != address {
+			continue
 		}
+		ms.contacts.edit(string(server.ID), func(c *contact) {
+			c.authFailure = peer.Refusal(err)
+			if err == nil {
+				c.respondedAt = time.Now()
+				c.pulseFailure = ""
+			} else if time.Since(c.respondedAt) > missedPulses*ms.timing.pulseInterval {
+				c.pulseFailure = fmt.Sprintf("at %s (%v)", address, withoutAddress(err))
+				c.failedTerm = term
+			}
+		})
 	}
 }
 
