@@ -85,8 +85,9 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 
 	id := randomHex(8)
 	restore := &state.Restore{ID: id}
-	sum.Sum(restore.Sum[:0])
+	sum.Sum(restore.Sum[:0]) // writes the digest into restore.Sum
 
+	// Catch up with the leader, so that the lock and the leftover chunks below are read from a current state.
 	if err := n.Barrier(ctx); err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}

@@ -61,7 +61,7 @@ func (ms *membership) sendPulses(ctx context.Context) {
 		return
 	}
 
-	// skip has the addresses that are no peer's, or have been tried.
+	// skip has the addresses that belong to no peer, or have been tried.
 	skip := []string{"", ms.advertisedAddress(), string(standaloneAddress)}
 	var joinAddresses []string
 	if c := ms.clusterConfig(); c != nil {
@@ -191,9 +191,9 @@ func (ms *membership) handlePulseResponse(ctx context.Context, res pulseResponse
 func (ms *membership) applyMembershipDecision(res pulseResponse, now time.Time) {
 	config := ms.clusterConfig()
 	ms.mu.Lock()
-	// An edge that was cut off for long may have been removed as dead, so its membership counts as unconfirmed, and it
-	// rejoins as after a restart. Round(0) selects the wall clock, which also counts the time that a machine was
-	// suspended.
+	// An edge (a node that does not vote) that was cut off for long may have been removed as dead, so its membership
+	// counts as unconfirmed, and it rejoins as after a restart. Round(0) selects the wall clock, which also counts the
+	// time that a machine was suspended.
 	if config != nil && config.Edge && !ms.removed && now.Round(0).Sub(ms.decidedAt) > ms.timing.removeEphemeralAfter/2 {
 		ms.confirmed = false
 	}
@@ -265,7 +265,8 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	}
 
 	res := pulseResponse{nodeInfo: ms.nodeInfo()}
-	// A caller from another cluster only learns whether this cluster was recovered or restored from its own.
+	// A caller from another cluster gets this server's status, and whether this cluster was recovered or restored from
+	// its own.
 	if callerCluster := r.Header.Get(headerCluster); callerCluster == "" || callerCluster != ms.db.ClusterID() {
 		_, res.Recovered, _ = ms.db.Get(recoveredKey(callerCluster)) // on error, the next pulse tries again
 		lastRestore, found, _ := ms.db.LastRestore()

@@ -26,9 +26,9 @@ func isDialOutOnlyProblem(problem string) bool {
 	return strings.HasPrefix(problem, callsFromPrefix)
 }
 
-// unreachableReason explains why a running server is unreachable, given the error from querying it. It returns "" if
-// there is no sign that the server is running. sourceHost is the host from which the unresponsive server still calls
-// this node, or "" if it does not.
+// unreachableReason explains why a running server is unreachable, given the error from querying it at address. It
+// returns "" if there is no sign that the server is running. sourceHost is the host from which the unresponsive server
+// still calls this node, or "" if it does not.
 func unreachableReason(err error, sourceHost, address string) string {
 	if why := peer.Refusal(err); why != "" {
 		return why

@@ -20,6 +20,7 @@ type LogCache struct {
 	ring [cachedEntries]*raft.Log
 }
 
+// NewLogCache returns an empty cache in front of logs.
 func NewLogCache(logs raft.LogStore) *LogCache { return &LogCache{LogStore: logs} }
 
 // IsMonotonic implements raft.MonotonicLogStore: raft then deletes the whole log when it installs a snapshot, leaving
