@@ -14,9 +14,9 @@ import (
 // appendRecovery makes this server the only member of a new cluster. Raft must be stopped. It first saves the new
 // cluster ID, which shuts out the members of the old cluster, and then appends the new raft configuration. If it is
 // interrupted between these steps, the next start discards the ID; see [data.cancelInterruptedRecovery].
-func (d *data) appendRecovery(id, address string) error {
-	err := d.clusterPledge.Change(func(v *form.Promises) error {
-		*v = form.Promises{Number: v.Number, Recovering: id}
+func (d *data) appendRecovery(clusterID, address string) error {
+	err := d.clusterPledge.Change(func(promises *form.Promises) error {
+		*promises = form.Promises{Number: promises.Number, Recovering: clusterID}
 		return nil
 	})
 	if err != nil {

@@ -244,7 +244,7 @@ func (m *Manager) tryAcquireOnce(ctx context.Context, s *session, name string) (
 func (m *Manager) proposeLockRecord(
 	ctx context.Context,
 	s *session,
-	attempt string,
+	attemptID string,
 	op state.Op,
 ) (state.Outcome, error) {
 	type result struct {
@@ -252,23 +252,23 @@ func (m *Manager) proposeLockRecord(
 		err     error
 	}
 
-	s.markInUse(attempt)
+	s.markInUse(attemptID)
 	results := make(chan result)
 	abandoned := make(chan struct{})
 	started := m.startGoroutine(func() {
 		outcome, err := m.group.CommitOps(m.ctx, op)
 		if err != nil {
 			if mayBeApplied(err) {
-				s.markPossiblyOrphaned(attempt, op.Key.Name)
+				s.markPossiblyOrphaned(attemptID, op.Key.Name)
 			}
-			s.unmarkInUse(attempt)
+			s.unmarkInUse(attemptID)
 		}
 		select {
 		case results <- result{outcome, err}:
 		case <-abandoned: // nobody will use the lock
 			if err == nil {
-				s.markPossiblyOrphaned(attempt, op.Key.Name)
-				s.unmarkInUse(attempt)
+				s.markPossiblyOrphaned(attemptID, op.Key.Name)
+				s.unmarkInUse(attemptID)
 				m.releaseUnsettled(m.ctx, s)
 			}
 		}
