@@ -36,17 +36,7 @@ func (s *store) waitUntilUsable(ctx context.Context) error {
 			return err
 		}
 	case s.db.ClusterID() == "":
-		// This node has yet to join a cluster. Wait briefly for that, but let Open succeed either way, even though
-		// there may be nothing to serve yet.
-		switch err := s.waitForCluster(ctx, s.cfg.timing.joinWait); {
-		case err == nil:
-		case s.db.ClusterID() != "":
-			s.log().Warn("this node has joined the cluster and is still catching up", zap.Error(err))
-		default:
-			s.log().Warn(
-				"this node serves nothing before a cluster admits it", zap.String("reason", s.notAdmittedReason(err)),
-			)
-		}
+		s.waitBrieflyForJoin(ctx)
 	case s.behindAtStart:
 		if err := s.catchUpAtStart(ctx); err != nil {
 			s.log().Error(
@@ -58,6 +48,20 @@ func (s *store) waitUntilUsable(ctx context.Context) error {
 	}
 
 	return s.verifyAndSaveClusterID()
+}
+
+// waitBrieflyForJoin gives a node that has yet to join a cluster a short time to do so. It only logs a failure, so that
+// Open succeeds even though there may be nothing to serve yet.
+func (s *store) waitBrieflyForJoin(ctx context.Context) {
+	switch err := s.waitForCluster(ctx, s.cfg.timing.joinWait); {
+	case err == nil:
+	case s.db.ClusterID() != "":
+		s.log().Warn("this node has joined the cluster and is still catching up", zap.Error(err))
+	default:
+		s.log().Warn(
+			"this node serves nothing before a cluster admits it", zap.String("reason", s.notAdmittedReason(err)),
+		)
+	}
 }
 
 // notAdmittedReason explains why this node has not joined a cluster yet.
