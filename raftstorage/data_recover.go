@@ -48,7 +48,7 @@ func (d *data) cancelInterruptedRecovery(servers []raft.Server) {
 	}
 }
 
-// appendSoleVoterConfig appends to the Raft log, in a new term, a configuration with only this server. An empty address
+// appendSoleVoterConfig appends to the raft log, in a new term, a configuration with only this server. An empty address
 // means a standalone node. Raft must be stopped.
 func (d *data) appendSoleVoterConfig(address string) error {
 	lastIndex, err := d.retryingLog.LastIndex()

@@ -91,7 +91,7 @@ func newServer(p *Port) *server {
 	return s
 }
 
-// ServeHTTP attaches the caller's identity and tracks running requests.
+// ServeHTTP tracks running requests, and takes the caller's server ID from a header if its certificate has none.
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	if s.closed {

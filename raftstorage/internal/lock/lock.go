@@ -144,11 +144,12 @@ func (m *Manager) Acquire(ctx context.Context, name string, wait bool) (*Lock, e
 }
 
 // pauseForOtherNodes pauses after another caller on this node has released the lock. Other nodes learn of the release
-// later than this one, so without the pause, local waiters would always win the lock.
+// later than this one, so without the pause, local waiters would always win the lock. There is no pause unless another
+// node has a session, the record under which a node holds its locks.
 func (m *Manager) pauseForOtherNodes(ctx context.Context) {
 	sessions := 0
 	err := m.group.Database().View(func(r *state.Reader) error {
-		sessions = r.Count(state.Session, "", "")
+		sessions = r.Count(state.Session, "", "") // all sessions
 		return nil
 	})
 	if err != nil || sessions < 2 {
@@ -239,8 +240,8 @@ func (m *Manager) tryAcquireOnce(ctx context.Context, s *session, name string) (
 	return nil, false, err
 }
 
-// proposeLockRecord proposes op, which creates a lock record with the ID attempt. If ctx is done first, it returns
-// while the proposal continues in the background. A lock that is acquired after that is released again.
+// proposeLockRecord proposes op, which creates a lock record with attemptID. If ctx is done first, it returns while the
+// proposal continues in the background. A lock that is acquired after that is released again.
 func (m *Manager) proposeLockRecord(
 	ctx context.Context,
 	s *session,
