@@ -44,11 +44,11 @@ func (rs Resources) AddPlacesTo(err error) error {
 	grouped := groupErrors(errs, func(e *Error) string {
 		return e.Err.(*resourceError).problem //nolint:errorlint,forcetypeassert // it was made above
 	})
-	for i, m := range grouped {
+	for i, groupErr := range grouped {
 		if i > 0 {
 			text += "; "
 		}
-		text += m.Error()
+		text += groupErr.Error()
 	}
 
 	// The error about a single resource does not name its key.

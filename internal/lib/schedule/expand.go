@@ -66,16 +66,19 @@ func rewriteForCron(text string) (string, error) {
 
 	// A step of exactly one cycle, such as */60 for minutes, selects only the field's first value. A longer one, such
 	// as */90, would not mean "every 90 minutes", and stays an error.
+	rewritten := false
 	for i, word := range words {
 		switch cronFields[i].name + " " + word {
 		case "minutes */60", "minutes 0/60", "minutes 0-59/60", "hours */24", "hours 0/24", "hours 0-23/24":
 			words[i] = "0"
+			rewritten = true
 		case "months */12", "months 1/12", "months 1-12/12":
 			words[i] = "1"
-		default:
-			continue
+			rewritten = true
 		}
-		text = strings.TrimSpace(zone + " " + strings.Join(words, " "))
 	}
-	return text, nil
+	if !rewritten {
+		return text, nil
+	}
+	return strings.TrimSpace(zone + " " + strings.Join(words, " ")), nil
 }

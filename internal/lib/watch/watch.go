@@ -30,7 +30,7 @@ func StampsOf(names []string) []Stamp {
 	for i, name := range names {
 		stamps[i].name = name
 		if info, err := os.Stat(name); err == nil {
-			stamps[i] = Stamp{name, info.ModTime(), info.Size()}
+			stamps[i] = Stamp{name: name, modified: info.ModTime(), size: info.Size()}
 		}
 	}
 	return stamps
