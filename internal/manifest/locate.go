@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
-// AddPlacesTo adds places in the files to an error about storing the resources, in front of their keys. Equal errors of
-// several resources share one place.
+// AddPlacesTo adds places in the files (file and line) to an error about storing the resources, in front of each
+// resource's key. Equal errors of several resources share one place.
 func (rs Resources) AddPlacesTo(err error) error {
 	switch resource.CodeOf(err) {
 	case resource.BadRequest, resource.ValidationFailed, resource.NotFound, resource.Conflict, resource.InUse,
@@ -62,7 +62,7 @@ func (rs Resources) AddPlacesTo(err error) error {
 }
 
 // missingReferenceHint returns the end of a message about a reference to a missing resource, which names a similar one
-// in the files. It returns "" for other problems. key is that of the referring resource.
+// in the files. It returns "" for other problems. key is that of the referring resource, as in "route default/orders".
 func (rs Resources) missingReferenceHint(key, problem string) string {
 	missingKind, missingName, ok := resource.ParseMissing(problem)
 	if !ok {

@@ -72,7 +72,7 @@ type Reader struct {
 	// AllowMissingSecrets accepts variables and files that are missing or empty in secrets, keys, tokens and
 	// certificates. The resources are then good for validation only: see [Files.UnresolvedPlaceholders].
 	AllowMissingSecrets bool
-	// RequireCertificates exempts certificates from that, because a plan would show their removal.
+	// RequireCertificates exempts certificates from AllowMissingSecrets, because a plan would show their removal.
 	RequireCertificates bool
 
 	// AllowSeveralProjects allows files to declare different projects: see [Files.Projects].
@@ -148,7 +148,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 
 	l.bundleModules()
 	projects := l.assignProjects()
-	l.markRequirements()
+	l.markRequirements() // those that files with an edition use, but do not list
 	l.dedupeSharedNamespaces()
 	l.checkEditions()
 	if err := errors.Join(groupErrors(l.errs, func(e *Error) string { return e.Err.Error() })...); err != nil {

@@ -108,8 +108,8 @@ func errNotAllowed(name string) error {
 	)
 }
 
-// warnOfUnexpandedVariable records a warning that a variable in free text is not expanded. The server reports those in
-// steps.
+// warnOfUnexpandedVariable records a warning that a variable in free text is not expanded. It ignores the field "use",
+// because the server reports the variables in steps.
 func (l *loader) warnOfUnexpandedVariable(f *resource.Field, name string) {
 	if f.Name == useField {
 		return
@@ -121,8 +121,8 @@ func (l *loader) warnOfUnexpandedVariable(f *resource.Field, name string) {
 	l.unexpanded.Add(lint.VariableAsText, f.Name, "%s: %v", f.Name, reason)
 }
 
-// withoutVariables removes the fields that cannot be decoded while their variables have no values, and returns them
-// as JSON.
+// withoutVariables removes the fields that cannot be decoded while their variables have no values. It returns the
+// remaining fields, and the removed ones as a sequence of JSON objects.
 func withoutVariables(kind *resource.Kind, fields []member) (_ []member, removed []byte) {
 	fields = slices.DeleteFunc(fields, func(m member) bool {
 		f, known := kind.FieldByName(m.name)

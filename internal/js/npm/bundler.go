@@ -53,7 +53,7 @@ func newBundler(f File) *bundler {
 	return b
 }
 
-// build appends the extra code to the file's source and bundles the result.
+// build appends extra to the file's source, and bundles the result.
 func (b *bundler) build(extra string) (*output, error) {
 	b.appendedCode = extra
 	b.recordAndWatch(b.Path)
@@ -112,6 +112,7 @@ func (b *bundler) setup(build api.PluginBuild) {
 	})
 
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: "file"}, b.load)
+	// A built-in module that is loaded with require() becomes a CommonJS module that exports its default export.
 	build.OnLoad(api.OnLoadOptions{
 		Filter: ".*", Namespace: nsRequiredBuiltIn,
 	}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
@@ -168,7 +169,7 @@ func (b *bundler) convertErrors(messages []api.Message) error {
 	return errors.Join(errs...)
 }
 
-// explainUnresolved explains why esbuild could not resolve an import.
+// explainUnresolved explains why esbuild could not resolve an import. quoted is the import's path, in quotes.
 func (b *bundler) explainUnresolved(quoted string, m api.Message) string {
 	path, _ := strconv.Unquote(quoted) // yields "" if the import is a glob pattern
 	subject := quoted
@@ -181,7 +182,7 @@ func (b *bundler) explainUnresolved(quoted string, m api.Message) string {
 		return fmt.Sprintf("%s cannot be resolved: %s", subject, strings.TrimSuffix(m.Notes[0].Text, ":"))
 	case path == "" || isRelative(path) ||
 		b.findInstalledPackage(filepath.Dir(filepath.Join(b.dir, m.Location.File)), packageName(path)):
-		return subject + " matches no file"
+		return subject + " matches no file" // the file is missing, and not its package
 	}
 	return subject + " is not installed"
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
 )
 
-// UsesExtendedSyntax reports whether a valid schedule has an interval in days or a step over a whole field. Older
-// nodes, those below feature level 12, cannot parse that.
+// UsesExtendedSyntax reports whether a valid schedule needs [rewriteForCron], as for an interval in days or a step over
+// a whole field. Older nodes, those below feature level 12, cannot parse that.
 func UsesExtendedSyntax(text string) bool {
 	expanded, err := rewriteForCron(text)
 	return err == nil && expanded != text

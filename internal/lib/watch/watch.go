@@ -100,7 +100,7 @@ func Start(pause time.Duration, initial []Stamp, poll func() []Stamp, changed fu
 	return w
 }
 
-// Stop ends the watch and waits for that.
+// Stop ends the watch, and waits until its goroutine has returned.
 func (w *Watch) Stop() {
 	w.cancel()
 	w.done.Wait()
