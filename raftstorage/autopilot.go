@@ -247,15 +247,21 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 		} else if err != nil {
 			return err
 		}
-		a.log().
-			Warn("a spare replaces a voter that is down", zap.String("voter", downVoter), zap.String("spare", promotedID))
+		a.log().Warn(
+			"a spare replaces a voter that is down", zap.String("voter", downVoter), zap.String("spare", promotedID),
+		)
 	}
+	return a.promote(promotedID, servers)
+}
 
+// promote makes server id a voter. It does nothing if the server has changed since checkedServers, the configuration
+// with which its reachability was checked.
+func (a *autopilot) promote(id string, checkedServers []raft.Server) error {
 	a.changeMu.Lock()
 	defer a.changeMu.Unlock()
 
-	server, ok := findServer(a.servers(), promotedID)
-	serverAsChecked, _ := findServer(servers, promotedID)
+	server, ok := findServer(a.servers(), id)
+	serverAsChecked, _ := findServer(checkedServers, id)
 	rn := a.currentRaftNode()
 	stillPromotable := ok && server == serverAsChecked && server.Suffrage != raft.Voter
 	if rn == nil || !stillPromotable {
@@ -266,11 +272,10 @@ func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) er
 	if err := rn.awaitFuture(
 		rn.raft.AddVoter(server.ID, server.Address, anyPrevIndex, a.timing.configChangeTimeout),
 	); err != nil {
-		return changeError("promote server "+promotedID, err)
+		return changeError("promote server "+id, err)
 	}
 
-	a.log().
-		Info("server promoted to voter", zap.String("server", promotedID), zap.String("address", string(server.Address)))
+	a.log().Info("server promoted to voter", zap.String("server", id), zap.String("address", string(server.Address)))
 	// There may be more to adjust, so run the next pass at once.
 	wake(a.wake)
 	return nil

@@ -58,7 +58,8 @@ func (s *store) detectIncompleteState(c *Cluster) error {
 // the cluster yet. It ignores a full disk, which must not keep the store from opening.
 func (d *data) markStateIncomplete() error {
 	d.stateIncomplete.Store(true)
-	if err := atomicfile.Write(d.cfg.path(catchingUpFile), nil, !d.cfg.Memory); err != nil && !state.IsDiskFull(err) {
+	sync := !d.cfg.Memory
+	if err := atomicfile.Write(d.cfg.path(catchingUpFile), nil, sync); err != nil && !state.IsDiskFull(err) {
 		return fmt.Errorf("data directory: %w", err)
 	}
 	return nil

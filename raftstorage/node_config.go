@@ -138,9 +138,8 @@ const (
 	maxTrailingLogs = 10_240
 )
 
-const (
-	snapshotInterval = 30 * time.Second
-)
+// snapshotInterval is how often raft checks whether the log has enough new entries for a snapshot.
+const snapshotInterval = 30 * time.Second
 
 // Names in the data directory.
 const (
