@@ -205,7 +205,8 @@ func (a *autopilot) voterTarget() int {
 // adjustVoters promotes, demotes or replaces at most one server, to keep the desired number of working voters. It also
 // records, for the cluster's status, why the other non-voters are not promoted.
 func (a *autopilot) adjustVoters(ctx context.Context, candidates []candidate) error {
-	// A voter that is configured as an edge is demoted first, unless the quorum needs its vote.
+	// A voter that is configured as an edge, which should never vote, is demoted first, unless the quorum needs its
+	// vote.
 	edgeVoter := pickDemotion(candidates)
 	if edgeVoter != "" {
 		if err := a.demote(ctx, edgeVoter); !errors.Is(err, errVoteNeeded) {

@@ -78,7 +78,7 @@ type timing struct {
 	shutdownTimeout     time.Duration // how long Close waits for raft
 	minSnapshotInterval time.Duration // minimum interval between size-triggered snapshots
 	retryBackoff        time.Duration // initial backoff after a failed write; grows up to 100-fold
-	electionTimeout     time.Duration // election timeout
+	electionTimeout     time.Duration
 	joinWait            time.Duration // how long an Open waits for a cluster to admit this node
 	localApplyWait      time.Duration // how long a forwarded proposal waits to be applied here
 	stallTimeout        time.Duration // a log write this slow makes the leader give up leadership

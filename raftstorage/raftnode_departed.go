@@ -23,8 +23,8 @@ func (rn *raftNode) forgetFormerMembers(ctx context.Context) {
 		rn.transport.(*wire.Transport).ForgetNonMembers(isMember) // closes the connections to former members
 
 		for id, address := range ms.contacts.knownAddresses() {
-			// A server that was seen recently may be in a configuration that this node has yet to receive.
-			// Age is how long ago its address was seen.
+			// A server that was seen recently may be in a configuration that this node has yet to receive. Age is how
+			// many milliseconds ago its address was seen.
 			if !isMember(id) && address.Age > ms.timing.removeEphemeralAfter.Milliseconds() {
 				ms.contacts.forget(id)
 			}
