@@ -95,7 +95,8 @@ func (c *client) reserveStream(ctx context.Context, address string) (*pooledConn
 			return nil, pooled.err
 		}
 		// Reserve fails both if the connection is merely busy and if it is going away. Only a busy one is still usable.
-		if pooled.conn.Reserve() == nil || (pooled.conn.Err() == nil && pooled.conn.InFlight() >= initialMaxStreams) {
+		isReserved := pooled.conn.Reserve() == nil
+		if isReserved || (pooled.conn.Err() == nil && pooled.conn.InFlight() >= initialMaxStreams) {
 			return pooled, nil
 		}
 		c.removeFromPool(address, pooled) // the connection is closed, or will close after its last request

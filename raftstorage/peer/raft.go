@@ -63,7 +63,8 @@ func (l *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 	if err != nil {
 		return nil, err
 	}
-	return newStallConn(c, l.port.options.StallTimeout, false), nil // outbound
+	const inbound = false
+	return newStallConn(c, l.port.options.StallTimeout, inbound), nil
 }
 
 // Close implements net.Listener.
