@@ -111,8 +111,8 @@ func (c *client) connTo(address string) *pooledConn {
 		return pooled
 	}
 
-	// Drop closed connections here. No request would ever notice one to a node that has left, and its buffers are
-	// large.
+	// Drop the closed connections to other addresses here. No request would ever notice that the connection to a
+	// departed node has closed, and its buffers are large.
 	maps.DeleteFunc(c.conns, func(_ string, other *pooledConn) bool { return other.closed() })
 
 	pooled := &pooledConn{ready: make(chan struct{})}

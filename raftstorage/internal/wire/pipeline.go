@@ -58,7 +58,7 @@ func (p *pipeline) forward() {
 	}
 }
 
-// payloadSize returns the payload size of a request.
+// payloadSize returns the total size of the data and extensions of a request's entries, in bytes.
 func payloadSize(args *raft.AppendEntriesRequest) (size int) {
 	for _, e := range args.Entries {
 		size += len(e.Data) + len(e.Extensions)
@@ -84,7 +84,7 @@ func (p *pipeline) AppendEntries(
 	}
 	// Keep using this connection until it breaks, even if the server's address has changed. Failing on an address
 	// change would cause a data race in raft, which would log the address while its main goroutine updates it.
-	if _, err := p.t.dialTarget(p.id, p.target); err != nil {
+	if _, err := p.t.dialTarget(p.id, p.target); err != nil { // only its error matters
 		return nil, err
 	}
 
