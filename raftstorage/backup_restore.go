@@ -87,7 +87,7 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 	restore := &state.Restore{ID: id}
 	sum.Sum(restore.Sum[:0]) // writes the digest into restore.Sum
 
-	// Catch up with the leader, so that the lock and the leftover chunks below are read from a current state.
+	// Catch up with the leader before taking the restore lock.
 	if err := n.Barrier(ctx); err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
