@@ -99,59 +99,27 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 		problems = append(problems, strings.Split(err.Error(), "\n")...)
 	}
 
-	// Ask to join the first cluster that is found. Servers without a cluster are candidates for a bootstrap.
-	var serversWithoutCluster []form.Server
-	existingCluster := ms.db.ClusterID() // the ID of a cluster that rules out bootstrapping another
-	for i, info := range infos {
-		if errs[i] == nil && info.Member && info.ID != string(ms.id()) {
-			existingCluster = cmp.Or(existingCluster, info.Cluster, info.ID)
-		}
-		switch {
-		case errs[i] != nil:
-			problems = append(problems, fmt.Sprintf("%s: %v", addresses[i], withoutAddress(errs[i])))
-		case info.ID == string(ms.id()): // the join list may include this node itself
-		case addresses[i] == ownAddress:
-			problems = append(problems, fmt.Sprintf(
-				"%s: this node advertises that address, but server %s responds there: set advertise",
-				ownAddress, info.ID,
-			))
-		case info.Member && info.Cluster != "": // Member: that server is in a cluster
-			err := ms.requestJoin(ctx, info)
-			if err == nil {
-				ms.log().Info(
-					"joining a cluster", zap.String("cluster", info.Cluster), zap.String("leader", info.Leader),
-				)
-				return "it was admitted and is waiting for initial data"
-			}
-			problems = append(problems, fmt.Sprintf("%s: %v", addresses[i], err))
-		case info.Member:
-			problems = append(problems, fmt.Sprintf("%s: its cluster is still bootstrapping", addresses[i]))
-		default:
-			serversWithoutCluster = append(serversWithoutCluster, form.Server{ID: info.ID, Address: info.Address})
-			if config.Expect == 0 {
-				problems = append(problems, fmt.Sprintf("%s: it has no cluster either", addresses[i]))
-			}
-		}
+	survey, joinProblems, admitted := ms.tryJoinAny(ctx, config, ownAddress, addresses, infos, errs)
+	if admitted {
+		return "it was admitted and is waiting for initial data"
 	}
+	problems = append(problems, joinProblems...)
 
-	// No cluster has admitted this server. If the option expect says how many servers form a new cluster, this server
-	// may bootstrap one together with the others that have no cluster.
+	// If the option expect says how many servers form a new cluster, this server may bootstrap one together with the
+	// others that have no cluster.
 	if config.Expect > 0 && !config.Edge && ctx.Err() == nil {
-		why, err := ms.bootstrapper.RunRound(ctx, form.Survey{
-			WaitingServers:  serversWithoutCluster,
-			ExistingCluster: existingCluster,
-			NumListed:       ms.countListed(config, addresses, infos, errs),
-		})
+		survey.NumListed = ms.countListed(config, addresses, infos, errs)
+		why, err := ms.bootstrapper.RunRound(ctx, survey)
 		if err != nil {
 			why = err.Error()
 		}
 		switch {
 		case why != "":
 			problems = append([]string{why}, problems...)
-		case existingCluster == "":
+		case survey.ExistingCluster == "":
 			return "" // a bootstrap is under way
 		}
-	} else if len(serversWithoutCluster) > 0 && len(serversWithoutCluster) == len(infos) {
+	} else if len(survey.WaitingServers) > 0 && len(survey.WaitingServers) == len(infos) {
 		problems = append(
 			problems,
 			"start one of the nodes without join, or set expect to the number of nodes that bootstrap the cluster",
@@ -162,6 +130,49 @@ func (ms *membership) tryJoinOrBootstrap(ctx context.Context) string {
 		return "the join list contains only this server, whose address is " + ownAddress
 	}
 	return strings.Join(problems, "; ")
+}
+
+// tryJoinAny asks the clusters of the servers at addresses to admit this server, until one does. infos and errs are the
+// results of querying those addresses. If none admits it, problems says why, and survey has what a bootstrap needs to
+// know: the servers without a cluster, and any existing cluster, which rules out bootstrapping another.
+func (ms *membership) tryJoinAny(
+	ctx context.Context, config *Cluster, ownAddress string, addresses []string, infos []nodeInfo, errs []error,
+) (survey form.Survey, problems []string, admitted bool) {
+	survey.ExistingCluster = ms.db.ClusterID()
+	for i, info := range infos {
+		if errs[i] == nil && info.Member && info.ID != string(ms.id()) { // Member: that server is in a cluster
+			// A cluster that is still bootstrapping has no ID yet, so the server's ID stands in for it.
+			survey.ExistingCluster = cmp.Or(survey.ExistingCluster, info.Cluster, info.ID)
+		}
+
+		switch {
+		case errs[i] != nil:
+			problems = append(problems, fmt.Sprintf("%s: %v", addresses[i], withoutAddress(errs[i])))
+		case info.ID == string(ms.id()): // the join list may include this node itself
+		case addresses[i] == ownAddress:
+			problems = append(problems, fmt.Sprintf(
+				"%s: this node advertises that address, but server %s responds there: set advertise",
+				ownAddress, info.ID,
+			))
+		case info.Member && info.Cluster != "":
+			err := ms.requestJoin(ctx, info)
+			if err == nil {
+				ms.log().Info(
+					"joining a cluster", zap.String("cluster", info.Cluster), zap.String("leader", info.Leader),
+				)
+				return survey, nil, true
+			}
+			problems = append(problems, fmt.Sprintf("%s: %v", addresses[i], err))
+		case info.Member:
+			problems = append(problems, fmt.Sprintf("%s: its cluster is still bootstrapping", addresses[i]))
+		default:
+			survey.WaitingServers = append(survey.WaitingServers, form.Server{ID: info.ID, Address: info.Address})
+			if config.Expect == 0 {
+				problems = append(problems, fmt.Sprintf("%s: it has no cluster either", addresses[i]))
+			}
+		}
+	}
+	return survey, problems, false
 }
 
 // countListed estimates the number of servers in the join list, including this one. Unresponsive addresses that came
