@@ -18,8 +18,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
 
-// maintainMembership maintains this server's membership until ctx is done: it retries joining until it is in a cluster,
-// and then sends periodic status reports (pulses).
+// maintainMembership maintains this server's membership until ctx is done, or until it finds that another process has
+// its ID. It retries joining until it is in a cluster, and then sends periodic status reports (pulses).
 func (ms *membership) maintainMembership(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -66,8 +66,8 @@ func (ms *membership) gaveUpServerID() bool {
 	return ms.replacedReason != ""
 }
 
-// markJoined is called once this server is in its cluster. It clears ms.joinProblem and the stored promise to join that
-// cluster, which is no longer needed.
+// markJoined is called once this server is in its cluster. It clears ms.joinProblem, and the stored promise to join
+// that cluster, which is no longer needed. The promise stays until the cluster ID is known, and during a recovery.
 func (ms *membership) markJoined() {
 	ms.joinProblem.Store(new(string))
 	if ms.db.ClusterID() == "" || ms.pledge.Promises().Recovering != "" {

@@ -223,7 +223,7 @@ func (p *Pledge) PromiseToJoin(cluster string) error {
 	})
 }
 
-// CancelJoin withdraws the promise to join after the cluster has rejected this server.
+// CancelJoin withdraws the promise to join cluster, if there is one, for example after it has rejected this server.
 func (p *Pledge) CancelJoin(cluster string) error {
 	if p.Promises().Joining != cluster {
 		return nil

@@ -64,9 +64,9 @@ type Manager struct {
 	mu      sync.Mutex
 	closed  bool
 	session *session
-	opening chan struct{} // non-nil while a session is being opened; closed when that attempt ends
-	openErr error         // error of the last attempt to open a session
-	queues  map[string][]*ticket
+	opening chan struct{}        // non-nil while a session is being opened; closed when that attempt ends
+	openErr error                // error of the last attempt to open a session
+	queues  map[string][]*ticket // the waiters for each lock, by its name
 
 	seen map[string]sighting // sessions of all nodes; used only to expire them
 }
@@ -203,7 +203,7 @@ func (m *Manager) createSession() (*session, error) {
 
 		proposedAt := time.Now()
 		_, err = m.group.CommitOps(m.ctx, append(cleanupOps, createOp)...)
-		// The old sessions have changed since they were read, so catch up with the leader and list them again.
+		// If the old sessions have changed since they were read, catch up with the leader and list them again.
 		if len(cleanupOps) > 0 && isStaleStateError(err) {
 			if err := m.group.CatchUp(m.ctx); err != nil {
 				return nil, err
