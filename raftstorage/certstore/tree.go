@@ -10,6 +10,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
+// The records of files have no namespace, and are listed from the first.
+const noNamespace, noOffset = "", 0
+
 // Exists implements [certmagic.Storage], for values and directories.
 func (s *Storage) Exists(_ context.Context, key string) bool {
 	name, err := cleanDir(key)
@@ -33,8 +36,8 @@ func (s *Storage) Exists(_ context.Context, key string) bool {
 // hasChildren reports whether any value is stored below name, which makes name a directory.
 func (s *Storage) hasChildren(name string) (found bool) {
 	_ = s.view(func(r *state.Reader) error { // the next operation reports any error
-		// The arguments mean no namespace and no offset. The first record is enough.
-		for _, err := range r.ListFromOffset(context.Background(), state.File, "", dirPrefix(name), 0) {
+		// The first record is enough.
+		for _, err := range r.ListFromOffset(context.Background(), state.File, noNamespace, dirPrefix(name), noOffset) {
 			found = err == nil
 			break
 		}
@@ -84,7 +87,7 @@ func listBelow(ctx context.Context, r *state.Reader, prefix string, recursive bo
 	}
 
 	if !recursive { // TLS handshakes take this faster path
-		for key, err := range r.DirectChildren(ctx, state.File, "", prefix) {
+		for key, err := range r.DirectChildren(ctx, state.File, noNamespace, prefix) {
 			if err != nil {
 				return nil, err
 			}
@@ -94,7 +97,7 @@ func listBelow(ctx context.Context, r *state.Reader, prefix string, recursive bo
 		return keys, nil
 	}
 
-	for rec, err := range r.ListFromOffset(ctx, state.File, "", prefix, 0) {
+	for rec, err := range r.ListFromOffset(ctx, state.File, noNamespace, prefix, noOffset) {
 		if err == nil {
 			err = ctx.Err()
 		}
@@ -140,7 +143,7 @@ func (s *Storage) Stat(_ context.Context, key string) (certmagic.KeyInfo, error)
 		}
 
 		// There is no such value, so name can only be a directory.
-		for rec, err := range r.ListFromOffset(context.Background(), state.File, "", dirPrefix(name), 0) {
+		for rec, err := range r.ListFromOffset(context.Background(), state.File, noNamespace, dirPrefix(name), noOffset) {
 			if err != nil {
 				return err
 			}

@@ -160,7 +160,8 @@ func (p *Port) Close() error {
 	}
 	p.client.close()
 	p.server.close()
-	p.closeConns(func(*conn) bool { return true })
+	all := func(*conn) bool { return true }
+	p.closeConns(all)
 
 	done := make(chan struct{})
 	go func() { // exits when the last handler returns

@@ -111,7 +111,8 @@ func OpenLog(d Dir) (*Log, error) {
 // openBolt opens raft.db. A new file that a full disk left incomplete is removed, because it would look damaged.
 func openBolt(d Dir, isNewFile bool) (opened *raftboltdb.BoltStore, err error) {
 	err = CatchPanic(func() error {
-		opened, err = raftboltdb.New(raftboltdb.Options{Path: d.path(LogFile), BoltOptions: LogOptions(false)})
+		const readOnly = false
+		opened, err = raftboltdb.New(raftboltdb.Options{Path: d.path(LogFile), BoltOptions: LogOptions(readOnly)})
 		return err
 	})
 	switch {
