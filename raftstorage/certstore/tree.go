@@ -19,7 +19,7 @@ func (s *Storage) Exists(_ context.Context, key string) bool {
 	if err != nil {
 		return false
 	}
-	if isStorageTest(name) {
+	if isStorageTest(name) { // the value that CertMagic writes to test the storage
 		_, ok := s.testValues.get(name)
 		return ok
 	}

@@ -24,7 +24,7 @@ type Transport struct {
 	*raft.NetworkTransport
 	addresses     *Addresses
 	self          raft.ServerID
-	starting      func()
+	starting      func()                     // see Options.OnRaftStarting
 	checkStalled  func() error               // why this node must not lead, or nil
 	checkLink     func(address string) error // simulates network partitions in tests
 	snapshotSlots chan struct{}
@@ -182,7 +182,8 @@ func (t *Transport) AppendEntries(
 	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	err := t.AppendOnce(id, target, args, resp)
-	// A heartbeat's success wakes the waiting calls. Any other call that fails waits for that, and is then repeated.
+	// A heartbeat's success wakes the waiting calls. Any other call that fails waits for a successful heartbeat, and is
+	// then repeated.
 	switch {
 	case isHeartbeat(args):
 		if err == nil {
