@@ -57,7 +57,7 @@ func (d *data) replayCommitted() error {
 	}
 	lastIndex = max(lastIndex, d.snapshotStats.snapshotIndex.Load())
 
-	committed, err := d.lastAsSoleVoter(lastIndex)
+	soleVoterIndex, err := d.lastAsSoleVoter(lastIndex)
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (d *data) replayCommitted() error {
 	}
 
 	// The state is being rebuilt, but it is unknown how much of the log it must include.
-	if !hasRecordedCommit && committed < lastIndex && d.hasMarker(rebuildingFile) {
+	if !hasRecordedCommit && soleVoterIndex < lastIndex && d.hasMarker(rebuildingFile) {
 		d.log().Error(
 			"the commit index is missing or does not match the log; serving nothing until this node has caught up with a leader",
 			zap.String("file", d.cfg.path(disk.CommitFile)),
@@ -82,11 +82,11 @@ func (d *data) replayCommitted() error {
 		)
 	}
 
-	committed = max(committed, recordedCommit)
-	if err = d.applyLog(committed, applyBatchSize); state.IsDiskFull(err) {
+	soleVoterIndex = max(soleVoterIndex, recordedCommit)
+	if err = d.applyLog(soleVoterIndex, applyBatchSize); state.IsDiskFull(err) {
 		// A full disk has only the space that the discarded state took. A transaction needs room for a copy of each
 		// page that it changes, so smaller ones may still fit.
-		err = d.applyLog(committed, 1)
+		err = d.applyLog(soleVoterIndex, 1)
 	}
 	if err != nil {
 		d.log().Error("failed to apply the committed log entries", zap.Error(err))
