@@ -170,12 +170,13 @@ func (a *autopilot) writeAddress(server raft.Server, address string) error {
 	}
 
 	// Adding a server that is already a member only updates its address.
+	const anyPreviousIndex = 0 // the change applies to whichever configuration is current
+	timeout := a.timing.configChangeTimeout
 	var future raft.Future
 	if server.Suffrage == raft.Voter {
-		// With a previous index of 0, the change applies to whichever configuration is current.
-		future = rn.raft.AddVoter(server.ID, raft.ServerAddress(address), 0, a.timing.configChangeTimeout)
+		future = rn.raft.AddVoter(server.ID, raft.ServerAddress(address), anyPreviousIndex, timeout)
 	} else {
-		future = rn.raft.AddNonvoter(server.ID, raft.ServerAddress(address), 0, a.timing.configChangeTimeout)
+		future = rn.raft.AddNonvoter(server.ID, raft.ServerAddress(address), anyPreviousIndex, timeout)
 	}
 	if err := rn.awaitFuture(future); err != nil {
 		return fmt.Errorf("new address of server %s: %w", server.ID, err)

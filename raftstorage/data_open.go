@@ -50,22 +50,8 @@ func (d *data) openFiles(c *Cluster) (err error) {
 		return err
 	}
 
-	if d.db, err = state.Open(d.cfg.Dir, state.Options{}); err != nil {
+	if err := d.openState(fresh); err != nil {
 		return err
-	}
-	if fresh && d.db.AppliedIndex() > 0 {
-		return d.logLostError()
-	}
-
-	// An unreadable or missing state is rebuilt from the snapshot and the log.
-	d.rebuildReason = d.db.RebuildReason()
-	if d.rebuildReason == "" && d.db.AppliedIndex() == 0 && !fresh {
-		d.rebuildReason = "state.db was missing"
-	}
-	if d.rebuildReason != "" {
-		if err := d.markRebuilding(); err != nil {
-			return err
-		}
 	}
 
 	if err := d.restoreNewestSnapshot(); err != nil {
@@ -75,6 +61,26 @@ func (d *data) openFiles(c *Cluster) (err error) {
 		return err
 	}
 	return d.replayCommitted()
+}
+
+// openState opens state.db. If that was unreadable or missing, it records that the state must be rebuilt from the
+// snapshot and the log. fresh is true for a new data directory.
+func (d *data) openState(fresh bool) (err error) {
+	if d.db, err = state.Open(d.cfg.Dir, state.Options{}); err != nil {
+		return err
+	}
+	if fresh && d.db.AppliedIndex() > 0 {
+		return d.logLostError()
+	}
+
+	d.rebuildReason = d.db.RebuildReason()
+	if d.rebuildReason == "" && d.db.AppliedIndex() == 0 && !fresh {
+		d.rebuildReason = "state.db was missing"
+	}
+	if d.rebuildReason != "" {
+		return d.markRebuilding()
+	}
+	return nil
 }
 
 // openLog opens or creates the log and the snapshot store.
@@ -188,8 +194,8 @@ func (d *data) isFresh() (bool, error) {
 	info, err := os.Stat(d.cfg.path(state.FileName))
 	hasState := err == nil && info.Size() > 0
 	switch {
-	// Only a node that is still waiting to join may have a state without a log.
 	case len(snaps) > 0 || (hasState && !joining):
+		// Only a node that is still waiting to join may have a state without a log.
 		return false, d.logLostError()
 	case err != nil && !errors.Is(err, os.ErrNotExist):
 		return false, fmt.Errorf("data directory: %w", err)

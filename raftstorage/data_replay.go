@@ -82,11 +82,11 @@ func (d *data) replayCommitted() error {
 		)
 	}
 
-	soleVoterIndex = max(soleVoterIndex, recordedCommit)
-	if err = d.applyLog(soleVoterIndex, applyBatchSize); state.IsDiskFull(err) {
+	committed := max(soleVoterIndex, recordedCommit)
+	if err = d.applyLog(committed, applyBatchSize); state.IsDiskFull(err) {
 		// A full disk has only the space that the discarded state took. A transaction needs room for a copy of each
 		// page that it changes, so smaller ones may still fit.
-		err = d.applyLog(soleVoterIndex, 1)
+		err = d.applyLog(committed, 1)
 	}
 	if err != nil {
 		d.log().Error("failed to apply the committed log entries", zap.Error(err))
