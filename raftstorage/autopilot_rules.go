@@ -87,9 +87,9 @@ func findVacancy(servers []candidate, target int, maxDowntime time.Duration) (ha
 	return false, ""
 }
 
-// pickPromotion returns the ID of the spare to promote, or "". A spare is a non-voter that is allowed to vote. Servers
-// are promoted one at a time, and only if hasVacancy is true. problems explains, by server ID, why the other spares are
-// not promoted. See promotionProblem for level and steady.
+// pickPromotion returns the ID of the spare to promote, or "". A spare is a non-voter that is allowed to vote, unlike
+// an edge. Servers are promoted one at a time, and only if hasVacancy is true. problems explains, by server ID, why the
+// other spares are not promoted. See promotionProblem for level and steady.
 func pickPromotion(
 	servers []candidate, hasVacancy bool, level int, steady time.Duration,
 ) (promoted string, problems map[string]string) {

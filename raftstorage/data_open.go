@@ -135,7 +135,7 @@ func (d *data) openMemory() error {
 	}
 
 	d.setID(raft.ServerID(newServerID()))
-	d.clusterPledge, err = form.Open("")
+	d.clusterPledge, err = form.Open("") // without a path, the pledge is kept in memory
 	return err
 }
 

@@ -23,7 +23,7 @@ func (rn *raftNode) persistCommitIndex(index uint64) error {
 		return nil
 	}
 
-	// Raft can apply entries before rn.raft is set. Read that field only once rn is stored in rn.s.raftNode, which
+	// Raft can apply entries before rn.raft is set. Read that field only once rn is stored in rn.store.raftNode, which
 	// happens afterward.
 	if rn.store.raftNode.Load() == rn {
 		if rn.store.isSoleVoter(raft.Configuration{Servers: rn.servers()}) {
@@ -93,7 +93,8 @@ func (d *data) replayCommitted() error {
 		return nil // not fatal: raft delivers the entries again once it runs
 	}
 
-	// The state is no longer behind the log if the replay has reached the last entry.
+	// The replay has reached the recorded commit index. If that is the last entry, the state is no longer behind the
+	// log.
 	d.behindAtStart = d.behindAtStart && recordedCommit < lastIndex
 	// Earlier releases did not write the commit index, so record at least the applied index.
 	if err := d.commitIndex.Advance(d.db.AppliedIndex()); err != nil && !state.IsDiskFull(err) {

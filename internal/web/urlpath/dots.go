@@ -60,7 +60,7 @@ func Clean(path string) string {
 	for i, segment := range segments {
 		dots := countDots(segment)
 		if dots == 2 {
-			out = out[:max(0, len(out)-1)]
+			out = out[:max(0, len(out)-1)] // ".." removes the previous segment
 		}
 		switch {
 		case dots == 0:
@@ -76,7 +76,7 @@ func Clean(path string) string {
 // take it for. That includes one that ends in ;parameters, or is delimited by an encoded slash or backslash. It
 // allocates nothing.
 func HasHiddenDots(escaped string) bool {
-	start := 0 // of the segment, or -1 in its parameters
+	start := 0 // of the segment, or -1 within the ;parameters of a segment
 	for i := 0; i < len(escaped); i++ {
 		charStart := i
 		c := escaped[i]
