@@ -197,7 +197,7 @@ func (f Files) load(cluster string, now time.Time) (*trust, *tls.Certificate, er
 		return nil, nil, err
 	}
 
-	t := &trust{
+	newTrust := &trust{
 		cluster:      cluster,
 		rootPool:     x509.NewCertPool(),
 		customPKI:    true,
@@ -205,8 +205,8 @@ func (f Files) load(cluster string, now time.Time) (*trust, *tls.Certificate, er
 		roots:        map[string]bool{},
 	}
 	for _, root := range authorities {
-		t.rootPool.AddCert(root)
-		t.roots[string(root.Raw)] = true
+		newTrust.rootPool.AddCert(root)
+		newTrust.roots[string(root.Raw)] = true
 	}
 
 	// Verify our own certificate as peers will.
@@ -220,11 +220,11 @@ func (f Files) load(cluster string, now time.Time) (*trust, *tls.Certificate, er
 	}
 
 	for _, usage := range [...]x509.ExtKeyUsage{usageServerAuth, usageClientAuth} {
-		if _, err := t.authenticatePeer(state, usage, now); err != nil {
+		if _, err := newTrust.authenticatePeer(state, usage, now); err != nil {
 			return nil, nil, fmt.Errorf(
 				"certificate %s, with the CA %s: other nodes would reject it: %w", f.Cert, f.CA, err,
 			)
 		}
 	}
-	return t, &pair, nil
+	return newTrust, &pair, nil
 }

@@ -149,17 +149,17 @@ func (s *Secret) inputKey(cluster string) []byte {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if root := s.roots[cluster]; root != nil {
-		return root
+	if stretched := s.roots[cluster]; stretched != nil {
+		return stretched
 	}
 
 	salt := sha256.Sum256([]byte("dgate/secret/v1\x00" + cluster))
-	root := argon2.IDKey([]byte(s.text), salt[:16], argonTime, argonMemory, argonThreads, secretSize)
+	stretched := argon2.IDKey([]byte(s.text), salt[:16], argonTime, argonMemory, argonThreads, secretSize)
 	if s.roots == nil {
 		s.roots = map[string][]byte{}
 	}
-	s.roots[cluster] = root
-	return root
+	s.roots[cluster] = stretched
+	return stretched
 }
 
 // String hides the secret.
