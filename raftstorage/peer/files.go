@@ -62,7 +62,7 @@ func (c *Credentials) UseFiles(f Files) error {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// If other peers are trusted now, the connections of those that no longer are must be closed.
+	// If the set of trusted peers changes, close the connections of those that are no longer trusted.
 	if c.trust == nil || c.trust.requiredName != newTrust.requiredName || !maps.Equal(c.trust.roots, newTrust.roots) {
 		defer c.dropUntrustedPeers(newTrust) // runs after the assignments below, while c.mu is still held
 	}
@@ -76,8 +76,9 @@ func (c *Credentials) UseFiles(f Files) error {
 	return nil
 }
 
-// reloadFiles reloads the CA, certificate and key files if they have changed. If the new files are invalid, it logs the
-// error and keeps the previous credentials. The caller holds c.mu.
+// reloadFiles reloads the CA, certificate and key files if they have changed, or if the last reload has failed. It
+// checks at most once per filesCheckInterval. If the new files are invalid, it logs the error and keeps the previous
+// credentials. The caller holds c.mu.
 func (c *Credentials) reloadFiles(now time.Time) {
 	since := now.Sub(c.files.checked)
 	if since >= 0 && since < filesCheckInterval { // negative if the clock was set back

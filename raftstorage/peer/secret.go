@@ -41,7 +41,7 @@ type Secret struct {
 	key  []byte // nil for a passphrase
 
 	mu    sync.Mutex
-	roots map[string][]byte // caches the stretched passphrase, by cluster name
+	roots map[string][]byte // caches the stretched passphrase
 }
 
 // NewSecret makes a secret of 32 random bytes.
@@ -57,10 +57,10 @@ func NewSecret() *Secret {
 	}
 }
 
-// ParseSecret reads a secret: at least 32 bytes as hexadecimal or base64, or else a passphrase of at least 16
-// characters, which is stretched with argon2id. Surrounding whitespace is ignored. Text that looks like a truncated key
-// is rejected, because it would otherwise pass as a passphrase. The error does not repeat the text. Anyone who can
-// reach a node's port can try passphrases offline, so random bytes are better.
+// ParseSecret reads a secret: at least 32 bytes as hexadecimal or base64, or else a passphrase of at least 16 bytes,
+// which is stretched with Argon2id. Surrounding whitespace is ignored. Text that looks like a truncated key is
+// rejected, because it would otherwise pass as a passphrase. The error does not repeat the text. Anyone who can reach a
+// node's port can try passphrases offline, so random bytes are better.
 func ParseSecret(text string) (*Secret, error) {
 	text = strings.TrimSpace(text)
 	unpadded := strings.TrimRight(text, "=")
