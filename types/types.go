@@ -10,7 +10,8 @@ import _ "embed"
 //go:embed dgate.d.ts
 var Declarations string
 
-// Edition2027 follows [Declarations] in a project whose modules have that edition.
+// Edition2027 has the declarations that are appended to [Declarations] in a project whose modules have edition 2027. An
+// edition is a line in a resource file that selects a set of defaults.
 //
 //go:embed edition2027.d.ts
 var Edition2027 string
