@@ -83,7 +83,7 @@ var errMessage = errors.New("cannot decode a rate limit message from another nod
 
 // mergeMessage merges a message that was written at the time at, and returns its header. Counters divide their window
 // into parts, and the sender's parts may begin up to skew parts before this node's.
-func (l *Limiter) mergeMessage(message []byte, at, skew int64) (from header, err error) {
+func (l *Limiter) mergeMessage(message []byte, writtenAt, skew int64) (from header, err error) {
 	if len(message) < headerSize || kind(message[0]) < kindLegacy || kind(message[0]) > kindTotalSums {
 		return from, errMessage
 	}
@@ -91,7 +91,7 @@ func (l *Limiter) mergeMessage(message []byte, at, skew int64) (from header, err
 	from = header{kind: kind(message[0]), node: binary.LittleEndian.Uint64(message[1:])}
 	if from.kind == kindBundle || from.kind == kindFarewell { // a farewell is like an empty bundle
 		return from, unbundle(message, func(inner []byte) error {
-			_, err := l.mergeMessage(inner, at, skew)
+			_, err := l.mergeMessage(inner, writtenAt, skew)
 			return err
 		})
 	}
@@ -101,7 +101,7 @@ func (l *Limiter) mergeMessage(message []byte, at, skew int64) (from header, err
 		switch {
 		case from.kind < kindPositions: // the kinds that have counters
 			if entry := readCounterEntry(&r, from.kind); !r.failed {
-				l.mergeRemote(&from, &entry, at, skew)
+				l.mergeRemote(&from, &entry, writtenAt, skew)
 			}
 		case from.kind == kindTotalParts:
 			l.mergeTotalEntry(&r, from.node)
