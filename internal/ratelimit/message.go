@@ -107,15 +107,13 @@ func (l *Limiter) mergeMessage(message []byte, writtenAt, skew int64) (from head
 			l.mergeTotalEntry(&r, from.node)
 		case from.kind == kindTotalSums:
 			l.mergeSumEntries(&r)
-		default: // kindPositions or kindModels
-			key, p := readPosition(&r)
-			if r.failed {
-				break
+		case from.kind == kindModels:
+			if namespace, model := readPosition(&r); !r.failed { // names are encoded like positions
+				l.addModel(namespace, model)
 			}
-			if from.kind == kindModels {
-				l.addModel(key, p)
-			} else {
-				l.addPosition(key, p)
+		default: // kindPositions
+			if limit, p := readPosition(&r); !r.failed {
+				l.addPosition(limit, p)
 			}
 		}
 	}

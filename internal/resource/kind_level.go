@@ -66,26 +66,37 @@ func (k *Kind) LevelOf(data []byte) int {
 	}
 
 	// Some features are values of older fields.
-	if m, ok := obj.(*Module); ok && schedule.UsesExtendedSyntax(m.Schedule) {
-		level = max(level, levelRoutes)
-	}
-	if s, ok := obj.(*Service); ok && s.activeCheckScheme() != "" {
-		level = max(level, levelCheckScheme)
-	}
-	if s, ok := obj.(*Service); ok && s.hasSocket() {
-		level = max(level, levelSockets)
-	}
-	if s, ok := obj.(*Service); ok && s.joinsIdentityHeaders() {
-		level = max(level, levelOrigin)
-	}
-	if r, ok := obj.(*Route); ok && RepeatCount.MatchString(r.When) {
-		level = max(level, levelDeny)
+	switch obj := obj.(type) {
+	case *Module:
+		if schedule.UsesExtendedSyntax(obj.Schedule) {
+			level = max(level, levelRoutes)
+		}
+	case *Service:
+		level = max(level, obj.levelOfValues())
+	case *Route:
+		if RepeatCount.MatchString(obj.When) {
+			level = max(level, levelDeny)
+		}
 	}
 
 	if holder, ok := obj.(PolicyHolder); ok {
 		for _, step := range ListedSteps(holder) {
 			level = max(level, k.levelOfStep(step))
 		}
+	}
+	return level
+}
+
+// levelOfValues returns the feature level that the values of the service's older fields need, or 0.
+func (s *Service) levelOfValues() (level int) {
+	if s.activeCheckScheme() != "" {
+		level = levelCheckScheme
+	}
+	if s.hasSocket() {
+		level = max(level, levelSockets)
+	}
+	if s.joinsIdentityHeaders() {
+		level = max(level, levelOrigin)
 	}
 	return level
 }
