@@ -6,10 +6,10 @@ import (
 )
 
 // A message has its kind, the ID of the node that admitted the requests, and an entry for each key: the length of a
-// part of the window, the pace of the bucket, the total, the number of parts, and the count of each, the newest
-// first. Except in the legacy kind, the entry continues with the pool, the expiry, the reset and the change since
-// the last update. All numbers after the ID are varints. A legacy message without entries is a greeting: its ID is
-// that of the sender.
+// part of the window, the refill interval of the token bucket, the total, the number of parts, and the count of each,
+// the newest first. Except in the legacy kind, the entry continues with the pool, the expiry, the reset and the change
+// since the last update. All numbers after the ID are varints. A legacy message without entries is a greeting: its ID
+// is that of the sender.
 
 // kind is the first byte of a message.
 type kind byte
@@ -51,7 +51,8 @@ func newMessage(k kind, node uint64) []byte {
 // fitsLegacy reports whether the legacy kind can describe the counter.
 func (c *counter) fitsLegacy() bool { return c.expires == 0 && c.resetAt == 0 }
 
-// appendTally appends the entry for one tally of the counter to a message. The counter must have been advanced to now.
+// appendTally appends the entry for one tally (the counts of one node) of the counter to a message. The counter must
+// have been advanced to now.
 //
 //nolint:gosec // times are positive
 func (c *counter) appendTally(message []byte, t *tally) []byte {
@@ -81,8 +82,8 @@ func (c *counter) appendTally(message []byte, t *tally) []byte {
 
 var errMessage = errors.New("cannot decode a rate limit message from another node; it may run a newer version")
 
-// mergeMessage merges a message that was written at the time at, and returns its header. Counters divide their window
-// into parts, and the sender's parts may begin up to skew parts before this node's.
+// mergeMessage merges the entries of a message into the limiter's state, and returns its header. Counters divide their
+// window into parts, and the sender's parts may begin up to skew parts before this node's.
 func (l *Limiter) mergeMessage(message []byte, writtenAt, skew int64) (from header, err error) {
 	if len(message) < headerSize || kind(message[0]) < kindLegacy || kind(message[0]) > kindTotalSums {
 		return from, errMessage

@@ -12,7 +12,7 @@ type Period struct {
 	Start time.Time `json:"start"`
 	End   time.Time `json:"end"`
 
-	endDate int64
+	endDate int64 // identifies the period in the keys of counters
 }
 
 // Period returns the period of a time, or the one before it.
@@ -37,7 +37,8 @@ func (l *Limiter) Used(key Key, p Period) int64 {
 }
 
 // retention is how long the counter of a calendar period is kept after it has expired: for users, until the next period
-// has ended. Files and messages do not have the unit, so it assumes the longest one that can begin on that date.
+// has ended. Files and messages do not say whether the period is a day, a week or a month, so it assumes the longest
+// one that can begin on the date at which the counter's period ends.
 func (c *counter) retention(now int64) time.Duration {
 	const day = 24 * time.Hour
 	switch date := clock.Now().Add(time.Duration(c.expires-now) - lastZoneDelay).Round(day).UTC(); {

@@ -8,8 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
-// A total has a part for each process that has added to it. Once its month is old, each node seals it: it replaces the
-// parts with one sum for each plan.
+// A total is the usage of one account in one period. It has a part for each process that has added to it. Once its
+// month is old, each node seals it: it replaces the parts with one sum for each plan.
 //
 // Sums do not record which parts they contain, so they are never added to parts or to other sums. Each is a lower
 // bound of the true total, and the greatest counts. Nodes therefore need not agree on when to seal. Totals are compared
@@ -98,7 +98,7 @@ func sumOfAmounts(parts []totalPart) (sum int64) {
 	return sum
 }
 
-// sumByPlan returns the sum of each plan's parts, with their latest terms.
+// sumByPlan returns the sum of each plan's parts, with the terms (such as the limit) of the latest part.
 func sumByPlan(parts []totalPart) (sums []totalPart) {
 	for _, part := range parts {
 		i := slices.IndexFunc(sums, func(sum totalPart) bool { return sum.plan == part.plan })

@@ -19,8 +19,8 @@ const variablePrefix = "{env."
 
 var listIndex = regexp.MustCompile(`\[\d+\]`)
 
-// MaskVariableValues returns the differences, with the text of the file in place of values that came from variables. It
-// omits the old values of those fields, which were probably credentials too.
+// MaskVariableValues returns the differences, with the text of the file in place of values that came from variables,
+// which may be credentials. It omits the old values of those fields for the same reason.
 func (t Template) MaskVariableValues(differences []Difference) []Difference {
 	diffs := slices.Clone(differences)
 	maskedPaths := map[string]bool{}

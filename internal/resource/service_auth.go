@@ -126,8 +126,8 @@ func (s *Service) secretUses() (uses []SecretUse) {
 // maxCredentialSize bounds the JSON of the field `credential`, in bytes.
 const maxCredentialSize = 1 << 10
 
-// checkAuth validates `credential` and `clientCertificate`. Errors do not quote them: a user may have put the value
-// where its name belongs.
+// checkAuth validates `credential` and `clientCertificate`. Errors do not quote them, because a user may have put a
+// secret's value where its name belongs.
 func (s *Service) checkAuth() (errs []error) {
 	switch {
 	case s.ClientCertificate == "":
