@@ -143,49 +143,62 @@ func (s *store) switchConfig(c *Cluster) error {
 
 	// Open the new port while raft still runs, so that a failure interrupts nothing.
 	newEndpoint, err := s.openEndpoint(c, old, oldEndpoint)
-	oldPortClosed := false
-	if err != nil && oldEndpoint.port != nil && c != nil &&
-		portOf(oldEndpoint.port.Addr().String()) == portOf(c.Listen) {
-		// Our old listener still holds the port number, so close it and try again.
-		if err := s.stopRaft(); err != nil {
-			return err
+	if err != nil {
+		oldListenerHoldsPort := oldEndpoint.port != nil && c != nil &&
+			portOf(oldEndpoint.port.Addr().String()) == portOf(c.Listen)
+		if oldListenerHoldsPort {
+			return s.switchOnSamePort(c, old, oldEndpoint)
 		}
-		oldPortClosed = true
-		err = oldEndpoint.port.Close()
-		if err == nil {
-			newEndpoint, err = s.openEndpoint(c, nil, endpoint{}) // nothing to reuse
-		}
+		return s.resumeAfterFailedSwitch(old, oldEndpoint, err)
 	}
 
 	// Move raft to the new port.
-	if err == nil && !oldPortClosed {
-		if err = s.stopRaft(); err != nil {
-			return errors.Join(err, newEndpoint.closeUnlessReused(oldEndpoint))
-		}
+	if err := s.stopRaft(); err != nil {
+		return errors.Join(err, newEndpoint.closeUnlessReused(oldEndpoint))
+	}
+	if err := s.startRaft(c, newEndpoint); err != nil {
+		err = errors.Join(err, newEndpoint.closeUnlessReused(oldEndpoint))
+		return s.resumeAfterFailedSwitch(old, oldEndpoint, err)
+	}
+	s.closeOldEndpoint(oldEndpoint, newEndpoint)
+	return nil
+}
+
+// resumeAfterFailedSwitch starts raft with the previous configuration, whose port is still open, unless raft is still
+// running. It returns switchErr, joined with any failure to start.
+func (s *store) resumeAfterFailedSwitch(old *Cluster, oldEndpoint endpoint, switchErr error) error {
+	if s.raftIsRunning() {
+		return switchErr
+	}
+	return errors.Join(switchErr, s.startRaft(old, oldEndpoint))
+}
+
+// switchOnSamePort is the part of switchConfig for a configuration c that needs the port number of the old listener,
+// which must therefore be closed first. On failure, it reopens the old port and resumes with the old configuration.
+func (s *store) switchOnSamePort(c, old *Cluster, oldEndpoint endpoint) error {
+	if err := s.stopRaft(); err != nil {
+		return err
 	}
 
+	var newEndpoint endpoint
+	err := oldEndpoint.port.Close()
+	if err == nil {
+		newEndpoint, err = s.openEndpoint(c, nil, endpoint{}) // nothing to reuse
+	}
 	if err == nil {
 		if err = s.startRaft(c, newEndpoint); err == nil {
-			if !oldPortClosed {
-				s.closeOldEndpoint(oldEndpoint, newEndpoint)
-			}
 			return nil
 		}
 		err = errors.Join(err, newEndpoint.closeUnlessReused(oldEndpoint))
 	}
 
 	// The switch has failed, so go back to the previous configuration.
-	if oldPortClosed {
-		reopened, reopenErr := s.openEndpoint(old, nil, endpoint{})
-		if reopenErr != nil {
-			s.endpoint = endpoint{}
-			return errors.Join(err, fmt.Errorf("and reopening the previous port failed: %w", reopenErr))
-		}
-		oldEndpoint = reopened
-	} else if s.raftIsRunning() {
-		return err // nothing was stopped
+	reopened, reopenErr := s.openEndpoint(old, nil, endpoint{})
+	if reopenErr != nil {
+		s.endpoint = endpoint{}
+		return errors.Join(err, fmt.Errorf("and reopening the previous port failed: %w", reopenErr))
 	}
-	return errors.Join(err, s.startRaft(old, oldEndpoint))
+	return errors.Join(err, s.startRaft(old, reopened))
 }
 
 // closeOldEndpoint closes old.port unless next reuses it. An error is only logged.
@@ -213,11 +226,10 @@ func (s *store) stopRaft() error {
 // if the state is older, and opens the cluster port if ep has none.
 func (s *store) startRaft(c *Cluster, ep endpoint) (err error) {
 	if s.clusterPledge.Promises().Dropping { // stored when a drop begins, so that it survives a crash
-		err := s.clearState()
-		if err == nil {
-			err = s.finishDrop()
+		if err := s.clearState(); err != nil {
+			return err
 		}
-		if err != nil {
+		if err := s.finishDrop(); err != nil {
 			return err
 		}
 	}

@@ -69,10 +69,9 @@ func (c *conn) clientHandshake(ctx context.Context, tlsConn *tls.Conn) error {
 		return err
 	}
 
-	stopAfterFunc := context.AfterFunc(
-		ctx,
-		func() { c.raw.SetDeadline(time.Now()) },
-	) //nolint:errcheck // fails only if closed
+	stopAfterFunc := context.AfterFunc(ctx, func() {
+		c.raw.SetDeadline(time.Now()) //nolint:errcheck // fails only if closed
+	})
 	defer stopAfterFunc()
 	var status [1]byte
 	if _, err := c.Read(status[:]); err != nil {

@@ -109,25 +109,32 @@ func (t *trust) authenticatePeer(
 	}
 
 	cluster, serverID := identityIn(leaf)
-	if t.customPKI {
-		if err := t.checkName(leaf); err != nil {
-			return verifiedPeer{}, err
-		}
-		if cluster != "" && cluster != t.cluster {
-			return verifiedPeer{}, t.otherClusterError(cluster)
-		}
-		return verifiedPeer{
-			Identity: Identity{Cluster: t.cluster, ServerID: serverID}, roots: chainRoots(chains), leaf: leaf,
-		}, nil
-	}
-
-	// A certificate that is derived from the secret must name both the cluster and the server.
-	if cluster != t.cluster || serverID == "" {
-		return verifiedPeer{}, t.otherClusterError(cluster)
+	if err := t.checkIdentity(leaf, cluster, serverID); err != nil {
+		return verifiedPeer{}, err
 	}
 	return verifiedPeer{
-		Identity: Identity{Cluster: cluster, ServerID: serverID}, roots: chainRoots(chains), leaf: leaf,
+		Identity: Identity{Cluster: t.cluster, ServerID: serverID}, roots: chainRoots(chains), leaf: leaf,
 	}, nil
+}
+
+// checkIdentity checks the names in a verified certificate. cluster and serverID are the results of identityIn.
+func (t *trust) checkIdentity(leaf *x509.Certificate, cluster, serverID string) error {
+	if !t.customPKI {
+		// A certificate that is derived from the secret must name both the cluster and the server.
+		if cluster != t.cluster || serverID == "" {
+			return t.otherClusterError(cluster)
+		}
+		return nil
+	}
+
+	if err := t.checkName(leaf); err != nil {
+		return err
+	}
+	// A certificate of a custom PKI need not name a cluster, but must not name another one.
+	if cluster != "" && cluster != t.cluster {
+		return t.otherClusterError(cluster)
+	}
+	return nil
 }
 
 // chainRoots returns the DER encoding of each chain's root certificate.
