@@ -39,8 +39,8 @@ type memberTiming struct {
 	// restart, so that a rolling upgrade changes no roles.
 	replaceVoterAfter time.Duration
 	removeAfter       time.Duration // delay before an unresponsive non-voter is removed
-	// removeEphemeralAfter replaces dead for an ephemeral edge. Until that edge is removed, cluster-wide reports wait
-	// for it and count as incomplete.
+	// removeEphemeralAfter replaces removeAfter for an ephemeral edge. Until that edge is removed, cluster-wide reports
+	// wait for it and count as incomplete.
 	removeEphemeralAfter time.Duration
 }
 

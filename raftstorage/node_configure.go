@@ -369,6 +369,6 @@ func (s *store) tryRestartRaft() bool {
 const maxRestartPause = 5 * time.Second
 
 func portOf(listen string) string {
-	_, port, _ := net.SplitHostPort(listen) // Cluster.check has validated the address
+	_, port, _ := net.SplitHostPort(listen) // Cluster.Check has validated the address
 	return port
 }

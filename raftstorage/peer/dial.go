@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// dial connects to another node's cluster port. l is the raft stream layer that owns the connection, or nil for RPC.
-// Errors have the type *Error.
+// dial connects to another node's cluster port. raftLayer is the raft stream layer that owns the connection, or nil for
+// RPC. Errors have the type *Error.
 func (p *Port) dial(ctx context.Context, address, protocol string, raftLayer *streamLayer) (*conn, error) {
 	c, err := p.connect(ctx, address, protocol, raftLayer)
 	if err != nil {

@@ -155,7 +155,7 @@ func allowsServerAndClient(cert *x509.Certificate) bool {
 	return unrestricted || (has(usageServerAuth) && has(usageClientAuth))
 }
 
-// checkName checks a custom PKI's certificate against VerifyName.
+// checkName checks a custom PKI's certificate against t.requiredName, if that is set.
 func (t *trust) checkName(leaf *x509.Certificate) error {
 	if t.requiredName == "" {
 		return nil

@@ -35,7 +35,6 @@ func compactLog(d Dir) (old *bolt.DB, err error) {
 	if isLockTimeout(err) {
 		return nil, inUseError(d)
 	}
-
 	if err != nil {
 		return nil, fmt.Errorf("compact %s: %w", path, err)
 	}
