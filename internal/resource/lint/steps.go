@@ -98,16 +98,21 @@ func StepFindings(steps []*Step, onRoute bool) (findings Findings) {
 	for i, step := range steps {
 		step.repeated = step.Traits.Exclusive &&
 			slices.ContainsFunc(steps[:i], func(s *Step) bool { return s.Policy == step.Policy })
+		conditionFindings := stepConditionFindings(step, onRoute, mayBeAuthenticated)
 		findings = append(findings, step.attributeFindings(step.Policy, step.Advice)...)
-		findings = append(
-			findings,
-			step.attributeFindings("when", stepConditionFindings(step, onRoute, mayBeAuthenticated))...)
+		findings = append(findings, step.attributeFindings("when", conditionFindings)...)
 
 		// A step such as a module is an UnknownGuard, and may authenticate too.
 		mayIdentify := step.Traits.IdentifiesClients || step.Traits.Guard == policyinfo.UnknownGuard
 		mayBeAuthenticated = mayBeAuthenticated || mayIdentify
 	}
 
+	return append(findings, orderFindings(steps)...)
+}
+
+// orderFindings applies the orderRules to the steps. For each rule and step, it reports the first later step that is in
+// the wrong order with it.
+func orderFindings(steps []*Step) (findings Findings) {
 	for _, orderRule := range orderRules {
 		for i, first := range steps {
 			rest := steps[i+1:]

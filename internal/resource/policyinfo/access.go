@@ -64,9 +64,9 @@ func (a Access) Loosened(before, after string) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(merged)) {
 		oldValue := oldOptions[name]
 		newValue := newOptions[name]
-		switch {
 		// The first three cases are harmless: an option that is neutral or unchanged, an allow list that has not grown,
 		// and a deny list that has not shrunk.
+		switch {
 		case slices.Contains(a.Neutral, name), reflect.DeepEqual(oldValue, newValue):
 		case slices.Contains(a.Allow, name) && a.admitsNoMore(name, oldValue, newValue):
 		case slices.Contains(a.Deny, name) && containsAll(asList(newValue), asList(oldValue)):
