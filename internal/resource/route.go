@@ -187,8 +187,9 @@ func (r *Route) References() []Reference {
 	return slices.Concat(refs, r.splitReferences(), ModuleReferences(r), ServiceReferences(r))
 }
 
-// Claims implements [Object]: each combination of host, method, pattern and condition belongs to one route of the
-// namespace. "*" claims only the standard methods: a route that names another one takes precedence.
+// Claims implements [Object]. A claim is something that only one resource may have: each combination of host, method,
+// pattern and condition belongs to one route of the namespace. "*" claims only the standard methods: a route that names
+// another one takes precedence.
 func (r *Route) Claims() []Claim {
 	var claims []Claim
 	methods := r.Methods

@@ -38,7 +38,8 @@ type Condition struct {
 	Unset []string
 }
 
-// RouteConditionFindings returns the findings about the condition of a route. Each message continues the word "when".
+// RouteConditionFindings returns the findings about the condition of a route. Each message continues a sentence that
+// begins with the word "when".
 func RouteConditionFindings(c Condition) (f Findings) {
 	for _, name := range c.Unset {
 		f.Add(unknownPlaceholder, "", "reads %s, which no request sets, so it is always empty: check its spelling",

@@ -60,9 +60,10 @@ type Hooks struct {
 	Entry string
 	// KnownNames lists the hooks that a module can have.
 	KnownNames []string
-	// Any, RequestHandler and RequestModifier say which hooks the entry has.
+	// Any is true if the entry has any hook. RequestHandler and RequestModifier say whether it has those two.
 	Any, RequestHandler, RequestModifier bool
-	// IsWorkerInFront is true if the entry is a Worker that runs in front of the service.
+	// IsWorkerInFront is true if the entry is a Worker (a module that exports default { fetch }) that runs in front of
+	// the service.
 	IsWorkerInFront bool
 	// UnusedModules names the other modules that have hooks, but that nothing runs or imports.
 	UnusedModules []string

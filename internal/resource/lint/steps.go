@@ -51,7 +51,7 @@ type Step struct {
 	// Advice has the findings about its options. Each message continues the name of the step.
 	Advice Findings
 
-	// Traits classify its policy with its options. They ignore the field guard.
+	// Traits classify its policy with its options. They ignore the step's field "guard".
 	Traits policyinfo.Traits
 	// BypassesCache is true if an earlier cache may not skip the step, because of its traits or its condition.
 	BypassesCache bool

@@ -22,7 +22,8 @@ type Access struct {
 	valuesIfEmpty map[string][]any // the values of allow lists while they are empty; see [WithDefault]
 }
 
-// WithDefault returns a copy of a in which the list name allows only the given values while it is empty.
+// WithDefault returns a copy of a in which the list name allows only the given values while it is empty. If a already
+// has a default for that list, it is kept.
 func WithDefault(a Access, name string, values ...any) Access {
 	implied := map[string][]any{name: values}
 	maps.Copy(implied, a.valuesIfEmpty)
@@ -90,8 +91,8 @@ func decodeOptions(data string) (options map[string]any) {
 	return options
 }
 
-// allowsNoMore compares two values of an allow option: lists, of which an empty one allows all, or objects of such
-// lists.
+// allowsNoMore reports whether the value after of an allow option admits no more clients than the value before. The
+// values are lists, of which an empty one allows all, or objects of such lists.
 func allowsNoMore(before, after any) bool {
 	if required, ok := before.(map[string]any); ok {
 		current, _ := after.(map[string]any)
