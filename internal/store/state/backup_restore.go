@@ -69,8 +69,8 @@ func (db *DB) applyRestore(e Entry, outcome *Outcome) (err error) {
 
 	// The command was rejected or is a duplicate. Only advance the applied index.
 	noOpOutcome := make([]Outcome, 1)
-	if batchErr := db.applyBatch([]Entry{{Index: e.Index, Term: e.Term, NoOp: true}}, noOpOutcome); batchErr != nil {
-		return &StorageError{batchErr}
+	if panicked := db.applyBatch([]Entry{{Index: e.Index, Term: e.Term, NoOp: true}}, noOpOutcome); panicked != nil {
+		return &StorageError{panicked}
 	}
 	*outcome = next.outcome
 	return noOpOutcome[0].Err
