@@ -70,9 +70,8 @@ func newConn(vm *js.VM, client *fetch.Client) *conn {
 		done:           make(chan struct{}),
 		checkPermitted: fetch.PermitOf(vm),
 	}
-	c.socketCtx, c.closeSocket = context.WithCancel(
-		context.WithoutCancel(c.callCtx),
-	) //nolint:gosec // dial and writeLoop call c.closeSocket
+	//nolint:gosec // dial and writeLoop call c.closeSocket
+	c.socketCtx, c.closeSocket = context.WithCancel(context.WithoutCancel(c.callCtx))
 	return c
 }
 
