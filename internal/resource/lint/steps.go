@@ -98,8 +98,8 @@ func StepFindings(steps []*Step, onRoute bool) (findings Findings) {
 	for i, step := range steps {
 		step.repeated = step.Traits.Exclusive &&
 			slices.ContainsFunc(steps[:i], func(s *Step) bool { return s.Policy == step.Policy })
-		conditionFindings := stepConditionFindings(step, onRoute, mayBeAuthenticated)
 		findings = append(findings, step.attributeFindings(step.Policy, step.Advice)...)
+		conditionFindings := stepConditionFindings(step, onRoute, mayBeAuthenticated)
 		findings = append(findings, step.attributeFindings("when", conditionFindings)...)
 
 		// A step such as a module is an UnknownGuard, and may authenticate too.
