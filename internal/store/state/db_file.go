@@ -118,15 +118,15 @@ func openAndVerify(path string) (*bolt.DB, meta, error) {
 // initOrVerify initializes an empty database, or verifies an existing one.
 func initOrVerify(b *bolt.DB) (meta, error) {
 	m := meta{format: fileFormat}
-	var fresh bool
+	var isEmpty bool
 	err := b.View(func(tx *bolt.Tx) (err error) {
-		fresh = tx.Bucket(bucketMeta) == nil
-		if !fresh {
+		isEmpty = tx.Bucket(bucketMeta) == nil
+		if !isEmpty {
 			m, err = verifyDatabase(tx)
 		}
 		return err
 	})
-	if fresh {
+	if isEmpty {
 		err = b.Update(func(tx *bolt.Tx) error { return createBuckets(tx, &m) })
 	}
 	return m, err
