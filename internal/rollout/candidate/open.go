@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// OpenRequest is a request in progress that a candidate may affect.
+// OpenRequest is a request in progress that a candidate, the change under test in a rehearsal or canary, may affect.
 type OpenRequest struct {
 	// InCanary is set if the canary serves it.
 	InCanary bool
-	// Route and Client are what it counts for in a canary. Client is empty with [ByRequest].
+	// Route and Client are the route and the client that it counts for in a canary. Client is empty with [ByRequest].
 	Route  Route
 	Client string
 	// Affected reports whether the candidate affects it, as far as it has got.
@@ -31,7 +31,7 @@ type OpenRequest struct {
 	maxLatency time.Duration
 }
 
-// Respond notes that the response header is being written. Only the first call has an effect.
+// NoteResponse notes that the response header is being written. Only the first call has an effect.
 func (o *OpenRequest) Respond() { o.latency.CompareAndSwap(0, max(1, int64(time.Since(o.began)))) }
 
 // RegisterRequest registers a request, unless the tally is finished.
@@ -68,8 +68,8 @@ func (t *Tally) Idle() bool {
 	return len(t.open) == 0 && t.pending.Load() == 0
 }
 
-// Finish stops registering requests. With giveUp, it drops the open ones; if reason is set, the affected ones among
-// them count as undecided for that reason.
+// Finish stops registering requests. With giveUp, it also drops the open ones. If reason is set, those among them that
+// the candidate affects then count as undecided for that reason.
 func (t *Tally) Finish(giveUp bool, reason string) {
 	t.openMu.Lock()
 	defer t.openMu.Unlock()
@@ -90,7 +90,8 @@ func (t *Tally) Finish(giveUp bool, reason string) {
 	clear(t.open)
 }
 
-// countUnanswered counts the affected requests that still wait for their response header.
+// countUnanswered counts the affected requests that still wait for their response header, by route and by whether the
+// canary serves them.
 func (t *Tally) countUnanswered() map[Route]Groups {
 	t.openMu.Lock()
 	defer t.openMu.Unlock()

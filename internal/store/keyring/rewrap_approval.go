@@ -2,7 +2,8 @@ package keyring
 
 import "errors"
 
-// ErrRewrapPostponed means that a data key keeps its KEK for now, because another node lacks the new one.
+// ErrRewrapPostponed means that a data key keeps its KEK (key encryption key) for now, because another node lacks the
+// new one.
 var ErrRewrapPostponed = errors.New("secrets stay encrypted with the previous key until all nodes have the new one")
 
 // Rewrap is a planned change of the KEK of a data key. Before and After are its stored, encrypted forms.

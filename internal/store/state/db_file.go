@@ -84,7 +84,7 @@ func (db *DB) openFile(dirtyFileErr error) error {
 	return nil
 }
 
-// markDirty durably writes [dirtyFile], unless it exists. That must precede any write to state.db.
+// markDirty durably writes [dirtyFile], unless it exists. It must be called before any write to state.db.
 func (db *DB) markDirty() error {
 	if !db.needsDirtyFile {
 		return nil

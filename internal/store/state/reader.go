@@ -194,7 +194,7 @@ func (r *Reader) list(
 		}
 
 		// If any resource has expired, even skipped values must be decoded, because expired ones do not count toward
-		// offset. Finding one such resource is enough.
+		// offset. Finding one expired resource is enough to know that.
 		const limit = 1
 		someExpired, err := listExpired(r.tx, r.now, limit)
 		if err != nil {
