@@ -272,10 +272,10 @@ func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error
 	}
 
 	// Plan on a copy of the metadata, because a rejected command must change nothing.
-	m := b.meta
+	plannedMeta := b.meta
 	const noMinimumVersion = 0
-	m.jumpVersionsIfAsked(cmd, index, noMinimumVersion) // a command may ask for versions above all earlier ones
-	p, err := newPlan(b.tx, &m, cmd.changes, index, cmd.Time)
+	plannedMeta.jumpVersionsIfAsked(cmd, index, noMinimumVersion) // a command may ask for versions above all earlier ones
+	p, err := newPlan(b.tx, &plannedMeta, cmd.changes, index, cmd.Time)
 	if err != nil {
 		return err
 	}
@@ -290,7 +290,7 @@ func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error
 	if err := p.apply(); err != nil {
 		return err
 	}
-	b.meta.versionOffset = m.versionOffset
+	b.meta.versionOffset = plannedMeta.versionOffset
 
 	if cmd.Origin != nil { // only commands with an origin are kept in the history
 		if err := b.recordHistory(cmd, p); err != nil {
@@ -370,9 +370,9 @@ func (db *DB) Simulate(ops []Op) Outcome {
 // that joins all failures. It changes nothing.
 func (db *DB) CheckOps(ops []Op) error { return db.checkAt(ops, time.Now()) } //nolint:forbidigo // only a dry run
 
-func (db *DB) checkAt(ops []Op, now time.Time) (refused error) {
-	err := db.withPlan(ops, now, func(p *plan) { refused = p.joinFailures(0, len(ops)) })
-	return cmp.Or(err, refused)
+func (db *DB) checkAt(ops []Op, now time.Time) (rejection error) {
+	err := db.withPlan(ops, now, func(p *plan) { rejection = p.joinFailures(0, len(ops)) })
+	return cmp.Or(err, rejection)
 }
 
 // withPlan computes the effects of ops without applying them, and calls fn with the resulting plan.
