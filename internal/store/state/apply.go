@@ -75,18 +75,21 @@ func (db *DB) Apply(entries []Entry) []Outcome {
 		return failAll(outcomes, &StorageError{err})
 	}
 
-	for processed := 0; processed < len(entries); {
-		n := db.batchLen(entries[processed:])
-		if n == 0 { // the next entry restores a backup, which replaces the database file
-			n = 1
-			if err := db.applyRestore(entries[processed], &outcomes[processed]); err != nil {
-				return db.failRest(outcomes, processed, err)
+	for start := 0; start < len(entries); {
+		end := start + db.batchLen(entries[start:])
+		if end == start { // the next entry restores a backup, which replaces the database file
+			if err := db.applyRestore(entries[start], &outcomes[start]); err != nil {
+				return db.failRest(outcomes, start, err)
 			}
-		} else if err := db.applyIsolatingPanics(entries[processed:processed+n], outcomes[processed:processed+n]); err != nil {
-			// The outcomes of the batch are already set, so only the later entries are left to fail.
-			return db.failRest(outcomes, processed+n, err)
+			start++
+			continue
 		}
-		processed += n
+
+		if err := db.applyIsolatingPanics(entries[start:end], outcomes[start:end]); err != nil {
+			// The outcomes of the batch are already set, so only the later entries are left to fail.
+			return db.failRest(outcomes, end, err)
+		}
+		start = end
 	}
 	return outcomes
 }
@@ -274,7 +277,7 @@ func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error
 	// Plan on a copy of the metadata, because a rejected command must change nothing.
 	plannedMeta := b.meta
 	const noMinimumVersion = 0
-	plannedMeta.jumpVersionsIfAsked(cmd, index, noMinimumVersion) // a command may ask for versions above all earlier ones
+	plannedMeta.jumpVersionsIfAsked(cmd, index, noMinimumVersion) // above all earlier versions
 	p, err := newPlan(b.tx, &plannedMeta, cmd.changes, index, cmd.Time)
 	if err != nil {
 		return err
