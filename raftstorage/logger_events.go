@@ -70,7 +70,7 @@ func (a *autopilot) logReachability(servers []raft.Server, errs map[string]error
 		}
 
 		fields := a.serverFields(server.ID, a.lastKnownAddress(server))
-		name := fields[0].String
+		name := fields[0].String // the field "node"
 
 		// This field makes the log entry set the member's state in the node's events. A failing state also ends once
 		// stillUnreachable returns false, as when the member is removed or this node stops leading.

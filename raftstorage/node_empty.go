@@ -40,5 +40,5 @@ func hasResources(r *state.Reader) bool {
 			}
 		}
 	}
-	return r.Count(state.Instances, resource.DefaultNamespace, "") > 0
+	return r.Count(state.Instances, resource.DefaultNamespace, "") > 0 // lists of instances are an internal kind
 }

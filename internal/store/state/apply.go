@@ -269,12 +269,13 @@ func (b *batch) applyCommand(index uint64, cmd *Command, outcome *Outcome) error
 		return nil
 	}
 
+	// Reject a command that is too old for the check above to recognize a duplicate.
 	outcome.Err = b.meta.checkNotForgotten(cmd)
 	if outcome.Err != nil {
 		return nil
 	}
 
-	// Plan on a copy of the metadata, because a rejected command must change nothing.
+	// Plan the command's effects on a copy of the metadata, because a rejected command must change nothing.
 	plannedMeta := b.meta
 	const noMinimumVersion = 0
 	plannedMeta.jumpVersionsIfAsked(cmd, index, noMinimumVersion) // above all earlier versions

@@ -179,7 +179,7 @@ func (t *Transport) getConn(req *http.Request, trace *httptrace.ClientTrace, may
 	if mayReuse {
 		c = pool.take(req.URL.Host)
 	}
-	// A request that could not be resent does not risk a connection that the upstream may be closing.
+	// A request that could not be resent avoids a connection that the upstream may be closing.
 	if c != nil && needsRecentConn(req) && c.mayCloseUnannounced() {
 		c.close() // the new one takes its place, or the pool would grow with each such request
 		c = nil

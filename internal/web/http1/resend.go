@@ -44,8 +44,9 @@ func isSafe(method string) bool {
 	return false
 }
 
-// withoutReplay keeps [http.Transport] from resending a body that the upstream may have received. Other requests keep
-// their GetBody, which net/http then uses only if the upstream has not processed them, as after a GOAWAY frame.
+// withoutReplay keeps [http.Transport] from resending a body that the upstream may have received: it removes the
+// GetBody of a request with a safe method or an idempotency key. Other requests keep their GetBody, which net/http then
+// uses only if the upstream has not processed them, as after a GOAWAY frame.
 func withoutReplay(req *http.Request) *http.Request {
 	if req.GetBody == nil {
 		return req
