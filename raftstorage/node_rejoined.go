@@ -91,9 +91,9 @@ func (ms *membership) checkPromoted(ctx context.Context) error {
 func (ms *membership) checkNoPeerHasLeader(ctx context.Context, join []string) error {
 	resolveCtx, cancel := context.WithTimeout(ctx, ms.timing.queryTimeout/2)
 	defer cancel()
-	listed, _ := resolveJoin(resolveCtx, ms.resolver, join) // partial results are enough
+	joinAddresses, _ := resolveJoin(resolveCtx, ms.resolver, join) // partial results are enough
 	addresses := slices.DeleteFunc(
-		ms.memberAddresses(listed),
+		ms.memberAddresses(joinAddresses),
 		func(a string) bool { return a == ms.advertisedAddress() },
 	)
 	infos, errs := ms.queryAll(ctx, addresses)
