@@ -77,7 +77,10 @@ func (d *data) configuration() (raft.Configuration, error) {
 		}
 		if entry.Type == raft.LogConfiguration {
 			// Raft panics on a configuration that it cannot decode, so turn that into an error.
-			err := disk.CatchPanic(func() error { latest = raft.DecodeConfiguration(entry.Data); return nil })
+			err := disk.CatchPanic(func() error {
+				latest = raft.DecodeConfiguration(entry.Data)
+				return nil
+			})
 			return latest, err
 		}
 	}

@@ -31,12 +31,13 @@ func (s *Storage) Lock(ctx context.Context, name string) error {
 		lock, err = s.node.Lock(ctx, LockPrefix+name)
 		return err
 	}
-	try := acquire
+	var err error
 	if strings.HasPrefix(name, "issue_cert_") {
-		try = func() error { return retryTransient(ctx, acquire) }
+		err = retryTransient(ctx, acquire)
+	} else {
+		err = acquire()
 	}
-
-	if err := try(); err != nil {
+	if err != nil {
 		return withContextErr(ctx, err)
 	}
 	s.locks.add(name, lock)
