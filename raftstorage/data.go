@@ -40,7 +40,7 @@ type data struct {
 
 func (d *data) log() *zap.Logger { return d.cfg.Logger() }
 
-// id returns this server's ID. It changes only when the server sets its files aside.
+// id returns this server's ID. It changes only when the server sets its data files aside and starts anew.
 func (d *data) id() raft.ServerID {
 	if id := d.identity.Load(); id != nil {
 		return *id

@@ -114,6 +114,7 @@ func (ms *membership) nodeInfo() nodeInfo {
 		info.LastEntry = rn.entryAt(info.Last)
 		info.TermStarts = rn.logView().termStarts(info.AppliedEntry)
 
+		// Raft's address for the leader is only a fallback: the last known one replaces it, or this server's own.
 		if server, ok := findServer(servers, info.Leader); ok {
 			info.LeaderAddress = ms.lastKnownAddress(server)
 		}
@@ -199,7 +200,7 @@ func (ms *membership) isDiscardable() bool {
 }
 
 // isPreinstalled reports whether rec is the default namespace, either unchanged or with only the safe defaults added. A
-// Linux package starts a node with those before its user can tell it which cluster to join.
+// node from a Linux package starts with those defaults before its user can tell it which cluster to join.
 func isPreinstalled(rec state.Record) bool {
 	if rec.Key != (resource.Key{Kind: "namespace", Name: resource.DefaultNamespace}) {
 		return false

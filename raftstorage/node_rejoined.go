@@ -54,9 +54,9 @@ func (ms *membership) checkPromoted(ctx context.Context) error {
 		return nil
 	}
 
-	// The leader's report decides whether there are enough voters, not the local Cluster.Expect. During a scale-up, the
-	// local value can exceed the leader's, so relying on it would mean waiting for a promotion that never comes.
-	// A spare is a healthy non-voter that the leader does not need as a voter at present.
+	// A spare is a healthy non-voter that the leader does not need as a voter at present. The leader's report decides
+	// that, not the local Cluster.Expect. During a scale-up, the local value can exceed the leader's, so relying on it
+	// would mean waiting for a promotion that never comes.
 	ms.mu.Lock()
 	isSpare := ms.problemReportedByLeader == adminapi.SpareProblem(len(voters))
 	ms.mu.Unlock()
@@ -86,8 +86,8 @@ func (ms *membership) checkPromoted(ctx context.Context) error {
 	return nil
 }
 
-// checkNoPeerHasLeader is called when this node has no leader or cannot write. It queries the peers, and returns an
-// error if they may have a working cluster without this node.
+// checkNoPeerHasLeader is called when this node has no leader or cannot write. It queries the members and the addresses
+// in join, and returns an error if they may have a working cluster without this node.
 func (ms *membership) checkNoPeerHasLeader(ctx context.Context, join []string) error {
 	resolveCtx, cancel := context.WithTimeout(ctx, ms.timing.queryTimeout/2)
 	defer cancel()

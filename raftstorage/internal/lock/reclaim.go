@@ -8,7 +8,8 @@ import (
 )
 
 // ReleaseFromBeforeRestart releases, in the background, the locks that this node held before it restarted, so that
-// other nodes need not wait for them to expire. Call it before this node takes any lock.
+// other nodes need not wait for them to expire. It ends the stored sessions to which those locks belong. Call it before
+// this node takes any lock.
 func (m *Manager) ReleaseFromBeforeRestart() {
 	oldSessions := map[string]bool{}
 	server := m.serverID()
