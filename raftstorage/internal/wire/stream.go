@@ -11,13 +11,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A raft connection starts with the caller's cluster ID and the target's server ID, each prefixed with a length byte.
-// Raft's own messages carry neither, which is unsafe when an address is reused.
+// A raft connection starts with a preamble: the caller's cluster ID and the target's server ID, each prefixed with a
+// length byte. Raft's own messages carry neither, which is unsafe when an address is reused.
 //
 // The cluster ID keeps the leader of another cluster, such as a recovered one, from overwriting our log. The server ID
 // protects against a server that lost its data and restarted at the same address. That server must not vote or
 // acknowledge entries under its old ID.
-const maxClusterID = 64
+
+// The maximum lengths of the IDs in a preamble, in bytes.
+const (
+	maxClusterID = 64
+	maxServerID  = 128
+)
 
 // joinTarget returns "id@address". Raft passes only an address to Dial, which also needs the target's server ID.
 func joinTarget(id raft.ServerID, address raft.ServerAddress) raft.ServerAddress {
@@ -110,8 +115,9 @@ func (c *checkedConn) checkPreamble() error {
 		return err
 	}
 
-	if ourClusterID := c.layer.clusterID(); theirClusterID != "" && ourClusterID != "" &&
-		theirClusterID != ourClusterID {
+	ourClusterID := c.layer.clusterID()
+	bothHaveClusters := theirClusterID != "" && ourClusterID != ""
+	if bothHaveClusters && theirClusterID != ourClusterID {
 		err := fmt.Errorf(
 			"a server at %s is in cluster %s, and this one in cluster %s", c.RemoteAddr(), theirClusterID, ourClusterID,
 		)
@@ -139,5 +145,3 @@ func (c *checkedConn) readID(limit byte) (string, error) {
 	_, err := io.ReadFull(c.Conn, id)
 	return string(id), err
 }
-
-const maxServerID = 128
