@@ -146,9 +146,12 @@ func (e *eventReader) countEvent(event []byte) (onlyUsage bool) {
 	counts.updateFrom(root)
 	counts.awaitsUsage = counts.awaitsUsage && !counts.hasFinalUsage // this event may have brought the usage
 
+	if !root.Get("usage").IsObject() {
+		return false
+	}
 	choices := root.Get("choices")
 	hasEmptyChoices := choices.Exists() && len(choices.Array()) == 0
-	return root.Get("usage").IsObject() && hasEmptyChoices && root.Get("error").Type == gjson.Null
+	return hasEmptyChoices && root.Get("error").Type == gjson.Null
 }
 
 // mayHaveCounts reports whether an event mentions a field in which providers report tokens.
