@@ -7,8 +7,16 @@
 //   - The directive dgate_js: script.go runs and reloads the modules, files.go reads them, and limits.go bounds them.
 //   - caddyfile.go parses both directives, and upstreams.go provides services to Caddy's reverse_proxy.
 //   - builtin.go registers the policies, and policies.go runs them. Each policy is a package below policy.
-//   - explain.go and unservedhost.go explain how a request would be routed.
-//   - The files site*.go warn about sites whose directives let requests bypass a guard or a rule.
+//   - explain.go explains how a request would be routed, and unservedhost.go whether any site with dgate serves its
+//     host.
+//
+// Warnings about sites whose directives let requests bypass a guard or a rule:
+//   - siterules.go: rules that run too late for dgate_admin or dgate_js, and sites in which no request reaches dgate
+//   - sitecheck.go: directives that dgate hides, and running the checks below with requests from sitecheck_samples.go
+//   - sitecheck_proxies.go: a reverse_proxy that reaches the service of a guarded route without the guard
+//   - sitecheck_public.go: public routes that skip the access rule of a site's own proxy
+//   - sitecheck_shared.go: routes that one site protects better than another
+//   - siteaudit.go: these findings in the audit command, and endpoints that an earlier directive takes
 //
 // The packages below handlers/internal do the rest: proxy sends requests upstream, chain runs the steps of a route, and
 // rollout applies canaries and rehearsals.

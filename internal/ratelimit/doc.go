@@ -13,17 +13,33 @@
 //
 // The usage totals for billing are separate from these counters, but are shared and saved with them.
 //
-// The files are:
+// Counting on one node:
+//   - limiter.go: the keys of counters, and the entry points for deciding, counting and refunding
+//   - counter.go: the sliding window and the burst of one key, whether a request passes, and how long it must wait
+//   - rule.go: the highest limits and the longest window. cost.go: the units of budgets
+//   - calendar.go: when days, weeks and months begin. periods.go: how long their counters are kept, and reading them
+//   - pool.go: how many counters there may be, and which are evicted
+//   - reserve.go: reserving a budget for requests in progress. reset.go: resetting a consumer's quota
+//   - usage.go: a consumer's tokens by model and month
+//   - owners.go: which user owns an ID that a language model's provider has stored, and for how long
 //
-//   - limiter.go, rule.go, counter.go and calendar.go: counting and deciding on one node
-//   - pool.go: which counters are evicted when there are too many
-//   - reserve.go and cost.go: reserving a budget for requests in progress, and costs
-//   - reset.go: resetting a consumer's quota
-//   - owners.go: which user owns an ID that a language model's provider has stored
-//   - share.go, sender.go, snapshot.go, message.go, bundle.go and handover.go: sending counts to other nodes
-//   - file.go, backup.go and drain.go: keeping counts across restarts, in backups, and during a shutdown
-//   - totals*.go, usage.go, periods.go and unbilled.go: the usage totals and their reports
-//   - upgrade.go, carry.go and formernames.go: compatibility with older releases
+// Sharing and saving:
+//   - share.go: sending changed counts, receiving them, and relaying those of a lost node
+//   - sender.go: the queue for one node, and when it is sent everything. snapshot.go: what it then gets
+//   - message.go: the format of messages. bundle.go: packing several into one
+//   - handover.go: sending the last counts when a node stops
+//   - file.go: saving counts for a restart, and how often. drain.go: saving more often during a shutdown
+//   - backup.go: counts in backups, and merging them on a restore
+//
+// Usage totals for billing:
+//   - totals.go: adding to them, their limits and their expiry. unbilled.go: waiting for requests that are not billed
+//     yet
+//   - totalsreport.go: the periods of a report, its sums and its gaps. totalsseal.go: compacting old months
+//   - totalsfile.go: their file. totalsmessage.go: their messages
+//
+// Older releases:
+//   - upgrade.go: the keys of 0.2.0. formernames.go: the names of users up to 0.5.0
+//   - carry.go: copying their counts into the totals
 //
 // The policy rate-limit, with its options, keys and headers, is in handlers/policy/ratelimit.
 package ratelimit

@@ -2,6 +2,12 @@
 //
 // Caddy's own expression matcher builds a CEL environment for each expression, which takes milliseconds and hundreds
 // of kilobytes. Conditions share one environment, and call Caddy's request matchers from it.
+//
+//   - condition.go: the operators and placeholders that a condition may use, its errors, and its evaluation
+//   - environment.go: the values and types of placeholders. matchers.go: the matchers that it may call
+//   - items.go: comparing a claim that is a list. query.go: malformed query parameters
+//   - repeats.go: the values of a repeated parameter, header or cookie
+//   - readings.go: whether a condition holds for any or all of those values, and for another spelling of the method
 package condition
 
 import (

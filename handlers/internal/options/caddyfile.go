@@ -1,4 +1,10 @@
 // Package options parses and checks the options of handlers and policies, from a Caddyfile or from JSON.
+//
+//   - caddyfile.go: reading a directive's block. decode.go: reading JSON, with unknown and required options
+//   - scalars.go: converting values of the wrong type, such as "on" to true, and warning of suspicious ones
+//   - values.go: sizes, IP ranges and namespace names
+//   - placeholders.go: the placeholders that options may use, their short forms, and hints about environment variables
+//   - describe.go: listing a handler's options for the reference
 package options
 
 import (

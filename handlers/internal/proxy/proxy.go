@@ -2,10 +2,20 @@
 // proxy, or with the reverse proxy of one service. The last is in serviceproxy.go, and applies the service's proxy
 // field, with TLS options such as a private CA. [Transport] offers the fast path to Caddy's reverse_proxy directive.
 //
-// proxy.go chooses among the three, and call.go has the state of one request. The fast path is in fastpath*.go, and the
-// use of Caddy's reverse proxy in reverseproxy.go. connections.go and altnames.go make the connections. selection.go,
-// sticky.go and weighted.go balance the load. refcount.go and openproxies.go close proxies that are no longer used.
-// scripted.go sends the requests of scripts and health checks.
+//   - proxy.go: choosing among the three. call.go: the state of one request
+//   - fastpath.go: which requests take the fast path, and 1xx responses
+//   - fastpathheaders.go: its X-Forwarded, Via and hop-by-hop headers. fastpathresponse.go: its flushing and trailers
+//   - reverseproxy.go: making Caddy's reverse proxy leave selection and retries to package upstream
+//   - connections.go: connection pools and their limits, HTTP versions, TLS settings and the egress filter
+//   - altnames.go: verifying an upstream's certificate against other names than its host
+//   - selection.go: running a load-balancing policy. weighted.go: weighted round robin
+//   - sticky.go: sticky sessions by cookie, header or query, and the name of the cookie
+//   - placeholders.go: {http.reverse_proxy.*}
+//   - scripted.go: the requests of scripts and health checks
+//   - refcount.go: closing a retired proxy after its last request. openproxies.go: closing its WebSockets at shutdown
+//   - transport.go: [Transport]
+//
+// Retries, timeouts, health and which upstreams are eligible are decided in internal/gateway/upstream.
 package proxy
 
 import (

@@ -1,16 +1,30 @@
 // Package request holds the per-request state that handlers and policies share, and helpers for requests,
 // responses and errors.
 //
-//   - The [State] is in state.go, with extra.go and chain.go. outcome.go decides who is to blame for a finished
-//     request, and event.go describes it for tail. reporter.go records the events of policies.
-//   - Who the client is: identity.go, login.go, claims.go, passidentity.go and address.go. credentials.go keeps the
-//     client's credentials from LLM providers.
-//   - Token and cost budgets are reserved and charged in budgets.go, for the account in account.go.
-//   - Requests are prepared in normalize.go, and copied for background work in detached.go and inherit.go.
-//   - Request bodies: upload.go handles responses that begin before the body is read, bodyidle.go limits pauses
-//     (read_body_idle), and body.go keeps copies.
-//   - Responses go through writer.go and globalheaders.go. errors.go logs errors and finds their status, problem.go
-//     writes them as JSON or gRPC, and location.go builds redirects.
+// What is recorded:
+//   - state.go: the [State], with its placeholders and access log fields. extra.go: tokens and cost in that log
+//   - chain.go: the running step. reporter.go: the events of policies
+//   - outcome.go: who is to blame for a finished request. event.go: its description for tail, without secrets
+//   - budgets.go: reserving and charging token and cost budgets. account.go: the account that is charged
+//
+// Who the client is:
+//   - identity.go: the verified user and {http.auth.user.*}. claims.go: the user's claims
+//   - login.go: noticing that a handler has identified a user. passidentity.go: passing the user on for identity
+//     headers
+//   - address.go: the client's address for access decisions
+//   - credentials.go: keeping the client's credentials from LLM providers
+//
+// Requests:
+//   - normalize.go: the canonical host, path escapes, Upgrade, and the headers that Connection names
+//   - brackets.go: field names such as a[b]. varies.go: whether a placeholder differs between requests
+//   - detached.go: copies for background work. inherit.go: what they keep from earlier handlers
+//   - upload.go: responses that begin before the body is read. bodyidle.go: pauses in a body (read_body_idle)
+//   - body.go: copies of bodies
+//
+// Responses:
+//   - writer.go: the final header and status. globalheaders.go: global_headers
+//   - headers.go: hop-by-hop headers, and which responses are streams. location.go: the targets of redirects
+//   - errors.go: the status and log level of an error. problem.go: what the client reads, as JSON or gRPC
 package request
 
 import (

@@ -6,9 +6,12 @@
 //
 // The package reads provisioned routes, so it cannot be used before the whole server is provisioned.
 //
-// Places are in place.go, earlier.go and later.go, and intercept.go finds a handler that an earlier directive hides.
-// Sites are in site.go: follow.go and match.go follow a sample, role.go classifies the handlers that it meets, and
-// accessrule.go and hidden.go draw the conclusions.
+//   - place.go: finding the place of a handler. intercept.go: a handler that an earlier directive hides
+//   - earlier.go: whether earlier directives examine the client, which matters to a cache
+//   - later.go: the rules that run after a handler, and advice on moving them. matchers.go: what their matchers read
+//   - site.go: the sites and their samples. follow.go: the handlers that a sample meets. match.go: whether it matches
+//   - role.go: which handlers authenticate, reject or proxy. accessrule.go: the strictest rule on the way to a handler
+//   - hidden.go: access rules and proxies that a dgate handler hides
 package site
 
 import (

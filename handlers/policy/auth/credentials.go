@@ -1,18 +1,30 @@
 // Package auth implements the authentication policies: jwt, oidc, key-auth, authenticate, and auth, which combines
 // them.
 //
-// The files are:
+// API keys:
+//   - keyauth.go: the options of key-auth, which consumers it admits, and its rejections
+//   - keylocation.go: where it finds and removes keys
+//   - revocation.go: ending open streams and WebSockets when their API key is revoked
 //
+// Tokens:
+//   - jwt.go: the options of jwt, where it finds the token, and its rejections
+//   - jwtkeys.go: choosing its source of keys. oauthresource.go: its metadata for OAuth discovery
+//
+// Logins:
+//   - oidc.go: the options of oidc, its default paths, and the checks of each request
+//   - oidclogin.go: whether a session is still valid, what a request without one gets, the callback and logout
+//   - oidcpending.go: the cookies of unfinished logins, and the limits on them
+//   - oidcprovider.go: discovery, redeeming the code, a session's default lifetime, and its renewal and revocation
+//   - oidcsession.go: which claims a session keeps. oidccookies.go: the names, encryption and size of its cookies
+//   - oidcassurance.go: requiring a recent or strong login
+//
+// Other methods, and what several share:
 //   - auth.go: accepting any of several methods, and anonymous access
 //   - authenticate.go: authentication by a module's hook
-//   - jwt.go, jwtkeys.go and oauthresource.go: jwt, its keys, and its metadata for OAuth discovery
-//   - oidc.go, oidclogin.go and oidcpending.go: oidc, with its login, callback and logout
-//   - oidcsession.go, oidccookies.go and oidcprovider.go: the session, its cookies, and its renewal and revocation
-//   - oidcassurance.go: requiring a recent or strong login
-//   - keyauth.go and keylocation.go: key-auth, and where it finds and removes keys
-//   - revocation.go: ending open streams and WebSockets when their API key is revoked
-//   - claimrules.go and claims.go: required claims, and headers that are set from claims
-//   - credentials.go, issuers.go, encoding.go and lint.go: what else several of them share
+//   - claimrules.go: required claims and scopes. claims.go: headers from claims, and ignoring an unverified email
+//   - credentials.go: reading bearer tokens, and reading and removing cookies
+//   - issuers.go: sharing an issuer's cached state, private CAs, and placeholders in the options of a site
+//   - encoding.go: the JSON form of the options claims and leeway. lint.go: warnings about options
 //
 // Signatures are verified, and an issuer's keys fetched, in internal/auth/jwt.
 package auth

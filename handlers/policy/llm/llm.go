@@ -2,18 +2,28 @@
 //
 // A call is a client's request to a model. An entry is a provider's model and service that can serve it.
 //
-// The files are:
-//
-//   - llm.go and options.go: the policy and its options
-//   - request.go, form.go and models.go: reading a request, restricting and renaming its models, and listing them
-//   - exchange.go: failing over between entries, reserving budgets, and what is charged, also after a timeout or
-//     if the client leaves
-//   - health.go: skipping entries that do not respond
-//   - providerresponse.go, meter.go, sniff.go, events.go and objectreader.go: scanning a response while it passes
-//   - readers.go, counts.go and estimate.go: the token counts of each API, and estimates where there are none
-//   - price.go, tiers.go and imagetool.go: the cost
+// The request:
+//   - llm.go: the options, and which paths are calls. options.go: validating entries, and warnings
+//   - request.go: reading and rewriting a JSON body, stream_options, and how many tokens to reserve
+//   - form.go: reading uploads of audio and images
+//   - models.go: which models a client may name, and the list of models
+//   - exchange.go: failing over between entries, reserving budgets, and what is charged, also after a timeout or if the
+//     client leaves
+//   - health.go: skipping entries that do not respond, and for how long
 //   - stored.go: who may use what the provider has stored
 //   - errors.go: error responses in the providers' formats
+//
+// Counting tokens:
+//   - providerresponse.go: counting before hooks change a response, and reading on after the client has left
+//   - meter.go: choosing a reader for a response, and gzip. sniff.go: streams under another media type
+//   - events.go: reading a stream. objectreader.go: reading a JSON response of any size
+//   - readers.go: the fields in which each API reports tokens. counts.go: adding them up by model
+//   - estimate.go: estimates where there are no counts
+//
+// Cost:
+//   - price.go: prices, and the cost of tokens
+//   - tiers.go: which service tiers a client may ask for, and their price factors
+//   - imagetool.go: the tokens and cost of the tool image_generation
 //
 // Which user pays for the tokens is decided in handlers/policy/usage.go. Budgets are enforced by the policy
 // rate-limit, and counted in internal/ratelimit.

@@ -2,12 +2,13 @@
 //
 // Both identify clients as in client.go. The rest of concurrency is in concurrency.go. The files of rate-limit are:
 //
-//   - ratelimit.go, encoding.go and lint.go: the options
+//   - ratelimit.go: the options and their validation. encoding.go: their JSON and Caddyfile forms. lint.go: warnings
 //   - key.go: which requests share a counter, also during an upgrade
 //   - serve.go: limits on requests, the 429 response and the RateLimit headers
 //   - budget.go: limits on tokens and cost
-//   - totals.go: what is billed
-//   - table.go, report.go and nearquota.go: reports on the limits of a routing table, for the dgate app
+//   - totals.go: what is billed. report.go: the usage report of a namespace
+//   - table.go: which quotas are listed for one consumer, and their state
+//   - nearquota.go: when a quota counts as nearly used up
 //
 // The counting itself, and its sharing between nodes, is in internal/ratelimit. The policy llm reports the tokens.
 package ratelimit

@@ -2,11 +2,15 @@
 //
 // The files are:
 //
-//   - validate.go and lint.go: the policy and its warnings
-//   - part.go and walk.go: the compiled schema of one part of a request
-//   - body.go, form.go and headers.go: reading those parts
-//   - decode.go, shape.go and styles.go: converting fields from strings to JSON
-//   - openapi.go and discriminator.go: translating OpenAPI's schemas to JSON Schema
+//   - validate.go: the options, the default size limit of bodies, and the response to an invalid request
+//   - lint.go: warnings about schemas. walk.go: visiting their subschemas
+//   - part.go: compiling the schema of one part of a request, and wording its violations
+//   - body.go: accepted media types, JSON bodies, and duplicate members
+//   - form.go: queries, and URL-encoded and multipart forms
+//   - headers.go: headers, cookies and path parameters
+//   - decode.go: converting fields from strings to numbers, lists and objects. shape.go: which type a schema expects
+//   - styles.go: the option styles, with the allowed and default styles of each part
+//   - openapi.go: OpenAPI's nullable and readOnly. discriminator.go: its discriminator
 package validate
 
 import (

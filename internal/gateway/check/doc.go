@@ -3,19 +3,50 @@
 //
 // # Where to find what
 //
-// A file's name begins with its subject:
+// check.go lists all checks of a change, and check_gather.go finds the resources that it affects.
 //
-//   - The list of all checks of a change: check.go. Finding the resources that it affects: check_gather.go
-//   - Hosts that lead to the wrong namespace, competing domains and expired certificates: domain*.go
-//   - Requests that move to another route: route_diversions.go
-//   - Instances, sticky sessions and identity headers of services: service*.go
-//   - Modules that do not compile, and warnings about their hooks and secrets: module*.go
-//   - The order and options of steps, and steps that respond before a guard: step*.go
-//   - Guards that are missing (denyByDefault), run late or can be avoided: guard*.go
-//   - Requests that lose a guard through a change: exposure*.go
-//   - Models, prices and token limits: llm*.go
-//   - The explain command, which says how a request is routed and why other routes do not match: explain*.go
-//   - The audit command, which lists endpoints with their guards: audit.go
+// Domains and services:
+//   - domain.go: hosts that lead to the wrong namespace, and patterns and certificates that will not work as intended
+//   - domain_ties.go: domains that compete at equal priority. domain_certificates.go: rejecting expired certificates
+//   - service.go: services that are left without instances, and sticky sessions in a traffic split
+//   - service_identity.go: identity headers that clients can forge. service_identity_shared.go: the same through
+//     another service with the same upstream
+//
+// Modules:
+//   - module.go: modules that do not compile, or whose hooks do not suit their use
+//   - module_warnings.go: hooks that are missing or will not run, Workers as steps, and policies that name a missing
+//     service
+//   - module_authenticate.go: hooks that are skipped because a module runs only as a step, or only for authenticate
+//   - module_editions.go: changed and mixed editions. module_secrets.go: new secrets that top-level code reads
+//
+// Steps:
+//   - step.go: invalid options and conditions of steps, invalid `proxy` objects, and warnings about a list of steps
+//   - step_responder.go: steps that respond before a guard, and routes that need strictGuards
+//   - step_oidc_paths.go: callback and logout paths that go to the wrong route. step_plans.go: misspelled plans
+//   - step_traits.go: which steps count as guards for denyByDefault
+//   - llm.go: warnings about routes with llm. llm_prices.go: models without a price under a cost budget
+//   - llm_usage.go: token limits without a step that counts tokens
+//
+// Guards, which are steps that admit only some clients:
+//   - guard_deny.go: routes that denyByDefault would reject
+//   - guard_order.go: guards that run too late, and quotas per user that run before authentication
+//   - guard_bypass.go: guards that another spelling of a path avoids. guard_subtree.go: open paths below a guarded one
+//   - guard_detours.go: guards and token limits of a service that llm or mirror skips
+//
+// Requests that lose a guard through a change:
+//   - exposure.go: the search and its warnings, also for loosened settings such as strictPaths and literalPaths
+//   - exposure_guards.go: whether a guard is removed or weakened
+//   - exposure_routes.go: requests that another route takes over. exposure_head.go: the same for HEAD
+//   - exposure_hosts.go: hosts that move to another namespace
+//   - exposure_rewrites.go: rewritten paths that reach what another route guards
+//   - exposure_canary.go: guards that are lost only in combination with a running canary
+//   - exposure_draft.go: a namespace as the change would leave it
+//   - route_diversions.go: the list of all requests that move to another route or namespace
+//
+// Commands:
+//   - explain.go: how a request is routed. explain_near.go: why similar routes and domains do not match
+//   - explain_canary.go: the canaries that affect a request
+//   - audit.go: the endpoints with their guards and levels of access
 //
 // Validation of a single resource is in internal/resource, and its warnings are in internal/resource/lint.
 package check

@@ -10,6 +10,8 @@
 //   - Failures: status.go picks the status, failures.go logs them, and reason.go and hostreason.go remove request data
 //     from their messages.
 //   - options.go validates ctx.options, limits.go caps a module's limits, and console.go routes its log.
+//   - bodytypes.go infers from the source whether modules use bodies, and needs.go says what they need of a response.
+//   - background.go waits for scheduled runs and ctx.waitUntil, and stats.go counts the calls of hooks.
 //
 // The objects that hooks see are in package hook, and the VMs themselves in package js.
 package script

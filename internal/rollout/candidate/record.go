@@ -1,16 +1,27 @@
 // Package candidate describes a change that is tested on live requests before it is made: its stored record, what nodes
 // count and find, and the report that sums that up.
 //
-// The files are:
+// record.go has the stored candidate, the steps of a canary, and which clients it serves. expected.go has the errors
+// that a change is meant to cause.
 //
-//   - record.go and expected.go: the stored candidate, which clients a canary serves, and the errors that it is meant
-//     to cause
-//   - tally.go, routes.go, open.go, latency.go and awaited.go: what each node counts
-//   - difference.go, coverage.go and untested.go: the findings of a rehearsal, and the changes that it has not tested
-//   - judge.go, comparison.go, doubt.go, noise.go and manyroutes.go: whether a canary is aborted, held or promoted
-//   - errorrate.go and bursts.go: the statistical tests behind that decision
+// What each node counts:
+//   - tally.go: the totals, and their sum over nodes. timeline.go: a canary's requests over time
+//   - routes.go: the failures of each route, and the clients that are left out. latency.go: latency, and what is slow
+//   - open.go: requests that have no response yet
+//   - awaited.go: how many upstream calls it takes to test a new address or credential
+//
+// Judging a canary:
+//   - judge.go: whether it is aborted, held, widened or promoted
+//   - comparison.go: whether one rate is worse than the baseline's. errorrate.go: the statistical tests for that
+//   - bursts.go: telling bursts of errors from the usual rate
+//   - doubt.go: the limits that a canary is not yet known to keep
+//   - noise.go: whether chance explains the failures of an unattended canary. manyroutes.go: the same among many routes
 //   - reason.go: what the reason of an abort says about its cause
-//   - report.go and timeline.go: the report, and the verdict of a rehearsal
+//
+// Results:
+//   - difference.go: the findings of a rehearsal, their impact, and the limits on them and their examples
+//   - coverage.go: how much of the traffic uses the changes. untested.go: the changes that no request has tested
+//   - report.go: the report, and the verdict of a rehearsal
 package candidate
 
 import (
