@@ -11,12 +11,20 @@
 //
 // Making a change:
 //
-//   - writer, attempt, check: the path from [Writer.Apply] to the commit, and its retries; start here
-//   - documents, schemachange: checking documents against their schema, and a new schema against stored documents
-//   - secrets, secretuse: encrypting secrets, keeping redacted values, and refusing to delete a secret that is in use
+//   - writer: [Writer.Apply] and its retries; start here
+//   - attempt: one try, with its preconditions, feature level, compilation, commit and wait; also the number of tries
+//   - check: collecting the validation errors of all resources in a change
+//   - documents: checking documents against their schema
+//   - schemachange: checking a new schema against stored documents
+//   - secrets: encrypting secrets, and keeping the stored value for a redacted one
+//   - secretuse: refusing to delete a secret that is in use, and warning about missing or unusable ones
 //   - owner: refusing to change another project's resource without --adopt
-//   - plan, preview, compare: dry runs, and what they hide from a token that may only read
-//   - authorization, strict, unattended: who may make a change, and which warnings reject it
+//   - plan: dry runs
+//   - preview: dry runs for a token that may only read, which reveal nothing about secrets
+//   - compare: which changes would have an effect, without checking references or conflicts
+//   - authorization: asking whether the caller may make each change
+//   - strict: rejecting a change for its warnings
+//   - unattended: telling new warnings from existing ones, for a deployment whose plan nobody reads
 //   - instances: adding and removing the addresses in a list of instances
 //
 // Rehearsals and canaries:
@@ -28,13 +36,20 @@
 //
 // The resource files that a node loads itself:
 //
-//   - load, loader, listing: which edits a start or reload applies, so that it undoes no command and no newer files
-//   - loadproject, project: deleting what the files of a project no longer list
-//   - loadbatches, modulecache: files that are too large for one transaction, and fast reloads
-//   - loadpackaged, required: when a namespace gets the safe defaults
+//   - load: [Writer.LoadFiles] and its modes
+//   - loader: which edits a start or reload applies, so that it undoes no command and no newer files
+//   - listing: the stored record of the contents that a resource has had in files
+//   - loadproject: whether a node's version of a project is new enough to delete what it no longer lists
+//   - project: which unlisted members of a project are deleted, and which stay because they are needed
+//   - loadbatches: files that are too large for one transaction
+//   - modulecache: not encoding unchanged modules again on a reload
+//   - loadpackaged: skipping the Linux package's safe defaults on a gateway that was set up without them
+//   - required: giving the safe defaults to namespaces that files use without listing them
 //   - ownfiles: a command that applies the same edit as the node's files
 //   - withheld: keeping files from applying the change of a running or aborted canary
-//   - drift, driftfields, driftcopied, adoption: warnings about files that undo or take over manual changes
+//   - drift: warning that files undo a manual change, or will do so; driftfields: comparing the fields for that
+//   - driftcopied: counting a manual change as deployed once the files have it too
+//   - adoption: warning that files take over a consumer with unlisted keys, and change its plan or tags
 //
 // Reverts, rollbacks and the warnings of a restore are in package history. Package divide splits a large change into
 // batches, package batch decodes the body of an apply request, and package overlay shows a candidate's changes to

@@ -11,15 +11,27 @@
 // All share package session for flags, credentials, output, warnings and the confirmation prompt (session/confirm.go),
 // package display for formatting, and package plan for planning a change and for --prune.
 //
-// The commands for resources are here, and come from the registry of package resource. verbs.go has create, set,
-// delete, list and get for each kind, with help.go, complete.go and suggest.go for help, shell completion and mistyped
-// commands. args.go, input.go and convert.go turn key=value arguments into a resource, and originalcli.go keeps the
-// behavior of the original CLI. create.go and set.go change resources, and dryrun.go previews that. Only some kinds
-// have the rest: apikey.go generates keys and tokens, keyuse.go shows when keys were last used, documents.go pages
-// through documents, instances.go edits lists of instances, and usage.go shows a consumer's quotas.
+// The commands for resources are here, and come from the registry of package resource:
 //
-// history.go lists transactions, and undo.go has revert and rollback. console.go, policy.go, project.go,
-// schedule.go, schema.go and types.go each have the command of that name.
+//   - verbs.go: the verbs that each kind has, with list, get and delete
+//   - create.go: create, with --if-absent, --safe-defaults and the question before replacing
+//   - set.go: set, which merges fields and fails on a concurrent change
+//   - dryrun.go: --dry-run for these verbs
+//   - args.go: splitting key=value, key:=json and key@=file
+//   - input.go: which keys are allowed, and the name as a positional argument
+//   - convert.go: turning a value or a file into the type of its field
+//   - originalcli.go: what create prints, and fields that follow from a file's extension, as in the original CLI
+//   - help.go: help and examples; complete.go: shell completion; suggest.go: hints for "get routes" and a mistaken -f
+//
+// Only some kinds have these:
+//
+//   - apikey.go: generating keys and tokens; keyuse.go: when keys were last used
+//   - documents.go: paging through documents, --all, and their expiry
+//   - instances.go: editing lists of instances
+//   - usage.go: showing and resetting one consumer's quotas
+//
+// history.go lists transactions, and undo.go has revert and rollback. console.go, policy.go, project.go, schedule.go,
+// schema.go and types.go each have the command of that name.
 //
 // Tests that run whole commands are in this folder, also for the packages below it, so that they share one binary.
 package cli

@@ -15,19 +15,55 @@
 //
 // # Where to find what
 //
-// A file's name begins with its subject:
+// Running hooks:
 //
-//   - The table of hooks: hooks.go. Running them: hooks_run.go, and hooks_*.go for authenticate, fetchUpstream,
-//     responseModifier, scheduled and the fetch handler of a Worker
-//   - What the gateway and all scripts share about a request: scope*.go
-//   - The ctx object: ctx.go. ctx.get and ctx.set: ctx_values.go. ctx.waitUntil: ctx_background.go
-//   - ctx.request(), with its body, query, host and TLS details, and sending it on with fetch: request*.go
-//   - The response that a script writes or returns, cookies and WebSockets: response*.go
-//   - What a hook may still do after a request has been refused: response_refusal.go
-//   - The upstream's response in responseModifier: upstream*.go. HEAD, ranges and conditional requests:
-//     upstream_partial.go and upstream_repeat.go
-//   - Reading compressed bodies: body_encoding.go
-//   - What the JavaScript objects share: view*.go
+//   - hooks.go: the table of hooks, with their names and aliases
+//   - hooks_run.go: requestModifier, requestHandler and errorHandler, and the status if a hook writes nothing
+//   - hooks_response_run.go: running responseModifier, before or after the body arrives
+//   - hooks_authenticate.go, hooks_fetch_upstream.go: what these hooks may return
+//   - hooks_fetch_upstream_targets.go: ctx.service().targets(), and a list of addresses as the result of fetchUpstream
+//   - hooks_scheduled.go: scheduled, and strictSchedule
+//   - hooks_worker.go: the fetch handler of a Worker, and the argument env
+//
+// ctx and the state of a request:
+//
+//   - ctx.go: the members of ctx, such as path parameters, options, claims and the consumer
+//   - ctx_values.go: which values ctx.set can keep
+//   - ctx_background.go: ctx.waitUntil, and what happens when the client disconnects
+//   - scope.go: the [Scope]; scope_state.go: what all modules of a request share; scope_frame.go: its state on one VM
+//   - scope_info.go: the fields of ctx.route(), ctx.service() and ctx.namespace(); view_record.go makes them read-only
+//   - scope_decisions.go: the instructions that hooks leave for the proxy
+//   - scope_lookups.go: the ids looked up in dgate/storage, and not caching a response that used a canary's value
+//
+// The request:
+//
+//   - request.go: the members of ctx.request(), and setting its method and path; request_host.go: its host
+//   - request_body.go: reading and replacing the body, and the error for one that is too large
+//   - request_upload.go: keeping the body for later hooks and for background work
+//   - request_query.go: the query object; request_query_pairs.go: forwarding unchanged parameters as they were sent
+//   - request_tls.go: request.tls and the client's certificate
+//   - request_origin.go: request.url, a Worker's fetch to its own host, and ctx.passThroughOnException
+//   - request_resend.go: service(name).fetch(ctx.request()), which sends the request as its route would
+//   - request_peer.go: whether a script may have copied the client's X-Forwarded-* headers
+//   - request_set_headers.go: recording which headers modules and steps have set, so that logs can hide a module's
+//
+// The response:
+//
+//   - response.go: ctx.response(), with its status, body and redirects; response_cookie.go: setting and parsing cookies
+//   - response_returned.go: a hook's return value, the headers of a returned Response, and bodies that a script streams
+//   - response_send.go: sending the rest after the VM is released
+//   - response_websocket.go: accepting and tunneling WebSockets
+//   - response_refusal.go: what a hook may still do after a request has been refused
+//
+// The upstream's response in responseModifier:
+//
+//   - upstream.go: the members of ctx.upstream(); upstream_body.go: buffering and replacing its body
+//   - upstream_body_types.go: the export bodies, which says which content types a module reads
+//   - upstream_stale_headers.go: dropping validators and other headers when the body is replaced
+//   - upstream_partial.go: what a hook sees for HEAD, ranges and conditional requests, and when they are repeated
+//   - upstream_repeat.go: sending such a request again for the whole body
+//
+// For both directions, body_encoding.go decompresses bodies, and view_fetch_api.go has json, text and arrayBuffer.
 //
 // Globals and the modules that scripts import, such as fetch and dgate/storage, are in internal/js/host.
 package hook

@@ -52,26 +52,50 @@
 //
 // # Source files
 //
-// A file's name begins with its subject:
+// A file's name begins with its subject. Programs and VMs:
 //
 //   - engine: the [Engine] and its options
-//   - compile: building and caching programs
-//   - pool: lending VMs to routes
-//   - vm: creating a [VM] and loading a program
-//   - run: one call and its event loop
-//   - limits: the limits of CPU time and memory
-//   - builtin: the built-ins that are limited, replaced or added
-//   - value: JavaScript values that are backed by Go data
-//   - errors: failures and their source positions
-//   - json: the connection to package jsjson
-//   - console: the console, which formats values with package inspect
+//   - compile: building programs; compile_cache: how long they are cached; compile_lint: warnings about their code
+//   - pool: lending VMs, waiting for one, and discarding idle ones; pool_share: how many VMs a route may borrow
+//   - vm: when a [VM] is reused; vm_load: running top-level code, and its CPU limit
+//   - vm_hooks: which function of a module counts as a hook
+//   - vm_globals: the engine's own globals, such as process and queueMicrotask
+//   - vm_env: the warning for a secret that top-level code looks for in process.env
+//   - vm_replay: the fixed clock and random numbers of a rehearsal
 //
-// Some behaviors are harder to find by name:
+// One call:
 //
-//   - what happens to timers, fetches and bodies that a hook leaves unfinished: run_leftover.go
-//   - which function of a module counts as a hook: vm_hooks.go
-//   - the warning for a secret that top-level code looks for in process.env: vm_env.go
-//   - the fixed clock and random numbers of a rehearsal: vm_replay.go
-//   - discarding a VM after a secret changes: host/secret/reads.go, through [ReuseWhile]
-//   - fetch, dgate/state, dgate/storage and the other APIs of scripts: package host
+//   - run: starting, resuming and ending it; run_loop: its event loop
+//   - run_timers: setTimeout, setInterval and setImmediate, and how many may be pending
+//   - run_async: promises for Go work, and how many may be pending; run_async_context: the basis of AsyncLocalStorage
+//   - run_leftover: what happens to timers, fetches and bodies that a hook leaves unfinished
+//   - errors: the kinds of failure; errors_failure: which ones make a VM unusable; errors_position: stacks and
+//     positions
+//   - console: the methods of console, and how much a call may log; console_inspect: formatting, with package inspect
+//
+// Limits:
+//
+//   - limits: the defaults for CPU time, timeout, heap, VMs, body size and stack
+//   - limits_allowance: raising a call's limits for large bodies and streams
+//   - limits_bodies: the memory that all calls share for bodies, and how long a call waits for it
+//   - limits_watchdog: interrupting scripts; limits_watchdog_slot: its state for one VM
+//   - limits_cpu: estimating a script's CPU time
+//   - limits_heap: measuring the heap; limits_heap_growth: which call is charged for its growth
+//   - json: the connection to package jsjson; json_limits: how much JSON work is exempt from the CPU limit
+//
+// Built-ins:
+//
+//   - builtin_limits: the list of those that are limited; builtin_checks: the maximum lengths of strings and arrays
+//   - builtin_strings, builtin_arrays, builtin_buffers, builtin_bigint: the size checks for each type
+//   - builtin_calls: the checks of call, apply and bind
+//   - builtin_interrupt: stopping loops within built-ins; builtin_iterators: those that consume an iterator
+//   - builtin_regex: wrapping exec; builtin_regex_limit: the time limit of a match
+//   - builtin_regex_direct: fast replace and split; builtin_regex_shared: patterns that a program's VMs share
+//   - builtin_regex_translated: patterns with syntax that goja lacks, which package regex translates
+//   - builtin_date, builtin_date_parse, builtin_intl, builtin_weakref: Date, Date.parse, Intl and WeakRef
+//   - builtin_polyfill: loading the built-ins that are written in JavaScript
+//   - value_*: JavaScript values that are backed by Go data
+//
+// Package host has fetch, dgate/state, dgate/storage and the other APIs of scripts. host/secret/reads.go discards a VM
+// after a secret changes, through [ReuseWhile].
 package js

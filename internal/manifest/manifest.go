@@ -1,38 +1,3 @@
-// Package manifest reads resource files: YAML or JSON with a list of resources per kind.
-//
-//	project: shop
-//	edition: 2027
-//	services:
-//	  - name: users
-//	    urls: [http://localhost:9000]
-//	modules:
-//	  - name: auth
-//	    payloadFile: auth.ts
-//
-//	secrets:
-//	  - name: api-key
-//	    data: "{env.API_KEY}"
-//
-// Every error is reported with its file, line and field. The package does not know what is stored. Whether references
-// exist and modules compile is checked only when the resources are stored. [Writer.Write] turns resources into a file.
-//
-// # Source files
-//
-//   - manifest, loader: the path from [Reader.Read] to a decoded resource; start here
-//   - files, skipped: which files of a directory are read, and warnings about those that are not
-//   - parse, yamlerrors: parsing YAML and JSON, and explaining syntax errors
-//   - convert, scalar, json, yaml: converting between YAML nodes and JSON
-//   - placeholder, variables, expandjson: expanding {env.NAME} and {file.PATH}, and which fields accept them
-//   - templates: keeping the values of variables out of plans
-//   - project: the line project, and refusing credentials in a project's files
-//   - edition: the defaults that the line edition selects; package required applies them to unlisted namespaces
-//   - namespace: the flag -n, and refusing it if routes would lose their namespace's guards
-//   - bundle: adding the files and packages that a module imports
-//   - errors, locate, fieldpath, fieldline: finding the file and line of an error or warning
-//   - digest: detecting that the files have changed
-//   - write: writing resource files, as export does
-//
-// Package change decides which of the resources are stored or deleted.
 package manifest
 
 import (

@@ -1,13 +1,24 @@
 // Package rollouts has the commands that put resource files into effect: diff, apply, deploy and candidate.
 //
-// apply.go has diff and apply. trial.go starts a rehearsal or a canary, and trialwait.go waits for its end.
-// candidate.go manages running candidates and prints their reports. replace.go aborts an earlier one (--replace).
-// Package plan reads the files and makes the plan, and package session asks for confirmation.
+//   - commands.go: the exit codes
+//   - apply.go: diff and apply
+//   - trial.go: the flags with which apply starts a rehearsal or a canary; trialwait.go: waiting for its end
+//   - candidate.go: managing running candidates, and printing their reports
+//   - replace.go: aborting the earlier candidates of a project (--replace)
 //
-// deploy.go has deploy, and deployrollout.go takes it through the rehearsal and the canary. deployfindings.go,
-// deployrehearsal.go and deploydropped.go find reasons to stop, which deployaccept.go compares with --accept.
-// deploycanary.go runs the canary, deployupstreams.go finds the changes that only a canary can test, and
-// deployquiet.go deals with routes that have few requests. deployhosts.go keeps hosts out of the values of --accept.
+// The command deploy:
+//
+//   - deploy.go: its flags and their defaults, which files it takes, and what it says is live after a failure
+//   - deployrollout.go: the order of rehearsal and canary, skipping the canary, and waiting for other candidates
+//   - deployfindings.go: stopping for new warnings; deployhosts.go keeps hosts out of their values for --accept
+//   - deployrehearsal.go: stopping for changed responses and untested changes
+//   - deploydropped.go: finding the paths, methods and hosts that a route loses
+//   - deployaccept.go: comparing the reasons to stop with --accept, and printing the others
+//   - deploycanary.go: running the canary, and giving up on one with too little traffic
+//   - deployupstreams.go: new upstream addresses and credentials, which only a canary can test
+//   - deployquiet.go: the further values of --accept for routes with few requests
+//
+// Package plan reads the files and makes the plan, and package session asks for confirmation.
 package rollouts
 
 import (

@@ -1,17 +1,3 @@
-// Package kong converts a declarative configuration of Kong Gateway or decK to resources.
-//
-// The conversion fails closed. A setting that may restrict access and has no equivalent makes its routes respond 501,
-// and everything that is not converted is a [Finding] with its line. No finding or error contains a configured value
-// that could be a credential.
-//
-// [Convert] in kong.go runs the stages in order:
-//
-//   - Reading: files.go and object.go read the YAML, and variables.go expands environment variables. entities.go and
-//     consumers.go load the entities, and checkfields.go checks them against Kong's schema in fields.go.
-//   - Plugins: chain.go converts the plugins of each route to steps. Authentication is in auth.go, basicauth.go and
-//     jwt.go, and the headers that Kong sets in headers.go. module.go translates Lua templates, and other
-//     plugins are in files such as cors.go and cache.go.
-//   - Matching: match.go, path.go and expression.go convert how routes match requests, and route.go writes the routes.
 package kong
 
 import (

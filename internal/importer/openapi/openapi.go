@@ -1,16 +1,30 @@
 // Package openapi converts an API description to services and routes. It reads Swagger 2.0, OpenAPI 3.0 and 3.1. The
 // routes check requests with the validate policy, and optionally authenticate them. The package uses no network.
 //
-// openapi.go has [Read], which makes a route for each operation. source.go follows references, and model.go prepares
-// the description for kin-openapi. servers.go makes the services, paths.go turns path templates into patterns, and
-// variants.go separates operations that differ only by a query. security.go (--security), extensions.go (x-kong) and
-// deny.go (denyByDefault) decide who may use a route.
+// Routes and services:
 //
-// options.go and body.go build the options of validate. schema.go, keywords.go and discriminator.go convert schemas,
-// inspect.go answers questions about converted ones, and assemble.go fits them into a route.
+//   - openapi.go: [Read], which checks the version and makes a route for each operation
+//   - source.go: following references, also into other files; model.go: preparing the description for kin-openapi
+//   - servers.go: which server an operation uses, and its service and base path
+//   - paths.go: path templates as patterns, and unique names
+//   - variants.go: operations that differ only by a query
 //
-// merge.go and edits.go combine the result with stored routes and services, and keep the user's edits. Package reimport
-// decides what to delete, and internal/cli/importexport has the command.
+// Who may use a route:
+//
+//   - security.go: the key-auth and jwt steps of --security, and 501 for a requirement that no policy can express
+//   - extensions.go: whether an operation counts as open, and x-kong extensions that may be guards
+//   - deny.go: adapting routes to a namespace with denyByDefault
+//
+// The options of validate:
+//
+//   - options.go: parameters and their styles; body.go: request bodies, forms and uploads
+//   - schema.go: converting schemas and their references; keywords.go: single keywords and formats
+//   - discriminator.go: discriminators and subtypes; inspect.go: questions about converted schemas
+//   - assemble.go: cutting off schemas that are too large or deep for a route
+//
+// When importing again, merge.go updates stored routes and skips the operations of other APIs, and edits.go detects the
+// guards and URLs that the user has edited. Package reimport decides what to delete, and internal/cli/importexport has
+// the command.
 package openapi
 
 import (

@@ -5,7 +5,25 @@
 // link this package. Analyses that need the routing table, the store, the compiler or a foreign file are in those
 // packages, and report with the rules that are defined here.
 //
-// Which warnings fail --strict, and how --ignore accepts them, is in strict.go.
+// Which warnings fail --strict, and how --ignore accepts them, is in strict.go. To find a rule, search for its name,
+// such as "guard-bypass". The families whose file names do not say it all:
+//
+//   - auth.go: the options of authentication policies, such as audiences, issuers, login paths and claims
+//   - identity.go: forgeable identities, and steps or modules that act before a guard or authentication
+//   - exposure.go: guards that are removed, weakened or can be bypassed, and denyByDefault
+//   - credentials.go: guessable, expired or revived credentials, and missing secrets
+//   - steps.go: the order of steps, repeated steps and bypassed caches
+//   - options.go: values in any policy's options, such as units, empty lists and address ranges
+//   - policies.go: addresses that are both allowed and denied, and matchers of redirects
+//   - limits.go: the keys of limits, quotas and plans
+//   - headers.go: request headers that Caddy drops
+//   - sites.go: the Caddyfile's sites around DGate
+//   - changes.go: edits of a node's files, rehearsals, canaries, undos, backups and upgrades
+//   - drift.go: manual changes to resources that come from files
+//   - projects.go: pruning, adopting, skipped files and mixed editions
+//   - environments.go: applying the same files to several namespaces
+//   - imports.go: imports from OpenAPI and Kong
+//   - input.go: flags, parameters and fields that have no effect
 //
 // To add a rule, call define in the file of its family and run go generate. It then fails only --strict=all.
 package lint

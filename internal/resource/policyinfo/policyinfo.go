@@ -1,5 +1,12 @@
 // Package policyinfo describes the registered policies to packages that do not link Caddy: the admin API, the
 // console, the routing table and the store.
+//
+//   - policyinfo.go: the registered policies and their documentation
+//   - traits.go: classifying a step, such as whether it is a guard
+//   - access.go: whether a change to a guard's options admits more clients
+//   - reads.go: which parts of a request a condition or a policy reads
+//   - placeholders.go: the names of placeholders, and their Caddyfile shorthands
+//   - handlers.go: the optional interfaces of built-in policies' handlers
 package policyinfo
 
 import (

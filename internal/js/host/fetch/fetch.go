@@ -5,12 +5,17 @@
 //
 // # Source files
 //
-//   - fetch.go has the [Client] and fetch itself; service.go and forwarded.go have service(name).fetch.
-//   - classes.go, request.go and response.go have the classes; body.go and source.go have their bodies.
-//   - build.go, url.go and redirect.go turn a Request into HTTP requests; neterror.go describes their failures.
-//   - dial.go and origin.go decide where a request may go.
-//   - answer.go converts the Response of a hook; hooks.go has other helpers for hooks.
-//   - decode.go and encode.go handle content codings.
+//   - fetch.go: the [Client] and fetch itself, the default User-Agent, and the limits of redirects and header size
+//   - dial.go: which addresses scripts may connect to
+//   - origin.go: where a request to the incoming request's own host goes
+//   - service.go: service(name).fetch; forwarded.go: the X-Forwarded-* headers that it sends
+//   - url.go: parsing and escaping URLs; build.go: the headers and body that are sent
+//   - redirect.go: following redirects; neterror.go: the errors and codes of network failures
+//   - source.go: the timeout and cancellation of a request, and reading a body under the size limit
+//   - request.go, response.go: Request and Response; classes.go: what they share, and navigator
+//   - body.go: what a script may give as a body, and using it once
+//   - decode.go: decompressing bodies; encode.go: making a response's body agree with its Content-Encoding
+//   - answer.go: converting the Response of a hook; hooks.go: other helpers for hooks
 package fetch
 
 import (

@@ -1,6 +1,11 @@
 // Package native helps host packages expose Go data to scripts without reflection. It provides method tables whose
 // functions are created on first use, once per VM, and small conversions. It depends on no host module and has no state
 // of its own.
+//
+//   - native.go: method tables; class.go: classes; instance.go: their instances, also of a script's subclass
+//   - script.go: parts of host modules that are written in JavaScript
+//   - coded.go: errors with a code property, such as not_found
+//   - utf8.go: decoding UTF-8 and form values
 package native
 
 import (

@@ -10,8 +10,9 @@
 //
 //   - webcrypto.go has the globals and runs operations; arguments.go parses their arguments.
 //   - schemes.go lists the algorithms, and signs and verifies; ciphers.go encrypts; derive.go hashes and derives.
-//   - key.go has CryptoKey; import.go, export.go, jwk.go and rsa.go read, write and generate keys.
-//   - nodekeys.go, nodesign.go and scrypt.go serve the module node:crypto.
+//   - key.go has CryptoKey and checks its usages; jwk.go has JSON Web Keys; rsa.go parses RSA private keys.
+//   - import.go has importKey and the size limit of RSA keys; export.go has exportKey and generateKey.
+//   - For node:crypto, nodekeys.go has asymmetric keys, nodesign.go signatures, and scrypt.go scrypt with its limits.
 package webcrypto
 
 import (

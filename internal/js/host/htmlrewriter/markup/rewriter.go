@@ -1,6 +1,11 @@
 // Package markup is a streaming HTML rewriter. It builds no tree and is independent of the script engine: the caller
 // writes input, modifies the units (tags, text and comments) selected by its rules, and takes the output. Everything
 // else is copied byte for byte, and neither the units nor the output depend on how the input is split.
+//
+//   - rewriter.go: the rules, the open elements and their depth limit; scanner.go: tokenizing input in chunks
+//   - selector.go: which CSS selectors are supported; match.go: matching them against start tags
+//   - elements.go: the parsing rules of each element type, and the namespaces of SVG and MathML
+//   - unit.go: the units that a caller modifies; tag.go: parsing tag names and attributes
 package markup
 
 import (
