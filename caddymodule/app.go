@@ -1,29 +1,3 @@
-// Package caddymodule integrates DGate with Caddy's configuration. It registers the dgate app, its global option
-// block, and the `caddy dgate` command. Routing, scripts and storage are implemented in the packages that it
-// imports.
-//
-// # Source files
-//
-//   - app.go: the app's options and its life cycle in Caddy
-//   - caddyfile.go, options.go, hosts.go, limits.go, sockets.go, backup.go and encryption.go: parsing and validating
-//     the options
-//   - resources.go: applying the resource files at a start or reload, and what happens if they conflict with the store
-//   - validate.go: checking those files for `caddy validate` and `caddy dgate check`
-//   - firstload.go and bundles.go: holding requests back until the files are loaded, and caching their modules
-//   - probes.go: when a node is ready for writes, for traffic, and for the next step of a rolling restart
-//   - admin.go, operations.go, health.go and usage.go: the status, members, join token, upstream health and usage that
-//     the admin API reports
-//   - aliases.go and version.go: aliases for the types of subpackages, and the output of `caddy version`
-//
-// # Subpackages
-//
-//   - node: what survives a reload, and its background work, such as canaries, schedules and backups
-//   - certs and storage: the certificates of domains, and Caddy's storage for them
-//   - cluster: the cluster option. Joining and replication are in package raftstorage.
-//   - command: `caddy dgate check`, `dev`, `init` and `test`
-//   - offline, moduletest and scratch: an in-memory gateway, and the tests and trial runs of modules that use it
-//   - adminguard: keeping scripts and services away from Caddy's admin endpoint
-//   - private: reading unexported fields of Caddy
 package caddymodule
 
 import (

@@ -7,16 +7,23 @@
 //
 // # Source files
 //
-//   - certs.go, config.go and options.go: the keeper, the settings of one configuration, and the certificates option
+//   - certs.go: the keeper, and waiting for the stored domains
+//   - config.go: what Caddy's own configuration provides for a name: its certificates and issuers
+//   - options.go: the certificates option, with the default limits on issuance. domaintls/limiter.go counts the orders.
 //   - permission.go: whether a name may get an automatic certificate now, given its domain, the limits and the backoff
 //   - manager.go: serving the custom certificate of a domain
 //   - ports.go: separate certificates for each port (by_port)
 //   - handshakes.go: failing a handshake early when its certificate cannot be issued
 //   - eviction.go: replacing a cached automatic certificate with a custom one
-//   - events.go, failures.go and retryafter.go: the results of issuance, and the backoff after a failure
-//   - prefetch.go, watch.go and restore.go: obtaining certificates in advance, warning of expiry, and following
-//     restores
-//   - status.go and metrics.go: reports for the admin API and Prometheus
+//   - events.go: receiving Caddy's certificate events
+//   - failures.go: recording the results of issuance, and sharing failures with other nodes. The delays of the backoff
+//     are in domaintls/log.go.
+//   - retryafter.go: reading a CA's Retry-After header
+//   - prefetch.go: obtaining certificates in advance
+//   - watch.go: the daily warning and event for a custom certificate that expires soon
+//   - restore.go: reloading Caddy's CAs and cached certificates after a backup is restored
+//   - status.go: a domain's certificate status and warnings in the admin API
+//   - metrics.go: the Prometheus metrics
 package certs
 
 import (

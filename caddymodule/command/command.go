@@ -1,8 +1,20 @@
 // Package command implements `caddy dgate`, which exposes dgate-cli as a Caddy subcommand.
 //
-// It adds four commands, whose files begin with their names: check, dev, init and test. findings.go prints errors and
-// warnings, and projectenv.go reads .env files. upgrade.go lists the behavior changes that check reports for a backup,
-// and storedroutes.go and storedcode.go collect what it needs to know about each route.
+// It adds four commands: check, dev, init and test.
+//
+// # Source files
+//
+//   - command.go: registering the commands
+//   - check.go: checking resource files, and the exit codes; checkbackup.go: checking a backup
+//   - checknamespace.go: the namespace that check assumes for -n and --namespace-settings
+//   - upgrade.go: the behavior changes between releases that check reports for a backup
+//   - storedroutes.go: the steps, guards and limits of each route, for upgrade.go; storedcode.go: its modules
+//   - dev.go: starting the development server, choosing its addresses, and watching the files
+//   - devapply.go: what dev stores and deletes when the files change; devlog.go: which log entries it prints, and how
+//   - init.go: creating a project from the files in template
+//   - test.go: the flags and exit codes of test; testwatch.go: rerunning tests when files change
+//   - findings.go: printing errors and warnings, with excerpts unless a file may hold secrets
+//   - projectenv.go: finding and reading .env files, and --envfile
 //
 // All other commands, and the prompts for confirmation, are in internal/cli and its subpackages. The tests of modules
 // run in caddymodule/moduletest.

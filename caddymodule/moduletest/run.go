@@ -1,9 +1,17 @@
 // Package moduletest runs module tests, which are files that import "dgate/test". They run in the script engine against
 // gateways from package offline, with no network access.
 //
-// run.go finds and runs test files, and file.go runs the tests of one. gateway.go and resources.go implement
-// gateway(…), and fakes.go its fake upstreams. report.go and junit.go print the results. The functions test and expect
-// are in internal/js/host/test, and the command's flags in caddymodule/command.
+// # Source files
+//
+//   - run.go: which files are tests, and running them
+//   - file.go: running the tests of one file, and what is reset before each
+//   - gateway.go, with gateway.js: the object that gateway(…) returns
+//   - resources.go: loading the resources that a test passes to it, and what happens if a secret has no value
+//   - fakes.go: choosing and calling a fake upstream; pipe.go: streaming its response
+//   - inbox.go: running functions from other goroutines on the test's event loop
+//   - report.go: the results for people; junit.go: the results as JUnit XML
+//
+// The functions test and expect are in internal/js/host/test, and the command's flags in caddymodule/command.
 package moduletest
 
 import (

@@ -1,21 +1,3 @@
-// Package node holds the DGate state that outlives Caddy configurations: the store, the gateway and the certificates
-// of domains. A configuration's apps and modules look the node up by its data directory (see [Acquire]) and apply
-// their settings to it (see [Config]).
-//
-// # Source files
-//
-//   - node.go, pool.go, lifecycle.go and exit.go: creating, finding, starting and closing a node
-//   - config.go, env.go, forbidden.go and ownhosts.go: the settings of a configuration, and what scripts may reach
-//   - serving.go, firstload.go, selfcheck.go and health.go: whether the node and its services can take traffic
-//   - candidate.go, canary.go, coverage.go and replay.go: exchanging the counts of rehearsals and canaries, and
-//     advancing or aborting a canary. The verdicts come from internal/rollout/candidate.
-//   - keys.go and rewrap.go: the encryption keys of secrets
-//   - messenger.go and purges.go: messages to the other nodes
-//   - stats.go, events.go and the files named for metrics: statistics, Caddy events and Prometheus metrics
-//   - schedules.go and backups.go: scheduled modules and backups
-//   - limits.go and totals.go: rate limits and usage totals
-//   - storage.go: the certificate storage
-//   - undo.go: what an undo would drop from the storage of modules
 package node
 
 import (

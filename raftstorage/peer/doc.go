@@ -16,11 +16,16 @@
 //
 // # Source files
 //
-//   - port.go, conn.go, dial.go: the [Port], its inbound and outbound connections, and their handshakes
+//   - port.go: the [Port]: accepting connections, limiting their number, and dropping those no longer trusted
+//   - dial.go: outbound connections and their handshake
+//   - conn.go: timing out a raft connection that stalls
 //   - raft.go: the stream layer for raft
-//   - server.go, client.go: RPCs over HTTP/2
-//   - credentials.go, identity.go: this node's certificate, and verifying those of peers
-//   - secret.go, authority.go, files.go: certificates from a shared secret, or from a custom PKI
-//   - token.go: join tokens
-//   - errors.go, rejectionlog.go: explaining and logging rejected connections
+//   - server.go: serving RPCs, with the limits and timeouts of HTTP/2; client.go: sending them over pooled connections
+//   - credentials.go: this node's certificate, and which secrets are trusted during a rotation
+//   - identity.go: verifying the certificate of a peer, and reading its cluster and ID
+//   - secret.go: which secrets and passphrases are accepted, and deriving keys from them
+//   - authority.go: the CA that is derived from the secret, and the lifetime of its certificates
+//   - files.go: a custom PKI, and reloading its files when they change
+//   - token.go: join tokens, and valid cluster names
+//   - errors.go: explaining a rejected connection; rejectionlog.go: rate-limiting the log messages about those
 package peer

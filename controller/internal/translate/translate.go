@@ -1,21 +1,3 @@
-// Package translate turns Kubernetes objects into DGate resources and statuses. [Translate] is a pure function: it
-// does no I/O, reads no clock and modifies none of its input.
-//
-// Each Gateway becomes one DGate namespace. GRPCRoutes and Ingresses are first converted to the rules of an HTTPRoute.
-// A rule becomes an action (action.go), each of its matches a draft of a route (match.go, draft.go), and the drafts
-// that no other one shadows become DGate routes (precedence.go).
-//
-// Whatever is invalid fails closed: a rule keeps its matches and responds with 500, because a wider and perhaps public
-// route would get its requests otherwise. Only DGate can validate steps and modules, so the caller passes DGate's
-// rejections back in [Input.Rejected] and translates again.
-//
-// translate.go has the entry point, resource.go the resulting resources, and status.go the statuses and problems.
-// gateway.go, listener*.go, ports.go and certificate.go translate a Gateway, and parameters.go its Middleware, with
-// keepServing. route.go and ingress.go read routes, with annotations.go and addresses.go for annotations. attach.go
-// attaches routes to listeners, and draft.go and anycase.go make their drafts. filters.go, middleware.go and
-// externalauth.go produce steps, and identity.go keeps clients from forging the headers that guards set. backend.go and
-// backendtls.go produce services, and grants.go checks references across namespaces. nginx*.go and basicauth.go
-// implement the mode for ingress-nginx.
 package translate
 
 import (

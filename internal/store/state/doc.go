@@ -28,16 +28,47 @@
 //
 // # Source files
 //
-// A file's name begins with its subject:
+// The database:
 //
-//   - db: the [DB], its file and its layout, and rebuilding it after a crash
-//   - command: commands, their encoding, and the feature levels that keep new ones from older nodes
-//   - apply: checking and applying log entries: preconditions (apply_plan.go), refusing to delete what is in use and
-//     duplicate route paths (apply_references.go), retries (apply_dedupe.go), expiring documents (apply_expiry.go)
-//     and schema changes (apply_pending_schema.go)
-//   - reader: reading the state, and waiting for changes
-//   - history: who changed what, and how long that is kept
-//   - snapshot: writing, reading and restoring snapshots
-//   - backup: writing and restoring backups; package store/backup schedules them, and raftstorage uploads them
-//   - errors: the error types
+//   - db.go: opening and closing a [DB]; db_file.go: verifying state.db, and deleting it after a crash
+//   - db_keys.go: the buckets and their keys; db_record.go: the stored form of a resource
+//   - db_meta.go: the file format, the cluster ID, and how versions jump ahead after a restore or a recovery
+//   - db_reserved_kinds.go: the kinds that only the store uses
+//   - errors.go: the error types
+//
+// Encoding commands:
+//
+//   - command.go: operations and conditions, and the limits on a command's size and number of operations
+//   - command_envelope.go: the fields of a log entry; command_wire.go: protobuf helpers, and rejecting newer formats
+//   - command_chunk.go: splitting a large command into several entries
+//   - command_level.go: the feature levels, and which one a command needs
+//   - command_increment.go: the results of increments; command_instances.go: lists of instances
+//
+// Applying commands:
+//
+//   - apply.go: applying entries, and updating the rolling hash; apply_hashes.go: recent hashes, to compare nodes
+//   - apply_plan.go: checking preconditions, and computing the effect of each operation
+//   - apply_references.go: refusing to delete what is in use, and duplicates of unique values such as route paths
+//   - apply_fingerprints.go: refusing a write whose dependency has changed since it was validated
+//   - apply_pending_schema.go: changing the schema of a collection that has documents
+//   - apply_dedupe.go: applying a retried command only once
+//   - apply_expiry.go: expiring documents
+//
+// Reading, and the history:
+//
+//   - reader.go: getting and listing resources; reader_offline.go: listing names without opening a [DB]
+//   - reader_feed.go: subscribing to changes; reader_wait.go: waiting for an index or a version
+//   - reader_rewind.go: the earlier values of documents, for rehearsals
+//   - history.go: recording changes, and how many are kept for how long; history_reader.go: reading them
+//   - history_origin.go: the author of a change, and which commands are recorded
+//   - history_canary.go: the events of canaries
+//
+// Snapshots and backups:
+//
+//   - snapshot.go: the format, and writing it; snapshot_reader.go: reading it; snapshot_restore.go: restoring a
+//     snapshot
+//   - backup.go: what a backup holds, and verifying one. Package store/backup schedules backups.
+//   - backup_parts.go: the [Restore] command, and reading the parts that raftstorage has uploaded
+//   - backup_restore.go: what a restore replaces, and what survives it
+//   - backup_last_restore.go: the record of the last restore
 package state
